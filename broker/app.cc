@@ -120,8 +120,24 @@ Status App::come_to_cluster() {
   return status;
 }
 
+// From here on the operator can ask for whom the first start waits, and end it.
+Status App::open_local_door() {
+  const Status status = local_door_.emplace(config_.data_dir).open();
+  // By one whose app is stopped, and which has let go of the lock for that time.
+  if (status.code() == Code::kBusy) return status;
+  if (status.ok()) {
+    log(LogLevel::kInfo, "listener", "ringtailctl on {}", local_door_->name());
+    serve_stopped();
+  } else {
+    log(LogLevel::kWarning, "listener", "{}; ringtailctl needs a login and the management port",
+        status.text());
+  }
+  return {};
+}
+
 Status App::start_in_steps() {
   RT_TRY(node_->start());
+  if (first_start_) RT_TRY(open_local_door());
   RT_TRY(come_to_cluster());
   RT_TRY(node_->serve());
   // Until then it answered for the node that starts.
@@ -136,10 +152,12 @@ void App::start_node() {
     log(LogLevel::kError, "node", "cannot start: {}", status.text());
     const int exit_code = node_->misconfigured() ? kExitConfig : kExitFailed;
     end_node();
-    if (first_start_) {
+    const bool given_up = state() == State::kStopping;
+    if (first_start_ && !given_up) {
       exit_code_ = exit_code;
       return post(Task::kQuit);
     }
+    first_start_ = false;
     set_state(State::kStopped, status.text());
     return serve_stopped();
   }
@@ -273,7 +291,7 @@ Status App::reset(bool force) {
       return left.within("the node could not leave its cluster (force_reset does without)");
     }
   }
-  members_.clear();
+  members_.emplace();
   log(LogLevel::kInfo, "node", "reset: everything in {} is forgotten", config_.data_dir);
   return wipe({});
 }
@@ -293,11 +311,12 @@ Status App::join(const std::string& member, bool& already) {
     return {Code::kInvalid, "'" + member + "' is neither a node name (name@host) nor host:port"};
   }
   if (member == config_.node_name) return {Code::kInvalid, "a node cannot join itself"};
-  const auto known = std::find_if(members_.begin(), members_.end(), [&](const std::string& name) {
+  if (!members_) return {Code::kInvalid, "the node was waiting for a cluster: reset it first"};
+  const auto known = std::find_if(members_->begin(), members_->end(), [&](const std::string& name) {
     return name == member || name.substr(name.find('@') + 1) == peer.host;
   });
-  if (members_.size() > 1) {
-    already = known != members_.end();
+  if (members_->size() > 1) {
+    already = known != members_->end();
     if (already) return {};
     return {Code::kInvalid, "the node is in a cluster with others: reset it first"};
   }

@@ -8,10 +8,12 @@
 #include <deque>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 
 #include "broker/http/app_control.h"
+#include "broker/http/local_door.h"
 #include "broker/http/server.h"
 #include "broker/node.h"
 #include "broker/runtime/config.h"
@@ -38,6 +40,7 @@ class App final : public http::AppControl {
   State state() const override;
   std::string last_error() const override;
   std::string awaited() override;
+  int local_socket() const override { return local_door_ ? local_door_->socket() : -1; }
   runtime::Status stop(Users administrators, Members members) override;
   runtime::Status start() override;
   runtime::Status stop_starting() override;
@@ -55,6 +58,7 @@ class App final : public http::AppControl {
   void work();
   void start_node();
   runtime::Status start_in_steps();
+  runtime::Status open_local_door();
   runtime::Status come_to_cluster();
   void stop_app();
   void stop_node();
@@ -74,6 +78,7 @@ class App final : public http::AppControl {
   std::unique_ptr<Gateway> nobody_;
   int exit_code_ = 0;
   bool first_start_ = true;
+  std::optional<http::LocalDoor> local_door_;
 
   mutable std::mutex mutex_;
   std::condition_variable changed_;
@@ -81,7 +86,7 @@ class App final : public http::AppControl {
   std::string last_error_;
   std::deque<Task> tasks_;
   Users administrators_;
-  Members members_;
+  std::optional<Members> members_;  // none: the node has not come to its cluster yet
   bool quitting_ = false;
   std::mutex stopped_mutex_;  // held while something works on the data directory of a stopped node
 

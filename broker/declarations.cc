@@ -69,6 +69,7 @@ Refusal refuse_one_more_queue(const Declarer& who, const std::string& name) {
 
 Refusal refuse_permission(const Declarer& who, Permission permission, std::string_view kind,
                           std::string_view name) {
+  if (who.may_all) return std::nullopt;
   const std::string_view asked = kind == "exchange" ? AccessControl::shown_exchange(name) : name;
   if (who.shard.access().allows(who.user, who.vhost, permission, asked)) return std::nullopt;
   return amqp::access_refused(kind, who.vhost, name, who.user);
@@ -240,7 +241,7 @@ Refusal refuse_binding(const Declarer& who, const BindingRecord& record, bool un
     return refusal;
   }
   const Exchange* source = who.shard.routes().find(record.vhost, record.source);
-  if (source != nullptr && RouteTable::record(*source).type == "topic") {
+  if (!who.may_all && source != nullptr && RouteTable::record(*source).type == "topic") {
     const NamePattern* pattern =
         who.shard.access().topic_pattern(who.user, who.vhost, record.source, Permission::kRead);
     if (pattern != nullptr && !pattern->matches(record.routing_key)) {

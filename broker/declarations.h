@@ -22,6 +22,7 @@ struct Declarer {
   BrokerShard& shard;
   const std::string& user;
   const std::string& vhost;
+  bool may_all = false;  // no user, but the operator of the machine: permissions are not asked
 };
 
 Refusal refuse_permission(const Declarer& who, amqp::Permission permission, std::string_view kind,

@@ -95,6 +95,7 @@ void encode_question(const Letter& letter, EncodedLetter& out) {
   wire::PeerQuestion header;
   header.set_number(own.number);
   header.set_user(own.request.user);
+  header.set_local_operator(own.request.local_operator);
   header.set_method(own.request.method);
   header.set_target(own.request.target);
   for (const auto& [name, value] : own.request.headers) (*header.mutable_headers())[name] = value;
@@ -106,7 +107,7 @@ Result<LetterPtr> decode_question(std::string_view bytes, Octets body) {
   if (!body.empty()) return corrupt("octets behind the header");
   auto letter = std::make_unique<PeerQuestion>();
   letter->number = header.number();
-  letter->request = {header.user(), header.method(), header.target(), {}};
+  letter->request = {header.user(), header.method(), header.target(), {}, header.local_operator()};
   for (const auto& [name, value] : header.headers()) letter->request.headers[name] = value;
   return LetterPtr(std::move(letter));
 }

@@ -26,6 +26,7 @@ struct PeerRequest {
   std::string method;
   std::string target;                          // path and query, encoded
   std::map<std::string, std::string> headers;  // names in lower case
+  bool local_operator = false;                 // in the place of `user`
 };
 
 struct PeerReply {

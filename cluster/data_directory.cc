@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/runtime/local_socket.h"
+
 namespace ringtail::cluster {
 
 using runtime::Code;
@@ -83,7 +85,7 @@ Status wipe_data_directory(runtime::Disk& disk, const std::string& data_dir) {
       names.value().begin(), names.value().end(),
       [&place](const std::string& a, const std::string& b) { return place(a) < place(b); });
   for (const std::string& name : names.value()) {
-    if (name == "lock" || name == "cookie") continue;
+    if (name == "lock" || name == "cookie" || name == runtime::kLocalSocketName) continue;
     RT_TRY(disk.remove_tree(data_dir + "/" + name));
     if (place(name) == 0) RT_TRY(disk.sync_directory(data_dir));
   }

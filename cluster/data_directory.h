@@ -32,8 +32,8 @@ runtime::Status set_join(runtime::Disk& disk, const std::string& data_dir,
 inline constexpr const char* kForceBootFile = "/force_boot";
 runtime::Status set_force_boot(runtime::Disk& disk, const std::string& data_dir);
 runtime::Status forget_force_boot(runtime::Disk& disk, const std::string& data_dir);
-// Removes all that the node knows and has; what is left is the lock and the cookie. The next start
-// is that of a new node.
+// Removes all that the node knows and has; what is left is the lock, the cookie and the local
+// socket. The next start is that of a new node.
 runtime::Status wipe_data_directory(runtime::Disk& disk, const std::string& data_dir);
 
 }  // namespace ringtail::cluster

@@ -101,6 +101,7 @@ L1_EXEMPT = {
     "broker/runtime/config.cc": "parses addresses as the system does",
     "broker/runtime/config_file.cc": "reads the configuration file",
     "broker/runtime/descriptors.cc": "accepts for the loops and for the HTTP server alike",
+    "broker/runtime/local_socket.cc": "for the HTTP server and for ringtailctl alike",
     "broker/runtime/machine.cc": "asks the machine for its name, cores and memory",
     "broker/runtime/log.cc": "writes the log",
     "broker/runtime/tls/tls_files.cc": "reads certificates",

@@ -23,6 +23,8 @@ class AppControl {
   virtual std::string last_error() const = 0;
   // For which other nodes a start waits, for people; empty: for none.
   virtual std::string awaited() = 0;
+  // The listening socket of the LocalDoor, borrowed; -1: there is none.
+  virtual int local_socket() const = 0;
 
   // Begins; state() tells when it is done. kInvalid: it is not the time. `administrators` are those
   // who may do the rest while it is stopped; `members` all nodes of the cluster.

@@ -46,12 +46,19 @@ using cluster::metadata::View;
 using runtime::ShardId;
 using runtime::Status;
 
+const Call::UserPtr& Call::local_operator() {
+  // The name that RabbitMQ gives to what no login has done.
+  static const UserPtr user = std::make_shared<const cluster::metadata::UserRecord>(
+      cluster::metadata::UserRecord{.name = "rmq-internal", .tags = {"administrator"}});
+  return user;
+}
+
 bool Call::has_tag(std::string_view tag) const {
   return std::find(user_->tags.begin(), user_->tags.end(), tag) != user_->tags.end();
 }
 
 bool Call::may_enter(const View& view, std::string_view vhost) const {
-  return view.permission(vhost, user_->name) != nullptr;
+  return is_local_operator() || view.permission(vhost, user_->name) != nullptr;
 }
 
 bool Call::may_see(const View& view, std::string_view vhost) const {
@@ -207,6 +214,7 @@ std::vector<Call::Share> Call::ask_nodes(const std::string& only) {
   };
   const auto asked = std::make_shared<Asked>();
   asked->request = passed_on(request_, user_->name);
+  asked->request.local_operator = is_local_operator();
   asked->only = only;
   const bool done = keep(gateway_.on_shard_later(
       ShardId{0}, [asked](BrokerShard& shard, const std::function<void()>& all_there) {

@@ -41,6 +41,10 @@ class Call {
   // --- who asks ---
   const cluster::metadata::UserRecord& user() const { return *user_; }
   void set_user(UserPtr user) { user_ = std::move(user); }
+  // Who comes through the local door without a login: an administrator who is no user of the
+  // cluster, and needs no permission in a vhost.
+  static const UserPtr& local_operator();
+  bool is_local_operator() const { return user_ == local_operator(); }
   bool has_tag(std::string_view tag) const;
   bool is_administrator() const { return has_tag("administrator"); }
   bool is_monitor() const { return is_administrator() || has_tag("monitoring"); }

@@ -9,6 +9,8 @@ namespace ringtail::broker::http {
 // Threads that work on requests. They mostly wait for shards, and what they compute shall leave the
 // cores to them.
 inline constexpr std::size_t kThreads = 8;
+// The same where no port is open: a command of the operator that takes long, and a probe beside it.
+inline constexpr std::size_t kLocalThreads = 2;
 // Requests whose heads are here and that wait for a thread; above it no connection is accepted, and
 // the kernel's backlog holds those that come.
 inline constexpr std::size_t kReadyMax = 128;

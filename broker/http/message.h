@@ -22,6 +22,7 @@ struct Request {
   std::string body;
   std::string peer;  // numeric address
   bool peer_is_loopback = false;
+  bool local = false;  // through the LocalDoor, from root or the node's user
 
   // Empty when there is none; of several parameters the last.
   std::string_view header(std::string_view name) const;

@@ -94,6 +94,10 @@ bool Router::find_user(const std::string& name, Call& call, Call::UserPtr& user)
 std::optional<Response> Router::log_in(const Request& request, std::uint64_t now_ms, Call& call,
                                        Call::UserPtr& user) {
   const std::string_view authorization = request.header("authorization");
+  if (authorization.empty() && request.local) {
+    user = Call::local_operator();
+    return std::nullopt;
+  }
   if (authorization.empty()) {
     Response response = not_authorised("");
     response.body.clear();
@@ -235,7 +239,8 @@ PeerReply Router::answer_peer(const PeerRequest& from) {
     Call call(request, gateway_, facts_);
     call.set_for_peer();
     call.set_parts(std::move(begun.parts));
-    const Call::UserPtr user = call.user_named(from.user);
+    const Call::UserPtr user =
+        from.local_operator ? Call::local_operator() : call.user_named(from.user);
     if (call.failed()) return unavailable(call.failure());
     if (user == nullptr) return not_authorised("Login failed");
     call.set_user(user);

@@ -32,6 +32,7 @@ Response refused(const amqp::AmqpError& refusal, bool publishing) {
 
 template <typename Client>
 Response run(Call& call, const Client& client) {
+  if (call.is_local_operator()) return not_authorised("Messages are a user's: log in as one");
   const InnerClient::Who who{call.user().name, call.part(0), call.request().peer};
   const runtime::Status status = call.gateway().on_shard_later(
       runtime::ShardId{0}, [client, who](BrokerShard& shard, std::function<void()> done) {

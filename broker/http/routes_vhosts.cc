@@ -119,6 +119,7 @@ Response put_vhost(Call& call) {
   }
   const auto result = call.propose(PutVhost{record});
   if (result.outcome != Outcome::kDone) return no_content();
+  if (call.is_local_operator()) return created();
   // Whoever makes it may use it.
   PermissionRecord permission{record.name, call.user().name, ".*", ".*", ".*"};
   call.propose(PutPermission{std::move(permission)});

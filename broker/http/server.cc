@@ -9,6 +9,7 @@
 #include <thread>
 
 #include "broker/gzip.h"
+#include "broker/http/app_control.h"
 #include "broker/http/certificate.h"
 #include "broker/http/cors.h"
 #include "broker/http/limits.h"
@@ -101,8 +102,9 @@ class Front final : public httplib::Server {
   }
 
   // One request and its answer. False: the connection is over.
-  bool serve(TimedStream& stream, bool last) {
+  bool serve(TimedStream& stream, bool local, bool last) {
     Exchange exchange;
+    exchange.request.local = local;
     exchange.stream = &stream;
     current = &exchange;
     bool closed = false;
@@ -127,12 +129,14 @@ class Front final : public httplib::Server {
     Exchange& exchange = *current;
     Request& to = exchange.request;
     to.method = from.method;
-    to.peer = from.remote_addr;
-    to.peer_is_loopback = exchange.stream->peer_is_loopback();
+    to.peer = to.local ? "localhost" : from.remote_addr;
+    to.peer_is_loopback = to.local || exchange.stream->peer_is_loopback();
     for (const auto& [name, value] : from.headers) to.headers[lower(name)] = value;
-    if (!is_below(config_.path_prefix, from.target)) {
+    // No proxy stands before the local door.
+    const std::string_view prefix = to.local ? std::string_view() : config_.path_prefix;
+    if (!is_below(prefix, from.target)) {
       exchange.begun.refused = not_found();
-    } else if (read_target(std::string_view(from.target).substr(config_.path_prefix.size()), to)) {
+    } else if (read_target(std::string_view(from.target).substr(prefix.size()), to)) {
       exchange.begun = router_.begin(to, now_ms());
     } else {
       exchange.begun.refused = bad_request("the path is not well formed");
@@ -202,6 +206,7 @@ struct HttpServer::Impl {
   const runtime::Config& config;
   bool of_metrics = false;          // and of nothing else
   const runtime::HttpConfig plain;  // what they are served by: no prefix, no other origins
+  bool local_only = false;
   NodeFacts facts;
   std::unique_ptr<Router> router;
   std::unique_ptr<Front> front;
@@ -252,10 +257,13 @@ Status HttpServer::Impl::start_threads() {
   sigset_t before;
   sigfillset(&all);
   pthread_sigmask(SIG_SETMASK, &all, &before);
+  const int local = of_metrics || facts.app == nullptr ? -1 : facts.app->local_socket();
   try {
-    if (!doors.empty()) {
-      threads.emplace_back([this] { room.run(doors); });
-      const std::size_t workers = of_metrics ? kMetricsThreads : kThreads;
+    if (!doors.empty() || local >= 0) {
+      threads.emplace_back([this, local] { room.run(doors, local); });
+      const std::size_t workers = of_metrics      ? kMetricsThreads
+                                  : doors.empty() ? kLocalThreads
+                                                  : kThreads;
       for (std::size_t i = 0; i < workers; ++i) threads.emplace_back([this] { work_loop(); });
     }
     if (desk != nullptr) {
@@ -277,8 +285,8 @@ void HttpServer::Impl::work_loop() {
 void HttpServer::Impl::converse(Visitor visitor) {
   const int left = visitor.requests_left - 1;
   TimedStream stream(std::move(visitor.line), std::move(visitor.received), room.stopping());
-  if (front->serve(stream, left == 0 || room.stopping())) {
-    room.come_back({stream.release(), stream.unread(), left});
+  if (front->serve(stream, visitor.local, left == 0 || room.stopping())) {
+    room.come_back({stream.release(), stream.unread(), left, visitor.local});
   } else {
     stream.finish();
   }
@@ -301,6 +309,7 @@ Status HttpServer::start(NodeFacts facts) {
 Status HttpServer::start_stopped(NodeFacts facts, std::vector<Call::UserPtr> users) {
   impl_->facts = std::move(facts);
   impl_->router = std::make_unique<Router>(impl_->gateway, impl_->facts);
+  impl_->local_only = users.empty();
   impl_->router->set_stopped(std::move(users));
   add_app_routes(*impl_->router);
   add_page_routes(*impl_->router);
@@ -318,7 +327,7 @@ Status HttpServer::start_metrics(NodeFacts facts) {
 Status HttpServer::serve() {
   impl_->front = std::make_unique<Front>(*impl_->router,
                                          impl_->of_metrics ? impl_->plain : impl_->config.http);
-  Status status = impl_->listen();
+  Status status = impl_->local_only ? Status() : impl_->listen();
   if (status.ok()) status = impl_->start_threads();
   if (!status.ok()) stop();
   return status;

@@ -23,7 +23,8 @@ class HttpServer {
   // then serves. `facts` are completed with
   // them. A port in use is kBusy; as with AMQP, a missing ::1 is passed over.
   runtime::Status start(NodeFacts facts);
-  // The same while the node's app is stopped: app_control.h alone, for these users.
+  // The same while the node's app is stopped: app_control.h alone, for these users. Without any no
+  // port is opened, since nobody could log in there: the LocalDoor is left.
   runtime::Status start_stopped(NodeFacts facts, std::vector<Call::UserPtr> users);
   // The metrics alone, on config.http.metrics_port.
   runtime::Status start_metrics(NodeFacts facts);

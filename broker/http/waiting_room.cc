@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "broker/runtime/descriptors.h"
+#include "broker/runtime/local_socket.h"
 
 namespace ringtail::broker::http {
 
@@ -29,6 +30,10 @@ bool has_head(const std::string& received, std::size_t from = 0) {
   const std::size_t overlap = kHeadEnd.size() - 1;
   return received.size() >= kHeadMax ||
          received.find(kHeadEnd, from - std::min(from, overlap)) != std::string::npos;
+}
+
+bool is_shortage(int error) {
+  return error == EMFILE || error == ENFILE || error == ENOBUFS || error == ENOMEM;
 }
 
 }  // namespace
@@ -126,9 +131,21 @@ void WaitingRoom::accept_from(const Door& door) {
     return park({.line = std::move(line), .received = {}});
   }
   // Nothing to be done but not to spin: the next connection that ends makes room.
-  if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-    short_of_descriptors_ = true;
+  if (is_shortage(errno)) short_of_descriptors_ = true;
+}
+
+// The operator gets in when clients have taken all descriptors that are for them: to send them
+// away.
+void WaitingRoom::accept_local(int listening) {
+  const int socket = ::accept4(listening, nullptr, nullptr, SOCK_CLOEXEC);
+  if (socket < 0) {
+    if (is_shortage(errno)) short_of_descriptors_ = out_of_descriptors_ = true;
+    return;
   }
+  Line line(socket);
+  // The mode of the file says the same, but a volume's mounter may have changed that.
+  if (runtime::peer_is_owner(socket))
+    park({.line = std::move(line), .received = {}, .local = true});
 }
 
 bool WaitingRoom::look_at(Parked& parked, short events, Clock::time_point now) {
@@ -160,7 +177,7 @@ int WaitingRoom::milliseconds_to_deadline() const {
   return std::max(static_cast<int>(wait.count()) + 1, 0);
 }
 
-void WaitingRoom::run(const std::vector<Door>& doors) {
+void WaitingRoom::run(const std::vector<Door>& doors, int local_socket) {
   std::vector<pollfd> polled;
   while (!stopping_) {
     take_returned();
@@ -173,11 +190,12 @@ void WaitingRoom::run(const std::vector<Door>& doors) {
       const Line& line = parked.visitor.line;
       polled.push_back({line.socket(), line.awaited(), 0});
     }
+    polled.push_back({out_of_descriptors_ ? -1 : local_socket, POLLIN, 0});
     if (::poll(polled.data(), polled.size(), milliseconds_to_deadline()) < 0) {
       if (errno != EINTR) return;
       continue;
     }
-    short_of_descriptors_ = false;
+    short_of_descriptors_ = out_of_descriptors_ = false;
     std::uint64_t woken = 0;
     static_cast<void>(::read(wake_, &woken, sizeof woken));
     const auto now = Clock::now();
@@ -187,6 +205,7 @@ void WaitingRoom::run(const std::vector<Door>& doors) {
     for (std::size_t i = 0; i < doors.size(); ++i) {
       if ((polled[1 + i].revents & POLLIN) != 0) accept_from(doors[i]);
     }
+    if ((polled.back().revents & POLLIN) != 0) accept_local(local_socket);
   }
 }
 

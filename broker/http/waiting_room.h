@@ -32,6 +32,7 @@ struct Visitor {
   Line line;
   std::string received;  // of the next request, not looked at yet
   int requests_left = kRequestsPerConnection;
+  bool local = false;  // as Request::local
 };
 
 class WaitingRoom {
@@ -42,8 +43,9 @@ class WaitingRoom {
   WaitingRoom& operator=(const WaitingRoom&) = delete;
 
   runtime::Status open();
-  // Accepts from `doors` and looks after who waits, until stop().
-  void run(const std::vector<Door>& doors);
+  // Accepts from `doors` and from the socket of the LocalDoor (-1: none), and looks after who
+  // waits, until stop().
+  void run(const std::vector<Door>& doors, int local_socket);
   // Waits for a connection with a whole head (or with more than a head may be). False: stopping.
   bool next(Visitor& visitor);
   // Its request has been answered, and there may be another.
@@ -64,6 +66,7 @@ class WaitingRoom {
   void take_returned();
   void park(Visitor visitor);
   void accept_from(const Door& door);
+  void accept_local(int listening);
   // False: it has left, for a worker or for good.
   bool look_at(Parked& parked, short events, Clock::time_point now);
   void hand_over(Visitor visitor);
@@ -72,8 +75,9 @@ class WaitingRoom {
 
   int wake_ = -1;  // an eventfd
   std::atomic<bool> stopping_ = false;
-  std::vector<Parked> parked_;  // by age; run()'s thread only
-  bool short_of_descriptors_ = false;
+  std::vector<Parked> parked_;         // by age; run()'s thread only
+  bool short_of_descriptors_ = false;  // for clients
+  bool out_of_descriptors_ = false;    // for the operator, too
   std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Visitor> ready_;  // guarded by mutex_, as the next

@@ -82,8 +82,7 @@ Status refuse_unknown(const std::string& argument) {
 void fill_defaults(Config& config, const Machine& machine) {
   if (config.node_name.empty()) config.node_name = "ringtail@" + machine.short_host;
   if (config.data_dir.empty()) {
-    config.data_dir =
-        machine.root && machine.system_data_dir ? "/var/lib/ringtail" : "./ringtail-data";
+    config.data_dir = machine.root && machine.system_data_dir ? kSystemDataDir : kCurrentDataDir;
   }
   // One core is left to the kernel's network work, the disk's threads and whoever runs beside.
   if (config.shards == 0) config.shards = std::clamp(machine.cores, 2U, 257U) - 1;

@@ -15,7 +15,6 @@ namespace ringtail::runtime {
 
 namespace {
 
-constexpr const char* kSystemDataDir = "/var/lib/ringtail";
 constexpr const char* kCgroupMount = "/sys/fs/cgroup";
 
 std::string first_line(const std::string& path) {

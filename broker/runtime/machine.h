@@ -6,6 +6,10 @@
 
 namespace ringtail::runtime {
 
+// Where a node keeps its data unless it is told: the package's directory, or one below the current.
+inline constexpr const char* kSystemDataDir = "/var/lib/ringtail";
+inline constexpr const char* kCurrentDataDir = "./ringtail-data";
+
 struct Machine {
   std::string short_host;  // the host name up to its first dot
   bool root = false;

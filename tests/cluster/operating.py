@@ -35,11 +35,12 @@ class Operated(Cluster):
     def start(self, number, *flags, together=True):
         super().start(number, '--management-port', str(self.management), *flags, together=together)
 
-    def ctl(self, number, *words, code=0):
-        """What it prints, without banners; asked of that node."""
+    def ctl(self, number, *words, code=0, local=False):
+        """What it prints, without banners; asked of that node, `local`: on its socket."""
+        way = ('--data-dir', self.path('data%d' % number)) if local else (
+            '--url', 'http://guest:guest@%s:%d' % (self.addresses[number], self.management))
         done = subprocess.run(
-            [os.path.join(os.path.dirname(self.binary), 'ringtailctl'), '-s', '--url',
-             'http://guest:guest@%s:%d' % (self.addresses[number], self.management), *words],
+            [os.path.join(os.path.dirname(self.binary), 'ringtailctl'), '-s', *way, *words],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
             timeout=60 * self.slow, check=False)
         text = done.stdout.decode()
@@ -158,8 +159,8 @@ def connections_of_all_nodes_are_seen_from_each(arguments):
         everybody = sorted(cluster.name(number) for number in cluster.addresses)
 
         def nodes_of(number, command, column):
-            return sorted(line.strip('<').rsplit('.', 3)[0]
-                          for line in cluster.ctl(number, command, column).splitlines())
+            lines = cluster.ctl(number, command, column, local=number == 1).splitlines()
+            return sorted(line.strip('<').rsplit('.', 3)[0] for line in lines)
         for number in cluster.addresses:
             for command, column in (('list_connections', 'pid'), ('list_channels', 'pid'),
                                     ('list_consumers', 'channel_pid')):

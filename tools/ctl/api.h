@@ -46,8 +46,13 @@ class Api {
   virtual bool connects(const std::string& host, std::uint16_t port) = 0;
   // Lets some time pass between two attempts. False: there is none left.
   virtual bool pause() = 0;
-  // "http://host:port", without the password.
+  // "http://host:port", without the password; or the file of the local socket.
   virtual std::string where() const = 0;
+  // Whether the node has answered on its local socket.
+  virtual bool local() const { return false; }
+  // For people: why that socket was not used, a line each behind a line end; empty if it was, or
+  // was not tried.
+  virtual std::string passed_over() const { return {}; }
 };
 
 // The member of an object; null when there is none, or it is no object.

@@ -39,6 +39,14 @@ int server_version(Context& context) {
   return context.done(cell_text(field(overview, "rabbitmq_version")));
 }
 
+// Empty: the host that the node is asked at.
+std::string address_of(const Context& context, const Json& listener) {
+  if (context.line.has("address") || !context.api.local()) return context.line.value("address", "");
+  const std::string address = cell_text(field(listener, "interface"));
+  if (address == "0.0.0.0" || address == "[::]") return "";
+  return address.starts_with('[') ? address.substr(1, address.size() - 2) : address;
+}
+
 int check_port_connectivity(Context& context) {
   context.banner_of_node("Testing TCP connections to all active listeners on node ", " ...");
   NodeFacts facts;
@@ -48,7 +56,7 @@ int check_port_connectivity(Context& context) {
   std::vector<std::string> bad;
   for (const Json& listener : listeners_of(facts.overview, facts.name)) {
     const auto port = field(listener, "port").get<std::uint16_t>();
-    const bool connected = context.api.connects(context.line.value("address", ""), port);
+    const bool connected = context.api.connects(address_of(context, listener), port);
     (connected ? good : bad).push_back(std::to_string(port));
   }
   if (!bad.empty()) {

@@ -24,6 +24,14 @@ constexpr std::array kOptions = {
            "url",
            "the node's management port; http://guest:guest@127.0.0.1:15672, or as much of it as "
            "differs: <host>, <host>:<port>"},
+    Option{"data-dir",
+           0,
+           true,
+           true,
+           {},
+           "directory",
+           "of a node on this machine, which root and the node's user reach there without a login; "
+           "/var/lib/ringtail and ./ringtail-data are tried unless --url is given"},
     Option{"node",
            'n',
            true,

@@ -75,7 +75,12 @@ int Context::misused(std::string_view why) {
 int Context::refused(const Reply& reply) {
   if (reply.status == 401) {
     std::string text = fmt::format("{} refuses the user: {}", api.where(), reply.reason());
-    // RabbitMQ's tools ask its API for nothing, and so need no permission in a vhost.
+    if (const std::string sockets = api.passed_over(); !sockets.empty()) {
+      text +=
+          "\nGive a login with --url. None is needed on the node's local socket (--data-dir), "
+          "but:" +
+          sockets;
+    }
     if (reply.reason() == "User not authorised to access virtual host") {
       text += fmt::format(
           "\nAn administrator may let himself in: set_permissions -p {} NAME '.*' '.*' '.*'",

@@ -1,4 +1,5 @@
-// The broker over HTTP, one connection for the whole run.
+// The broker over HTTP, on its local socket or its management port: one connection for the whole
+// run.
 #pragma once
 
 #include <memory>
@@ -8,7 +9,8 @@
 
 namespace ringtail::ctl {
 
-// `timeout_s` 0: no limit. Of all that the program waits for together.
-std::unique_ptr<Api> make_http_api(const Url& url, double timeout_s);
+// `timeout_s` 0: no limit. Of all that the program waits for together. The ways are tried at each
+// call until one has led to a node, which gets all further calls.
+std::unique_ptr<Api> make_http_api(const Ways& ways, double timeout_s);
 
 }  // namespace ringtail::ctl

@@ -38,15 +38,17 @@ int main(int argc, char** argv) {
       line.value().options["node"] = std::move(node);
     }
   }
-  const auto url = ringtail::ctl::url_of(line.value(), environment("RINGTAILCTL_URL"),
-                                         ringtail::runtime::read_machine().short_host);
-  if (!url.ok()) {
-    fmt::print(stderr, "Error (argument validation): {}\n", url.status().text());
+  const auto ways = ringtail::ctl::ways_of(
+      line.value(), {environment("RINGTAILCTL_URL"), environment("RINGTAILCTL_DATA_DIR"),
+                     ringtail::runtime::read_machine().short_host});
+  if (!ways.ok()) {
+    fmt::print(stderr, "Error (argument validation): {}\n", ways.status().text());
     return kExitUsage;
   }
   const auto api =
-      ringtail::ctl::make_http_api(url.value(), line.value().timeout_s().value_or(kTimeoutS));
-  ringtail::ctl::NamedNode named(*api, line.value().value("node", ""));
+      ringtail::ctl::make_http_api(ways.value(), line.value().timeout_s().value_or(kTimeoutS));
+  ringtail::ctl::NamedNode named(*api, line.value().value("node", ""),
+                                 line.value().program.starts_with("rabbitmq"));
   const bool any = !line.value().has("node");
   Context context(line.value(), any ? *api : named, std::cin, std::cout, std::cerr);
   if (std::string file = environment("RABBITMQ_ENABLED_PLUGINS_FILE"); !file.empty()) {

@@ -79,6 +79,8 @@ std::string tool_manual() {
   text += ".SH COMMANDS OF RABBITMQ\\-PLUGINS\n" + items_of(kPluginsProgram);
   text += ".SH ENVIRONMENT\n";
   text += item("RINGTAILCTL_URL", "the management port where there is no --url.");
+  text +=
+      item("RINGTAILCTL_DATA_DIR", "the data directory where there is no --data-dir and no URL.");
   text += item("RABBITMQ_NODENAME", "the node that is meant where there is no --node.");
   text += item("RABBITMQ_ENABLED_PLUGINS_FILE", "where rabbitmq-plugins keeps what is enabled.");
   text += ".SH EXIT STATUS\n";

@@ -26,6 +26,14 @@ std::string name_in(const Reply& reply) {
   return node.is_string() ? node.get<std::string>() : "";
 }
 
+bool NamedNode::is_meant(std::string_view found) const {
+  const std::string_view before_at = found.substr(0, found.find('@'));
+  const bool whole = name_.find('@') != std::string::npos;
+  const std::string at_host(whole ? found.substr(before_at.size()) : "");
+  if (as_rabbitmq_ && before_at == "ringtail" && name_ == "rabbit" + at_host) return true;
+  return !found.empty() && name_ == std::string(before_at) + at_host;
+}
+
 Result<Reply> NamedNode::call(const Request& request) {
   if (met_) return api_.call(request);
   auto answered = ask_who(api_, request);
@@ -34,8 +42,7 @@ Result<Reply> NamedNode::call(const Request& request) {
   const Reply& reply = answered.value();
   if (!reply.good() && reply.status != 404) return answered;
   const std::string found = name_in(reply);
-  const bool whole = name_.find('@') != std::string::npos;
-  if (found.empty() || (whole ? found : found.substr(0, found.find('@'))) != name_) {
+  if (!is_meant(found)) {
     return Status{Code::kInvalid,
                   fmt::format("the node at {} is {}, not {}: name that one, or use --url", where(),
                               found.empty() ? "nameless" : found, name_)};

@@ -6,6 +6,8 @@
 #include <charconv>
 #include <string_view>
 
+#include "broker/runtime/machine.h"
+
 namespace ringtail::ctl {
 
 using runtime::Code;
@@ -101,6 +103,28 @@ Result<Url> url_of(const CommandLine& line, const std::string& preset,
   // By that name a node of this machine may not be reachable: it listens on loopback by default.
   if (host != own_host && !host.starts_with(own_host + ".")) url.host = host;
   return url;
+}
+
+Result<Ways> ways_of(const CommandLine& line, const Presets& presets) {
+  Ways ways;
+  if (line.has("data-dir")) {
+    if (line.has("url"))
+      return Status{Code::kInvalid, "--url and --data-dir each name a node: give one of them"};
+    ways.data_dirs = {{line.value("data-dir", "")}};
+    return ways;
+  }
+  auto url = url_of(line, presets.url, presets.own_host);
+  RT_TRY(url.status());
+  ways.url = std::move(url).value();
+  if (line.has("url") || !presets.url.empty()) return ways;
+  if (ways.url->host != Url().host) ways.foreign_node = line.value("node", "");
+  if (presets.data_dir.empty()) {
+    ways.data_dirs = {{runtime::kSystemDataDir}, {runtime::kCurrentDataDir, true}};
+  } else {
+    ways.data_dirs = {{presets.data_dir}};
+    if (ways.foreign_node.empty()) ways.url.reset();
+  }
+  return ways;
 }
 
 }  // namespace ringtail::ctl

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "broker/runtime/status.h"
 #include "tools/ctl/command_line.h"
@@ -26,5 +28,29 @@ runtime::Result<Url> parse_url(const std::string& text);
 // names, name@host, unless that is this machine: `own_host`, with or without a domain.
 runtime::Result<Url> url_of(const CommandLine& line, const std::string& preset,
                             const std::string& own_host);
+
+// What the environment says where the command line is silent; empty: nothing.
+struct Presets {
+  std::string url;       // RINGTAILCTL_URL
+  std::string data_dir;  // RINGTAILCTL_DATA_DIR
+  std::string own_host;
+};
+
+// The ways to a node, in the order in which they are tried.
+struct Ways {
+  struct Directory {
+    std::string path;
+    bool own_only = false;  // anybody may have put a socket there, to be told passwords
+  };
+  std::vector<Directory> data_dirs;  // for their local sockets
+  std::optional<Url> url;
+  // Not empty: a node that seems to be on another machine. A local socket counts only if the node
+  // behind it has this name.
+  std::string foreign_node;
+};
+
+// A URL or a directory that is named is the only way; otherwise the usual directories, then
+// url_of().
+runtime::Result<Ways> ways_of(const CommandLine& line, const Presets& presets);
 
 }  // namespace ringtail::ctl

@@ -1,0 +1,173 @@
+"""ringtailctl on the node's own machine: through the socket in the data directory, without a login,
+for root and the node's user and nobody else."""
+import json
+import resource
+import stat
+import subprocess
+import tempfile
+
+from lasting import wait_for
+from node import Node, free_port
+from raw import *
+
+CTL = os.path.abspath(os.path.join(os.environ.get('CONFORMANCE_BUILD', ''), 'ringtailctl'))
+HAVE = 'ringtail' if BINARY else 'no program'
+AS_ROOT = HAVE if os.geteuid() == 0 else 'only root can be somebody else'
+# A node of the package would be found first.
+ALONE = 'a node is installed' if os.path.exists('/var/lib/ringtail') else AS_ROOT
+NOBODY = 65534
+
+
+class Local:
+    """A data directory, and the nodes that were started on it."""
+
+    def __init__(self, name='ringtail-data'):
+        self._home = tempfile.TemporaryDirectory(prefix='ringtail-local-')
+        self.home = self._home.name
+        self.data = os.path.join(self.home, name)
+        self.socket = self.data + '/ctl.sock'
+        self.nodes = []
+
+    def spawn(self, *flags, config=''):
+        self.nodes.append(Node(BINARY, *flags, config=config, slow=SLOW, data_dir=self.data))
+        return self.nodes[-1]
+
+    def start(self, *flags, config=''):
+        node = self.spawn(*flags, config=config)
+        self.ctl('await_startup')
+        return node
+
+    def ctl(self, *words, code=0, named=True):
+        done = subprocess.run([CTL, '-s', *words], cwd=self.home, stdin=subprocess.DEVNULL,
+                              env={'RINGTAILCTL_DATA_DIR': self.data if named else ''},
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=20 * SLOW)
+        text = done.stdout.decode()
+        equal(done.returncode, code, 'exit code of %s, which printed %r' % (' '.join(words), text))
+        return text
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        for node in self.nodes:
+            node.__exit__()
+        self._home.cleanup()
+
+
+@case(only=HAVE)
+def the_operator_needs_no_user_no_permission_and_no_port():
+    with Local() as local:
+        local.start('--management-port', 'none', config='management.path_prefix = /broker\n')
+        local.ctl('delete_user', 'guest')
+        local.ctl('add_user', 'rmq-internal', 'secret')  # gets nothing by his name
+        local.ctl('add_vhost', 'shop')
+        equal(local.ctl('list_permissions', '-p', 'shop'), '', 'permissions')
+        with open(local.home + '/made.json', 'w', encoding='ascii') as file:
+            json.dump({'queues': [{'vhost': 'shop', 'name': 'q', 'durable': True}]}, file)
+        local.ctl('import_definitions', 'made.json')
+        local.ctl('purge_queue', '-p', 'shop', 'q')
+        local.ctl('delete_queue', '-p', 'shop', 'q')
+        local.ctl('authenticate_user', 'rmq-internal', 'secret')
+        local.ctl('authenticate_user', 'rmq-internal', 'wrong', code=65)
+        for command in ('node_health_check', 'check_port_connectivity', 'report', 'stop_app',
+                        'reset', 'ping', 'start_app'):
+            local.ctl(command)
+        equal(local.ctl('list_users'), 'guest\t[administrator]\n', 'users after the reset')
+
+
+@case(only=HAVE)
+def the_socket_follows_the_process_however_long_its_path():
+    with Local('d' * 200) as local:
+        node = local.start()
+        equal(stat.S_IMODE(os.stat(local.socket).st_mode), 0o600, 'mode')
+        node.process.kill()
+        node.process.wait()
+        assert local.socket + ': its node does not run any more' in local.ctl('ping', code=69)
+        node = local.start()
+        local.ctl('shutdown')
+        equal(node.process.wait(DEADLINE), 0, 'exit code')
+        assert not os.path.exists(local.socket), 'the socket is left'
+
+
+@case(only=HAVE)
+def a_second_process_does_not_take_the_directory_of_one_whose_app_is_stopped():
+    with Local() as local:
+        local.start()
+        local.ctl('stop_app')
+        second = local.spawn()
+        equal(second.process.wait(DEADLINE), 1, 'exit code')
+        assert 'is in use by another node' in second.log(), second.log()
+        local.ctl('start_app')
+
+
+@case(only=HAVE)
+def a_first_start_that_waits_can_be_asked_and_ended():
+    with Local() as local:
+        absent = '127.0.0.1:%d' % free_port()
+        node = local.spawn('--join', absent, '--node-name', 'late@127.0.0.1')
+        wait_for('no socket', lambda: 'ringtailctl on' in node.log())
+        local.ctl('ping')
+        local.ctl('check_running', code=69)
+        assert 'starting' in local.ctl('status', code=69)
+        local.ctl('stop_app')
+        assert 'reset it first' in local.ctl('join_cluster', absent, code=70)
+        local.ctl('shutdown')
+        equal(node.process.wait(DEADLINE), 0, 'exit code')
+
+
+@case(only=HAVE)
+def only_the_node_that_is_named_is_reached():
+    with Local() as local:
+        local.start('--node-name', 'ringtail@127.0.0.9', '--bind', '127.0.0.9')
+        local.ctl('-n', 'ringtail@127.0.0.9', 'check_port_connectivity')
+        assert 'not ringtail@127.0.0.8' in local.ctl('-n', 'ringtail@127.0.0.8', 'ping', code=69)
+        local.ctl('-n', 'rabbit', 'ping', code=64)
+        local.ctl('--script-name', 'rabbitmqctl', '-n', 'rabbit', 'ping')
+        local.ctl('--script-name', 'rabbitmqctl', '-n', 'hare', 'ping', code=64)
+        local.ctl('--data-dir', local.data, '--url', 'localhost', 'ping', code=64)
+
+
+@case(only=HAVE)
+def the_operator_gets_in_when_clients_have_taken_all_descriptors():
+    with Local() as local:
+        node = local.start()
+        most = len(os.listdir('/proc/%d/fd' % node.pid)) + 50
+        resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (most, most))
+        for _ in range(60):
+            dial(port=node.port)
+        wait_for('no warning', lambda: 'accepts nobody until there is room' in node.log())
+        local.ctl('-t', str(DEADLINE), 'list_connections')
+
+
+ASK = '''import socket, sys
+line = socket.socket(socket.AF_UNIX)
+line.connect(sys.argv[1])
+try:
+    line.sendall(b"GET /api/users HTTP/1.1\\r\\n\\r\\n")
+    print(line.recv(12).decode())
+except ConnectionError:
+    print()'''
+
+
+@case(only=AS_ROOT)
+def another_user_is_not_heard_whatever_the_mode_of_the_file():
+    with Local() as local:
+        local.start()
+        for path in (local.home, local.data, local.socket):
+            os.chmod(path, 0o777)
+        for user, answer in ((0, b'HTTP/1.1 200\n'), (NOBODY, b'\n')):
+            equal(subprocess.check_output(['/usr/bin/python3', '-c', ASK, local.socket], user=user,
+                                          cwd='/', timeout=DEADLINE), answer, 'answer to %d' % user)
+
+
+@case(only=ALONE)
+def the_current_directory_is_tried_unless_the_socket_is_anothers():
+    with Local() as local:
+        local.start('--node-name', 'ringtail@127.0.0.9')
+        local.ctl('ping', named=False)
+        os.chown(local.socket, NOBODY, NOBODY)
+        said = local.ctl('-n', 'ringtail@127.0.0.9', 'ping', named=False, code=69)
+        assert "another user's" in said, said
+
+
+run_cases()
