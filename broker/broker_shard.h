@@ -28,6 +28,7 @@
 #include "broker/runtime/net.h"
 #include "broker/runtime/shard.h"
 #include "broker/runtime/tls/tls_stream.h"
+#include "broker/tracer.h"
 #include "broker/traffic.h"
 #include "cluster/liveness.h"
 #include "cluster/metadata/service.h"
@@ -109,6 +110,7 @@ class BrokerShard : public runtime::Actor,
   RouteTable& routes() { return routes_; }
   AccessControl& access() { return access_; }
   RecentHistory& recent_history() { return recent_history_; }
+  Tracer& tracer() { return tracer_; }
   // For Routable::chance.
   std::uint64_t chance() { return chance_ += 0x9E3779B97F4A7C15ULL; }
   queue::QueueRegistry& queues() { return queues_; }
@@ -307,6 +309,7 @@ class BrokerShard : public runtime::Actor,
   ChannelCountTask channel_count_task_{*this};
   std::size_t refusals_held_ = 0;
   RecentHistory recent_history_;
+  Tracer tracer_{*this, shard_, store_};
   DeadLetters dead_letters_;
   queue::store::StoreShard stores_;
   queue::QueueRegistry queues_;

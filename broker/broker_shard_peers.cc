@@ -126,6 +126,7 @@ void BrokerShard::peer_changed(NodeId node, bool up) {
     if (!up) share_peers_alarm();
   }
   recent_history_.peer_changed(node, up);
+  tracer_.peer_changed(node, up);
   queue_calls_.peer_changed(node, up);
   departures_.peer_changed(node, up);
   if (up) {

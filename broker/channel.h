@@ -242,6 +242,7 @@ class Channel final : public runtime::Actor {
   bool reaches_queue(const Exchange& exchange, const Routable& message) const;
   std::optional<amqp::AmqpError> refuse_route(const queue::Message& message,
                                               const Delay& delay) const;
+  void trace_publish(const queue::Message& message);
   void distribute(const queue::MessageRef& message, bool mandatory);
   void enqueue(QueueLink& link, queue::MessageRef message, std::uint64_t sequence);
   void return_message(const queue::Message& message, amqp::ReplyCode code);
@@ -287,6 +288,7 @@ class Channel final : public runtime::Actor {
   void deliver(queue::Deliver& letter);
   void write_delivery(const Consumer& consumer, const queue::Delivery& delivery, std::uint64_t tag,
                       const amqp::Content& content);
+  void trace_delivery(const QueueLink& link, const queue::Message& message, bool redelivered);
   void write_counted_delivery(const Consumer& consumer, const queue::Delivery& delivery,
                               std::uint64_t tag);
   void deliver_one(QueueLink& link, queue::Delivery& delivery, std::uint32_t stamp);

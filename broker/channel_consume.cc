@@ -224,6 +224,9 @@ void Channel::deliver_one(QueueLink& link, queue::Delivery& delivery, std::uint3
       unacked_.add({tag, &link, delivery.token, consumer->id, stamp});
       ++link.unacked;
     }
+    if (broker_shard_.tracer().may_trace()) [[unlikely]] {
+      trace_delivery(link, message, delivery.redelivered);
+    }
     if (delivery.delivery_count == 0) [[likely]] {
       write_delivery(*consumer, delivery, tag, content_of(message));
     } else {
@@ -244,6 +247,13 @@ void Channel::write_delivery(const Consumer& consumer, const queue::Delivery& de
                                           .consumer_tag = consumer.tag,
                                           .route = delivery.message->route(),
                                           .content = content});
+}
+
+[[gnu::noinline]] void Channel::trace_delivery(const QueueLink& link, const queue::Message& message,
+                                               bool redelivered) {
+  Tracer& tracer = broker_shard_.tracer();
+  if (!tracer.traces(connection_.vhost())) return;
+  tracer.delivered({connection_, number_}, message, link.record->name, redelivered);
 }
 
 // Apart, so that other deliveries do not pay for the text.
@@ -368,6 +378,7 @@ void Channel::got(QueueLink& link, bool no_ack, queue::GetResult& result) {
     return;
   }
   count_delivery(link, no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet, result.redelivered);
+  if (broker_shard_.tracer().may_trace()) trace_delivery(link, *result.message, result.redelivered);
   const std::uint64_t tag = next_tag_++;
   if (!no_ack) {
     set_ack_timeout(link, result.consumer_timeout_ms);

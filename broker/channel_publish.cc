@@ -271,8 +271,19 @@ inline void Channel::count_publish(const queue::Message& message) {
   if (exchange != nullptr) exchange->count(connection_.now_ms(), targets_.size());
 }
 
+[[gnu::noinline]] void Channel::trace_publish(const queue::Message& message) {
+  Tracer& tracer = broker_shard_.tracer();
+  if (!tracer.traces(connection_.vhost())) return;
+  std::vector<std::string_view> queues;
+  for (const QueueLink* link : targets_) queues.emplace_back(link->record->name);
+  tracer.published({connection_, number_}, message, queues);
+}
+
 void Channel::distribute(const queue::MessageRef& message, bool mandatory) {
   count_publish(*message);
+  if (broker_shard_.tracer().may_trace()) [[unlikely]] {
+    trace_publish(*message);
+  }
   std::uint64_t sequence = 0;
   if (mode_ == Mode::kConfirm) {
     sequence = confirms_.open(static_cast<std::uint32_t>(targets_.size()));

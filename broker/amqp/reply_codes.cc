@@ -98,12 +98,7 @@ std::string made_utf8(std::string text) {
 std::string reply_text(const AmqpError& error) {
   std::string text = made_utf8(std::string(reply_code_name(error.code)) + " - " + error.text);
   if (text.size() <= runtime::kShortStringMax) return text;
-  std::size_t end = runtime::kShortStringMax - 3;
-  // Octets 10xxxxxx continue a character.
-  while ((static_cast<unsigned char>(text[end]) & 0xC0) == 0x80) --end;
-  text.resize(end);
-  text += "...";
-  return text;
+  return std::string(utf8_prefix(text, runtime::kShortStringMax - 3)) + "...";
 }
 
 }  // namespace ringtail::amqp

@@ -57,4 +57,11 @@ bool valid_utf8(std::string_view text) {
   return true;
 }
 
+std::string_view utf8_prefix(std::string_view text, std::size_t size_max) {
+  if (text.size() <= size_max) return text;
+  std::size_t end = size_max;
+  while (end > 0 && size_max - end < 3 && continues(static_cast<std::uint8_t>(text[end]))) --end;
+  return text.substr(0, end);
+}
+
 }  // namespace ringtail::amqp

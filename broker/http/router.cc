@@ -42,10 +42,7 @@ std::optional<Response> refuse_names(const std::vector<std::string>& parts) {
   for (const std::string& name : parts) {
     if (!amqp::valid_utf8(name)) return bad_request("a name has to be UTF-8");
     if (name.size() <= runtime::kShortStringMax) continue;
-    // Not in the middle of a character.
-    std::size_t shown = kShown;
-    while (shown > 0 && (static_cast<unsigned char>(name[shown]) & 0xC0) == 0x80) --shown;
-    return bad_request("the name '" + name.substr(0, shown) + "...' has " +
+    return bad_request("the name '" + std::string(amqp::utf8_prefix(name, kShown)) + "...' has " +
                        std::to_string(name.size()) + " bytes, it may have up to " +
                        std::to_string(runtime::kShortStringMax));
   }

@@ -46,7 +46,7 @@ Json vhost_json(const VhostRecord& vhost, const QueueTotals& totals, const Json&
   if (!vhost.default_queue_type.empty()) metadata["default_queue_type"] = type;
   Json json = {{"name", vhost.name},    {"description", vhost.description},
                {"tags", vhost.tags},    {"default_queue_type", type},
-               {"metadata", metadata},  {"tracing", false},
+               {"metadata", metadata},  {"tracing", vhost.tracing},
                {"cluster_state", state}};
   put_depth(json, totals);
   json["message_stats"] = message_stats_json(totals);
@@ -100,7 +100,8 @@ Response put_vhost(Call& call) {
   record.name = call.part(0);
   record.description = body.text("description", "");
   record.tags = body.words("tags");
-  body.boolean("tracing", false);
+  const VhostPtr present = find_vhost(call, record.name);
+  record.tracing = body.boolean("tracing", present != nullptr && present->tracing);
   for (const char* key : {"default_queue_type", "defaultqueuetype"}) {
     if (body.has(key)) record.default_queue_type = body.text(key, "");
   }
@@ -112,9 +113,8 @@ Response put_vhost(Call& call) {
   if (!body.ok()) return body.fault();
   std::size_t vhosts = 0;
   call.read([&](const View& view) { view.for_each_vhost([&](const auto&) { ++vhosts; }); });
-  const bool exists = find_vhost(call, record.name) != nullptr;
   const std::uint64_t most = call.config().vhost_max;
-  if (!exists && most != 0 && vhosts >= most) {
+  if (present == nullptr && most != 0 && vhosts >= most) {
     return bad_request("cannot create vhost '" + record.name + "': vhost_limit_exceeded");
   }
   const auto result = call.propose(PutVhost{record});

@@ -65,6 +65,7 @@ struct VhostRecord {
   std::vector<std::string> tags = {};
   std::string default_queue_type = {};  // "classic", "quorum"; empty: not set
   VhostLimits limits = {};
+  bool tracing = false;  // broker/tracer.h
 };
 
 enum class PasswordHashing : std::uint8_t { kSha256, kSha512, kMd5 };

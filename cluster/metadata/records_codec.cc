@@ -13,6 +13,7 @@ void encode(const VhostRecord& from, wire::Vhost& to) {
   to.set_description(from.description);
   for (const std::string& tag : from.tags) to.add_tags(tag);
   to.set_default_queue_type(from.default_queue_type);
+  to.set_tracing(from.tracing);
   if (from.limits.max_connections) to.set_max_connections(*from.limits.max_connections);
   if (from.limits.max_queues) to.set_max_queues(*from.limits.max_queues);
 }
@@ -209,6 +210,7 @@ VhostRecord decode(const wire::Vhost& from) {
   to.description = from.description();
   to.tags = {from.tags().begin(), from.tags().end()};
   to.default_queue_type = from.default_queue_type();
+  to.tracing = from.tracing();
   if (from.has_max_connections()) to.limits.max_connections = from.max_connections();
   if (from.has_max_queues()) to.limits.max_queues = from.max_queues();
   return to;

@@ -67,7 +67,6 @@ constexpr std::array kAbsent = {
     Absent{"shrink", kCopies},
     Absent{"stream_status", "there are no streams"},
     Absent{"suspend_listeners", kListeners},
-    Absent{"trace_on", "messages cannot be traced"},
     Absent{"update_cluster_nodes", "reset the node, then join_cluster"},
 };
 

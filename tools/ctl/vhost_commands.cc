@@ -23,7 +23,8 @@ Json metadata_of(const CommandLine& line) {
 
 // The broker gives all permissions in a new vhost to the user that makes it over HTTP. RabbitMQ's
 // tools give none: what the user did not have before is taken away again.
-int put_vhost(Context& context, const std::string& vhost, const Json& body) {
+int put_vhost(Context& context, const std::string& vhost, const Json& body,
+              std::string_view result = {}) {
   int code = kExitOk;
   Json who;
   if (!context.get({"whoami"}, who, code)) return code;
@@ -34,7 +35,7 @@ int put_vhost(Context& context, const std::string& vhost, const Json& body) {
   if (!context.send({"PUT", path_of({"vhosts", vhost}), json_line(body)}, reply, code)) return code;
   if (!reply.good()) return context.refused(reply);
   if (before.status == 404 && !context.send({"DELETE", permissions}, reply, code)) return code;
-  return context.done();
+  return result.empty() ? context.done() : context.done(result);
 }
 
 int add_vhost(Context& context) {
@@ -44,7 +45,8 @@ int add_vhost(Context& context) {
 }
 
 // What is not named stays.
-int change_vhost(Context& context, const std::string& vhost, const Json& changes) {
+int change_vhost(Context& context, const std::string& vhost, const Json& changes,
+                 std::string_view result = {}) {
   Json present;
   int code = kExitOk;
   if (!context.vhost_exists(vhost, code)) return code;
@@ -57,7 +59,7 @@ int change_vhost(Context& context, const std::string& vhost, const Json& changes
     member = member->is_string() ? std::next(member) : body.erase(member);
   }
   body.update(changes);
-  return put_vhost(context, vhost, body);
+  return put_vhost(context, vhost, body, result);
 }
 
 int update_vhost_metadata(Context& context) {
@@ -86,14 +88,16 @@ int restart_vhost(Context& context) {
       fmt::format("Vhost '{}' is already running on node '{}'", vhost, context.node()));
 }
 
-// Nothing is ever traced.
-int trace_off(Context& context) {
+int set_tracing(Context& context, bool on) {
   const std::string vhost = context.line.vhost();
-  context.banner(fmt::format("Stopping tracing for vhost \"{}\" ...", vhost));
-  int code = kExitOk;
-  if (!context.vhost_exists(vhost, code)) return code;
-  return context.done(fmt::format("Trace disabled for vhost {}", vhost));
+  context.banner(
+      fmt::format("{} tracing for vhost \"{}\" ...", on ? "Starting" : "Stopping", vhost));
+  return change_vhost(context, vhost, {{"tracing", on}},
+                      fmt::format("Trace {} for vhost {}", on ? "enabled" : "disabled", vhost));
 }
+
+int trace_on(Context& context) { return set_tracing(context, true); }
+int trace_off(Context& context) { return set_tracing(context, false); }
 
 int delete_vhost(Context& context) {
   const std::string& vhost = context.argument(0);
@@ -222,9 +226,11 @@ std::span<const Command> vhost_commands() {
               "vhost", set_vhost_limits},
       Command{kGroup, "set_vhost_tags", "<vhost> <tag> [...]", "Replaces a virtual host's tags", 1,
               kAnyNumber, "", set_vhost_tags},
-      Command{kGroup, "trace_off", "[--vhost <vhost>]",
-              "Does nothing: messages are not traced, and trace_on is refused", 0, 0, "vhost",
-              trace_off},
+      Command{kGroup, "trace_off", "[--vhost <vhost>]", "Ends what trace_on has begun", 0, 0,
+              "vhost", trace_off},
+      Command{kGroup, "trace_on", "[--vhost <vhost>]",
+              "Copies what is published and delivered to amq.rabbitmq.trace, on all nodes", 0, 0,
+              "vhost", trace_on},
       Command{kGroup, "update_vhost_metadata",
               "<vhost> [--description <text>] [--tags <tag>,<tag>] [--default-queue-type <type>]",
               "Changes what is known of a virtual host; the rest stays", 1, 1,
