@@ -134,8 +134,13 @@ spec:
             - {name: http, containerPort: 15672}
             - {name: metrics, containerPort: 15692}
             - {name: cluster, containerPort: 25672}
-          # There is no liveness probe: a node that cannot go on ends by itself, and one that waits
-          # for others, or reads long queues, would only have to begin again.
+          # For a process that hangs. One that waits for others, or reads long queues, answers.
+          livenessProbe:
+            exec: {command: [ringtailctl, --quiet, ping]}
+            periodSeconds: 30
+            timeoutSeconds: 20
+            failureThreshold: 6
+          # The port is open while the node takes clients.
           readinessProbe:
             tcpSocket: {port: amqp}
             periodSeconds: 5
@@ -146,7 +151,6 @@ spec:
                   - bash
                   - -c
                   - |
-                    export RINGTAILCTL_URL="$RABBITMQ_DEFAULT_USER:$RABBITMQ_DEFAULT_PASS@127.0.0.1"
                     ringtailctl await_online_synchronized_mirror --timeout 300
                     ringtailctl drain
           resources:
