@@ -223,6 +223,7 @@ void Node::reload_certificate() {
   });
   shards_.back().call([this](Shard&) { control_->reload_certificate(); });
   if (http_server_ != nullptr) http_server_->reload_certificate();
+  if (metrics_server_ != nullptr) metrics_server_->reload_certificate();
 }
 
 Status Node::serve_http() {
@@ -244,7 +245,7 @@ Status Node::serve_http() {
       add_listener("clustering", name);
     }
   });
-  if (config_.http.metrics_enabled) serve_metrics(facts);
+  if (config_.http.metrics_enabled || config_.http.metrics_tls_port != 0) serve_metrics(facts);
   history_ = std::make_unique<http::TrafficHistory>(gateway_, config_);
   RT_TRY(history_->start());
   facts.history = history_.get();

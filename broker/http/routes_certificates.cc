@@ -67,6 +67,7 @@ std::pair<Json, Json> troubles(const runtime::TlsConfig& config, std::int64_t un
 // Null: it speaks no TLS to clients.
 const runtime::TlsConfig* tls_of(Call& call, const ListenerFact& listener) {
   if (listener.protocol == "amqp/ssl") return &call.config().tls;
+  if (listener.protocol == "https/prometheus") return &call.config().http.metrics_tls;
   return listener.protocol == "https" ? &call.config().http.tls : nullptr;
 }
 

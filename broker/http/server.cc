@@ -191,12 +191,14 @@ struct HttpServer::Impl {
     const char* protocol;
     const char* name;          // for the log
     Certificate* certificate;  // null: in the clear
+    std::string address;       // empty: those of `bind`
   };
 
   Impl(Gateway& shards_gateway, const runtime::Config& node_config)
       : gateway(shards_gateway), config(node_config) {}
 
   Status listen();
+  Status listen_for_metrics();
   Status listen(Port wanted);
   Status start_threads();
   void work_loop();
@@ -213,27 +215,40 @@ struct HttpServer::Impl {
   std::unique_ptr<PeerDesk> desk;  // null: the node is in no cluster at present
   std::vector<Door> doors;
   Certificate certificate{config.http.tls};
+  Certificate metrics_certificate{config.http.metrics_tls};
   WaitingRoom room;
   std::vector<std::thread> threads;
 };
 
 Status HttpServer::Impl::listen() {
-  if (of_metrics) {
-    return listen({config.http.metrics_port, "http/prometheus", "metrics", nullptr});
-  }
+  if (of_metrics) return listen_for_metrics();
   if (config.management_enabled) {
-    RT_TRY(listen({config.management_port, "http", "HTTP", nullptr}));
+    RT_TRY(listen({config.management_port, "http", "HTTP", nullptr, config.http.address}));
   }
   if (config.http.tls_port == 0) return {};
   RT_TRY(certificate.load());
-  return listen({config.http.tls_port, "https", "HTTP over TLS", &certificate});
+  return listen(
+      {config.http.tls_port, "https", "HTTP over TLS", &certificate, config.http.tls_address});
 }
 
-// On every address of the configuration; with port 0 all share the one that the first has got.
+Status HttpServer::Impl::listen_for_metrics() {
+  const runtime::HttpConfig& http = config.http;
+  if (http.metrics_enabled) {
+    RT_TRY(
+        listen({http.metrics_port, "http/prometheus", "metrics", nullptr, http.metrics_address}));
+  }
+  if (http.metrics_tls_port == 0) return {};
+  RT_TRY(metrics_certificate.load());
+  return listen({http.metrics_tls_port, "https/prometheus", "metrics over TLS",
+                 &metrics_certificate, http.metrics_tls_address});
+}
+
+// With port 0 all addresses share the one that the first has got.
 Status HttpServer::Impl::listen(Port wanted) {
   const std::size_t before = doors.size();
   Status skipped;
-  for (const std::string& address : config.bind) {
+  const auto addresses = wanted.address.empty() ? config.bind : std::vector{wanted.address};
+  for (const std::string& address : addresses) {
     auto listening = ListenSocket::open(address, wanted.port);
     if (listening.ok()) {
       wanted.port = listening.value().port();
@@ -349,6 +364,9 @@ std::uint16_t HttpServer::first_port() const {
   return impl_->doors.empty() ? 0 : impl_->doors.front().listening.port();
 }
 
-void HttpServer::reload_certificate() { impl_->certificate.reload(); }
+void HttpServer::reload_certificate() {
+  impl_->certificate.reload();
+  impl_->metrics_certificate.reload();
+}
 
 }  // namespace ringtail::broker::http

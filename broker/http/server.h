@@ -19,14 +19,14 @@ class HttpServer {
   HttpServer(Gateway& gateway, const runtime::Config& config);
   ~HttpServer();
 
-  // Answers other nodes. Opens a listener on every address of config.bind, if there is to be one,
+  // Answers other nodes. Opens the listeners that the configuration asks for, if there are any,
   // then serves. `facts` are completed with
   // them. A port in use is kBusy; as with AMQP, a missing ::1 is passed over.
   runtime::Status start(NodeFacts facts);
   // The same while the node's app is stopped: app_control.h alone, for these users. Without any no
   // port is opened, since nobody could log in there: the LocalDoor is left.
   runtime::Status start_stopped(NodeFacts facts, std::vector<Call::UserPtr> users);
-  // The metrics alone, on config.http.metrics_port.
+  // The metrics alone, on config.http.metrics_port and metrics_tls_port.
   runtime::Status start_metrics(NodeFacts facts);
   // Closes the listeners, ends what is going on and waits for the threads. Requests that are being
   // worked on get their answers, so the shards must still run. Idempotent.

@@ -55,16 +55,23 @@ struct TlsConfig {
 
 // The management interface beside its plain port, and the metrics.
 struct HttpConfig {
-  std::uint16_t tls_port = 0;  // management.ssl.port, on every address of `bind`; 0: off
+  std::uint16_t tls_port = 0;  // management.ssl.port; 0: off
   TlsConfig tls = {.keys = "management.ssl"};
   // Of pages elsewhere that a browser lets read answers; "*" is any. Empty: none.
   std::vector<std::string> cors_origins = {};
   std::uint32_t cors_max_age_s = 1800;
   std::string path_prefix = {};  // in front of every path: "/broker"; empty: none
-  // Prometheus asks here, on every address of `bind`; 0: any free port.
+  // Prometheus asks here; 0: any free port.
   std::uint16_t metrics_port = 15692;
   bool metrics_enabled = true;
-  bool metrics_per_object = false;  // /metrics has a sample for each queue, not their sum
+  bool metrics_per_object = false;     // /metrics has a sample for each queue, not their sum
+  std::uint16_t metrics_tls_port = 0;  // prometheus.ssl.port; 0: off
+  TlsConfig metrics_tls = {.keys = "prometheus.ssl"};
+  // The one numeric address of each of the four listeners; empty: every address of `bind`.
+  std::string address = {};
+  std::string tls_address = {};
+  std::string metrics_address = {};
+  std::string metrics_tls_address = {};
 };
 
 struct ClusterConfig {

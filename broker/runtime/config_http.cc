@@ -8,7 +8,6 @@ namespace ringtail::runtime {
 
 namespace {
 
-constexpr std::string_view kTlsPrefix = "management.ssl.";
 constexpr std::uint64_t kAgeLargest = 86400;
 
 // "none" opens none; kept apart from 0, which is any free port.
@@ -22,23 +21,18 @@ std::string apply_http_port(bool& enabled, std::uint16_t& target, std::string_vi
   return {};
 }
 
+template <std::string HttpConfig::*Address>
 std::string apply_http_address(ConfigDraft& draft, std::string_view value) {
-  std::string address;
-  if (!parse_numeric_address(value, address)) return "is not a numeric address";
-  const auto& bind = draft.config.bind;
-  if (std::find(bind.begin(), bind.end(), address) == bind.end()) {
-    draft.config.warnings.push_back("HTTP does not listen on " + address +
-                                    " alone, but on the addresses of bind, as AMQP does");
-  }
-  return {};
+  return parse_numeric_address(value, draft.config.http.*Address) ? "" : "is not a numeric address";
 }
 
+template <std::uint16_t HttpConfig::*Port>
 std::string apply_tls_port(ConfigDraft& draft, std::string_view value) {
   std::uint64_t port = 0;
   if (value != "none" && (!parse_whole_number(value, port) || port > 65535)) {
     return "is not a port (1 to 65535; 0 or none opens none)";
   }
-  draft.config.http.tls_port = static_cast<std::uint16_t>(port);
+  draft.config.http.*Port = static_cast<std::uint16_t>(port);
   return {};
 }
 
@@ -74,6 +68,18 @@ std::string apply_path_prefix(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
+Status check_https_files(std::uint16_t port, const TlsConfig& tls) {
+  if (port == 0) return {};
+  const auto needs = [keys = std::string(tls.keys)](const char* what, const char* key) {
+    return Status(Code::kInvalid, keys + ".port needs " + what + ": " + keys + '.' + key);
+  };
+  if (tls.cert_file.empty()) return needs("a certificate", "certfile");
+  if (tls.key_file.empty()) return needs("its key", "keyfile");
+  if (tls.verify_peer && tls.ca_file.empty())
+    return needs("the authorities to trust", "cacertfile");
+  return {};
+}
+
 struct HttpKey {
   std::string_view key;
   ApplyValue apply;
@@ -82,15 +88,17 @@ struct HttpKey {
 constexpr std::array kHttpKeys = {
     HttpKey{"management.tcp.port", apply_management_port},
     HttpKey{"management.listener.port", apply_management_port},
-    HttpKey{"management.tcp.ip", apply_http_address},
-    HttpKey{"management.listener.ip", apply_http_address},
+    HttpKey{"management.tcp.ip", apply_http_address<&HttpConfig::address>},
+    HttpKey{"management.listener.ip", apply_http_address<&HttpConfig::address>},
     HttpKey{"management.listener.ssl", apply_old_tls},
-    HttpKey{"management.ssl.port", apply_tls_port},
-    HttpKey{"management.ssl.ip", apply_http_address},
+    HttpKey{"management.ssl.port", apply_tls_port<&HttpConfig::tls_port>},
+    HttpKey{"management.ssl.ip", apply_http_address<&HttpConfig::tls_address>},
     HttpKey{"management.cors.max_age", apply_cors_age},
     HttpKey{"management.path_prefix", apply_path_prefix},
     HttpKey{"prometheus.tcp.port", apply_metrics_port},
-    HttpKey{"prometheus.tcp.ip", apply_http_address},
+    HttpKey{"prometheus.tcp.ip", apply_http_address<&HttpConfig::metrics_address>},
+    HttpKey{"prometheus.ssl.port", apply_tls_port<&HttpConfig::metrics_tls_port>},
+    HttpKey{"prometheus.ssl.ip", apply_http_address<&HttpConfig::metrics_tls_address>},
     HttpKey{"prometheus.return_per_object_metrics", apply_per_object},
 };
 
@@ -108,8 +116,11 @@ bool apply_http_key(ConfigDraft& draft, std::string_view key, std::string_view v
     draft.config.http.cors_origins.emplace_back(value);
     return true;
   }
-  const std::string_view name = name_behind(key, kTlsPrefix);
-  return !name.empty() && apply_tls_option(draft.config.http.tls, name, value, rule);
+  for (TlsConfig* tls : {&draft.config.http.tls, &draft.config.http.metrics_tls}) {
+    const std::string_view name = name_behind(key, std::string(tls->keys) + '.');
+    if (!name.empty()) return apply_tls_option(*tls, name, value, rule);
+  }
+  return false;
 }
 
 std::string apply_management_port(ConfigDraft& draft, std::string_view value) {
@@ -121,16 +132,8 @@ std::string apply_metrics_port(ConfigDraft& draft, std::string_view value) {
 }
 
 Status http_done(const HttpConfig& http) {
-  if (http.tls_port == 0) return {};
-  const auto needs = [](const std::string& missing) {
-    return Status(Code::kInvalid, "management.ssl.port needs " + missing);
-  };
-  if (http.tls.cert_file.empty()) return needs("a certificate: management.ssl.certfile");
-  if (http.tls.key_file.empty()) return needs("its key: management.ssl.keyfile");
-  if (http.tls.verify_peer && http.tls.ca_file.empty()) {
-    return needs("the authorities to trust: management.ssl.cacertfile");
-  }
-  return {};
+  RT_TRY(check_https_files(http.tls_port, http.tls));
+  return check_https_files(http.metrics_tls_port, http.metrics_tls);
 }
 
 }  // namespace ringtail::runtime

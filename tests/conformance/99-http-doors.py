@@ -8,6 +8,7 @@ import http.client
 import json
 import os
 import signal
+import socket
 import ssl
 import subprocess
 import tempfile
@@ -45,13 +46,14 @@ class Doors(Node):
                                                   config)))
         self.url = self.management_url()
 
-    def over_tls(self, name):
+    def over_tls(self, name, port=None):
         """A connection that takes the present certificate alone, for that name."""
+        port = port or self.tls_port
         trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         trust.load_verify_locations(path('cert.pem'))
-        connection = http.client.HTTPSConnection('127.0.0.1', self.tls_port, context=trust,
+        connection = http.client.HTTPSConnection('127.0.0.1', port, context=trust,
                                                  timeout=DEADLINE * 2)
-        connection.sock = trust.wrap_socket(dial(port=self.tls_port).socket, server_hostname=name)
+        connection.sock = trust.wrap_socket(dial(port=port).socket, server_hostname=name)
         return connection
 
     def in_the_clear(self):
@@ -64,6 +66,35 @@ def ask(connection, method, target, body=None, **headers):
         name.replace('_', '-'): value for name, value in headers.items()}})
     answer = connection.getresponse()
     return answer.status, answer.headers, answer.read()
+
+
+@case(only=HAVE)
+def each_listener_keeps_to_the_address_that_it_was_told():
+    config = ('management.ssl.ip = 127.0.0.2\nmanagement.tcp.ip = 127.0.0.1\n'
+              'prometheus.tcp.ip = 127.0.0.3\n')
+    with Doors(config) as node:
+        listeners = json.loads(ask(node.in_the_clear(), 'GET', '/api/overview')[2])['listeners']
+        listeners = [one for one in listeners if one['protocol'].startswith('http')]
+        equal(sorted((one['protocol'], one['ip_address']) for one in listeners),
+              [('http', '127.0.0.1'), ('http/prometheus', '127.0.0.3'), ('https', '127.0.0.2')],
+              'listeners')
+        for one in listeners:
+            for address in (one['ip_address'], '127.0.0.4'):
+                with socket.socket() as probe:
+                    equal(probe.connect_ex((address, one['port'])) == 0,
+                          address == one['ip_address'], '%s at %s' % (one['protocol'], address))
+
+
+@case(only=HAVE)
+def metrics_are_served_over_tls():
+    port = free_port()
+    with Doors('prometheus.ssl.port = %d\nprometheus.ssl.certfile = %s\n'
+               'prometheus.ssl.keyfile = %s\n' % (port, path('cert.pem'), path('key.pem'))) as node:
+        connection = node.over_tls('first.example', port)
+        assert b'rabbitmq_identity_info{' in ask(connection, 'GET', '/metrics')[2]
+        equal(ask(connection, 'GET', '/api/overview')[0], 404, 'the API on that port')
+        check = ask(node.in_the_clear(), 'GET', '/api/health/checks/certificate-expiration/1/years')
+        assert port in [one['port'] for one in json.loads(check[2])['expired']], check
 
 
 @case(only=HAVE)

@@ -39,8 +39,7 @@ TEST_CASE("the ports of HTTP and of the metrics") {
     CHECK_FALSE(config_of(key + " = none").http.metrics_enabled);
   }
   for (const std::string key : {"management.tcp.ip", "prometheus.tcp.ip"}) {
-    CHECK(config_of(key + " = 127.0.0.1").warnings.empty());
-    CHECK(config_of(key + " = 0.0.0.0").warnings.size() == 1);
+    CHECK(config_of(key + " = 0.0.0.0").warnings.empty());
     CHECK(error_of(key + " = host").find("numeric address") != std::string::npos);
   }
 }
@@ -58,6 +57,8 @@ TEST_CASE("TLS of the management interface needs its files") {
   CHECK(error_of(port + cert).find("needs its key") != std::string::npos);
   CHECK(error_of(port + cert + key + "management.ssl.verify = verify_peer\n")
             .find("management.ssl.cacertfile") != std::string::npos);
+  CHECK(error_of("prometheus.ssl.port = 15691\n" + cert + key).find("prometheus.ssl.certfile") !=
+        std::string::npos);
   CHECK(error_of("management.listener.ssl = true").find("management.ssl.port") !=
         std::string::npos);
 }
