@@ -188,10 +188,6 @@ void BrokerShard::user_removed(const cluster::metadata::UserRecord& record) {
                     fmt::format("user '{}' is deleted", record.name));
 }
 
-void BrokerShard::for_each_connection(const std::function<void(Connection&)>& visit) {
-  for (auto& [id, connection] : connections_) visit(*connection);
-}
-
 std::uint64_t BrokerShard::visit_connections(std::uint64_t after, std::size_t limit,
                                              const std::function<void(Connection&)>& visit) {
   auto next = connections_.upper_bound(after);

@@ -198,8 +198,7 @@ class BrokerShard : public runtime::Actor,
   void remove_reply_consumer(const std::string& name) { reply_consumers_.erase(name); }
 
   // For listings: the connections of this shard by age. `visit` must not end one.
-  void for_each_connection(const std::function<void(Connection&)>& visit);
-  // The same in portions: up to `limit` of those behind `after`; the last one visited, or 0 when
+  // In portions: up to `limit` of those behind `after`; the last one visited, or 0 when
   // there is no more.
   std::uint64_t visit_connections(std::uint64_t after, std::size_t limit,
                                   const std::function<void(Connection&)>& visit);

@@ -1,6 +1,7 @@
 #include "broker/http/binding_rows.h"
 
 #include "broker/http/limits.h"
+#include "broker/http/queue_rows.h"
 
 namespace ringtail::broker::http {
 
@@ -36,9 +37,7 @@ void add_in_portions(Call& call, Bindings& bindings, Portion portion) {
 Bindings bindings_from(Call& call, const std::string& vhost, const std::string& source) {
   Bindings bindings;
   if (source.empty()) {
-    call.read([&](const View& view) {
-      view.for_each_queue_of(vhost, [&](const auto& queue) { add_implied(*queue, bindings); });
-    });
+    for (const auto& queue : queue_records(call, vhost)) add_implied(*queue, bindings);
     return bindings;
   }
   add_in_portions(call, bindings, [&](const View& view, std::size_t skip, const auto& visit) {

@@ -7,6 +7,7 @@
 #include "broker/gzip.h"
 #include "broker/http/limits.h"
 #include "broker/http/listing.h"
+#include "broker/http/pace.h"
 
 namespace ringtail::broker::http {
 
@@ -170,6 +171,7 @@ std::vector<QueueAnswer> Call::inspect_queues(const std::vector<QueuePtr>& queue
   unreached.node_down = true;
   std::vector<QueueAnswer> answers;
   answers.reserve(queues.size());
+  Pace pace(kLetterCost);
   while (answers.size() < queues.size() && !failed()) {
     struct Batch {
       std::vector<QueuePtr> queues;
@@ -178,7 +180,7 @@ std::vector<QueueAnswer> Call::inspect_queues(const std::vector<QueuePtr>& queue
     };
     const auto batch = std::make_shared<Batch>();
     const auto from = queues.begin() + static_cast<std::ptrdiff_t>(answers.size());
-    const std::size_t size = std::min(kQuestionsAtATime, queues.size() - answers.size());
+    const std::size_t size = std::min(pace.portion(), queues.size() - answers.size());
     batch->queues.assign(from, from + static_cast<std::ptrdiff_t>(size));
     batch->answers.resize(size);
     batch->open = size;

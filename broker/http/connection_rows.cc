@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 
 #include "broker/broker_shard.h"
 #include "broker/channel.h"
 #include "broker/connection.h"
+#include "broker/http/pace.h"
 #include "broker/http/shapes.h"
 
 namespace ringtail::broker::http {
@@ -34,20 +36,38 @@ Json connection_details(const ConnectionInfo& info) {
 
 }  // namespace
 
+void for_each_connection(Call& call, const std::function<void(Connection&)>& visit) {
+  for (std::uint16_t shard = 0; shard < call.gateway().shards(); ++shard) {
+    Pace pace(kFiguresCost);
+    std::uint64_t at = 0;
+    do {
+      const std::size_t portion = pace.portion();
+      call.on_shard(runtime::ShardId{shard},
+                    [&](BrokerShard& there) { at = there.visit_connections(at, portion, visit); });
+    } while (at != 0 && !call.failed());
+  }
+}
+
+std::deque<ConnectionRow> all_connection_rows(
+    Call& call, bool with_channels, const std::function<bool(const ConnectionInfo&)>& wanted) {
+  std::deque<ConnectionRow> rows;  // grows without moving what it has
+  for_each_connection(call, [&](Connection& connection) {
+    // RabbitMQ shows a connection once it has a user and a vhost.
+    if (connection.vhost().empty()) return;
+    ConnectionRow row{connection.info(), {}};
+    if (!wanted(row.info)) return;
+    if (with_channels) row.channels = connection.channel_infos();
+    rows.push_back(std::move(row));
+  });
+  return rows;
+}
+
 std::vector<ConnectionRow> connection_rows(
     Call& call, bool with_channels, const std::function<bool(const ConnectionInfo&)>& wanted) {
-  std::vector<ConnectionRow> rows;
-  call.on_every_shard([&](BrokerShard& shard) {
-    shard.for_each_connection([&](Connection& connection) {
-      ConnectionRow row{connection.info(), {}};
-      // RabbitMQ shows a connection once it has a user and a vhost.
-      if (row.info.vhost.empty()) return;
-      if (!call.is_monitor() && row.info.user != call.user().name) return;
-      if (wanted && !wanted(row.info)) return;
-      if (with_channels) row.channels = connection.channel_infos();
-      rows.push_back(std::move(row));
-    });
+  auto seen = all_connection_rows(call, with_channels, [&](const ConnectionInfo& info) {
+    return (call.is_monitor() || info.user == call.user().name) && (!wanted || wanted(info));
   });
+  std::vector<ConnectionRow> rows(std::move_iterator(seen.begin()), std::move_iterator(seen.end()));
   std::sort(rows.begin(), rows.end(), [](const ConnectionRow& a, const ConnectionRow& b) {
     return a.info.name != b.info.name ? a.info.name < b.info.name : a.info.id < b.info.id;
   });

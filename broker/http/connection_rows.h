@@ -1,6 +1,7 @@
 // Connections, channels and consumers as lists need them: copies taken on the connections' shards.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <string>
 #include <vector>
@@ -8,6 +9,10 @@
 #include "broker/connection_info.h"
 #include "broker/http/call.h"
 #include "broker/json_table.h"
+
+namespace ringtail::broker {
+class Connection;
+}
 
 namespace ringtail::broker::http {
 
@@ -21,6 +26,11 @@ struct ConnectionRow {
 std::vector<ConnectionRow> connection_rows(
     Call& call, bool with_channels,
     const std::function<bool(const ConnectionInfo&)>& wanted = nullptr);
+// The same whoever asks, in no order.
+std::deque<ConnectionRow> all_connection_rows(
+    Call& call, bool with_channels, const std::function<bool(const ConnectionInfo&)>& wanted);
+// Every connection of this node, on its shard's thread, a few in each trip. `visit` ends none.
+void for_each_connection(Call& call, const std::function<void(Connection&)>& visit);
 
 Json connection_json(Call& call, const ConnectionInfo& info);
 Json channel_json(Call& call, const ConnectionInfo& connection, const ChannelInfo& channel);

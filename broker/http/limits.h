@@ -41,11 +41,9 @@ inline constexpr std::size_t kPeerQuestionsMax = 256;
 inline constexpr std::size_t kPeerAnswerMax = 512 * 1024 * 1024;
 // A request for messages gets no more once it has so much of them.
 inline constexpr std::size_t kGotBytesMax = 64 * 1024 * 1024;
-// Queues, bindings or connections that are read in one go on a shard: a few hundred microseconds.
+// Exchanges or bindings that are read in one go on a shard: a few hundred microseconds.
 inline constexpr std::size_t kPortion = 2000;
 // Proposals of one import that are on their way at a time: they travel and are written together.
 inline constexpr std::size_t kProposalsAtATime = 1024;
-// The same of questions to queues of other nodes, for a list.
-inline constexpr std::size_t kQuestionsAtATime = 1024;
 
 }  // namespace ringtail::broker::http

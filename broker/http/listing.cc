@@ -84,7 +84,12 @@ void sort_rows(const Listing& listing, const std::vector<std::string>& path, boo
   };
   std::vector<Keyed> keyed;
   keyed.reserve(rows.size());
+  const bool by_name = listing.name && path.size() == 1 && path[0] == "name";
   for (const std::size_t row : rows) {
+    if (by_name) {
+      keyed.push_back({row, Json(listing.name(row))});
+      continue;
+    }
     const Json object = listing.row(row);
     const Json* value = at_path(object, path);
     keyed.push_back({row, value == nullptr ? Json() : *value});
@@ -172,6 +177,7 @@ Response page_response(const Listing& listing, const Columns& columns, const Pag
   }
   const std::size_t from = (page.number - 1) * page.size;
   const std::size_t to = std::min(from + page.size, rows.size());
+  if (listing.page_chosen) listing.page_chosen(std::span(rows).subspan(from, to - from));
   Response response;
   response.body =
       fmt::format(R"({{"filtered_count":{},"item_count":{},"items":{},"page":{},"page_count":{},)"
@@ -220,6 +226,11 @@ Response named_list_response(const Request& request, const std::vector<Json>& ro
   listing.pages = true;
   listing.name = [&rows](std::size_t row) { return name_of(rows[row]); };
   return list_response(request, listing);
+}
+
+bool wants_page_by_name(const Request& request) {
+  const std::string_view sort = request.parameter("sort");
+  return !request.parameter("page").empty() && (sort.empty() || sort == "name");
 }
 
 bool is_list_parameter(std::string_view name) {

@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,8 @@ struct Listing {
   // Whether it may be cut into pages, and what the name filter of a page looks at.
   bool pages = false;
   std::function<std::string_view(std::size_t row)> name;
+  // If it is set: told the rows of a page before they are made to be shown.
+  std::function<void(std::span<const std::size_t> rows)> page_chosen;
 };
 
 // The parameters columns, sort, sort_reverse and, where the list has them, name, use_regex, page
@@ -33,6 +36,8 @@ Response list_response(const Request& request, const std::vector<Json>& rows);
 Response named_list_response(const Request& request, const std::vector<Json>& rows);
 // The member of that name; empty: none.
 std::string_view name_of(const Json& row);
+// Whether it is for one page, which the names of the rows are enough to choose.
+bool wants_page_by_name(const Request& request);
 // Whether a parameter of this name is for the functions here alone.
 bool is_list_parameter(std::string_view name);
 

@@ -7,6 +7,7 @@
 #include "broker/connection.h"
 #include "broker/disk_monitor.h"
 #include "broker/http/cluster_nodes.h"
+#include "broker/http/connection_rows.h"
 
 namespace ringtail::broker::http {
 
@@ -86,22 +87,14 @@ std::vector<QueueSample> sample_queues(Call& call) {
 
 std::vector<ConnectionSample> sample_connections(Call& call, bool names) {
   std::vector<ConnectionSample> samples;
-  for (std::uint16_t shard = 0; shard < call.gateway().shards(); ++shard) {
-    std::uint64_t at = 0;
-    do {
-      const bool there = call.on_shard(runtime::ShardId{shard}, [&](BrokerShard& broker_shard) {
-        at = broker_shard.visit_connections(at, kFiguresPortion, [&](Connection& connection) {
-          if (!connection.is_open()) return;
-          ConnectionSample& sample = samples.emplace_back();
-          if (names) sample.name = connection.name();
-          if (names) sample.vhost = connection.vhost();
-          sample.figures = connection.figures();
-          sample.channels = connection.channel_figures();
-        });
-      });
-      if (!there) return samples;
-    } while (at != 0);
-  }
+  for_each_connection(call, [&](Connection& connection) {
+    if (!connection.is_open()) return;
+    ConnectionSample& sample = samples.emplace_back();
+    if (names) sample.name = connection.name();
+    if (names) sample.vhost = connection.vhost();
+    sample.figures = connection.figures();
+    sample.channels = connection.channel_figures();
+  });
   return samples;
 }
 

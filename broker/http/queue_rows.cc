@@ -1,11 +1,12 @@
 #include "broker/http/queue_rows.h"
 
 #include <algorithm>
-#include <set>
+#include <iterator>
 #include <tuple>
 
 #include "broker/broker_shard.h"
 #include "broker/http/cluster_nodes.h"
+#include "broker/http/pace.h"
 #include "broker/http/shapes.h"
 
 namespace ringtail::broker::http {
@@ -18,10 +19,7 @@ using runtime::ShardId;
 
 namespace {
 
-using Visit = std::function<void(queue::QueueProcess&)>;
-
-// Mirrored queues that this node serves, as far as they were visited.
-using Served = std::set<Qid>;
+using RecordPtr = std::shared_ptr<const QueueRecord>;
 
 // What a restart has found of a mirrored queue is none of its master.
 bool serves(const queue::QueueProcess& queue, runtime::NodeId node) {
@@ -29,64 +27,25 @@ bool serves(const queue::QueueProcess& queue, runtime::NodeId node) {
   return record.view == nullptr || (record.home == node && !record.view->vacant());
 }
 
-Served for_each_process(Call& call, const Visit& visit) {
-  Served served;
-  for (std::uint16_t shard = 0; shard < call.gateway().shards(); ++shard) {
-    Qid at{0};
-    do {
-      if (!call.on_shard(ShardId{shard}, [&](BrokerShard& broker_shard) {
-            const runtime::NodeId node = broker_shard.shard().node();
-            at = broker_shard.queues().visit_some(at, kFiguresPortion,
-                                                  [&](queue::QueueProcess& queue) {
-                                                    if (!serves(queue, node)) return;
-                                                    if (queue.record().view != nullptr)
-                                                      served.insert(queue.record().qid);
-                                                    visit(queue);
-                                                  });
-          })) {
-        return served;
-      }
-    } while (at != Qid{0});
-  }
-  return served;
-}
-
-using RecordPtr = std::shared_ptr<const QueueRecord>;
-
-// Only the metadata knows them here: those of other nodes, and mirrored ones that nobody serves at
-// the moment; a vhost at a time. A node that is alone has none.
-void for_each_far_queue(Call& call, const std::vector<std::string>& vhosts, const Served& served,
-                        const std::function<void(const RecordPtr&)>& visit) {
-  if (ClusterNodes(call).alone()) return;
-  for (const std::string& vhost : vhosts) {
+// In no order. The long list grows here, not on the shard.
+std::vector<RecordPtr> records_in(Call& call, const std::vector<std::string>& vhosts) {
+  std::vector<RecordPtr> records;
+  std::vector<RecordPtr> some;
+  Pace pace(kRecordCost);
+  std::size_t place = 0;
+  for (auto vhost = vhosts.begin(); vhost != vhosts.end() && !call.failed();) {
+    const std::size_t portion = pace.portion();
     call.on_shard(ShardId{0}, [&](BrokerShard& shard) {
-      shard.view().for_each_queue_of(vhost, [&](const RecordPtr& record) {
-        const bool here = record->view == nullptr ? record->home == shard.shard().node()
-                                                  : served.contains(record->qid);
-        if (!here) visit(record);
-      });
+      while (vhost != vhosts.end() && some.size() < portion) {
+        place = shard.view().visit_some_queues(*vhost, place, portion - some.size(),
+                                               [&](const RecordPtr& one) { some.push_back(one); });
+        if (place == 0) ++vhost;
+      }
     });
+    std::move(some.begin(), some.end(), std::back_inserter(records));
+    some.clear();
   }
-}
-
-// How much those hold that somebody leads; of the others it is not known.
-std::vector<QueueAnswer> figures_of(Call& call, const std::vector<RecordPtr>& queues) {
-  std::vector<RecordPtr> led;
-  for (const RecordPtr& record : queues) {
-    if (record->view == nullptr || !record->view->vacant()) led.push_back(record);
-  }
-  std::vector<QueueAnswer> found = call.inspect_queues(led);
-  std::vector<QueueAnswer> answers;
-  answers.reserve(queues.size());
-  auto next = found.begin();
-  for (const RecordPtr& record : queues) {
-    if (record->view == nullptr || !record->view->vacant()) {
-      answers.push_back(std::move(*next++));
-    } else {
-      answers.emplace_back().node_down = true;
-    }
-  }
-  return answers;
+  return records;
 }
 
 std::vector<std::string> all_vhosts(Call& call) {
@@ -97,20 +56,35 @@ std::vector<std::string> all_vhosts(Call& call) {
   return names;
 }
 
-void add_far_rows(Call& call, const std::vector<std::string>& vhosts, const Served& served,
-                  bool figures, std::vector<QueueRow>& rows) {
-  std::vector<RecordPtr> far;
-  for_each_far_queue(call, vhosts, served, [&](const RecordPtr& record) { far.push_back(record); });
-  std::vector<QueueAnswer> answers;
-  if (figures) answers = figures_of(call, far);
-  for (std::size_t i = 0; i < far.size(); ++i) {
-    QueueRow row{std::move(far[i])};
-    row.known = figures && answers[i].answer == queue::Answer::kOk;
-    if (row.known) row.stats = answers[i].stats;
-    // It went while it was asked.
-    const bool gone = figures && !row.known && !answers[i].node_down &&
-                      answers[i].answer == queue::Answer::kNotFound;
-    if (!gone) rows.push_back(std::move(row));
+// Of those that the shard serves.
+void read_near_figures(Call& call, ShardId shard, std::span<QueueRow* const> rows) {
+  Pace pace(kFiguresCost);
+  while (!rows.empty() && !call.failed()) {
+    const auto some = rows.first(std::min(pace.portion(), rows.size()));
+    call.on_shard(shard, [&](BrokerShard& there) {
+      for (QueueRow* row : some) {
+        const queue::QueueProcess* queue = there.queues().find(row->record->qid);
+        row->known = queue != nullptr && serves(*queue, there.shard().node());
+        if (row->known) row->stats = queue->stats();
+      }
+    });
+    rows = rows.subspan(some.size());
+  }
+}
+
+// Of those that have none yet: they live elsewhere, or are about to serve here.
+void ask_for_figures(Call& call, std::span<QueueRow* const> rows) {
+  std::vector<RecordPtr> asked;
+  for (const QueueRow* row : rows) {
+    if (!row->known) asked.push_back(row->record);
+  }
+  const std::vector<QueueAnswer> answers = call.inspect_queues(asked);
+  auto answer = answers.begin();
+  for (QueueRow* row : rows) {
+    if (row->known) continue;
+    row->known = answer->answer == queue::Answer::kOk;
+    row->gone = answer->answer == queue::Answer::kNotFound && !answer->node_down;
+    row->stats = (answer++)->stats;
   }
 }
 
@@ -118,15 +92,41 @@ void add_far_rows(Call& call, const std::vector<std::string>& vhosts, const Serv
 
 void for_each_queue(Call& call,
                     const std::function<void(const QueueRecord&, const QueueStats&)>& visit) {
-  for_each_process(call, [&](queue::QueueProcess& queue) {
-    if (!queue.record().delays) visit(queue.record(), queue.stats());
+  for_each_queue_row(call, [&](const QueueRow& row) {
+    if (!row.record->delays) visit(*row.record, row.stats);
   });
 }
 
 void for_each_queue_row(Call& call, const std::function<void(QueueRow)>& visit) {
-  for_each_process(call, [&](queue::QueueProcess& queue) {
-    visit({queue.shared_record(), queue.stats()});
-  });
+  std::vector<QueueRow> some;
+  for (std::uint16_t shard = 0; shard < call.gateway().shards(); ++shard) {
+    Pace pace(kFiguresCost);
+    Qid at{0};
+    do {
+      const std::size_t portion = pace.portion();
+      some.reserve(portion);
+      call.on_shard(ShardId{shard}, [&](BrokerShard& there) {
+        at = there.queues().visit_some(at, portion, [&](queue::QueueProcess& queue) {
+          if (!serves(queue, there.shard().node())) return;
+          some.push_back({.record = queue.shared_record(), .stats = queue.stats(), .known = true});
+        });
+      });
+      for (QueueRow& row : some) visit(std::move(row));
+      some.clear();
+    } while (at != Qid{0} && !call.failed());
+  }
+}
+
+void read_figures(Call& call, std::span<QueueRow* const> rows) {
+  const runtime::NodeId own = ClusterNodes(call).own().id;
+  std::vector<std::vector<QueueRow*>> by_shard(call.gateway().shards());
+  for (QueueRow* row : rows) {
+    if (row->record->home == own) by_shard[call.nearest_shard(*row->record).value].push_back(row);
+  }
+  for (std::uint16_t shard = 0; shard < by_shard.size(); ++shard) {
+    read_near_figures(call, ShardId{shard}, by_shard[shard]);
+  }
+  ask_for_figures(call, rows);
 }
 
 std::vector<std::string> visible_vhosts(Call& call) {
@@ -139,32 +139,22 @@ std::vector<std::string> visible_vhosts(Call& call) {
   return names;
 }
 
-std::vector<QueueRow> queue_rows(Call& call, std::string_view vhost, bool figures) {
-  std::vector<std::string> names = visible_vhosts(call);
+std::vector<QueueRow> queue_rows(Call& call, std::string_view vhost) {
   // Of one vhost: its route has looked whether the user may.
-  if (!vhost.empty()) names = {std::string(vhost)};
-  const std::set<std::string_view> visible(names.begin(), names.end());
+  std::vector<RecordPtr> records =
+      records_in(call, vhost.empty() ? visible_vhosts(call) : std::vector{std::string(vhost)});
+  std::sort(records.begin(), records.end(), [](const RecordPtr& a, const RecordPtr& b) {
+    return std::tie(a->vhost, a->name) < std::tie(b->vhost, b->name);
+  });
   std::vector<QueueRow> rows;
-  const Served served = for_each_process(call, [&](queue::QueueProcess& queue) {
-    const QueueRecord& record = queue.record();
-    if (visible.contains(record.vhost)) rows.push_back({queue.shared_record(), queue.stats()});
-  });
-  add_far_rows(call, names, served, figures, rows);
-  std::sort(rows.begin(), rows.end(), [](const QueueRow& a, const QueueRow& b) {
-    return std::tie(a.record->vhost, a.record->name) < std::tie(b.record->vhost, b.record->name);
-  });
+  rows.reserve(records.size());
+  for (RecordPtr& record : records) rows.push_back({std::move(record)});
   return rows;
 }
 
 std::vector<RecordPtr> queue_records(Call& call, std::string_view vhost) {
-  std::vector<RecordPtr> records;
-  const Served served = for_each_process(call, [&](queue::QueueProcess& queue) {
-    if (vhost.empty() || queue.record().vhost == vhost) records.push_back(queue.shared_record());
-  });
-  const std::vector<std::string> vhosts =
-      vhost.empty() ? all_vhosts(call) : std::vector<std::string>{std::string(vhost)};
-  for_each_far_queue(call, vhosts, served,
-                     [&](const RecordPtr& record) { records.push_back(record); });
+  std::vector<RecordPtr> records =
+      records_in(call, vhost.empty() ? all_vhosts(call) : std::vector{std::string(vhost)});
   std::sort(records.begin(), records.end(), [](const auto& a, const auto& b) {
     return std::tie(a->vhost, a->qid.value) < std::tie(b->vhost, b->qid.value);
   });

@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <span>
 #include <string_view>
 #include <vector>
 
@@ -13,28 +14,27 @@
 
 namespace ringtail::broker::http {
 
-// Queues or connections whose figures are read in one go: they are all over the memory, so that one
-// takes a microsecond, for which publishers wait.
-inline constexpr std::size_t kFiguresPortion = 250;
-
 struct QueueRow {
   std::shared_ptr<const cluster::metadata::QueueRecord> record;
   queue::QueueStats stats = {};
   // The queue's node has been heard; otherwise the figures are not known.
-  bool known = true;
+  bool known = false;
+  bool gone = false;  // it went while it was asked
 };
 
 // Those of this node that clients use, for sums: what waits in queues that delay is none's to
-// consume, and counted by its exchange. Calls `visit` on the shards' threads, one after the other.
+// consume, and counted by its exchange. Calls `visit` on the caller's thread.
 void for_each_queue(Call& call, const std::function<void(const cluster::metadata::QueueRecord&,
                                                          const queue::QueueStats&)>& visit);
 
 // All of this node.
 void for_each_queue_row(Call& call, const std::function<void(QueueRow)>& visit);
 
-// Those that the user may see, of one vhost (empty: of all), by vhost and name; of all nodes. With
-// `figures` queues of other nodes are asked for theirs.
-std::vector<QueueRow> queue_rows(Call& call, std::string_view vhost, bool figures);
+// Those that the user may see, of one vhost (empty: of all) and all nodes, by vhost and name;
+// without figures.
+std::vector<QueueRow> queue_rows(Call& call, std::string_view vhost);
+// Gives them their figures, as far as their nodes answer.
+void read_figures(Call& call, std::span<QueueRow* const> rows);
 // Whoever asks; of one vhost (empty: of all) and all nodes, by vhost and age.
 std::vector<std::shared_ptr<const cluster::metadata::QueueRecord>> queue_records(
     Call& call, std::string_view vhost);

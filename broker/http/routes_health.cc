@@ -6,6 +6,7 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
+#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes.h"
 
@@ -114,19 +115,17 @@ bool is_critical(const QueueRecord& queue, const ClusterNodes& nodes) {
 
 Json critical_queues(Call& call, const ClusterNodes& nodes, bool quorum) {
   Json queues = Json::array();
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
-    shard.view().for_each_queue([&](const std::shared_ptr<const QueueRecord>& record) {
-      if (record->view == nullptr || record->view->vacant()) return;
-      if (record->home != shard.shard().node()) return;
-      if ((record->options.type == cluster::metadata::QueueType::kQuorum) != quorum) return;
-      if (!is_critical(*record, nodes)) return;
-      queues.push_back(
-          {{"readable_name", "queue '" + record->name + "' in vhost '" + record->vhost + "'"},
-           {"name", record->name},
-           {"virtual_host", record->vhost},
-           {"type", quorum ? "quorum" : "classic"}});
-    });
-  });
+  for (const auto& record : queue_records(call, "")) {
+    if (record->view == nullptr || record->view->vacant()) continue;
+    if (record->home != nodes.own().id) continue;
+    if ((record->options.type == cluster::metadata::QueueType::kQuorum) != quorum) continue;
+    if (!is_critical(*record, nodes)) continue;
+    queues.push_back(
+        {{"readable_name", "queue '" + record->name + "' in vhost '" + record->vhost + "'"},
+         {"name", record->name},
+         {"virtual_host", record->vhost},
+         {"type", quorum ? "quorum" : "classic"}});
+  }
   return queues;
 }
 

@@ -108,7 +108,7 @@ Response overview(Call& call) {
     const TrafficHistory* const history = call.facts().history;
     const std::vector<HistoryPoint> past =
         history == nullptr ? std::vector<HistoryPoint>() : history->points();
-    put_history(json, call.request(), read_point(call), past);
+    put_history(json, call.request(), read_point(call, totals.in_queues), past);
     json["node"] = call.config().node_name;
     json["listeners"] = listeners_json(call);
     json["contexts"] = contexts_json(call);

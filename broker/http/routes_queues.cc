@@ -2,6 +2,7 @@
 #include <fmt/chrono.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <utility>
 
@@ -166,9 +167,20 @@ Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row) {
 }
 
 Response queues_response(Call& call, const std::string& vhost) {
-  const std::vector<QueueRow> rows = queue_rows(call, vhost, wants_figures(call));
-  const ClusterNodes nodes(call);
+  std::vector<QueueRow> rows = queue_rows(call, vhost);
+  std::vector<QueueRow*> wanted;
   Listing listing;
+  if (wants_figures(call) && wants_page_by_name(call.request())) {
+    listing.page_chosen = [&](std::span<const std::size_t> page) {
+      for (const std::size_t row : page) wanted.push_back(&rows[row]);
+      read_figures(call, wanted);
+    };
+  } else if (wants_figures(call)) {
+    for (QueueRow& row : rows) wanted.push_back(&row);
+    read_figures(call, wanted);
+    std::erase_if(rows, [](const QueueRow& row) { return row.gone; });
+  }
+  const ClusterNodes nodes(call);
   listing.count = rows.size();
   listing.pages = true;
   listing.row = [&](std::size_t row) { return queue_json(call, nodes, rows[row]); };
@@ -213,17 +225,15 @@ void put_active(Call& call, const QueueRecord& queue, Json& json) {
 // The consumers that are connected here.
 Json consumers_here(Call& call, const QueueRecord& queue) {
   Json consumers = Json::array();
-  call.on_every_shard([&](BrokerShard& shard) {
-    shard.for_each_connection([&](Connection& connection) {
-      if (connection.vhost() != queue.vhost) return;
-      for (const ChannelInfo& channel : connection.channel_infos()) {
-        for (const ChannelInfo::Consumer& consumer : channel.consumers) {
-          if (consumer.queue != queue.name) continue;
-          consumers.push_back(consumer_json(call, connection.info(), channel, consumer));
-        }
+  const auto in_vhost = [&](const ConnectionInfo& info) { return info.vhost == queue.vhost; };
+  for (const ConnectionRow& row : all_connection_rows(call, true, in_vhost)) {
+    for (const ChannelInfo& channel : row.channels) {
+      for (const ChannelInfo::Consumer& consumer : channel.consumers) {
+        if (consumer.queue == queue.name)
+          consumers.push_back(consumer_json(call, row.info, channel, consumer));
       }
-    });
-  });
+    }
+  }
   return consumers;
 }
 
@@ -267,36 +277,13 @@ void put_users(const QueueRecord& queue, Json users, Json& json) {
   json["consumer_details"] = std::move(users["consumer_details"]);
 }
 
-// How much the queue holds; nothing, while its node is not reached. False: it is gone.
-bool look_at(Call& call, QueueRow& row) {
-  if (row.record->view != nullptr && row.record->view->vacant()) {
-    row.known = false;
-    return true;
-  }
-  bool here = true;
-  bool found = false;
-  call.on_shard(call.nearest_shard(*row.record), [&](BrokerShard& shard) {
-    here = row.record->home == shard.shard().node();
-    const auto* process = shard.queues().find(row.record->qid);
-    found = process != nullptr;
-    if (found) row.stats = process->stats();
-  });
-  // Of a mirrored one that is about to serve here it is asked, as if it were elsewhere.
-  if (here && (found || row.record->view == nullptr)) return found;
-  QueueQuestion question;
-  question.what = QueueQuestion::What::kInspect;
-  const QueueAnswer answer = call.ask_queue(*row.record, question);
-  row.stats = answer.stats;
-  row.known = answer.answer == queue::Answer::kOk;
-  return answer.answer != queue::Answer::kNotFound || answer.node_down;
-}
-
 Response get_queue(Call& call) {
   const auto queue = find(call);
   if (queue == nullptr) return not_found();
   if (call.for_peer()) return json_response(users_here(call, *queue));
   QueueRow row{queue};
-  if (!look_at(call, row)) return not_found();
+  read_figures(call, std::array{&row});
+  if (row.gone) return not_found();
   Json json = queue_json(call, ClusterNodes(call), row);
   put_users(*queue, users_of(call, *queue, row.stats.consumers), json);
   json["incoming"] = Json::array();

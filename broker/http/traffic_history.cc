@@ -117,7 +117,7 @@ void put_samples(Json& details, const std::vector<const HistoryPoint*>& points, 
 
 }  // namespace
 
-HistoryPoint read_point(Call& call) {
+HistoryPoint read_point(Call& call, const QueueTotals& in_queues) {
   HistoryPoint point;
   Traffic traffic;
   call.on_every_shard([&](BrokerShard& shard) { traffic.add(shard.traffic()); });
@@ -130,10 +130,8 @@ HistoryPoint read_point(Call& call) {
         traffic.queues_deleted}) {
     point.totals[at++] = total;
   }
-  for_each_queue(call, [&](const auto&, const queue::QueueStats& stats) {
-    point.totals[kReadyAt] += stats.messages_ready;
-    point.totals[kReadyAt + 1] += stats.messages_unacknowledged;
-  });
+  point.totals[kReadyAt] = in_queues.ready;
+  point.totals[kReadyAt + 1] = in_queues.unacknowledged;
   if (!call.failed()) point.at_ms = wall_ms();
   return point;
 }
@@ -215,7 +213,10 @@ void TrafficHistory::work() {
     lock.unlock();
     const Request nobody;
     Call call(nobody, gateway_, facts_);
-    HistoryPoint point = read_point(call);
+    QueueTotals in_queues;
+    for_each_queue(call,
+                   [&](const auto&, const queue::QueueStats& stats) { in_queues.add(stats); });
+    HistoryPoint point = read_point(call, in_queues);
     lock.lock();
     if (point.at_ms == 0) continue;
     point.at_ms = due;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/http/call.h"
+#include "broker/http/queue_rows.h"
 #include "broker/json_table.h"
 #include "queue/message_counts.h"
 
@@ -55,7 +56,7 @@ class TrafficHistory {
 };
 
 // How they stand now; at_ms is 0 where a shard did not answer.
-HistoryPoint read_point(Call& call);
+HistoryPoint read_point(Call& call, const QueueTotals& in_queues);
 
 // Sets message_stats, churn_rates and queue_totals of an overview: as they are now, how fast they
 // change, and the samples that the request asks for (msg_rates_age and msg_rates_incr, lengths_age

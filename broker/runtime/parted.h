@@ -34,6 +34,8 @@ class Parted {
   void for_each_part(const Visit& visit) const {
     for (const Table& part : parts_) visit(part);
   }
+  std::size_t parts() const { return parts_.size(); }
+  const Table& part(std::size_t index) const { return parts_[index]; }
   bool empty() const {
     for (const Table& part : parts_) {
       if (!part.empty()) return false;
@@ -111,6 +113,13 @@ class NameMap {
     parts_.for_each_part([&visit](const Table& part) {
       for (const auto& [name, thing] : part) visit(*thing);
     });
+  }
+  // The same of one part, the first being 0. Returns the next one; 0: there is no more.
+  template <typename Visit>
+  std::size_t visit_part(std::size_t index, const Visit& visit) const {
+    if (index >= parts_.parts()) return 0;
+    for (const auto& [name, thing] : parts_.part(index)) visit(*thing);
+    return (index + 1) % parts_.parts();
   }
 
  private:

@@ -168,15 +168,19 @@ void Store::for_each_exchange(
   for (const ExchangeEntry* entry : exchanges) visit(entry->record);
 }
 
-void Store::for_each_queue_of(
-    std::string_view vhost,
+std::size_t Store::visit_some_queues(
+    std::string_view vhost, std::size_t place, std::size_t limit,
     const std::function<void(const std::shared_ptr<const QueueRecord>&)>& visit) const {
   const Vhost* where = state_->vhost(vhost);
-  if (where == nullptr) return;
-  std::vector<const QueueEntry*> queues;
-  append_entries(where->queues, queues);
-  sort_by_age(queues);
-  for (const QueueEntry* entry : queues) visit(entry->record);
+  if (where == nullptr) return 0;
+  std::size_t visited = 0;
+  do {
+    place = where->queues.visit_part(place, [&](const QueueEntry& entry) {
+      visit(entry.record);
+      ++visited;
+    });
+  } while (place != 0 && visited < limit);
+  return place;
 }
 
 void Store::for_each_binding(std::string_view vhost,

@@ -100,9 +100,12 @@ class Store final : public View {
   void for_each_exchange(std::string_view vhost,
                          const std::function<void(const std::shared_ptr<const ExchangeRecord>&)>&
                              visit) const override;
-  void for_each_queue_of(
-      std::string_view vhost,
-      const std::function<void(const std::shared_ptr<const QueueRecord>&)>& visit) const override;
+  // For lists that are read in portions: about `limit` queues in no order (all, where they are a
+  // few thousand at most), from a place on that is 0 at first. Returns the next place; 0: no more.
+  // A queue that is there from the first call to the last is visited once.
+  std::size_t visit_some_queues(
+      std::string_view vhost, std::size_t place, std::size_t limit,
+      const std::function<void(const std::shared_ptr<const QueueRecord>&)>& visit) const;
   void for_each_binding(std::string_view vhost,
                         const std::function<void(const BindingRecord&)>& visit) const override;
   std::size_t visit_bindings_from(

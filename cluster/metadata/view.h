@@ -95,9 +95,6 @@ class View {
   virtual void for_each_exchange(
       std::string_view vhost,
       const std::function<void(const std::shared_ptr<const ExchangeRecord>&)>& visit) const = 0;
-  virtual void for_each_queue_of(
-      std::string_view vhost,
-      const std::function<void(const std::shared_ptr<const QueueRecord>&)>& visit) const = 0;
   // The implied bindings of the default exchange are not among them.
   virtual void for_each_binding(std::string_view vhost,
                                 const std::function<void(const BindingRecord&)>& visit) const = 0;

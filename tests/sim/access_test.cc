@@ -474,7 +474,7 @@ TEST_CASE("an operator ends a connection, others go on") {
   REQUIRE(sim.opened(other));
   std::uint64_t first = 0;
   sim.node.run_on_shard(0, [&] {
-    sim.node.shard(0).for_each_connection([&](broker::Connection& connection) {
+    sim.node.shard(0).visit_connections(0, SIZE_MAX, [&](broker::Connection& connection) {
       if (first == 0) first = connection.id();
     });
     const broker::ConnectionInfo info = sim.node.shard(0).connection(first)->info();

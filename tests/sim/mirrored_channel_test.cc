@@ -662,7 +662,8 @@ TEST_CASE("a channel that ends in the turn of the news is owed the same") {
   const auto life = sim.shard().view().node(kOne)->life;
   sim.node.run_on_shard(0, [&] {
     sim.shard().metadata().store().apply(cluster::metadata::NodeDown{.node = kOne, .life = life});
-    sim.shard().for_each_connection([](broker::Connection& one) { one.close_forced("enough"); });
+    sim.shard().visit_connections(0, SIZE_MAX,
+                                  [](broker::Connection& one) { one.close_forced("enough"); });
   });
   sim.settle();
   sim.take<ChannelGone>(kOne, queue::kChannelGone);

@@ -103,7 +103,9 @@ Definitions read_all(const Store& store, const std::string& vhost) {
   Definitions definitions;
   definitions.read_heads(store, vhost);
   for (const auto& one : definitions.vhosts) {
-    store.for_each_queue_of(one->name, [&](const auto& queue) { definitions.add_queue(queue); });
+    store.for_each_queue([&](const auto& queue) {
+      if (queue->vhost == one->name) definitions.add_queue(queue);
+    });
     store.for_each_binding(one->name, [&](const auto& it) { definitions.bindings.push_back(it); });
   }
   return definitions;

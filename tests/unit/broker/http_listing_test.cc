@@ -1,6 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "broker/http/listing.h"
+#include "broker/http/pace.h"
 
 namespace http_listing_test {
 
@@ -141,6 +142,32 @@ TEST_CASE("pages that are not there") {
   CHECK(fault("page=1&page_size=-1").find("page size -1") != std::string::npos);
   CHECK(fault("page=9223372036854775807").find("page_out_of_range") != std::string::npos);
   CHECK(fault("page=1&use_regex=true&name=(").find("bad_request") != std::string::npos);
+}
+
+TEST_CASE("a page that is sorted by name makes its own rows alone, and names them first") {
+  const Rows rows(100);
+  Listing listing = rows.listing();
+  std::vector<std::size_t> chosen;
+  listing.page_chosen = [&](std::span<const std::size_t> page) {
+    CHECK(rows.rows_made == 0);
+    chosen.assign(page.begin(), page.end());
+  };
+  Request request;
+  REQUIRE(http::read_target("/?page=2&page_size=2&sort=name&sort_reverse=true", request));
+  CHECK(http::list_response(request, listing).status == 200);
+  CHECK(chosen == std::vector<std::size_t>{97, 96});
+  CHECK(rows.rows_made == 2);
+}
+
+TEST_CASE("portions grow, up to a limit, only while a shard is slow to come round") {
+  http::Pace pace(std::chrono::microseconds(1));
+  std::chrono::steady_clock::time_point now;
+  const auto after_us = [&](int us) { return pace.portion(now += std::chrono::microseconds(us)); };
+  CHECK(after_us(0) == 50);
+  CHECK(after_us(3000) == 50);
+  CHECK(after_us(90'000) == 300);
+  CHECK(after_us(90'000) == 1000);
+  CHECK(after_us(100) == 50);
 }
 
 }  // namespace http_listing_test
