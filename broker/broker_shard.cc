@@ -181,6 +181,7 @@ void BrokerShard::close_connections(const std::function<bool(const Connection&)>
 void BrokerShard::vhost_removed(const cluster::metadata::VhostRecord& record) {
   close_connections([&](const Connection& one) { return one.vhost() == record.name; },
                     fmt::format("vhost '{}' is deleted", record.name));
+  vhost_traffic_.erase(record.name);
 }
 
 void BrokerShard::user_removed(const cluster::metadata::UserRecord& record) {
@@ -373,6 +374,7 @@ bool BrokerShard::add_inner(std::unique_ptr<runtime::Stream> stream, const std::
 void BrokerShard::connection_ended(Connection& connection) {
   const auto found = connections_.find(connection.id());
   if (found == connections_.end()) return;
+  connection.report_traffic();
   ended_.push_back(std::move(found->second));
   connections_.erase(found);
   shard_.flush_batches_at_turn_end(bury_task_);

@@ -185,6 +185,12 @@ class BrokerShard : public runtime::Actor,
 
   // What its clients do.
   Traffic& traffic() { return traffic_; }
+  // By vhost, as far as it was reported (Connection::report_traffic()).
+  const std::map<std::string, VhostTraffic>& vhost_traffic() const { return vhost_traffic_; }
+  // Null: there is no such vhost.
+  VhostTraffic* traffic_of(const std::string& vhost) {
+    return store_.has_vhost(vhost) ? &vhost_traffic_[vhost] : nullptr;
+  }
 
   // Unique in the life of the node, never 0.
   std::uint64_t next_connection_id();
@@ -301,6 +307,7 @@ class BrokerShard : public runtime::Actor,
   cluster::metadata::Service metadata_;
   cluster::metadata::Store& store_;
   Traffic traffic_;
+  std::map<std::string, VhostTraffic> vhost_traffic_;
   RouteTable routes_;
   AccessControl access_;
   std::unique_ptr<ConnectionRegistry> registry_;  // on shard 0

@@ -52,6 +52,8 @@ class Channel final : public runtime::Actor {
   std::uint16_t number() const { return number_; }
   ChannelInfo info() const;
   ChannelFigures figures() const;
+  // Its part of Connection::report_traffic().
+  VhostTraffic::PerSecond report_traffic();
 
   // A frame for this channel. May end the channel (through Connection::channel_failed).
   void handle_frame(const amqp::Frame& frame);

@@ -64,6 +64,9 @@ class Connection final : public runtime::StreamEvents, public runtime::Actor {
   // In the order of their numbers.
   std::vector<ChannelInfo> channel_infos() const;
   std::vector<ChannelFigures> channel_figures() const;
+  // Adds to its vhost's totals what it and its channels have done since the last time; returns how
+  // fast they are at it.
+  VhostTraffic::PerSecond report_traffic();
   // "peer:port -> host:port".
   std::string name() const;
 
@@ -249,6 +252,7 @@ class Connection final : public runtime::StreamEvents, public runtime::Actor {
   std::uint64_t send_octets_ = 0;
   std::uint64_t send_count_ = 0;
   runtime::Rates<2> octet_rates_;  // received, sent
+  runtime::Rates<2>::Totals octets_reported_{};
   std::uint64_t now_ms_ = 0;
 
   std::string user_;

@@ -141,6 +141,7 @@ Connection::Farewell Connection::bury_channel(std::unique_ptr<Channel> channel,
   std::erase(credit_channels_, channel.get());
   count_channels(-1);
   Channel::Notices notices = channel->end_and_notify(address_, farewell);
+  channel->report_traffic();
   ended_channels_.push_back(std::move(channel));
   shard_.flush_batches_at_turn_end(bury_task_);
   return {notices.awaited, 0, std::move(notices.remote)};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <utility>
 
 #include "broker/amqp/field_table.h"
 #include "broker/channel.h"
@@ -104,6 +105,40 @@ std::vector<ChannelInfo> Connection::channel_infos() const {
     if (slot.channel) out.push_back(slot.channel->info());
   }
   return out;
+}
+
+VhostTraffic::PerSecond Connection::report_traffic() {
+  VhostTraffic::PerSecond rates{};
+  VhostTraffic* const vhost = broker_shard_.traffic_of(vhost_);
+  if (vhost == nullptr) return rates;
+  const runtime::Rates<2>::Totals octets = {recv_octets_, send_octets_};
+  const auto octet_rates = octet_rates_.per_second(shard_.env().clock().monotonic_ms(), octets);
+  for (std::size_t way = 0; way < octets.size(); ++way) {
+    vhost->totals[VhostTraffic::kReceived + way] += octets[way] - octets_reported_[way];
+    rates[VhostTraffic::kReceived + way] = octet_rates[way];
+  }
+  octets_reported_ = octets;
+  for (const auto& [number, slot] : channels_) {
+    if (!slot.channel) continue;
+    const VhostTraffic::PerSecond more = slot.channel->report_traffic();
+    for (std::size_t i = 0; i < VhostTraffic::kEvents; ++i) rates[i] += more[i];
+  }
+  return rates;
+}
+
+VhostTraffic::PerSecond Channel::report_traffic() {
+  VhostTraffic::PerSecond rates{};
+  if (traffic_ == nullptr) return rates;
+  VhostTraffic* const vhost = broker_shard_.traffic_of(connection_.vhost());
+  if (vhost == nullptr) return rates;
+  const auto& counts = traffic_->counts.all;
+  const auto all_rates = traffic_->rates.per_second(shard_.env().clock().monotonic_ms(), counts);
+  for (std::size_t i = 0; i < VhostTraffic::kEvents; ++i) {
+    const std::size_t event = queue::kQueueEvents + i;
+    vhost->totals[i] += counts[event] - std::exchange(traffic_->reported[i], counts[event]);
+    rates[i] = all_rates[event];
+  }
+  return rates;
 }
 
 ChannelFigures Channel::figures() const {

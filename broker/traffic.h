@@ -74,10 +74,21 @@ struct ExchangeTraffic {
   }
 };
 
+// What the clients of one virtual host have done that no queue counts. Connections and channels
+// count for themselves, and add here what is new when they end or somebody looks.
+struct VhostTraffic {
+  // The events of channels alone, in their order, and behind them octets.
+  static constexpr std::size_t kEvents = queue::kChannelEvents - queue::kQueueEvents;
+  enum : std::size_t { kReceived = kEvents, kSent, kSize };
+  using PerSecond = std::array<float, kSize>;
+  std::array<std::uint64_t, kSize> totals{};
+};
+
 // Of one channel, from its first message on.
 struct ChannelTraffic {
   queue::ChannelCounts counts;
   runtime::Rates<queue::kChannelEvents> rates;
+  std::array<std::uint64_t, VhostTraffic::kEvents> reported{};  // what its vhost has of the counts
   ExchangeTraffic* exchange = nullptr;  // of the publish being routed; null: it is gone
 };
 

@@ -47,6 +47,13 @@ Response answer_from_elsewhere(Call& call) {
   return not_found();
 }
 
+Json cluster_sum(Call& call, Json own) {
+  for (const Call::Share& share : call.ask_others()) {
+    if (share.status == 200) add_numbers(own, share.json);
+  }
+  return own;
+}
+
 void add_numbers(Json& total, const Json& more) {
   if (more.is_object()) {
     if (!total.is_object()) total = Json::object();

@@ -156,4 +156,11 @@ Json consumer_json(Call& call, const ConnectionInfo& connection, const ChannelIn
           {"arguments", json_of_arguments(consumer.arguments)}};
 }
 
+void put_activity(Json& consumer, const Json& active_tags) {
+  const Json& tag = consumer["consumer_tag"];
+  const bool active = std::find(active_tags.begin(), active_tags.end(), tag) != active_tags.end();
+  consumer["active"] = active;
+  consumer["activity_status"] = active ? "single_active" : "waiting";
+}
+
 }  // namespace ringtail::broker::http

@@ -36,6 +36,8 @@ Json connection_json(Call& call, const ConnectionInfo& info);
 Json channel_json(Call& call, const ConnectionInfo& connection, const ChannelInfo& channel);
 Json consumer_json(Call& call, const ConnectionInfo& connection, const ChannelInfo& channel,
                    const ChannelInfo::Consumer& consumer);
+// Of a queue with a single active consumer: whether this one is it, by active_consumer_tags().
+void put_activity(Json& consumer, const Json& active_tags);
 // "NAME (N)".
 std::string channel_name(const ConnectionInfo& connection, const ChannelInfo& channel);
 

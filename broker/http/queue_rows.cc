@@ -161,6 +161,19 @@ std::vector<RecordPtr> queue_records(Call& call, std::string_view vhost) {
   return records;
 }
 
+Json active_consumer_tags(Call& call, const QueueRecord& queue) {
+  Json tags;
+  call.on_shard(call.nearest_shard(queue), [&](BrokerShard& shard) {
+    const auto* process = shard.queues().find(queue.qid);
+    if (process == nullptr || queue.home != shard.shard().node()) return;
+    tags = Json::array();
+    for (const queue::ConsumerStats& consumer : process->consumer_stats()) {
+      if (consumer.active) tags.push_back(consumer.tag);
+    }
+  });
+  return tags;
+}
+
 void QueueTotals::add(const QueueStats& stats) {
   ++queues;
   ready += stats.messages_ready;

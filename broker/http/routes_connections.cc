@@ -5,6 +5,7 @@
 #include "broker/http/cluster_listing.h"
 #include "broker/http/connection_rows.h"
 #include "broker/http/listing.h"
+#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes.h"
 #include "broker/http/shapes.h"
@@ -173,15 +174,36 @@ Response get_channel(Call& call) {
 
 // --- consumers ---
 
+// Of the queues here that have a single active consumer: its tag, by vhost and name.
+Json single_active_here(Call& call) {
+  Json tags = Json::object();
+  for_each_queue_row(call, [&](const QueueRow& row) {
+    const auto& queue = *row.record;
+    if (!queue.options.single_active_consumer || row.stats.consumers == 0) return;
+    tags[queue.vhost][queue.name] = active_consumer_tags(call, queue);
+  });
+  return tags;
+}
+
+// Where a consumer is connected it is not known whether it waits: its queue's node knows.
 Response consumers_response(Call& call, const std::vector<ConnectionRow>& connections) {
   std::vector<Json> rows;
   for (const ChannelRow& row : channels_of(connections)) {
     for (Json& consumer : consumers_json(call, row)) rows.push_back(std::move(consumer));
   }
-  Listing listing;
-  listing.count = rows.size();
-  listing.row = [&rows](std::size_t row) { return rows[row]; };
-  return cluster_list_response(call, listing);
+  Json active = single_active_here(call);
+  if (call.for_peer()) return json_response({{"consumers", rows}, {"active", active}});
+  for (Call::Share& share : call.ask_others()) {
+    if (share.status != 200 || !share.json.is_object()) continue;
+    for (Json& consumer : share.json["consumers"]) rows.push_back(std::move(consumer));
+    active.merge_patch(share.json["active"]);
+  }
+  for (Json& consumer : rows) {
+    const Json& queue = consumer["queue"];
+    const Json& tags = active[queue.value("vhost", "")][queue.value("name", "")];
+    if (tags.is_array()) put_activity(consumer, tags);
+  }
+  return list_response(call.request(), rows);
 }
 
 Response list_consumers(Call& call) {

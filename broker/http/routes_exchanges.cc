@@ -8,6 +8,7 @@
 #include "broker/channel_names.h"
 #include "broker/http/binding_rows.h"
 #include "broker/http/body.h"
+#include "broker/http/cluster_listing.h"
 #include "broker/http/declaring.h"
 #include "broker/http/limits.h"
 #include "broker/http/listing.h"
@@ -81,22 +82,38 @@ void count_delayed(Call& call, const std::vector<ExchangePtr>& exchanges,
   }
 }
 
-// In the order of the exchanges.
-std::vector<Figures> figures_of(Call& call, const std::vector<ExchangePtr>& exchanges) {
-  std::vector<Figures> all(exchanges.size());
-  count_published(call, exchanges, all);
-  count_delayed(call, exchanges, all);
-  return all;
-}
-
-Json exchange_row(const ExchangeRecord& exchange, const Figures& figures) {
+Json published_json(const Figures& figures) {
   constexpr auto kIn = ExchangeTraffic::kIn;
   constexpr auto kOut = ExchangeTraffic::kOut;
-  Json json = exchange_json(exchange);
-  Json& stats = json["message_stats"] = Json::object();
+  Json stats = Json::object();
   put_count(stats, "publish_in", figures.totals[kIn], figures.rates[kIn]);
   put_count(stats, "publish_out", figures.totals[kOut], figures.rates[kOut]);
-  if (figures.delayed) json["messages_delayed"] = *figures.delayed;
+  return stats;
+}
+
+// Of the whole cluster, by vhost and name; for a peer, of this node. Without exchanges that have
+// nothing to tell.
+Json exchange_figures(Call& call, const std::vector<ExchangePtr>& exchanges) {
+  Json own = Json::object();
+  if (call.request().flag("disable_stats")) return own;
+  std::vector<Figures> all(exchanges.size());
+  count_published(call, exchanges, all);
+  if (!call.for_peer()) count_delayed(call, exchanges, all);
+  for (std::size_t i = 0; i < all.size(); ++i) {
+    if (all[i].totals[ExchangeTraffic::kIn] == 0 && !all[i].delayed) continue;
+    Json& one = own[exchanges[i]->vhost][exchanges[i]->name];
+    one["message_stats"] = published_json(all[i]);
+    if (all[i].delayed) one["messages_delayed"] = *all[i].delayed;
+  }
+  return cluster_sum(call, std::move(own));
+}
+
+Json exchange_row(Call& call, const ExchangeRecord& exchange, const Json& figures) {
+  Json json = exchange_json(exchange);
+  if (call.request().flag("disable_stats")) return json;
+  json["message_stats"] = published_json({});
+  const auto vhost = figures.find(exchange.vhost);
+  if (vhost != figures.end()) json.update(vhost->value(exchange.name, Json::object()));
   return json;
 }
 
@@ -104,11 +121,12 @@ Response exchanges_response(Call& call, std::vector<ExchangePtr> exchanges) {
   std::sort(exchanges.begin(), exchanges.end(), [](const auto& a, const auto& b) {
     return std::tie(a->vhost, a->name) < std::tie(b->vhost, b->name);
   });
-  const std::vector<Figures> figures = figures_of(call, exchanges);
+  const Json figures = exchange_figures(call, exchanges);
+  if (call.for_peer()) return json_response(figures);
   Listing listing;
   listing.count = exchanges.size();
   listing.pages = true;
-  listing.row = [&](std::size_t row) { return exchange_row(*exchanges[row], figures[row]); };
+  listing.row = [&](std::size_t row) { return exchange_row(call, *exchanges[row], figures); };
   listing.name = [&](std::size_t row) { return std::string_view(exchanges[row]->name); };
   return list_response(call.request(), listing);
 }
@@ -145,7 +163,9 @@ ExchangePtr find(Call& call) {
 Response get_exchange(Call& call) {
   const ExchangePtr exchange = find(call);
   if (exchange == nullptr) return not_found();
-  Json json = exchange_row(*exchange, figures_of(call, {exchange}).front());
+  const Json figures = exchange_figures(call, {exchange});
+  if (call.for_peer()) return json_response(figures);
+  Json json = exchange_row(call, *exchange, figures);
   json["incoming"] = Json::array();
   json["outgoing"] = Json::array();
   return object_response(call.request(), std::move(json));

@@ -210,18 +210,6 @@ void put_owner(Call& call, const QueueRecord& queue, Json& json) {
   });
 }
 
-// Where the queue is served: which of its consumers get messages, and which wait behind them.
-void put_active(Call& call, const QueueRecord& queue, Json& json) {
-  call.on_every_shard([&](BrokerShard& shard) {
-    const auto* process = shard.queues().find(queue.qid);
-    if (process == nullptr || queue.home != shard.shard().node()) return;
-    json["active"] = Json::array();
-    for (const queue::ConsumerStats& consumer : process->consumer_stats()) {
-      if (consumer.active) json["active"].push_back(consumer.tag);
-    }
-  });
-}
-
 // The consumers that are connected here.
 Json consumers_here(Call& call, const QueueRecord& queue) {
   Json consumers = Json::array();
@@ -241,7 +229,8 @@ Json consumers_here(Call& call, const QueueRecord& queue) {
 Json users_here(Call& call, const QueueRecord& queue) {
   Json users = {{"consumer_details", consumers_here(call, queue)}};
   put_owner(call, queue, users);
-  put_active(call, queue, users);
+  if (Json tags = active_consumer_tags(call, queue); tags.is_array())
+    users["active"] = std::move(tags);
   return users;
 }
 
@@ -269,10 +258,8 @@ void put_users(const QueueRecord& queue, Json users, Json& json) {
     const Json& tag = one["consumer_tag"];
     if (one["exclusive"] == true) json["exclusive_consumer_tag"] = tag;
     if (!queue.options.single_active_consumer) continue;
-    const bool active = std::find(active_tags.begin(), active_tags.end(), tag) != active_tags.end();
-    one["active"] = active;
-    one["activity_status"] = active ? "single_active" : "waiting";
-    if (active) json["single_active_consumer_tag"] = tag;
+    put_activity(one, active_tags);
+    if (one["active"] == true) json["single_active_consumer_tag"] = tag;
   }
   json["consumer_details"] = std::move(users["consumer_details"]);
 }

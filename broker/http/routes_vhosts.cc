@@ -1,8 +1,12 @@
 // Virtual hosts, and the limits of vhosts and users.
 #include <map>
 
+#include "broker/channel.h"
+#include "broker/connection.h"
 #include "broker/http/body.h"
+#include "broker/http/cluster_listing.h"
 #include "broker/http/cluster_nodes.h"
+#include "broker/http/connection_rows.h"
 #include "broker/http/listing.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
@@ -39,7 +43,7 @@ Json cluster_state(Call& call) {
   return state;
 }
 
-Json vhost_json(const VhostRecord& vhost, const QueueTotals& totals, const Json& state) {
+Json vhost_json(const VhostRecord& vhost, const Json& figures, const Json& state) {
   const std::string type =
       vhost.default_queue_type.empty() ? "undefined" : vhost.default_queue_type;
   Json metadata = {{"description", vhost.description}, {"tags", vhost.tags}};
@@ -48,17 +52,53 @@ Json vhost_json(const VhostRecord& vhost, const QueueTotals& totals, const Json&
                {"tags", vhost.tags},    {"default_queue_type", type},
                {"metadata", metadata},  {"tracing", vhost.tracing},
                {"cluster_state", state}};
-  put_depth(json, totals);
-  json["message_stats"] = message_stats_json(totals);
+  if (figures.is_object()) json.update(figures);
   return json;
 }
 
-std::map<std::string, QueueTotals> totals_by_vhost(Call& call) {
-  std::map<std::string, QueueTotals> totals;
+// This node's part of a vhost.
+struct VhostShare {
+  QueueTotals in_queues;
+  VhostTraffic traffic;
+  VhostTraffic::PerSecond rates{};
+};
+
+Json share_json(const VhostShare& share) {
+  Json json = Json::object();
+  put_depth(json, share.in_queues);
+  Json stats = message_stats_json(share.in_queues);
+  const auto put = [&](Json& object, const char* name, std::size_t at) {
+    put_count(object, name, share.traffic.totals[at], share.rates[at]);
+  };
+  std::size_t event = 0;
+  for (const char* name : {"confirm", "return_unroutable", "drop_unroutable"})
+    put(stats, name, event++);
+  put(json, "recv_oct", VhostTraffic::kReceived);
+  put(json, "send_oct", VhostTraffic::kSent);
+  json["message_stats"] = std::move(stats);
+  return json;
+}
+
+// Of the whole cluster, by name; for a peer, of this node.
+Json vhost_figures(Call& call, const std::vector<VhostPtr>& vhosts) {
+  if (call.request().flag("disable_stats")) return Json::object();
+  std::map<std::string, VhostShare> shares;
   for_each_queue(call, [&](const QueueRecord& queue, const queue::QueueStats& stats) {
-    totals[queue.vhost].add(stats);
+    shares[queue.vhost].in_queues.add(stats);
   });
-  return totals;
+  const auto add = [](auto& sums, const auto& more) {
+    for (std::size_t i = 0; i < sums.size(); ++i) sums[i] += more[i];
+  };
+  for_each_connection(call, [&](Connection& connection) {
+    add(shares[connection.vhost()].rates, connection.report_traffic());
+  });
+  call.on_every_shard([&](BrokerShard& shard) {
+    for (const auto& [name, traffic] : shard.vhost_traffic())
+      add(shares[name].traffic.totals, traffic.totals);
+  });
+  Json own = Json::object();
+  for (const VhostPtr& vhost : vhosts) own[vhost->name] = share_json(shares[vhost->name]);
+  return cluster_sum(call, std::move(own));
 }
 
 VhostPtr find_vhost(Call& call, const std::string& name) {
@@ -74,13 +114,14 @@ Response list_vhosts(Call& call) {
       if (call.may_see(view, vhost->name)) vhosts.push_back(vhost);
     });
   });
-  auto totals = totals_by_vhost(call);
+  Json figures = vhost_figures(call, vhosts);
+  if (call.for_peer()) return json_response(figures);
   const Json state = cluster_state(call);
   Listing listing;
   listing.count = vhosts.size();
   listing.pages = true;
   listing.row = [&](std::size_t row) {
-    return vhost_json(*vhosts[row], totals[vhosts[row]->name], state);
+    return vhost_json(*vhosts[row], figures[vhosts[row]->name], state);
   };
   listing.name = [&](std::size_t row) { return std::string_view(vhosts[row]->name); };
   return list_response(call.request(), listing);
@@ -89,9 +130,10 @@ Response list_vhosts(Call& call) {
 Response get_vhost(Call& call) {
   const VhostPtr vhost = find_vhost(call, call.part(0));
   if (vhost == nullptr) return not_found();
-  auto totals = totals_by_vhost(call);
+  Json figures = vhost_figures(call, {vhost});
+  if (call.for_peer()) return json_response(figures);
   return object_response(call.request(),
-                         vhost_json(*vhost, totals[vhost->name], cluster_state(call)));
+                         vhost_json(*vhost, figures[vhost->name], cluster_state(call)));
 }
 
 Response put_vhost(Call& call) {

@@ -147,7 +147,9 @@ int Context::no_queue(int code, std::string_view queue) {
 
 bool Context::vhost_exists(const std::string& vhost, int& code) {
   Reply reply;
-  if (!send({"GET", path_of({"vhosts", vhost})}, reply, code)) return false;
+  // Without figures no other node is waited for.
+  const std::string target = path_of({"vhosts", vhost}) + "?disable_stats=true";
+  if (!send({"GET", target}, reply, code)) return false;
   if (reply.good()) return true;
   code = reply.status == 404 ? no_vhost(vhost) : refused(reply);
   return false;

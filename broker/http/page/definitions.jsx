@@ -61,7 +61,7 @@ function Form({ title, text, submit, vhosts, work, children }) {
 }
 
 export function Definitions() {
-  const { data: vhosts } = usePoll('vhosts?columns=name', 60);
+  const { data: vhosts } = usePoll('vhosts?columns=name&disable_stats=true', 60);
   const download = async (form) =>
     save(await ask('GET', pathOf(form.get('vhost'))), form.get('vhost'));
   const upload = async (form) => {

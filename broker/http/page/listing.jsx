@@ -110,7 +110,7 @@ export function Listing({
   reloadRef,
 }) {
   const poll = usePoll(requestOf(path, query, fields));
-  const { data: vhosts } = usePoll(byVhost && 'vhosts?columns=name', 60);
+  const { data: vhosts } = usePoll(byVhost && 'vhosts?columns=name&disable_stats=true', 60);
   const change = (changed) => goInstead([place], { ...query, page: '', ...changed });
   if (reloadRef) reloadRef.current = poll.reload;
   // The list has become shorter than that.

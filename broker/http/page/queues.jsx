@@ -18,7 +18,7 @@ const FIELDS = [
 ].join(',');
 
 export function VhostSelect({ initial }) {
-  const { data } = usePoll('vhosts?columns=name', 60);
+  const { data } = usePoll('vhosts?columns=name&disable_stats=true', 60);
   if (!data) return null;
   return (
     <Select

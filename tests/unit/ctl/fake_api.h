@@ -32,7 +32,8 @@ class FakeApi final : public Api {
     const std::string what = request.method + " " + request.path;
     if (request.method != "GET")
       changes.push_back(what + (request.body ? " " + *request.body : ""));
-    const auto found = replies.find(what);
+    auto found = replies.find(what);
+    if (found == replies.end()) found = replies.find(what.substr(0, what.find("?disable_stats")));
     if (found != replies.end()) return found->second;
     return Reply{404, R"({"error":"Object Not Found","reason":"Not Found"})"};
   }
