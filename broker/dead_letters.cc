@@ -175,4 +175,8 @@ void DeadLetters::queue_removed(const QueueRecord& record) {
   told_circle_.erase(record.qid);
 }
 
+std::uint64_t DeadLetters::timestamp_of(const queue::Message& message) const {
+  return amqp::PropertiesView(message.properties()).timestamp().value_or(0);
+}
+
 }  // namespace ringtail::broker

@@ -39,6 +39,7 @@ class DeadLetters final : public queue::DeadLetterRouter, public cluster::metada
   queue::MessageRef make_again(const cluster::metadata::QueueRecord& queue,
                                const cluster::metadata::QueueOptions& options,
                                queue::DeathReason reason, const queue::Message& dead) override;
+  std::uint64_t timestamp_of(const queue::Message& message) const override;
 
   void queue_removed(const cluster::metadata::QueueRecord& record) override;
 

@@ -54,7 +54,7 @@ std::vector<runtime::NodeId> candidates(const BrokerShard& shard, const QueueRec
 
 DeclareQueue placed(BrokerShard& shard, QueueRecord record) {
   DeclareQueue command{std::move(record), shard.shard().id(), false};
-  command.record.home = shard.shard().node();
+  if (command.record.home == runtime::NodeId{}) command.record.home = shard.shard().node();
   if (command.record.exclusive()) return command;
   const std::string locator = locator_of(shard, command.record);
   if (locator == "min-masters" || locator == "balanced") {

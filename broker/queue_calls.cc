@@ -104,7 +104,9 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
                         .rates = inspected.rates,
                         .consumers = inspected.consumers,
                         .idle_ms = inspected.idle_ms,
-                        .messages_synced = inspected.messages_synced}});
+                        .messages_synced = inspected.messages_synced,
+                        .messages_paged_out = inspected.messages_paged_out,
+                        .head_timestamp = inspected.head_timestamp}});
   }
 }
 

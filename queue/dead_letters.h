@@ -45,6 +45,9 @@ class DeadLetterRouter {
   virtual MessageRef make_again(const cluster::metadata::QueueRecord& queue,
                                 const cluster::metadata::QueueOptions& options, DeathReason reason,
                                 const Message& dead) = 0;
+  // The time that its publisher gave it, for listings; 0: none. Asked here because a queue has
+  // nobody else who can read a message's properties.
+  virtual std::uint64_t timestamp_of(const Message&) const { return 0; }
 };
 
 }  // namespace ringtail::queue

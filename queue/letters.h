@@ -276,6 +276,8 @@ struct Inspected : QueueLetter {
   QueueRates rates{};
   std::uint64_t idle_ms = 0;
   std::uint64_t messages_synced = 0;
+  std::uint64_t messages_paged_out = 0;
+  std::uint64_t head_timestamp = 0;
 };
 
 struct DeleteResult : QueueLetter {

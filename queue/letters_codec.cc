@@ -257,6 +257,8 @@ void put(const Inspected& letter, wire::Inspected& header) {
   header.set_consumers(letter.consumers);
   header.set_messages_synced(letter.messages_synced);
   header.set_idle_ms(letter.idle_ms);
+  header.set_messages_paged_out(letter.messages_paged_out);
+  header.set_head_timestamp(letter.head_timestamp);
   header.mutable_counts()->Assign(letter.counts.all.begin(), letter.counts.all.end());
   header.mutable_rates()->Assign(letter.rates.begin(), letter.rates.end());
 }
@@ -268,6 +270,8 @@ Fault take(const wire::Inspected& header, Inspected& letter) {
   letter.consumers = header.consumers();
   letter.messages_synced = header.messages_synced();
   letter.idle_ms = header.idle_ms();
+  letter.messages_paged_out = header.messages_paged_out();
+  letter.head_timestamp = header.head_timestamp();
   take_numbers(header.counts(), letter.counts.all);
   take_numbers(header.rates(), letter.rates);
   return take_answer(header, letter.answer);

@@ -480,7 +480,10 @@ QueueStats QueueProcess::stats() const {
           .consumers = consumers_.count(),
           .idle_ms = rates_.idle_ms(now_ms()),
           .messages_synced = ring_ == nullptr ? 0 : ring_->synced_messages(),
-          .messages_under_way = ring_ == nullptr ? 0 : ring_->messages_under_way()};
+          .messages_under_way = ring_ == nullptr ? 0 : ring_->messages_under_way(),
+          .messages_paged_out = state_.paged(),
+          .head_timestamp =
+              state_.can_take() ? outboxes_.router().timestamp_of(*state_.front().message()) : 0};
 }
 
 std::vector<ConsumerStats> QueueProcess::consumer_stats() const {
@@ -520,6 +523,8 @@ void QueueProcess::on_inspect(const Inspect& letter) {
     reply->rates = now.rates;
     reply->idle_ms = now.idle_ms;
     reply->messages_synced = now.messages_synced;
+    reply->messages_paged_out = now.messages_paged_out;
+    reply->head_timestamp = now.head_timestamp;
   }
   answer(letter.from, std::move(reply));
 }

@@ -60,6 +60,9 @@ struct QueueStats {
   // Of a mirrored queue: how many of them copies that join have by now (MasterRing).
   std::uint64_t messages_synced = 0;
   std::uint64_t messages_under_way = 0;  // the same
+  std::uint64_t messages_paged_out = 0;  // of the ready ones
+  // The timestamp property of the next ready message; 0: it has none, or none is in memory.
+  std::uint64_t head_timestamp = 0;
 };
 // One consumer, the same way.
 struct ConsumerStats {

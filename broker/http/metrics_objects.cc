@@ -60,6 +60,10 @@ template <std::uint64_t queue::QueueStats::*Figure>
 double figure(const Queue& queue) {
   return static_cast<double>(queue->row.stats.*Figure);
 }
+template <std::uint64_t (*Figure)(const queue::QueueStats&)>
+double derived(const Queue& queue) {
+  return static_cast<double>(Figure(queue->row.stats));
+}
 template <std::uint64_t QueueSample::*Figure>
 double copies(const Queue& queue) {
   return static_cast<double>(queue->*Figure);
@@ -87,12 +91,13 @@ const std::vector<Column<Queue>> kQueueColumns = {
     {kQueue, "rabbitmq_queue_consumer_utilisation", "The same as rabbitmq_queue_consumer_capacity",
      kGauge, capacity},
     {kQueue, "rabbitmq_queue_process_memory_bytes", "Memory that the messages take, about", kGauge,
-     [](const Queue& queue) { return static_cast<double>(memory_of(queue->row.stats)); }},
-    {kQueue, "rabbitmq_queue_messages_ram", "The same as rabbitmq_queue_messages", kGauge, depth},
-    {kQueue, "rabbitmq_queue_messages_ram_bytes", "Octets of the ready messages' bodies", kGauge,
-     octets},
-    {kQueue, "rabbitmq_queue_messages_ready_ram", "The same as rabbitmq_queue_messages_ready",
-     kGauge, ready},
+     derived<memory_of>},
+    {kQueue, "rabbitmq_queue_messages_ram", "Messages in memory", kGauge,
+     [](const Queue& queue) { return derived<ready_in_memory>(queue) + unacked(queue); }},
+    {kQueue, "rabbitmq_queue_messages_ram_bytes", "Octets of the ready messages in memory, about",
+     kGauge, derived<bytes_in_memory>},
+    {kQueue, "rabbitmq_queue_messages_ready_ram", "Ready messages in memory", kGauge,
+     derived<ready_in_memory>},
     {kQueue, "rabbitmq_queue_messages_unacked_ram", "The same as rabbitmq_queue_messages_unacked",
      kGauge, unacked},
     {kQueue, "rabbitmq_queue_messages_persistent", "Not counted apart: 0", kGauge, none},
@@ -102,8 +107,10 @@ const std::vector<Column<Queue>> kQueueColumns = {
     {kQueue, "rabbitmq_queue_messages_ready_bytes", "Octets of the ready messages' bodies", kGauge,
      octets},
     {kQueue, "rabbitmq_queue_messages_unacked_bytes", "Not counted apart: 0", kGauge, none},
-    {kQueue, "rabbitmq_queue_messages_paged_out", "Not counted apart: 0", kGauge, none},
-    {kQueue, "rabbitmq_queue_messages_paged_out_bytes", "Not counted apart: 0", kGauge, none},
+    {kQueue, "rabbitmq_queue_messages_paged_out", "Ready messages on the disk alone", kGauge,
+     figure<&queue::QueueStats::messages_paged_out>},
+    {kQueue, "rabbitmq_queue_messages_paged_out_bytes", "Octets of their bodies, about", kGauge,
+     [](const Queue& queue) { return octets(queue) - derived<bytes_in_memory>(queue); }},
     {kQueue, "rabbitmq_queue_disk_reads_total", "Not counted apart: 0", kCounter, none},
     {kQueue, "rabbitmq_queue_disk_writes_total", "Not counted apart: 0", kCounter, none},
     {"channel_queue_exchange_metrics", "rabbitmq_queue_messages_published_total",
@@ -118,6 +125,13 @@ const std::vector<Column<Queue>> kQueueColumns = {
        }
        return copies_routed;
      }},
+};
+
+// Of queues whose next message has one, and never summed up.
+const std::vector<Column<Queue>> kStampedColumns = {
+    {kQueue, "rabbitmq_queue_head_message_timestamp",
+     "The timestamp property of the next ready message", kGauge,
+     figure<&queue::QueueStats::head_timestamp>},
 };
 
 // Of mirrored queues.
@@ -289,6 +303,10 @@ void write_queues(MetricsText& text, const Traffic& traffic,
     if (queue.copies > 0) mirrored.push_back(&queue);
   }
   write_columns<Queue>(text, traffic, used, kQueueColumns, labels_of_queue);
+  if (text.per_object()) {
+    std::erase_if(used, [](const Queue& queue) { return queue->row.stats.head_timestamp == 0; });
+    write_columns<Queue>(text, traffic, used, kStampedColumns, labels_of_queue);
+  }
   write_columns<Queue>(text, traffic, delaying, kDelayedColumns, labels_of_exchange);
   write_columns<Queue>(text, traffic, mirrored, kMirrorColumns, labels_of_queue);
   write_mirror_totals(text, mirrored);

@@ -183,12 +183,22 @@ void QueueTotals::add(const QueueStats& stats) {
   consumers += stats.consumers;
 }
 
+std::uint64_t ready_in_memory(const QueueStats& stats) {
+  return stats.messages_ready - std::min(stats.messages_ready, stats.messages_paged_out);
+}
+
+std::uint64_t bytes_in_memory(const QueueStats& stats) {
+  const std::uint64_t here = ready_in_memory(stats);
+  if (here == stats.messages_ready) return stats.message_bytes_ready;
+  return stats.message_bytes_ready / stats.messages_ready * here;
+}
+
 std::uint64_t memory_of(const QueueStats& stats) {
   // Beside the bodies.
   constexpr std::uint64_t kMessage = 256;
   constexpr std::uint64_t kQueue = 2048;
-  return kQueue + stats.message_bytes_ready +
-         kMessage * (stats.messages_ready + stats.messages_unacknowledged);
+  return kQueue + bytes_in_memory(stats) +
+         kMessage * (ready_in_memory(stats) + stats.messages_unacknowledged);
 }
 
 int consumer_capacity(const QueueStats& stats) {

@@ -53,6 +53,9 @@ struct QueueTotals {
   std::uint64_t consumers = 0;
   void add(const queue::QueueStats& stats);
 };
+// Ready messages that are not paged out, and their share of the bodies' octets.
+std::uint64_t ready_in_memory(const queue::QueueStats& stats);
+std::uint64_t bytes_in_memory(const queue::QueueStats& stats);
 // What the queue's messages take in memory, about.
 std::uint64_t memory_of(const queue::QueueStats& stats);
 // 1: its consumers could take more at this moment. What is ready waits for nothing else.

@@ -186,7 +186,7 @@ Response get_node_memory(Call& call) {
   const std::uint64_t memory = machine_facts(call.config().data_dir).memory;
   const std::uint64_t counted = [&] {
     std::uint64_t bytes = 0;
-    for_each_queue_row(call, [&](const QueueRow& row) { bytes += row.stats.message_bytes_ready; });
+    for_each_queue_row(call, [&](const QueueRow& row) { bytes += bytes_in_memory(row.stats); });
     return bytes;
   }();
   return object_response(

@@ -52,14 +52,14 @@ void put_bytes(Json& json, const queue::QueueStats& stats) {
   json["message_bytes"] = stats.message_bytes_ready;
   json["message_bytes_ready"] = stats.message_bytes_ready;
   json["message_bytes_unacknowledged"] = 0;
-  json["message_bytes_ram"] = stats.message_bytes_ready;
+  json["message_bytes_ram"] = bytes_in_memory(stats);
   json["message_bytes_persistent"] = 0;
-  json["message_bytes_paged_out"] = 0;
-  json["messages_ram"] = stats.messages_ready + stats.messages_unacknowledged;
-  json["messages_ready_ram"] = stats.messages_ready;
+  json["message_bytes_paged_out"] = stats.message_bytes_ready - bytes_in_memory(stats);
+  json["messages_ram"] = ready_in_memory(stats) + stats.messages_unacknowledged;
+  json["messages_ready_ram"] = ready_in_memory(stats);
   json["messages_unacknowledged_ram"] = stats.messages_unacknowledged;
   json["messages_persistent"] = 0;
-  json["messages_paged_out"] = 0;
+  json["messages_paged_out"] = stats.messages_paged_out;
 }
 
 // Who has copies beside the master, in the order of the ring. A queue that is down has none that
@@ -86,10 +86,14 @@ void put_members(Json& json, const QueueRecord& queue, const ClusterNodes& nodes
   json["leader"] = json["node"];
   json["members"] = Json::array();
   json["online"] = Json::array();
+  json["open_files"] = Json::object();
+  const auto options = cluster::metadata::merged(queue.options, queue.policy.get());
+  if (options.delivery_limit) json["delivery_limit"] = *options.delivery_limit;
   const auto put = [&](runtime::NodeId id, bool ended) {
     const ClusterNode* const node = nodes.find(id);
     if (node == nullptr) return;
     json["members"].push_back(node->name);
+    json["open_files"][node->name] = 0;
     if (node->running && !ended) json["online"].push_back(node->name);
   };
   if (queue.view == nullptr) return put(queue.home, false);
@@ -128,6 +132,21 @@ Json declared_json(const QueueRecord& queue, const ClusterNodes& nodes) {
   return json;
 }
 
+// `declared`: the queue with its arguments and policy.
+Json backing_status_json(const Json& declared, const queue::QueueStats& stats) {
+  using enum queue::MessageEvent;
+  const auto rate = [&](auto... events) {
+    return (stats.rates[static_cast<std::size_t>(events)] + ...);
+  };
+  const Json mode = declared["effective_policy_definition"].value("queue-mode", Json("default"));
+  return {{"mode", declared["arguments"].value("x-queue-mode", mode)},
+          {"len", stats.messages_ready},
+          {"avg_ingress_rate", rate(kPublish)},
+          {"avg_egress_rate", rate(kDeliver, kDeliverNoAck, kGet, kGetNoAck)},
+          {"avg_ack_ingress_rate", rate(kDeliver, kGet)},
+          {"avg_ack_egress_rate", rate(kAck)}};
+}
+
 bool wants_depth_only(const Call& call) { return call.request().flag("disable_stats"); }
 bool wants_figures(const Call& call) {
   return !wants_depth_only(call) || call.request().flag("enable_queue_totals");
@@ -154,14 +173,15 @@ Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row) {
   json["consumer_capacity"] = consumer_capacity(stats);
   json["exclusive_consumer_tag"] = Json();
   json["single_active_consumer_tag"] = Json();
-  json["head_message_timestamp"] = Json();
+  json["head_message_timestamp"] = stats.head_timestamp == 0 ? Json() : Json(stats.head_timestamp);
   json["memory"] = memory_of(stats);
   json["garbage_collection"] = {{"min_heap_size", 233},
                                 {"min_bin_vheap_size", 46422},
                                 {"max_heap_size", 0},
                                 {"fullsweep_after", 65535},
                                 {"minor_gcs", 0}};
-  json["backing_queue_status"] = {{"mode", "default"}, {"len", stats.messages_ready}};
+  json["backing_queue_status"] = backing_status_json(json, stats);
+  json["storage_version"] = 1;
   json["message_stats"] = message_stats_json(totals);
   return json;
 }
@@ -191,6 +211,13 @@ Response queues_response(Call& call, const std::string& vhost) {
 Response list_queues(Call& call) { return queues_response(call, ""); }
 
 Response queues_of_vhost(Call& call) { return queues_response(call, call.part(0)); }
+
+// Every list has all members here. A vhost of that name keeps its path.
+Response detailed_queues(Call& call) {
+  const std::vector<std::string> vhosts = visible_vhosts(call);
+  const auto named = std::find(vhosts.begin(), vhosts.end(), "detailed");
+  return queues_response(call, named == vhosts.end() ? "" : *named);
+}
 
 Call::QueuePtr find(Call& call) {
   Call::QueuePtr queue;
@@ -278,6 +305,17 @@ Response get_queue(Call& call) {
   return object_response(call.request(), std::move(json));
 }
 
+// The node on which the queue is to be declared; no id: the one that is asked.
+runtime::NodeId wanted_home(Call& call, Body& body) {
+  const std::string name = body.text("node", "");
+  if (name.empty()) return {};
+  const ClusterNodes nodes(call);
+  const ClusterNode* const node = nodes.named(name);
+  if (node != nullptr && node->running && !node->drained) return node->id;
+  body.fail("node " + name + " is not in the cluster, does not run, or is drained");
+  return {};
+}
+
 Response put_queue(Call& call) {
   Body body(call.request());
   QueueRecord wanted;
@@ -286,6 +324,7 @@ Response put_queue(Call& call) {
   wanted.durable = body.boolean("durable", false);
   wanted.auto_delete = body.boolean("auto_delete", false);
   wanted.arguments = body.arguments("arguments");
+  wanted.home = wanted_home(call, body);
   if (!body.ok()) return body.fault();
   const auto refused = refusal_of(call, wanted.vhost, [&](const Declarer& who) {
     auto refusal = refuse_queue_name(wanted.name);
@@ -440,6 +479,7 @@ Response queue_action(Call& call) {
 
 void add_queue_routes(Router& router) {
   router.add({"GET", "/api/queues", Access::kManagement, list_queues});
+  router.add({"GET", "/api/queues/detailed", Access::kManagement, detailed_queues});
   router.add({"GET", "/api/queues/*", Access::kVhostVisible, queues_of_vhost});
   router.add({"GET", "/api/queues/*/*", Access::kVhostVisible, get_queue});
   router.add({"PUT", "/api/queues/*/*", Access::kVhost, put_queue});

@@ -375,6 +375,8 @@ void fill(Chance& chance, Inspected& letter) {
   for (float& rate : letter.rates) rate = static_cast<float>(chance.number32());
   letter.messages_synced = chance.number();
   letter.idle_ms = chance.number();
+  letter.messages_paged_out = chance.number();
+  letter.head_timestamp = chance.number();
 }
 void check(const Inspected& got, const Inspected& sent) {
   CHECK(got.request == sent.request);
@@ -387,6 +389,8 @@ void check(const Inspected& got, const Inspected& sent) {
   CHECK(got.rates == sent.rates);
   CHECK(got.messages_synced == sent.messages_synced);
   CHECK(got.idle_ms == sent.idle_ms);
+  CHECK(got.messages_paged_out == sent.messages_paged_out);
+  CHECK(got.head_timestamp == sent.head_timestamp);
 }
 
 // What is left: a request, a consumer, an answer, a count, each where the letter has it.
