@@ -69,6 +69,7 @@ NodeSample sample_node(Call& call) {
     sample.journal.octets += journal.octets;
     sample.journal.batches += journal.batches;
     sample.journal.write_times.add(journal.write_times);
+    sample.cut_off = sample.cut_off || shard.cut_off();
     sample.memory_alarm = sample.memory_alarm || shard.memory_alarm();
     sample.disk_alarm = sample.disk_alarm || shard.disk_alarm();
     sample.memory_limit = shard.memory_limit();

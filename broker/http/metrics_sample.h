@@ -40,6 +40,7 @@ struct NodeSample {
   queue::Promotions promotions;
   std::uint64_t octets_kept_aside = 0;
   queue::store::JournalStatistics journal;
+  bool cut_off = false;
   bool memory_alarm = false;
   bool disk_alarm = false;
   std::uint64_t memory_limit = 0;

@@ -22,9 +22,9 @@ class TrafficHistory;
 struct NodeFacts {
   const runtime::Config* config = nullptr;  // outlives the server
   std::vector<ListenerFact> listeners;
-  std::uint64_t started_ms = 0;             // since 1970
-  AppControl* app = nullptr;                // outlives the server
-  const TrafficHistory* history = nullptr;  // the same; null: none is kept
+  std::uint64_t started_ms = 0;       // since 1970
+  AppControl* app = nullptr;          // outlives the server
+  TrafficHistory* history = nullptr;  // the same; null: none is kept
 };
 
 }  // namespace ringtail::broker::http

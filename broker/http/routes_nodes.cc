@@ -1,17 +1,20 @@
 // The nodes of the cluster: each tells its own figures; of one that does not there is what the
 // metadata knows.
+#include <algorithm>
 #include <map>
 
 #include "broker/broker_shard.h"
-#include "broker/disk_monitor.h"
 #include "broker/http/cluster_nodes.h"
+#include "broker/http/connection_rows.h"
 #include "broker/http/listing.h"
 #include "broker/http/machine_facts.h"
+#include "broker/http/metrics_sample.h"
 #include "broker/http/node_description.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes.h"
 #include "broker/http/shapes.h"
+#include "broker/http/traffic_history.h"
 #include "broker/http/versions.h"
 #include "broker/runtime/plugins.h"
 #include "broker/runtime/version.h"
@@ -32,24 +35,19 @@ Json mechanisms_json(Call& call) {
   return mechanisms;
 }
 
-void put_limits(Json& json, Call& call) {
-  bool memory_alarm = false;
-  bool disk_alarm = false;
-  std::uint64_t memory_limit = 0;
-  std::uint64_t disk_limit = 0;
-  bool cut_off = false;
-  call.on_every_shard([&](BrokerShard& shard) {
-    cut_off = cut_off || shard.cut_off();
-    memory_alarm = memory_alarm || shard.memory_alarm();
-    disk_alarm = disk_alarm || shard.disk_alarm();
-    memory_limit = shard.memory_limit();
-    if (shard.disk_monitor() != nullptr) disk_limit = shard.disk_monitor()->limit();
-  });
-  json["cut_off"] = cut_off;
-  json["mem_limit"] = memory_limit;
-  json["mem_alarm"] = memory_alarm;
-  json["disk_free_limit"] = disk_limit;
-  json["disk_free_alarm"] = disk_alarm;
+void put_limits(Json& json, const NodeSample& node) {
+  json["cut_off"] = node.cut_off;
+  json["mem_limit"] = node.memory_limit;
+  json["mem_alarm"] = node.memory_alarm;
+  json["disk_free_limit"] = node.disk_limit;
+  json["disk_free_alarm"] = node.disk_alarm;
+}
+
+// Milliseconds of a journal's write with its sync, since the node began.
+void put_sync_time(Json& json, const queue::store::JournalStatistics& journal) {
+  const auto writes = static_cast<double>(std::max<std::uint64_t>(journal.batches, 1));
+  json["io_sync_avg_time"] = static_cast<double>(journal.write_times.sum) / 1000 / writes;
+  json["io_sync_avg_time_details"] = {{"rate", 0.0}};
 }
 
 void put_machine(Json& json, Call& call) {
@@ -87,8 +85,7 @@ Json plugins_json() {
 
 Json own_node_json(Call& call, const ClusterNodes& nodes, bool drained) {
   std::uint64_t connections = 0;
-  call.on_every_shard(
-      [&](BrokerShard& shard) { shard.for_each_connection([&](Connection&) { ++connections; }); });
+  for_each_connection(call, [&](Connection&) { ++connections; });
   Json json = {{"name", call.config().node_name},
                {"type", "disc"},
                {"running", true},
@@ -113,7 +110,10 @@ Json own_node_json(Call& call, const ClusterNodes& nodes, bool drained) {
                                   {"description", std::string(runtime::kProductName)},
                                   {"version", kRabbitVersion}});
   put_machine(json, call);
-  put_limits(json, call);
+  const NodeSample node = sample_node(call);
+  put_limits(json, node);
+  put_sync_time(json, node.journal);
+  put_node_history(json, call);
   put_count(json, "sockets_used", connections);
   return json;
 }
@@ -216,6 +216,24 @@ Response get_node_memory(Call& call) {
          {"total", {{"rss", memory}, {"allocated", memory}, {"erlang", memory}}}}}});
 }
 
+Response reset_own_samples(Call& call) {
+  if (call.facts().history != nullptr) call.facts().history->reset();
+  return no_content();
+}
+
+Response reset_all_samples(Call& call) {
+  call.ask_others();
+  return reset_own_samples(call);
+}
+
+Response reset_samples_of_node(Call& call) {
+  const std::string& name = call.part(0);
+  if (name == call.config().node_name) return reset_own_samples(call);
+  if (ClusterNodes(call).named(name) == nullptr) return not_found();
+  if (call.ask_node(name)) return no_content();
+  return failure(503, "service_unavailable", "node " + name + " does not answer");
+}
+
 }  // namespace
 
 void add_node_routes(Router& router) {
@@ -223,6 +241,8 @@ void add_node_routes(Router& router) {
   router.add({"GET", "/api/nodes/*", Access::kMonitoring, get_node});
   router.add({"DELETE", "/api/nodes/*", Access::kAdministrator, forget_node});
   router.add({"GET", "/api/nodes/*/memory", Access::kMonitoring, get_node_memory});
+  router.add({"DELETE", "/api/reset", Access::kAdministrator, reset_all_samples});
+  router.add({"DELETE", "/api/reset/*", Access::kAdministrator, reset_samples_of_node});
 }
 
 }  // namespace ringtail::broker::http

@@ -18,6 +18,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes.h"
 #include "broker/http/shapes.h"
+#include "broker/http/traffic_history.h"
 
 namespace ringtail::broker::http {
 
@@ -188,6 +189,13 @@ Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row) {
 
 Response queues_response(Call& call, const std::string& vhost) {
   std::vector<QueueRow> rows = queue_rows(call, vhost);
+  Json samples = queue_samples_here(call, rows);
+  if (call.for_peer()) return json_response(samples);
+  if (samples.is_object()) {
+    for (const Call::Share& share : call.ask_others()) {
+      if (share.status == 200 && share.json.is_object()) samples.update(share.json);
+    }
+  }
   std::vector<QueueRow*> wanted;
   Listing listing;
   if (wants_figures(call) && wants_page_by_name(call.request())) {
@@ -203,7 +211,11 @@ Response queues_response(Call& call, const std::string& vhost) {
   const ClusterNodes nodes(call);
   listing.count = rows.size();
   listing.pages = true;
-  listing.row = [&](std::size_t row) { return queue_json(call, nodes, rows[row]); };
+  listing.row = [&](std::size_t row) {
+    Json json = queue_json(call, nodes, rows[row]);
+    put_queue_samples(json, *rows[row].record, samples);
+    return json;
+  };
   listing.name = [&](std::size_t row) { return std::string_view(rows[row].record->name); };
   return list_response(call.request(), listing);
 }
@@ -252,17 +264,19 @@ Json consumers_here(Call& call, const QueueRecord& queue) {
   return consumers;
 }
 
-// What one node knows of those who use the queue.
-Json users_here(Call& call, const QueueRecord& queue) {
-  Json users = {{"consumer_details", consumers_here(call, queue)}};
-  put_owner(call, queue, users);
-  if (Json tags = active_consumer_tags(call, queue); tags.is_array())
+// What one node knows of those who use the queue, and of its past.
+Json users_here(Call& call, const Call::QueuePtr& queue) {
+  Json users = {{"consumer_details", consumers_here(call, *queue)}};
+  put_owner(call, *queue, users);
+  if (Json tags = active_consumer_tags(call, *queue); tags.is_array()) {
     users["active"] = std::move(tags);
+    users["history"] = queue_samples_here(call, std::array{QueueRow{queue}});
+  }
   return users;
 }
 
 // `consumers`: how many the queue has.
-Json users_of(Call& call, const QueueRecord& queue, std::uint64_t consumers) {
+Json users_of(Call& call, const Call::QueuePtr& queue, std::uint64_t consumers) {
   Json users = users_here(call, queue);
   const bool served_here = users.contains("active");
   if (served_here && users["consumer_details"].size() >= consumers) return users;
@@ -271,7 +285,7 @@ Json users_of(Call& call, const QueueRecord& queue, std::uint64_t consumers) {
     for (Json& one : share.json["consumer_details"]) {
       users["consumer_details"].push_back(std::move(one));
     }
-    for (const char* const name : {"owner_pid_details", "active"}) {
+    for (const char* const name : {"owner_pid_details", "active", "history"}) {
       if (share.json.contains(name)) users[name] = std::move(share.json[name]);
     }
   }
@@ -280,6 +294,7 @@ Json users_of(Call& call, const QueueRecord& queue, std::uint64_t consumers) {
 
 void put_users(const QueueRecord& queue, Json users, Json& json) {
   if (users.contains("owner_pid_details")) json["owner_pid_details"] = users["owner_pid_details"];
+  put_queue_samples(json, queue, users["history"]);
   const Json& active_tags = users["active"];
   for (Json& one : users["consumer_details"]) {
     const Json& tag = one["consumer_tag"];
@@ -294,12 +309,12 @@ void put_users(const QueueRecord& queue, Json users, Json& json) {
 Response get_queue(Call& call) {
   const auto queue = find(call);
   if (queue == nullptr) return not_found();
-  if (call.for_peer()) return json_response(users_here(call, *queue));
+  if (call.for_peer()) return json_response(users_here(call, queue));
   QueueRow row{queue};
   read_figures(call, std::array{&row});
   if (row.gone) return not_found();
   Json json = queue_json(call, ClusterNodes(call), row);
-  put_users(*queue, users_of(call, *queue, row.stats.consumers), json);
+  put_users(*queue, users_of(call, queue, row.stats.consumers), json);
   json["incoming"] = Json::array();
   json["deliveries"] = Json::array();
   return object_response(call.request(), std::move(json));

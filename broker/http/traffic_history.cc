@@ -7,6 +7,8 @@
 
 #include "broker/broker_shard.h"
 #include "broker/http/cluster_listing.h"
+#include "broker/http/cluster_nodes.h"
+#include "broker/http/pace.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/shapes.h"
 #include "broker/runtime/parse_number.h"
@@ -17,10 +19,11 @@ namespace ringtail::broker::http {
 namespace {
 
 constexpr std::size_t kChurnAt = queue::kChannelEvents;
-constexpr std::size_t kReadyAt = kChurnAt + 7;
+constexpr std::size_t kJournalAt = kChurnAt + 7;
+constexpr std::size_t kReadyAt = kJournalAt + 2;
 
 struct Shown {
-  const char* section;
+  const char* section;  // of the overview; null: it is shown of nodes alone
   const char* name;
   std::vector<std::size_t> series;  // added up
 };
@@ -47,6 +50,9 @@ const std::vector<Shown>& shown() {
       {"churn_rates", "queue_declared", {kChurnAt + 4}},
       {"churn_rates", "queue_created", {kChurnAt + 5}},
       {"churn_rates", "queue_deleted", {kChurnAt + 6}},
+      {nullptr, "io_write_count", {kJournalAt}},
+      {nullptr, "io_sync_count", {kJournalAt}},
+      {nullptr, "io_write_bytes", {kJournalAt + 1}},
       {"queue_totals", "messages", {kReadyAt, kReadyAt + 1}},
       {"queue_totals", "messages_ready", {kReadyAt}},
       {"queue_totals", "messages_unacknowledged", {kReadyAt + 1}},
@@ -115,12 +121,57 @@ void put_samples(Json& details, const std::vector<const HistoryPoint*>& points, 
   details["avg_rate"] = per_second(*points.back(), *points.front(), what);
 }
 
+HistoryPoint point_of_queue(std::uint64_t at_ms, const queue::QueueStats& stats) {
+  HistoryPoint point{.at_ms = at_ms};
+  std::copy(stats.counts.all.begin(), stats.counts.all.end(), point.totals.begin());
+  point.totals[kReadyAt] = stats.messages_ready;
+  point.totals[kReadyAt + 1] = stats.messages_unacknowledged;
+  return point;
+}
+
+double present_rate(const queue::QueueStats& stats, const Shown& what) {
+  double rate = 0;
+  for (const std::size_t series : what.series) {
+    rate += stats.rates[series < kReadyAt ? series : series - kReadyAt + queue::kQueueEvents];
+  }
+  return rate;
+}
+
+// `past` is not empty. One sample tells no rate: the present one stands in for it.
+Json samples_of_queue(const Request& request, const queue::QueueStats& now,
+                      const std::vector<HistoryPoint>& past) {
+  Json json = Json::object();
+  for (const Shown& what : shown()) {
+    const bool is_length = what.series.front() >= kReadyAt;
+    if (!is_length && what.series.front() >= queue::kQueueEvents) continue;
+    const std::string kind = is_length ? "lengths" : "msg_rates";
+    if (!request.query.contains(kind + "_age")) continue;
+    auto asked = asked_points(request, kind, past);
+    if (asked.empty()) asked.push_back(&past.back());
+    Json& details = (is_length ? json : json["message_stats"])[std::string(what.name) + "_details"];
+    put_samples(details, asked, what);
+    if (asked.size() == 1) details["avg_rate"] = present_rate(now, what);
+  }
+  return json;
+}
+
+void keep_point(std::deque<HistoryPoint>& points, const HistoryPoint& point) {
+  if (!points.empty() && points.back().at_ms == point.at_ms) return;
+  points.push_back(point);
+  if (points.size() > kHistoryPoints) points.pop_front();
+}
+
 }  // namespace
 
 HistoryPoint read_point(Call& call, const QueueTotals& in_queues) {
   HistoryPoint point;
   Traffic traffic;
-  call.on_every_shard([&](BrokerShard& shard) { traffic.add(shard.traffic()); });
+  call.on_every_shard([&](BrokerShard& shard) {
+    traffic.add(shard.traffic());
+    const auto journal = shard.stores().journal().statistics();
+    point.totals[kJournalAt] += journal.batches;
+    point.totals[kJournalAt + 1] += journal.octets;
+  });
   const queue::ChannelCounts messages = traffic.messages();
   std::copy(messages.all.begin(), messages.all.end(), point.totals.begin());
   std::size_t at = kChurnAt;
@@ -142,11 +193,54 @@ void put_history(Json& overview, const Request& request, const HistoryPoint& now
   const auto rates = asked_points(request, "msg_rates", past);
   const auto lengths = asked_points(request, "lengths", past);
   for (const Shown& what : shown()) {
+    if (what.section == nullptr) continue;
     Json& section = overview[what.section];
     put_count(section, what.name, value_at(now, what), per_second(base, now, what));
     const bool is_length = what.series.front() >= kReadyAt;
     put_samples(section[std::string(what.name) + "_details"], is_length ? lengths : rates, what);
   }
+}
+
+void put_node_history(Json& node, Call& call) {
+  const TrafficHistory* const history = call.facts().history;
+  const auto past = history == nullptr ? std::vector<HistoryPoint>() : history->points();
+  const HistoryPoint now = read_point(call, {});
+  const HistoryPoint base = rate_base(now, past);
+  const auto asked = asked_points(call.request(), "node_stats", past);
+  for (const Shown& what : shown()) {
+    if (what.series.front() < kChurnAt || what.series.front() >= kReadyAt) continue;
+    put_count(node, what.name, value_at(now, what), per_second(base, now, what));
+    put_samples(node[std::string(what.name) + "_details"], asked, what);
+  }
+}
+
+// By qid, each as text: as objects those of a long list would take many times the memory.
+Json queue_samples_here(Call& call, std::span<const QueueRow> queues) {
+  const auto& query = call.request().query;
+  const bool asks = query.contains("lengths_age") || query.contains("msg_rates_age");
+  if (!asks || call.facts().history == nullptr) return {};
+  const runtime::NodeId own = ClusterNodes(call).own().id;
+  std::deque<QueueRow> here;
+  std::vector<QueueRow*> wanted;
+  for (const QueueRow& row : queues) {
+    if (row.record->home == own) wanted.push_back(&here.emplace_back(QueueRow{row.record}));
+  }
+  read_figures(call, wanted);
+  Json samples = Json::object();
+  for (const QueueRow& row : here) {
+    if (!row.known) continue;
+    samples[std::to_string(row.record->qid.value)] =
+        json_text(samples_of_queue(call.request(), row.stats, call.facts().history->watch(row)));
+  }
+  return samples;
+}
+
+void put_queue_samples(Json& row, const cluster::metadata::QueueRecord& queue,
+                       const Json& samples) {
+  const auto text = samples.find(std::to_string(queue.qid.value));
+  if (text == samples.end() || !text->is_string()) return;
+  const auto details = parse_json(text->get_ref<const std::string&>());
+  if (details.ok()) row.merge_patch(details.value());
 }
 
 void add_samples(Json& section, const Json& more) {
@@ -211,18 +305,48 @@ void TrafficHistory::work() {
     if (stopped_.wait_for(lock, std::chrono::milliseconds(due - now), [this] { return stopping_; }))
       return;
     lock.unlock();
-    const Request nobody;
-    Call call(nobody, gateway_, facts_);
-    QueueTotals in_queues;
-    for_each_queue(call,
-                   [&](const auto&, const queue::QueueStats& stats) { in_queues.add(stats); });
-    HistoryPoint point = read_point(call, in_queues);
+    take_points(due);
     lock.lock();
-    if (point.at_ms == 0) continue;
-    point.at_ms = due;
-    points_.push_back(point);
-    if (points_.size() > kHistoryPoints) points_.pop_front();
   }
+}
+
+void TrafficHistory::take_points(std::uint64_t at_ms) {
+  const Request nobody;
+  Call call(nobody, gateway_, facts_);
+  QueueTotals in_queues;
+  for_each_queue(call, [&](const auto& queue, const queue::QueueStats& stats) {
+    in_queues.add(stats);
+    const std::lock_guard lock(mutex_);
+    const auto watched = watched_.find(queue.qid);
+    if (watched != watched_.end()) keep_point(watched->second.points, point_of_queue(at_ms, stats));
+  });
+  HistoryPoint point = read_point(call, in_queues);
+  if (point.at_ms == 0) return;
+  point.at_ms = at_ms;
+  const std::lock_guard lock(mutex_);
+  keep_point(points_, point);
+  // One that has got no point is not served here any more.
+  std::erase_if(watched_, [at_ms](const auto& one) {
+    return one.second.asked_ms + kWatchedForMs < at_ms || one.second.points.back().at_ms < at_ms;
+  });
+}
+
+std::vector<HistoryPoint> TrafficHistory::watch(const QueueRow& queue) {
+  const std::uint64_t now = wall_ms();
+  const HistoryPoint first = point_of_queue(now - now % kHistoryStepMs, queue.stats);
+  const std::lock_guard lock(mutex_);
+  if (watched_.size() >= kWatchedQueuesMax && !watched_.contains(queue.record->qid)) return {first};
+  Watched& watched = watched_[queue.record->qid];
+  watched.asked_ms = now;
+  if (watched.points.empty()) watched.points.push_back(first);
+  return {watched.points.begin(), watched.points.end()};
+}
+
+void TrafficHistory::reset() {
+  const std::lock_guard lock(mutex_);
+  watched_.clear();
+  // Rates are told by the last two.
+  while (points_.size() > 2) points_.pop_front();
 }
 
 }  // namespace ringtail::broker::http

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <mutex>
 #include <thread>
 #include <vector>
@@ -20,10 +21,14 @@ namespace ringtail::broker::http {
 
 inline constexpr std::uint64_t kHistoryStepMs = 5000;
 inline constexpr std::size_t kHistoryPoints = 120;
+// Single queues have a history, of 22 KB, only while somebody asks for it: so many, for so long
+// after the last question.
+inline constexpr std::size_t kWatchedQueuesMax = 1000;
+inline constexpr std::uint64_t kWatchedForMs = 3'600'000;
 
-// What is kept: the events of messages in their order, seven of churn, ready and unacknowledged
-// messages.
-inline constexpr std::size_t kHistorySeries = queue::kChannelEvents + 9;
+// What is kept: the events of messages in their order, seven of churn, two of the journals, ready
+// and unacknowledged messages.
+inline constexpr std::size_t kHistorySeries = queue::kChannelEvents + 11;
 
 struct HistoryPoint {
   std::uint64_t at_ms = 0;  // since 1970
@@ -42,9 +47,20 @@ class TrafficHistory {
   void stop();
   // Oldest first; from any thread.
   std::vector<HistoryPoint> points() const;
+  // The same of a queue that this node serves, which is watched from now on if there is room. The
+  // first answer is how it stands now.
+  std::vector<HistoryPoint> watch(const QueueRow& queue);
+  // Forgets all but the last seconds.
+  void reset();
 
  private:
+  struct Watched {
+    std::uint64_t asked_ms = 0;  // since 1970
+    std::deque<HistoryPoint> points;
+  };
+
   void work();
+  void take_points(std::uint64_t at_ms);
 
   Gateway& gateway_;
   NodeFacts facts_;
@@ -52,6 +68,7 @@ class TrafficHistory {
   std::condition_variable stopped_;
   bool stopping_ = false;
   std::deque<HistoryPoint> points_;
+  std::map<runtime::Qid, Watched> watched_;
   std::thread thread_;
 };
 
@@ -63,6 +80,13 @@ HistoryPoint read_point(Call& call, const QueueTotals& in_queues);
 // and lengths_incr, in seconds). `past`: oldest first.
 void put_history(Json& overview, const Request& request, const HistoryPoint& now,
                  const std::vector<HistoryPoint>& past);
+// The same of a node's row: churn and writes (node_stats_age and node_stats_incr).
+void put_node_history(Json& node, Call& call);
+// The samples that the request asks for of these queues, as far as this node serves them: an object
+// to which those of other nodes can be added. Null: it asks for none.
+Json queue_samples_here(Call& call, std::span<const QueueRow> queues);
+// Puts a queue's, if they are among these, into its row.
+void put_queue_samples(Json& row, const cluster::metadata::QueueRecord& queue, const Json& samples);
 // Adds another node's samples to those of the same times, in one of these members.
 void add_samples(Json& section, const Json& more);
 
