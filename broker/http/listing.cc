@@ -128,12 +128,27 @@ std::optional<Response> filter_by_name(const Request& request, const Listing& li
   return std::nullopt;
 }
 
+// The header stands for the vhost that the path does not name.
+void filter_by_vhost(const Request& request, const Listing& listing,
+                     std::vector<std::size_t>& rows) {
+  const std::string_view header = request.header("x-vhost");
+  if (header.empty() || request.segments.size() != 2) return;
+  const Json wanted = std::string(header);
+  std::erase_if(rows, [&](std::size_t row) {
+    const Json object = listing.row(row);
+    const Json* vhost = at_path(object, {"vhost"});
+    if (vhost == nullptr) vhost = at_path(object, {"queue", "vhost"});
+    return vhost != nullptr && *vhost != wanted;
+  });
+}
+
 // --- pages ---
 
 struct Page {
   bool wanted = false;
   std::size_t number = 1;
   std::size_t size = kDefaultPageSize;
+  std::size_t total = 0;  // rows, whatever their names
 };
 
 std::optional<Response> read_page(const Request& request, Page& page) {
@@ -183,7 +198,7 @@ Response page_response(const Listing& listing, const Columns& columns, const Pag
       fmt::format(R"({{"filtered_count":{},"item_count":{},"items":{},"page":{},"page_count":{},)"
                   R"("page_size":{},"total_count":{}}})",
                   rows.size(), to - from, rows_text(listing, columns, rows, from, to), page.number,
-                  pages, page.size, listing.count);
+                  pages, page.size, page.total);
   return response;
 }
 
@@ -192,7 +207,8 @@ Response page_response(const Listing& listing, const Columns& columns, const Pag
 Response list_response(const Request& request, const Listing& listing) {
   std::vector<std::size_t> rows(listing.count);
   std::iota(rows.begin(), rows.end(), std::size_t{0});
-  Page page;
+  filter_by_vhost(request, listing, rows);
+  Page page{.total = rows.size()};
   if (listing.pages) {
     if (auto fault = read_page(request, page)) return *fault;
   }

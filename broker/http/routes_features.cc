@@ -38,10 +38,18 @@ Response feature_flags(Call& call) {
   return list_response(call.request(), rows);
 }
 
+Response enable_feature_flag(Call& call) {
+  for (const FeatureFlag& flag : kFlags) {
+    if (call.part(0) == flag.name) return no_content();
+  }
+  return bad_request("unsupported");
+}
+
 }  // namespace
 
 void add_feature_routes(Router& router) {
   router.add({"GET", "/api/feature-flags", Access::kAdministrator, feature_flags});
+  router.add({"PUT", "/api/feature-flags/*/enable", Access::kAdministrator, enable_feature_flag});
 }
 
 }  // namespace ringtail::broker::http

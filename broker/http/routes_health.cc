@@ -152,6 +152,29 @@ Response quorum_critical(Call& call) {
                   "down");
 }
 
+Response in_service(Call& call) {
+  if (!ClusterNodes(call).own().drained) return ok();
+  return unhealthy("The node is drained for maintenance", Json::object());
+}
+
+Response below_connection_limit(Call& call) {
+  std::uint64_t connections = 0;
+  call.on_shard(runtime::ShardId{0},
+                [&](BrokerShard& shard) { connections = shard.registry()->connections(); });
+  const std::uint64_t limit = call.config().connection_max;
+  if (limit == 0 || connections < limit) return ok();
+  return unhealthy("The node has as many connections as connection_max allows",
+                   {{"limit", limit}, {"connections", connections}});
+}
+
+Response ready_for_clients(Call& call) {
+  if (Response service = in_service(call); service.status != 200) return service;
+  bool cut_off = false;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { cut_off = shard.cut_off(); });
+  if (cut_off) return unhealthy("The node reaches no majority of its cluster", Json::object());
+  return below_connection_limit(call);
+}
+
 // As the user: what he may not do fails, as it does in RabbitMQ. The queue stays for the next time.
 Refusal refuse_trial(const Declarer& who, QueueRecord& queue) {
   using amqp::Permission;
@@ -216,6 +239,13 @@ void add_health_routes(Router& router) {
   router.add(
       {"GET", "/api/health/checks/node-is-mirror-sync-critical", kAny, mirror_sync_critical});
   router.add({"GET", "/api/health/checks/node-is-quorum-critical", kAny, quorum_critical});
+  router.add({"GET", "/api/health/checks/is-in-service", kAny, in_service});
+  router.add(
+      {"GET", "/api/health/checks/below-node-connection-limit", kAny, below_connection_limit});
+  router.add({"GET", "/api/health/checks/ready-to-serve-clients", kAny, ready_for_clients});
+  router.add({"GET", "/api/health/checks/metadata-store/initialized", kAny, virtual_hosts});
+  router.add(
+      {"GET", "/api/health/checks/metadata-store/initialized/with-data", kAny, virtual_hosts});
   router.add({"GET", "/api/aliveness-test/*", Access::kVhost, aliveness});
   router.add({"GET", "/api/healthchecks/node", kAny, legacy_node});
   router.add({"GET", "/api/healthchecks/node/*", kAny, legacy_node});

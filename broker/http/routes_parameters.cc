@@ -16,6 +16,9 @@ using cluster::metadata::View;
 
 namespace {
 
+// RabbitMQ keeps the limits of a vhost as its one parameter of this component.
+constexpr char kLimitsComponent[] = "vhost-limits";
+
 bool is_global(const ParameterRecord& parameter) { return parameter.component.empty(); }
 
 template <typename Wanted>
@@ -25,6 +28,12 @@ std::vector<Json> rows_of(Call& call, Wanted wanted) {
     view.for_each_parameter([&](const auto& parameter) {
       if (is_global(*parameter) || !call.may_see(view, parameter->vhost)) return;
       if (wanted(*parameter)) rows.push_back(parameter_json(*parameter));
+    });
+    view.for_each_vhost([&](const auto& vhost) {
+      const Json limits = vhost_limits_json(vhost->limits);
+      if (limits.empty() || !call.may_see(view, vhost->name)) return;
+      const ParameterRecord parameter{kLimitsComponent, vhost->name, "limits", json_text(limits)};
+      if (wanted(parameter)) rows.push_back(parameter_json(parameter));
     });
   });
   return rows;
@@ -81,12 +90,33 @@ bool known_component(std::string_view component) {
          component == "federation-upstream-set" || component == "federation";
 }
 
+// In the place of all that the vhost has. Whom they limit may not change them.
+Response set_limits_parameter(Call& call, const Json& value) {
+  if (!call.is_administrator()) return not_authorised("Not administrator user");
+  if (call.part(2) != "limits") return not_found();
+  cluster::metadata::VhostLimits limits;
+  for (const auto& [name, limit] : value.items()) {
+    if ((name != "max-connections" && name != "max-queues") || !limit.is_number_integer()) {
+      return bad_request(
+          "Validation failed\n\nlimits are max-connections and max-queues, with whole numbers, "
+          "not " +
+          json_text(value) + "\n");
+    }
+    if (limit.get<std::int64_t>() < 0) continue;
+    (name == "max-queues" ? limits.max_queues : limits.max_connections) =
+        limit.get<std::uint64_t>();
+  }
+  call.propose(cluster::metadata::SetVhostLimits{call.part(1), limits});
+  return no_content();
+}
+
 Response put_parameter(Call& call) {
   if (!call.is_policymaker()) return refuse_maker();
   if (auto refused = refuse_vhost(call)) return *refused;
   Body body(call.request());
   body.require({"value"});
   if (!body.ok()) return body.fault();
+  if (call.part(0) == kLimitsComponent) return set_limits_parameter(call, *body.find("value"));
   if (!known_component(call.part(0))) {
     return bad_request("Validation failed\n\ncomponent " + call.part(0) + " not found\n");
   }
@@ -98,6 +128,7 @@ Response put_parameter(Call& call) {
 Response delete_parameter(Call& call) {
   if (!call.is_policymaker()) return refuse_maker();
   if (auto refused = refuse_vhost(call)) return *refused;
+  if (call.part(0) == kLimitsComponent) return set_limits_parameter(call, Json::object());
   const auto result = call.propose(DeleteParameter{call.part(0), call.part(1), call.part(2)});
   return result.outcome == Outcome::kDone ? no_content() : not_found();
 }
