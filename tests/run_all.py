@@ -271,7 +271,8 @@ def run_clusters(runner, group, scripts):
 def run_cluster(runner):
     run_clusters(runner, "cluster", (("cluster", "run.py", "3"), ("mirrored", "mirrored.py", "3"),
                                      ("delayed", "delayed.py", "1"),
-                                     ("operating", "operating.py", "1")))
+                                     ("operating", "operating.py", "1"),
+                                     ("management_api", "management_api.py", "1")))
 
 
 def run_outages(runner):

@@ -312,6 +312,42 @@ def metrics_count_what_was_done():
 
 
 @case(**OWN)
+def long_lists_have_every_queue_once():
+    names = ['q%04d' % i for i in range(4200)]  # more than the metadata keeps in one part
+    with Counted() as node:
+        conn = connect(port=node.node.port)
+        for name in names:
+            conn.method(1, 'queue.declare', queue=name, nowait=True)
+        conn.publish(1, '', 'q4000', 'x', properties(timestamp=77))
+        until(lambda: node.ask('/vhosts/%2F')['messages'], 1, 'messages')
+        rows = [{'name': name, 'messages': int(name == 'q4000')} for name in names]
+        path = '/queues?columns=name,messages'
+        equal(node.ask(path), rows, 'all')
+        equal(node.ask(path + '&page=41')['items'], rows[4000:4100], 'a page')
+        equal(node.ask(path + '&page=1&sort=messages&sort_reverse=true')['items'][0], rows[4000],
+              'the longest')
+        metrics = node.scrape('/metrics/detailed?family=queue_metrics')
+        equal(len(metrics['rabbitmq_detailed_queue_consumers']), len(names), 'samples')
+        equal(metrics['rabbitmq_detailed_queue_head_message_timestamp'],
+              {'vhost="/",queue="q4000"': 77}, 'timestamps')
+        conn.close()
+
+
+@case(**OWN)
+def what_is_paged_out_does_not_count_as_memory():
+    with Counted() as node:
+        conn = connect(port=node.node.port)
+        conn.rpc(1, 'queue.declare', queue='q', durable=True, arguments={'x-queue-mode': 'lazy'})
+        for _ in range(20000):
+            conn.publish(1, '', 'q', bytes(1000), properties(delivery_mode=2))
+        until(lambda: node.ask('/queues/%2F/q')['messages_paged_out'] > 10000, True, 'paged out')
+        queue = node.ask('/queues/%2F/q')
+        equal(queue['messages_ram'] + queue['messages_paged_out'], queue['messages'], 'messages')
+        assert queue['memory'] < queue['message_bytes'], queue
+        conn.close()
+
+
+@case(**OWN)
 def sums_are_those_of_the_objects():
     with Counted() as node:
         traffic(node)

@@ -86,6 +86,18 @@ def each_listener_keeps_to_the_address_that_it_was_told():
 
 
 @case(only=HAVE)
+def a_node_with_all_the_connections_it_may_have_is_not_ready():
+    with Doors('connection_max = 1\n') as node:
+        def checks():
+            return [ask(node.in_the_clear(), 'GET', '/api/health/checks/' + name)[0] for name in (
+                'below-node-connection-limit', 'ready-to-serve-clients', 'is-in-service')]
+        equal(checks(), [200, 200, 200], 'without clients')
+        conn = connect(port=node.port)
+        equal(checks(), [503, 503, 200], 'with one')
+        conn.close()
+
+
+@case(only=HAVE)
 def metrics_are_served_over_tls():
     port = free_port()
     with Doors('prometheus.ssl.port = %d\nprometheus.ssl.certfile = %s\n'

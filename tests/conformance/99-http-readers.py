@@ -3,11 +3,12 @@ that their strict decoders (Go's, mostly) take. A member may be missing where th
 one that is there has their type."""
 import json
 
-from http_client import Vhost, admin, connect_to, enc, run
+from http_client import User, Vhost, admin, connect_to, enc, run
 from management import eventually
 from raw import *
 
 INT, FLOAT, TEXT, BOOL = 'int', 'float', 'text', 'bool'
+STAMP = 1700000000
 
 
 def takes(value, wanted, where=''):
@@ -37,6 +38,15 @@ def has(value, *names):
             assert isinstance(at, dict) and part in at, '%s is missing in %s' % (
                 name, json.dumps(value)[:500])
             at = at[part]
+
+
+def rated(*names):
+    return [name + suffix for name in names for suffix in ('', '_details.rate')]
+
+
+def row_of(kind, v, name):
+    row, = [one for one in admin.ok('GET', kind) if (one['vhost'], one['name']) == (v.name, name)]
+    return row
 
 
 RATE = {'rate': FLOAT}
@@ -70,7 +80,7 @@ class Busy:
         self.conn.rpc(1, 'basic.qos', prefetch_count=1)
         self.conn.consume(1, 'busy')
         for _ in range(3):
-            self.conn.publish(1, '', 'busy', 'x')
+            self.conn.publish(1, '', 'busy', 'x', properties(timestamp=STAMP))
         self.conn.expect('basic.deliver', 1)
         eventually(lambda: admin.ok('GET', self.v('queues', 'busy')).get('messages_ready'), 2,
                    'messages')
@@ -109,6 +119,8 @@ def telegraf_and_the_exporters_read_everything():
         nodes = admin.ok('GET', '/nodes')
         takes(nodes, [NODE])
         has(nodes[0], 'mem_used', 'mem_limit', 'fd_used', 'running', 'uptime', 'partitions')
+        has(nodes[0], *rated('io_write_bytes', 'io_sync_count', 'io_sync_avg_time',
+                             'connection_created', 'queue_declared'))
         memory = admin.ok('GET', '/nodes/%s/memory' % enc(nodes[0]['name']))['memory']
         takes({name: one for name, one in memory.items() if name not in ('total', 'strategy')},
               {name: INT for name in memory})
@@ -135,6 +147,23 @@ def datadog_walks_through_what_is_there():
             assert admin.ok('GET', path), path
         row = [one for one in admin.ok('GET', '/vhosts') if one['name'] == v.name][0]
         takes(row, {**DEPTH, 'cluster_state': {}, 'tracing': BOOL, 'message_stats': STATS})
+        # What is missing makes no error there, but a graph that stays empty.
+        counters = ['message_stats.' + name
+                    for name in ('ack', 'deliver', 'deliver_get', 'publish', 'redeliver')]
+        queue = row_of('/queues', v, 'busy')
+        has(queue, 'node', 'policy', 'consumer_utilisation', 'memory', 'message_bytes',
+            *rated(*DEPTH, *counters))
+        equal([queue[name] for name in (*DEPTH, 'consumers', 'head_message_timestamp')],
+              [3, 2, 1, 1, STAMP], 'figures of the queue')
+        has(row_of('/exchanges', v, '')['message_stats'], *rated('publish_in', 'publish_out'))
+        has(admin.ok('GET', '/nodes')[0], 'fd_used', 'disk_free', 'mem_used', 'mem_limit',
+            'run_queue', 'sockets_used', 'partitions', 'running', 'mem_alarm', 'disk_free_alarm')
+        has(admin.ok('GET', '/overview'), *rated(
+            *counters, 'message_stats.confirm', 'message_stats.drop_unroutable',
+            *('queue_totals.' + name for name in DEPTH)))
+        equal([one['state'] for one in admin.ok('GET', v('vhosts', 'connections'))], ['running'],
+              'connections')
+        equal(len(admin.ok('GET', v('queues', 'busy', 'bindings'))), 1, 'bindings')
 
 
 @case
@@ -146,8 +175,11 @@ def spring_finds_the_node_of_a_queue():
 
 @case(only='ringtail')
 def flower_asks_for_the_default_vhost_with_an_empty_segment():
-    for path in ('/queues//', '//queues//'):
-        takes(admin.ok('GET', path), [QUEUE])
+    with Busy() as v:
+        for path in ('/queues//', '//queues//', v('queues')):
+            queue = row_of(path, v, 'busy')
+            takes(queue, QUEUE)
+            equal([queue[name] for name in (*DEPTH, 'consumers')], [3, 2, 1, 1], path)
 
 
 @case
@@ -171,6 +203,78 @@ def terraform_reads_back_what_it_has_written():
         equal(admin('DELETE', path + '/' + key).status, 204, 'deleted')
         equal(admin('GET', path + '/' + key).status, 404, 'afterwards')
         equal(admin.ok('GET', '/bindings/%s/' % enc(v.name))[0]['destination'], 'q', 'with a slash')
+
+
+@case
+def terraform_finds_no_drift_in_access_and_limits():
+    with Vhost() as v, User() as user:
+        for path, written in (
+                (v('vhosts'), {'description': 'shop', 'tags': ['a', 'b']}),
+                (v('permissions', user.name), {'configure': '', 'write': '^w', 'read': '.*'}),
+                (v('topic-permissions', user.name),
+                 {'exchange': 'amq.topic', 'write': '^a', 'read': ''}),
+                (v('operator-policies', 'o'), {'pattern': '.*', 'definition': {'expires': 10000},
+                                               'priority': 0, 'apply-to': 'queues'}),
+                ('/parameters' + v('vhost-limits', 'limits'), {'value': {'max-queues': 9}})):
+            admin.ok('PUT', path, written)
+            read = admin.ok('GET', path)
+            read = read[0] if isinstance(read, list) else read
+            equal({name: read[name] for name in written}, written, path)
+            if path != v('vhosts'):
+                admin.ok('DELETE', path, status=204)
+                equal(admin('GET', path).status, 404, 'after the deletion of ' + path)
+
+
+@case(only='ringtail')
+def limits_as_a_parameter_are_checked_and_for_administrators():
+    with Vhost() as v, User('policymaker', {v.name: ('.*',) * 3}) as maker:
+        path = '/parameters' + v('vhost-limits', 'limits')
+        for value in ({'max-queue': 1}, {'max-queues': 'one'}, 7, [1]):
+            equal(admin('PUT', path, {'value': value}).status, 400, repr(value))
+        admin.ok('PUT', path, {'value': {'max-queues': 0}})
+        equal(maker('DELETE', path).status, 401, 'a policymaker')
+        equal(admin('PUT', v('queues', 'q'), {}).status, 400, 'a queue too many')
+
+
+@case
+def a_header_chooses_the_vhost_of_a_list():
+    with Busy() as v, Busy():
+        for path, count in (('/queues', 1), ('/connections', 1), ('/consumers', 1)):
+            equal(len(admin.ok('GET', path, headers={'X-Vhost': v.name})), count, path)
+        page = admin.ok('GET', '/queues?page=1', headers={'X-Vhost': v.name})
+        equal((page['total_count'], page['items'][0]['messages']), (1, 3), 'a page')
+
+
+@case
+def a_feature_flag_is_enabled_if_there_is_one():
+    admin.ok('PUT', '/feature-flags/quorum_queue/enable', {})
+    equal(admin('PUT', '/feature-flags/none/enable', {}).status, 400, 'an unknown one')
+
+
+@case(only='ringtail')
+def the_detailed_list_tells_modes_and_members():
+    with Vhost() as v:
+        admin.ok('PUT', v('queues', 'lazy'), {'arguments': {'x-queue-mode': 'lazy'}})
+        admin.ok('PUT', v('queues', 'quorum'), {
+            'durable': True, 'arguments': {'x-queue-type': 'quorum', 'x-delivery-limit': 4}})
+        equal(row_of('/queues/detailed', v, 'lazy')['backing_queue_status']['mode'], 'lazy', 'mode')
+        queue = row_of('/queues/detailed', v, 'quorum')
+        equal((queue['delivery_limit'], sorted(queue['open_files'])), (4, sorted(queue['members'])),
+              'a quorum queue')
+
+
+@case
+def scripts_synchronise_every_queue_mirrored_or_not():
+    with Busy() as v:
+        for action in ('sync', 'cancel_sync'):
+            admin.ok('POST', v('queues', 'busy', 'actions'), {'action': action}, 204)
+
+
+@case(only='ringtail')
+def an_upstream_needs_a_uri():
+    with Vhost() as v:
+        for value, status in (({}, 400), ({'uri': None}, 400), ({'uri': 'amqp://other'}, 201)):
+            admin.ok('PUT', '/parameters' + v('federation-upstream', 'u'), {'value': value}, status)
 
 
 run(run_cases)
