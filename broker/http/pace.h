@@ -5,6 +5,8 @@
 // make a list take for ever; its clients wait that long anyway, and a tenth more does not show.
 #pragma once
 
+#include <sys/resource.h>
+
 #include <algorithm>
 #include <chrono>
 #include <cstddef>
@@ -38,5 +40,16 @@ class Pace {
   std::chrono::steady_clock::time_point began_ = std::chrono::steady_clock::now();
   std::chrono::nanoseconds last_trip_{0};
 };
+
+// From now on the calling thread gets a quarter of a core that a shard wants too, not half, and
+// gives way to it sooner. Not less: a node under full load has to answer those who watch it.
+// Idempotent.
+inline void give_way_to_shards() {
+  constexpr int kNicer = 5;
+  thread_local bool done = false;
+  // On Linux a priority is a thread's. Where it is refused all goes on as before.
+  if (!std::exchange(done, true))
+    setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + kNicer);
+}
 
 }  // namespace ringtail::broker::http

@@ -2,6 +2,7 @@
 
 #include "broker/broker_shard.h"
 #include "broker/http/limits.h"
+#include "broker/http/pace.h"
 
 namespace ringtail::broker::http {
 
@@ -34,6 +35,7 @@ bool PeerDesk::next(Question& question) {
 }
 
 void PeerDesk::work() {
+  give_way_to_shards();
   Question question;
   while (next(question)) {
     const PeerReply reply = router_.answer_peer(question.second);

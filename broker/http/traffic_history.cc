@@ -298,6 +298,7 @@ std::vector<HistoryPoint> TrafficHistory::points() const {
 
 // At the same times on every node.
 void TrafficHistory::work() {
+  give_way_to_shards();
   std::unique_lock lock(mutex_);
   while (!stopping_) {
     const std::uint64_t now = wall_ms();

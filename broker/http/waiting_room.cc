@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <utility>
 
+#include "broker/http/pace.h"
 #include "broker/runtime/descriptors.h"
 #include "broker/runtime/local_socket.h"
 
@@ -70,6 +71,7 @@ void WaitingRoom::stop() {
 }
 
 bool WaitingRoom::next(Visitor& visitor) {
+  give_way_to_shards();
   bool was_full = false;
   {
     std::unique_lock lock(mutex_);
