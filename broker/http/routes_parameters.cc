@@ -90,6 +90,8 @@ bool known_component(std::string_view component) {
          component == "federation-upstream-set" || component == "federation";
 }
 
+bool has_uri(const Json& upstream) { return upstream.contains("uri") && !upstream["uri"].empty(); }
+
 // In the place of all that the vhost has. Whom they limit may not change them.
 Response set_limits_parameter(Call& call, const Json& value) {
   if (!call.is_administrator()) return not_authorised("Not administrator user");
@@ -119,6 +121,9 @@ Response put_parameter(Call& call) {
   if (call.part(0) == kLimitsComponent) return set_limits_parameter(call, *body.find("value"));
   if (!known_component(call.part(0))) {
     return bad_request("Validation failed\n\ncomponent " + call.part(0) + " not found\n");
+  }
+  if (call.part(0) == "federation-upstream" && !has_uri(*body.find("value"))) {
+    return bad_request("Validation failed\n\nan upstream needs a uri\n");
   }
   ParameterRecord record{call.part(0), call.part(1), call.part(2), json_text(*body.find("value"))};
   const auto result = call.propose(PutParameter{std::move(record)});

@@ -470,7 +470,7 @@ Response transfer_queue(Call& call, const QueueRecord& queue, const std::string&
 }
 
 Response sync_queue(Call& call, const QueueRecord& queue, bool cancel) {
-  if (queue.view == nullptr) return bad_request("the queue is not mirrored");
+  if (queue.view == nullptr) return no_content();
   const auto result =
       call.propose(cluster::metadata::SyncQueue{queue.vhost, queue.name, queue.qid, cancel});
   return result.queue == nullptr ? not_found() : no_content();
