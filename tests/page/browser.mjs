@@ -17,9 +17,9 @@ export async function happens(what) {
 
 export const launch = () => chromium.launch({ executablePath: process.env.PAGE_CHROMIUM });
 
-export async function logIn(page, url = nodes[1].url) {
+export async function logIn(page, url = nodes[1].url, user = 'guest') {
   await page.goto(url);
-  await page.getByLabel('User').fill('guest');
+  await page.getByLabel('User').fill(user);
   await page.getByLabel('Password').fill('guest');
   await page.keyboard.press('Enter');
   await page.locator('nav[aria-label=Pages]').waitFor({ state: 'attached' });

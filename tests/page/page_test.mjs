@@ -1,5 +1,6 @@
 // What an operator does with the page. One line a case, as all tests print them.
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 
 import { end, happens, launch, logIn, nodes, SLOW } from './browser.mjs';
 
@@ -32,6 +33,18 @@ async function test(title, body) {
 
 const go = (page, place) => page.goto(`${nodes[1].url}#/${place}`);
 const heading = (page, name) => page.getByRole('heading', { name, level: 1 }).waitFor();
+
+// The text of the API's answer.
+async function ask(method, path, body) {
+  const answer = await fetch(new URL(`/api/${path}`, nodes[1].url), {
+    method,
+    headers: { authorization: `Basic ${btoa('guest:guest')}` },
+    body: JSON.stringify(body),
+  });
+  const text = await answer.text();
+  assert.ok(answer.ok, text);
+  return text;
+}
 
 const page = await open();
 
@@ -118,6 +131,49 @@ await test('a policy that is made with the form mirrors its queues', async () =>
   await page.getByText('2 of 2 copies in sync').waitFor();
 });
 
+await test('copies that wait are synchronised, and one of them is made the master', async () => {
+  await ask('PUT', 'policies/%2F/by-hand', {
+    pattern: '^worker.000$',
+    definition: { 'ha-mode': 'all', 'ha-sync-mode': 'manual' },
+  });
+  await go(page, 'queues/%2F/worker.000');
+  await page.getByText('1 of 3 copies in sync').waitFor();
+  await page.getByRole('button', { name: 'Synchronise', exact: true }).click();
+  await page.getByText('3 of 3 copies in sync').waitFor();
+  const row = page.getByRole('row', { name: nodes[2].name });
+  await row.getByRole('button', { name: 'Make it the master' }).click();
+  await row.getByRole('cell', { name: 'master', exact: true }).waitFor();
+});
+
+await test('definitions go up and down unchanged, and what is left out is said', async () => {
+  const exact = '"large":9007199254740993';
+  const exchange = (name, type) =>
+    `{"vhost":"/","name":"${name}","type":"${type}","durable":true,"arguments":{${exact}}}`;
+  const exchanges = `[${exchange('kept', 'direct')},${exchange('left-out', 'x-unknown')}]`;
+  await go(page, 'definitions');
+  await page.getByLabel('File').setInputFiles({
+    name: 'definitions.json',
+    mimeType: 'application/json',
+    buffer: Buffer.from(`{"exchanges":${exchanges}}`),
+  });
+  await page.getByRole('button', { name: 'Upload' }).click();
+  await page.getByText('1 thing could not be honoured').waitFor();
+  const download = page.waitForEvent('download');
+  await page.getByRole('button', { name: 'Download' }).click();
+  assert.ok((await readFile(await (await download).path(), 'utf8')).includes(exact));
+});
+
+await test('a user who is edited keeps the tags that the page does not know', async () => {
+  await ask('PUT', 'users/team', { password: 'guest', tags: 'impersonator' });
+  await go(page, 'users');
+  await page.getByRole('row', { name: 'team' }).getByRole('button', { name: 'Edit' }).click();
+  await page.getByLabel(/^management:/).check();
+  await page.getByRole('button', { name: 'Save' }).click();
+  await page.getByText('User team is saved.').waitFor();
+  const { tags } = JSON.parse(await ask('GET', 'users/team'));
+  assert.deepEqual(tags.sort(), ['impersonator', 'management']);
+});
+
 await test('a dialog opens and closes by keyboard, and gives the focus back', async () => {
   await go(page, 'queues/%2F/orders');
   const purge = page.getByRole('button', { name: 'Purge' });
@@ -130,14 +186,6 @@ await test('a dialog opens and closes by keyboard, and gives the focus back', as
 });
 
 await test('an exchange leads to what it delays, which can be purged and no more', async () => {
-  const ask = async (method, path, body) => {
-    const answer = await fetch(new URL(`/api/${path}`, nodes[1].url), {
-      method,
-      headers: { authorization: `Basic ${btoa('guest:guest')}` },
-      body: JSON.stringify(body),
-    });
-    assert.ok(answer.ok, await answer.text());
-  };
   await ask('PUT', 'exchanges/%2F/later', {
     type: 'x-delayed-message',
     durable: true,
@@ -215,6 +263,15 @@ await test('a failover is seen within 2 s', async () => {
   await page.getByRole('heading', { name: '1 node is down' }).waitFor();
   await page.getByRole('heading', { name: / are not safe$/, level: 1 }).waitFor();
   await page.getByRole('link', { name: 'orders' }).waitFor();
+});
+
+await test('who may not see nodes sees that a copy is missing all the same', async () => {
+  await ask('PUT', 'permissions/%2F/team', { configure: '', write: '', read: '' });
+  const team = await open();
+  await logIn(team, nodes[1].url, 'team');
+  await go(team, 'queues/%2F/orders');
+  await team.getByText('2 of 3 copies in sync').waitFor();
+  await team.context().close();
 });
 
 await test('the page asks no one but its node, and complains of nothing', () => {

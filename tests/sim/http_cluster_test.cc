@@ -401,7 +401,7 @@ TEST_CASE("a node that is not reached is down, and so are its queues") {
   const auto critical = t.management.ask("GET", "/health/checks/node-is-quorum-critical");
   CHECK(critical.status == 503);
   CHECK(critical.body.find("would lose its majority") != std::string::npos);
-  CHECK(t.management.get("/vhosts/%2F")["cluster_state"].size() == 1);
+  CHECK(t.management.get("/vhosts/%2F")["cluster_state"]["sim22@localhost"] == "nodedown");
   const auto record = t.node.shard(0).view().node(t.far.id());
   t.peers.apply(NodeDown{record->id, record->life});
   CHECK(t.management.get("/queues").size() == 2);

@@ -1,5 +1,5 @@
 // The node's HTTP API as the page uses it: the login, requests, and polls.
-import { useCallback, useEffect, useState } from 'preact/hooks';
+import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
 
 const KEY = 'ringtail-login';
 let login = sessionStorage.getItem(KEY);
@@ -47,13 +47,14 @@ async function errorOf(response) {
   }
 }
 
-export async function ask(method, path, body, signal, headers) {
+// The Response, if it is a good one. `body` goes as it is.
+export async function send(method, path, body, signal, headers) {
   let response;
   try {
     response = await fetch(`api/${path}`, {
       method,
       signal,
-      body: body === undefined ? undefined : JSON.stringify(body),
+      body,
       headers: { ...headers, Authorization: `Basic ${login}` },
       // Otherwise a 401 makes the browser ask with a window of its own.
       credentials: 'omit',
@@ -68,7 +69,12 @@ export async function ask(method, path, body, signal, headers) {
     if (response.status === 401 && error === 'not_authorized') logOut();
     throw new ApiError(response.status, reason);
   }
-  const text = await response.text();
+  return response;
+}
+
+// The same with JSON both ways.
+export async function ask(method, path, body, signal, headers) {
+  const text = await (await send(method, path, JSON.stringify(body), signal, headers)).text();
   return text === '' ? null : JSON.parse(text);
 }
 
@@ -120,11 +126,24 @@ export function usePoll(path, seconds = 5) {
 
 let known = [];
 
-// Who may not see nodes is shown everything else.
+const nodesOfVhost = (vhost) =>
+  Object.entries(vhost?.cluster_state ?? {}).map(([name, state]) => ({
+    name,
+    running: state === 'running',
+  }));
+
+// Rows of /api/nodes. Who may not see these gets `name` and `running`, as a virtual host has them:
+// without them nobody can say how many copies a queue lacks.
 export function useNodes(me, seconds) {
-  const poll = usePoll(isMonitor(me) && 'nodes', seconds);
-  if (poll.data) known = poll.data;
-  return poll;
+  const monitor = isMonitor(me);
+  const path = monitor ? 'nodes' : 'vhosts?columns=cluster_state&disable_stats=true';
+  const poll = usePoll(path, seconds);
+  const data = useMemo(
+    () => (monitor || !poll.data ? poll.data : nodesOfVhost(poll.data[0])),
+    [poll.data],
+  );
+  if (data) known = data;
+  return { ...poll, data };
 }
 
 // The same page on other nodes, for when this one does not answer: [{name, url}].

@@ -24,7 +24,7 @@ function wish({ arguments: own = {}, type, effective_policy_definition: policy =
   return { count: 1, names: [] };
 }
 
-// `nodes`: rows of /api/nodes, if the user may see them. Copies have {node, role, state}: first the
+// `nodes`: those of useNodes(), when they have come. Copies have {node, role, state}: first the
 // master, then the slaves in the order of the ring, then nodes that ought to have one.
 export function copiesOf(queue, nodes) {
   const slaves = queue.slave_nodes ?? [];

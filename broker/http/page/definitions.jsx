@@ -1,7 +1,8 @@
-// Taking everything that is declared with one, and bringing it back.
+// Taking everything that is declared with one, and bringing it back. Files go as they are:
+// JavaScript would round the 64-bit numbers of arguments.
 import { useState } from 'preact/hooks';
 
-import { api, ask, usePoll } from './api.js';
+import { api, send, usePoll } from './api.js';
 import { Field, notify, Section, Select, SubmitButton } from './ui.jsx';
 import { many } from './words.js';
 
@@ -16,11 +17,9 @@ const KINDS = [
   ['vhosts', 'virtual host'],
 ];
 
-function save(definitions, vhost) {
+function save(file, vhost) {
   const link = document.createElement('a');
-  link.href = URL.createObjectURL(
-    new Blob([JSON.stringify(definitions, null, 2)], { type: 'application/json' }),
-  );
+  link.href = URL.createObjectURL(file);
   const date = new Date().toISOString().slice(0, 10);
   link.download = `ringtail-${vhost ? `${vhost.replace(/\W+/g, '_')}-` : ''}${date}.json`;
   link.click();
@@ -29,7 +28,7 @@ function save(definitions, vhost) {
 
 function Form({ title, text, submit, vhosts, work, children }) {
   const [failure, setFailure] = useState('');
-  const send = async (event) => {
+  const submitted = async (event) => {
     event.preventDefault();
     setFailure('');
     try {
@@ -41,7 +40,7 @@ function Form({ title, text, submit, vhosts, work, children }) {
   return (
     <Section title={title}>
       <p>{text}</p>
-      <form class="fields" onSubmit={send}>
+      <form class="fields" onSubmit={submitted}>
         {children}
         <Select
           label="Of"
@@ -63,15 +62,23 @@ function Form({ title, text, submit, vhosts, work, children }) {
 export function Definitions() {
   const { data: vhosts } = usePoll('vhosts?columns=name&disable_stats=true', 60);
   const download = async (form) =>
-    save(await ask('GET', pathOf(form.get('vhost'))), form.get('vhost'));
+    save(await (await send('GET', pathOf(form.get('vhost')))).blob(), form.get('vhost'));
   const upload = async (form) => {
+    const text = await form.get('file').text();
     let definitions;
     try {
-      definitions = JSON.parse(await form.get('file').text());
+      definitions = JSON.parse(text);
     } catch {
       throw new Error('This file is no JSON.');
     }
-    await ask('POST', pathOf(form.get('vhost')), definitions);
+    const answer = await send('POST', pathOf(form.get('vhost')), text);
+    const problems = Number(answer.headers.get('X-Import-Problems'));
+    if (problems > 0) {
+      throw new Error(
+        `${many(problems, 'thing')} could not be honoured: the node's log says which, and why. ` +
+          'The rest is imported.',
+      );
+    }
     const found = KINDS.filter(([key]) => definitions[key]?.length > 0).map(([key, ...words]) =>
       many(definitions[key].length, ...words),
     );

@@ -70,13 +70,13 @@ function singles(queues, alone, single) {
   return `${count(single)} of ${all} ${words[0]} no mirrors: down while ${words[1]} node is.`;
 }
 
-function Safety({ queues, nodes }) {
+function Safety({ me, queues, nodes }) {
   const grown = useRef(new Map());
   const found = useMemo(
     () => queueTroubles(queues.data, nodes.data, grown.current, queues.at),
     [queues.data, nodes.data],
   );
-  const troubles = [...(nodes.data ? nodeTroubles(nodes.data) : []), ...found.troubles].sort(
+  const troubles = [...(isMonitor(me) ? nodeTroubles(nodes.data) : []), ...found.troubles].sort(
     (a, b) => (a.level === 'bad' ? 0 : 1) - (b.level === 'bad' ? 0 : 1),
   );
   // What was so when the node last answered says little of now.
@@ -129,7 +129,7 @@ export function Overview({ me }) {
   return (
     <>
       <PollState poll={queues} />
-      {queues.data && (nodes.data || !isMonitor(me)) && <Safety queues={queues} nodes={nodes} />}
+      {queues.data && nodes.data && <Safety me={me} queues={queues} nodes={nodes} />}
       {overview.data && (
         <Section title="Traffic">
           <MessageCharts of="overview" totals={totals} stats={stats} at={overview.at} />
@@ -146,7 +146,7 @@ export function Overview({ me }) {
           />
         </Section>
       )}
-      {nodes.data && (
+      {nodes.data && isMonitor(me) && (
         <Section title="Nodes">
           <NodeTable nodes={nodes.data} queues={queues.data} />
         </Section>

@@ -10,6 +10,7 @@ const TAGS = [
 ];
 
 function Edit({ user, done }) {
+  const otherTags = (user?.tags ?? []).filter((tag) => !TAGS.some(([known]) => known === tag));
   const submit = async (form) => {
     const name = user?.name ?? form.get('name');
     const password = form.get('password');
@@ -42,7 +43,7 @@ function Edit({ user, done }) {
       />
       <fieldset>
         <legend>Tags: what the user may see and do here</legend>
-        {TAGS.map(([tag, means]) => (
+        {[...TAGS, ...otherTags.map((tag) => [tag, 'means nothing here'])].map(([tag, means]) => (
           <Check
             key={tag}
             label={`${tag}: ${means}`}

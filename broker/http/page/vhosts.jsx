@@ -60,6 +60,7 @@ export function Vhosts({ me }) {
       ),
     },
     { title: 'Description', cell: ({ description }) => description || '–' },
+    { title: 'Traced', cell: ({ tracing }) => (tracing ? 'yes' : 'no') },
     { title: 'Messages', number: true, cell: ({ messages }) => count(messages) },
     ...(admin ? [{ title: '', cell: (vhost) => <Remove vhost={vhost} done={poll.reload} /> }] : []),
   ];
