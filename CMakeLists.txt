@@ -180,8 +180,12 @@ add_custom_command(
   COMMAND ${CMAKE_COMMAND} -E make_directory ${share}/man/man1 ${share}/man/man8
           ${share}/bash-completion/completions ${share}/zsh/site-functions
   COMMAND ringtail-share ${share}
-  DEPENDS ringtail-share)
-add_custom_target(share DEPENDS ${share}/man/man1/ringtailctl.1)
+  COMMAND ${CMAKE_SOURCE_DIR}/tools/help_to_manual.sh $<TARGET_FILE:ringtail-perf>
+          "load and verification for AMQP brokers" ${share}/man/man1
+  COMMAND ${CMAKE_SOURCE_DIR}/tools/help_to_manual.sh $<TARGET_FILE:ringtail-dump>
+          "print what the files of queues hold" ${share}/man/man1
+  DEPENDS ringtail-share ringtail-perf ringtail-dump tools/help_to_manual.sh)
+add_custom_target(share ALL DEPENDS ${share}/man/man1/ringtailctl.1)
 add_dependencies(programs share)
 
 # What the files of queues hold. zlib: an opinion of its own on the checksums.

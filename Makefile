@@ -23,6 +23,8 @@ PREFIX ?= /usr/local
 CMAKE_FLAGS ?=
 
 SANITIZED := BUILD_TYPE=Debug
+# The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
+FIXED_ADDRESSES = $(shell setarch -R true 2>/dev/null && echo setarch -R)
 CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -name '*.h' 2>/dev/null)
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
@@ -67,7 +69,8 @@ asan: ## the whole test set under AddressSanitizer and UBSan
 	@$(MAKE) test BUILD=build-asan $(SANITIZED) CMAKE_FLAGS=-DRINGTAIL_SANITIZE=address
 
 tsan: ## the whole test set under ThreadSanitizer
-	@$(MAKE) test BUILD=build-tsan $(SANITIZED) CMAKE_FLAGS=-DRINGTAIL_SANITIZE=thread
+	@$(FIXED_ADDRESSES) $(MAKE) test BUILD=build-tsan $(SANITIZED) \
+	  CMAKE_FLAGS=-DRINGTAIL_SANITIZE=thread
 
 fuzz: ## libFuzzer under ASan and UBSan over each target (SECONDS=60 each)
 	@tools/deps.sh fuzz

@@ -76,6 +76,8 @@ class Package(unittest.TestCase):
                      "lib/systemd/system/ringtail.service", "usr/share/doc/ringtail/OPERATING.md",
                      "usr/share/doc/ringtail/monitoring/alerts.yml"):
             self.assertTrue(os.path.isfile(os.path.join(self.root, path)), path)
+        for program in os.listdir(os.path.join(self.root, "usr/bin")):
+            self.assertTrue(glob.glob(f"{self.root}/usr/share/man/man?/{program}.?.gz"), program)
         version = run(os.path.join(BUILD, "ringtailctl"), "version")
         for name in ("rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues"):
             self.assertEqual(run(os.path.join(self.root, "usr/sbin", name), "version"), version)
