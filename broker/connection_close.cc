@@ -290,8 +290,11 @@ void Connection::on_closed(const runtime::Status& status) noexcept {
   if (state_ != ConnectionState::kClosed) {
     const bool by_client =
         status.code() == runtime::Code::kClosed || status.code() == runtime::Code::kIo;
-    log(LogLevel::kWarning, "connection", "{}: {}{}", stream_->peer_name(),
-        by_client ? "client unexpectedly closed the connection: " : "", status.text());
+    // Load balancers and Kubernetes look every few seconds whether the port is open.
+    const bool probe = by_client && recv_octets_ == 0;
+    log(probe ? LogLevel::kDebug : LogLevel::kWarning, "connection", "{}: {}{}",
+        stream_->peer_name(), by_client ? "client unexpectedly closed the connection: " : "",
+        status.text());
     transition(ConnectionState::kClosed);
   }
   stream_closed_ = true;

@@ -139,6 +139,18 @@ def the_operator_gets_in_when_clients_have_taken_all_descriptors():
         local.ctl('-t', str(DEADLINE), 'list_connections')
 
 
+@case(only=HAVE)
+def probes_of_ports_leave_no_warning_and_clients_that_vanish_do():
+    with Local() as local:
+        node = local.start('--shards', '1')
+        equal(local.ctl('check_port_connectivity').count(str(node.port)), 1, 'times it is named')
+        conn = connect(port=node.port)
+        name = '%s:%d: client unexpectedly' % conn.sock.getsockname()
+        conn.close_socket()
+        wait_for('no warning', lambda: name in node.log())
+        equal(node.log().count('client unexpectedly'), 1, 'warnings')
+
+
 ASK = '''import socket, sys
 line = socket.socket(socket.AF_UNIX)
 line.connect(sys.argv[1])

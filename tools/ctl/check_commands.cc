@@ -52,12 +52,13 @@ int check_port_connectivity(Context& context) {
   NodeFacts facts;
   int code = kExitOk;
   if (!read_node_facts(context, facts, code)) return code;
-  std::vector<std::string> good;
-  std::vector<std::string> bad;
+  std::vector<std::uint16_t> good;
+  std::vector<std::uint16_t> bad;
   for (const Json& listener : listeners_of(facts.overview, facts.name)) {
     const auto port = field(listener, "port").get<std::uint16_t>();
     const bool connected = context.api.connects(address_of(context, listener), port);
-    (connected ? good : bad).push_back(std::to_string(port));
+    std::vector<std::uint16_t>& ports = connected ? good : bad;
+    if (std::find(ports.begin(), ports.end(), port) == ports.end()) ports.push_back(port);
   }
   if (!bad.empty()) {
     return context.fail(kExitUnavailable,
