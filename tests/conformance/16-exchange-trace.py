@@ -56,7 +56,7 @@ def publishes_gets_and_deliveries_are_copied_and_copies_are_not():
         conn.consume(2, 'q', no_ack=True)
         copy_of(watching, 'deliver.q', body, redelivered=1)
         conn.publish(2, '', 'nowhere', b'lost')
-        copy_of(watching, 'publish.', b'lost', routed_queues=[])
+        copy_of(watching, 'publish.', b'lost', routed_queues=on([], ['nowhere']))
 
 
 @case(only='ringtail')
