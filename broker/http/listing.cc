@@ -249,6 +249,13 @@ bool wants_page_by_name(const Request& request) {
   return !request.parameter("page").empty() && (sort.empty() || sort == "name");
 }
 
+bool wants_member(const Request& request, std::string_view name) {
+  const Columns columns = columns_of(request);
+  return columns.empty() || request.parameter("sort").starts_with(name) ||
+         std::any_of(columns.begin(), columns.end(),
+                     [name](const auto& path) { return path[0] == name; });
+}
+
 bool is_list_parameter(std::string_view name) {
   constexpr std::array<std::string_view, 8> kNames = {
       "columns", "name", "page", "page_size", "pagination", "sort", "sort_reverse", "use_regex"};

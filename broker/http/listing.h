@@ -38,6 +38,8 @@ Response named_list_response(const Request& request, const std::vector<Json>& ro
 std::string_view name_of(const Json& row);
 // Whether it is for one page, which the names of the rows are enough to choose.
 bool wants_page_by_name(const Request& request);
+// Whether that member of the rows is shown or sorted by: what is neither need not be made.
+bool wants_member(const Request& request, std::string_view name);
 // Whether a parameter of this name is for the functions here alone.
 bool is_list_parameter(std::string_view name);
 

@@ -153,8 +153,14 @@ bool wants_figures(const Call& call) {
   return !wants_depth_only(call) || call.request().flag("enable_queue_totals");
 }
 
+// The objects within a row are most of the work for it.
+bool wants_nested(const Request& request) {
+  return wants_member(request, "message_stats") || wants_member(request, "backing_queue_status") ||
+         wants_member(request, "garbage_collection");
+}
+
 // Without counters of traffic when the client says so: they are most of the text.
-Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row) {
+Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row, bool nested = true) {
   const QueueRecord& queue = *row.record;
   const queue::QueueStats& stats = row.stats;
   Json json = declared_json(queue, nodes);
@@ -176,13 +182,14 @@ Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row) {
   json["single_active_consumer_tag"] = Json();
   json["head_message_timestamp"] = stats.head_timestamp == 0 ? Json() : Json(stats.head_timestamp);
   json["memory"] = memory_of(stats);
+  json["storage_version"] = 1;
+  if (!nested) return json;
   json["garbage_collection"] = {{"min_heap_size", 233},
                                 {"min_bin_vheap_size", 46422},
                                 {"max_heap_size", 0},
                                 {"fullsweep_after", 65535},
                                 {"minor_gcs", 0}};
   json["backing_queue_status"] = backing_status_json(json, stats);
-  json["storage_version"] = 1;
   json["message_stats"] = message_stats_json(totals);
   return json;
 }
@@ -211,8 +218,8 @@ Response queues_response(Call& call, const std::string& vhost) {
   const ClusterNodes nodes(call);
   listing.count = rows.size();
   listing.pages = true;
-  listing.row = [&](std::size_t row) {
-    Json json = queue_json(call, nodes, rows[row]);
+  listing.row = [&, nested = wants_nested(call.request())](std::size_t row) {
+    Json json = queue_json(call, nodes, rows[row], nested);
     put_queue_samples(json, *rows[row].record, samples);
     return json;
   };

@@ -123,7 +123,7 @@ std::string properties_key(const BindingRecord& binding) {
 void put_count(Json& object, const char* name, std::uint64_t value, double rate) {
   constexpr double kDigits = 100;
   object[name] = value;
-  object[std::string(name) + "_details"] = {{"rate", std::round(rate * kDigits) / kDigits}};
+  object[std::string(name) + "_details"]["rate"] = std::round(rate * kDigits) / kDigits;
 }
 
 Json message_stats_json(std::span<const std::uint64_t> counts, std::span<const float> rates) {
