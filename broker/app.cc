@@ -5,7 +5,7 @@
 #include <future>
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log_output.h"
 #include "broker/runtime/uv/uv_service.h"
 #include "broker/runtime/uv/uv_side_env.h"
 #include "broker/runtime/version.h"
@@ -63,6 +63,7 @@ int App::run() {
 void App::signalled(int number) {
   const std::lock_guard hold(mutex_);
   if (number == runtime::kReloadSignal) {
+    static_cast<void>(runtime::reopen_log());  // it logs what goes wrong
     if (state_ == State::kRunning) node_->reload_certificate();
     return;
   }

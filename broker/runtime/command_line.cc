@@ -89,6 +89,8 @@ void fill_defaults(Config& config, const Machine& machine) {
   if (config.memory_high_watermark == 0) {
     config.memory_high_watermark = static_cast<std::uint64_t>(
         config.memory_high_watermark_fraction * static_cast<double>(machine.memory_bytes));
+  } else {
+    config.memory_high_watermark_fraction = 0;
   }
   if (config.disk_free_limit_relative > 0) {
     config.disk_free_limit = static_cast<std::uint64_t>(config.disk_free_limit_relative *
@@ -152,6 +154,7 @@ Result<CommandLine> read_flags(int argc, const char* const* argv) {
   RT_TRY(apply_flags(draft, parsed.arguments()));
   RT_TRY(all_done(draft));
   fill_defaults(draft.config, read_machine());
+  log_done(draft);
   line.config = std::move(draft.config);
   return line;
 }

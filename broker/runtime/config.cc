@@ -224,13 +224,6 @@ std::string apply_paging_ratio(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
-std::string apply_log_level(ConfigDraft& draft, std::string_view value) {
-  const Result<LogLevel> level = parse_log_level(value);
-  if (!level.ok()) return "is not a log level (debug, info, warning, error, none)";
-  draft.config.log_level = level.value();
-  return {};
-}
-
 std::string apply_frame_max(ConfigDraft& draft, std::string_view value) {
   std::uint64_t bytes = 0;
   if (!parse_size(value, bytes)) return std::string(kSizeRule);

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "broker/runtime/limits.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log_output.h"
 #include "broker/runtime/status.h"
 
 namespace ringtail::runtime {
@@ -114,6 +114,7 @@ struct Config {
   unsigned shards = 0;      // set by parse_command_line(): cores available less one
   std::string config_file;  // empty: none
   LogLevel log_level = LogLevel::kInfo;
+  LogConfig log;
   // 4096 to 131072. RabbitMQ takes more, and 0 for no limit; both become 131072 here, the largest
   // frame that the read buffer holds (limits.h), with a warning.
   std::uint32_t frame_max = 131072;
@@ -121,8 +122,8 @@ struct Config {
   std::uint16_t heartbeat_s = 60;    // 0: none
   std::uint32_t handshake_timeout_ms = 10000;
   std::uint64_t max_message_size = 128ULL * 1024 * 1024;
-  std::uint64_t memory_high_watermark = 0;  // bytes; from a fraction of RAM or cgroup when 0
-  double memory_high_watermark_fraction = 0.4;
+  std::uint64_t memory_high_watermark = 0;      // bytes; from a fraction of RAM or cgroup when 0
+  double memory_high_watermark_fraction = 0.4;  // 0: a size was given
   // The part of the watermark from which messages in memory go to the disk; 0 to 1.
   double paging_ratio = 0.5;
   std::uint64_t disk_free_limit = 50'000'000;  // bytes

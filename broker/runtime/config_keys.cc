@@ -80,15 +80,6 @@ std::string apply_none_loopback(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
-// Lines go to the console, which is what this key asks for; the opposite cannot be had.
-std::string apply_console(ConfigDraft& draft, std::string_view value) {
-  if (!is_boolean(value)) return "is not true or false";
-  if (!is_true(value)) {
-    draft.config.warnings.emplace_back("log.console = false: the log goes to stderr all the same");
-  }
-  return {};
-}
-
 std::string apply_product(ConfigDraft& draft, std::string_view value) {
   return apply_text(draft.config.product, value);
 }
@@ -112,10 +103,6 @@ constexpr std::array kActingKeys = {
     ActingKey{"disk_free_limit.absolute", apply_disk_limit_absolute},
     ActingKey{"disk_free_limit.relative", apply_disk_limit_relative},
     ActingKey{"handshake_timeout", apply_handshake_timeout},
-    ActingKey{"log.console", apply_console},
-    ActingKey{"log.console.level", apply_log_level},
-    ActingKey{"log.default.level", apply_log_level},
-    ActingKey{"log.level", apply_log_level},
     ActingKey{"cluster_name", apply_cluster_name},
     ActingKey{"product.name", apply_product},
 };
@@ -284,7 +271,8 @@ KeyKind apply_rabbitmq_key(ConfigDraft& draft, std::string_view key, std::string
     return KeyKind::kActs;
   }
   if (apply_tls_key(draft, key, value, rule) || apply_access_key(draft, key, value, rule) ||
-      apply_cluster_key(draft, key, value, rule) || apply_http_key(draft, key, value, rule)) {
+      apply_cluster_key(draft, key, value, rule) || apply_http_key(draft, key, value, rule) ||
+      apply_log_key(draft, key, value, rule)) {
     return KeyKind::kActs;
   }
   for (const ActingKey& acting : kActingKeys) {

@@ -27,6 +27,9 @@ struct ConfigDraft {
   bool user_tags_given = false;
   bool mechanisms_given = false;
   bool disk_limit_absolute = false;  // beats a relative one of the same source, as in RabbitMQ
+  std::string log_dir;
+  std::string log_file;         // a name, "true" or "false"
+  bool log_file_tuned = false;  // any log.file.X
 };
 
 // Puts a value into the draft. Returns nothing, or the rule that the value breaks, to be read after
@@ -62,6 +65,10 @@ Status link_tls_done(const TlsConfig& tls);
 bool apply_http_key(ConfigDraft& draft, std::string_view key, std::string_view value,
                     std::string& rule);
 Status http_done(const HttpConfig& http);
+// log.* (config_log.cc); the second when the node has its name.
+bool apply_log_key(ConfigDraft& draft, std::string_view key, std::string_view value,
+                   std::string& rule);
+void log_done(ConfigDraft& draft);
 bool apply_cluster_key(ConfigDraft& draft, std::string_view key, std::string_view value,
                        std::string& rule);
 

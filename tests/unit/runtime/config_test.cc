@@ -333,6 +333,19 @@ TEST_CASE("a file: every flag's own key") {
   CHECK(config.memory_high_watermark_fraction == doctest::Approx(0.25));
 }
 
+TEST_CASE("a file: where the log goes") {
+  const auto log_of = [](const char* text) {
+    const TemporaryFile file(text);
+    return config_of({"--config", file.path(), "--node-name", "a@b", "--log-level", "debug"}).log;
+  };
+  CHECK(log_of("log.dir = /d").path == "/d/a@b.log");
+  CHECK(log_of("log.file = f").path == "/var/log/ringtail/f");
+  CHECK(log_of("log.file = /f\nlog.dir = /d").path == "/f");
+  CHECK(log_of("log.file = false\nlog.dir = /d").path.empty());
+  CHECK(log_of("log.console = false").to_console);                 // there is nothing else
+  CHECK_FALSE(log_of("log.console.level = error").console.level);  // the flag beats it
+}
+
 TEST_CASE("a file: RabbitMQ's keys that act") {
   const Config config = file_config(
       "handshake_timeout = 20000\nproduct.name = RabbitMQ\ncluster_name = c1\n"
@@ -341,7 +354,7 @@ TEST_CASE("a file: RabbitMQ's keys that act") {
   CHECK(config.handshake_timeout_ms == 20000);
   CHECK(config.product == "RabbitMQ");
   CHECK(config.cluster_name == "c1");
-  CHECK(config.log_level == LogLevel::kError);
+  CHECK(config.log.console.level == LogLevel::kError);
   CHECK(config.memory_high_watermark_fraction == doctest::Approx(0.6));
   CHECK(config.warnings.empty());
   CHECK(file_config("handshake_timeout = infinity").handshake_timeout_ms == 4294967295U);
@@ -350,6 +363,9 @@ TEST_CASE("a file: RabbitMQ's keys that act") {
                             "handshake_timeout = soon",
                             "log.console = maybe",
                             "log.console.level = loud",
+                            "log.file.formatter = xml",
+                            "log.file.rotation.date = daily",
+                            "log.file.rotation.count = -1",
                             "default_pass =",
                             "default_user = ''",
                             "vm_memory_high_watermark.relative = 1.5",
@@ -433,8 +449,8 @@ TEST_CASE("a file: known keys without effect are warned about") {
                           "default_queue_type",
                           "tcp_listen_options.linger.on",
                           "num_acceptors.tcp",
-                          "log.file.level",
-                          "log.dir",
+                          "log.connection.level",
+                          "log.syslog",
                           "log.connection.level",
                           "auth_backends.1",
                           "auth_backends.1.authn",

@@ -5,8 +5,11 @@
 #include <unistd.h>
 
 #include <cstdio>
+#include <ctime>
 #include <regex>
 #include <string>
+
+#include "broker/runtime/log_output.h"
 
 namespace log_test {
 
@@ -75,6 +78,45 @@ TEST_CASE("log: nothing is said at level none") {
   set_log_level(LogLevel::kInfo);
   CHECK(log_enabled(LogLevel::kError));
   CHECK_FALSE(log_enabled(LogLevel::kDebug));
+}
+
+TEST_CASE("log: the last lines are kept, each of a bounded size and in UTF-8") {
+  set_log_level(LogLevel::kInfo);
+  const Captured captured;
+  for (std::size_t i = 0; i <= kLogLinesKept; ++i) log(LogLevel::kInfo, "node", "{}", i);
+  const LogTail all = log_tail(0, 2 * kLogLinesKept);
+  REQUIRE(all.lines.size() == kLogLinesKept);
+  CHECK(all.lines.front().ends_with("] 1"));
+  CHECK(log_tail(all.next + 1, 5).lines.empty());
+  log_line(LogLevel::kInfo, "node", std::string(3 * kLogTextMax, 'x'));
+  log_line(LogLevel::kInfo, "node", "\xc0\x8a \xed\xa0\x80 \xe2\x82");
+  const LogTail last = log_tail(all.next, 5);
+  REQUIRE(last.lines.size() == 2);
+  CHECK(last.lines[0].size() < kLogTextMax + 50);
+  CHECK(last.lines[1].ends_with(R"(] \xc0\x8a \xed\xa0\x80 \xe2\x82)"));
+}
+
+TEST_CASE("log: when a file is rotated next") {
+  const auto in_february = [](int day, int hour, int minute) {
+    std::tm parts{};
+    strptime(fmt::format("2024-02 {}:{}", hour, minute).c_str(), "%Y-%m %H:%M", &parts);
+    parts.tm_mday = day;
+    parts.tm_isdst = -1;
+    return std::mktime(&parts);
+  };
+  const auto next = [&](const char* text) {
+    return LogSchedule::parse(text).value().next_after(in_february(7, 12, 30));  // a Wednesday
+  };
+  CHECK(next("$H45") == in_february(7, 12, 45));
+  CHECK(next("$D0") == in_february(8, 0, 0));
+  CHECK(next("$D12H30") == in_february(8, 12, 30));
+  CHECK(next("$W0D23") == in_february(11, 23, 0));
+  CHECK(next("$M9") == in_february(9, 0, 0));
+  CHECK(next("$MLD6") == in_february(29, 6, 0));
+  CHECK(next("$M31") == in_february(29, 0, 0));
+  for (const char* wrong : {"$", "D0", "$D", "$D24", "$W7", "$M0", "$H60", "$M1W1", "$D0 "}) {
+    CHECK_MESSAGE(!LogSchedule::parse(wrong), wrong);
+  }
 }
 
 }  // namespace log_test
