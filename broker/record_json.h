@@ -17,7 +17,7 @@ namespace ringtail::broker {
 // Of a limit that is set; none is left out.
 template <typename AnyJson>
 void put_limit(AnyJson& limits, const char* name, const std::optional<std::uint64_t>& limit) {
-  if (limit) limits[name] = *limit;
+  if (limit) limits[name] = static_cast<std::int64_t>(*limit);  // it may have been set to -1
 }
 
 template <typename AnyJson>

@@ -162,9 +162,10 @@ std::optional<std::int64_t> read_limit(Body& body, const std::string& name,
   return value->get<std::int64_t>();
 }
 
+// A negative one is kept too, as a number that is never reached: configuration management wants to
+// read the -1 that it has set.
 void set(std::optional<std::uint64_t>& limit, std::int64_t value) {
-  limit.reset();
-  if (value >= 0) limit = static_cast<std::uint64_t>(value);
+  limit = static_cast<std::uint64_t>(value);
 }
 
 // Null: there is no such limit.
