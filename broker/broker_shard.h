@@ -17,6 +17,7 @@
 #include "broker/dead_letters.h"
 #include "broker/departures.h"
 #include "broker/letter_kinds.h"
+#include "broker/login_attempts.h"
 #include "broker/peer_calls.h"
 #include "broker/peers.h"
 #include "broker/queue_calls.h"
@@ -41,6 +42,7 @@ namespace ringtail::broker {
 class Channel;
 class Connection;
 class DiskMonitor;
+class Listener;
 class MemoryMonitor;
 
 struct Adopt : runtime::Letter {
@@ -209,6 +211,7 @@ class BrokerShard : public runtime::Actor,
   // The connection has another number of channels than before: the registry hears it at the turn's
   // end.
   void channels_changed(Connection& connection);
+  LoginAttempts& login_attempts() { return login_attempts_; }
   // A failed login waits for its answer. False: too many do on this shard, answer at once. Every
   // true is given back with refusal_over().
   bool hold_refusal();
@@ -226,10 +229,9 @@ class BrokerShard : public runtime::Actor,
   void set_shut_down_done(std::function<void()> done) { shut_down_done_ = std::move(done); }
   // Its node is drained: it has no clients, and takes none.
   bool drained() const { return drained_; }
-  // For shard 0: told when that changes.
-  void set_drain_changed(std::function<void(bool drained)> changed) {
-    drain_changed_ = std::move(changed);
-  }
+  // On shard 0, while there is one; null otherwise.
+  void set_listener(Listener* listener) { listener_ = listener; }
+  Listener* listener() { return listener_; }
   // For shard 0: the node stops. What it leads of mirrored queues goes to other nodes, as far as
   // they have all of it; `done` runs when that is in force everywhere, or after kHandOverTimeoutMs.
   void hand_over(std::function<void()> done);
@@ -330,7 +332,8 @@ class BrokerShard : public runtime::Actor,
   bool shutting_down_ = false;
   bool cut_off_ = false;
   bool drained_ = false;
-  std::function<void(bool)> drain_changed_;
+  Listener* listener_ = nullptr;
+  LoginAttempts login_attempts_;
   std::unique_ptr<runtime::Timer> hand_over_timer_;
   std::function<void()> handed_over_;  // while it is waited for
   std::uint64_t next_connection_ = 1;

@@ -7,6 +7,7 @@
 #include "broker/broker_shard.h"
 #include "broker/channel.h"
 #include "broker/connection.h"
+#include "broker/listener.h"
 
 namespace ringtail::broker {
 
@@ -38,7 +39,7 @@ void BrokerShard::use_changed(NodeUse use) {
   const bool drained = use == NodeUse::kDrained;
   if (drained == drained_) return;
   drained_ = drained;
-  if (drain_changed_) drain_changed_(drained);
+  if (listener_ != nullptr) listener_->drain_changed();
   if (!drained) return;
   close_connections([](const Connection&) { return true; }, "Node was put into maintenance mode");
 }

@@ -177,8 +177,10 @@ void Connection::handle_start_ok(const amqp::ConnectionStartOk& method) {
                                     .tls = stream_->tls(),
                                     .peer_is_loopback = stream_->peer_is_loopback()});
   Traffic& traffic = broker_shard_.traffic();
-  ++(result.verdict == LoginResult::Verdict::kAccepted ? traffic.logins_accepted
-                                                       : traffic.logins_refused);
+  const bool accepted = result.verdict == LoginResult::Verdict::kAccepted;
+  ++(accepted ? traffic.logins_accepted : traffic.logins_refused);
+  broker_shard_.login_attempts().count(split_host_port(stream_->peer_name()).host, result.user,
+                                       accepted);
   switch (result.verdict) {
     case LoginResult::Verdict::kAccepted:
       break;

@@ -15,23 +15,34 @@ using runtime::Status;
 Listener::Listener(BrokerShard& broker_shard, std::uint16_t shards)
     : broker_shard_(broker_shard), connections_(shards) {
   broker_shard_.set_connection_ended([this](ShardId shard) { --connections_[shard.value]; });
-  broker_shard_.set_drain_changed([this](bool drained) { drained ? suspend() : resume(); });
+  broker_shard_.set_listener(this);
 }
 
 Listener::~Listener() {
   broker_shard_.set_connection_ended(nullptr);
-  broker_shard_.set_drain_changed(nullptr);
+  broker_shard_.set_listener(nullptr);
 }
 
 void Listener::suspend() {
-  log(LogLevel::kInfo, "listener", "the node is drained: it accepts no clients");
+  log(LogLevel::kInfo, "listener", "the node accepts no clients: {}",
+      broker_shard_.drained() ? "it is drained" : "its listeners are suspended");
+  former_port_ = first_port();
   listeners_.clear();
   protocols_.clear();
 }
 
-void Listener::resume() {
+Status Listener::resume() {
+  if (broker_shard_.drained()) return {runtime::Code::kInvalid, "the node is drained: revive it"};
+  if (!listeners_.empty()) return {};
   Status status = open_plain();
   if (status.ok() && has_tls()) status = open_tls();
+  if (!status.ok()) suspend();
+  return status;
+}
+
+void Listener::drain_changed() {
+  if (broker_shard_.drained()) return suspend();
+  const Status status = resume();
   if (!status.ok()) log(LogLevel::kError, "listener", "cannot listen again: {}", status.text());
 }
 
@@ -117,7 +128,7 @@ Status Listener::open_one(const std::string& address, std::uint16_t port, bool t
 }
 
 std::uint16_t Listener::first_port() const {
-  return listeners_.empty() ? 0 : listeners_.front()->port();
+  return listeners_.empty() ? former_port_ : listeners_.front()->port();
 }
 
 std::vector<Listener::Open> Listener::listening() const {

@@ -36,8 +36,11 @@ class Listener {
 
   // Accepts nobody until resume(); connections that were accepted stay.
   void suspend();
-  // What cannot be opened again is logged, and stays closed.
-  void resume();
+  // Opens all again, on the ports that they had, or none: the error says why. Not while the node is
+  // drained.
+  runtime::Status resume();
+  // The node was drained or revived: one of the two, and an error is logged.
+  void drain_changed();
 
   // The port of the first listener: what port 0 became.
   std::uint16_t first_port() const;
@@ -69,6 +72,7 @@ class Listener {
   std::vector<std::string> protocols_;   // of each
   runtime::TlsFiles certificate_files_;  // the last that were tried
   std::string certificate_trouble_;      // the last that was logged; empty: none
+  std::uint16_t former_port_ = 0;        // first_port() when it was suspended
   std::unique_ptr<runtime::Timer> certificate_timer_;
 };
 

@@ -25,6 +25,7 @@ MemoryMonitor::MemoryMonitor(BrokerShard& broker_shard, std::uint16_t shards)
     : broker_shard_(broker_shard),
       shards_(shards),
       limit_(broker_shard.config().memory_high_watermark),
+      fraction_(broker_shard.config().memory_high_watermark_fraction),
       timer_(broker_shard.shard().env().timers().make([this] {
         check();
         const bool idle = quiet_checks_ >= kIdleChecks && !alarm_;
@@ -47,8 +48,9 @@ void MemoryMonitor::raised_by(runtime::ShardId shard) {
             BrokerShard::address_of(here.node(), shard), std::move(letter));
 }
 
-void MemoryMonitor::set_limit(std::uint64_t limit) {
+void MemoryMonitor::set_limit(std::uint64_t limit, double fraction) {
   limit_ = limit;
+  fraction_ = fraction;
   runtime::log(runtime::LogLevel::kInfo, "memory", "the high watermark is {} bytes now", limit);
   check();
   tell_shards(alarm_);

@@ -24,12 +24,15 @@ class MemoryMonitor {
   // A shard has raised the alarm by itself.
   void raised_by(runtime::ShardId shard);
   // In the place of the configured watermark, in bytes, until the node stops. Looks at once.
-  void set_limit(std::uint64_t limit);
+  void set_limit(std::uint64_t limit, double fraction = 0);
+  // The part of the memory that the limit was given as; 0: it was given as a size.
+  double fraction() const { return fraction_; }
 
  private:
   BrokerShard& broker_shard_;
   const std::uint16_t shards_;
   std::uint64_t limit_;
+  double fraction_;
   void tell_shards(bool alarm);
   template <typename MakeLetter>
   void post_to_all(MakeLetter make_letter);

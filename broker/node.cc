@@ -2,11 +2,13 @@
 
 #include <cstdlib>
 
+#include "broker/base64.h"
 #include "broker/channel.h"
 #include "broker/connection_info.h"
 #include "broker/control_options.h"
 #include "broker/http/limits.h"
 #include "broker/letters_codec.h"
+#include "broker/passwords.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/uv/uv_side_env.h"
 #include "cluster/join_check.h"
@@ -229,6 +231,8 @@ Status Node::serve_http() {
   http::NodeFacts facts;
   facts.config = &config_;
   facts.app = app_;
+  facts.cookie_hash = base64_encode(
+      hash_password(cluster::metadata::PasswordHashing::kMd5, data_directory_.cookie, ""));
   const auto add_listener = [&facts](std::string protocol, const std::string& name) {
     HostPort where = split_host_port(name);
     facts.listeners.push_back({std::move(protocol), std::move(where.host), where.port});

@@ -14,7 +14,7 @@ namespace ringtail::broker {
 inline constexpr std::size_t kPasswordSaltSize = 4;
 
 // What UserRecord::password_hash holds for this password. `salt` is kPasswordSaltSize bytes:
-// make_salt().
+// make_salt(). With an empty one it is the plain digest.
 std::string hash_password(cluster::metadata::PasswordHashing hashing, std::string_view password,
                           std::string_view salt);
 

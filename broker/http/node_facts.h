@@ -22,6 +22,8 @@ class TrafficHistory;
 struct NodeFacts {
   const runtime::Config* config = nullptr;  // outlives the server
   std::vector<ListenerFact> listeners;
+  // Base64 of its MD5, as RabbitMQ shows it; empty while the app is stopped.
+  std::string cookie_hash = {};
   std::uint64_t started_ms = 0;             // since 1970
   AppControl* app = nullptr;                // outlives the server
   const TrafficHistory* history = nullptr;  // the same; null: none is kept

@@ -12,6 +12,7 @@ void add_overview_routes(Router& router);
 void add_node_routes(Router& router);
 void add_node_limit_routes(Router& router);
 void add_environment_routes(Router& router);
+void add_admission_routes(Router& router);
 void add_feature_routes(Router& router);
 void add_health_routes(Router& router);
 void add_certificate_routes(Router& router);
@@ -28,6 +29,8 @@ void add_binding_routes(Router& router);
 void add_connection_routes(Router& router);
 void add_definition_routes(Router& router);
 void add_app_routes(Router& router);
+void add_log_routes(Router& router);      // a part of those of the app
+void add_process_routes(Router& router);  // the same
 void add_page_routes(Router& router);
 // Of the port for metrics, which has no others.
 void add_metrics_routes(Router& router);

@@ -1,6 +1,8 @@
 // Stopping and starting what serves, and what can be done in between; taking the node out of
 // service, and back: ours, for ringtailctl's stop_app, start_app, reset, join_cluster, drain and
 // revive.
+#include <openssl/crypto.h>
+
 #include "broker/broker_shard.h"
 #include "broker/http/app_control.h"
 #include "broker/http/body.h"
@@ -40,6 +42,7 @@ Response show(Call& call) {
   return json_response({{"node", call.config().node_name},
                         {"state", name_of(app.state())},
                         {"last_error", app.last_error()},
+                        {"crypto_lib_version", OpenSSL_version(OPENSSL_VERSION)},
                         {"awaited", app.awaited()}});
 }
 
@@ -140,6 +143,8 @@ void add_app_routes(Router& router) {
   router.add({"POST", "/api/app/join", Access::kAdministrator, join});
   router.add({"POST", "/api/app/drain", Access::kAdministrator, drain});
   router.add({"POST", "/api/app/revive", Access::kAdministrator, revive});
+  add_log_routes(router);
+  add_process_routes(router);
 }
 
 }  // namespace ringtail::broker::http

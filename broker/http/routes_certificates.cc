@@ -1,4 +1,4 @@
-// The health check that looks when the certificates of listeners run out.
+// The certificates of listeners, and the health check that looks when they run out.
 #include <fmt/format.h>
 
 #include <charconv>
@@ -70,6 +70,12 @@ const runtime::TlsConfig* tls_of(Call& call, const ListenerFact& listener) {
   return listener.protocol == "https" ? &call.config().http.tls : nullptr;
 }
 
+Json tls_listener_json(Call& call, const ListenerFact& listener, const runtime::TlsConfig& tls) {
+  return {{"node", call.config().node_name}, {"protocol", listener.protocol},
+          {"interface", listener.address},   {"port", listener.port},
+          {"certfile", tls.cert_file},       {"cacertfile", tls.ca_file}};
+}
+
 Response certificate_expiration(Call& call) {
   const std::string& text = call.part(0);
   std::int64_t within = 0;
@@ -90,18 +96,29 @@ Response certificate_expiration(Call& call) {
     if (tls == nullptr) continue;
     const auto found = troubles(*tls, now + within * unit * kDay / 12, now);
     if (found.first.empty() && found.second.empty()) continue;
-    expired.push_back({{"node", call.config().node_name},
-                       {"protocol", listener.protocol},
-                       {"interface", listener.address},
-                       {"port", listener.port},
-                       {"certfile", tls->cert_file},
-                       {"cacertfile", tls->ca_file},
-                       {"certfile_expires_on", found.first},
-                       {"cacertfile_expires_on", found.second}});
+    Json row = tls_listener_json(call, listener, *tls);
+    row["certfile_expires_on"] = found.first;
+    row["cacertfile_expires_on"] = found.second;
+    expired.push_back(std::move(row));
   }
   if (expired.empty()) return json_response({{"status", "ok"}});
   return json_response(
       {{"status", "failed"}, {"reason", "Certificates expiring"}, {"expired", expired}}, 503);
+}
+
+// As the files are now.
+Response list_certificates(Call& call) {
+  Json rows = Json::array();
+  for (const ListenerFact& listener : call.facts().listeners) {
+    const runtime::TlsConfig* const tls = tls_of(call, listener);
+    if (tls == nullptr) continue;
+    const auto files = runtime::read_tls_files(*tls);
+    Json row = tls_listener_json(call, listener, *tls);
+    row["certificate"] = files.ok() ? runtime::describe_certificate(files.value().certificate)
+                                    : files.status().text();
+    rows.push_back(std::move(row));
+  }
+  return json_response(rows);
 }
 
 }  // namespace
@@ -109,6 +126,7 @@ Response certificate_expiration(Call& call) {
 void add_certificate_routes(Router& router) {
   router.add({"GET", "/api/health/checks/certificate-expiration/*/*", Access::kManagement,
               certificate_expiration});
+  router.add({"GET", "/api/app/certificates", Access::kAdministrator, list_certificates});
 }
 
 }  // namespace ringtail::broker::http

@@ -38,29 +38,47 @@ runtime::Result<std::uint64_t> wanted_bytes(const Json* size, const Json* times,
 }
 
 Response put_limit(Call& call, const char* size_key, const char* times_key, double times_max,
-                   void (*apply)(BrokerShard&, std::uint64_t)) {
+                   void (*apply)(BrokerShard&, std::uint64_t bytes, double times)) {
   if (call.part(0) != call.config().node_name) return not_found();
   Body body(call.request());
   if (!body.ok()) return body.fault();
-  const auto bytes = wanted_bytes(body.find(size_key), body.find(times_key), times_max);
+  const Json* const times = body.find(times_key);
+  const auto bytes = wanted_bytes(body.find(size_key), times, times_max);
   if (!bytes.ok()) return bad_request(bytes.status().text());
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { apply(shard, bytes.value()); });
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    apply(shard, bytes.value(), times == nullptr ? 0 : times->get<double>());
+  });
   return no_content();
 }
 
 Response put_disk_free_limit(Call& call) {
   return put_limit(call, "absolute", "mem_relative", kTimesMax,
-                   [](BrokerShard& shard, std::uint64_t bytes) {
+                   [](BrokerShard& shard, std::uint64_t bytes, double) {
                      if (shard.disk_monitor() != nullptr) shard.disk_monitor()->set_limit(bytes);
                    });
 }
 
 Response put_memory_high_watermark(Call& call) {
-  return put_limit(call, "absolute", "relative", 1, [](BrokerShard& shard, std::uint64_t bytes) {
-    if (shard.memory_monitor() != nullptr) {
-      shard.memory_monitor()->set_limit(std::max<std::uint64_t>(bytes, 1));
+  return put_limit(call, "absolute", "relative", 1,
+                   [](BrokerShard& shard, std::uint64_t bytes, double times) {
+                     if (shard.memory_monitor() != nullptr) {
+                       shard.memory_monitor()->set_limit(std::max<std::uint64_t>(bytes, 1), times);
+                     }
+                   });
+}
+
+Response get_memory_high_watermark(Call& call) {
+  if (call.part(0) != call.config().node_name) return not_found();
+  Json setting;
+  call.on_shard(runtime::ShardId{0}, [&setting](BrokerShard& shard) {
+    const MemoryMonitor* const monitor = shard.memory_monitor();
+    if (monitor != nullptr && monitor->fraction() > 0) {
+      setting["relative"] = monitor->fraction();
+    } else {
+      setting["absolute"] = shard.memory_limit();
     }
   });
+  return json_response(setting);
 }
 
 }  // namespace
@@ -69,6 +87,8 @@ void add_node_limit_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
   router.add({"PUT", "/api/nodes/*/disk-free-limit", kAdmin, put_disk_free_limit});
   router.add({"PUT", "/api/nodes/*/vm-memory-high-watermark", kAdmin, put_memory_high_watermark});
+  router.add({"GET", "/api/nodes/*/vm-memory-high-watermark", Access::kMonitoring,
+              get_memory_high_watermark});
 }
 
 }  // namespace ringtail::broker::http

@@ -13,6 +13,7 @@
 #include "broker/http/routes.h"
 #include "broker/http/shapes.h"
 #include "broker/http/versions.h"
+#include "broker/runtime/log_output.h"
 #include "broker/runtime/plugins.h"
 #include "broker/runtime/version.h"
 
@@ -99,7 +100,7 @@ Json own_node_json(Call& call, const ClusterNodes& nodes, bool drained) {
                {"exchange_types", exchange_types()},
                {"auth_mechanisms", mechanisms_json(call)},
                {"contexts", contexts_json(call)},
-               {"log_files", Json::array({"<stderr>"})},
+               {"log_files", runtime::log_locations()},
                {"config_files", call.config().config_file.empty()
                                     ? Json::array()
                                     : Json::array({call.config().config_file})},
@@ -199,6 +200,11 @@ Response get_node_memory(Call& call) {
          {"queue_procs", counted},
          {"queue_slave_procs", 0},
          {"quorum_queue_procs", 0},
+         {"quorum_queue_dlx_procs", 0},
+         {"quorum_ets", 0},
+         {"stream_queue_procs", 0},
+         {"stream_queue_replica_reader_procs", 0},
+         {"stream_queue_coordinator_procs", 0},
          {"plugins", 0},
          {"other_proc", memory > counted ? memory - counted : 0},
          {"metrics", 0},

@@ -146,6 +146,7 @@ void add_routes(Router& router) {
   add_node_routes(router);
   add_node_limit_routes(router);
   add_environment_routes(router);
+  add_admission_routes(router);
   add_feature_routes(router);
   add_health_routes(router);
   add_certificate_routes(router);

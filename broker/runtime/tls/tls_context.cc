@@ -260,6 +260,22 @@ Result<TlsContext> TlsContext::peer(const TlsConfig& config, const TlsFiles& fil
   return TlsContext(context.release());
 }
 
+Result<std::vector<std::string>> cipher_suites(const TlsConfig& config) {
+  const Owned<SSL_CTX> context = new_context(TLS_method());
+  RT_TRY(use_versions(context.get(), config));
+  RT_TRY(use_ciphers(context.get(), config));
+  // Only a session knows which of them fit the versions.
+  const std::unique_ptr<SSL, void (*)(SSL*)> session(SSL_new(context.get()), SSL_free);
+  if (session == nullptr) return Status(Code::kIo, openssl_reason("no session"));
+  STACK_OF(SSL_CIPHER)* const ciphers = SSL_get1_supported_ciphers(session.get());
+  std::vector<std::string> names;
+  for (int i = 0; i < sk_SSL_CIPHER_num(ciphers); ++i) {
+    names.emplace_back(SSL_CIPHER_get_name(sk_SSL_CIPHER_value(ciphers, i)));
+  }
+  sk_SSL_CIPHER_free(ciphers);
+  return names;
+}
+
 std::string describe_certificate(std::string_view pem) {
   const Owned<BIO> bio = memory_bio(pem);
   const Owned<X509> certificate(PEM_read_bio_X509(bio.get(), nullptr, give_password, nullptr));

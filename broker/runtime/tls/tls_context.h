@@ -61,6 +61,9 @@ class TlsContext {
   ssl_ctx_st* context_ = nullptr;
 };
 
+// OpenSSL's names of the ciphers that listeners of this configuration offer, in their order.
+Result<std::vector<std::string>> cipher_suites(const TlsConfig& config);
+
 // When the certificate (the first of the text) ceases to be valid, and who it is, for the log:
 // "CN=node1,O=Example, valid until 2025-01-01T00:00:00Z". Empty when it cannot be read.
 std::string describe_certificate(std::string_view pem);

@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/runtime/resolver.h"
 #include "broker/runtime/uv/uv_error.h"
 #include "broker/runtime/uv/uv_listener.h"
 #include "broker/runtime/uv/uv_tcp.h"
@@ -21,19 +22,6 @@ struct LookUp {
   std::string host;
   Resolved done;
 };
-
-// The system's answer, each address once.
-std::vector<std::string> numeric_addresses(const addrinfo* list) {
-  std::vector<std::string> addresses;
-  for (; list != nullptr; list = list->ai_next) {
-    char text[NI_MAXHOST] = {};
-    if (::getnameinfo(list->ai_addr, list->ai_addrlen, text, sizeof text, nullptr, 0,
-                      NI_NUMERICHOST) == 0) {
-      addresses.emplace_back(text);
-    }
-  }
-  return addresses;
-}
 
 void on_resolved(uv_getaddrinfo_t* request, int error, addrinfo* list) noexcept {
   const std::unique_ptr<LookUp> own(static_cast<LookUp*>(request->data));
