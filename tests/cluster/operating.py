@@ -138,7 +138,7 @@ def masters_are_moved(arguments):
         cluster.ctl(3, 'rebalance', 'classic', '--queue-pattern', '^q[01]$')
         if cluster.masters() != [7, 0, 1]:
             raise Wrong('one queue on each of two nodes was not even: %r' % cluster.masters())
-        text = cluster.ctl(3, 'rebalance', 'all')
+        text = cluster.ctl(3, 'rebalance', 'all', '--formatter', 'table')
         counts = sorted(line.split('\t')[2] for line in text.splitlines())
         if counts != ['2', '2', '3'] or sum(cluster.masters()) != 8:
             raise Wrong('masters were not spread: %r, %s' % (cluster.masters(), text))

@@ -396,7 +396,7 @@ def an_operator_moves_a_node_with_rabbitmqs_commands(arguments):
         with cluster.connect(1) as connection:
             connection.channel().queue_declare('of-1', durable=True)
         ctl = management.ctl
-        if 'has to be stopped first' not in ctl(3, 'reset', code=70):
+        if 'app to be stopped' not in ctl(3, 'reset', code=64):
             raise Wrong('a running node is not refused')
         ctl(3, 'stop_app')
         ctl(3, 'stop_app')

@@ -102,7 +102,7 @@ def permissions():
             vhost.ctl('-q', 'clear_permissions', name)
             equal(vhost.ctl('-s', 'list_permissions'), 'guest\t.*\t.*\t.*\n', 'list after clear')
             vhost.ctl('-q', 'set_permissions', 'no-such-user', 'a', 'b', 'c', code=67)
-            ctl('-q', 'set_permissions', '-p', 'no-such-vhost', name, 'a', 'b', 'c', code=65)
+            ctl('-q', 'set_permissions', '-p', 'no-such-vhost', name, 'a', 'b', 'c', code=69)
         finally:
             ctl('-q', 'delete_user', name)
 
@@ -191,7 +191,7 @@ def lists_of_what_is_declared():
               'Queue was successfully deleted with 0 ready messages\n' % vhost.name, 'delete_queue')
         equal(vhost.ctl('-q', 'delete_queue', 'q', code=64),
               "Error:\nQueue not found: queue 'q' in vhost '%s'\n" % vhost.name, 'again')
-        ctl('-q', 'list_queues', '-p', 'no-such-vhost', code=65)
+        assert 'does not exist' in ctl('list_queues', '-p', 'no-such-vhost')
 
 
 @case(only=HAVE)
@@ -255,7 +255,7 @@ def nodes_leave_only_when_they_are_down():
     equal(ctl('-q', 'forget_cluster_node', 'no@where', code=69),
           'Error:\nThe node selected is not in the cluster: no@where\n', 'of no node')
     for command in (['join_cluster', name], ['reset'], ['force_reset'], ['force_boot']):
-        assert 'has to be stopped first' in ctl(*command, code=70), command
+        assert 'app to be stopped' in ctl(*command, code=64), command
     ctl('-q', 'ping')
     with Vhost() as vhost:
         vhost.declare()

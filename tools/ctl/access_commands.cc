@@ -37,7 +37,8 @@ int set_permissions(Context& context) {
   context.banner(fmt::format("Setting permissions for user \"{}\" in vhost \"{}\" ...",
                              context.argument(0), vhost));
   int code = kExitOk;
-  return put_permissions(context, vhost, code) ? context.done() : code;
+  if (put_permissions(context, vhost, code)) return context.done();
+  return code == kExitData ? kExitUnavailable : code;  // as RabbitMQ for a missing vhost, here
 }
 
 int set_permissions_globally(Context& context) {
@@ -92,7 +93,9 @@ int list_user_permissions(Context& context) {
   context.banner(fmt::format("Listing permissions for user \"{}\" ...", user));
   Json permissions;
   int code = kExitOk;
-  if (!context.user_exists(user, code)) return code;
+  if (!context.user_exists(user, code)) {
+    return code == kExitNoUser ? kExitUnavailable : code;  // as RabbitMQ, here
+  }
   if (!context.get({"users", user, "permissions"}, permissions, code)) return code;
   Table table{{"vhost", "configure", "write", "read"}, {}};
   for (const Json& each : permissions) {

@@ -37,6 +37,9 @@ struct Reply {
   std::string reason() const;
 };
 
+// How long Api::pause() takes.
+inline constexpr unsigned kPauseMs = 250;
+
 class Api {
  public:
   virtual ~Api() = default;

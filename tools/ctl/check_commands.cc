@@ -36,7 +36,7 @@ int server_version(Context& context) {
   Json overview;
   int code = kExitOk;
   if (!context.get({"overview"}, overview, code)) return code;
-  return context.done(cell_text(field(overview, "rabbitmq_version")));
+  return context.print_value(cell_text(field(overview, "rabbitmq_version")));
 }
 
 // Empty: the host that the node is asked at.

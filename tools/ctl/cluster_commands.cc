@@ -10,6 +10,7 @@
 #include "tools/ctl/data_directory.h"
 #include "tools/ctl/files.h"
 #include "tools/ctl/node_facts.h"
+#include "tools/ctl/terms.h"
 
 namespace ringtail::ctl {
 
@@ -30,6 +31,24 @@ void print_partitions(Context& context, const Json& cluster) {
   }
 }
 
+// What RabbitMQ printed up to 3.7.
+int print_cluster_terms(Context& context, const Json& cluster) {
+  Json alarms = Json::object();
+  for (const Json& node : field(cluster, "running_nodes")) alarms[cell_text(node)] = Json::array();
+  for (const Json& alarm : field(cluster, "alarms")) {
+    alarms[cell_text(field(alarm, "node"))].push_back(field(alarm, "resource"));
+  }
+  const auto atoms = [&](const char* name) {
+    return erlang_term(field(cluster, name), Texts::kAtoms);
+  };
+  return context.done(
+      fmt::format("[{{nodes,[{{disc,{}}}]}},\n {{running_nodes,{}}},\n {{cluster_name,{}}},\n "
+                  "{{partitions,{}}},\n {{alarms,{}}}]",
+                  atoms("disk_nodes"), atoms("running_nodes"),
+                  erlang_term(field(cluster, "cluster_name"), Texts::kBinaries),
+                  atoms("partitions"), erlang_term(alarms, Texts::kAtoms)));
+}
+
 int cluster_status(Context& context) {
   NodeFacts facts;
   int code = kExitOk;
@@ -40,6 +59,7 @@ int cluster_status(Context& context) {
     context.out << json_line(cluster) << '\n';
     return kExitOk;
   }
+  if (context.line.formatter() == Formatter::kErlang) return print_cluster_terms(context, cluster);
   context.out << fmt::format("Basics\n\nCluster name: {}\n",
                              cell_text(field(cluster, "cluster_name")));
   section(context, "Disk Nodes");
@@ -52,6 +72,11 @@ int cluster_status(Context& context) {
                                cell_text(field(version.value(), "rabbitmq_name")),
                                cell_text(field(version.value(), "rabbitmq_version")),
                                cell_text(field(version.value(), "erlang_version")));
+  }
+  section(context, "CPU Cores");
+  for (const auto& cores : field(cluster, "cpu_cores").items()) {
+    context.out << fmt::format("Node: {}, available CPU cores: {}\n", cores.key(),
+                               cell_text(cores.value()));
   }
   section(context, "Maintenance status");
   for (const auto& state : field(cluster, "maintenance_status").items()) {
@@ -98,11 +123,8 @@ int forget_cluster_node(Context& context) {
 int set_cluster_name(Context& context) {
   const std::string& name = context.argument(0);
   context.banner(fmt::format("Setting cluster name to {} ...", name));
-  int code = kExitOk;
-  Reply reply;
   const Json body = {{"name", name}};
-  if (!context.send({"PUT", "cluster-name", json_line(body)}, reply, code)) return code;
-  return reply.good() ? context.done() : context.refused(reply);
+  return context.change({"PUT", "cluster-name", json_line(body)});
 }
 
 // --- waiting for nodes ---------------------------------------------------------------------------
@@ -194,32 +216,29 @@ int start_app(Context& context) {
   return reply.good() ? await_app(context, "running") : context.refused(reply);
 }
 
-// Until nobody answers any more: what serves HTTP goes last but for the queues' files.
-int quit(Context& context) {
-  int code = kExitOk;
-  Reply reply;
-  if (!context.send({"POST", "app/quit"}, reply, code)) return code;
-  if (!reply.good()) return context.refused(reply);
-  do {
-    const auto answered = context.api.call({"GET", "app"});
-    if (!answered.ok() && answered.status().code() == runtime::Code::kUnavailable) {
-      return context.done();
-    }
-  } while (context.api.pause());
-  return context.fail(kExitTimeout, "timed out while waiting: the node answers still");
+// kExitOk unless the app runs, or nobody says; then the error is printed.
+int refuse_running_app(Context& context) {
+  std::string state;
+  const int code = app_state(context, state);
+  return state == "running" ? context.needs_app_stopped() : code;
 }
 
-int stop(Context& context) {
-  context.banner_of_node("Stopping and halting node ", " ...");
-  return quit(context);
-}
-
-int shutdown(Context& context) {
-  context.banner_of_node("Shutting down RabbitMQ node ", " ...");
-  return quit(context);
+// A node that forgot its votes could break what the cluster has agreed on, so there are no RAM
+// nodes. Scripts that make one go on all the same, as after join_cluster --ram.
+int change_cluster_node_type(Context& context) {
+  const std::string& type = context.argument(0);
+  if (type != "disc" && type != "disk" && type != "ram") {
+    return context.bad_argument("The node type must be either disc or ram.");
+  }
+  if (const int code = refuse_running_app(context); code != kExitOk) return code;
+  context.banner_of_node("Turning ", fmt::format(" into a {} node", type));
+  if (type != "ram") return context.done("Node type is already disc");
+  context.err << "It stays a disc node: every node keeps its metadata on disk\n";
+  return context.done();
 }
 
 int reset_with(Context& context, const char* path) {
+  if (const int code = refuse_running_app(context); code != kExitOk) return code;
   context.banner_of_node("Resetting node ", " ...");
   int code = kExitOk;
   Reply reply;
@@ -233,6 +252,7 @@ int force_reset(Context& context) { return reset_with(context, "app/force-reset"
 
 int join_cluster(Context& context) {
   const std::string& member = context.argument(0);
+  if (const int code = refuse_running_app(context); code != kExitOk) return code;
   context.banner_of_node("Clustering node ", " with " + member);
   int code = kExitOk;
   Reply reply;
@@ -248,6 +268,7 @@ int join_cluster(Context& context) {
 // Of a node whose app is stopped; with a directory, of one whose process does not run.
 int force_boot(Context& context) {
   if (context.line.arguments.empty()) {
+    if (const int code = refuse_running_app(context); code != kExitOk) return code;
     context.banner_of_node("Forcing boot for node ", " ...");
     int code = kExitOk;
     Reply reply;
@@ -269,6 +290,8 @@ std::span<const Command> cluster_commands() {
   static constexpr std::array kCommands = {
       Command{kGroup, "await_online_nodes", "<count> [--timeout <timeout>]",
               "Waits until so many nodes of the cluster run", 1, 1, "", await_online_nodes},
+      Command{kGroup, "change_cluster_node_type", "<disc|ram>",
+              "Changes nothing: every node is a disc node", 1, 1, "", change_cluster_node_type},
       Command{kGroup, "cluster_status", "", "Displays the nodes of the cluster", 0, 0, "",
               cluster_status},
       Command{kGroup, "force_boot", "[<data directory>]",
@@ -288,12 +311,7 @@ std::span<const Command> cluster_commands() {
               0, "", reset},
       Command{kGroup, "set_cluster_name", "<name>", "Sets the name of the cluster", 1, 1, "",
               set_cluster_name},
-      Command{kGroup, "shutdown", "", "Stops the node in order, and its process", 0, 0, "",
-              shutdown},
       Command{kGroup, "start_app", "", "Starts what serves, after stop_app", 0, 0, "", start_app},
-      Command{kGroup, "stop", "[<pidfile>]",
-              "Stops the node in order, and its process; the file is not looked at", 0, 1, "",
-              stop},
       Command{kGroup, "stop_app", "", "Stops what serves; the process and its HTTP interface stay",
               0, 0, "", stop_app},
   };

@@ -57,6 +57,12 @@ bool choose_columns(Context& context, std::span<const Column> known,
   return false;
 }
 
+Columns members_as_columns(const std::vector<std::string_view>& members) {
+  Columns columns;
+  for (const std::string_view member : members) columns.push_back({member, member});
+  return columns;
+}
+
 Table table_of(const Columns& columns, const Json& objects) {
   Table table;
   for (const Column& column : columns) table.columns.emplace_back(column.name);

@@ -25,6 +25,9 @@ using Columns = std::vector<Column>;
 bool choose_columns(Context& context, std::span<const Column> known,
                     const std::vector<std::string_view>& defaults, Columns& columns, int& code);
 
+// Each is called as the member that it shows.
+Columns members_as_columns(const std::vector<std::string_view>& members);
+
 Table table_of(const Columns& columns, const Json& objects);
 
 // The name under which RabbitMQ's tools know a process: <node.1.2.3>. Ours has no processes; the

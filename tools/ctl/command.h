@@ -39,7 +39,11 @@ class Context {
   std::string plugins_file = "/etc/ringtail/enabled_plugins";
 
   const std::string& argument(std::size_t index) const { return line.arguments[index]; }
-  bool json() const { return line.formatter() == Formatter::kJson; }
+  bool json() const {
+    return line.formatter() == Formatter::kJson || line.formatter() == Formatter::kJsonStream;
+  }
+  // The option's value, if it is given. False: it is no whole number, and the error is printed.
+  bool number(std::string_view option, std::uint32_t& value, int& code);
 
   // What is about to be done, "Listing queues ...", unless quiet or not for people.
   void banner(std::string_view text);
@@ -54,13 +58,26 @@ class Context {
   int fail(const runtime::Status& status);
   // For arguments that cannot be: the reason, and how the command is used.
   int misused(std::string_view why);
+  // The same where RabbitMQ's tools say kExitData.
+  int bad_argument(std::string_view why);
+  // For a command that needs the node's app in the other state.
+  int needs_app_running();
+  int needs_app_stopped();
   // For an answer that is no success: what the broker says.
   int refused(const Reply& reply);
-  // Prints and gives kExitOk.
+  // These print and give kExitOk.
   int print(const Table& table);
+  int print_lines(const Json& list);        // an item on each; in JSON the list
+  int print_value(std::string_view value);  // in JSON as `value`
+  int print_result(Json members);           // JSON only: with `node` and `result`
 
   // A request below /api/. False: `code` holds the exit code, and the error is printed.
   bool get(const std::vector<std::string>& path, Json& answer, int& code);
+  // The same for any request, and for a reply that has come.
+  bool ask(const Request& request, Json& answer, int& code);
+  bool understand(const Reply& reply, Json& answer, int& code);
+  // A request that is all that a command does: done(), or the error.
+  int change(const Request& request);
   // The reply whatever its status; false when nobody answered.
   bool send(const Request& request, Reply& reply, int& code);
 
@@ -127,6 +144,10 @@ std::span<const Command> help_commands();
 std::span<const Command> plugin_commands();
 std::span<const Command> report_commands();
 std::span<const Command> setup_commands();
+std::span<const Command> admission_commands();
+std::span<const Command> log_commands();
+std::span<const Command> machine_commands();
+std::span<const Command> process_commands();
 
 // Called by this name the tool has other commands.
 inline constexpr std::string_view kPluginsProgram = "rabbitmq-plugins";

@@ -50,7 +50,13 @@ constexpr std::array kOptions = {
            "s",
            "seconds to wait for an answer; 0 or infinity: no limit"},
     Option{"longnames", 'l', false, true},
-    Option{"formatter", 0, true, true, {}, "name", "table, json, csv or pretty_table"},
+    Option{"formatter",
+           0,
+           true,
+           true,
+           {},
+           "name",
+           "table, json, csv, pretty_table, json_stream, erlang, string or inspect"},
     Option{"help", '?', false, true, {}, {}, "how the command is used"},
     Option{"version", 0, false, true},
     Option{"no-table-headers", 0, false, true, {}, {}, "no table header"},
@@ -91,7 +97,16 @@ constexpr std::array kOptions = {
     Option{"address", 0, true, false},
     Option{"unit", 0, true, false},
     Option{"dedicated", 0, false, false},
-    Option{"pid", 0, true, false},
+    Option{"pid", 'P', true, false},
+    Option{"idempotent", 0, false, false},
+    Option{"wait", 0, false, false},
+    Option{"no-wait", 0, false, false},
+    Option{"number", 'N', true, false},
+    Option{"duration", 'd', true, false},
+    Option{"sample-interval", 'i', true, false},
+    Option{"address-family", 0, true, false},
+    Option{"by-source", 0, false, false},
+    Option{"used", 0, false, false},
     Option{"vhost-pattern", 0, true, false},
     Option{"queue-pattern", 0, true, false},
     Option{"within", 0, true, false},
@@ -102,11 +117,31 @@ constexpr std::array kOptions = {
     Option{"verbose", 'v', false, false, "list"},
 };
 
-constexpr std::array<std::pair<std::string_view, Formatter>, 4> kFormatters = {
+constexpr std::array<std::pair<std::string_view, Formatter>, 8> kFormatters = {
     std::pair{std::string_view("table"), Formatter::kTable},
     std::pair{std::string_view("json"), Formatter::kJson},
     std::pair{std::string_view("csv"), Formatter::kCsv},
-    std::pair{std::string_view("pretty_table"), Formatter::kPrettyTable}};
+    std::pair{std::string_view("pretty_table"), Formatter::kPrettyTable},
+    std::pair{std::string_view("json_stream"), Formatter::kJsonStream},
+    std::pair{std::string_view("erlang"), Formatter::kErlang},
+    std::pair{std::string_view("string"), Formatter::kString},
+    std::pair{std::string_view("inspect"), Formatter::kInspect}};
+
+// Where RabbitMQ's tools take something else than the usual for an option that is not given.
+struct OwnDefault {
+  std::string_view command;
+  std::string_view option;
+  std::string_view value;
+};
+constexpr std::array kOwnDefaults = {
+    OwnDefault{"await_online_nodes", "timeout", "300"},
+    OwnDefault{"await_online_quorum_plus_one", "timeout", "120"},
+    OwnDefault{"await_online_synchronized_mirror", "timeout", "120"},
+    OwnDefault{"await_startup", "timeout", "300"},
+    OwnDefault{"log_tail_stream", "timeout", "infinity"},
+    OwnDefault{"quorum_status", "formatter", "pretty_table"},
+    OwnDefault{"rebalance", "formatter", "pretty_table"},
+};
 
 Status invalid(std::string text) { return {Code::kInvalid, std::move(text)}; }
 
@@ -140,8 +175,8 @@ std::optional<double> seconds_of(std::string_view text) {
 
 Status check_values(const CommandLine& line) {
   if (line.has("formatter") && !line.formatter()) {
-    return invalid(fmt::format("there is no formatter '{}': table, json, csv and pretty_table are",
-                               line.value("formatter", "")));
+    return invalid(fmt::format("there is no formatter '{}': it is {}", line.value("formatter", ""),
+                               find_option("formatter")->help));
   }
   if (line.has("timeout") && !line.timeout_s()) {
     return invalid(fmt::format("the timeout '{}' is no number of seconds and not infinity",
@@ -172,6 +207,9 @@ class Parser {
       } else {
         RT_TRY(short_options(word));
       }
+    }
+    for (const OwnDefault& own : kOwnDefaults) {
+      if (own.command == line_.command) line_.options.emplace(own.option, own.value);
     }
     RT_TRY(check_values(line_));
     if (line_.has("script-name")) line_.program = line_.value("script-name", "");

@@ -29,7 +29,16 @@ struct Option {
 
 std::span<const Option> all_options();
 
-enum class Formatter : std::uint8_t { kTable, kJson, kCsv, kPrettyTable };
+enum class Formatter : std::uint8_t {
+  kTable,
+  kJson,
+  kCsv,
+  kPrettyTable,
+  kJsonStream,
+  kErlang,
+  kString,
+  kInspect
+};
 
 // Unless --timeout says something else; as long as RabbitMQ's tools wait for most commands.
 inline constexpr double kTimeoutS = 60;
@@ -51,7 +60,7 @@ struct CommandLine {
   bool headers() const { return !has("silent") && !has("no-table-headers"); }
   // Validated by parse_command_line().
   std::optional<Formatter> formatter() const;
-  // None: no limit was given; 0: none is wanted.
+  // None: no limit was given, and the command has none of its own; 0: none is wanted.
   std::optional<double> timeout_s() const;
 };
 

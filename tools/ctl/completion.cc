@@ -10,7 +10,8 @@ namespace ringtail::ctl {
 
 namespace {
 
-constexpr std::string_view kFormatterNames = "table json csv pretty_table";
+constexpr std::string_view kFormatterNames =
+    "table json csv pretty_table json_stream erlang string inspect";
 
 std::string programs_like(std::string_view program) {
   return program == kPluginsProgram

@@ -3,6 +3,7 @@
 #include <istream>
 #include <ostream>
 
+#include "broker/runtime/parse_number.h"
 #include "tools/ctl/command.h"
 #include "tools/ctl/named_node.h"
 
@@ -15,6 +16,10 @@ std::string without_line_ends(std::string_view text) {
   return std::string(text);
 }
 
+const char* control_program(const CommandLine& line) {
+  return line.program.starts_with("rabbitmq") ? "rabbitmqctl" : "ringtailctl";
+}
+
 }  // namespace
 
 Context::Context(const CommandLine& command_line, Api& broker, std::istream& input,
@@ -22,8 +27,14 @@ Context::Context(const CommandLine& command_line, Api& broker, std::istream& inp
     : line(command_line), api(broker), in(input), out(output), err(errors) {}
 
 bool Context::has_banners() const {
-  const auto formatter = line.formatter();
-  return !line.quiet() && formatter != Formatter::kJson && formatter != Formatter::kCsv;
+  return !line.quiet() && !json() && line.formatter() != Formatter::kCsv;
+}
+
+bool Context::number(std::string_view option, std::uint32_t& value, int& code) {
+  const std::string text = line.value(option, "");
+  if (!line.has(option) || runtime::parse_number(text, value)) return true;
+  code = misused(fmt::format("--{} takes a whole number, not '{}'.", option, text));
+  return false;
 }
 
 void Context::banner(std::string_view text) {
@@ -34,10 +45,7 @@ void Context::banner_of_node(std::string_view before, std::string_view after) {
   if (has_banners()) banner(fmt::format("{}{}{}", before, node(), after));
 }
 
-int Context::done() {
-  if (json()) out << json_line(Json{{"node", node()}, {"result", "ok"}}) << '\n';
-  return kExitOk;
-}
+int Context::done() { return json() ? print_result(Json::object()) : kExitOk; }
 
 int Context::done(std::string_view message) {
   if (json()) {
@@ -50,7 +58,9 @@ int Context::done(std::string_view message) {
 
 int Context::fail(int code, std::string_view text) {
   if (json()) {
-    err << json_line(Json{{"message", without_line_ends(text)}, {"result", "error"}}) << '\n';
+    Json error = {{"message", without_line_ends(text)}, {"result", "error"}};
+    if (!node_.empty()) error["node"] = node_;
+    err << json_line(error) << '\n';
   } else {
     err << "Error:\n" << text << '\n';
   }
@@ -70,6 +80,23 @@ int Context::misused(std::string_view why) {
   err << fmt::format("Error (argument validation): {}\nArguments given:\n\t{}\n\n{}", why,
                      line.given, usage_of(line.program, *find_command(line.command, line.program)));
   return kExitUsage;
+}
+
+int Context::bad_argument(std::string_view why) {
+  misused(fmt::format("Bad argument: {}", why));
+  return kExitData;
+}
+
+int Context::needs_app_running() {
+  return fail(kExitUsage, fmt::format("this command requires the 'rabbit' app to be running on the "
+                                      "target node. Start it with '{} start_app'.",
+                                      control_program(line)));
+}
+
+int Context::needs_app_stopped() {
+  return fail(kExitUsage, fmt::format("this command requires the 'rabbit' app to be stopped on the "
+                                      "target node. Stop it with '{} stop_app'.",
+                                      control_program(line)));
 }
 
 int Context::refused(const Reply& reply) {
@@ -93,11 +120,34 @@ int Context::refused(const Reply& reply) {
                 fmt::format("not_found: the node at {} does not know what it was asked for ({})",
                             api.where(), reply.reason()));
   }
+  if (reply.status == 503 && reply.reason().ends_with("start_app")) return needs_app_running();
   return fail(kExitUnavailable, reply.reason());
 }
 
 int Context::print(const Table& table) {
   print_table(table, {*line.formatter(), line.headers()}, out);
+  return kExitOk;
+}
+
+int Context::print_lines(const Json& list) {
+  if (json()) {
+    out << json_line(list) << '\n';
+  } else {
+    for (const Json& item : list) out << cell_text(item) << '\n';
+  }
+  return kExitOk;
+}
+
+int Context::print_value(std::string_view value) {
+  if (!json()) return done(value);
+  out << json_line(Json{{"result", "ok"}, {"value", value}}) << '\n';
+  return kExitOk;
+}
+
+int Context::print_result(Json members) {
+  members["node"] = node();
+  members["result"] = "ok";
+  out << json_line(members) << '\n';
   return kExitOk;
 }
 
@@ -111,9 +161,7 @@ bool Context::send(const Request& request, Reply& reply, int& code) {
   return true;
 }
 
-bool Context::get(const std::vector<std::string>& path, Json& answer, int& code) {
-  Reply reply;
-  if (!send({"GET", path_of(path)}, reply, code)) return false;
+bool Context::understand(const Reply& reply, Json& answer, int& code) {
   if (!reply.good()) {
     code = refused(reply);
     return false;
@@ -124,6 +172,22 @@ bool Context::get(const std::vector<std::string>& path, Json& answer, int& code)
                                          "interface there?",
                                          api.where()));
   return false;
+}
+
+bool Context::ask(const Request& request, Json& answer, int& code) {
+  Reply reply;
+  return send(request, reply, code) && understand(reply, answer, code);
+}
+
+int Context::change(const Request& request) {
+  int code = kExitOk;
+  Reply reply;
+  if (!send(request, reply, code)) return code;
+  return reply.good() ? done() : refused(reply);
+}
+
+bool Context::get(const std::vector<std::string>& path, Json& answer, int& code) {
+  return ask({"GET", path_of(path)}, answer, code);
 }
 
 int Context::no_vhost(std::string_view vhost) {

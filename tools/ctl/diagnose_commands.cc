@@ -81,26 +81,9 @@ int erlang_version(Context& context) {
   return context.done("Erlang/OTP " + cell_text(field(overview, "erlang_version")));
 }
 
-int log_location(Context& context) {
-  context.banner_of_node("Log file location(s) on node ", " ...");
-  Json node;
-  int code = kExitOk;
-  if (!context.get({"nodes", context.node()}, node, code)) return code;
-  const Json& files = field(node, "log_files");
-  if (context.json()) {
-    context.out << json_line(files) << '\n';
-  } else {
-    for (const Json& file : files) context.out << cell_text(file) << '\n';
-  }
-  return kExitOk;
-}
-
 int memory_breakdown(Context& context) {
-  const std::string unit = context.line.value("unit", "gb");
-  if (!is_size_unit(unit)) {
-    return context.misused(
-        fmt::format("unit '{}' is not supported. Please use one of: bytes, mb, gb", unit));
-  }
+  std::string unit;
+  if (!choose_size_unit(context, unit)) return kExitUsage;
   context.banner_of_node("Reporting memory breakdown on node ", "...");
   Json memory;
   int code = kExitOk;
@@ -187,8 +170,6 @@ std::span<const Command> diagnose_commands() {
               erlang_version},
       Command{kGroup, "is_booting", "", "Says whether the node is starting", 0, 0, "", is_booting},
       Command{kGroup, "is_running", "", "Says whether the node serves", 0, 0, "", is_running},
-      Command{kGroup, "log_location", "", "Says where the node's log goes", 0, 0, "all",
-              log_location},
       Command{kGroup, "memory_breakdown", "[--unit <unit>]", "Displays what uses the node's memory",
               0, 0, "unit", memory_breakdown, "The unit is gb (the default), mb or bytes."},
       Command{kGroup, "node_health_check", "", "Fails if an alarm rings; an old check", 0, 0, "",

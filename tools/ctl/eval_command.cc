@@ -2,26 +2,16 @@
 // same words; these are answered as RabbitMQ does.
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <array>
 #include <vector>
 
 #include "tools/ctl/command.h"
 #include "tools/ctl/login.h"
+#include "tools/ctl/terms.h"
 
 namespace ringtail::ctl {
 
 namespace {
-
-// 'n@host', or n@host where that is an atom without quotes.
-std::string atom(const std::string& name) {
-  const bool plain = !name.empty() && name[0] >= 'a' && name[0] <= 'z' &&
-                     std::all_of(name.begin(), name.end(), [](char c) {
-                       return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-                              (c >= '0' && c <= '9') || c == '_' || c == '@';
-                     });
-  return plain ? name : "'" + name + "'";
-}
 
 int own_name(Context& context, const std::vector<std::string>&) {
   Json overview;

@@ -22,7 +22,7 @@ namespace {
 using Clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
 
-constexpr milliseconds kPause{250};
+constexpr milliseconds kPause{kPauseMs};
 constexpr milliseconds kForever = std::chrono::hours(24);
 constexpr milliseconds kConnectTimeout{5000};
 // A node of this machine that hangs keeps nobody from another one for longer.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 #include <cmath>
 
 namespace ringtail::ctl {
@@ -11,8 +12,8 @@ namespace {
 
 // 0: there is no such unit.
 double bytes_in(std::string_view unit) {
-  if (unit == "gb") return 1e9;
-  if (unit == "mb") return 1e6;
+  if (unit == "gb" || unit == "gigabytes") return 1e9;
+  if (unit == "mb" || unit == "megabytes") return 1e6;
   return unit == "bytes" ? 1 : 0;
 }
 
@@ -45,7 +46,15 @@ std::vector<MemoryPart> memory_parts(const Json& memory) {
   return parts;
 }
 
-bool is_size_unit(std::string_view unit) { return bytes_in(unit) > 0; }
+bool choose_size_unit(Context& context, std::string& unit) {
+  const std::string given = context.line.value("unit", "gb");
+  unit = given;
+  for (char& c : unit) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  if (bytes_in(unit) > 0) return true;
+  context.misused(
+      fmt::format("unit '{}' is not supported. Please use one of: bytes, mb, gb", given));
+  return false;
+}
 
 std::string size_text(std::uint64_t bytes, std::string_view unit) {
   if (unit == "bytes") return fmt::format("{} bytes", bytes);

@@ -20,8 +20,8 @@ bool read_memory(Context& context, const std::string& node, Json& memory, int& c
 // The largest first.
 std::vector<MemoryPart> memory_parts(const Json& memory);
 
-// Whether it is one of "gb", "mb", "bytes".
-bool is_size_unit(std::string_view unit);
+// That of --unit: "gb", "mb", "bytes". False: there is no such, and the error is printed.
+bool choose_size_unit(Context& context, std::string& unit);
 // 123400000 -> "0.1234 gb".
 std::string size_text(std::uint64_t bytes, std::string_view unit);
 

@@ -15,16 +15,12 @@ std::string queue_in(const std::string& queue, const std::string& vhost) {
 }
 
 int act_on(Context& context, const Json& body) {
-  int code = kExitOk;
-  Reply reply;
   const std::string path =
       path_of({"queues", context.line.vhost(), context.argument(0), "actions"});
-  if (!context.send({"POST", path, json_line(body)}, reply, code)) return code;
-  return reply.good() ? context.done() : context.refused(reply);
+  return context.change({"POST", path, json_line(body)});
 }
 
-// The broker shows an epoch of mirrored queues alone.
-bool find_mirrored(Context& context, int& code) {
+bool find_queue(Context& context, Json& queue, int& code) {
   const std::string& name = context.argument(0);
   const std::string vhost = context.line.vhost();
   Reply reply;
@@ -33,9 +29,18 @@ bool find_mirrored(Context& context, int& code) {
     code = reply.status == 404 ? context.no_queue(kExitUnavailable, name) : context.refused(reply);
     return false;
   }
-  const Json queue = reply.json();
+  queue = reply.json();
+  return true;
+}
+
+// The broker shows an epoch of mirrored queues alone.
+bool find_mirrored(Context& context, int& code) {
+  Json queue;
+  if (!find_queue(context, queue, code)) return false;
   if (queue.contains("epoch") || !field(queue, "slave_nodes").empty()) return true;
-  code = context.fail(kExitUnavailable, queue_in(name, vhost) + " is not mirrored");
+  code = context.fail(kExitUnavailable,
+                      fmt::format("not_mirrored: {} is not mirrored",
+                                  queue_in(context.argument(0), context.line.vhost())));
   return false;
 }
 
@@ -59,6 +64,30 @@ int transfer_queue(Context& context) {
                              context.argument(1)));
   if (!find_mirrored(context, code)) return code;
   return act_on(context, {{"action", "transfer"}, {"node", context.argument(1)}});
+}
+
+// A quorum queue is a mirrored one here. Its epoch stands for the term; places in a log of Raft it
+// does not have.
+int quorum_status(Context& context) {
+  const std::string& name = context.argument(0);
+  context.banner_of_node(fmt::format("Status of quorum queue {} on node ", name), " ...");
+  int code = kExitOk;
+  Json queue;
+  if (!find_queue(context, queue, code)) return code;
+  if (field(queue, "type") != "quorum") {
+    return context.fail(kExitUnavailable, "Cannot get quorum status of a classic queue");
+  }
+  Table table{{"Node Name", "Raft State", "Log Index", "Commit Index", "Snapshot Index", "Term",
+               "Machine Version"},
+              {}};
+  const Json& online = field(queue, "online");
+  for (const Json& node : field(queue, "members")) {
+    const char* state =
+        node == field(queue, "leader") && field(queue, "state") != "down" ? "leader" : "follower";
+    if (std::find(online.begin(), online.end(), node) == online.end()) state = "noproc";
+    table.add({node, state, nullptr, nullptr, nullptr, field(queue, "epoch"), nullptr});
+  }
+  return context.print(table);
 }
 
 int rebalance_queues(Context& context, const std::string& type) {
@@ -161,21 +190,13 @@ int check_quorum(Context& context) { return check_critical(context, kQuorum); }
 int await_mirror_sync(Context& context) { return await_safe(context, kMirrored); }
 int await_quorum(Context& context) { return await_safe(context, kQuorum); }
 
-int put_into(Context& context, const char* path, Json& answer) {
-  int code = kExitOk;
-  Reply reply;
-  if (!context.send({"POST", path}, reply, code)) return code;
-  if (!reply.good()) return context.refused(reply);
-  answer = reply.json();
-  return kExitOk;
-}
-
 int drain(Context& context) {
   context.banner_of_node(
       "Will put node ",
       " into maintenance mode. The node will no longer serve any client traffic!");
   Json answer;
-  if (const int code = put_into(context, "app/drain", answer); code != kExitOk) return code;
+  int code = kExitOk;
+  if (!context.ask({"POST", "app/drain"}, answer, code)) return code;
   const std::string led = cell_text(field(answer, "queues_led"));
   if (led == "0") return context.done();
   return context.done(fmt::format(
@@ -186,9 +207,7 @@ int revive(Context& context) {
   context.banner_of_node("Will put node ",
                          " back into regular operating mode. The node will again serve client "
                          "traffic and host primary queue replicas.");
-  Json answer;
-  const int code = put_into(context, "app/revive", answer);
-  return code == kExitOk ? context.done() : code;
+  return context.change({"POST", "app/revive"});
 }
 
 }  // namespace
@@ -213,6 +232,9 @@ std::span<const Command> mirror_commands() {
               "Takes the node out of service: no clients, no masters of mirrored queues", 0, 0, "",
               drain},
       Command{kGroup, "post_upgrade", "", "The same as rebalance all", 0, 0, "", post_upgrade},
+      Command{kGroup, "quorum_status", "[--vhost <vhost>] <queue>",
+              "Displays which nodes have a quorum queue, and which leads it", 1, 1, "vhost",
+              quorum_status},
       Command{kGroup, "rebalance",
               "<all|classic|quorum|stream> [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
               "Spreads the masters of mirrored queues evenly over the nodes", 1, 1,

@@ -8,28 +8,26 @@
 #include "tools/ctl/command.h"
 #include "tools/ctl/memory.h"
 #include "tools/ctl/node_facts.h"
+#include "tools/ctl/terms.h"
 
 namespace ringtail::ctl {
 
 namespace {
 
-std::string gigabytes(const Json& bytes) {
-  return fmt::format("{:.4f} gb", bytes.is_number() ? bytes.get<double>() / 1e9 : 0.0);
-}
-
 // The members that RabbitMQ's status has, as far as there is something to say.
-Json status_json(const NodeFacts& facts) {
+Json status_json(const NodeFacts& facts, const std::string& plugins_file) {
   const Json& node = facts.node;
   const Json& overview = facts.overview;
   const Json& uptime = field(node, "uptime");
   return {{"os", "Linux"},
           {"pid", number_in(field(node, "os_pid"))},
           {"uptime", uptime.is_number() ? Json(uptime.get<std::int64_t>() / 1000) : Json(0)},
-          {"is_under_maintenance", false},
+          {"is_under_maintenance", field(node, "being_drained") == true},
           {"rabbitmq_version", field(overview, "rabbitmq_version")},
           {"product_name", field(overview, "product_name")},
           {"product_version", field(overview, "product_version")},
           {"erlang_version", field(overview, "erlang_version")},
+          {"crypto_lib_version", field(facts.app, "crypto_lib_version")},
           {"net_ticktime", field(node, "net_ticktime")},
           {"run_queue", field(node, "run_queue")},
           {"processes", {{"limit", field(node, "proc_total")}, {"used", field(node, "proc_used")}}},
@@ -40,6 +38,7 @@ Json status_json(const NodeFacts& facts) {
             {"sockets_used", field(node, "sockets_used")}}},
           {"release_series_support_status", field(overview, "release_series_support_status")},
           {"vm_memory_calculation_strategy", field(node, "mem_calculation_strategy")},
+          {"vm_memory_high_watermark_setting", facts.watermark},
           {"vm_memory_high_watermark_limit", field(node, "mem_limit")},
           {"disk_free", field(node, "disk_free")},
           {"disk_free_limit", field(node, "disk_free_limit")},
@@ -47,30 +46,30 @@ Json status_json(const NodeFacts& facts) {
           {"alarms", cluster_alarms(Json::array({node}))},
           {"listeners", listeners_of(overview, facts.name)},
           {"data_directory", field(node, "db_dir")},
+          {"raft_data_directory", cell_text(field(node, "db_dir")) + "/raft"},
           {"config_files", field(node, "config_files")},
           {"log_files", field(node, "log_files")},
           {"active_plugins", field(node, "enabled_plugins")},
+          {"enabled_plugin_file", plugins_file},
           {"totals",
            {{"connection_count", field(field(overview, "object_totals"), "connections")},
             {"queue_count", field(field(overview, "object_totals"), "queues")},
             {"virtual_host_count", facts.vhosts}}}};
 }
 
-void print_status(Context& context, const NodeFacts& facts) {
-  const Json& node = facts.node;
-  const Json status = status_json(facts);
+void print_runtime(Context& context, const std::string& name, const Json& status) {
   const auto text = [&](const char* member) { return cell_text(field(status, member)); };
   context.out << "Runtime\n\n";
   context.out << fmt::format("OS PID: {}\nOS: Linux\nUptime (seconds): {}\n", text("pid"),
                              text("uptime"));
-  context.out << "Is under maintenance?: false\n";
+  context.out << fmt::format("Is under maintenance?: {}\n", text("is_under_maintenance"));
   context.out << fmt::format("RabbitMQ version: {}\nRabbitMQ release series support status: {}\n",
                              text("rabbitmq_version"), text("release_series_support_status"));
   if (field(status, "product_name").is_string()) {
     context.out << fmt::format("Product: {} {}\n", text("product_name"), text("product_version"));
   }
-  context.out << fmt::format("Node name: {}\nErlang configuration: {}\n", facts.name,
-                             text("erlang_version"));
+  context.out << fmt::format("Node name: {}\nErlang configuration: {}\nCrypto library: {}\n", name,
+                             text("erlang_version"), text("crypto_lib_version"));
   const Json& processes = field(status, "processes");
   context.out << fmt::format("Erlang processes: {} used, {} limit\n",
                              cell_text(field(processes, "used")),
@@ -78,11 +77,24 @@ void print_status(Context& context, const NodeFacts& facts) {
   context.out << fmt::format(
       "Scheduler run queue: {}\nCluster heartbeat timeout (net_ticktime): {}\n", text("run_queue"),
       text("net_ticktime"));
+}
+
+void print_status(Context& context, const NodeFacts& facts, const Json& status,
+                  const std::string& unit) {
+  const Json& node = facts.node;
+  const auto text = [&](const char* member) { return cell_text(field(status, member)); };
+  const auto size = [&](const char* member) {
+    const Json& bytes = field(node, member);
+    return size_text(bytes.is_number() ? bytes.get<std::uint64_t>() : 0, unit);
+  };
+  print_runtime(context, facts.name, status);
   section(context, "Plugins");
-  context.out << "Enabled plugins:\n\n";
+  context.out << fmt::format("Enabled plugin file: {}\nEnabled plugins:\n\n",
+                             text("enabled_plugin_file"));
   list_or_none(context, field(status, "active_plugins"), " * ");
   section(context, "Data directory");
-  context.out << fmt::format("Node data directory: {}\n", text("data_directory"));
+  context.out << fmt::format("Node data directory: {}\nRaft data directory: {}\n",
+                             text("data_directory"), text("raft_data_directory"));
   section(context, "Config files");
   list_or_none(context, field(status, "config_files"), " * ");
   section(context, "Log file(s)");
@@ -90,11 +102,15 @@ void print_status(Context& context, const NodeFacts& facts) {
   section(context, "Alarms");
   print_alarms(context, field(status, "alarms"));
   section(context, "Memory");
+  const Json& relative = field(facts.watermark, "relative");
   context.out << fmt::format(
-      "Total memory used: {}\nCalculation strategy: rss\nMemory high watermark: {}\n",
-      gigabytes(field(node, "mem_used")), gigabytes(field(node, "mem_limit")));
+      "Total memory used: {}\nCalculation strategy: rss\nMemory high watermark setting: {}, "
+      "computed to: {}\n",
+      size("mem_used"),
+      relative.is_null() ? size("mem_limit") : cell_text(relative) + " of available memory",
+      size("mem_limit"));
   for (const MemoryPart& part : memory_parts(facts.memory)) {
-    context.out << fmt::format("{}: {} ({} %)\n", part.name, size_text(part.bytes, "gb"),
+    context.out << fmt::format("{}: {} ({} %)\n", part.name, size_text(part.bytes, unit),
                                part.percentage);
   }
   section(context, "File Descriptors");
@@ -104,8 +120,7 @@ void print_status(Context& context, const NodeFacts& facts) {
                              cell_text(field(node, "sockets_total")));
   section(context, "Free Disk Space");
   context.out << fmt::format("Low free disk space watermark: {}\nFree disk space: {}\n",
-                             gigabytes(field(node, "disk_free_limit")),
-                             gigabytes(field(node, "disk_free")));
+                             size("disk_free_limit"), size("disk_free"));
   section(context, "Totals");
   const Json& totals = field(status, "totals");
   context.out << fmt::format("Connection count: {}\nQueue count: {}\nVirtual host count: {}\n",
@@ -118,31 +133,39 @@ void print_status(Context& context, const NodeFacts& facts) {
   }
 }
 
+// Begins as that of RabbitMQ 3.7, where scripts look for the process and the version.
+void print_status_terms(Context& context, Json status) {
+  context.out << fmt::format("[{{pid,{}}},\n {{running_applications,[{{rabbit,\"RabbitMQ\",{}}}]}}",
+                             cell_text(field(status, "pid")),
+                             json_line(field(status, "rabbitmq_version")));
+  status.erase("pid");
+  for (const auto& member : status.items()) {
+    context.out << fmt::format(",\n {{{},{}}}", member.key(),
+                               erlang_term(member.value(), Texts::kStrings));
+  }
+  context.out << "]\n";
+}
+
 int status(Context& context) {
+  std::string unit;
+  if (!choose_size_unit(context, unit)) return kExitUsage;
   NodeFacts facts;
   int code = kExitOk;
   if (!read_node_facts(context, facts, code)) return code;
   // A node that does not say is shown without.
   facts.memory = field(answer_or_null(context, path_of({"nodes", facts.name, "memory"})), "memory");
+  facts.watermark =
+      answer_or_null(context, path_of({"nodes", facts.name, "vm-memory-high-watermark"}));
+  const Json all = status_json(facts, context.plugins_file);
   context.banner(fmt::format("Status of node {} ...", facts.name));
   if (context.json()) {
-    context.out << json_line(status_json(facts)) << '\n';
+    context.out << json_line(all) << '\n';
+  } else if (context.line.formatter() == Formatter::kErlang) {
+    print_status_terms(context, all);
   } else {
-    print_status(context, facts);
+    print_status(context, facts, all, unit);
   }
   return kExitOk;
-}
-
-int await_startup(Context& context) {
-  std::string last;
-  int code = kExitOk;
-  do {
-    const auto reply = context.api.call({"GET", "overview"});
-    if (reply.ok() && reply.value().good()) return context.done();
-    if (context.is_final(reply, code)) return code;
-    note_failure(reply, last);
-  } while (context.api.pause());
-  return context.fail(kExitTimeout, last);
 }
 
 // --- limits of the running node ------------------------------------------------------------------
@@ -154,13 +177,8 @@ Json number_or_text(const std::string& text) {
 
 int put_limit(Context& context, const std::string& node, const char* limit, const char* member,
               const std::string& value) {
-  int code = kExitOk;
-  Reply reply;
   const Json body = {{member, number_or_text(value)}};
-  if (!context.send({"PUT", path_of({"nodes", node, limit}), json_line(body)}, reply, code)) {
-    return code;
-  }
-  return reply.good() ? context.done() : context.refused(reply);
+  return context.change({"PUT", path_of({"nodes", node, limit}), json_line(body)});
 }
 
 int set_disk_free_limit(Context& context) {
@@ -194,17 +212,14 @@ int set_vm_memory_high_watermark(Context& context) {
 std::span<const Command> node_commands() {
   static constexpr std::string_view kGroup = "Nodes";
   static constexpr std::array kCommands = {
-      Command{kGroup, "await_startup", "[--timeout <timeout>]", "Waits until the node serves", 0, 0,
-              "", await_startup},
       Command{kGroup, "set_disk_free_limit", "<size> | mem_relative <times>",
               "Sets the free disk space below which publishers wait, until the node stops", 1, 2,
               "", set_disk_free_limit},
       Command{kGroup, "set_vm_memory_high_watermark", "<part> | absolute <size>",
               "Sets the memory above which publishers wait, until the node stops", 1, 2, "",
               set_vm_memory_high_watermark},
-      Command{kGroup, "status", "", "Displays status of a node", 0, 0, "", status},
-      Command{kGroup, "wait", "[<pid file> | --pid <pid>] [--timeout <timeout>]",
-              "The same as await_startup", 0, 1, "pid", await_startup},
+      Command{kGroup, "status", "[--unit <unit>]", "Displays status of a node", 0, 0, "unit",
+              status},
   };
   return kCommands;
 }

@@ -31,12 +31,12 @@ Json version_of(const NodeFacts& facts, const Json& node) {
 }
 
 // One that does not says nothing of its cluster.
-bool app_serves(Context& context, int& code) {
-  Json app;
+bool app_serves(Context& context, Json& app, int& code) {
   if (!read_app(context, app, code)) return false;
   const std::string state = text_of(field(app, "state"));
   if (state != "starting" && state != "stopped") return true;
-  code = context.fail(kExitUnavailable, app_text(app));
+  code = state == "stopped" ? context.needs_app_running()
+                            : context.fail(kExitUnavailable, app_text(app));
   return false;
 }
 
@@ -87,7 +87,7 @@ std::string app_text(const Json& app) {
 
 bool read_node_facts(Context& context, NodeFacts& facts, int& code) {
   Json vhosts;
-  if (!app_serves(context, code)) return false;
+  if (!app_serves(context, facts.app, code)) return false;
   if (!context.get({"overview"}, facts.overview, code) ||
       !context.get({"nodes"}, facts.nodes, code) || !context.get({"vhosts"}, vhosts, code)) {
     return false;
@@ -158,6 +158,7 @@ Json cluster_json(const NodeFacts& facts, const Json& flags) {
   Json disk = Json::array();
   Json running = Json::array();
   Json versions = Json::object();
+  Json cores = Json::object();
   Json maintenance = Json::object();
   Json partitions = Json::object();
   Json cut_off = Json::array();
@@ -172,6 +173,7 @@ Json cluster_json(const NodeFacts& facts, const Json& flags) {
                         {"rabbitmq_version", version},
                         {"erlang_version", field(facts.overview, "erlang_version")}};
     }
+    if (node.contains("processors")) cores[name] = field(node, "processors");
     maintenance[name] =
         field(node, "being_drained") == true ? "marked for maintenance" : "not under maintenance";
     if (!field(node, "partitions").empty()) partitions[name] = field(node, "partitions");
@@ -183,6 +185,7 @@ Json cluster_json(const NodeFacts& facts, const Json& flags) {
           {"ram_nodes", Json::array()},
           {"running_nodes", running},
           {"versions", versions},
+          {"cpu_cores", cores},
           {"maintenance_status", maintenance},
           {"alarms", cluster_alarms(facts.nodes)},
           {"feature_flags", flags.is_array() ? flags : Json::array()},

@@ -10,9 +10,11 @@ namespace ringtail::ctl {
 struct NodeFacts {
   std::string name;
   Json overview;
-  Json node;    // the object of /nodes of that name; null when it is not listed
-  Json nodes;   // all
-  Json memory;  // what uses it, where that was asked for; may be null
+  Json app;
+  Json node;       // the object of /nodes of that name; null when it is not listed
+  Json nodes;      // all
+  Json memory;     // what uses it, where that was asked for; may be null
+  Json watermark;  // the same: {relative} or {absolute}
   std::size_t vhosts = 0;
 };
 

@@ -44,7 +44,6 @@ int delete_queue(Context& context) {
   if (if_unused) query += query.empty() ? "?if-unused=true" : "&if-unused=true";
   if (!context.send({"DELETE", path + query}, reply, code)) return code;
   if (!reply.good()) return context.refused(reply);
-  if (context.line.quiet() && !context.json()) return kExitOk;
   return context.done(fmt::format("Queue was successfully deleted with {} ready messages",
                                   present.value("messages_ready", 0)));
 }

@@ -5,6 +5,7 @@
 #include <array>
 #include <ostream>
 
+#include "tools/ctl/columns.h"
 #include "tools/ctl/command.h"
 
 namespace ringtail::ctl {
@@ -41,6 +42,17 @@ int enable_feature_flag(Context& context) {
                       fmt::format("This feature flag is not supported by node {}", context.node()));
 }
 
+int list_deprecated_features(Context& context) {
+  const bool used = context.line.has("used");
+  context.banner(used ? "Listing deprecated features in use ..."
+                      : "Listing deprecated features ...");
+  int code = kExitOk;
+  Json rows;
+  if (!context.ask({"GET", used ? "deprecated-features/used" : "deprecated-features"}, rows, code))
+    return code;
+  return context.print(table_of(members_as_columns({"name", "deprecation_phase"}), rows));
+}
+
 int set_log_level(Context& context) {
   constexpr std::array<std::string_view, 6> kLevels = {"debug", "info",     "warning",
                                                        "error", "critical", "none"};
@@ -50,14 +62,8 @@ int set_log_level(Context& context) {
                                                       level, fmt::join(kLevels, ", ")));
   }
   context.banner(fmt::format("Setting log level to \"{}\" ...", level));
-  int code = kExitOk;
-  Reply reply;
   const Json body = {{"level", level}};
-  if (!context.send({"PUT", path_of({"nodes", context.node(), "log-level"}), json_line(body)},
-                    reply, code)) {
-    return code;
-  }
-  return reply.good() ? context.done() : context.refused(reply);
+  return context.change({"PUT", path_of({"nodes", context.node(), "log-level"}), json_line(body)});
 }
 
 int environment(Context& context) {
@@ -100,6 +106,9 @@ std::span<const Command> setup_commands() {
               "", environment},
       Command{kGroup, "force_gc", "", "Does nothing", 0, 0, "", force_gc},
       Command{kGroup, "hipe_compile", "[<directory>]", "Does nothing", 0, 1, "", hipe_compile},
+      Command{kGroup, "list_deprecated_features", "[--used]",
+              "Lists the features that are to go; there are none", 0, kAnyNumber, "used",
+              list_deprecated_features},
       Command{kGroup, "list_feature_flags", "[--no-table-headers]",
               "Lists the features of RabbitMQ 3.10 that the node has", 0, kAnyNumber, "",
               list_feature_flags},

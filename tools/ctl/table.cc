@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <ostream>
 
+#include "tools/ctl/terms.h"
+
 namespace ringtail::ctl {
 
 namespace {
@@ -78,16 +80,45 @@ void print_text(const Table& table, bool headers, std::ostream& out) {
   for (const auto& row : table.rows) line(row, cell_text);
 }
 
-void print_json(const Table& table, std::ostream& out) {
+std::string json_row(const Table& table, const std::vector<Json>& row) {
+  Json object = Json::object();
+  for (std::size_t i = 0; i < row.size(); ++i) object[table.columns[i]] = row[i];
+  return json_line(object);
+}
+
+// Elixir's list of keywords.
+std::string keyword_row(const Table& table, const std::vector<Json>& row) {
+  std::vector<std::string> cells;
+  for (std::size_t i = 0; i < row.size(); ++i) {
+    cells.push_back(fmt::format("{}: {}", table.columns[i], term(row[i])));
+  }
+  return fmt::format("[{}]", fmt::join(cells, ", "));
+}
+
+using RowText = std::string (*)(const Table& table, const std::vector<Json>& row);
+
+void print_bracketed(const Table& table, RowText text_of, std::ostream& out) {
   out << "[\n";
   for (std::size_t i = 0; i < table.rows.size(); ++i) {
-    Json object = Json::object();
-    for (std::size_t column = 0; column < table.columns.size(); ++column) {
-      object[table.columns[column]] = table.rows[i][column];
-    }
-    out << (i == 0 ? "" : ",") << json_line(object) << '\n';
+    out << (i == 0 ? "" : ",") << text_of(table, table.rows[i]) << '\n';
   }
   out << "]\n";
+}
+
+void print_erlang(const Table& table, std::ostream& out) {
+  std::vector<std::string> rows;
+  for (const auto& row : table.rows) {
+    std::vector<std::string> cells;
+    for (std::size_t i = 0; i < row.size(); ++i) {
+      const std::string& name = table.columns[i];
+      const bool atoms = name == "state" || name == "type" || name == "tags" || name == "node" ||
+                         name.ends_with("_kind");
+      cells.push_back(fmt::format("{{{},{}}}", atom(name),
+                                  erlang_term(row[i], atoms ? Texts::kAtoms : Texts::kBinaries)));
+    }
+    rows.push_back(fmt::format("[{}]", fmt::join(cells, ",")));
+  }
+  out << fmt::format("[{}]\n", fmt::join(rows, ",\n "));
 }
 
 void print_csv(const Table& table, bool headers, std::ostream& out) {
@@ -159,22 +190,31 @@ std::string cell_text(const Json& value) {
 }
 
 void print_table(const Table& table, const TableStyle& style, std::ostream& out) {
-  if (style.formatter == Formatter::kJson) {
-    print_json(table, out);
-    return;
-  }
-  if (table.rows.empty()) return;
+  const bool any = !table.rows.empty();
   switch (style.formatter) {
     case Formatter::kTable:
-      print_text(table, style.headers, out);
+      if (any) print_text(table, style.headers, out);
       break;
     case Formatter::kCsv:
-      print_csv(table, style.headers, out);
+      if (any) print_csv(table, style.headers, out);
       break;
     case Formatter::kPrettyTable:
-      print_drawn(table, style.headers, out);
+      if (any) print_drawn(table, style.headers, out);
       break;
     case Formatter::kJson:
+      print_bracketed(table, json_row, out);
+      break;
+    case Formatter::kJsonStream:
+      for (const auto& row : table.rows) out << json_row(table, row) << '\n';
+      break;
+    case Formatter::kErlang:
+      print_erlang(table, out);
+      break;
+    case Formatter::kString:
+      for (const auto& row : table.rows) out << keyword_row(table, row) << '\n';
+      break;
+    case Formatter::kInspect:
+      print_bracketed(table, keyword_row, out);
       break;
   }
 }

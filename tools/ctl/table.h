@@ -1,5 +1,5 @@
-// What list commands print: rows under named columns, as tab-separated text, JSON, CSV or a drawn
-// table, each as RabbitMQ's tools print it.
+// What list commands print: rows under named columns, as tab-separated text, JSON, CSV, terms or a
+// drawn table, each as RabbitMQ's tools print it.
 #pragma once
 
 #include <iosfwd>

@@ -60,6 +60,10 @@ int add_user(Context& context) {
   Reply reply;
   const std::string path = path_of({"users", name});
   if (!context.send({"GET", path}, reply, code)) return code;
+  if (reply.good() && context.json()) {
+    context.node();  // for the error to name it
+    return context.fail(kExitUnavailable, fmt::format("User {} already exists", name));
+  }
   if (reply.good()) {
     return context.fail(kExitSoftware, fmt::format("User \"{}\" already exists", name));
   }
@@ -68,11 +72,14 @@ int add_user(Context& context) {
   const Json body = {{hashed ? "password_hash" : "password", password}, {"tags", ""}};
   if (!context.send({"PUT", path, json_line(body)}, reply, code)) return code;
   if (!reply.good()) return context.refused(reply);
-  if (context.line.quiet() && !context.json()) return kExitOk;
-  return context.done(
-      fmt::format("Done. Don't forget to grant the user permissions to some virtual hosts! See '{} "
-                  "help set_permissions' to learn more.",
-                  context.line.program));
+  const std::string advice = fmt::format(
+      "Done. Don't forget to grant the user permissions to some virtual hosts! See '{} help "
+      "set_permissions' to learn more.",
+      context.line.program);
+  if (!context.json()) return context.line.quiet() ? kExitOk : context.done(advice);
+  context.out << json_line(Json{{"message", advice}, {"node", context.node()}, {"status", "ok"}})
+              << '\n';
+  return kExitOk;
 }
 
 int delete_user(Context& context) {

@@ -140,6 +140,20 @@ int list_vhosts(Context& context) {
 
 // --- limits --------------------------------------------------------------------------------------
 
+// All that are no member of `kept`.
+int remove_vhost_limits(Context& context, const std::string& vhost, const Json& kept) {
+  int code = kExitOk;
+  Reply reply;
+  for (const char* limit : {"max-connections", "max-queues"}) {
+    if (kept.contains(limit)) continue;
+    if (!context.send({"DELETE", path_of({"vhost-limits", vhost, limit})}, reply, code)) {
+      return code;
+    }
+    if (!reply.good() && reply.status != 404) return context.refused(reply);
+  }
+  return context.done();
+}
+
 int set_vhost_limits(Context& context) {
   const std::string& text = context.argument(0);
   const std::string vhost = context.line.vhost();
@@ -159,7 +173,7 @@ int set_vhost_limits(Context& context) {
     }
     if (!reply.good()) return context.refused(reply);
   }
-  return context.done();
+  return remove_vhost_limits(context, vhost, limits);
 }
 
 int clear_vhost_limits(Context& context) {
@@ -167,14 +181,7 @@ int clear_vhost_limits(Context& context) {
   context.banner(fmt::format("Clearing vhost \"{}\" limits ...", vhost));
   int code = kExitOk;
   if (!context.vhost_exists(vhost, code)) return code;
-  Reply reply;
-  for (const char* limit : {"max-connections", "max-queues"}) {
-    if (!context.send({"DELETE", path_of({"vhost-limits", vhost, limit})}, reply, code)) {
-      return code;
-    }
-    if (!reply.good() && reply.status != 404) return context.refused(reply);
-  }
-  return context.done();
+  return remove_vhost_limits(context, vhost, Json::object());
 }
 
 int list_vhost_limits(Context& context) {

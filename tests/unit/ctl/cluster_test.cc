@@ -14,10 +14,11 @@ void three_nodes(FakeApi& api) {
   api.answer("GET overview", R"({"node":"a@h","cluster_name":"many","rabbitmq_version":"3.10.8",)"
                              R"("erlang_version":"25","listeners":[)"
                              R"({"node":"a@h","protocol":"amqp","ip_address":"::","port":5}]})");
-  api.answer("GET nodes", R"([{"name":"a@h","running":true,"mem_alarm":true,"being_drained":false,)"
-                          R"("applications":[{"name":"rabbit","version":"3.10.8"}]},)"
-                          R"({"name":"b@h","running":true,"being_drained":false,"partitions":[]},)"
-                          R"({"name":"c@h","running":false}])");
+  api.answer("GET nodes",
+             R"([{"name":"a@h","running":true,"mem_alarm":true,"being_drained":false,)"
+             R"("processors":4,"applications":[{"name":"rabbit","version":"3.10.8"}]},)"
+             R"({"name":"b@h","running":true,"being_drained":false,"partitions":[]},)"
+             R"({"name":"c@h","running":false}])");
   api.answer("GET vhosts", "[]");
 }
 
@@ -34,6 +35,7 @@ TEST_CASE("the status of a cluster lists all nodes, and of each what it says its
         "\nDisk Nodes\n\na@h\nb@h\nc@h\n"
         "\nRunning Nodes\n\na@h\nb@h\n"
         "\nVersions\n\na@h: RabbitMQ 3.10.8 on Erlang 25\n"
+        "\nCPU Cores\n\nNode: a@h, available CPU cores: 4\n"
         "\nMaintenance status\n\n"
         "Node: a@h, status: not under maintenance\nNode: b@h, status: not under maintenance\n"
         "\nAlarms\n\nMemory alarm on node a@h\n"
@@ -100,7 +102,7 @@ TEST_CASE("waiting for nodes") {
   three_nodes(api);
   CHECK(run(api, {"-q", "await_online_nodes", "2"}).code == kExitOk);
   CHECK(run(api, {"await_online_nodes", "1"}).out ==
-        "Will wait for at least 1 nodes to join the cluster of a@h. Timeout: 60 seconds.\n");
+        "Will wait for at least 1 nodes to join the cluster of a@h. Timeout: 300 seconds.\n");
   const Ran late = run(api, {"-q", "await_online_nodes", "3"});
   CHECK(late.code == kExitTimeout);
   CHECK(late.err == "Error:\ntimed out while waiting: 2 of 3 nodes run\n");
@@ -119,6 +121,7 @@ TEST_CASE("force_boot asks a node whose app is stopped, or marks a directory, an
   CHECK(ran.code == kExitUnavailable);
   CHECK(ran.err.find("/nowhere/at/all") != std::string::npos);
   CHECK(api.requests.empty());
+  api.answer("GET app", R"({"node":"a@h","state":"stopping"})");
   api.answer("POST app/force-boot", R"({"reason":"the app has to be stopped first"})", 400);
   CHECK(run(api, {"force_boot"}).code == kExitSoftware);
   api.answer("POST app/force-boot", "", 204);
@@ -130,12 +133,12 @@ TEST_CASE("a node is stopped, and waited for until nobody answers") {
   api.answer("GET app", R"({"node":"a@h","state":"stopping"})");
   api.answer("POST app/quit", R"({"state":"stopping"})", 202);
   api.pauses_left = 2;
-  const Ran late = run(api, {"stop", "/var/run/pid"});
+  const Ran late = run(api, {"stop"});
   CHECK(late.code == kExitTimeout);
   CHECK(late.out == "Stopping and halting node a@h ...\n");
   CHECK(api.changes == std::vector<std::string>{"POST app/quit"});
   api.pauses_left = 2;
-  api.goes_down_after = 2;
+  api.goes_down_after = 3;
   CHECK(run(api, {"-q", "shutdown"}).code == kExitOk);
   CHECK(api.pauses_left == 2);
 }
@@ -178,8 +181,25 @@ TEST_CASE("whoever asks a node that starts hears what it waits for") {
   CHECK(api.changes == std::vector<std::string>{"POST app/stop"});
 }
 
+TEST_CASE("a process of this machine is not taken for that of a node elsewhere") {
+  FakeApi api;
+  api.answer("GET app/process", R"({"pid":1,"mark":"another machine/5"})");
+  api.answer("POST app/quit", R"({"state":"stopping"})", 202);
+  api.goes_down_after = 3;
+  CHECK(run(api, {"-q", "shutdown"}).code == kExitOk);
+}
+
+TEST_CASE("a shard that does not answer is named") {
+  FakeApi api;
+  api.answer("GET app/shards", R"([{"shard":0,"answered":true},{"shard":1,"answered":false}])");
+  const Ran ran = run(api, {"-q", "maybe_stuck"});
+  CHECK(ran.code == kExitUnavailable);
+  CHECK(ran.err == "Error:\nThese shards do not answer: [1]\n");
+}
+
 TEST_CASE("a node is reset, and joins a cluster, while its app is stopped") {
   FakeApi api;
+  api.answer("GET app", R"({"node":"a@h","state":"stopping"})");
   const std::string running = R"({"reason":"the app has to be stopped first, stop_app"})";
   for (const char* path : {"POST app/reset", "POST app/force-reset", "POST app/join"}) {
     api.answer(path, running, 400);

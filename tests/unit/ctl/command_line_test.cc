@@ -65,7 +65,8 @@ TEST_CASE("what is wrong with an option is said") {
   CHECK(refusal({"status", "-p"}) == "option --vhost lacks its value");
   CHECK(refusal({"status", "--quiet=yes"}) == "option --quiet takes no value");
   CHECK(refusal({"status", "--formatter", "xml"}) ==
-        "there is no formatter 'xml': table, json, csv and pretty_table are");
+        "there is no formatter 'xml': it is table, json, csv, pretty_table, json_stream, erlang, "
+        "string or inspect");
 }
 
 TEST_CASE("paths are encoded segment by segment") {

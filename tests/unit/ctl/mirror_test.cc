@@ -51,7 +51,7 @@ TEST_CASE("a queue is handed over") {
   CHECK(refused.err == "Error:\nnode c@h has no synchronised copy of the queue\n");
   const Ran plain = run(api, {"-q", "transfer_queue", "-p", "v", "p", "b@h"});
   CHECK(plain.code == kExitUnavailable);
-  CHECK(plain.err == "Error:\nqueue 'p' in vhost 'v' is not mirrored\n");
+  CHECK(plain.err == "Error:\nnot_mirrored: queue 'p' in vhost 'v' is not mirrored\n");
   CHECK(run(api, {"transfer_queue", "q"}).code == kExitUsage);
 }
 
@@ -74,7 +74,7 @@ TEST_CASE("masters are spread, and counted") {
   FakeApi api;
   api.answer("POST rebalance/queues", R"([{"node":"a@h","quorum_queues":0,"classic_queues":2},)"
                                       R"({"node":"b@h","quorum_queues":1,"classic_queues":1}])");
-  const Ran all = run(api, {"rebalance", "all"});
+  const Ran all = run(api, {"rebalance", "all", "--formatter", "table"});
   CHECK(all.code == kExitOk);
   CHECK(all.out ==
         "Re-balancing leaders of all queues...\n"

@@ -1,0 +1,77 @@
+// Whether the node takes new clients, and who has tried to log in.
+#include <array>
+
+#include "tools/ctl/columns.h"
+#include "tools/ctl/command.h"
+
+namespace ringtail::ctl {
+
+namespace {
+
+int suspend_listeners(Context& context) {
+  context.banner_of_node("Will suspend client connection listeners on node ",
+                         ". The node will no longer accept client connections!");
+  return context.change({"POST", "app/listeners/suspend"});
+}
+
+int resume_listeners(Context& context) {
+  context.banner_of_node("Will resume client connection listeners on node ",
+                         ". The node will now accept client connections");
+  return context.change({"POST", "app/listeners/resume"});
+}
+
+int list_attempts(Context& context) {
+  context.banner_of_node("Listing authentication\n attempts for node \"", "\" ...");
+  std::vector<std::string> path = {"auth", "attempts", context.node()};
+  std::vector<std::string_view> names = {"protocol", "auth_attempts", "auth_attempts_failed",
+                                         "auth_attempts_succeeded"};
+  if (context.line.has("by-source")) {
+    path.emplace_back("source");
+    names.insert(names.begin(), {"remote_address", "username"});
+  }
+  int code = kExitOk;
+  Json rows;
+  if (!context.get(path, rows, code)) return code;
+  if (context.json()) return context.print_result({{"attempts", rows}});
+  return context.print(table_of(members_as_columns(names), rows));
+}
+
+int reset_attempts(Context& context) {
+  context.banner_of_node("Reset auth attempt metrics on node ", " ...");
+  return context.change({"DELETE", path_of({"auth", "attempts", context.node()})});
+}
+
+int enable_tracking(Context& context) {
+  context.banner("Enabling authentication attempt source tracking ...");
+  return context.change({"PUT", "app/login-sources"});
+}
+
+int disable_tracking(Context& context) {
+  context.banner("Disabling authentication attempt source tracking ...");
+  return context.change({"DELETE", "app/login-sources"});
+}
+
+}  // namespace
+
+std::span<const Command> admission_commands() {
+  static constexpr std::string_view kGroup = "Listeners and logins";
+  static constexpr std::array kCommands = {
+      Command{kGroup, "disable_auth_attempt_source_tracking", "",
+              "Stops counting logins by address and user", 0, 0, "", disable_tracking},
+      Command{kGroup, "enable_auth_attempt_source_tracking", "",
+              "Counts logins by address and user, until the node stops", 0, 0, "", enable_tracking},
+      Command{kGroup, "list_node_auth_attempt_stats", "[--by-source]",
+              "Displays how many logins over AMQP succeeded and failed", 0, 0, "by-source",
+              list_attempts},
+      Command{kGroup, "reset_node_auth_attempt_metrics", "", "Counts logins from zero again", 0, 0,
+              "", reset_attempts},
+      Command{kGroup, "resume_listeners", "", "Accepts AMQP connections again", 0, 0, "",
+              resume_listeners},
+      Command{kGroup, "suspend_listeners", "",
+              "Accepts no new AMQP connections; those that stand go on", 0, 0, "",
+              suspend_listeners},
+  };
+  return kCommands;
+}
+
+}  // namespace ringtail::ctl
