@@ -16,6 +16,7 @@ import kombu
 import kombu.exceptions
 import pika
 
+COOKIE = 'SECRETOFTESTS'
 DURABLE = pika.BasicProperties(delivery_mode=2)
 ERRORS = (pika.exceptions.AMQPError, OSError)
 KOMBU_ERRORS = (amqp.exceptions.AMQPError, amqp.exceptions.MessageNacked,
@@ -52,7 +53,7 @@ class Cluster:
         self._dir = tempfile.mkdtemp(prefix='ringtail-cluster-')
         with open(self.path('cookie'), 'w', encoding='ascii') as out:
             os.fchmod(out.fileno(), 0o600)
-            out.write('a secret of tests')
+            out.write(COOKIE)
         with open(self.path('cluster.conf'), 'w', encoding='ascii') as out:
             for i, address in self.addresses.items():
                 out.write('cluster_formation.classic_config.nodes.%d = n@%s\n' % (i, address))

@@ -16,9 +16,15 @@ SIZE = 3
 # A node's number, program and arguments. {n1} is the name of node 1, {joined} what others join it
 # by, {amqp} its port, {dir} a directory of the test. `=`: only the shape is compared: titles and
 # names of members, not numbers and lists that differ from machine to machine. `~`: in any order.
-# `?`: only the exit code. `!`: an action.
+# `?`: only the exit code; `^`: and the first line. `!`: an action. {pid} is the process of node 1.
 STEPS = r"""
 1  rabbitmqctl await_startup
+1= rabbitmqctl wait {dir}/pid1
+1  rabbitmqctl -q wait -P {pid}
+1  rabbitmqctl -q wait -P 4194304
+1? rabbitmqctl -q wait {dir}/no-pid -t 1
+1? rabbitmqctl -q wait {dir}/plugins
+1? rabbitmqctl wait
 1  rabbitmqctl await_online_nodes 3
 1  rabbitmqctl -q await_online_nodes 3 -t 30
 1  rabbitmqctl set_cluster_name a-name
@@ -54,9 +60,29 @@ STEPS = r"""
 1= rabbitmq-diagnostics erlang_version
 1= rabbitmq-diagnostics log_location
 1  rabbitmq-diagnostics tls_versions
-1= rabbitmq-diagnostics command_line_arguments
-1= rabbitmq-diagnostics os_env
+1^ rabbitmq-diagnostics command_line_arguments
+1^ rabbitmq-diagnostics os_env
 1= rabbitmq-diagnostics resolve_hostname localhost
+1  rabbitmq-diagnostics resolve_hostname localhost --formatter json
+1  rabbitmq-diagnostics resolve_hostname localhost --offline
+1^ rabbitmq-diagnostics resolve_hostname no..name
+1? rabbitmq-diagnostics resolve_hostname localhost --address-family ipv5
+1^ rabbitmq-diagnostics resolver_info
+1= rabbitmq-diagnostics resolver_info --formatter json
+1? rabbitmq-diagnostics os_env --formatter json
+1^ rabbitmq-diagnostics cipher_suites
+1^ rabbitmq-diagnostics cipher_suites --format openssl --all
+1  rabbitmq-diagnostics certificates
+1  rabbitmq-diagnostics erlang_cookie_hash
+1^ rabbitmq-diagnostics maybe_stuck
+1^ rabbitmq-diagnostics runtime_thread_stats --sample-interval 1
+1^ rabbitmq-diagnostics log_tail -N 2
+1^ rabbitmq-diagnostics log_tail_stream --duration 1
+1= rabbitmq-diagnostics log_location --formatter json
+1  rabbitmq-diagnostics server_version --formatter json
+1? rabbitmqctl status --unit mb
+1? rabbitmqctl status --formatter erlang
+1? rabbitmqctl cluster_status --formatter erlang
 1  rabbitmqctl node_health_check
 1  rabbitmqctl -q node_health_check
 1= rabbitmqctl status
@@ -107,6 +133,9 @@ STEPS = r"""
 1  rabbitmqctl set_user_limits alice '{{"max-connections":5}}'
 1  rabbitmqctl list_user_limits --user alice
 1  rabbitmqctl clear_user_limits alice all
+1  rabbitmqctl -q list_user_limits --user alice
+1  rabbitmqctl -q add_user dave ''
+1  rabbitmqctl -q delete_user dave
 
 1  rabbitmqctl add_vhost shop
 1  rabbitmqctl add_vhost shop
@@ -122,7 +151,12 @@ STEPS = r"""
 1  rabbitmqctl set_vhost_limits -p spare '{{"max-queues":7}}'
 1  rabbitmqctl list_vhost_limits -p spare
 1  rabbitmqctl list_vhost_limits -p spare --formatter json
+1  rabbitmqctl -q -p spare set_vhost_limits '{{"max-connections":3}}'
+1  rabbitmqctl -q -p spare list_vhost_limits
+1  rabbitmqctl -q -p spare set_vhost_limits '{{"max-connections": -1, "max-queues": 4}}'
+1  rabbitmqctl -q -p spare list_vhost_limits
 1  rabbitmqctl clear_vhost_limits -p spare
+1  rabbitmqctl -q -p spare list_vhost_limits
 1  rabbitmqctl restart_vhost -p spare
 1  rabbitmqctl delete_vhost spare
 1  rabbitmqctl delete_vhost spare
@@ -136,6 +170,13 @@ STEPS = r"""
 1~ rabbitmqctl list_user_permissions alice
 1  rabbitmqctl -q list_user_permissions alice
 1~ rabbitmqctl list_user_permissions alice --formatter json
+1  rabbitmqctl list_user_permissions alice --formatter erlang
+1  rabbitmqctl list_user_permissions alice --formatter json_stream
+1  rabbitmqctl list_user_permissions alice --formatter string
+1  rabbitmqctl list_user_permissions alice --formatter inspect
+1  rabbitmqctl -q list_user_topic_permissions alice --formatter json
+1  rabbitmqctl set_permissions -p shop alice '^a\.' '' '.*'
+1  rabbitmqctl list_user_permissions -q --no-table-headers alice
 1~ rabbitmqctl list_user_permissions nobody
 1~ rabbitmqctl list_user_permissions bob
 1~ rabbitmqctl list_permissions -p shop
@@ -154,6 +195,9 @@ STEPS = r"""
 1  rabbitmqctl set_operator_policy -p shop short '^s' '{{"max-length":9}}' --apply-to queues
 1  rabbitmqctl list_operator_policies -p shop
 1  rabbitmqctl clear_operator_policy -p shop short
+1  rabbitmqctl -q set_policy two '^t\.' '{{"max-length": 1, "expires": 9000}}'
+1  rabbitmqctl -q list_policies
+1  rabbitmqctl -q clear_policy two
 1  rabbitmqctl clear_policy -p shop nothing
 1  rabbitmqctl set_parameter -p shop no-such-component a '{{}}'
 1  rabbitmqctl list_parameters -p shop
@@ -162,7 +206,21 @@ STEPS = r"""
 1= rabbitmqctl list_global_parameters
 1  rabbitmqctl clear_global_parameter colour
 
+1  rabbitmq-diagnostics enable_auth_attempt_source_tracking
+1  rabbitmq-diagnostics reset_node_auth_attempt_metrics
 !  declare
+1  rabbitmq-diagnostics list_node_auth_attempt_stats
+1  rabbitmq-diagnostics list_node_auth_attempt_stats --by-source
+1  rabbitmq-diagnostics list_node_auth_attempt_stats --formatter json
+1  rabbitmq-diagnostics disable_auth_attempt_source_tracking
+1  rabbitmqctl suspend_listeners
+1? rabbitmq-diagnostics check_port_connectivity
+1? rabbitmq-diagnostics check_protocol_listener amqp
+1  rabbitmqctl resume_listeners
+1? rabbitmq-diagnostics check_protocol_listener amqp
+1  rabbitmq-queues quorum_status -p shop plain
+1  rabbitmq-queues quorum_status -p shop nothing
+1~ rabbitmqctl -q list_queues -p shop name messages --formatter json_stream
 1  rabbitmqctl list_queues
 1~ rabbitmqctl list_queues -p shop
 1~ rabbitmqctl -q list_queues -p shop name messages consumers
@@ -189,6 +247,10 @@ STEPS = r"""
 1  rabbitmqctl delete_queue -p shop plain
 1= rabbitmqctl export_definitions {dir}/definitions.json
 1= rabbitmqctl import_definitions {dir}/definitions.json
+!  declare_quorum
+1^ rabbitmq-queues quorum_status -p shop three
+1? rabbitmq-queues quorum_status -p shop three --formatter json
+1  rabbitmqctl -q delete_queue -p shop three
 1  rabbitmqctl close_all_connections -p shop enough
 !  disconnect
 
@@ -197,6 +259,7 @@ STEPS = r"""
 1  rabbitmq-queues check_if_node_is_quorum_critical
 1  rabbitmq-plugins list -E -m
 1  rabbitmq-plugins list -e -m
+1  rabbitmq-plugins list -E -m -q
 1  rabbitmq-plugins list -m rabbitmq_management
 1= rabbitmq-plugins list rabbitmq_management
 1= rabbitmq-plugins list rabbitmq_management --formatter json
@@ -233,12 +296,20 @@ STEPS = r"""
 2  rabbitmq-upgrade revive
 1  rabbitmq-upgrade post_upgrade
 
+3? rabbitmqctl change_cluster_node_type disc
 3  rabbitmqctl stop_app
 3  rabbitmqctl stop_app
 3  rabbitmq-diagnostics check_running
 3  rabbitmq-diagnostics -q ping
 3  rabbitmq-diagnostics is_running
 3= rabbitmqctl -q status
+3? rabbitmqctl -q cluster_status
+3? rabbitmqctl -q list_users
+3? rabbitmqctl -q add_vhost never
+3? rabbitmq-diagnostics -q check_local_alarms
+3  rabbitmqctl change_cluster_node_type disc
+3? rabbitmqctl change_cluster_node_type tape
+3  rabbitmqctl change_cluster_node_type ram
 3  rabbitmqctl reset
 3  rabbitmqctl join_cluster {joined}
 3  rabbitmqctl join_cluster {joined}
@@ -258,9 +329,11 @@ STEPS = r"""
 1? rabbitmqctl add_vhost
 1? rabbitmqctl list_users --no-such-option
 1? rabbitmqctl
+2= rabbitmqctl stop {dir}/pid2
+2? rabbitmqctl stop --idempotent
 """
 
-LINE = re.compile(r'(?P<node>\d)?(?P<compared>[=~?!]?)\s+(?P<words>.+)')
+LINE = re.compile(r'(?P<node>\d)?(?P<compared>[=~^?!]?)\s+(?P<words>.+)')
 
 
 class Step:
@@ -319,6 +392,10 @@ class Clients:
         channel.basic_qos(prefetch_count=1)
         channel.basic_consume('m', lambda *_: None, consumer_tag='tag')
         self.connection.process_data_events(1)
+
+    def declare_quorum(self):
+        self.connection.channel().queue_declare('three', durable=True,
+                                                arguments={'x-queue-type': 'quorum'})
 
     def disconnect(self):
         try:
@@ -396,6 +473,8 @@ def answer(step, code, out, err, facts):
     lines = ['exit code %d' % code]
     if step.compared == '?':
         return lines
+    if step.compared == '^':
+        return lines + plain(out, facts)[:1]
     lines += lines_of(out, step.compared, facts)
     errors = lines_of(err, step.compared, facts)
     return lines + ['--- errors'] + errors if errors else lines

@@ -35,6 +35,9 @@ class Linked(Operated):
         with open(self.path('plugins'), 'w', encoding='ascii') as file:
             file.write('[rabbitmq_management,rabbitmq_prometheus].\n')
 
+    def command(self, number):
+        return ['env', 'RABBITMQ_PID_FILE=' + self.path('pid%d' % number), self.binary]
+
     def tool(self, number, words):
         environment = {
             'RINGTAILCTL_URL': 'http://guest:guest@%s:%d' % (self.addresses[number],
@@ -49,6 +52,7 @@ class Linked(Operated):
     def facts(self):
         facts = {'n%d' % number: self.name(number) for number in self.addresses}
         return dict(facts, amqp=self.port, dir=os.path.dirname(self.path('x')),
+                    pid=self.processes[1].pid,
                     joined='%s:%d' % (self.addresses[1], self.cluster_port))
 
 

@@ -21,7 +21,7 @@ import pika
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import Wrong, free_ports, wait  # noqa: E402
+from cluster import COOKIE, Wrong, free_ports, wait  # noqa: E402
 from command_steps import SIZE, Clients, run_steps, write_json  # noqa: E402
 
 EPMD_PORT = 4369
@@ -65,7 +65,7 @@ class Rabbits:
         with open(self.path('plugins'), 'w', encoding='ascii') as file:
             file.write('[rabbitmq_management,rabbitmq_prometheus].\n')
         with open(self.path('cookie'), 'w', encoding='ascii') as file:
-            file.write('SECRETOFTESTS')
+            file.write(COOKIE)
 
     def path(self, name):
         return os.path.join(self.dir, name)
@@ -77,6 +77,7 @@ class Rabbits:
                 'RABBITMQ_NODE_PORT': str(amqp), 'RABBITMQ_DIST_PORT': str(between),
                 'RABBITMQ_MNESIA_BASE': self.path('data'), 'RABBITMQ_LOG_BASE': self.path('log'),
                 'RABBITMQ_ENABLED_PLUGINS_FILE': self.path('plugins%d' % number),
+                'RABBITMQ_PID_FILE': self.path('pid%d' % number),
                 'RABBITMQ_CONF_ENV_FILE': self.path('none'),
                 'RABBITMQ_CONFIG_FILE': self.path('node%d.conf' % number)}
 
@@ -133,6 +134,8 @@ class Rabbits:
                 wait(1)
             else:
                 raise Wrong('node %d does not start: see %s' % (number, self.path('log')))
+        with open(self.path('pid1'), encoding='ascii') as file:
+            self.facts['pid'] = int(file.read())
         return self
 
     def __exit__(self, kind, *_):
