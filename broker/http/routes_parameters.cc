@@ -104,7 +104,6 @@ Response set_limits_parameter(Call& call, const Json& value) {
           "not " +
           json_text(value) + "\n");
     }
-    if (limit.get<std::int64_t>() < 0) continue;
     (name == "max-queues" ? limits.max_queues : limits.max_connections) =
         limit.get<std::uint64_t>();
   }
