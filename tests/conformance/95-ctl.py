@@ -191,7 +191,7 @@ def lists_of_what_is_declared():
               'Queue was successfully deleted with 0 ready messages\n' % vhost.name, 'delete_queue')
         equal(vhost.ctl('-q', 'delete_queue', 'q', code=64),
               "Error:\nQueue not found: queue 'q' in vhost '%s'\n" % vhost.name, 'again')
-        assert 'does not exist' in ctl('list_queues', '-p', 'no-such-vhost')
+        ctl('-q', 'list_queues', '-p', 'no-such-vhost', code=65)
 
 
 @case(only=HAVE)

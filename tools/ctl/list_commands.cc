@@ -116,18 +116,10 @@ constexpr std::array kQueueColumns = {
     Column{"delayed_exchange", "delayed_exchange"},
 };
 
-// The objects of one kind in the vhost of the command line. One that is not there has none, as with
-// RabbitMQ; a person who mistyped it is told.
+// The objects of one kind in the vhost of the command line; a vhost that is not there is an error.
 bool get_of_vhost(Context& context, const char* kind, Json& objects, int& code) {
   const std::string vhost = context.line.vhost();
-  Reply reply;
-  if (!context.send({"GET", path_of({kind, vhost})}, reply, code)) return false;
-  if (reply.status != 404) return context.understand(reply, objects, code);
-  if (!context.line.quiet()) {
-    context.err << fmt::format("Virtual host '{}' does not exist\n", vhost);
-  }
-  objects = Json::array();
-  return true;
+  return context.vhost_exists(vhost, code) && context.get({kind, vhost}, objects, code);
 }
 
 bool is_down(const Json& queue) {

@@ -158,8 +158,8 @@ TEST_CASE("lists of queues") {
         "[\n{\"name\":\"q\",\"arguments\":{\"x-k\":1}}\n,{\"name\":\"r\",\"arguments\":{}}\n]\n");
   CHECK(run(api, {"list_queues", "-p", "a/b", "-t", "0", "name"}).out.starts_with("Listing"));
   const Ran none = run(api, {"list_queues", "-p", "nosuch"});
-  CHECK(none.code == kExitOk);
-  CHECK(none.err == "Virtual host 'nosuch' does not exist\n");
+  CHECK(none.code == kExitData);
+  CHECK(none.err == "Error:\nVirtual host 'nosuch' does not exist\n");
 }
 
 TEST_CASE("a process's name holds its node and stays") {
