@@ -145,7 +145,7 @@ def probes_of_ports_leave_no_warning_and_clients_that_vanish_do():
         node = local.start('--shards', '1')
         equal(local.ctl('check_port_connectivity').count(str(node.port)), 1, 'times it is named')
         conn = connect(port=node.port)
-        name = '%s:%d: client unexpectedly' % conn.sock.getsockname()
+        name = '%s:%d: client unexpectedly' % conn.socket.getsockname()
         conn.close_socket()
         wait_for('no warning', lambda: name in node.log())
         equal(node.log().count('client unexpectedly'), 1, 'warnings')
