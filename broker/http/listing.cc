@@ -16,6 +16,7 @@ namespace {
 
 constexpr std::size_t kDefaultPageSize = 100;
 constexpr std::size_t kLargestPage = 500;
+constexpr std::size_t kUsualRowMax = 4096;  // bytes
 
 std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> parts;
@@ -178,8 +179,11 @@ std::string rows_text(const Listing& listing, const Columns& columns,
   for (std::size_t i = from; i < to; ++i) {
     if (i > from) text += ',';
     text += json_text(reduced(listing.row(rows[i]), columns));
+    // Megabytes that grow by doubling cost a fifth of the time. Rows are much alike.
+    if (i == from) text.reserve(std::min(text.size() * 5 / 4, kUsualRowMax) * (to - from));
   }
-  return text + ']';
+  text += ']';
+  return text;
 }
 
 Response page_response(const Listing& listing, const Columns& columns, const Page& page,

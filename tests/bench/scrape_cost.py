@@ -2,6 +2,7 @@
 """What scrapes of 10,000 queues do to a publisher: on one node, and on three that mirror all.
 
   tests/bench/scrape_cost.py --broker-binary build/ringtail [--only one|three] [--rounds N]
+                             [--every S]
 
 ringtail-perf, which lies beside the broker, publishes with confirms at a fixed rate. Runs without a
 scraper alternate with runs in which the publisher's node is asked once a second, fifteen times as
@@ -27,7 +28,6 @@ TARGETS = ('/api/queues', '/api/queues?page=3&page_size=100', '/api/overview', '
 HEADERS = {'Authorization': 'Basic ' + base64.b64encode(b'guest:guest').decode(),
            'Accept-Encoding': 'gzip'}
 PERCENTS = ('p50', 'p99', 'p99.9')
-RUN_S = 2
 
 
 class Scraped(Cluster):
@@ -75,12 +75,13 @@ def report_of(perf):
     return json.loads(out)
 
 
-def measure(cluster, rate, target):
+def measure(cluster, arguments, target):
     """The percentiles of one run, and what a scrape took. No target: nobody scrapes."""
-    perf = cluster.perf(1, 'latency', '--rate', rate, '--confirm', 1000, '--duration', RUN_S,
-                        '--warmup', 0.1)
+    scrapes = 2 if arguments.every == 1 else 1
+    perf = cluster.perf(1, 'latency', '--rate', arguments.rate, '--confirm', 1000, '--duration',
+                        scrapes * arguments.every, '--warmup', 0.1)
     took, pause_s = [], 0.2
-    while target and len(took) < RUN_S:
+    while target and len(took) < scrapes:
         with contextlib.suppress(subprocess.TimeoutExpired):
             perf.wait(pause_s)
         took.append(cluster.ask(target))
@@ -94,7 +95,7 @@ def compare(cluster, arguments):
     for _ in range(arguments.rounds):
         for first, second in zip(TARGETS[::2], TARGETS[1::2]):
             for target in (first, None, second):
-                runs[target].append(measure(cluster, arguments.rate, target))
+                runs[target].append(measure(cluster, arguments, target))
     print('%-36s%9s%9s%9s%9s   p99 of the runs' % (
         '%d queues, nodes: %d' % (arguments.queues, cluster.size), *PERCENTS, 'scrape'))
     for target, rows in runs.items():
@@ -107,6 +108,7 @@ def compare(cluster, arguments):
 def main():
     def more(parser):
         parser.add_argument('--queues', type=int, default=10000)
+        parser.add_argument('--every', type=int, default=1, help='seconds for each scrape')
         parser.add_argument('--rate', type=int, default=2000, help='messages a second')
     arguments = arguments_of(__doc__, more)
     for name, size in (('one', 1), ('three', 3)):
