@@ -73,9 +73,8 @@ class Context {
 
   // A request below /api/. False: `code` holds the exit code, and the error is printed.
   bool get(const std::vector<std::string>& path, Json& answer, int& code);
-  // The same for any request, and for a reply that has come.
+  // The same for any request.
   bool ask(const Request& request, Json& answer, int& code);
-  bool understand(const Reply& reply, Json& answer, int& code);
   // A request that is all that a command does: done(), or the error.
   int change(const Request& request);
   // The reply whatever its status; false when nobody answered.

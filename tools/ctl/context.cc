@@ -161,7 +161,9 @@ bool Context::send(const Request& request, Reply& reply, int& code) {
   return true;
 }
 
-bool Context::understand(const Reply& reply, Json& answer, int& code) {
+bool Context::ask(const Request& request, Json& answer, int& code) {
+  Reply reply;
+  if (!send(request, reply, code)) return false;
   if (!reply.good()) {
     code = refused(reply);
     return false;
@@ -172,11 +174,6 @@ bool Context::understand(const Reply& reply, Json& answer, int& code) {
                                          "interface there?",
                                          api.where()));
   return false;
-}
-
-bool Context::ask(const Request& request, Json& answer, int& code) {
-  Reply reply;
-  return send(request, reply, code) && understand(reply, answer, code);
 }
 
 int Context::change(const Request& request) {
