@@ -76,13 +76,15 @@ void RaftLogStore::first_log_begun(const Status& status) {
   if (!status.ok()) return open_failed(status);
   loader_.reset();
   remove_covered();
-  const auto done = std::move(opened_);
+  const auto done = std::exchange(opened_, nullptr);
+  if (closed_) return end_if_idle();
   done(std::exchange(loaded_, {}));
 }
 
 void RaftLogStore::open_failed(const Status& status) {
   failed_ = true;
-  const auto done = std::move(opened_);
+  const auto done = std::exchange(opened_, nullptr);
+  if (closed_) return end_if_idle();
   done(status);
 }
 
@@ -387,7 +389,8 @@ void RaftLogStore::close(std::function<void()> done) {
 }
 
 void RaftLogStore::end_if_idle() {
-  if (!closed_ || writing_ || !pending_.empty() || writing_snapshot_ || get_done_) return;
+  if (!closed_ || opened_ || writing_ || !pending_.empty() || writing_snapshot_ || get_done_)
+    return;
   // Its restart of the log was not written, or nobody was told any more.
   if (put_done_) return snapshot_put({Code::kClosed, "the node is stopping"});
   file_.reset();

@@ -1,7 +1,10 @@
 """ringtailctl on the node's own machine: through the socket in the data directory, without a login,
 for root and the node's user and nobody else."""
+import contextlib
+import http.client
 import json
 import resource
+import signal
 import stat
 import subprocess
 import tempfile
@@ -44,6 +47,19 @@ class Local:
         text = done.stdout.decode()
         equal(done.returncode, code, 'exit code of %s, which printed %r' % (' '.join(words), text))
         return text
+
+    def ask(self, method, path, body=None):
+        """Status and text; 0 where the connection has ended with the app's state."""
+        with contextlib.closing(http.client.HTTPConnection('localhost')) as line:
+            line.sock = socket.socket(socket.AF_UNIX)
+            line.sock.settimeout(DEADLINE)
+            line.sock.connect(self.socket)
+            try:
+                line.request(method, '/api' + path, body and json.dumps(body))
+                answer = line.getresponse()
+                return answer.status, answer.read().decode()
+            except ConnectionError:
+                return 0, ''
 
     def __enter__(self):
         return self
@@ -149,6 +165,22 @@ def probes_of_ports_leave_no_warning_and_clients_that_vanish_do():
         conn.close_socket()
         wait_for('no warning', lambda: name in node.log())
         equal(node.log().count('client unexpectedly'), 1, 'warnings')
+
+
+@case(only=HAVE)
+def a_start_can_be_ended_at_any_moment():
+    with Local() as local:
+        local.start()
+
+        def stopped():
+            local.ask('POST', '/app/stop')
+            return '"stopped"' in local.ask('GET', '/app')[1]
+        for looks in range(30):
+            wait_for('the app does not stop', stopped)
+            wait_for('it does not start', lambda: local.ask('POST', '/app/start')[0] == 202)
+            for _ in range(looks):
+                local.ask('GET', '/app')
+        local.ctl('await_startup')
 
 
 ASK = '''import socket, sys
