@@ -9,7 +9,8 @@ namespace ringtail::broker::http {
 // Threads that work on requests. They mostly wait for shards, and what they compute shall leave the
 // cores to them.
 inline constexpr std::size_t kThreads = 8;
-// The same where no port is open: a command of the operator that takes long, and a probe beside it.
+// Those of the local socket, which no client of a port can hold up: a command of the operator that
+// takes long, and a probe beside it.
 inline constexpr std::size_t kLocalThreads = 2;
 // Requests whose heads are here and that wait for a thread; above it no connection is accepted, and
 // the kernel's backlog holds those that come.
@@ -25,6 +26,8 @@ inline constexpr std::size_t kBodyMax = 20'000'000;
 inline constexpr int kHeadTimeoutMs = 5000;
 inline constexpr int kBodyTimeoutMs = 60000;
 inline constexpr int kAnswerTimeoutMs = 60000;
+// How long input is thrown away behind the last answer, and a stopping server waits for a client.
+inline constexpr int kLingerMs = 500;
 // An idle connection is kept so long.
 inline constexpr int kIdleTimeoutMs = 30000;
 // Requests on one connection.

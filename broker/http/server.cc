@@ -201,8 +201,8 @@ struct HttpServer::Impl {
   Status listen_for_metrics();
   Status listen(Port wanted);
   Status start_threads();
-  void work_loop();
-  void converse(Visitor visitor);
+  void add_workers(WaitingRoom& from, std::size_t count);
+  void converse(WaitingRoom& from, Visitor visitor);
 
   Gateway& gateway;
   const runtime::Config& config;
@@ -217,6 +217,7 @@ struct HttpServer::Impl {
   Certificate certificate{config.http.tls};
   Certificate metrics_certificate{config.http.metrics_tls};
   WaitingRoom room;
+  WaitingRoom local_room;
   std::vector<std::thread> threads;
 };
 
@@ -266,6 +267,7 @@ Status HttpServer::Impl::listen(Port wanted) {
 
 Status HttpServer::Impl::start_threads() {
   Status status = room.open();
+  if (status.ok()) status = local_room.open();
   if (!status.ok()) return status;
   // Signals belong to the main thread.
   sigset_t all;
@@ -274,12 +276,13 @@ Status HttpServer::Impl::start_threads() {
   pthread_sigmask(SIG_SETMASK, &all, &before);
   const int local = of_metrics || facts.app == nullptr ? -1 : facts.app->local_socket();
   try {
-    if (!doors.empty() || local >= 0) {
-      threads.emplace_back([this, local] { room.run(doors, local); });
-      const std::size_t workers = of_metrics      ? kMetricsThreads
-                                  : doors.empty() ? kLocalThreads
-                                                  : kThreads;
-      for (std::size_t i = 0; i < workers; ++i) threads.emplace_back([this] { work_loop(); });
+    if (!doors.empty()) {
+      threads.emplace_back([this] { room.run(doors); });
+      add_workers(room, of_metrics ? kMetricsThreads : kThreads);
+    }
+    if (local >= 0) {
+      threads.emplace_back([this, local] { local_room.run({}, local); });
+      add_workers(local_room, kLocalThreads);
     }
     if (desk != nullptr) {
       for (std::size_t i = 0; i < kPeerThreads; ++i) threads.emplace_back([this] { desk->work(); });
@@ -291,20 +294,25 @@ Status HttpServer::Impl::start_threads() {
   return status;
 }
 
-void HttpServer::Impl::work_loop() {
-  Visitor visitor;
-  while (room.next(visitor)) converse(std::move(visitor));
+void HttpServer::Impl::add_workers(WaitingRoom& from, std::size_t count) {
+  for (std::size_t i = 0; i < count; ++i) {
+    threads.emplace_back([this, &from] {
+      Visitor visitor;
+      while (from.next(visitor)) converse(from, std::move(visitor));
+    });
+  }
 }
 
 // One request: whoever has another waits with all others.
-void HttpServer::Impl::converse(Visitor visitor) {
+void HttpServer::Impl::converse(WaitingRoom& from, Visitor visitor) {
   const int left = visitor.requests_left - 1;
-  TimedStream stream(std::move(visitor.line), std::move(visitor.received), room.stopping());
-  if (front->serve(stream, visitor.local, left == 0 || room.stopping())) {
-    room.come_back({stream.release(), stream.unread(), left, visitor.local});
-  } else {
-    stream.finish();
+  TimedStream stream(std::move(visitor.line), std::move(visitor.received), from.stopping());
+  if (front->serve(stream, visitor.local, left == 0 || from.stopping())) {
+    return from.come_back({stream.release(), stream.unread(), left, visitor.local});
   }
+  Line line = stream.release();
+  line.finish();
+  from.come_back({.line = std::move(line), .received = {}, .leaving = true});
 }
 
 HttpServer::HttpServer(Gateway& gateway, const runtime::Config& config)
@@ -350,10 +358,12 @@ Status HttpServer::serve() {
 
 void HttpServer::stop() {
   impl_->room.stop();
+  impl_->local_room.stop();
   if (impl_->desk != nullptr) impl_->desk->close();
   for (std::thread& thread : impl_->threads) thread.join();
   impl_->threads.clear();
   impl_->room.clear();
+  impl_->local_room.clear();
   impl_->doors.clear();
   impl_->desk.reset();
 }

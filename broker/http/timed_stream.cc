@@ -17,8 +17,7 @@ namespace ringtail::broker::http {
 
 namespace {
 
-constexpr int kLookMs = 50;     // how often one who waits looks whether the server stops
-constexpr int kLingerMs = 500;  // how long finish() throws away input, or a stopping server waits
+constexpr int kLookMs = 50;  // how often one who waits looks whether the server stops
 // Who neither sends his body nor takes his answer for so long is given up: he holds a thread, and
 // Prometheus waits 10 s for its answer.
 constexpr int kSilenceMs = 5000;
@@ -60,12 +59,6 @@ void TimedStream::allow(std::size_t bytes, int milliseconds) {
 void TimedStream::body_follows() { allow(kBodyMax + kChunksRoom, kBodyTimeoutMs); }
 
 void TimedStream::answer_follows() { allow(0, kAnswerTimeoutMs); }
-
-void TimedStream::finish() {
-  line_.finish();
-  allow(kBodyMax, kLingerMs);
-  while (read(buffer_.data(), buffer_.size()) > 0) at_ = end_ = 0;
-}
 
 bool TimedStream::peer_is_loopback() const {
   sockaddr_storage address{};

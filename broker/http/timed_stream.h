@@ -27,9 +27,6 @@ class TimedStream final : public httplib::Stream {
   // The head has been read; the body may be so long.
   void body_follows();
   void answer_follows();
-  // The peer is told that nothing more comes, and what it still sends is thrown away for a moment:
-  // an answer must not be lost because its request was not read.
-  void finish();
   // The connection, which is the caller's from here on, and what has come behind the request.
   Line release() { return std::move(line_); }
   std::string unread() const;

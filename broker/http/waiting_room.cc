@@ -121,7 +121,9 @@ void WaitingRoom::park(Visitor visitor) {
     // Who has had the most time goes: a newcomer that means it has its head here in a moment.
     parked_.erase(parked_.begin());
   }
-  const int patience = visitor.received.empty() ? kIdleTimeoutMs : kHeadTimeoutMs;
+  const int patience = visitor.leaving            ? kLingerMs
+                       : visitor.received.empty() ? kIdleTimeoutMs
+                                                  : kHeadTimeoutMs;
   parked_.push_back({std::move(visitor), Clock::now() + milliseconds(patience)});
 }
 
@@ -141,7 +143,7 @@ void WaitingRoom::accept_from(const Door& door) {
 void WaitingRoom::accept_local(int listening) {
   const int socket = ::accept4(listening, nullptr, nullptr, SOCK_CLOEXEC);
   if (socket < 0) {
-    if (is_shortage(errno)) short_of_descriptors_ = out_of_descriptors_ = true;
+    if (is_shortage(errno)) short_of_descriptors_ = true;
     return;
   }
   Line line(socket);
@@ -156,7 +158,7 @@ bool WaitingRoom::look_at(Parked& parked, short events, Clock::time_point now) {
     std::array<char, 16 * 1024> buffer;
     const std::ptrdiff_t got = visitor.line.read(buffer.data(), buffer.size());
     if (got == 0) return false;
-    if (got != Line::kLater) {
+    if (got != Line::kLater && !visitor.leaving) {
       if (visitor.received.empty()) parked.deadline = now + milliseconds(kHeadTimeoutMs);
       const std::size_t known = visitor.received.size();
       visitor.received.append(buffer.data(), static_cast<std::size_t>(got));
@@ -192,12 +194,12 @@ void WaitingRoom::run(const std::vector<Door>& doors, int local_socket) {
       const Line& line = parked.visitor.line;
       polled.push_back({line.socket(), line.awaited(), 0});
     }
-    polled.push_back({out_of_descriptors_ ? -1 : local_socket, POLLIN, 0});
+    polled.push_back({accepting ? local_socket : -1, POLLIN, 0});
     if (::poll(polled.data(), polled.size(), milliseconds_to_deadline()) < 0) {
       if (errno != EINTR) return;
       continue;
     }
-    short_of_descriptors_ = out_of_descriptors_ = false;
+    short_of_descriptors_ = false;
     std::uint64_t woken = 0;
     static_cast<void>(::read(wake_, &woken, sizeof woken));
     const auto now = Clock::now();

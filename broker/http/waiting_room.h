@@ -33,6 +33,9 @@ struct Visitor {
   std::string received;  // of the next request, not looked at yet
   int requests_left = kRequestsPerConnection;
   bool local = false;  // as Request::local
+  // It has had its last answer, which must not be lost because its request was not read: what it
+  // still sends is thrown away for a moment.
+  bool leaving = false;
 };
 
 class WaitingRoom {
@@ -45,10 +48,10 @@ class WaitingRoom {
   runtime::Status open();
   // Accepts from `doors` and from the socket of the LocalDoor (-1: none), and looks after who
   // waits, until stop().
-  void run(const std::vector<Door>& doors, int local_socket);
+  void run(const std::vector<Door>& doors, int local_socket = -1);
   // Waits for a connection with a whole head (or with more than a head may be). False: stopping.
   bool next(Visitor& visitor);
-  // Its request has been answered, and there may be another.
+  // Its request has been answered, and there may be another unless it is leaving.
   void come_back(Visitor visitor);
   void stop();
   // Closes what is left, when no thread is in here any more.
@@ -75,9 +78,8 @@ class WaitingRoom {
 
   int wake_ = -1;  // an eventfd
   std::atomic<bool> stopping_ = false;
-  std::vector<Parked> parked_;         // by age; run()'s thread only
-  bool short_of_descriptors_ = false;  // for clients
-  bool out_of_descriptors_ = false;    // for the operator, too
+  std::vector<Parked> parked_;  // by age; run()'s thread only
+  bool short_of_descriptors_ = false;
   std::mutex mutex_;
   std::condition_variable changed_;
   std::deque<Visitor> ready_;  // guarded by mutex_, as the next

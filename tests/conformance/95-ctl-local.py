@@ -183,6 +183,20 @@ def a_start_can_be_ended_at_any_moment():
         local.ctl('await_startup')
 
 
+@case(only=HAVE)
+def clients_of_the_port_do_not_hold_the_operator_up():
+    with Local() as local:
+        url = local.start().management_url()
+        port = int(url.rsplit(':', 1)[1])
+        for _ in range(120):  # are answered, and do not go
+            dial(port=port).send(b'GET /none HTTP/1.0\r\n\r\n')
+        local.ctl('-t', str(DEADLINE), '--url', url, 'ping')
+        for _ in range(24):  # owe their bodies
+            dial(port=port).send(b'PUT /api/vhosts/v HTTP/1.1\r\nContent-Length: 9\r\n'
+                                 b'Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n\r\n')
+        local.ctl('-t', str(DEADLINE), 'ping')
+
+
 ASK = '''import socket, sys
 line = socket.socket(socket.AF_UNIX)
 line.connect(sys.argv[1])
