@@ -64,7 +64,7 @@ void App::signalled(int number) {
   const std::lock_guard hold(mutex_);
   if (number == runtime::kReloadSignal) {
     static_cast<void>(runtime::reopen_log());  // it logs what goes wrong
-    if (state_ == State::kRunning) node_->reload_certificate();
+    if (reloadable_) node_->reload_certificate();
     return;
   }
   if (quitting_) return;
@@ -92,6 +92,11 @@ void App::set_state(State state, std::string error) {
   const std::lock_guard hold(mutex_);
   state_ = state;
   last_error_ = std::move(error);
+}
+
+void App::set_reloadable(bool reloadable) {
+  const std::lock_guard hold(mutex_);
+  reloadable_ = reloadable;
 }
 
 void App::work() {
@@ -163,6 +168,7 @@ void App::start_node() {
     return serve_stopped();
   }
   first_start_ = false;
+  set_reloadable(true);
   log(LogLevel::kInfo, "node", "ready");
   runtime::tell_service_ready();
 }
@@ -176,6 +182,7 @@ void App::stop_app() {
 }
 
 void App::stop_node() {
+  set_reloadable(false);
   node_->hand_over();
   std::promise<void> clients_gone;
   node_->shut_down([&clients_gone] { clients_gone.set_value(); });

@@ -67,6 +67,7 @@ class App final : public http::AppControl {
   void serve_stopped();
 
   void post(Task task);
+  void set_reloadable(bool reloadable);
   void give_up_start();
   void set_state(State state, std::string error = {});
   // kInvalid unless it is stopped; nobody else works on the data directory until the lock goes.
@@ -90,7 +91,8 @@ class App final : public http::AppControl {
   bool quitting_ = false;
   std::mutex stopped_mutex_;  // held while something works on the data directory of a stopped node
 
-  bool coming_ = false;  // node_ comes to its cluster: it may be asked, and told to give up
+  bool reloadable_ = false;  // node_ is whole: SIGHUP may reach it
+  bool coming_ = false;      // node_ comes to its cluster: it may be asked, and told to give up
 
   // Of the thread of the Node; but for the reload of certificates, and while coming_, under mutex_.
   std::unique_ptr<Node> node_;

@@ -197,6 +197,19 @@ def clients_of_the_port_do_not_hold_the_operator_up():
         local.ctl('-t', str(DEADLINE), 'ping')
 
 
+@case(only=HAVE)
+def sighup_does_no_harm_while_the_node_ends():
+    with Local() as local:
+        for _ in range(3):
+            process = local.start().process
+            process.terminate()
+            while process.poll() is None:
+                process.send_signal(signal.SIGHUP)
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    process.wait(0.0005)
+            equal(process.returncode, 0, 'exit code')
+
+
 ASK = '''import socket, sys
 line = socket.socket(socket.AF_UNIX)
 line.connect(sys.argv[1])

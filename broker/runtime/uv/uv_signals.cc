@@ -47,7 +47,14 @@ UvSignals::UvSignals(std::function<void(int)> received) : impl_(std::make_unique
 UvSignals::~UvSignals() {
   uv_close(reinterpret_cast<uv_handle_t*>(&impl_->term), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&impl_->interrupt), nullptr);
+  // libuv puts back what the signal does by default: a late logrotate would kill the process.
+  sigset_t hang_up;
+  sigemptyset(&hang_up);
+  sigaddset(&hang_up, SIGHUP);
+  pthread_sigmask(SIG_BLOCK, &hang_up, nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&impl_->hang_up), nullptr);
+  std::signal(SIGHUP, SIG_IGN);
+  pthread_sigmask(SIG_UNBLOCK, &hang_up, nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&impl_->stop), nullptr);
   uv_run(&impl_->loop, UV_RUN_DEFAULT);
   uv_loop_close(&impl_->loop);
