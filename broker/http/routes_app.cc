@@ -8,6 +8,7 @@
 #include "broker/http/body.h"
 #include "broker/http/router.h"
 #include "broker/http/routes.h"
+#include "broker/listener.h"
 
 namespace ringtail::broker::http {
 
@@ -128,7 +129,16 @@ Response use_node(Call& call, NodeUse use) {
 }
 
 Response drain(Call& call) { return use_node(call, NodeUse::kDrained); }
-Response revive(Call& call) { return use_node(call, NodeUse::kOpen); }
+
+// Its port may have been taken meanwhile.
+Response revive(Call& call) {
+  const Response response = use_node(call, NodeUse::kOpen);
+  Status listening;
+  call.on_shard(runtime::ShardId{0}, [&listening](BrokerShard& shard) {
+    if (shard.listener() != nullptr) listening = shard.listener()->resume();
+  });
+  return listening.ok() ? response : failed(listening);
+}
 
 }  // namespace
 

@@ -6,6 +6,7 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
+#include "broker/http/node_description.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes.h"
@@ -74,7 +75,7 @@ Response port_listener(Call& call) {
   const auto [at, error] = std::from_chars(text.data(), end, port);
   if (error != std::errc() || at != end || text.empty()) return bad_request("Invalid port");
   Json ports = Json::array();
-  for (const ListenerFact& listener : call.facts().listeners) {
+  for (const ListenerFact& listener : open_listeners(call)) {
     if (listener.port == port) return ok({{"port", port}});
     if (std::find(ports.begin(), ports.end(), Json(listener.port)) == ports.end()) {
       ports.push_back(listener.port);
@@ -94,7 +95,7 @@ std::string plain_protocol(const std::string& name) {
 Response protocol_listener(Call& call) {
   const std::string protocol = plain_protocol(call.part(0));
   Json protocols = Json::array();
-  for (const ListenerFact& listener : call.facts().listeners) {
+  for (const ListenerFact& listener : open_listeners(call)) {
     if (listener.protocol == protocol) return ok({{"protocol", protocol}});
     if (std::find(protocols.begin(), protocols.end(), Json(listener.protocol)) == protocols.end()) {
       protocols.push_back(listener.protocol);
@@ -169,6 +170,7 @@ Response below_connection_limit(Call& call) {
 
 Response ready_for_clients(Call& call) {
   if (Response service = in_service(call); service.status != 200) return service;
+  if (!takes_clients(call)) return unhealthy("No listener for AMQP is open", Json::object());
   bool cut_off = false;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { cut_off = shard.cut_off(); });
   if (cut_off) return unhealthy("The node reaches no majority of its cluster", Json::object());

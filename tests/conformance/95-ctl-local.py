@@ -210,6 +210,23 @@ def sighup_does_no_harm_while_the_node_ends():
             equal(process.returncode, 0, 'exit code')
 
 
+@case(only=HAVE)
+def checks_know_when_the_port_of_amqp_is_closed():
+    with Local() as local:
+        port = local.start().port
+        checks = ('ready-to-serve-clients', 'port-listener/%d' % port, 'protocol-listener/amqp')
+
+        def verdicts():
+            return {local.ask('GET', '/health/checks/' + check)[0] for check in checks}
+        for closing in ('suspend_listeners', 'drain'):
+            local.ctl(closing)
+            with socket.create_server(('127.0.0.1', port)):
+                assert str(port) in local.ctl('revive', code=69)
+                equal(verdicts(), {503}, 'checks after ' + closing)
+            local.ctl('revive')
+            equal(verdicts(), {200}, 'checks')
+
+
 ASK = '''import socket, sys
 line = socket.socket(socket.AF_UNIX)
 line.connect(sys.argv[1])
