@@ -68,6 +68,15 @@ std::string properties_of_copy(amqp::FieldTable headers) {
   return properties.encode();
 }
 
+// Also one that has become a dead letter, and so comes from another exchange.
+bool is_trace_copy(const queue::Message& message) {
+  if (message.exchange() == kTraceExchange) return true;
+  amqp::PropertyTraits traits;
+  if (!amqp::decode_traits(message.properties(), traits) || !traits.has_headers) return false;
+  const auto first = amqp::find_in_table(traits.headers, "x-first-death-exchange");
+  return first && first->as_text() == kTraceExchange;
+}
+
 }  // namespace
 
 Tracer::Tracer(BrokerShard& owner, runtime::Shard& shard, cluster::metadata::View& view)
@@ -94,7 +103,7 @@ void Tracer::published(const Place& place, const queue::Message& message,
 
 void Tracer::delivered(const Place& place, const queue::Message& message, std::string_view queue,
                        bool redelivered) {
-  if (message.exchange() == kTraceExchange) return;  // or there would be no end
+  if (is_trace_copy(message)) return;  // or there would be no end
   amqp::FieldTable headers;
   headers.set("redelivered", std::int32_t{redelivered ? 1 : 0});
   copy(place, message, fmt::format("deliver.{}", queue), std::move(headers));

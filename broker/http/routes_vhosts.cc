@@ -138,12 +138,12 @@ Response get_vhost(Call& call) {
 
 Response put_vhost(Call& call) {
   Body body(call.request());
-  VhostRecord record;
-  record.name = call.part(0);
-  record.description = body.text("description", "");
-  record.tags = body.words("tags");
-  const VhostPtr present = find_vhost(call, record.name);
-  record.tracing = body.boolean("tracing", present != nullptr && present->tracing);
+  // What is not named stays.
+  const VhostPtr present = find_vhost(call, call.part(0));
+  VhostRecord record = present != nullptr ? *present : VhostRecord{.name = call.part(0)};
+  record.description = body.text("description", record.description);
+  if (body.has("tags")) record.tags = body.words("tags");
+  record.tracing = body.boolean("tracing", record.tracing);
   for (const char* key : {"default_queue_type", "defaultqueuetype"}) {
     if (body.has(key)) record.default_queue_type = body.text(key, "");
   }

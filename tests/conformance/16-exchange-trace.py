@@ -75,6 +75,31 @@ def open_channels_follow_the_switch_of_their_own_vhost():
 
 
 @case(only='ringtail')
+def the_switch_leaves_the_rest_of_the_vhost_alone():
+    with Vhost() as v:
+        settings = {'description': 'd', 'tags': ['a'], 'default_queue_type': 'quorum'}
+        admin.ok('PUT', '/vhosts/' + enc(v.name), settings)
+        trace(v)
+        equal(admin.ok('GET', '/vhosts/' + enc(v.name))['metadata'], settings, 'settings')
+
+
+@case(only='ringtail')
+def copies_that_have_become_dead_letters_are_not_copied():
+    with Vhost() as v:
+        trace(v)
+        watching, conn = watcher(connect_to(v.name)), connect_to(v.name)
+        conn.rpc(1, 'queue.declare', queue='dead')
+        conn.rpc(1, 'queue.declare', queue='short', arguments={
+            'x-max-length': 0, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead'})
+        conn.bind(1, 'short', 'amq.rabbitmq.trace', '#')
+        conn.consume(1, 'dead', no_ack=True)
+        for body in (b'1', b'2'):
+            conn.publish(1, '', 'nowhere', body)
+            conn.deliver(1, body)
+            copy_of(watching, 'publish.', body)
+
+
+@case(only='ringtail')
 def what_is_too_long_or_too_deep_to_wrap_is_cut():
     with Vhost() as v:
         trace(v)
