@@ -14,10 +14,12 @@ namespace ringtail::broker::http {
 namespace {
 
 // What a list shows of its rows is chosen where all of them are.
-PeerRequest passed_on(const Request& request, const std::string& user) {
+PeerRequest passed_on(const Request& request, const std::string& user, const Call::Query& more) {
   PeerRequest passed{user, request.method, request.path, {}};
   char separator = '?';
-  for (const auto& [name, value] : request.query) {
+  Call::Query query = request.query;
+  query.insert(more.begin(), more.end());
+  for (const auto& [name, value] : query) {
     if (is_list_parameter(name)) continue;
     passed.target += separator + percent_encode(name) + '=' + percent_encode(value);
     separator = '&';
@@ -204,7 +206,7 @@ std::vector<QueueAnswer> Call::inspect_queues(const std::vector<QueuePtr>& queue
   return answers;
 }
 
-std::vector<Call::Share> Call::ask_nodes(const std::string& only) {
+std::vector<Call::Share> Call::ask_nodes(const std::string& only, const Query& more) {
   if (for_peer_ || failed()) return {};
   struct Asked {
     PeerRequest request;
@@ -215,7 +217,7 @@ std::vector<Call::Share> Call::ask_nodes(const std::string& only) {
     std::size_t open = 0;
   };
   const auto asked = std::make_shared<Asked>();
-  asked->request = passed_on(request_, user_->name);
+  asked->request = passed_on(request_, user_->name, more);
   asked->request.local_operator = is_local_operator();
   asked->only = only;
   const bool done = keep(gateway_.on_shard_later(

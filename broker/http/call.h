@@ -27,6 +27,8 @@ class Call {
   using UserPtr = std::shared_ptr<const cluster::metadata::UserRecord>;
   using QueuePtr = std::shared_ptr<const cluster::metadata::QueueRecord>;
 
+  using Query = decltype(Request::query);
+
   Call(const Request& request, Gateway& gateway, const NodeFacts& facts)
       : request_(request), gateway_(gateway), facts_(facts) {}
 
@@ -87,8 +89,9 @@ class Call {
     Json json;  // null: none
   };
   // This request, answered by every other node that runs, each for itself. Nobody is asked for a
-  // peer. Who does not answer in time is left out, and named to the client.
-  std::vector<Share> ask_others() { return ask_nodes({}); }
+  // peer. Who does not answer in time is left out, and named to the client. `more`: parameters that
+  // they are given besides.
+  std::vector<Share> ask_others(const Query& more = {}) { return ask_nodes({}, more); }
   // By one alone; none: it does not answer.
   std::optional<Share> ask_node(const std::string& name);
   const std::vector<std::string>& silent_nodes() const { return silent_; }
@@ -99,7 +102,7 @@ class Call {
  private:
   bool keep(const runtime::Status& status);
   bool agreed(cluster::metadata::Outcome outcome);
-  std::vector<Share> ask_nodes(const std::string& only);
+  std::vector<Share> ask_nodes(const std::string& only, const Query& more = {});
 
   const Request& request_;
   Gateway& gateway_;

@@ -227,6 +227,7 @@ Response list_response(const Request& request, const Listing& listing) {
   }
   const Columns columns = columns_of(request);
   if (page.wanted) return page_response(listing, columns, page, rows);
+  if (listing.page_chosen) listing.page_chosen(rows);
   Response response;
   response.body = rows_text(listing, columns, rows, 0, rows.size());
   return response;

@@ -23,7 +23,7 @@ struct Listing {
   // Whether it may be cut into pages, and what the name filter of a page looks at.
   bool pages = false;
   std::function<std::string_view(std::size_t row)> name;
-  // If it is set: told the rows of a page before they are made to be shown.
+  // If it is set: told the rows of a page, or all, before they are made to be shown.
   std::function<void(std::span<const std::size_t> rows)> page_chosen;
 };
 

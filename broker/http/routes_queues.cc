@@ -194,23 +194,46 @@ Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row, bool
   return json;
 }
 
+// Of the first rows that a list shows: each has up to some thousand samples.
+Json samples_of_shown(Call& call, const std::vector<QueueRow>& rows,
+                      std::span<const std::size_t> shown) {
+  constexpr std::size_t kSampledRowsMax = 100;
+  std::vector<QueueRow> sampled;
+  std::string qids = ",";
+  for (const std::size_t row : shown.first(std::min(shown.size(), kSampledRowsMax))) {
+    sampled.push_back(rows[row]);
+    qids += fmt::format("{},", rows[row].record->qid.value);
+  }
+  Json samples = queue_samples_here(call, sampled);
+  if (!samples.is_object()) return samples;
+  for (const Call::Share& share : call.ask_others({{"sampled", qids}})) {
+    if (share.status == 200 && share.json.is_object()) samples.update(share.json);
+  }
+  return samples;
+}
+
+Response samples_for_peer(Call& call, std::vector<QueueRow> rows) {
+  const std::string_view qids = call.request().parameter("sampled");
+  std::erase_if(rows, [qids](const QueueRow& row) {
+    return qids.find(fmt::format(",{},", row.record->qid.value)) == std::string_view::npos;
+  });
+  return json_response(queue_samples_here(call, rows));
+}
+
 Response queues_response(Call& call, const std::string& vhost) {
   std::vector<QueueRow> rows = queue_rows(call, vhost);
-  Json samples = queue_samples_here(call, rows);
-  if (call.for_peer()) return json_response(samples);
-  if (samples.is_object()) {
-    for (const Call::Share& share : call.ask_others()) {
-      if (share.status == 200 && share.json.is_object()) samples.update(share.json);
-    }
-  }
+  if (call.for_peer()) return samples_for_peer(call, std::move(rows));
+  const bool figures_of_page = wants_figures(call) && wants_page_by_name(call.request());
   std::vector<QueueRow*> wanted;
+  Json samples;
   Listing listing;
-  if (wants_figures(call) && wants_page_by_name(call.request())) {
-    listing.page_chosen = [&](std::span<const std::size_t> page) {
-      for (const std::size_t row : page) wanted.push_back(&rows[row]);
-      read_figures(call, wanted);
-    };
-  } else if (wants_figures(call)) {
+  listing.page_chosen = [&](std::span<const std::size_t> page) {
+    samples = samples_of_shown(call, rows, page);
+    if (!figures_of_page) return;
+    for (const std::size_t row : page) wanted.push_back(&rows[row]);
+    read_figures(call, wanted);
+  };
+  if (wants_figures(call) && !figures_of_page) {
     for (QueueRow& row : rows) wanted.push_back(&row);
     read_figures(call, wanted);
     std::erase_if(rows, [](const QueueRow& row) { return row.gone; });

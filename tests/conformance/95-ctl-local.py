@@ -227,6 +227,18 @@ def checks_know_when_the_port_of_amqp_is_closed():
             equal(verdicts(), {200}, 'checks')
 
 
+@case(only=HAVE)
+def samples_are_made_for_the_first_rows_that_are_shown():
+    with Local() as local:
+        local.start()
+        local.ask('POST', '/definitions/%2F', {
+            'queues': [{'name': 'q%d' % number, 'durable': True} for number in range(110)]})
+        for page, count in (('', 100), ('&page=2', 10)):
+            rows = local.ask('GET', '/queues?lengths_age=60&lengths_incr=5&columns=messages_details'
+                             + page)[1]
+            equal(rows.count('"samples"'), count, 'rows with samples')
+
+
 ASK = '''import socket, sys
 line = socket.socket(socket.AF_UNIX)
 line.connect(sys.argv[1])
