@@ -26,7 +26,9 @@ std::vector<Json> rows_of(Call& call, Wanted wanted) {
   std::vector<Json> rows;
   call.read([&](const View& view) {
     view.for_each_parameter([&](const auto& parameter) {
-      if (is_global(*parameter) || !call.may_see(view, parameter->vhost)) return;
+      // Not for monitors as such: URIs of shovels have passwords.
+      const bool may = call.is_administrator() || call.may_enter(view, parameter->vhost);
+      if (is_global(*parameter) || !may) return;
       if (wanted(*parameter)) rows.push_back(parameter_json(*parameter));
     });
     view.for_each_vhost([&](const auto& vhost) {

@@ -239,6 +239,21 @@ def samples_are_made_for_the_first_rows_that_are_shown():
             equal(rows.count('"samples"'), count, 'rows with samples')
 
 
+@case(only=HAVE)
+def a_monitor_does_not_read_the_shovels_of_other_vhosts():
+    with Local() as local:
+        url = local.start().management_url()
+        local.ctl('add_vhost', 'other')
+        local.ctl('set_parameter', '-p', 'other', 'federation-upstream', 'u',
+                  '{"uri":"amqp://a:hidden@x"}')
+        for tags, sees in ((['administrator'], True), (['monitoring', 'policymaker'], False)):
+            local.ctl('set_user_tags', 'guest', *tags)
+            line = dial(port=int(url.rsplit(':', 1)[1]))
+            line.send(b'GET /api/parameters HTTP/1.0\r\n'
+                      b'Authorization: Basic Z3Vlc3Q6Z3Vlc3Q=\r\n\r\n')
+            equal(b'hidden' in line.socket.makefile('rb').read(), sees, 'shown to %s' % tags)
+
+
 ASK = '''import socket, sys
 line = socket.socket(socket.AF_UNIX)
 line.connect(sys.argv[1])
