@@ -343,6 +343,7 @@ Status App::wipe(const std::string& join) {
       cluster::open_data_directory(side.env(), config_.data_dir, config_.cluster.cookie_file);
   if (!opened.ok()) return opened.status();
   RT_TRY(cluster::wipe_data_directory(disk, config_.data_dir));
+  static_cast<void>(runtime::reopen_log());  // it may have been in there
   return join.empty() ? Status() : cluster::set_join(disk, config_.data_dir, join);
 }
 

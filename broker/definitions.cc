@@ -304,8 +304,9 @@ Json object_of_pairs(const Json& json) {
 
 // A limit below zero is none.
 std::optional<std::uint64_t> limit_of(DefinitionItem& limits, std::string_view key) {
-  const std::int64_t limit = limits.number_or(key, -1);
-  return limit < 0 ? std::nullopt : std::optional<std::uint64_t>(limit);
+  if (limits.find(key) == nullptr) return std::nullopt;
+  // A negative one is kept, as a number that is never reached.
+  return static_cast<std::uint64_t>(limits.number_or(key, -1));
 }
 
 void check_limit_names(DefinitionItem& item, const Json& limits,

@@ -369,7 +369,8 @@ Response put_queue(Call& call) {
   wanted.durable = body.boolean("durable", false);
   wanted.auto_delete = body.boolean("auto_delete", false);
   wanted.arguments = body.arguments("arguments");
-  wanted.home = wanted_home(call, body);
+  // Of one that is there the node may have died since.
+  if (find(call) == nullptr) wanted.home = wanted_home(call, body);
   if (!body.ok()) return body.fault();
   const auto refused = refusal_of(call, wanted.vhost, [&](const Declarer& who) {
     auto refusal = refuse_queue_name(wanted.name);

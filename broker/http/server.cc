@@ -239,7 +239,11 @@ Status HttpServer::Impl::listen_for_metrics() {
         listen({http.metrics_port, "http/prometheus", "metrics", nullptr, http.metrics_address}));
   }
   if (http.metrics_tls_port == 0) return {};
-  RT_TRY(metrics_certificate.load());
+  if (const Status loaded = metrics_certificate.load(); !loaded.ok()) {
+    if (doors.empty()) return loaded;
+    log(LogLevel::kError, "listener", "no metrics over TLS: {}", loaded.text());
+    return {};
+  }
   return listen({http.metrics_tls_port, "https/prometheus", "metrics over TLS",
                  &metrics_certificate, http.metrics_tls_address});
 }

@@ -99,6 +99,12 @@ Status LogFile::open() {
   if (descriptor_ >= 0) ::close(descriptor_);
   descriptor_ = opened;
   due_s_.reset();
+  // What is rotated is the file, not a link to it.
+  std::error_code error;
+  if (std::filesystem::is_symlink(path_, error) && std::filesystem::is_regular_file(path_, error)) {
+    const auto target = std::filesystem::canonical(path_, error);
+    if (!error) path_ = target;
+  }
   return {};
 }
 

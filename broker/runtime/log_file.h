@@ -55,7 +55,7 @@ class LogFile {
   Status move_away();
   Status failure(std::string_view doing) const;
 
-  const std::string path_;
+  std::string path_;
   const LogRotation rotation_;
   int descriptor_ = -1;
   std::optional<std::int64_t> due_s_;  // by the schedule; none: not worked out for this file

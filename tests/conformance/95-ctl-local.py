@@ -254,6 +254,31 @@ def a_monitor_does_not_read_the_shovels_of_other_vhosts():
             equal(b'hidden' in line.socket.makefile('rb').read(), sees, 'shown to %s' % tags)
 
 
+@case(only=HAVE)
+def what_was_set_up_can_be_set_up_again():
+    with Local() as local:
+        local.start()
+        local.ctl('set_vhost_limits', '{"max-queues":-1}')
+        local.ctl('export_definitions', 'saved.json')
+        local.ctl('clear_vhost_limits')
+        local.ctl('import_definitions', 'saved.json')
+        assert '-1' in local.ctl('list_vhost_limits')
+        equal(local.ask('PUT', '/queues/%2F/q')[0], 201, 'status')
+        equal(local.ask('PUT', '/queues/%2F/q', {'node': 'gone@since'})[0], 204, 'status again')
+
+
+@case(only=HAVE)
+def the_log_goes_on_behind_a_link_and_after_a_reset():
+    with Local() as local:
+        link, target = local.home + '/link.log', local.data + '/node.log'
+        os.mkdir(local.data)
+        os.symlink(target, link)
+        local.start(config='log.file = %s\nlog.file.rotation.size = 500\n' % link)
+        local.ctl('stop_app')
+        local.ctl('reset')
+        assert os.path.islink(link) and os.path.getsize(target) > 0
+
+
 ASK = '''import socket, sys
 line = socket.socket(socket.AF_UNIX)
 line.connect(sys.argv[1])
