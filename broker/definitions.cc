@@ -302,7 +302,6 @@ Json object_of_pairs(const Json& json) {
 
 // --- who -----------------------------------------------------------------------------------------
 
-// A limit below zero is none.
 std::optional<std::uint64_t> limit_of(DefinitionItem& limits, std::string_view key) {
   if (limits.find(key) == nullptr) return std::nullopt;
   // A negative one is kept, as a number that is never reached.
