@@ -100,6 +100,7 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
               .stats = {.messages_ready = inspected.messages_ready,
                         .messages_unacknowledged = inspected.messages_unacknowledged,
                         .message_bytes_ready = inspected.message_bytes_ready,
+                        .message_bytes_unacknowledged = inspected.message_bytes_unacknowledged,
                         .counts = inspected.counts,
                         .rates = inspected.rates,
                         .consumers = inspected.consumers,

@@ -254,6 +254,7 @@ void put(const Inspected& letter, wire::Inspected& header) {
   header.set_messages_ready(letter.messages_ready);
   header.set_messages_unacknowledged(letter.messages_unacknowledged);
   header.set_message_bytes_ready(letter.message_bytes_ready);
+  header.set_message_bytes_unacknowledged(letter.message_bytes_unacknowledged);
   header.set_consumers(letter.consumers);
   header.set_messages_synced(letter.messages_synced);
   header.set_idle_ms(letter.idle_ms);
@@ -267,6 +268,7 @@ Fault take(const wire::Inspected& header, Inspected& letter) {
   letter.messages_ready = header.messages_ready();
   letter.messages_unacknowledged = header.messages_unacknowledged();
   letter.message_bytes_ready = header.message_bytes_ready();
+  letter.message_bytes_unacknowledged = header.message_bytes_unacknowledged();
   letter.consumers = header.consumers();
   letter.messages_synced = header.messages_synced();
   letter.idle_ms = header.idle_ms();

@@ -475,6 +475,7 @@ QueueStats QueueProcess::stats() const {
   return {.messages_ready = state_.ready(),
           .messages_unacknowledged = unacked_.count(),
           .message_bytes_ready = state_.ready_bytes(),
+          .message_bytes_unacknowledged = unacked_.bytes(),
           .counts = counts_,
           .rates = rates_.per_second(now_ms(), rated()),
           .consumers = consumers_.count(),
@@ -482,8 +483,21 @@ QueueStats QueueProcess::stats() const {
           .messages_synced = ring_ == nullptr ? 0 : ring_->synced_messages(),
           .messages_under_way = ring_ == nullptr ? 0 : ring_->messages_under_way(),
           .messages_paged_out = state_.paged(),
-          .head_timestamp =
-              state_.can_take() ? outboxes_.router().timestamp_of(*state_.front().message()) : 0};
+          .head_timestamp = head_timestamp()};
+}
+
+std::uint64_t QueueProcess::head_timestamp() const {
+  std::uint64_t earliest = 0;
+  const auto look_at = [&](const Entry& entry) {
+    const std::uint64_t timestamp = outboxes_.router().timestamp_of(*entry.message());
+    if (timestamp != 0 && (earliest == 0 || timestamp < earliest)) earliest = timestamp;
+  };
+  if (state_.can_take()) look_at(state_.front());
+  if (unacked_.count() == 0) return earliest;
+  for (const auto& [address, link] : links_) {
+    if (!link.held.empty()) look_at(link.held.front().entry);
+  }
+  return earliest;
 }
 
 std::vector<ConsumerStats> QueueProcess::consumer_stats() const {
@@ -518,6 +532,7 @@ void QueueProcess::on_inspect(const Inspect& letter) {
     reply->messages_ready = now.messages_ready;
     reply->messages_unacknowledged = now.messages_unacknowledged;
     reply->message_bytes_ready = now.message_bytes_ready;
+    reply->message_bytes_unacknowledged = now.message_bytes_unacknowledged;
     reply->consumers = now.consumers;
     reply->counts = now.counts;
     reply->rates = now.rates;

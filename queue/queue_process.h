@@ -53,6 +53,7 @@ struct QueueStats {
   std::uint64_t messages_ready = 0;
   std::uint64_t messages_unacknowledged = 0;
   std::uint64_t message_bytes_ready = 0;
+  std::uint64_t message_bytes_unacknowledged = 0;
   QueueCounts counts;
   QueueRates rates{};
   std::uint32_t consumers = 0;
@@ -61,7 +62,8 @@ struct QueueStats {
   std::uint64_t messages_synced = 0;
   std::uint64_t messages_under_way = 0;  // the same
   std::uint64_t messages_paged_out = 0;  // of the ready ones
-  // The timestamp property of the next ready message; 0: it has none, or none is in memory.
+  // The earliest timestamp property of the next ready message, if that is in memory, and of each
+  // channel's oldest delivery; 0: none has one.
   std::uint64_t head_timestamp = 0;
 };
 // One consumer, the same way.
@@ -214,6 +216,7 @@ class QueueProcess final : public runtime::Actor,
   void on_requeue(const Requeue& letter);
   void on_credit(const Credit& letter);
   void on_purge(const Purge& letter);
+  std::uint64_t head_timestamp() const;
   void on_inspect(const Inspect& letter);
   void on_delete(const Delete& letter);
   void on_channel_gone(const ChannelGone& letter);

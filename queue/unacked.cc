@@ -30,6 +30,7 @@ DeliveryToken Unacked::hold(Entry entry, Terms terms, ChannelLink& link, Consume
   free_.pop_front();
   if (++attempts_ >> (64 - kIndexBits) != 0) attempts_ = 1;
   slot.token = attempts_ << kIndexBits | (slot.token & kIndexMask);
+  bytes_ += entry.message()->body_size();
   slot.entry = std::move(entry);
   slot.terms = terms;
   slot.consumer = consumer;
@@ -59,6 +60,7 @@ Unacked::Held Unacked::release(UnackedSlot& slot, ChannelLink& link) {
   link.held.erase(link.held.iterator_to(slot));
   free_.push_front(slot);
   --count_;
+  bytes_ -= held.entry.message()->body_size();
   return held;
 }
 

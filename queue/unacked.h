@@ -56,6 +56,7 @@ class Unacked {
   Held release_first(ChannelLink& link);
 
   std::size_t count() const { return count_; }
+  std::uint64_t bytes() const { return bytes_; }  // of their bodies
   // Every delivery that is held, in no useful order.
   template <typename Visit>
   void for_each(Visit&& visit) const {
@@ -80,6 +81,7 @@ class Unacked {
   UnackedList free_;
   std::uint64_t attempts_ = 0;
   std::size_t count_ = 0;
+  std::uint64_t bytes_ = 0;
 };
 
 }  // namespace ringtail::queue

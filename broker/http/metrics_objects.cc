@@ -76,6 +76,7 @@ double capacity(const Queue& queue) { return consumer_capacity(queue->row.stats)
 constexpr auto ready = figure<&queue::QueueStats::messages_ready>;
 constexpr auto unacked = figure<&queue::QueueStats::messages_unacknowledged>;
 constexpr auto octets = figure<&queue::QueueStats::message_bytes_ready>;
+constexpr auto unacked_octets = figure<&queue::QueueStats::message_bytes_unacknowledged>;
 
 const std::vector<Column<Queue>> kQueueColumns = {
     {kCoarse, "rabbitmq_queue_messages_ready", "Messages that wait for a consumer", kGauge, ready},
@@ -94,19 +95,20 @@ const std::vector<Column<Queue>> kQueueColumns = {
      derived<memory_of>},
     {kQueue, "rabbitmq_queue_messages_ram", "Messages in memory", kGauge,
      [](const Queue& queue) { return derived<ready_in_memory>(queue) + unacked(queue); }},
-    {kQueue, "rabbitmq_queue_messages_ram_bytes", "Octets of the ready messages in memory, about",
-     kGauge, derived<bytes_in_memory>},
+    {kQueue, "rabbitmq_queue_messages_ram_bytes", "Octets of the messages in memory, about", kGauge,
+     [](const Queue& queue) { return derived<bytes_in_memory>(queue) + unacked_octets(queue); }},
     {kQueue, "rabbitmq_queue_messages_ready_ram", "Ready messages in memory", kGauge,
      derived<ready_in_memory>},
     {kQueue, "rabbitmq_queue_messages_unacked_ram", "The same as rabbitmq_queue_messages_unacked",
      kGauge, unacked},
     {kQueue, "rabbitmq_queue_messages_persistent", "Not counted apart: 0", kGauge, none},
     {kQueue, "rabbitmq_queue_messages_persistent_bytes", "Not counted apart: 0", kGauge, none},
-    {kQueue, "rabbitmq_queue_messages_bytes", "Octets of the ready messages' bodies", kGauge,
-     octets},
+    {kQueue, "rabbitmq_queue_messages_bytes", "Octets of the messages' bodies", kGauge,
+     [](const Queue& queue) { return octets(queue) + unacked_octets(queue); }},
     {kQueue, "rabbitmq_queue_messages_ready_bytes", "Octets of the ready messages' bodies", kGauge,
      octets},
-    {kQueue, "rabbitmq_queue_messages_unacked_bytes", "Not counted apart: 0", kGauge, none},
+    {kQueue, "rabbitmq_queue_messages_unacked_bytes", "The same of those that are handed out",
+     kGauge, unacked_octets},
     {kQueue, "rabbitmq_queue_messages_paged_out", "Ready messages on the disk alone", kGauge,
      figure<&queue::QueueStats::messages_paged_out>},
     {kQueue, "rabbitmq_queue_messages_paged_out_bytes", "Octets of their bodies, about", kGauge,

@@ -197,7 +197,7 @@ std::uint64_t memory_of(const QueueStats& stats) {
   // Beside the bodies.
   constexpr std::uint64_t kMessage = 256;
   constexpr std::uint64_t kQueue = 2048;
-  return kQueue + bytes_in_memory(stats) +
+  return kQueue + bytes_in_memory(stats) + stats.message_bytes_unacknowledged +
          kMessage * (ready_in_memory(stats) + stats.messages_unacknowledged);
 }
 

@@ -50,10 +50,10 @@ std::string time_before(std::uint64_t ms) {
 }
 
 void put_bytes(Json& json, const queue::QueueStats& stats) {
-  json["message_bytes"] = stats.message_bytes_ready;
+  json["message_bytes"] = stats.message_bytes_ready + stats.message_bytes_unacknowledged;
   json["message_bytes_ready"] = stats.message_bytes_ready;
-  json["message_bytes_unacknowledged"] = 0;
-  json["message_bytes_ram"] = bytes_in_memory(stats);
+  json["message_bytes_unacknowledged"] = stats.message_bytes_unacknowledged;
+  json["message_bytes_ram"] = bytes_in_memory(stats) + stats.message_bytes_unacknowledged;
   json["message_bytes_persistent"] = 0;
   json["message_bytes_paged_out"] = stats.message_bytes_ready - bytes_in_memory(stats);
   json["messages_ram"] = ready_in_memory(stats) + stats.messages_unacknowledged;

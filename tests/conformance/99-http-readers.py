@@ -79,8 +79,8 @@ class Busy:
         self.conn = connect_to(self.v.name)
         self.conn.rpc(1, 'basic.qos', prefetch_count=1)
         self.conn.consume(1, 'busy')
-        for _ in range(3):
-            self.conn.publish(1, '', 'busy', 'x', properties(timestamp=STAMP))
+        for later in range(3):
+            self.conn.publish(1, '', 'busy', 'x', properties(timestamp=STAMP + later))
         self.conn.expect('basic.deliver', 1)
         eventually(lambda: admin.ok('GET', self.v('queues', 'busy')).get('messages_ready'), 2,
                    'messages')

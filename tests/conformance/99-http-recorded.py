@@ -26,12 +26,18 @@ CHANGES = re.compile(
     r'|db_dir|.*_files|ip_address|ip|port|ports|protocols|backing_queue_status\..*)$')
 # And numbers that are settled by the preparations.
 SETTLED = re.compile(r'(arguments|definition|value)\.|(prefetch_count|priority|number|status|page'
-                     r'|page_size|page_count|item_count|filtered_count)$')
+                     r'|page_size|page_count|item_count|filtered_count)$'
+                     r'|^(\[\]\.)?(message_bytes\w*|messages_\w*(ram|persistent|paged_out))$')
 
 
 def kind(value):
     return {bool: 'true or false', int: 'a number', float: 'a number', str: 'text', list: 'a list',
             dict: 'an object', type(None): 'null'}[type(value)]
+
+
+def first_of(items, path):
+    unordered = path.endswith('auth_mechanisms')
+    return min(items, key=lambda one: one['name']) if unordered else items[0]
 
 
 def members(value, path=''):
@@ -42,7 +48,7 @@ def members(value, path=''):
             found.update(members(one, path + '.' + name if path else name))
     elif isinstance(value, list):
         if value:
-            found.update(members(value[0], path + '[]'))
+            found.update(members(first_of(value, path), path + '[]'))
     elif isinstance(value, (int, float)) and not isinstance(value, bool):
         if SETTLED.search(path):
             found[path] = value
@@ -70,13 +76,14 @@ class Scene:
         self.conn = connect_to(v.name)
         self.conn.rpc(1, 'basic.qos', prefetch_count=3)
         self.conn.consume(1, 'q')
-        self.conn.publish(1, 'x', 'a.b', 'hello')
+        self.conn.publish(1, 'x', 'a.b', 'hello', properties(delivery_mode=2))
         self.conn.expect('basic.deliver', 1)
         eventually(lambda: len(admin.ok('GET', '/consumers/' + v_name)), 1, 'consumers')
         eventually(lambda: 'message_stats' in admin.ok('GET', v('queues', 'q')), True, 'counters')
         eventually(lambda: len(admin.ok('GET', v('vhosts', 'channels'))), 1, 'channels')
         eventually(lambda: admin.ok('GET', v('vhosts', 'connections'))[0]['channels'], 1,
                    'its channels')
+        eventually(lambda: admin.ok('GET', v('queues', 'q')).get('message_bytes'), 5, 'its bytes')
         self.connection = enc(admin.ok('GET', v('vhosts', 'connections'))[0]['name'])
         self.channel = enc(admin.ok('GET', v('vhosts', 'channels'))[0]['name'])
         self.node = enc(admin.ok('GET', '/overview')['node'])

@@ -370,6 +370,7 @@ void fill(Chance& chance, Inspected& letter) {
   letter.messages_ready = chance.number();
   letter.messages_unacknowledged = chance.number();
   letter.message_bytes_ready = chance.number();
+  letter.message_bytes_unacknowledged = chance.number();
   letter.consumers = chance.number32();
   for (std::uint64_t& count : letter.counts.all) count = chance.number();
   for (float& rate : letter.rates) rate = static_cast<float>(chance.number32());
@@ -384,6 +385,7 @@ void check(const Inspected& got, const Inspected& sent) {
   CHECK(got.messages_ready == sent.messages_ready);
   CHECK(got.messages_unacknowledged == sent.messages_unacknowledged);
   CHECK(got.message_bytes_ready == sent.message_bytes_ready);
+  CHECK(got.message_bytes_unacknowledged == sent.message_bytes_unacknowledged);
   CHECK(got.consumers == sent.consumers);
   CHECK(got.counts == sent.counts);
   CHECK(got.rates == sent.rates);
