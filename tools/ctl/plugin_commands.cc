@@ -20,6 +20,40 @@ using runtime::BuiltInPlugin;
 using runtime::kBuiltInPlugins;
 using Names = std::set<std::string>;
 
+// Behind "rabbitmq_". Charts and playbooks enable them as a matter of course, used or not, and
+// would stop at a refusal; they are listed as enabled, never as running.
+constexpr std::array<std::string_view, 25> kAbsentPlugins = {"amqp1_0",
+                                                             "auth_backend_cache",
+                                                             "auth_backend_http",
+                                                             "auth_backend_ldap",
+                                                             "auth_backend_oauth2",
+                                                             "event_exchange",
+                                                             "federation",
+                                                             "federation_management",
+                                                             "message_deduplication",
+                                                             "mqtt",
+                                                             "peer_discovery_aws",
+                                                             "peer_discovery_common",
+                                                             "peer_discovery_consul",
+                                                             "peer_discovery_etcd",
+                                                             "peer_discovery_k8s",
+                                                             "sharding",
+                                                             "shovel",
+                                                             "shovel_management",
+                                                             "stomp",
+                                                             "stream",
+                                                             "stream_management",
+                                                             "top",
+                                                             "tracing",
+                                                             "web_mqtt",
+                                                             "web_stomp"};
+
+bool is_absent_plugin(std::string_view name) {
+  return std::any_of(kAbsentPlugins.begin(), kAbsentPlugins.end(), [name](std::string_view absent) {
+    return name == fmt::format("rabbitmq_{}", absent);
+  });
+}
+
 const BuiltInPlugin* find_plugin(std::string_view name) {
   const auto found =
       std::find_if(kBuiltInPlugins.begin(), kBuiltInPlugins.end(),
@@ -79,12 +113,15 @@ std::string running_version(Context& context) {
 void print_plugins(Context& context, const std::vector<const BuiltInPlugin*>& plugins,
                    const Names& enabled) {
   const std::string version = running_version(context);
+  const auto runs = [&version](const BuiltInPlugin& plugin) {
+    return !version.empty() && !is_absent_plugin(plugin.name);
+  };
   if (context.json()) {
     Json list = Json::array();
     for (const BuiltInPlugin* plugin : plugins) {
       list.push_back({{"name", plugin->name},
                       {"enabled", state_of(*plugin, enabled)},
-                      {"running", !version.empty()},
+                      {"running", runs(*plugin)},
                       {"version", version},
                       {"running_version", version}});
     }
@@ -105,8 +142,8 @@ void print_plugins(Context& context, const std::vector<const BuiltInPlugin*>& pl
   for (const BuiltInPlugin* plugin : plugins) {
     const std::string_view state = state_of(*plugin, enabled);
     const char mark = state == "enabled" ? 'E' : state == "implicit" ? 'e' : ' ';
-    context.out << fmt::format("[{}{}] {:<{}} {}\n", mark, version.empty() ? ' ' : '*',
-                               plugin->name, width, version);
+    context.out << fmt::format("[{}{}] {:<{}} {}\n", mark, runs(*plugin) ? '*' : ' ', plugin->name,
+                               width, version);
   }
 }
 
@@ -119,8 +156,12 @@ int list(Context& context) {
   int code = kExitOk;
   Names enabled;
   if (!read_enabled(context, enabled, code)) return code;
+  std::vector<BuiltInPlugin> listed(kBuiltInPlugins.begin(), kBuiltInPlugins.end());
+  for (const std::string& name : enabled) {
+    if (is_absent_plugin(name)) listed.push_back({name});
+  }
   std::vector<const BuiltInPlugin*> plugins;
-  for (const BuiltInPlugin& plugin : kBuiltInPlugins) {
+  for (const BuiltInPlugin& plugin : listed) {
     const std::string_view state = state_of(plugin, enabled);
     if (line.has("enabled") && state != "enabled") continue;
     if (line.has("implicitly-enabled") && state == "not_enabled") continue;
@@ -136,10 +177,15 @@ int list(Context& context) {
 
 // --- enable, disable, set ------------------------------------------------------------------------
 
-bool all_built_in(Context& context, int& code) {
+bool all_known(Context& context, int& code) {
   std::vector<std::string> missing;
   for (const std::string& name : context.line.arguments) {
-    if (find_plugin(name) == nullptr) missing.push_back(name);
+    if (is_absent_plugin(name)) {
+      context.err << fmt::format("Warning: {} is not in this version: enabling it has no effect\n",
+                                 name);
+    } else if (find_plugin(name) == nullptr) {
+      missing.push_back(name);
+    }
   }
   if (missing.empty()) return true;
   std::vector<std::string_view> present;
@@ -186,7 +232,7 @@ int enable(Context& context) {
   announce(context, "Enabling");
   int code = kExitOk;
   Names before;
-  if (!all_built_in(context, code) || !read_enabled(context, before, code)) return code;
+  if (!all_known(context, code) || !read_enabled(context, before, code)) return code;
   Names wanted = before;
   wanted.insert(context.line.arguments.begin(), context.line.arguments.end());
   return keep(context, before, wanted);
@@ -207,7 +253,7 @@ int set(Context& context) {
   announce(context, "Enabling");
   int code = kExitOk;
   Names before;
-  if (!all_built_in(context, code) || !read_enabled(context, before, code)) return code;
+  if (!all_known(context, code) || !read_enabled(context, before, code)) return code;
   const auto& wanted = context.line.arguments;
   return keep(context, before, Names(wanted.begin(), wanted.end()));
 }
@@ -253,7 +299,7 @@ std::span<const Command> plugin_commands() {
               "Takes plugins from those that are enabled", 1, kAnyNumber, "offline online all",
               disable},
       Command{kGroup, "enable", "<plugin> [...] [--offline] [--online]",
-              "Enables plugins, all of which have to be built in", 1, kAnyNumber,
+              "Enables plugins; warns of those that are not built in", 1, kAnyNumber,
               "offline online all", enable},
       Command{kGroup, "is_enabled", "<plugin> [...] [--offline] [--online]",
               "Fails if one of the plugins is not enabled", 1, kAnyNumber, "offline online",

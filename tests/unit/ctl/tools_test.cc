@@ -54,10 +54,16 @@ TEST_CASE("plug-ins stay enabled as configuration management wants them") {
   CHECK(plugins({"is_enabled", "rabbitmq_prometheus"}).code == kExitOk);
   CHECK(plugins({"enable", "rabbitmq_delayed_message_exchange"}).code == kExitOk);
   CHECK(plugins({"disable", "rabbitmq_delayed_message_exchange"}).code == kExitOk);
-  const Ran missing = plugins({"enable", "rabbitmq_shovel"});
+  const Ran missing = plugins({"enable", "rabbitmq_spade"});
   CHECK(missing.code == kExitSoftware);
-  CHECK(missing.err.find("rabbitmq_shovel not in this version") != std::string::npos);
+  CHECK(missing.err.find("rabbitmq_spade not in this version") != std::string::npos);
   CHECK(file.text() == "[rabbitmq_management,rabbitmq_prometheus].\n");
+  const Ran absent = plugins({"set", "rabbitmq_shovel"});
+  CHECK(absent.code == kExitOk);
+  CHECK(absent.err.starts_with("Warning: rabbitmq_shovel is not in this version"));
+  api.answer("GET overview", R"({"rabbitmq_version":"3"})");
+  CHECK(plugins({"list", "-E"}).out.ends_with("[E ] rabbitmq_shovel 3\n"));
+  CHECK(plugins({"is_enabled", "rabbitmq_shovel"}).code == kExitUnavailable);
 }
 
 TEST_CASE("each program has its commands") {
