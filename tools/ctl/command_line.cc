@@ -141,6 +141,7 @@ constexpr std::array kOwnDefaults = {
     OwnDefault{"log_tail_stream", "timeout", "infinity"},
     OwnDefault{"quorum_status", "formatter", "pretty_table"},
     OwnDefault{"rebalance", "formatter", "pretty_table"},
+    OwnDefault{"sync_queue", "timeout", "infinity"},
 };
 
 Status invalid(std::string text) { return {Code::kInvalid, std::move(text)}; }

@@ -14,10 +14,10 @@ std::string queue_in(const std::string& queue, const std::string& vhost) {
   return fmt::format("queue '{}' in vhost '{}'", queue, vhost);
 }
 
-int act_on(Context& context, const Json& body) {
+Request action_on_queue(const Context& context, const Json& body) {
   const std::string path =
       path_of({"queues", context.line.vhost(), context.argument(0), "actions"});
-  return context.change({"POST", path, json_line(body)});
+  return {"POST", path, json_line(body)};
 }
 
 bool find_queue(Context& context, Json& queue, int& code) {
@@ -49,7 +49,16 @@ int sync_action(Context& context, const char* doing, const char* action) {
   context.banner(
       fmt::format("{} {} ...", doing, queue_in(context.argument(0), context.line.vhost())));
   if (!find_mirrored(context, code)) return code;
-  return act_on(context, {{"action", action}});
+  Reply reply;
+  if (!context.send(action_on_queue(context, {{"action", action}}), reply, code)) return code;
+  if (!reply.good()) return context.refused(reply);
+  // As RabbitMQ's: scripts stop the next node when it returns.
+  Json queue;
+  do {
+    if (!find_queue(context, queue, code)) return code;
+    if (field(queue, "state") != "syncing") return context.done();
+  } while (context.api.pause());
+  return context.fail(kExitTimeout, "time is up, and the queue is being synchronised still");
 }
 
 int sync_queue(Context& context) { return sync_action(context, "Synchronising", "sync"); }
@@ -63,7 +72,8 @@ int transfer_queue(Context& context) {
                              queue_in(context.argument(0), context.line.vhost()),
                              context.argument(1)));
   if (!find_mirrored(context, code)) return code;
-  return act_on(context, {{"action", "transfer"}, {"node", context.argument(1)}});
+  return context.change(
+      action_on_queue(context, {{"action", "transfer"}, {"node", context.argument(1)}}));
 }
 
 // A quorum queue is a mirrored one here. Its epoch stands for the term; places in a log of Raft it
@@ -174,6 +184,7 @@ int check_critical(Context& context, const Danger& kind) {
 int await_safe(Context& context, const Danger& kind) {
   context.banner(fmt::format("{} for {} seconds...", kind.waiting,
                              context.line.timeout_s().value_or(kTimeoutS)));
+  Json last;
   do {
     const auto reply = context.api.call({"GET", path_of({"health", "checks", kind.check})});
     if (!reply.ok() && reply.status().code() != runtime::Code::kTimeout) {
@@ -181,8 +192,13 @@ int await_safe(Context& context, const Danger& kind) {
     }
     if (reply.ok() && reply.value().good()) return context.done();
     if (reply.ok() && reply.value().status != 503) return context.refused(reply.value());
+    if (reply.ok()) last = reply.value().json();
   } while (context.api.pause());
-  return context.fail(kExitTimeout, kind.late);
+  std::string text = kind.late;
+  for (const Json& queue : field(last, "queues"))
+    text += "\n" + cell_text(field(queue, "readable_name"));
+  if (&kind == &kMirrored) text += "\nWith ha-sync-mode manual, copies wait for sync_queue.";
+  return context.fail(kExitTimeout, text);
 }
 
 int check_mirror_sync(Context& context) { return check_critical(context, kMirrored); }

@@ -68,6 +68,8 @@ TEST_CASE("synchronising is asked for, of a mirrored queue") {
   CHECK(run(api, {"sync_queue", "p"}).code == kExitUnavailable);
   api.answer("GET vhosts/%2F", "{}");
   CHECK(run(api, {"sync_queue", "none"}).code == kExitUnavailable);
+  api.answer("GET queues/%2F/q", R"({"epoch":1,"state":"syncing"})");
+  CHECK(run(api, {"sync_queue", "q"}).code == kExitTimeout);
 }
 
 TEST_CASE("masters are spread, and counted") {
