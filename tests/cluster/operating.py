@@ -232,6 +232,7 @@ def a_lost_majority_shows(arguments):
         declare(cluster, 3, 'of-3', {})
         if 'cannot communicate' in cluster.ctl(1, 'cluster_status'):
             raise Wrong('a whole cluster is said to be parted')
+        cluster.ctl(1, 'check_ready')
         cluster.kill(2)
         cluster.kill(3)
         parted = 'Node %s cannot communicate with' % cluster.name(1)
@@ -239,6 +240,7 @@ def a_lost_majority_shows(arguments):
                            lambda: parted in cluster.ctl(1, 'cluster_status'))
         cluster.await_that('the status says that node 1 is cut off', lambda: (
             'Node %s reaches no majority' % cluster.name(1) in cluster.ctl(1, 'cluster_status')))
+        cluster.ctl(1, 'check_ready', code=69)
 
         def refusal():
             try:

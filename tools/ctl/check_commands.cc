@@ -115,6 +115,14 @@ int check_virtual_hosts(Context& context) {
   return context.done(fmt::format("Node {} reported all vhosts as running", context.node()));
 }
 
+int check_ready(Context& context) {
+  context.banner_of_node("Checking if node ", " is ready to serve clients ...");
+  int code = kExitOk;
+  Json answer;
+  if (!context.get({"health", "checks", "ready-to-serve-clients"}, answer, code)) return code;
+  return context.done(fmt::format("Node {} is ready to serve clients", context.node()));
+}
+
 // `what` is a port or a protocol; `found` the member of the answer with those that there are, which
 // `others` introduces.
 int check_listener(Context& context, const std::string& what, const char* path, const char* found,
@@ -169,7 +177,10 @@ std::span<const Command> check_commands() {
               "", check_port_listener},
       Command{kGroup, "check_protocol_listener", "<protocol>",
               "Fails if nothing listens for the protocol", 1, 1, "", check_protocol_listener},
-      Command{kGroup, "check_running", "", "Fails if the node does not serve", 0, 0, "",
+      Command{kGroup, "check_ready", "",
+              "Fails if the node takes no clients, or reaches no majority of its cluster", 0, 0, "",
+              check_ready},
+      Command{kGroup, "check_running", "", "Fails if the node's app does not run", 0, 0, "",
               check_running},
       Command{kGroup, "check_virtual_hosts", "", "Fails if a virtual host does not run", 0, 0, "",
               check_virtual_hosts},

@@ -140,9 +140,10 @@ spec:
             periodSeconds: 30
             timeoutSeconds: 20
             failureThreshold: 6
-          # The port is open while the node takes clients.
+          # Not the port alone: that is open on a node that is cut off from the others, too.
           readinessProbe:
-            tcpSocket: {port: amqp}
+            exec: {command: [ringtailctl, --quiet, check_ready]}
+            timeoutSeconds: 5
             periodSeconds: 5
           lifecycle:
             preStop:
