@@ -67,6 +67,7 @@ if (process.env.PAGE_ONLY) {
 await Promise.all(pages.map(({ page }) => page.goto(`${nodes[1].url}#/queues/%2F/orders`)));
 await pages[0].page.waitForTimeout(1500);
 await happens('kill 1');
+await Promise.all(pages.map(({ page }) => page.getByText('2 of 3 copies in sync').waitFor()));
 await shoot(pages, ['queue', 'overview'], '-failed');
 await browser.close();
 end();

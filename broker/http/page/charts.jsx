@@ -98,7 +98,7 @@ function optionsOf(series, width, height, unit) {
   };
 }
 
-// `series`: {title, colour, dash, points: [[ms, value], ...]}, all with the same times.
+// `series`: {title, colour, dash, now, points: [[ms, value], ...]}, all with the same times.
 export function Chart({ title, series, unit = 'count', height = 170 }) {
   const box = useRef();
   const plot = useRef();
@@ -136,7 +136,7 @@ export function Chart({ title, series, unit = 'count', height = 170 }) {
     <figure class="chart">
       <figcaption>
         <strong>{title}</strong>
-        {series.map(({ title: name, colour: stroke, dash, points }) => (
+        {series.map(({ title: name, colour: stroke, dash, points, now }) => (
           <span key={name}>
             <svg viewBox="0 0 18 4" aria-hidden="true">
               <path
@@ -146,7 +146,7 @@ export function Chart({ title, series, unit = 'count', height = 170 }) {
                 stroke-dasharray={dash?.join(' ')}
               />
             </svg>
-            {name} <b>{write(points.at(-1)?.[1])}</b>
+            {name} <b>{write(now ?? points.at(-1)?.[1])}</b>
           </span>
         ))}
       </figcaption>
@@ -167,9 +167,14 @@ const TRAFFIC = [
 
 // The two charts of a queue, or of the whole cluster. `at`: when `totals` and `stats` were heard.
 export function MessageCharts({ of, totals, stats, at }) {
-  const depth = DEPTH.map((one) => ({ ...one, points: historyOf(of, totals, one.field, at) }));
+  const depth = DEPTH.map((one) => ({
+    ...one,
+    now: totals?.[one.field],
+    points: historyOf(of, totals, one.field, at),
+  }));
   const traffic = TRAFFIC.map((one) => ({
     ...one,
+    now: stats?.[`${one.field}_details`]?.rate,
     points: ratesOf(historyOf(of, stats, one.field, at)),
   }));
   return (

@@ -24,7 +24,7 @@ const KINDS = {
   },
   lacking: {
     title: (n) => `${many(n, 'queue lacks', 'queues lack')} a copy`,
-    advice: 'One more node may be lost, but not as many as the policy wants.',
+    advice: 'Their messages are on fewer nodes than the policy wants. Stop no other node now.',
     more: (queue, { inSync, wanted }) => progress(queue) || `${inSync} of ${wanted} in sync`,
   },
 };
