@@ -81,6 +81,8 @@ class Package(unittest.TestCase):
         version = run(os.path.join(BUILD, "ringtailctl"), "version")
         for name in ("rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues"):
             self.assertEqual(run(os.path.join(self.root, "usr/sbin", name), "version"), version)
+            self.assertTrue(
+                os.path.isfile(f"{self.root}/usr/share/bash-completion/completions/{name}"))
         fields = run("dpkg-deb", "--field", self.broker, "Depends")
         self.assertIn("libuv1", fields)
         self.assertEqual(run("dpkg-deb", "--field", self.names, "Conflicts"), "rabbitmq-server\n")

@@ -112,6 +112,8 @@ std::string node_manual() {
   text += item("--config FILE", "settings in the style of rabbitmq.conf; with conf.d/.");
   text +=
       item("--version", "print the version and end.") + item("--help", "list the flags and end.");
+  text += ".SH FILES\n" + item("/var/lib/ringtail", "the data directory of root, where it exists.");
+  text += item("/etc/ringtail/ringtail.conf", "what the service is given as --config.");
   return text + ".SH SEE ALSO\n.BR ringtailctl (1)\n";
 }
 
