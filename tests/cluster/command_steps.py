@@ -202,6 +202,10 @@ STEPS = r"""
 1  rabbitmqctl set_parameter -p shop no-such-component a '{{}}'
 1  rabbitmqctl list_parameters -p shop
 1  rabbitmqctl list_parameters -p shop --formatter json
+1  rabbitmqctl set_parameter -p shop vhost-limits limits '{{"max-queues":70}}'
+1  rabbitmqctl list_parameters -p shop
+1  rabbitmqctl list_parameters -p shop --formatter json
+1  rabbitmqctl clear_parameter -p shop vhost-limits limits
 1  rabbitmqctl set_global_parameter colour '"red"'
 1= rabbitmqctl list_global_parameters
 1  rabbitmqctl clear_global_parameter colour
@@ -269,6 +273,10 @@ STEPS = r"""
 1  rabbitmq-plugins enable rabbitmq_no_such_thing
 1  rabbitmq-plugins set rabbitmq_management rabbitmq_prometheus
 1  rabbitmq-plugins disable rabbitmq_mqtt
+1? rabbitmq-plugins enable rabbitmq_random_exchange rabbitmq_shovel
+1~ rabbitmq-plugins list -E -m
+1? rabbitmq-plugins disable rabbitmq_random_exchange rabbitmq_shovel
+1~ rabbitmq-plugins list -E -m
 1= rabbitmq-plugins directories
 
 1~ rabbitmqctl list_feature_flags
@@ -427,6 +435,7 @@ def plain(text, facts):
     """Without what differs from run to run: names, processes, times, paths, colours."""
     text = re.sub(r'http://[\d.]+:\d+', 'URL', text)
     text = re.sub(r'rabbitmq-cluster-id-[\w-]+', 'ID', text)
+    text = text.replace('::ffff:127.', '127.')  # of a listener for both kinds of addresses
     text = re.sub('\x1b\\(0(.*?)\x1b\\(B', lambda drawn: drawn[1].translate(DRAWN), text)
     text = re.sub('\x1b\\[\\d*m', '', text)
     text = text.replace(facts['joined'], facts['n1'])
