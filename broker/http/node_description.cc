@@ -2,8 +2,6 @@
 
 #include <array>
 
-#include "broker/broker_shard.h"
-#include "broker/listener.h"
 #include "broker/routing/route_table.h"
 
 namespace ringtail::broker::http {
@@ -37,24 +35,9 @@ Json exchange_types() {
   return types;
 }
 
-bool takes_clients(Call& call) {
-  bool closed = false;
-  call.on_shard(runtime::ShardId{0}, [&closed](BrokerShard& shard) {
-    closed = shard.listener() != nullptr && shard.listener()->listening().empty();
-  });
-  return !closed;
-}
-
-std::vector<ListenerFact> open_listeners(Call& call) {
-  std::vector<ListenerFact> listeners = call.facts().listeners;
-  if (takes_clients(call)) return listeners;
-  std::erase_if(listeners, [](const auto& one) { return one.protocol.starts_with("amqp"); });
-  return listeners;
-}
-
 Json listeners_json(Call& call) {
   Json listeners = Json::array();
-  for (const ListenerFact& listener : open_listeners(call)) {
+  for (const ListenerFact& listener : call.facts().listeners) {
     listeners.push_back({{"node", call.config().node_name},
                          {"protocol", listener.protocol},
                          {"ip_address", listener.address},

@@ -6,10 +6,10 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
-#include "broker/http/node_description.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes.h"
+#include "broker/listener.h"
 
 namespace ringtail::broker::http {
 
@@ -66,6 +66,22 @@ Response alarms(Call& call) {
 Response virtual_hosts(Call& call) {
   call.on_every_shard([](BrokerShard&) {});
   return ok();
+}
+
+// The ports of AMQP are closed while the node is drained or they are suspended.
+bool takes_clients(Call& call) {
+  bool closed = false;
+  call.on_shard(runtime::ShardId{0}, [&closed](BrokerShard& shard) {
+    closed = shard.listener() != nullptr && shard.listener()->listening().empty();
+  });
+  return !closed;
+}
+
+std::vector<ListenerFact> open_listeners(Call& call) {
+  std::vector<ListenerFact> listeners = call.facts().listeners;
+  if (takes_clients(call)) return listeners;
+  std::erase_if(listeners, [](const auto& one) { return one.protocol.starts_with("amqp"); });
+  return listeners;
 }
 
 Response port_listener(Call& call) {

@@ -161,7 +161,7 @@ def suspended_listeners_keep_their_clients():
         node.ctl('enable_auth_attempt_source_tracking')
         connect(port=node.port)
         node.ctl('suspend_listeners')
-        node.ctl('check_protocol_listener', 'amqp', code=69)
+        node.ctl('check_port_connectivity', code=69)
         equal(node.ctl('list_connections', 'state'), 'running\n', 'connections')
         node.ctl('drain')
         assert 'Is under maintenance?: true' in node.ctl('status')
