@@ -239,7 +239,8 @@ TEST_CASE("a file of RabbitMQ 3.6") {
   CHECK(store.user("app")->hashing == PasswordHashing::kMd5);
   CHECK(store.user("app")->tags == std::vector<std::string>{"administrator", "monitoring"});
   CHECK(store.user("hashed")->hashing == PasswordHashing::kSha256);
-  CHECK(store.vhost("legacy")->limits == VhostLimits{.max_connections = 5, .max_queues = {}});
+  CHECK(store.vhost("legacy")->limits ==
+        VhostLimits{.max_connections = 5, .max_queues = static_cast<std::uint64_t>(-1)});
   CHECK(store.queue("legacy", "ha.one") != nullptr);
   CHECK(store.queue("legacy", "amq.delayed.later")->delays);
 }
