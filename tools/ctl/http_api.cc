@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <csignal>
 #include <utility>
 
 #include "broker/runtime/local_socket.h"
@@ -51,6 +52,17 @@ void set_timeouts(httplib::Client& client, milliseconds left) {
   client.set_read_timeout(left);
   client.set_write_timeout(left);
 }
+
+// While the library writes: a node may end the connection at any moment. Not for good, since a
+// closed standard output is to end the tool.
+class SigpipeIgnored {
+ public:
+  SigpipeIgnored() : before_(std::signal(SIGPIPE, SIG_IGN)) {}
+  ~SigpipeIgnored() { std::signal(SIGPIPE, before_); }
+
+ private:
+  void (*const before_)(int);
+};
 
 class HttpApi final : public Api {
  public:
@@ -127,6 +139,7 @@ class HttpApi final : public Api {
               socket.name() + ": another user's; --data-dir says that it is meant"};
     }
     if (ways_.foreign_node.empty()) return {};
+    const SigpipeIgnored ignored;
     httplib::Client client = client_of(socket);
     set_timeouts(client, std::clamp(time_left() / 2, milliseconds(1), kNameTimeout));
     const auto who = client.Get("/api/app");
@@ -141,6 +154,7 @@ class HttpApi final : public Api {
   }
 
   httplib::Result send(const Request& request) {
+    const SigpipeIgnored ignored;
     auto result = client_->send(httplib_request(request));
     if (result || !local() || request.method != "GET" || time_left() <= milliseconds::zero())
       return result;
