@@ -8,6 +8,7 @@ import signal
 import stat
 import subprocess
 import tempfile
+import threading
 
 from lasting import wait_for
 from node import Node, free_port
@@ -277,6 +278,27 @@ def the_log_goes_on_behind_a_link_and_after_a_reset():
         local.ctl('stop_app')
         local.ctl('reset')
         assert os.path.islink(link) and os.path.getsize(target) > 0
+
+
+@case(only=HAVE)
+def a_connection_that_ends_under_a_request_is_an_error_and_no_signal():
+    with Local() as local, socket.socket(socket.AF_UNIX) as door:
+        os.mkdir(local.data)
+        door.bind(local.socket)
+        door.listen()
+        lines = []
+
+        def stop_reading():
+            with contextlib.suppress(OSError):
+                while True:
+                    lines.append(door.accept()[0])
+                    lines[-1].shutdown(socket.SHUT_RD)
+                    while lines[-1].recv(1 << 20):
+                        pass
+        threading.Thread(target=stop_reading, daemon=True).start()
+        with open(local.home + '/long.json', 'w', encoding='ascii') as file:
+            json.dump({'queues': [], 'more than a socket holds': 'x' * 4000000}, file)
+        assert 'nobody answers' in local.ctl('import_definitions', 'long.json', code=69)
 
 
 ASK = '''import socket, sys
