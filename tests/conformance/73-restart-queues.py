@@ -131,10 +131,12 @@ def one_message_of_twenty_queues_comes_back_to_each():
             conn = kept.again(kill=kill)
             for name in names[::2]:
                 assert [m.body for m in take_all(conn, 1, name)] == wanted, name
+            # That they are gone is on the disk with the next publish.
+            publish_all(conn, 1, [('fan', '', b'last', PERSISTENT)])
             conn = kept.again(kill=kill)
             for index, name in enumerate(names):
                 got = [m.body for m in take_all(conn, 1, name)]
-                assert got == ([] if index % 2 == 0 else wanted), name
+                assert got == ([] if index % 2 == 0 else wanted) + [b'last'], name
 
 
 @case(only=HAVE)
