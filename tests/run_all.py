@@ -184,7 +184,7 @@ class Runner:
 def run_lint(runner):
     for tool in ("lint_layers", "lint_style"):
         runner.run(tool, [sys.executable, f"tools/{tool}.py"], 300)
-    for test in ("lint_test", "run_all_test"):
+    for test in ("lint_test", "run_all_test", "ports_test"):
         runner.run(test, [sys.executable, f"tests/lint/{test}.py"], 300, tally_of_unittest)
 
 

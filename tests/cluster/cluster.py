@@ -4,7 +4,6 @@ import argparse
 import os
 import random
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -16,6 +15,9 @@ import kombu
 import kombu.exceptions
 import pika
 
+sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from ports import free_ports  # noqa: E402
+
 COOKIE = 'SECRETOFTESTS'
 DURABLE = pika.BasicProperties(delivery_mode=2)
 ERRORS = (pika.exceptions.AMQPError, OSError)
@@ -25,21 +27,6 @@ KOMBU_ERRORS = (amqp.exceptions.AMQPError, amqp.exceptions.MessageNacked,
 
 class Wrong(Exception):
     """The cluster broke a promise."""
-
-
-def free_ports(addresses, count):
-    """Ports that are free on every one of these addresses."""
-    found = []
-    while len(found) < count:
-        port = random.randrange(21000, 32000)
-        try:
-            for address in addresses:
-                with socket.socket() as probe:
-                    probe.bind((address, port))
-        except OSError:
-            continue
-        found.append(port)
-    return found
 
 
 class Cluster:

@@ -1,11 +1,15 @@
 """Broker processes of our own: start one on a free port, stop it by its process id."""
-import random
+import os
 import re
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
+
+sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from ports import free_ports  # noqa: E402
 
 
 def _has_ipv6():
@@ -21,20 +25,7 @@ IPV6 = _has_ipv6()
 
 
 def free_port():
-    """A port that is free on 127.0.0.1 and ::1 at this moment. Below the range that the kernel
-    gives to outgoing connections, and by chance, because scripts run side by side: between this
-    look and the node's bind nobody else should want it."""
-    while True:
-        port = random.randrange(20000, 32000)
-        try:
-            with socket.socket() as probe:
-                probe.bind(('127.0.0.1', port))
-            if IPV6:
-                with socket.socket(socket.AF_INET6, socket.SOCK_STREAM) as probe:
-                    probe.bind(('::1', port))
-            return port
-        except OSError:
-            continue
+    return free_ports(('127.0.0.1', '::1') if IPV6 else ('127.0.0.1',), 1)[0]
 
 
 class Node:
