@@ -28,7 +28,7 @@ using Handler = Response (*)(Call&);
 
 struct Route {
   const char* method;  // GET also answers HEAD
-  const char* path;    // "/api/queues/*/*": "*" is an open part
+  std::string path;    // "/api/queues/*/*": "*" is an open part
   Access access;
   Handler handler;
 };

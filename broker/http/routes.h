@@ -33,7 +33,7 @@ void add_log_routes(Router& router);      // a part of those of the app
 void add_process_routes(Router& router);  // the same
 void add_page_routes(Router& router);
 // Of the port for metrics, which has no others.
-void add_metrics_routes(Router& router);
+void add_metrics_routes(Router& router, const std::string& path);
 // All others.
 void add_routes(Router& router);
 

@@ -61,10 +61,10 @@ Response metrics_detailed(Call& call) { return scrape(call, Detail::kDetailed); 
 
 }  // namespace
 
-void add_metrics_routes(Router& router) {
-  router.add({"GET", "/metrics", Access::kEverybody, metrics});
-  router.add({"GET", "/metrics/per-object", Access::kEverybody, metrics_per_object});
-  router.add({"GET", "/metrics/detailed", Access::kEverybody, metrics_detailed});
+void add_metrics_routes(Router& router, const std::string& path) {
+  router.add({"GET", path + "/", Access::kEverybody, metrics});
+  router.add({"GET", path + "/per-object", Access::kEverybody, metrics_per_object});
+  router.add({"GET", path + "/detailed", Access::kEverybody, metrics_detailed});
 }
 
 }  // namespace ringtail::broker::http

@@ -347,7 +347,7 @@ Status HttpServer::start_metrics(NodeFacts facts) {
   impl_->of_metrics = true;
   impl_->facts = std::move(facts);
   impl_->router = std::make_unique<Router>(impl_->gateway, impl_->facts);
-  add_metrics_routes(*impl_->router);
+  add_metrics_routes(*impl_->router, impl_->config.http.metrics_path);
   return serve();
 }
 

@@ -64,8 +64,9 @@ struct HttpConfig {
   // Prometheus asks here; 0: any free port.
   std::uint16_t metrics_port = 15692;
   bool metrics_enabled = true;
-  bool metrics_per_object = false;     // /metrics has a sample for each queue, not their sum
-  std::uint16_t metrics_tls_port = 0;  // prometheus.ssl.port; 0: off
+  std::string metrics_path = "/metrics";  // without a slash at its end
+  bool metrics_per_object = false;        // /metrics has a sample for each queue, not their sum
+  std::uint16_t metrics_tls_port = 0;     // prometheus.ssl.port; 0: off
   TlsConfig metrics_tls = {.keys = "prometheus.ssl"};
   // The one numeric address of each of the four listeners; empty: every address of `bind`.
   std::string address = {};

@@ -54,7 +54,8 @@ std::string apply_cors_age(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
-std::string apply_path_prefix(ConfigDraft& draft, std::string_view value) {
+template <std::string HttpConfig::*kPath>
+std::string apply_path(ConfigDraft& draft, std::string_view value) {
   const auto in_path = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
            std::string_view("-_.~/").find(c) != std::string_view::npos;
@@ -64,7 +65,7 @@ std::string apply_path_prefix(ConfigDraft& draft, std::string_view value) {
       (!value.starts_with('/') || !std::all_of(value.begin(), value.end(), in_path))) {
     return "is not the beginning of a path (/broker)";
   }
-  draft.config.http.path_prefix = value;
+  draft.config.http.*kPath = value;
   return {};
 }
 
@@ -94,7 +95,8 @@ constexpr std::array kHttpKeys = {
     HttpKey{"management.ssl.port", apply_tls_port<&HttpConfig::tls_port>},
     HttpKey{"management.ssl.ip", apply_http_address<&HttpConfig::tls_address>},
     HttpKey{"management.cors.max_age", apply_cors_age},
-    HttpKey{"management.path_prefix", apply_path_prefix},
+    HttpKey{"management.path_prefix", apply_path<&HttpConfig::path_prefix>},
+    HttpKey{"prometheus.path", apply_path<&HttpConfig::metrics_path>},
     HttpKey{"prometheus.tcp.port", apply_metrics_port},
     HttpKey{"prometheus.tcp.ip", apply_http_address<&HttpConfig::metrics_address>},
     HttpKey{"prometheus.ssl.port", apply_tls_port<&HttpConfig::metrics_tls_port>},

@@ -110,6 +110,17 @@ def metrics_are_served_over_tls():
 
 
 @case(only=HAVE)
+def metrics_are_where_their_path_says():
+    port = free_port()
+    with Doors('prometheus.path = /of/broker/\nprometheus.ssl.port = %d\n'
+               'prometheus.ssl.certfile = %s\nprometheus.ssl.keyfile = %s\n'
+               % (port, path('cert.pem'), path('key.pem'))) as node:
+        connection = node.over_tls('first.example', port)
+        targets = ('/of/broker', '/of/broker/per-object', '/of/broker/detailed', '/metrics')
+        equal([ask(connection, 'GET', one)[0] for one in targets], [200, 200, 200, 404], 'statuses')
+
+
+@case(only=HAVE)
 def tls_serves_what_the_clear_does():
     with Doors('') as node:
         connection = node.over_tls('first.example')
