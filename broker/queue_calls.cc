@@ -101,6 +101,8 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
                         .messages_unacknowledged = inspected.messages_unacknowledged,
                         .message_bytes_ready = inspected.message_bytes_ready,
                         .message_bytes_unacknowledged = inspected.message_bytes_unacknowledged,
+                        .messages_persistent = inspected.messages_persistent,
+                        .message_bytes_persistent = inspected.message_bytes_persistent,
                         .counts = inspected.counts,
                         .rates = inspected.rates,
                         .consumers = inspected.consumers,

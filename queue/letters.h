@@ -271,6 +271,8 @@ struct Inspected : QueueLetter {
   std::uint64_t messages_unacknowledged = 0;
   std::uint64_t message_bytes_ready = 0;
   std::uint64_t message_bytes_unacknowledged = 0;
+  std::uint64_t messages_persistent = 0;
+  std::uint64_t message_bytes_persistent = 0;
   std::uint32_t consumers = 0;
   // As in QueueStats.
   QueueCounts counts;

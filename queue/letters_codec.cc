@@ -255,6 +255,8 @@ void put(const Inspected& letter, wire::Inspected& header) {
   header.set_messages_unacknowledged(letter.messages_unacknowledged);
   header.set_message_bytes_ready(letter.message_bytes_ready);
   header.set_message_bytes_unacknowledged(letter.message_bytes_unacknowledged);
+  header.set_messages_persistent(letter.messages_persistent);
+  header.set_message_bytes_persistent(letter.message_bytes_persistent);
   header.set_consumers(letter.consumers);
   header.set_messages_synced(letter.messages_synced);
   header.set_idle_ms(letter.idle_ms);
@@ -269,6 +271,8 @@ Fault take(const wire::Inspected& header, Inspected& letter) {
   letter.messages_unacknowledged = header.messages_unacknowledged();
   letter.message_bytes_ready = header.message_bytes_ready();
   letter.message_bytes_unacknowledged = header.message_bytes_unacknowledged();
+  letter.messages_persistent = header.messages_persistent();
+  letter.message_bytes_persistent = header.message_bytes_persistent();
   letter.consumers = header.consumers();
   letter.messages_synced = header.messages_synced();
   letter.idle_ms = header.idle_ms();

@@ -472,18 +472,24 @@ void QueueProcess::on_purge(const Purge& letter) {
 }
 
 QueueStats QueueProcess::stats() const {
-  return {.messages_ready = state_.ready(),
-          .messages_unacknowledged = unacked_.count(),
-          .message_bytes_ready = state_.ready_bytes(),
-          .message_bytes_unacknowledged = unacked_.bytes(),
-          .counts = counts_,
-          .rates = rates_.per_second(now_ms(), rated()),
-          .consumers = consumers_.count(),
-          .idle_ms = rates_.idle_ms(now_ms()),
-          .messages_synced = ring_ == nullptr ? 0 : ring_->synced_messages(),
-          .messages_under_way = ring_ == nullptr ? 0 : ring_->messages_under_way(),
-          .messages_paged_out = state_.paged(),
-          .head_timestamp = head_timestamp()};
+  // The store also has dead letters on their way, which are the queue's messages no more.
+  const auto stored = store_ == nullptr ? store::PersistentAmount() : store_->persistent();
+  return {
+      .messages_ready = state_.ready(),
+      .messages_unacknowledged = unacked_.count(),
+      .message_bytes_ready = state_.ready_bytes(),
+      .message_bytes_unacknowledged = unacked_.bytes(),
+      .messages_persistent =
+          std::min<std::uint64_t>(stored.messages, state_.ready() + unacked_.count()),
+      .message_bytes_persistent = std::min(stored.bytes, state_.ready_bytes() + unacked_.bytes()),
+      .counts = counts_,
+      .rates = rates_.per_second(now_ms(), rated()),
+      .consumers = consumers_.count(),
+      .idle_ms = rates_.idle_ms(now_ms()),
+      .messages_synced = ring_ == nullptr ? 0 : ring_->synced_messages(),
+      .messages_under_way = ring_ == nullptr ? 0 : ring_->messages_under_way(),
+      .messages_paged_out = state_.paged(),
+      .head_timestamp = head_timestamp()};
 }
 
 std::uint64_t QueueProcess::head_timestamp() const {
@@ -533,6 +539,8 @@ void QueueProcess::on_inspect(const Inspect& letter) {
     reply->messages_unacknowledged = now.messages_unacknowledged;
     reply->message_bytes_ready = now.message_bytes_ready;
     reply->message_bytes_unacknowledged = now.message_bytes_unacknowledged;
+    reply->messages_persistent = now.messages_persistent;
+    reply->message_bytes_persistent = now.message_bytes_persistent;
     reply->consumers = now.consumers;
     reply->counts = now.counts;
     reply->rates = now.rates;

@@ -54,6 +54,8 @@ struct QueueStats {
   std::uint64_t messages_unacknowledged = 0;
   std::uint64_t message_bytes_ready = 0;
   std::uint64_t message_bytes_unacknowledged = 0;
+  std::uint64_t messages_persistent = 0;  // ready or not; none where the queue is not durable
+  std::uint64_t message_bytes_persistent = 0;
   QueueCounts counts;
   QueueRates rates{};
   std::uint32_t consumers = 0;

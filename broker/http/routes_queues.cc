@@ -54,12 +54,12 @@ void put_bytes(Json& json, const queue::QueueStats& stats) {
   json["message_bytes_ready"] = stats.message_bytes_ready;
   json["message_bytes_unacknowledged"] = stats.message_bytes_unacknowledged;
   json["message_bytes_ram"] = bytes_in_memory(stats) + stats.message_bytes_unacknowledged;
-  json["message_bytes_persistent"] = 0;
+  json["message_bytes_persistent"] = stats.message_bytes_persistent;
   json["message_bytes_paged_out"] = stats.message_bytes_ready - bytes_in_memory(stats);
   json["messages_ram"] = ready_in_memory(stats) + stats.messages_unacknowledged;
   json["messages_ready_ram"] = ready_in_memory(stats);
   json["messages_unacknowledged_ram"] = stats.messages_unacknowledged;
-  json["messages_persistent"] = 0;
+  json["messages_persistent"] = stats.messages_persistent;
   json["messages_paged_out"] = stats.messages_paged_out;
 }
 

@@ -67,6 +67,17 @@ void QueueStore::publish(Position position, const Message& message, Terms terms,
     open_record_ = true;
   }
   shared_.journal().add(position, message, expires_wall(terms), delivered);
+  above_assigned_.add(message.body_size());
+}
+
+PersistentAmount QueueStore::persistent() const {
+  if (!durable_) return {};
+  PersistentAmount all = above_assigned_;
+  segments_.for_each([&all](const Segment& segment) {
+    all.messages += segment.state.live;
+    all.bytes += segment.state.live_bytes;
+  });
+  return all;
 }
 
 void QueueStore::end_publish() {
@@ -114,8 +125,12 @@ void QueueStore::write_tables() {
 }
 
 bool QueueStore::removed(Position position, const MessageFacts& facts) {
-  if (durable_ && facts.persistent) add_range(removing_, position);
-  return number_of(position) <= assigned_ && segments_.removed(position, facts);
+  const bool assigned = number_of(position) <= assigned_;
+  if (durable_ && facts.persistent) {
+    add_range(removing_, position);
+    if (!assigned) above_assigned_.remove(facts.body_size);
+  }
+  return assigned && segments_.removed(position, facts);
 }
 
 void QueueStore::purged(std::uint64_t number, std::size_t lanes, std::vector<CountedMessage> kept) {
@@ -124,7 +139,11 @@ void QueueStore::purged(std::uint64_t number, std::size_t lanes, std::vector<Cou
   cursors_.clear();
   std::map<std::uint8_t, std::vector<std::uint64_t>> by_lane;
   for (std::size_t lane = 0; lane < lanes; ++lane) by_lane[static_cast<std::uint8_t>(lane)];
+  above_assigned_ = {};
   for (const CountedMessage& one : kept) {
+    if (one.facts.persistent && number_of(one.position) > assigned_) {
+      above_assigned_.add(one.facts.body_size);
+    }
     by_lane[lane_of(one.position)].push_back(number_of(one.position));
   }
   for (auto& [lane, numbers] : by_lane) {

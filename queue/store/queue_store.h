@@ -20,6 +20,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/runtime/check.h"
 #include "broker/runtime/status.h"
 #include "cluster/metadata/records.h"
 #include "queue/entry.h"
@@ -62,6 +63,22 @@ inline MessageFacts facts_of(const Message& message, Terms terms) {
   return {message.body_size(), message.traits().persistent, terms.expires()};
 }
 
+// So many persistent messages, and the octets of their bodies.
+struct PersistentAmount {
+  std::uint64_t messages = 0;
+  std::uint64_t bytes = 0;
+
+  void add(std::uint64_t body_size) {
+    ++messages;
+    bytes += body_size;
+  }
+  void remove(std::uint64_t body_size) {
+    RT_DCHECK(messages > 0 && bytes >= body_size, "more persistent messages leave than came");
+    --messages;
+    bytes -= body_size;
+  }
+};
+
 class BacklogReader;
 class ScatteredReader;
 class SegmentWalk;
@@ -83,6 +100,8 @@ class QueueStore final : public JournalUser {
   // It has nothing in segments.
   bool empty() const { return segments_.empty(); }
   const runtime::Status& failure() const { return failure_; }
+  // What a restart would find, dead letters on their way too. Looks at every segment.
+  PersistentAmount persistent() const;
 
   // --- what happens to messages ---
   // publish() for each persistent message, then end_publish() before anything else.
@@ -324,6 +343,7 @@ class QueueStore final : public JournalUser {
   std::map<std::uint8_t, std::uint64_t> delivered_before_;  // by former runs
 
   std::uint64_t assigned_ = 0;  // numbers up to here are in a segment, or on the way
+  PersistentAmount above_assigned_;
   std::uint64_t written_ = 0;
   std::uint64_t covered_ = 0;
   bool writing_ = false;

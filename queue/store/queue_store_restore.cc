@@ -257,6 +257,7 @@ void QueueStore::end_restore(const Status& damage) {
       restored.next = std::max(restored.next, number_of(one.position) + 1);
       if (number_of(one.position) <= covered_) continue;
       one.delivered = one.delivered || was_delivered(one.position);
+      above_assigned_.add(one.message->body_size());
       restored.messages.push_back(std::move(one));
     }
     restored.outbox = std::move(restoring->journaled.outbox);

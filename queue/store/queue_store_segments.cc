@@ -113,6 +113,9 @@ void QueueStore::encode(const std::vector<StoredMessage>& messages) {
                     {one.message->body_size(), one.message->traits().persistent,
                      one.expires_at_ms != kNoExpiration},
                     out.bytes.size() - before);
+    if (durable_ && one.message->traits().persistent) {
+      above_assigned_.remove(one.message->body_size());
+    }
   }
   for (auto& [lane, out] : lanes) send(out);
   if (--writes_under_way_ == 0) write_done(failure_);

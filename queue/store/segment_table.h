@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "queue/store/index_format.h"
@@ -130,6 +131,10 @@ class SegmentTable {
   template <typename Visit>
   void for_each(Visit&& visit) {
     for (auto& [number, segment] : by_number_) visit(*segment);
+  }
+  template <typename Visit>
+  void for_each(Visit&& visit) const {
+    for (const auto& [number, segment] : by_number_) visit(std::as_const(*segment));
   }
 
  private:

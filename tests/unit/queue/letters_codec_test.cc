@@ -371,6 +371,8 @@ void fill(Chance& chance, Inspected& letter) {
   letter.messages_unacknowledged = chance.number();
   letter.message_bytes_ready = chance.number();
   letter.message_bytes_unacknowledged = chance.number();
+  letter.messages_persistent = chance.number();
+  letter.message_bytes_persistent = chance.number();
   letter.consumers = chance.number32();
   for (std::uint64_t& count : letter.counts.all) count = chance.number();
   for (float& rate : letter.rates) rate = static_cast<float>(chance.number32());
@@ -386,6 +388,8 @@ void check(const Inspected& got, const Inspected& sent) {
   CHECK(got.messages_unacknowledged == sent.messages_unacknowledged);
   CHECK(got.message_bytes_ready == sent.message_bytes_ready);
   CHECK(got.message_bytes_unacknowledged == sent.message_bytes_unacknowledged);
+  CHECK(got.messages_persistent == sent.messages_persistent);
+  CHECK(got.message_bytes_persistent == sent.message_bytes_persistent);
   CHECK(got.consumers == sent.consumers);
   CHECK(got.counts == sent.counts);
   CHECK(got.rates == sent.rates);
