@@ -21,7 +21,8 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 from cluster import Wrong, arguments_of, run_cases, wait  # noqa: E402
 from command_steps import file_of, write_json  # noqa: E402
-from operating import started  # noqa: E402
+from mirrored import declare  # noqa: E402
+from operating import MANUAL, SLAVES, started  # noqa: E402
 from record_commands import Rabbits  # noqa: E402
 
 NODES = (1, 2, 3)
@@ -154,6 +155,72 @@ def a_drained_node_is_not_ready_and_takes_no_queue(arguments):
             api(1, '/queues/%2F/q', 'PUT', {'node': node}, 400)
 
 
+def persistent_messages_are_counted_wherever_they_are(arguments):
+    with started(arguments) as cluster:
+        def expect(persistent, transient):
+            cluster.await_rows(
+                3, ('name', 'messages', 'messages_persistent', 'message_bytes_persistent'),
+                {'q': [str(persistent + transient), str(persistent), str(100 * persistent)]})
+        declare(cluster, 1, 'q')
+        for _ in range(2):  # more than stays in memory
+            cluster.backlog(1, 'q', 20000, 100, '--persistent')
+            cluster.backlog(1, 'q', 15000, 30)
+        expect(40000, 30000)
+        with cluster.connect(2) as connection:
+            channel = connection.channel()
+            channel.basic_get('q', auto_ack=True)
+            channel.basic_get('q')
+            expect(39999, 30000)
+        cluster.backlog(1, 'q', 3, 100, '--persistent')
+        cluster.await_rows(3, SLAVES, {'q': [cluster.names(2, 3), 'running']})
+        cluster.kill(1)
+        expect(40002, 30000)
+        for number in (2, 3):
+            cluster.kill(number)
+        for number in NODES:
+            cluster.start(number)
+        cluster.await_ready()
+        expect(40002, 0)
+        cluster.await_one()
+        with cluster.connect(2) as connection:
+            channel = connection.channel()
+            held = channel.basic_get('q')[0]
+            channel.queue_purge('q')
+            expect(1, 0)
+            channel.basic_ack(held.delivery_tag)
+            expect(0, 0)
+
+
+def a_sync_that_is_cancelled_stops_and_can_be_begun_again(arguments):
+    count, policy = 300000, {'pattern': '', 'definition': json.loads(MANUAL)}
+    with started(arguments) as cluster:
+        api = api_of(cluster)
+
+        def queue():
+            return api(1, '/queues/%2F/q')
+
+        def cancelled_midway():
+            api(1, '/policies/%2F/ha', 'PUT', policy, 201)
+            await_answer(cluster, lambda: queue()['slave_nodes'], ['N2', 'N3'])
+            for action in ('sync', 'cancel_sync'):
+                api(1, '/queues/%2F/q/actions', 'POST', {'action': action}, 204)
+            await_answer(cluster, lambda: queue()['state'], 'running')
+            if not queue()['synchronised_slave_nodes']:
+                return True
+            api(1, '/policies/%2F/ha', 'DELETE', status=204)  # the sync was quicker than we
+            await_answer(cluster, lambda: queue()['slave_nodes'], [])
+            return False
+        declare(cluster, 1, 'q', {})
+        cluster.backlog(1, 'q', count, 100, '--persistent')
+        if not any(cancelled_midway() for _ in range(5)):
+            raise Wrong('every sync has gone on to its end')
+        cluster.backlog(2, 'q', 5, 100, '--persistent')
+        cluster.ctl(2, 'sync_queue', 'q')
+        cluster.kill(1)
+        cluster.await_rows(3, ('name', 'messages', 'messages_persistent'),
+                           {'q': [str(count + 5)] * 2})
+
+
 def record(programs):
     with Rabbits(programs) as rabbits:
         api = Api({one: ('127.0.0.1', rabbits.ports[one][2]) for one in NODES},
@@ -164,7 +231,9 @@ def record(programs):
 
 
 CASES = [every_node_answers_as_rabbitmq, a_queue_has_samples_once_it_was_asked_for_them,
-         a_drained_node_is_not_ready_and_takes_no_queue]
+         a_drained_node_is_not_ready_and_takes_no_queue,
+         persistent_messages_are_counted_wherever_they_are,
+         a_sync_that_is_cancelled_stops_and_can_be_begun_again]
 
 if __name__ == '__main__':
     if len(sys.argv) == 3 and sys.argv[1] == '--record':

@@ -48,6 +48,16 @@ class Operated(Cluster):
             raise Wrong('%s has ended with %d: %s' % (' '.join(words), done.returncode, text))
         return text
 
+    def backlog(self, number, queue, count, size, *words):
+        """So many more messages of that size, confirmed; `words` are for ringtail-perf."""
+        done = subprocess.run(
+            [os.path.join(os.path.dirname(self.binary), 'ringtail-perf'), '--uri',
+             '%s:%d' % (self.addresses[number], self.port), '--existing', '--queue', queue,
+             '--consumers', '0', '--confirm', '1000', '--count', str(count), '--size', str(size),
+             *words], capture_output=True, text=True, timeout=60 * self.slow, check=False)
+        if done.returncode != 0:
+            raise Wrong('ringtail-perf has failed: ' + done.stdout + done.stderr)
+
     def rows(self, number, *columns):
         """By the first column; as node `number` lists them."""
         lines = self.ctl(number, 'list_queues', *columns).splitlines()

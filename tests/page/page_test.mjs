@@ -145,6 +145,21 @@ await test('copies that wait are synchronised, and one of them is made the maste
   await row.getByRole('cell', { name: 'master', exact: true }).waitFor();
 });
 
+await test('a sync that is under way can be stopped', async () => {
+  // A real one is over before anybody can click.
+  const queue = JSON.parse(await ask('GET', 'queues/%2F/worker.000'));
+  const path = (url) => url.pathname === '/api/queues/%2F/worker.000';
+  const json = { ...queue, state: 'syncing', synchronised_slave_nodes: [], sync_messages: 0 };
+  await page.route(path, (route) => route.fulfill({ json }));
+  const [request] = await Promise.all([
+    page.waitForRequest(/worker\.000\/actions$/),
+    page.getByRole('button', { name: 'Stop synchronising' }).click(),
+  ]);
+  assert.deepEqual(request.postDataJSON(), { action: 'cancel_sync' });
+  await page.getByText('Synchronising has stopped.').waitFor();
+  await page.unroute(path);
+});
+
 await test('definitions go up and down unchanged, and what is left out is said', async () => {
   const exact = '"large":9007199254740993';
   const exchange = (name, type) =>
