@@ -431,7 +431,7 @@ TEST_CASE("a file: loopback users") {
 TEST_CASE("a file: known keys without effect are warned about") {
   for (const char* key : {"ssl_options.honor_ecc_order",
                           "management_agent.disable_metrics_collector",
-                          "prometheus.path",
+                          "prometheus.tcp.idle_timeout",
                           "cluster_formation.randomized_startup_delay_range.min",
                           "cluster_partition_handling.pause_if_all_down.nodes.1",
                           "cluster_keepalive_interval",
