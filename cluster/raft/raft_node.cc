@@ -47,7 +47,8 @@ RaftNode::RaftNode(runtime::Env& env, RaftMachine& machine, Transport& transport
 
 RaftNode::~RaftNode() {
   if (!started_ || ended_) return;
-  failed_ = true;  // nobody is told anything any more
+  failed_ = true;                      // nobody is told anything any more
+  callbacks_.turn_end_wanted = [] {};  // for the change or transfer that libraft cancels
   io_.abandon();
   closed_ = nullptr;
   if (closing_) {

@@ -72,6 +72,7 @@ class RaftNode {
   // All four outlive it.
   RaftNode(runtime::Env& env, RaftMachine& machine, Transport& transport, RaftNodeOptions options,
            Callbacks callbacks);
+  // Without close(), what is under way is dropped and nobody is called.
   ~RaftNode();
   RaftNode(const RaftNode&) = delete;
   RaftNode& operator=(const RaftNode&) = delete;
@@ -191,7 +192,7 @@ class RaftNode {
   runtime::Env& env_;
   RaftMachine& machine_;
   const RaftNodeOptions options_;
-  const Callbacks callbacks_;
+  Callbacks callbacks_;
   struct ::raft raft_ {};
   struct ::raft_fsm fsm_ {};
   RaftLogStore store_;

@@ -467,4 +467,29 @@ TEST_CASE("raft: a node that is closed with everything under way frees all of it
   CHECK(outcomes == std::vector<Proposed>(5, Proposed::kLost));
 }
 
+TEST_CASE("raft: a node that is destroyed with something under way calls nobody") {
+  runtime::SimWorld world(15);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3)});
+  Puppet puppet(host);
+  puppet.win(2, {2});
+  REQUIRE(puppet.settle());
+  puppet.say_result(2, 2, 0, 2);
+  REQUIRE(puppet.node->leads());
+  bool told = false;
+  const auto done = [&told](const auto&...) { told = true; };
+  puppet.env.enter([&] {
+    SUBCASE("a proposal") { puppet.node->propose({"a"}, done); }
+    SUBCASE("a new server") { puppet.node->set_server({{4}, "node4", Role::kVoter}, done); }
+    SUBCASE("a removal") { puppet.node->remove_server({3}, done); }
+    SUBCASE("a transfer") { puppet.node->transfer_leadership({2}, done); }
+  });
+  puppet.sent.clear();
+  host.drive().kill_processes();
+  puppet.node.reset();
+  CHECK_FALSE(told);
+  CHECK_FALSE(puppet.wants_turn_end());
+  CHECK(puppet.sent.empty());
+}
+
 }  // namespace raft_faults_test

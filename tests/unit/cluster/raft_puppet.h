@@ -160,6 +160,7 @@ class Puppet final : public Transport {
     return found;
   }
   runtime::NodeId last_to() const { return last_->to; }
+  bool wants_turn_end() const { return turn_end_; }
   bool settle() { return host_.world().run_until_idle(); }
 
   // This node becomes the leader of `term` by the votes of these, before its barrier is stored.
