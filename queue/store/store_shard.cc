@@ -22,6 +22,7 @@ StoreShard::StoreShard(runtime::Shard& shard, std::string data_dir, StoreOptions
     : shard_(shard),
       data_dir_(std::move(data_dir)),
       options_(options),
+      time_(shard.env().clock()),
       journal_(shard, data_dir_ + "/journal", options.journal) {}
 
 std::string StoreShard::directory_of(std::string_view vhost, std::string_view name,
@@ -29,28 +30,6 @@ std::string StoreShard::directory_of(std::string_view vhost, std::string_view na
   const auto directory = directory_name(vhost, name);
   RT_CHECK(directory.ok(), "a queue that no directory can be named for");
   return (durable ? queues() : paged()) + "/" + directory.value();
-}
-
-namespace {
-
-// Not the turn's: what is read from the wall clock a moment later has to fit.
-std::uint64_t exact_ms(const runtime::Clock& clock) { return clock.monotonic_ns() / 1'000'000; }
-
-}  // namespace
-
-std::uint64_t StoreShard::wall_of(std::uint64_t monotonic_ms) const {
-  runtime::Clock& clock = shard_.env().clock();
-  const std::uint64_t now = exact_ms(clock);
-  const std::uint64_t wall = clock.wall_ms();
-  return monotonic_ms >= now ? wall + (monotonic_ms - now)
-                             : wall - std::min(wall, now - monotonic_ms);
-}
-
-std::uint64_t StoreShard::monotonic_of(std::uint64_t wall_ms) const {
-  runtime::Clock& clock = shard_.env().clock();
-  const std::uint64_t now = exact_ms(clock);
-  const std::uint64_t wall = clock.wall_ms();
-  return wall_ms >= wall ? now + (wall_ms - wall) : now - std::min(now, wall - wall_ms);
 }
 
 bool StoreShard::take_light(std::size_t before, std::size_t octets) {

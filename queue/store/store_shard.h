@@ -13,6 +13,7 @@
 
 #include "broker/runtime/disk_calls.h"
 #include "broker/runtime/shard.h"
+#include "broker/runtime/wall_time.h"
 #include "queue/store/index_format.h"
 #include "queue/store/journal.h"
 
@@ -73,8 +74,8 @@ class StoreShard {
   std::string paged() const { return data_dir_ + "/paged"; }
 
   // Milliseconds since 1970 for a time of the shard's clock, and back.
-  std::uint64_t wall_of(std::uint64_t monotonic_ms) const;
-  std::uint64_t monotonic_of(std::uint64_t wall_ms) const;
+  std::uint64_t wall_of(std::uint64_t monotonic_ms) const { return time_.wall_of(monotonic_ms); }
+  std::uint64_t monotonic_of(std::uint64_t wall_ms) const { return time_.monotonic_of(wall_ms); }
 
   // Memory is so full that messages which need not be there leave it.
   bool memory_is_short() const { return memory_is_short_; }
@@ -125,6 +126,7 @@ class StoreShard {
   runtime::Shard& shard_;
   const std::string data_dir_;
   const StoreOptions options_;
+  runtime::WallTime time_;
   runtime::DiskCalls calls_;
   Journal journal_;
   bool memory_is_short_ = false;

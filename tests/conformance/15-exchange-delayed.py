@@ -385,6 +385,21 @@ def what_waits_outlives_the_node():
                       {'headers': {'x-delay': -1000}, 'delivery_mode': 1}, 'properties')
 
 
+@case(only=HAVE)
+def equal_delays_keep_their_order_over_a_restart():
+    with Lasting() as kept:
+        conn = kept.connect()
+        conn.rpc(1, 'exchange.declare', exchange='later', type='x-delayed-message',
+                 durable=True, arguments={'x-delayed-type': 'fanout'})
+        conn.bind(1, durable(conn, 1, 'q'), 'later')
+        publish_all(conn, 1, [('later', 'key', '%d' % n, delay(2000, delivery_mode=2))
+                              for n in range(10000)])
+        conn = kept.again(kill=True)
+        conn.consume(1, 'q', no_ack=True)
+        for n in range(10000):
+            conn.deliver(1, '%d' % n)
+
+
 # --- delays of different lengths ---
 
 @case
