@@ -42,7 +42,8 @@ def connections_that_end_in_any_state_leave_nothing():
         (1, 'basic.consume', {'no_ack': True}),
         (1, 'basic.publish', {'routing_key': 'nowhere', 'mandatory': True})))
     script += content(1, b'x' * 500) + frame(METHOD, 0, encode_method('connection.close'))
-    with start('--log-level', 'none') as node:
+    with start() as node:
+        assert node.management_url(), 'not ready'  # its other listeners open behind that of AMQP
         witness = connect(port=node.port)
         connect(port=node.port).close()  # what is made once is made
         before = descriptors(node)

@@ -198,7 +198,7 @@ def damage_of_a_segment_is_that_of_its_queue_alone():
             durable(conn, 1, queue)
             publish(conn, 1, queue, ['body %d' % number for number in range(300)])
         kept.again()
-        wait_for('no segment comes', lambda: kept.segments('bad') and kept.segments('good'))
+        kept.await_index('bad', 'good')
         kept.stop()
         segment = kept.segments('bad')[0]
         with open(segment, 'r+b') as file:

@@ -79,10 +79,7 @@ def damage_is_found_and_the_rest_exported():
         durable(conn, 1, 'work')
         publish(conn, 1, 'work', ['body %d' % number for number in range(300)])
         kept.again()
-        deadline = time.monotonic() + DEADLINE
-        while not kept.segments('work'):
-            assert time.monotonic() < deadline, 'no segment comes'
-            select.select([], [], [], 0.01)
+        kept.await_index('work')
         kept.stop()
         segment = kept.segments('work')[0]
         with open(segment, 'r+b') as file:

@@ -1,11 +1,13 @@
 """A node whose descriptors run out: connections wait, messages are kept."""
 import resource
+import subprocess
 
 from raw import *
 from lasting import *
 
 HAVE = 'ringtail' if BINARY else 'no program'
 SIZE = 100000
+UBSAN = BINARY and b'libubsan' in subprocess.check_output(['ldd', BINARY])
 
 
 def taken(node):
@@ -13,6 +15,7 @@ def taken(node):
 
 
 def limit(node, descriptors):
+    assert node.management_url(), 'not ready'  # its other listeners open behind that of AMQP
     most = resource.prlimit(node.pid, resource.RLIMIT_NOFILE)[1]
     resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (min(descriptors, most), most))
 
@@ -48,7 +51,7 @@ def connections_leave_a_part_for_files():
         equal(kept.connect().passive(1, 'work'), (300, 0), 'counts for who comes then')
 
 
-@case(only=HAVE)
+@case(only=HAVE, lacks='UBSan needs a descriptor to check a type' if UBSAN else '')
 def a_queue_waits_for_a_descriptor_and_goes_on():
     with Lasting() as kept:
         conn = kept.connect()

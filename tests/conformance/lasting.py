@@ -60,6 +60,11 @@ class Lasting:
         names = sorted(os.listdir(path)) if os.path.isdir(path) else []
         return [path + '/' + name for name in names if name.endswith('.seg')]
 
+    def await_index(self, *queues):
+        """Until their first segments count: a start reads none that an index does not name."""
+        wait_for('no index comes', lambda: all(
+            os.path.exists(self.queue_path(queue) + '/index') for queue in queues))
+
     def __enter__(self):
         try:
             self.start()
