@@ -11,7 +11,7 @@
 
 namespace ringtail::cluster::raft {
 
-// Owned by a RaftIo. The store and the transport outlive it.
+// Owned by a RaftEngine. The store and the transport outlive it.
 class BallotGate final : public Transport {
  public:
   BallotGate(RaftLogStore& store, Transport& transport) : store_(store), transport_(transport) {

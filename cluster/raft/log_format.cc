@@ -151,7 +151,7 @@ Status visit_entry(std::string_view& rest, const LogVisitor& visitor) {
   if (rest.size() < kEntryHeaderSize) return cut_off();
   const auto kind = get<std::uint8_t>(rest, 17);
   const auto size = get<std::uint32_t>(rest, 18);
-  if (kind < RAFT_COMMAND || kind > RAFT_CHANGE) {
+  if (!is_entry_kind(kind)) {
     return {Code::kCorrupt, fmt::format("entry kind {} is unknown", kind)};
   }
   if (rest.size() - kEntryHeaderSize < size) return cut_off();

@@ -32,8 +32,7 @@ RaftLogStore::RaftLogStore(runtime::Env& env, std::string directory, LogStoreOpt
       directory_(std::move(directory)),
       options_(options),
       lost_(std::move(lost)) {
-  RT_CHECK(options_.trailing >= 1,
-           "libraft takes a snapshot without trailing for an installed one");
+  RT_CHECK(options_.trailing >= 1, "the last entry of a snapshot must stay in the log");
   hurry_timer_ = env_.timers().make([this] { hurry(); });
   ballot_timer_ = env_.timers().make([this] { write_ballot(); });
   write_.done = [this](const Status& status) { begun_ ? name_log(status) : written(status); };

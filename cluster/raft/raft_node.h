@@ -1,14 +1,12 @@
-// This node's part in Raft: owner of libraft, of its files and of the guard in front of it.
+// This node's part in Raft: its files, its proposals and the state machine, around a RaftEngine.
 //
 // Lifecycle: open(), then on a new cluster's first node bootstrap(), start(), ... close(), and when
 // that is done, destruction in a later turn. Destroyed without close() it frees its memory and
 // tells nobody, as the end of a process would. On the control shard; nothing of it blocks but the
 // write of a term or a vote.
 //
-// What it adds to libraft 0.15 (docs/decisions/0011-libraft-0.15.md): who wins an election appends
-// a barrier at once, and leads for those above, and changes the membership, only when that has
-// committed; the commit index reaches the followers at once; a leader that is seen dead is followed
-// without waiting for the election timeout.
+// The winner of an election counts as the leader only once its barrier entry has committed. A
+// leader that is seen dead is replaced without waiting for the election timeout.
 #pragma once
 
 #include <deque>
@@ -19,7 +17,8 @@
 #include <vector>
 
 #include "broker/runtime/env.h"
-#include "cluster/raft/raft_io.h"
+#include "cluster/raft/membership_changer.h"
+#include "cluster/raft/raft_engine.h"
 #include "cluster/raft/raft_machine.h"
 
 namespace ringtail::cluster::raft {
@@ -75,8 +74,6 @@ class RaftNode {
   // All four outlive it.
   RaftNode(runtime::Env& env, RaftMachine& machine, Transport& transport, RaftNodeOptions options,
            Callbacks callbacks);
-  // Without close(), what is under way is dropped and nobody is called.
-  ~RaftNode();
   RaftNode(const RaftNode&) = delete;
   RaftNode& operator=(const RaftNode&) = delete;
 
@@ -98,9 +95,9 @@ class RaftNode {
   // so takes part in no earlier one.
   runtime::Status skip_to_term(Term term);
   // It votes for no log that ends before `floor`, its own included.
-  void set_election_floor(LogEnd floor) { io_.set_election_floor(floor); }
+  void set_election_floor(LogEnd floor) { engine_.set_election_floor(floor); }
   // Once started.
-  LogEnd log_end() const { return io_.log_end(); }
+  LogEnd log_end() const { return engine_.log().end(); }
   // Restores the machine from the last snapshot. A node that is the only voter leads soon after;
   // one without configuration waits to be added by a leader.
   runtime::Status start();
@@ -125,7 +122,8 @@ class RaftNode {
   void set_server(Server server, Done done);
   // As above. A leader does not remove itself: kInvalid, transfer_leadership() first.
   void remove_server(runtime::NodeId id, Done done);
-  // To a voter, or to one of libraft's choice (0). ok: it leads. No proposals are taken meanwhile.
+  // To a voter, or to the one that is furthest ahead (0). ok: it leads. No proposals are taken
+  // meanwhile.
   void transfer_leadership(runtime::NodeId to, Done done);
 
   // The node that leads is seen dead by this one. `rank`: the place of this node among the
@@ -134,18 +132,16 @@ class RaftNode {
 
   runtime::NodeId leader() const { return leader_; }
   bool leads() const { return leader_ == options_.id; }
-  Term term() const { return raft_.current_term; }
-  Index commit_index() const { return raft_.commit_index; }
-  Index last_applied() const { return raft_.last_applied; }
+  Term term() const { return engine_.term(); }
+  Index commit_index() const { return engine_.commit_index(); }
+  Index last_applied() const { return applied_; }
   // As of the last entry in the log, committed or not; none when it is closed.
-  Configuration members() const {
-    return ended_ ? Configuration{} : configuration_of(raft_.configuration);
-  }
+  Configuration members() const { return ended_ ? Configuration{} : engine_.log().configuration(); }
   // Of the log in memory and on the disk, for checks and statistics.
   std::size_t log_files() const { return store_.log_files(); }
   std::uint64_t log_bytes() const { return store_.log_bytes(); }
-  std::uint64_t dropped_messages() const { return io_.dropped(); }
-  const struct ::raft& library() const { return raft_; }
+  std::uint64_t dropped_messages() const { return engine_.dropped(); }
+  const RaftEngine& engine() const { return engine_; }
 
  private:
   struct Batch {
@@ -153,82 +149,56 @@ class RaftNode {
     std::size_t bytes = 0;
     ProposedDone done;
     Index last = 0;
-    Term term = 0;
     bool transient = false;
   };
-  struct Change {
-    Server server;
-    bool remove = false;
-    bool due = true;  // its next step
-    Done done;
-  };
 
-  void fill_machine();
   runtime::Status begin_own_term();
-  void library_closed();
+  void store_closed(const std::function<void()>& done);
   void opened(runtime::Result<LoadedLog> loaded, std::function<void(runtime::Result<bool>)> done);
-  int applying(std::string_view payload);
-  int restoring(struct ::raft_buffer& bytes);
-  int begin_snapshot();
-  void make_snapshot(std::function<void()> done);
-  void give_snapshot(struct ::raft_buffer** pieces, unsigned* count);
+  void apply_committed();
+  void installed(Index index, std::string_view payload);
   bool snapshot_due() const;
 
-  void called();
+  void engine_changed();
   void fail(const runtime::Status& why);
+  void stop();
   void notice_end_of_leadership();
-  void begin_leadership();
   void notice_leader();
-  void settle(Index index, Term term);
+  void settle(Index index);
   void finish(Batch batch, Proposed outcome);
+  void abort_proposals();
   void run_finished();
   void submit_proposals();
   void submit(std::size_t batches);
-  void push_commit();
+  void change_membership(const std::function<runtime::Status(const Done&)>& begin,
+                         const Done& done);
   void want_turn_end();
-  void tick();
   void hurry_election();
   void retry_split_vote();
+  bool running() const { return started_ && !failed_ && !closing_; }
 
-  // raft_membership.cc
-  void begin_change(Change change);
-  void change_step();
-  int next_change_call();
-  void change_called(int status);
-  void end_change(const runtime::Status& status);
-  void transferred();
-  bool only_voter(runtime::NodeId id) const;
-  const struct raft_server* server(runtime::NodeId id) const;
-
-  runtime::Env& env_;
   RaftMachine& machine_;
   const RaftNodeOptions options_;
   Callbacks callbacks_;
-  struct ::raft raft_ {};
-  struct ::raft_fsm fsm_ {};
   RaftLogStore store_;
-  RaftIo io_;
+  RaftEngine engine_;
+  MembershipChanger changer_;
   LoadedLog loaded_;
   std::unique_ptr<runtime::Timer> timer_;
   std::unique_ptr<runtime::Timer> hurry_timer_;
   std::unique_ptr<runtime::Timer> split_vote_timer_;
   int split_vote_retries_left_ = 0;
-  runtime::Status unreadable_snapshot_;
   bool bootstrapped_ = false;  // in this life
   bool started_ = false;
   bool failed_ = false;
   bool closing_ = false;
-  bool ended_ = false;  // libraft's memory is freed
-  std::function<void()> closed_;
+  bool ended_ = false;  // its files are closed
 
   runtime::NodeId leader_;
   Term leader_term_ = 0;
-  Term leading_ = 0;        // the term in which this node won; 0: it does not lead
-  Term barrier_asked_ = 0;  // the term of our last barrier
-  Term barrier_committed_ = 0;
-  struct ::raft_barrier barrier_ {};
+  Term leading_ = 0;  // the term in which this node won; 0: it does not lead
+  Index applied_ = 0;
   Index applied_told_ = 0;
-  Index commit_pushed_ = 0;
   runtime::NodeId dead_leader_;
   Term dead_leader_term_ = 0;
   int hurries_left_ = 0;
@@ -236,14 +206,8 @@ class RaftNode {
   std::deque<Batch> waiting_;   // proposed, not yet given to libraft
   std::deque<Batch> proposed_;  // in its log
   std::size_t proposed_bytes_ = 0;
-  std::vector<std::pair<Batch, Proposed>> finished_;
+  std::vector<std::function<void()>> finished_;  // callbacks that run at the end of the turn
 
-  std::optional<Change> change_;
-  struct ::raft_change change_request_ {};
-  struct ::raft_transfer transfer_request_ {};
-  Done transfer_done_;
-
-  runtime::BytesChain snapshot_;  // that libraft writes
   std::uint64_t snapshot_size_ = 0;
   std::uint64_t bytes_since_snapshot_ = 0;
 };

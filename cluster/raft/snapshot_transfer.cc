@@ -10,80 +10,106 @@ namespace ringtail::cluster::raft {
 
 using runtime::NodeId;
 
+namespace {
+
+StoredSnapshot snapshot_of(const SnapshotPart& part, RaftBuffer payload, std::size_t size) {
+  return {part.last_index,
+          part.last_term,
+          part.configuration_index,
+          part.configuration,
+          std::move(payload),
+          size,
+          true};
+}
+
+}  // namespace
+
 // --- sending -------------------------------------------------------------------------------------
 
-raft_io_send* SnapshotSenders::start(NodeId to, std::uint64_t session,
-                                     const raft_install_snapshot& args, raft_io_send* request,
-                                     raft_io_send_cb callback, std::uint64_t now_ms) {
-  request->cb = callback;
-  Sending sending;
-  sending.part = {session,         args.term,
-                  args.last_index, args.last_term,
-                  args.conf_index, encode_configuration(configuration_of(args.conf)),
-                  args.data.len,   0};
-  sending.payload = {static_cast<const char*>(args.data.base), args.data.len};
-  sending.request = request;
-  sending.progress_ms = now_ms;
-  const auto found = sending_.find(to);
-  raft_io_send* const former = found == sending_.end() ? nullptr : found->second.request;
-  Sending& kept = sending_[to] = std::move(sending);
-  send_part(to, kept, now_ms);
-  return former;
+SnapshotSenders::SnapshotSenders(runtime::Env& env, RaftLogStore& store, Transport& transport,
+                                 TransferOptions options,
+                                 std::function<void(const runtime::Status&)> failed)
+    : clock_(env.clock()),
+      store_(store),
+      transport_(transport),
+      options_(options),
+      failed_(std::move(failed)),
+      // Random, so that a receiver does not confuse it with a session from before a restart.
+      last_session_(env.rng().next() >> 1) {}
+
+void SnapshotSenders::start(NodeId to, Term term) {
+  if (sending_.contains(to)) return;
+  term_ = term;
+  waiting_.insert(to);
+  read_next();
 }
 
-void SnapshotSenders::send_part(NodeId to, Sending& sending, std::uint64_t now_ms) {
-  sending.sent_ms = now_ms;
-  const std::string_view part = sending.payload.substr(sending.part.offset, options_.part_bytes);
-  transport_.send(to, encode_part(sending.part), runtime::Bytes::copy(runtime::as_bytes(part)));
+void SnapshotSenders::read_next() {
+  if (waiting_.empty() || store_.getting_snapshot()) return;
+  store_.get_snapshot([this](runtime::Result<StoredSnapshot> read) { read_done(std::move(read)); });
 }
 
-raft_io_send* SnapshotSenders::progressed(NodeId from, const SnapshotProgress& progress,
-                                          std::uint64_t now_ms) {
+void SnapshotSenders::read_done(runtime::Result<StoredSnapshot> read) {
+  if (waiting_.empty()) return;
+  if (!read.ok()) return failed_(read.status());
+  const NodeId to = waiting_.extract(waiting_.begin()).value();
+  Sending& sending = sending_[to];
+  const StoredSnapshot& snapshot = sending.snapshot = std::move(read).value();
+  sending.part = {++last_session_,
+                  term_,
+                  snapshot.index,
+                  snapshot.term,
+                  snapshot.configuration_index,
+                  snapshot.configuration,
+                  snapshot.payload_size,
+                  0};
+  sending.progress_ms = clock_.boot_ms();
+  send_part(to, sending);
+}
+
+void SnapshotSenders::send_part(NodeId to, Sending& sending) {
+  sending.sent_ms = clock_.boot_ms();
+  const auto part = sending.snapshot.text().substr(sending.part.offset, options_.part_bytes);
+  transport_.send(to, encode_message(sending.part).header,
+                  runtime::Bytes::copy(runtime::as_bytes(part)));
+}
+
+void SnapshotSenders::progressed(NodeId from, const SnapshotProgress& progress) {
   const auto found = sending_.find(from);
-  if (found == sending_.end() || found->second.part.session != progress.session) return nullptr;
+  if (found == sending_.end() || found->second.part.session != progress.session) return;
   Sending& sending = found->second;
   if (progress.have >= sending.part.size) {
-    raft_io_send* const request = sending.request;
     sending_.erase(found);
-    return request;
+    return;
   }
   // An answer that was overtaken tells nothing; 0 is one who has to begin again.
   const bool again = progress.have == 0 && sending.part.offset > 0;
-  if (progress.have <= sending.part.offset && !again) return nullptr;
+  if (progress.have <= sending.part.offset && !again) return;
   sending.part.offset = progress.have;
-  sending.progress_ms = now_ms;
-  send_part(from, sending, now_ms);
-  return nullptr;
+  sending.progress_ms = clock_.boot_ms();
+  send_part(from, sending);
 }
 
-std::vector<raft_io_send*> SnapshotSenders::tick(std::uint64_t now_ms) {
-  std::vector<raft_io_send*> given_up;
-  for (auto at = sending_.begin(); at != sending_.end();) {
-    Sending& sending = at->second;
-    if (now_ms - sending.progress_ms >= options_.give_up_ms) {
-      given_up.push_back(sending.request);
-      at = sending_.erase(at);
-      continue;
-    }
-    if (now_ms - sending.sent_ms >= options_.resend_ms) send_part(at->first, sending, now_ms);
-    ++at;
+void SnapshotSenders::tick() {
+  read_next();
+  const std::uint64_t now_ms = clock_.boot_ms();
+  std::erase_if(sending_, [&](const auto& entry) {
+    return now_ms - entry.second.progress_ms >= options_.give_up_ms;
+  });
+  for (auto& [to, sending] : sending_) {
+    if (now_ms - sending.sent_ms >= options_.resend_ms) send_part(to, sending);
   }
-  return given_up;
 }
 
-std::vector<raft_io_send*> SnapshotSenders::stop_all() {
-  std::vector<raft_io_send*> stopped;
-  for (const auto& [to, sending] : sending_) stopped.push_back(sending.request);
+void SnapshotSenders::stop_all() {
+  waiting_.clear();
   sending_.clear();
-  return stopped;
 }
 
 // --- receiving -----------------------------------------------------------------------------------
 
-std::optional<SnapshotGatherer::Outcome> SnapshotGatherer::take(NodeId from,
-                                                                const SnapshotPart& part,
-                                                                std::string_view body,
-                                                                std::uint64_t now_ms) {
+SnapshotGatherer::Outcome SnapshotGatherer::take(NodeId from, const SnapshotPart& part,
+                                                 std::string_view body, std::uint64_t now_ms) {
   if (part.session == done_session_) return Outcome{{part.session, part.size}, std::nullopt};
   if (!gathering_ || from != from_ || part.session != part_.session) {
     // The rest of one that was forgotten: from the start, please.
@@ -102,9 +128,7 @@ std::optional<SnapshotGatherer::Outcome> SnapshotGatherer::take(NodeId from,
   }
   Outcome outcome{{part.session, have_}, std::nullopt};
   if (have_ == part_.size) {
-    const auto configuration = decode_configuration(part_.configuration);
-    if (!configuration.ok()) return std::nullopt;  // the decoder has looked already
-    outcome.whole = install_message(from, part_, configuration.value(), std::move(payload_));
+    outcome.whole = snapshot_of(part_, std::move(payload_), part_.size);
     gathering_ = false;
     done_session_ = part.session;
   }
@@ -113,7 +137,7 @@ std::optional<SnapshotGatherer::Outcome> SnapshotGatherer::take(NodeId from,
 
 SnapshotGatherer::Outcome SnapshotGatherer::pass(const SnapshotPart& part) {
   done_session_ = part.session;
-  return {{part.session, part.size}, std::nullopt};
+  return {{part.session, part.size}, snapshot_of(part, nullptr, 0)};
 }
 
 void SnapshotGatherer::tick(std::uint64_t now_ms) {

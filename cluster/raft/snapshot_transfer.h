@@ -1,14 +1,16 @@
 // Snapshots on their way to another node, in parts, so that no frame of the control link is large:
-// the next part leaves when the last has arrived. State machines without libraft.
+// the next part leaves when the last has arrived.
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
-#include <vector>
+#include <set>
 
+#include "broker/runtime/env.h"
 #include "cluster/raft/raft_codec.h"
-#include "cluster/raft/transport.h"
+#include "cluster/raft/raft_log_store.h"
 
 namespace ringtail::cluster::raft {
 
@@ -21,33 +23,38 @@ struct TransferOptions {
 // The sending side, for all receivers. On the shard of Raft.
 class SnapshotSenders {
  public:
-  SnapshotSenders(Transport& transport, TransferOptions options)
-      : transport_(transport), options_(options) {}
+  // All three references outlive it. `failed`: the snapshot cannot be read.
+  SnapshotSenders(runtime::Env& env, RaftLogStore& store, Transport& transport,
+                  TransferOptions options, std::function<void(const runtime::Status&)> failed);
 
-  // `payload` lives until finished() or stop_all() gives the request back. One that was under way
-  // to the same node ends; the return value is its request.
-  raft_io_send* start(runtime::NodeId to, std::uint64_t session, const raft_install_snapshot& args,
-                      raft_io_send* request, raft_io_send_cb callback, std::uint64_t now_ms);
-  // A receiver told how far it is. The request that is done by it, if one is.
-  raft_io_send* progressed(runtime::NodeId from, const SnapshotProgress& progress,
-                           std::uint64_t now_ms);
-  // Sends again what was lost. Requests that are given up.
-  std::vector<raft_io_send*> tick(std::uint64_t now_ms);
-  std::vector<raft_io_send*> stop_all();
-  bool idle() const { return sending_.empty(); }
+  // Sends the newest snapshot on the disk, unless one is already on its way to that node: libraft
+  // asks again after every heartbeat that the receiver rejects (fault 9 of decision 0025).
+  void start(runtime::NodeId to, Term term);
+  // A receiver told how far it is.
+  void progressed(runtime::NodeId from, const SnapshotProgress& progress);
+  // Sends again what was lost, or gives up.
+  void tick();
+  void stop_all();
 
  private:
   struct Sending {
     SnapshotPart part;  // its offset is what has been acknowledged
-    std::string_view payload;
-    raft_io_send* request = nullptr;
+    StoredSnapshot snapshot;
     std::uint64_t sent_ms = 0;
     std::uint64_t progress_ms = 0;
   };
-  void send_part(runtime::NodeId to, Sending& sending, std::uint64_t now_ms);
+  void read_next();
+  void read_done(runtime::Result<StoredSnapshot> read);
+  void send_part(runtime::NodeId to, Sending& sending);
 
+  runtime::Clock& clock_;
+  RaftLogStore& store_;
   Transport& transport_;
   const TransferOptions options_;
+  std::function<void(const runtime::Status&)> failed_;
+  Term term_ = 0;
+  std::uint64_t last_session_;
+  std::set<runtime::NodeId> waiting_;  // for the snapshot to be read
   std::map<runtime::NodeId, Sending> sending_;
 };
 
@@ -58,12 +65,11 @@ class SnapshotGatherer {
 
   struct Outcome {
     SnapshotProgress answer;
-    std::optional<Incoming> whole;
+    std::optional<StoredSnapshot> whole;
   };
-  // nullopt: no answer is due.
-  std::optional<Outcome> take(runtime::NodeId from, const SnapshotPart& part, std::string_view body,
-                              std::uint64_t now_ms);
-  // Answers as if the whole of it had come; it is not wanted.
+  Outcome take(runtime::NodeId from, const SnapshotPart& part, std::string_view body,
+               std::uint64_t now_ms);
+  // Answers as if the whole of it had come; it is not wanted, and `whole` has no payload.
   Outcome pass(const SnapshotPart& part);
   // Forgets one that does not go on.
   void tick(std::uint64_t now_ms);

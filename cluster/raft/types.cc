@@ -1,9 +1,6 @@
 #include "cluster/raft/types.h"
 
-#include <algorithm>
 #include <set>
-
-#include "broker/runtime/check.h"
 
 namespace ringtail::cluster::raft {
 
@@ -49,7 +46,8 @@ Result<Server> server_at(std::string_view bytes, std::size_t& at) {
   at = end + 1;
   if (at == bytes.size()) return bad("it ends before the role of a server");
   const auto role = static_cast<unsigned char>(bytes[at++]);
-  if (role > RAFT_SPARE) return bad("the role of a server is unknown");
+  if (role > static_cast<unsigned char>(Role::kSpare))
+    return bad("the role of a server is unknown");
   server.role = static_cast<Role>(role);
   return server;
 }
@@ -92,9 +90,7 @@ Result<Configuration> decode_configuration(std::string_view bytes) {
 }
 
 RaftBuffer make_raft_buffer(std::size_t size) {
-  auto* const bytes = static_cast<std::uint8_t*>(raft_malloc(std::max<std::size_t>(size, 8)));
-  RT_CHECK(bytes != nullptr, "no memory for Raft");
-  return RaftBuffer(bytes);
+  return std::make_unique_for_overwrite<std::uint8_t[]>(size);
 }
 
 }  // namespace ringtail::cluster::raft

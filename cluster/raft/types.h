@@ -1,6 +1,4 @@
 // What the parts of cluster/raft say to each other: entries, servers, configurations.
-//
-// libraft (raft.h) stays inside this folder: its names are C's, its memory is raft_malloc()'s.
 #pragma once
 
 #include <cstdint>
@@ -12,20 +10,21 @@
 #include "broker/runtime/ids.h"
 #include "broker/runtime/status.h"
 
-extern "C" {
-#include <raft.h>
-}
-
 namespace ringtail::cluster::raft {
 
 using Term = std::uint64_t;
 using Index = std::uint64_t;  // of an entry; the first one is 1
 
 enum class EntryKind : std::uint8_t {
-  kCommand = RAFT_COMMAND,
-  kBarrier = RAFT_BARRIER,
-  kChange = RAFT_CHANGE,  // its payload is a configuration
+  kCommand = 1,
+  kBarrier = 2,
+  kChange = 3,  // its payload is a configuration
 };
+
+constexpr bool is_entry_kind(std::uint32_t value) {
+  return value >= static_cast<std::uint32_t>(EntryKind::kCommand) &&
+         value <= static_cast<std::uint32_t>(EntryKind::kChange);
+}
 
 // An entry whose bytes belong to somebody else.
 struct EntryView {
@@ -48,9 +47,9 @@ struct LogEnd {
 };
 
 enum class Role : std::uint8_t {
-  kStandby = RAFT_STANDBY,  // gets the log, has no vote
-  kVoter = RAFT_VOTER,
-  kSpare = RAFT_SPARE,  // neither
+  kStandby = 0,  // gets the log, has no vote
+  kVoter = 1,
+  kSpare = 2,  // neither
 };
 
 struct Server {
@@ -70,12 +69,8 @@ std::string encode_configuration(const Configuration& configuration);
 // kInvalid: libraft would read beyond its end, or refuse it. `bytes` may come from anywhere.
 runtime::Result<Configuration> decode_configuration(std::string_view bytes);
 
-// Memory that libraft frees, or takes over.
-struct RaftFree {
-  void operator()(std::uint8_t* bytes) const { raft_free(bytes); }
-};
-using RaftBuffer = std::unique_ptr<std::uint8_t[], RaftFree>;
-RaftBuffer make_raft_buffer(std::size_t size);  // never null; of at least 8 bytes
+using RaftBuffer = std::unique_ptr<std::uint8_t[]>;
+RaftBuffer make_raft_buffer(std::size_t size);  // never null; not initialised
 
 // A snapshot that was read: what it stands for, and its payload.
 struct StoredSnapshot {
@@ -86,6 +81,10 @@ struct StoredSnapshot {
   RaftBuffer payload;
   std::size_t payload_size = 0;
   bool installed = false;  // it came from another node
+
+  std::string_view text() const {
+    return {reinterpret_cast<const char*>(payload.get()), payload_size};
+  }
 };
 
 }  // namespace ringtail::cluster::raft

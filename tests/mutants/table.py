@@ -16,10 +16,15 @@ MIRRORED = 'queue/mirror/mirrored_queue.cc'
 MASTER, PUBLISH = 'queue/mirror/master.cc', 'queue/mirror/master_publish.cc'
 JOIN, HEIRS = 'queue/mirror/joining.cc', 'queue/mirror/candidacy.cc'
 VIEWS = 'cluster/metadata/store_views.cc'
+ENGINE, SENDER = 'cluster/raft/raft_engine.cc', 'cluster/raft/entry_sender.cc'
 
 
 def of(name):
     return (f'-sf=*{name}*',)
+
+
+def fault(number):
+    return (f'-tc=raft fault {number}:*',)
 
 
 RING = ('-tc=a ring keeps*',)
@@ -165,9 +170,49 @@ MUTANTS = [
            '«std::max(times_.down_ms, times_.longest_lease_ms())»', 'times_.lease_ms / 2', CLUSTER,
            of('liveness')),
     # --- the log of the metadata, and who hears of it when ---
-    Mutant('counts-replicas-of-old-terms', '4a.1', 'cluster/raft/raft_io_receive.cc',
-           'result.term != raft_.current_term || «barrier_stored()») {', 'true', CLUSTER,
-           of('raft_faults')),
+    Mutant('leads-before-the-barrier', '4a.1', 'cluster/raft/raft_node.cc',
+           '«engine_.established()» && !handing_over', 'leading_ != 0', CLUSTER, fault(1)),
+    Mutant('old-term-is-acknowledged', 'libraft 2', ENGINE, 'AppendResult{progress_.term, «1», 0}',
+           '0', CLUSTER, fault(2)),
+    Mutant('cut-write-counts', 'libraft 3', ENGINE,
+           'last : appends_) «last = std::min(last, first - 1);»', None, CLUSTER, fault(3)),
+    Mutant('election-timer-restarts', 'libraft 4', ENGINE, 'election_waits_ = «!log_is_stored()»;',
+           'false', CLUSTER, fault(4)),
+    Mutant('covered-entries-pass', 'libraft 5', ENGINE,
+           '«append.previous_index < covered.index») {', 'false', CLUSTER, fault(5)),
+    Mutant('message-not-split', 'libraft 6', ENGINE, '«entries_before_next_change(append)»))',
+           'append.entries.size()', CLUSTER, fault(6)),
+    Mutant('rollback-skips-a-change', 'libraft 6', ENGINE,
+           '«confirm_configuration(append.previous_index);»', None, CLUSTER, fault(6)),
+    Mutant('commit-index-falls', 'libraft 8', ENGINE,
+           '«append.leader_commit = std::min(append.leader_commit, append.last_index());»', None,
+           CLUSTER, fault(8)),
+    Mutant('snapshot-restarts', 'libraft 9', 'cluster/raft/snapshot_transfer.cc',
+           'if («sending_.contains(to)») return;', 'false', CLUSTER, fault(9)),
+    Mutant('standby-does-not-vote', 'libraft 10', ENGINE,
+           'own_vote = «votes_as_non_voter(request)»;', 'false', CLUSTER, fault(10)),
+    Mutant('standby-votes-twice', 'libraft 10', ENGINE,
+           '!request.pre_vote) «keep_ballot(from);»', None, CLUSTER, fault(10)),
+    Mutant('only-voter-keeps-the-term', 'libraft 13', ENGINE,
+           '«log_.is_only_voter(options_.id)» ? campaign()', 'false', CLUSTER, fault(13)),
+    Mutant('only-voter-takes-over', 'libraft 13', ENGINE,
+           'if («log_.is_only_voter(options_.id)» ||', 'false', CLUSTER, fault(13)),
+    Mutant('unstored-change-leaves', 'libraft 14', SENDER, '«follower.sent >= progress_.stored»',
+           'false', CLUSTER, fault(14)),
+    Mutant('silent-leader-remembered', 'libraft 15', ENGINE, '«request.disrupt_leader = true;»',
+           None, CLUSTER, fault(15)),
+    Mutant('refusal-hides-the-term', 'libraft 16', ENGINE,
+           'if («!result.granted») result.term', 'false', CLUSTER, fault(16)),
+    Mutant('regressed-follower-stays', 'libraft 17', ENGINE,
+           'if («reelection_wanted_» && log_is_stored())', 'false', CLUSTER, fault(17)),
+    Mutant('late-rejection-elects', 'libraft 17', ENGINE, '«regressed_since_ms_.erase(from);»',
+           None, CLUSTER, fault(17)),
+    Mutant('follower-hears-votes', 'libraft 18', ENGINE,
+           'if («state() == RaftState::kCandidate») carry_out', 'true', CLUSTER, fault(18)),
+    Mutant('successor-asked-early', 'libraft 19', 'cluster/raft/membership_changer.cc',
+           '«has_whole_log(transfer.to)»', 'true', CLUSTER, fault(19)),
+    Mutant('probe-waits-for-heartbeat', 'libraft 20', 'cluster/raft/raft_library.cc',
+           'raft_set_heartbeat_timeout(raft_.get(), «0»);', '100', CLUSTER, fault(20)),
     Mutant('answered-before-others-know', '4a.12 CL13', 'cluster/metadata/owner.cc',
            'ready = «std::min(applied_here_, applied_everywhere_)»;', 'applied_here_', CLUSTER,
            of('owner_test')),

@@ -257,21 +257,17 @@ bool RaftCluster::await_equal(std::uint64_t limit_ns) {
 std::string RaftCluster::describe() {
   std::string text;
   for (auto& [id, process] : processes_) {
-    const struct ::raft& library = process->node().library();
+    const raft::RaftEngine& engine = process->node().engine();
     text += fmt::format(
         "node {}{}: state {} term {} leader {} last {} stored {} commit {} applied {} "
         "log from {} snapshot {} lost '{}'\n",
-        id.value, process->up() ? "" : " (not up)", library.state, library.current_term,
-        process->node().leader().value, raft_last_index(const_cast<struct ::raft*>(&library)),
-        library.last_stored, library.commit_index, library.last_applied, library.log.offset + 1,
-        library.log.snapshot.last_index, process->lost().text());
-    if (library.state != RAFT_LEADER) continue;
-    for (unsigned i = 0; i < library.configuration.n; ++i) {
-      const struct raft_server& server = library.configuration.servers[i];
-      const struct raft_progress& progress = library.leader_state.progress[i];
-      text += fmt::format("  server {} role {} progress {} next {} match {} snapshot {}\n",
-                          server.id, server.role, progress.state, progress.next_index,
-                          progress.match_index, progress.snapshot_index);
+        id.value, process->up() ? "" : " (not up)", static_cast<int>(engine.state()), engine.term(),
+        process->node().leader().value, engine.log().last_index(), engine.stored_index(),
+        engine.commit_index(), process->node().last_applied(), engine.log().first_index(),
+        engine.log().snapshot_end().index, process->lost().text());
+    for (const raft::Server& server : engine.log().configuration()) {
+      text += fmt::format("  server {} role {} match {}\n", server.id.value,
+                          static_cast<int>(server.role), engine.library().match_index(server.id));
     }
   }
   return text;
@@ -300,7 +296,7 @@ void RaftCluster::applied(NodeId by, raft::Index index, const std::string& paylo
 
 void RaftCluster::check_leaders() {
   for (auto& [id, process] : processes_) {
-    if (!process->up() || process->node().library().state != RAFT_LEADER) continue;
+    if (!process->up() || process->node().engine().state() != raft::RaftState::kLeader) continue;
     const auto [found, added] = leaders_.emplace(process->node().term(), id);
     if (!added && found->second != id) {
       violated("two leaders in term " + std::to_string(process->node().term()));
@@ -311,10 +307,8 @@ void RaftCluster::check_leaders() {
 void RaftCluster::check_bounds() {
   for (auto& [id, process] : processes_) {
     if (!process->up()) continue;
-    const struct ::raft& library = process->node().library();
-    const std::size_t entries = library.log.front <= library.log.back
-                                    ? library.log.back - library.log.front
-                                    : library.log.size - library.log.front + library.log.back;
+    const raft::MemoryLog& log = process->node().engine().log();
+    const std::size_t entries = log.last_index() + 1 - log.first_index();
     const std::size_t most = 10 * (options_.snapshot_entries + options_.log.trailing) + 500;
     if (entries > most) violated("the log in memory has " + std::to_string(entries) + " entries");
     if (process->node().log_files() > options_.snapshot_log_files + 60) {

@@ -25,7 +25,6 @@ raft::RaftNodeOptions small() {
   options.log.file_bytes = 2000;
   options.log.trailing = 10;
   options.io.append_bytes = 400;
-  options.io.answer_ms = 200;
   options.io.transfer.part_bytes = 300;
   options.io.transfer.resend_ms = 50;
   options.io.transfer.give_up_ms = 1000;

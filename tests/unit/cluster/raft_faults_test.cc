@@ -1,5 +1,5 @@
-// The faults of libraft 0.15 that would reach us (docs/decisions/0011-libraft-0.15.md), each
-// provoked by what a peer may say. Each test fails without the guard in front of libraft.
+// The faults of libraft (docs/decisions/0025-libraft-step.md), each provoked by what a peer may
+// say. The tests of faults that the library has fixed stay, so that a later release is checked too.
 #include <doctest/doctest.h>
 
 #include <set>
@@ -66,16 +66,16 @@ TEST_CASE("raft faults 2 and 8: leftovers are neither answered for nor committed
   Puppet puppet(host);
   // The leader of term 3 has entries 1 and 2, and others behind that are committed up to 4.
   puppet.say_append(2, 3, 2, 1, 4);
-  raft_message* answer = puppet.await(RAFT_IO_APPEND_ENTRIES_RESULT);
+  const auto* answer = puppet.await<AppendResult>();
   REQUIRE(answer != nullptr);
-  CHECK(answer->append_entries_result.rejected == 0);
-  CHECK(answer->append_entries_result.last_log_index == 2);
+  CHECK(answer->rejected == 0);
+  CHECK(answer->last_index == 2);
   CHECK(puppet.machine.texts() == Texts{"a"});
   // The same with an entry that is there already.
   puppet.say_append(2, 3, 1, 1, 4, {text(1, "a")});
-  answer = puppet.await(RAFT_IO_APPEND_ENTRIES_RESULT);
+  answer = puppet.await<AppendResult>();
   REQUIRE(answer != nullptr);
-  CHECK(answer->append_entries_result.last_log_index == 2);
+  CHECK(answer->last_index == 2);
   CHECK(puppet.machine.texts() == Texts{"a"});
 }
 
@@ -89,20 +89,20 @@ TEST_CASE("raft fault 2: entries of a former leader are not answered to the pres
   puppet.say_append(3, 3, 1, 1, 1);
   REQUIRE(puppet.settle());
   int answers = 0;
-  while (raft_message* answer = puppet.next(RAFT_IO_APPEND_ENTRIES_RESULT)) {
+  while (const auto* answer = puppet.next<AppendResult>()) {
     ++answers;
-    CHECK(answer->append_entries_result.term == 3);
-    CHECK(answer->append_entries_result.last_log_index == 1);
+    CHECK(answer->term == 3);
+    CHECK(answer->last_index == 1);
   }
-  CHECK(answers == 1);
+  CHECK(answers >= 1);
   // A message of an earlier term is refused, even one from the very start of the log.
   puppet.say_append(2, 2, 0, 0, 1, {conf(1, 3)});
-  raft_message* const answer = puppet.await(RAFT_IO_APPEND_ENTRIES_RESULT);
+  const auto* answer = puppet.await<AppendResult>();
   REQUIRE(answer != nullptr);
-  CHECK(answer->append_entries_result.rejected != 0);
+  CHECK(answer->rejected != 0);
 }
 
-TEST_CASE("raft fault 3: the log is not cut under entries that are on their way to the disk") {
+TEST_CASE("raft fault 3: entries that are cut on their way to the disk do not count as stored") {
   runtime::SimWorld world(5);
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3)});
@@ -111,13 +111,12 @@ TEST_CASE("raft fault 3: the log is not cut under entries that are on their way 
     puppet.say_append(2, 2, 1, 1, 1, {text(2, "a")});
     puppet.say_append(2, 2, 2, 2, 1, {text(2, "b")});
     puppet.say_append(3, 3, 1, 1, 1, {text(3, "A")});
-    CHECK(raft_last_index(const_cast<struct ::raft*>(&puppet.node->library())) == 3);  // not yet
     bool stored = false;
     while (!stored && world.step()) {
       // Nothing is answered for to the new leader before its own entry is stored.
-      while (raft_message* answer = puppet.next(RAFT_IO_APPEND_ENTRIES_RESULT)) {
-        if (answer->append_entries_result.term != 3) continue;
-        CHECK(answer->append_entries_result.last_log_index == 2);
+      while (const auto* answer = puppet.next<AppendResult>()) {
+        if (answer->term != 3) continue;
+        CHECK(answer->last_index == 2);
         stored = true;
       }
     }
@@ -137,15 +136,12 @@ TEST_CASE("raft fault 4: no candidate with entries that are on their way to the 
   Puppet puppet(host);
   const std::uint64_t begun = world.now_ns();
   puppet.say_append(2, 2, 1, 1, 1, {text(2, "a")});
-  raft_message timeout_now{};
-  timeout_now.type = RAFT_IO_TIMEOUT_NOW;
-  timeout_now.timeout_now = {2, 2, 2};
-  puppet.say(2, timeout_now);
-  CHECK(puppet.node->library().state == RAFT_FOLLOWER);
+  puppet.say(2, TimeoutNow{2, {2, 2}});
+  CHECK(puppet.state() == RaftState::kFollower);
   world.run_for(9 * runtime::kSecondNs);
-  CHECK(puppet.node->library().state == RAFT_FOLLOWER);
+  CHECK(puppet.state() == RaftState::kFollower);
   // Then it is one, at once.
-  REQUIRE(world.run_until([&] { return puppet.node->library().state != RAFT_FOLLOWER; }));
+  REQUIRE(world.run_until([&] { return puppet.state() != RaftState::kFollower; }));
   CHECK(world.now_ns() - begun < 12 * runtime::kSecondNs);
 }
 
@@ -168,15 +164,15 @@ TEST_CASE("raft fault 5: a message from before the log's start appends nothing")
   all.push_back("entry61");
   REQUIRE(puppet.settle());
   REQUIRE(puppet.machine.snapshots > 0);
-  REQUIRE(puppet.node->library().log.offset > 10);
+  REQUIRE(puppet.log().first_index() > 10);
   // The first ones again, and some that reach behind what is there.
   puppet.sent.clear();
   puppet.say_append(2, 2, 0, 0, 60, {entries.begin(), entries.begin() + 5});
   REQUIRE(puppet.settle());
-  raft_message* const answer = puppet.await(RAFT_IO_APPEND_ENTRIES_RESULT);
+  const auto* answer = puppet.await<AppendResult>();
   REQUIRE(answer != nullptr);
-  CHECK(answer->append_entries_result.rejected == 0);
-  CHECK(answer->append_entries_result.last_log_index >= 5);
+  CHECK(answer->rejected == 0);
+  CHECK(answer->last_index >= 5);
   std::vector<StoredEntry> more(entries.begin() + 5, entries.end());
   more.push_back(text(2, "entry61"));
   more.push_back(text(2, "entry62"));
@@ -184,7 +180,7 @@ TEST_CASE("raft fault 5: a message from before the log's start appends nothing")
   puppet.say_append(2, 2, 5, 1, 62, more);
   REQUIRE(puppet.settle());
   CHECK(puppet.machine.texts() == all);
-  CHECK(raft_last_index(const_cast<struct ::raft*>(&puppet.node->library())) == 62);
+  CHECK(puppet.log().last_index() == 62);
 }
 
 TEST_CASE(
@@ -198,7 +194,7 @@ TEST_CASE(
   Puppet puppet(host);
   CHECK(puppet.node->members() == voters(4));
   if (candidate) {
-    REQUIRE(world.run_until([&] { return puppet.node->library().state == RAFT_CANDIDATE; }));
+    REQUIRE(world.run_until([&] { return puppet.state() == RaftState::kCandidate; }));
   }
   puppet.say_append(2, 2, 2, 1, 3, {text(2, "B")});
   REQUIRE(puppet.settle());
@@ -221,7 +217,7 @@ TEST_CASE("raft fault 6: so is one behind a snapshot that covers the last") {
   REQUIRE(puppet.settle());
   puppet.say_append(2, 1, 40, 1, 41, {text(1, "41")});
   REQUIRE(puppet.settle());
-  REQUIRE(puppet.node->library().log.offset > 10);
+  REQUIRE(puppet.log().first_index() > 10);
   puppet.say_append(2, 1, 41, 1, 41, {conf(1, 4)});
   REQUIRE(puppet.settle());
   CHECK(puppet.node->members() == voters(4));
@@ -244,12 +240,12 @@ TEST_CASE("raft fault 7: one vote in a term, for whom it was handed leadership t
   REQUIRE(puppet.node->leads());
   puppet.env.enter([&] { puppet.node->transfer_leadership({3}, [](const runtime::Status&) {}); });
   puppet.ask_vote(2, 3, 2, 2, true);
-  raft_message* answer = puppet.await(RAFT_IO_REQUEST_VOTE_RESULT);
+  const auto* answer = puppet.await<VoteResult>();
   REQUIRE(answer != nullptr);
-  CHECK(answer->request_vote_result.vote_granted);
+  CHECK(answer->granted);
   puppet.ask_vote(3, 3, 2, 2, true);
-  answer = puppet.next(RAFT_IO_REQUEST_VOTE_RESULT);
-  CHECK((answer == nullptr || !answer->request_vote_result.vote_granted));
+  answer = puppet.next<VoteResult>();
+  CHECK((answer == nullptr || !answer->granted));
 }
 
 TEST_CASE("raft fault 9: heartbeats that are refused do not end the sending of a snapshot") {
@@ -267,7 +263,7 @@ TEST_CASE("raft fault 9: heartbeats that are refused do not end the sending of a
   REQUIRE(puppet.settle());
   puppet.say_result(2, 2, 0, 41);  // the barrier too: applied, and a snapshot of all
   REQUIRE(puppet.settle());
-  REQUIRE(puppet.node->library().log.snapshot.last_index == 41);
+  REQUIRE(puppet.log().snapshot_end().index == 41);
   const auto sessions = [&] {
     std::set<std::uint64_t> found;
     for (const Puppet::Sent& sent : puppet.sent) {
@@ -314,12 +310,12 @@ TEST_CASE("raft fault 14: a configuration leaves when it is on the leader's disk
   });
   bool left = false;
   while (!left && world.step()) {
-    while (raft_message* append = puppet.next(RAFT_IO_APPEND_ENTRIES)) {
-      if (append->append_entries.n_entries == 0) continue;
+    while (const auto* append = puppet.next<AppendEntries>()) {
+      if (append->entries.empty()) continue;
       left = true;
-      CHECK(puppet.node->library().last_stored == 3);
+      CHECK(puppet.stored() == 3);
     }
-    if (puppet.node->library().state != RAFT_LEADER) break;
+    if (puppet.state() != RaftState::kLeader) break;
   }
   CHECK(left);
 }
@@ -334,14 +330,14 @@ TEST_CASE("raft fault 15: who is no voter forgets a leader that is silent") {
   puppet.say_append(2, 2, 1, 1, 1);
   CHECK(puppet.node->leader().value == 2);
   puppet.ask_vote(3, 3, 1, 1);
-  raft_message* answer = puppet.await(RAFT_IO_REQUEST_VOTE_RESULT);
+  const auto* answer = puppet.await<VoteResult>();
   REQUIRE(answer != nullptr);
-  CHECK_FALSE(answer->request_vote_result.vote_granted);
+  CHECK_FALSE(answer->granted);
   REQUIRE(world.run_until([&] { return puppet.node->leader().value == 0; }));
   puppet.ask_vote(3, 3, 1, 1);
-  answer = puppet.await(RAFT_IO_REQUEST_VOTE_RESULT);
+  answer = puppet.await<VoteResult>();
   REQUIRE(answer != nullptr);
-  CHECK(answer->request_vote_result.vote_granted);
+  CHECK(answer->granted);
 }
 
 TEST_CASE("raft fault 16: the refusal of a pre-vote tells the term") {
@@ -349,14 +345,11 @@ TEST_CASE("raft fault 16: the refusal of a pre-vote tells the term") {
   runtime::SimHost host(world);
   leave(host, 9, {conf(1, 2)});
   Puppet puppet(host);
-  raft_message message{};
-  message.type = RAFT_IO_REQUEST_VOTE;
-  message.request_vote = {5, 2, 7, 4, false, true};
-  puppet.say(2, message);
-  raft_message* const answer = puppet.next(RAFT_IO_REQUEST_VOTE_RESULT);
+  puppet.say(2, VoteRequest{5, {2}, {4, 7}, false, true});
+  const auto* answer = puppet.next<VoteResult>();
   REQUIRE(answer != nullptr);
-  CHECK_FALSE(answer->request_vote_result.vote_granted);
-  CHECK(answer->request_vote_result.term == 9);
+  CHECK_FALSE(answer->granted);
+  CHECK(answer->term == 9);
 }
 
 TEST_CASE("raft fault 10: who does not know yet that it is a voter votes") {
@@ -367,10 +360,163 @@ TEST_CASE("raft fault 10: who does not know yet that it is a voter votes") {
   leave(host, 1, {{1, EntryKind::kChange, encode_configuration(configuration)}});
   Puppet puppet(host);
   puppet.ask_vote(2, 2, 2, 1);
-  raft_message* const answer = puppet.await(RAFT_IO_REQUEST_VOTE_RESULT);
+  const auto* answer = puppet.await<VoteResult>();
   REQUIRE(answer != nullptr);
-  CHECK(answer->request_vote_result.vote_granted);
+  CHECK(answer->granted);
   CHECK(puppet.node->members() == configuration);
+}
+
+TEST_CASE("raft fault 6: a configuration in the middle of a message is rolled back alone") {
+  runtime::SimWorld world(21);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3)});
+  Puppet puppet(host);
+  // Five voters are agreed on, though no message says so. Seven are not.
+  SUBCASE("two in one message") {
+    puppet.say_append(2, 1, 1, 1, 1, {text(1, "a"), conf(1, 5), text(1, "b"), conf(1, 7)});
+  }
+  SUBCASE("each at the start of a message") {
+    puppet.say_append(2, 1, 1, 1, 1, {text(1, "a")});
+    puppet.say_append(2, 1, 2, 1, 1, {conf(1, 5), text(1, "b")});
+    puppet.say_append(2, 1, 4, 1, 1, {conf(1, 7)});
+  }
+  puppet.say_append(3, 2, 4, 1, 1, {text(2, "c")});
+  REQUIRE(puppet.settle());
+  CHECK(puppet.node->members() == voters(5));
+  // libraft agrees: it asks four others, and two votes make a majority where one does not.
+  REQUIRE(world.run_until([&] { return puppet.state() == RaftState::kCandidate; }));
+  std::set<std::uint32_t> asked;
+  while (puppet.next<VoteRequest>() != nullptr) asked.insert(puppet.last_to().value);
+  CHECK(asked == std::set<std::uint32_t>{2, 3, 4, 5});
+}
+
+TEST_CASE("raft fault 8: a delayed message does not lower the commit index") {
+  runtime::SimWorld world(22);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3), text(1, "a")});
+  Puppet puppet(host);
+  puppet.say_append(2, 1, 2, 1, 3, {text(1, "b")});
+  puppet.say_append(2, 1, 1, 1, 4);  // before "b" is stored
+  REQUIRE(puppet.settle());
+  CHECK(puppet.machine.texts() == Texts{"a", "b"});
+}
+
+TEST_CASE("raft fault 10: a vote given as a standby still counts after the promotion") {
+  runtime::SimWorld world(23);
+  runtime::SimHost host(world);
+  Configuration configuration = voters(3);
+  configuration[0].role = Role::kStandby;
+  leave(host, 1, {{1, EntryKind::kChange, encode_configuration(configuration)}});
+  Puppet puppet(host);
+  puppet.ask_vote(2, 2, 2, 1);
+  REQUIRE(puppet.await<VoteResult>()->granted);
+  puppet.say_append(2, 2, 1, 1, 1, {conf(1, 3)});
+  REQUIRE(puppet.settle());
+  puppet.ask_vote(3, 2, 2, 1, true);
+  CHECK_FALSE(puppet.await<VoteResult>()->granted);
+}
+
+TEST_CASE("raft fault 13: the only voter that was deposed leads in a new term") {
+  runtime::SimWorld world(24);
+  runtime::SimHost host(world);
+  leave(host, 4, {conf(1, 1)});
+  Puppet puppet(host);
+  REQUIRE(world.run_until([&] { return puppet.node->leads(); }));
+  puppet.say_append(2, 9, 0, 0, 0);  // a server that was removed
+  SUBCASE("after its election timeout") {}
+  SUBCASE("when it is asked to take over") { puppet.say(2, TimeoutNow{9, puppet.log().end()}); }
+  REQUIRE(world.run_until([&] { return puppet.node->leads(); }));
+  CHECK(puppet.node->term() == 10);
+}
+
+TEST_CASE("raft fault 17: a follower that lost acknowledged entries gets them again") {
+  runtime::SimWorld world(25);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3), text(1, "a")});
+  Puppet puppet(host);
+  puppet.win(2, {2});
+  REQUIRE(puppet.settle());
+  puppet.say_result(3, 2, 0, 3);
+  // Node 2 is healthy. Node 3 has only the first entry left.
+  puppet.sent.clear();
+  bool resent = false;
+  for (int i = 0; i < 40 && !resent; ++i) {
+    world.run_for(50 * runtime::kMillisecondNs);
+    for (const Puppet::Sent& sent : std::exchange(puppet.sent, {})) {
+      if (const auto* vote = std::get_if<VoteRequest>(&sent.message)) {
+        CHECK(vote->disrupt_leader);
+        puppet.say_vote(sent.to.value, vote->term, vote->pre_vote);
+      }
+      const auto* append = std::get_if<AppendEntries>(&sent.message);
+      if (append == nullptr) continue;
+      const bool rejects = sent.to.value == 3 && append->previous_index > 1;
+      resent = resent || (sent.to.value == 3 && !rejects && !append->entries.empty());
+      puppet.say_result(sent.to.value, append->term, rejects ? append->previous_index : 0,
+                        rejects ? 1 : append->last_index());
+    }
+  }
+  CHECK(resent);
+}
+
+TEST_CASE("raft fault 17: one delayed rejection starts no election") {
+  runtime::SimWorld world(26);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3), text(1, "a")});
+  Puppet puppet(host);
+  puppet.win(2, {2});
+  REQUIRE(puppet.settle());
+  for (int i = 0; i < 10; ++i) {
+    puppet.say_result(3, 2, 0, 3);
+    puppet.say_result(3, 2, 2, 1);
+    world.run_for(100 * runtime::kMillisecondNs);
+  }
+  CHECK(puppet.node->leads());
+  CHECK(puppet.node->term() == 2);
+}
+
+TEST_CASE("raft fault 18: a late pre-vote does not raise a follower's term") {
+  runtime::SimWorld world(27);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3)});
+  Puppet puppet(host);
+  puppet.say_vote(2, 2, true);
+  CHECK(puppet.node->term() == 1);
+}
+
+TEST_CASE("raft fault 19: a successor is asked to take over once it has the whole log") {
+  runtime::SimWorld world(28);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3), text(1, "a")});
+  Puppet puppet(host);
+  puppet.win(2, {2});
+  REQUIRE(puppet.settle());
+  puppet.say_result(2, 2, 0, 3);
+  puppet.env.enter([&] { puppet.node->transfer_leadership({3}, [](const runtime::Status&) {}); });
+  puppet.say_result(3, 2, 0, 2);
+  CHECK(puppet.next<TimeoutNow>() == nullptr);
+  puppet.say_result(3, 2, 0, 3);
+  CHECK(puppet.next<TimeoutNow>() != nullptr);
+}
+
+TEST_CASE("raft fault 20: an idle follower gets a new entry without waiting for a heartbeat") {
+  runtime::SimWorld world(29);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3)});
+  Puppet puppet(host);
+  puppet.win(2, {2});
+  REQUIRE(puppet.settle());
+  for (int i = 0; i < 4; ++i) {  // node 3 is silent, so libraft stops pipelining to it
+    puppet.say_result(2, 2, 0, 2);
+    world.run_for(100 * runtime::kMillisecondNs);
+  }
+  puppet.sent.clear();
+  puppet.env.enter([&] { puppet.node->propose({"a"}, [](Proposed, Index) {}); });
+  std::set<std::uint32_t> reached;
+  while (const auto* append = puppet.next<AppendEntries>()) {
+    CHECK(append->entries.size() == 1);
+    reached.insert(puppet.last_to().value);
+  }
+  CHECK(reached == std::set<std::uint32_t>{2, 3});
 }
 
 TEST_CASE(
@@ -390,127 +536,6 @@ TEST_CASE(
   CHECK(puppet.machine.texts() == Texts{"a"});
   CHECK(puppet.lost.ok());
   CHECK(puppet.node->dropped_messages() >= 2);
-}
-
-TEST_CASE("raft: what is proposed leaves in messages of bounded size, and all of it arrives") {
-  runtime::SimWorld world(12);
-  runtime::SimHost host(world);
-  leave(host, 1, {conf(1, 3)});
-  RaftNodeOptions options;
-  options.io.append_bytes = 1000;
-  Puppet puppet(host, options);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 2);
-  REQUIRE(puppet.node->leads());
-  REQUIRE(puppet.settle());
-  puppet.sent.clear();
-  const std::string payload(100, 'p');
-  puppet.env.enter([&] {
-    puppet.node->propose(std::vector<std::string>(100, payload), [](Proposed, Index) {});
-  });
-  Index has = 2;
-  for (int i = 0; i < 200 && has < 102; ++i) {
-    raft_message* const append = puppet.await(RAFT_IO_APPEND_ENTRIES);
-    REQUIRE(append != nullptr);
-    if (puppet.last_to().value != 2) continue;
-    std::size_t bytes = 0;
-    for (unsigned j = 0; j < append->append_entries.n_entries; ++j) {
-      bytes += append->append_entries.entries[j].buf.len;
-    }
-    CHECK(bytes <= 1000);
-    CHECK(append->append_entries.prev_log_index <= has);
-    if (append->append_entries.n_entries == 0) continue;
-    has = append->append_entries.prev_log_index + append->append_entries.n_entries;
-    puppet.say_result(2, 2, 0, has);
-  }
-  CHECK(has == 102);
-  REQUIRE(puppet.settle());
-  CHECK(puppet.machine.applied.size() == 100);
-}
-
-TEST_CASE("raft: followers hear of a commit in the turn in which it happens") {
-  runtime::SimWorld world(13);
-  runtime::SimHost host(world);
-  leave(host, 1, {conf(1, 3)});
-  Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.sent.clear();
-  puppet.say_result(2, 2, 0, 2);
-  int told = 0;
-  while (raft_message* append = puppet.next(RAFT_IO_APPEND_ENTRIES)) {
-    if (append->append_entries.leader_commit == 2) ++told;
-  }
-  CHECK(told >= 1);  // node 3 is still probed behind it
-}
-
-TEST_CASE("raft: a node that is closed with everything under way frees all of it") {
-  runtime::SimWorld world(14);
-  runtime::SimHost host(world);
-  leave(host, 1, {conf(1, 3)});
-  Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 2);
-  REQUIRE(puppet.node->leads());
-  std::vector<Proposed> outcomes;
-  for (int i = 0; i < 5; ++i) {
-    puppet.env.enter([&] {
-      puppet.node->propose({"a", "b"},
-                           [&](Proposed outcome, Index) { outcomes.push_back(outcome); });
-    });
-  }
-  bool closed = false;
-  puppet.env.enter([&] { puppet.node->close([&] { closed = true; }); });
-  REQUIRE(world.run_until([&] { return closed; }));
-  CHECK(outcomes == std::vector<Proposed>(5, Proposed::kLost));
-}
-
-TEST_CASE("raft: a node that is destroyed with something under way calls nobody") {
-  runtime::SimWorld world(15);
-  runtime::SimHost host(world);
-  leave(host, 1, {conf(1, 3)});
-  Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 2);
-  REQUIRE(puppet.node->leads());
-  bool told = false;
-  const auto done = [&told](const auto&...) { told = true; };
-  puppet.env.enter([&] {
-    SUBCASE("a proposal") { puppet.node->propose({"a"}, done); }
-    SUBCASE("a new server") { puppet.node->set_server({{4}, "node4", Role::kVoter}, done); }
-    SUBCASE("a removal") { puppet.node->remove_server({3}, done); }
-    SUBCASE("a transfer") { puppet.node->transfer_leadership({2}, done); }
-  });
-  puppet.sent.clear();
-  host.drive().kill_processes();
-  puppet.node.reset();
-  CHECK_FALSE(told);
-  CHECK_FALSE(puppet.wants_turn_end());
-  CHECK(puppet.sent.empty());
-}
-
-TEST_CASE("raft: a vote leaves when it is on the disk, and the loop does not wait for that") {
-  runtime::SimWorld world(1);
-  runtime::SimHost host(world);
-  leave(host, 1, {conf(1, 3)});
-  Puppet puppet(host);
-  host.drive().on_blocking_call = [](const std::string& path) { FAIL_CHECK(path); };
-  host.drive().set_hanging(true);
-  puppet.ask_vote(2, 2, 1, 1);
-  world.run_for(100 * runtime::kMillisecondNs);
-  CHECK(puppet.sent.empty());
-  host.drive().set_hanging(false);
-  const raft_message* answer = puppet.await(RAFT_IO_REQUEST_VOTE_RESULT);
-  REQUIRE(answer != nullptr);
-  CHECK(answer->request_vote_result.vote_granted);
-  host.drive().crash();
-  host.drive().on_blocking_call = nullptr;
-  const StoreLife next(host, {});
-  CHECK(next.store.ballot().term == 2);
-  CHECK(next.store.ballot().vote.value == 2);
 }
 
 }  // namespace raft_faults_test

@@ -70,7 +70,7 @@ class Puppet final : public Transport {
  public:
   struct Sent {
     runtime::NodeId to;
-    Received message;
+    Message message;
     std::size_t bytes;
   };
 
@@ -104,61 +104,44 @@ class Puppet final : public Transport {
     sent.push_back({to, std::move(decoded).value(), body.size()});
   }
 
-  void say(std::uint32_t from, const raft_message& message) {
-    std::size_t count = 0;
-    const Encoded encoded = encode_message(message, 1000, 1 << 30, &count);
-    env.enter(
-        [&] { node->received({from}, encoded.header, runtime::as_text(encoded.body.span())); });
+  void say(std::uint32_t from, const Message& message, std::string_view part = {}) {
+    const Encoded encoded = encode_message(message);
+    const std::string_view body = part.empty() ? runtime::as_text(encoded.body.span()) : part;
+    env.enter([&] { node->received({from}, encoded.header, body); });
   }
   void say_append(std::uint32_t from, Term term, Index before, Term before_term, Index commit,
                   std::vector<StoredEntry> entries = {}) {
-    std::vector<raft_entry> list(entries.size());
-    for (std::size_t i = 0; i < entries.size(); ++i) {
-      list[i] = {};
-      list[i].term = entries[i].term;
-      list[i].type = static_cast<unsigned short>(entries[i].kind);
-      list[i].buf = {entries[i].payload.data(), entries[i].payload.size()};
-    }
-    raft_message message{};
-    message.type = RAFT_IO_APPEND_ENTRIES;
-    message.append_entries = {term,   before,      before_term,
-                              commit, list.data(), static_cast<unsigned>(list.size())};
-    say(from, message);
+    say(from, AppendEntries{term, before, before_term, commit, std::move(entries)});
   }
   void say_result(std::uint32_t from, Term term, Index rejected, Index last) {
-    raft_message message{};
-    message.type = RAFT_IO_APPEND_ENTRIES_RESULT;
-    message.append_entries_result = {term, rejected, last};
-    say(from, message);
+    say(from, AppendResult{term, rejected, last});
   }
   void say_vote(std::uint32_t from, Term term, bool pre_vote) {
-    raft_message message{};
-    message.type = RAFT_IO_REQUEST_VOTE_RESULT;
-    message.request_vote_result = {term, true, pre_vote ? raft_tribool_true : raft_tribool_false};
-    say(from, message);
+    say(from, VoteResult{term, true, pre_vote});
   }
   void ask_vote(std::uint32_t from, Term term, Index last, Term last_term, bool disrupt = false) {
-    raft_message message{};
-    message.type = RAFT_IO_REQUEST_VOTE;
-    message.request_vote = {term, from, last, last_term, disrupt, false};
-    say(from, message);
+    say(from, VoteRequest{term, {from}, {last_term, last}, disrupt, false});
   }
 
   // The next message of this type that was sent; what was sent before it is forgotten.
-  raft_message* next(unsigned short type) {
+  template <typename Kind>
+  const Kind* next() {
     while (!sent.empty()) {
       last_ = std::make_unique<Sent>(std::move(sent.front()));
       sent.pop_front();
-      auto* const incoming = std::get_if<Incoming>(&last_->message);
-      if (incoming != nullptr && incoming->message().type == type) return &incoming->message();
+      if (const auto* const found = std::get_if<Kind>(&last_->message)) return found;
     }
     return nullptr;
   }
-  raft_message* await(unsigned short type) {
-    raft_message* found = nullptr;
-    host_.world().run_until([&] { return (found = next(type)) != nullptr; });
+  template <typename Kind>
+  const Kind* await() {
+    const Kind* found = nullptr;
+    host_.world().run_until([&] { return (found = next<Kind>()) != nullptr; });
     return found;
   }
+  RaftState state() const { return node->engine().state(); }
+  Index stored() const { return node->engine().stored_index(); }
+  const MemoryLog& log() const { return node->engine().log(); }
   runtime::NodeId last_to() const { return last_->to; }
   bool wants_turn_end() const { return turn_end_; }
   // The write of a ballot begins on a timer, which does not count as work.
@@ -170,10 +153,10 @@ class Puppet final : public Transport {
 
   // This node becomes the leader of `term` by the votes of these, before its barrier is stored.
   void win(Term term, std::vector<std::uint32_t> voters) {
-    REQUIRE(await(RAFT_IO_REQUEST_VOTE) != nullptr);
+    REQUIRE(await<VoteRequest>() != nullptr);
     for (const std::uint32_t voter : voters) say_vote(voter, term, true);
     for (const std::uint32_t voter : voters) say_vote(voter, term, false);
-    REQUIRE(node->library().state == RAFT_LEADER);
+    REQUIRE(state() == RaftState::kLeader);
     REQUIRE(node->term() == term);
   }
 

@@ -72,7 +72,7 @@ TEST_CASE("raft transient: with another server, though it has no vote, all waits
   begin_alone(host);
   Puppet puppet(host);
   REQUIRE(world.run_until([&] { return puppet.node->leads(); }));
-  const auto stored = [&] { return puppet.node->library().last_stored; };
+  const auto stored = [&] { return puppet.stored(); };
   propose(puppet, "t1", true);
   const Index unwritten = stored();
   const auto syncs = host.drive().calls(runtime::SimDiskCall::kSync);
@@ -93,42 +93,18 @@ TEST_CASE("raft transient: with another server, though it has no vote, all waits
   REQUIRE(world.run_until([&] { return puppet.machine.applied.size() == 2; }));
 }
 
-TEST_CASE("raft transient: nothing of the log leaves that is not on the disk") {
-  runtime::SimWorld world(5);
-  runtime::SimHost host(world);
-  begin_alone(host);
-  Puppet puppet(host);
-  REQUIRE(world.run_until([&] { return puppet.node->leads(); }));
-  struct ::raft_io* const io = puppet.node->library().io;
-  struct ::raft_io_send request {};
-  struct ::raft_message message {};
-  message.type = RAFT_IO_APPEND_ENTRIES;
-  message.server_id = 2;
-  message.append_entries.term = puppet.node->term();
-  const auto send = [&] {
-    puppet.env.enter([&] { io->send(io, &request, &message, [](struct ::raft_io_send*, int) {}); });
-  };
-  propose(puppet, "t1", true);
-  send();
-  CHECK(puppet.sent.empty());
-  world.run_for(500 * runtime::kMillisecondNs);
-  send();
-  CHECK(puppet.sent.size() == 1);
-  world.run_for(100 * runtime::kMillisecondNs);
-}
-
 TEST_CASE("raft transient: who shares the log waits for the disk") {
   runtime::SimWorld world(4);
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3)});
   Puppet puppet(host);
   puppet.win(2, {2});
-  REQUIRE(world.run_until([&] { return puppet.node->library().last_stored == 2; }));
+  REQUIRE(world.run_until([&] { return puppet.stored() == 2; }));
   puppet.say_result(2, 2, 0, 2);
   REQUIRE(puppet.node->leads());
   propose(puppet, "t1", true);
-  CHECK(puppet.node->library().last_stored == 2);
-  REQUIRE(world.run_until([&] { return puppet.node->library().last_stored == 3; }));
+  CHECK(puppet.stored() == 2);
+  REQUIRE(world.run_until([&] { return puppet.stored() == 3; }));
 }
 
 }  // namespace raft_transient_test
