@@ -12,6 +12,7 @@
 #include "broker/queue_arguments.h"
 #include "broker/runtime/log.h"
 #include "broker/vhost_defaults.h"
+#include "cluster/metadata/commands_codec.h"
 
 namespace ringtail::broker {
 
@@ -19,6 +20,8 @@ namespace {
 
 // Enough for the commands to be replicated and written together.
 constexpr std::size_t kImportBatch = 1024;
+// A batch must be agreed on within the time limit of a single proposal.
+constexpr std::size_t kImportBatchBytes = std::size_t{1024} * 1024;
 constexpr std::size_t kImportLinesLogged = 1000;
 
 // The operator's permissions are not checked.
@@ -55,11 +58,19 @@ std::vector<PendingImport::Command> PendingImport::next_batch(BrokerShard& shard
   auto& commands = definitions_.commands;
   if (done()) return batch;
   const std::size_t kind = commands.front().index();
+  std::size_t bytes = 0;
   for (std::size_t left = batch_limit(shard.config(), commands.front());
-       left > 0 && !done() && commands.front().index() == kind; --left) {
+       left > 0 && bytes < kImportBatchBytes && !done() && commands.front().index() == kind;
+       --left) {
     Command command = std::move(commands.front());
     commands.pop_front();
     if (!admit(shard, command)) continue;
+    const std::size_t size = cluster::metadata::encoded_size(command);
+    if (const runtime::Status fits = cluster::metadata::check_command_size(size); !fits.ok()) {
+      reject(command, fits.text());
+      continue;
+    }
+    bytes += size;
     std::vector<Command> defaults;
     const auto* vhost = std::get_if<cluster::metadata::PutVhost>(&command);
     if (vhost != nullptr && !shard.view().has_vhost(vhost->record.name)) {

@@ -9,6 +9,7 @@
 #include "broker/http/limits.h"
 #include "broker/http/listing.h"
 #include "broker/http/pace.h"
+#include "cluster/metadata/commands_codec.h"
 
 namespace ringtail::broker::http {
 
@@ -98,6 +99,11 @@ Call::UserPtr Call::user_named(const std::string& name) {
 
 CommandResult Call::propose(cluster::metadata::Command command) {
   if (failed()) return {};
+  // A binding that is older than the limit can still be removed.
+  if (!std::holds_alternative<cluster::metadata::Unbind>(command) &&
+      !keep(cluster::metadata::check_command_size(cluster::metadata::encoded_size(command)))) {
+    return {};
+  }
   proposed_ = true;
   if (const std::string detail = audit_detail(command); !detail.empty()) {
     audit_details_ += (audit_details_.empty() ? "" : "; ") + detail;

@@ -64,7 +64,8 @@ class Call {
   bool on_shard(runtime::ShardId shard, const std::function<void(BrokerShard&)>& call);
   bool on_every_shard(const std::function<void(BrokerShard&)>& call);
   // Changes the metadata. Every shard has the change when it returns. Where no majority of the
-  // cluster agrees in time the call has failed (503): the outcome is never kUnavailable.
+  // cluster agrees in time the call has failed (503): the outcome is never kUnavailable. It also
+  // fails (400) when the command is too large.
   cluster::metadata::CommandResult propose(cluster::metadata::Command command);
   // Many, in order, several on their way at a time; what came of each. Ends at the first for which
   // no majority was found.

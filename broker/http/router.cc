@@ -42,6 +42,7 @@ std::optional<Response> refuse_names(const std::vector<std::string>& parts) {
   constexpr std::size_t kShown = 32;
   for (const std::string& name : parts) {
     if (!amqp::valid_utf8(name)) return bad_request("a name has to be UTF-8");
+    if (name.find('\0') != std::string::npos) return bad_request("a name has no zero byte");
     if (name.size() <= runtime::kShortStringMax) continue;
     return bad_request("the name '" + std::string(amqp::utf8_prefix(name, kShown)) + "...' has " +
                        std::to_string(name.size()) + " bytes, it may have up to " +
@@ -224,7 +225,10 @@ Response Router::finish(const Request& request, Begun begun) {
   call.set_parts(std::move(begun.parts));
   call.set_user(std::move(begun.user));
   Response response = begun.route->handler(call);
-  if (call.failed()) response = unavailable(call.failure());
+  if (call.failed()) {
+    const bool invalid = call.failure().code() == runtime::Code::kInvalid;
+    response = invalid ? bad_request(call.failure().text()) : unavailable(call.failure());
+  }
   if (begun.route->access != Access::kEverybody) audit(call, response);
   if (!call.silent_nodes().empty()) {
     std::string names;

@@ -365,6 +365,18 @@ std::string encode(const Proposal& proposal) {
   return to.SerializeAsString();
 }
 
+std::size_t encoded_size(const Command& command) {
+  wire::Command to;
+  std::visit(CommandEncoder{to}, command);
+  return to.ByteSizeLong();
+}
+
+Status check_command_size(std::size_t bytes) {
+  if (bytes <= kCommandBytesMax) return {};
+  return {Code::kInvalid, "the metadata change has " + std::to_string(bytes) +
+                              " bytes; the limit is " + std::to_string(kCommandBytesMax)};
+}
+
 Result<Proposal> decode_proposal(std::string_view bytes) {
   wire::Proposal from;
   if (!parse(bytes, from)) return Status{Code::kCorrupt, "does not hold a proposal"};

@@ -25,6 +25,14 @@ struct Proposal {
 std::string encode(const Proposal& proposal);
 runtime::Result<Proposal> decode_proposal(std::string_view bytes);
 
+// The largest command that a client may cause. It has to reach the other nodes well before it is
+// proposed again (runtime::kProposalAgainMs). Larger ones that a log already has are applied.
+inline constexpr std::size_t kCommandBytesMax = std::size_t{4} * 1024 * 1024;
+// The bytes that the command takes in a proposal.
+std::size_t encoded_size(const Command& command);
+// kInvalid, naming both numbers, when `bytes` is above kCommandBytesMax.
+runtime::Status check_command_size(std::size_t bytes);
+
 std::string encode(const SavedState& state);
 // A state of this record alone. States joined are one (commands.proto).
 std::string encode_alone(const ExchangeRecord& record);

@@ -60,6 +60,7 @@ void Owner::add(Proposer proposer, Command command, bool patient) {
   Pending pending;
   pending.number = ++last_number_;
   pending.proposer = std::move(proposer);
+  pending.bytes = encoded_size(command);
   pending.command = std::make_shared<const Command>(std::move(command));
   if (!patient) pending.deadline_ms = new_deadline_ms();
   pending_.push_back(std::move(pending));
@@ -84,9 +85,18 @@ void Owner::turn_end() noexcept {
 
 void Owner::submit_new() {
   if (life_ == 0) return;
-  if (submitted_ == 0) progress_ms_ = shard_.env().clock().monotonic_ms();
-  while (submitted_ < pending_.size() && submitted_ < runtime::kProposalsUnderWay) {
-    submitted_ = submit(submitted_);
+  if (submitted_ == 0) {
+    progress_ms_ = shard_.env().clock().monotonic_ms();
+    submitted_bytes_ = 0;
+  }
+  while (submitted_ < pending_.size() && submitted_ < runtime::kProposalsUnderWay &&
+         submitted_bytes_ < kProposalBytesUnderWay) {
+    // A small entry would overtake a large one on the link, and be refused as out of order.
+    if (submitted_ > 0 && pending_[submitted_ - 1].bytes > kProposalBytes &&
+        pending_[submitted_].bytes <= kProposalBytes) {
+      return;
+    }
+    submit();
   }
 }
 
@@ -95,20 +105,25 @@ void Owner::submit_again() {
   submit_new();
 }
 
-// Gives the log a part of what is pending, from there on; returns where the rest begins.
-std::uint64_t Owner::submit(std::size_t from) {
+// Gives the log the next part of what is pending.
+void Owner::submit() {
+  const std::size_t from = submitted_;
+  std::size_t bytes = 0;
   Proposal proposal{shard_.node(), life_, pending_[from].number, pending_.front().number, {}};
   std::size_t at = from;
   bool transient = true;
   for (; at < pending_.size() && proposal.commands.size() < runtime::kProposalCommands; ++at) {
     // What was given up in between leaves a gap, which only a proposal of its own can explain.
     if (pending_[at].number != proposal.first_request + (at - from)) break;
+    if (at > from && bytes + pending_[at].bytes > kProposalBytes) break;
+    bytes += pending_[at].bytes;
     const Command& command = *pending_[at].command;
     transient = transient && is_transient(command, store_, shard_.node());
     proposal.commands.push_back(command);
   }
   log_.submit(encode(proposal), transient);
-  return at;
+  submitted_ = at;
+  submitted_bytes_ += bytes;
 }
 
 void Owner::leader_changed() {
@@ -152,9 +167,11 @@ void Owner::give_up(std::uint64_t now_ms) {
   };
   std::deque<Pending> kept;
   std::size_t submitted = 0;
+  submitted_bytes_ = 0;
   for (std::size_t at = 0; at < pending_.size(); ++at) {
     if (late(pending_[at], pending_[at].proposer)) continue;
     submitted += at < submitted_ ? 1 : 0;
+    submitted_bytes_ += at < submitted_ ? pending_[at].bytes : 0;
     kept.push_back(std::move(pending_[at]));
   }
   pending_ = std::move(kept);
@@ -217,8 +234,11 @@ void Owner::resolve(std::uint64_t index, std::uint64_t number, CommandResult res
   if (pending_.empty() || pending_.front().number != number) return;
   Pending& first = pending_.front();
   answers_.push_back({index, std::move(first.proposer), std::move(result), first.deadline_ms});
+  if (submitted_ > 0) {
+    --submitted_;
+    submitted_bytes_ -= first.bytes;
+  }
   pending_.pop_front();
-  if (submitted_ > 0) --submitted_;
 }
 
 void Owner::look_at_own_life() {

@@ -55,6 +55,12 @@ class LifeWatcher {
 // How many queues that have changed are made ready for a snapshot at a time.
 inline constexpr std::size_t kPreparedQueues = 1000;
 
+// The commands that share an entry of the log; a larger command is an entry by itself. Just below
+// the size from which a message between nodes counts as bulk (cluster/link_limits.h).
+inline constexpr std::size_t kProposalBytes = std::size_t{60} * 1024;
+// A node submits no further entry while this much is not yet applied.
+inline constexpr std::size_t kProposalBytesUnderWay = std::size_t{2} * 1024 * 1024;
+
 class Owner final : public runtime::Actor, private runtime::TurnTask {
  public:
   // The log and the watcher outlive it.
@@ -108,6 +114,7 @@ class Owner final : public runtime::Actor, private runtime::TurnTask {
     std::uint64_t number = 0;  // of this node's life
     Proposer proposer;
     std::shared_ptr<const Command> command;
+    std::size_t bytes = 0;  // of the command, encoded
     std::uint64_t deadline_ms = kNoDeadline;
   };
   struct Answer {
@@ -134,7 +141,7 @@ class Owner final : public runtime::Actor, private runtime::TurnTask {
   void await_in_force(Proposer proposer);
   void submit_new();
   void submit_again();
-  std::uint64_t submit(std::size_t from);
+  void submit();
   void apply(std::uint64_t index, std::uint64_t term, const Proposal& proposal);
   void resolve(std::uint64_t index, std::uint64_t number, CommandResult result);
   void look_at_own_life();
@@ -170,6 +177,7 @@ class Owner final : public runtime::Actor, private runtime::TurnTask {
   // Proposals in order: those given to the log come first.
   std::deque<Pending> pending_;
   std::size_t submitted_ = 0;
+  std::size_t submitted_bytes_ = 0;  // valid while submitted_ > 0
   std::uint64_t last_number_ = 0;
   std::uint64_t progress_ms_ = 0;  // when the log last did something for this node
 

@@ -244,6 +244,31 @@ TEST_CASE("an answered change is in force on every shard of every node") {
   CHECK(world.nodes[1]->services[2]->store().queue("/", "q") != nullptr);
 }
 
+TEST_CASE("entries and what is under way are limited in bytes, and any command is applied") {
+  World world(3, 2);
+  REQUIRE(world.start());
+  Node& a = *world.nodes[0];
+  const auto parameter = [](std::uint64_t number, std::size_t bytes) {
+    return PutParameter{{"", "", "p" + std::to_string(number), std::string(bytes, '1')}};
+  };
+  const std::size_t before = world.log.size();
+  for (std::uint64_t i = 1; i <= 200; ++i) propose(a, 0, i, parameter(i, 25'000));
+  propose(a, 0, 201, parameter(201, kCommandBytesMax + 1));
+  propose(a, 0, 202, parameter(202, 1));
+  world.sim.run_for(50 * runtime::kMillisecondNs);
+  std::size_t under_way = 0;
+  for (std::size_t i = before; i < world.log.size(); ++i) {
+    CHECK(world.log[i].size() <= kProposalBytes);
+    under_way += world.log[i].size();
+  }
+  CHECK(under_way >= kProposalBytesUnderWay);
+  CHECK(under_way <= kProposalBytesUnderWay + kProposalBytes);
+  // The small command waits until the large one before it has been applied.
+  REQUIRE(world.run_until([&] { return world.log.back().size() > kCommandBytesMax; }));
+  REQUIRE(world.run_until([&] { return a.clients[0]->results.size() == 202; }));
+  for (const auto& answer : a.clients[0]->results) CHECK(answer.second.outcome == Outcome::kDone);
+}
+
 TEST_CASE("the replicas of a node share the records of queues") {
   World world(9, 2);
   REQUIRE(world.start());
