@@ -139,6 +139,9 @@ std::size_t digest_size(PasswordHashing hashing) {
   return 0;
 }
 
+// An error's text is far longer than the shortest invalid item, so their number is limited.
+constexpr std::size_t kInvalidItemsMax = 100'000;
+
 // Of one import, over its Json.
 class Import {
  public:
@@ -239,6 +242,7 @@ bool Import::parsed(int depth, Json::parse_event_t event, const Json& value) {
 
 void Import::read_item(const Section& section, const Json& object) {
   const std::size_t index = index_++;
+  if (result_.errors.size() > kInvalidItemsMax) return;
   if (!object.is_object()) {
     return result_.add_error(label(section, object, index) + ": has to be an object");
   }
@@ -256,6 +260,11 @@ void Import::read_item(const Section& section, const Json& object) {
 }
 
 Result<ImportedDefinitions> Import::finish(const Json& definitions) {
+  if (result_.errors.size() > kInvalidItemsMax) {
+    return Status(Code::kInvalid, fmt::format("more than {} definitions are invalid, so none was "
+                                              "imported; the first is {}",
+                                              kInvalidItemsMax, result_.errors.front()));
+  }
   if (!definitions.is_object()) {
     return Status(Code::kInvalid,
                   "no definitions: the JSON has to be an object with lists of users, "
@@ -666,9 +675,10 @@ Result<ImportedDefinitions> import_definitions_text(std::string_view text,
   // Some editors put a byte order mark in front.
   if (text.starts_with("\xEF\xBB\xBF")) text.remove_prefix(3);
   Import import(options);
-  const auto json = parse_json(text, [&import](int depth, Json::parse_event_t event, Json& value) {
-    return import.parsed(depth, event, value);
-  });
+  const auto json =
+      parse_json_lists(text, [&import](int depth, Json::parse_event_t event, Json& value) {
+        return import.parsed(depth, event, value);
+      });
   if (!json.ok()) return json.status();
   return import.finish(json.value());
 }

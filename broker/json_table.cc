@@ -31,28 +31,68 @@ namespace {
 
 constexpr auto kReplace = Json::error_handler_t::replace;
 
-// How deep brackets are nested in the text; those in strings do not count. It need not be JSON.
-int nesting_of(std::string_view text) {
-  int depth = 0;
-  int deepest = 0;
-  bool in_string = false;
+// Levels that a request puts around a field table, and that a node's document puts around either.
+constexpr int kJsonWrapperDepth = 8;
+constexpr int kClientJsonDepthMax = runtime::kTableDepthMax + kJsonWrapperDepth;
+constexpr int kOwnJsonDepthMax = kClientJsonDepthMax + kJsonWrapperDepth;
+
+// Upper bounds for what parsing a text would build. The text need not be JSON.
+struct JsonExtent {
+  std::int64_t depth = 0;
+  std::size_t values = 0;
+  std::size_t item_values = 0;   // of the largest item in a list at the second level
+  std::size_t outer_values = 0;  // outside those lists
+};
+
+// The position of the quote that closes the string which opens at `at`.
+std::size_t end_of_json_string(std::string_view text, std::size_t at) {
+  for (++at; at < text.size() && text[at] != '"'; ++at) {
+    if (text[at] == '\\') ++at;
+  }
+  return at;
+}
+
+// Every value but the outermost follows a comma or an opening bracket.
+JsonExtent extent_of(std::string_view text) {
+  JsonExtent extent;
+  std::int64_t depth = 0;
+  bool in_list = false;
+  std::size_t in_item = 0;
   for (std::size_t i = 0; i < text.size(); ++i) {
     const char c = text[i];
-    if (in_string) {
-      if (c == '\\') {
-        ++i;
-      } else if (c == '"') {
-        in_string = false;
-      }
-    } else if (c == '"') {
-      in_string = true;
-    } else if (c == '[' || c == '{') {
-      deepest = std::max(deepest, ++depth);
-    } else if (c == ']' || c == '}') {
-      --depth;
+    if (c == '"') i = end_of_json_string(text, i);
+    if ((c == ']' || c == '}') && --depth < 2) in_list = false;
+    if (c != '[' && c != '{' && c != ',') continue;
+    if (c != ',') extent.depth = std::max(extent.depth, ++depth);
+    if (c == '[' && depth == 2) in_list = true;
+    ++extent.values;
+    if (in_list) {
+      in_item = depth == 2 ? 1 : in_item + 1;
+      extent.item_values = std::max(extent.item_values, in_item);
+    } else {
+      ++extent.outer_values;
     }
   }
-  return deepest;
+  return extent;
+}
+
+Status check_json_depth(const JsonExtent& extent, int limit) {
+  if (extent.depth <= limit) return {};
+  return {Code::kInvalid,
+          fmt::format("the JSON is nested {} deep: at most {} is read", extent.depth, limit)};
+}
+
+Status check_json_values(std::string_view subject, std::size_t values, std::size_t limit) {
+  if (values <= limit) return {};
+  return {Code::kInvalid,
+          fmt::format("{} has {} values: at most {} are read", subject, values, limit)};
+}
+
+int depth_of(const Json& json) {
+  if (!json.is_structured()) return 0;
+  int deepest = 0;
+  for (const Json& inner : json) deepest = std::max(deepest, depth_of(inner));
+  return deepest + 1;
 }
 
 // "line 3, column 7" of the byte at `position`, counted from 1 (0: the beginning).
@@ -125,15 +165,7 @@ Json decimal_json(const amqp::Decimal& decimal) {
   return value;
 }
 
-}  // namespace
-
-Result<Json> parse_json(std::string_view text) { return parse_json(text, nullptr); }
-
-Result<Json> parse_json(std::string_view text, const Json::parser_callback_t& callback) {
-  if (const int depth = nesting_of(text); depth > runtime::kTableDepthMax) {
-    return Status{Code::kInvalid, fmt::format("the JSON is nested {} deep: at most {} is read",
-                                              depth, runtime::kTableDepthMax)};
-  }
+Result<Json> parse_measured(std::string_view text, const Json::parser_callback_t& callback) {
   try {
     return Json::parse(text, callback);
   } catch (const Json::parse_error& error) {
@@ -142,6 +174,29 @@ Result<Json> parse_json(std::string_view text, const Json::parser_callback_t& ca
   } catch (const Json::exception& error) {  // a number out of range
     return Status{Code::kInvalid, fmt::format("not JSON: {}", error.what())};
   }
+}
+
+}  // namespace
+
+Result<Json> parse_json(std::string_view text) {
+  RT_TRY(check_json_depth(extent_of(text), kOwnJsonDepthMax));
+  return parse_measured(text, nullptr);
+}
+
+Result<Json> parse_client_json(std::string_view text) {
+  const JsonExtent extent = extent_of(text);
+  RT_TRY(check_json_depth(extent, kClientJsonDepthMax));
+  RT_TRY(check_json_values("the JSON", extent.values, kJsonValuesMax));
+  return parse_measured(text, nullptr);
+}
+
+Result<Json> parse_json_lists(std::string_view text, const Json::parser_callback_t& callback) {
+  const JsonExtent extent = extent_of(text);
+  RT_TRY(check_json_depth(extent, kOwnJsonDepthMax));
+  // An exported item has a few more values than the request that created it.
+  RT_TRY(check_json_values("an item of a list", extent.item_values, 2 * kJsonValuesMax));
+  RT_TRY(check_json_values("the JSON outside its lists", extent.outer_values, kJsonValuesMax));
+  return parse_measured(text, callback);
 }
 
 std::string json_text(const Json& json) { return json.dump(-1, ' ', false, kReplace); }
@@ -180,6 +235,10 @@ Result<FieldTable> table_of_json(const Json& object) {
   if (object.is_array() && object.empty()) return FieldTable();
   if (!object.is_object()) {
     return refused("arguments", fmt::format("have to be an object, not {}", json_text(object)));
+  }
+  if (const int depth = depth_of(object); depth > runtime::kTableDepthMax) {
+    return refused("the table", fmt::format("is nested {} deep: the limit is {}", depth,
+                                            runtime::kTableDepthMax));
   }
   return members_of_json(object, "");
 }

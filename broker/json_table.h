@@ -21,12 +21,22 @@ namespace ringtail::broker {
 using Json = nlohmann::json;                 // members in the order of their names
 using OrderedJson = nlohmann::ordered_json;  // in the order in which they were added
 
-// kInvalid: the text says what is wrong and where. Nesting goes as deep as a field table's
-// (runtime::kTableDepthMax), so that what is parsed can be walked.
+// A parsed value takes about 100 bytes, however short its text is. This many take as much memory as
+// the largest request body.
+inline constexpr std::size_t kJsonValuesMax = 200'000;
+
+// For JSON that a node wrote. It may have any number of values, and room for the deepest field
+// table inside a document. kInvalid: the text says what is wrong and where.
 runtime::Result<Json> parse_json(std::string_view text);
 
-// The same with the library's callback, which can take values and keep them out of the result.
-runtime::Result<Json> parse_json(std::string_view text, const Json::parser_callback_t& callback);
+// For JSON from a client: at most kJsonValuesMax values, and shallow enough that parse_json() can
+// read a document that contains it.
+runtime::Result<Json> parse_client_json(std::string_view text);
+
+// For an object of lists of any length. The callback must drop each list item when it is complete.
+// The number of values is limited in each item, and outside the lists.
+runtime::Result<Json> parse_json_lists(std::string_view text,
+                                       const Json::parser_callback_t& callback);
 
 // Compact. Bytes that are no UTF-8 become U+FFFD.
 std::string json_text(const Json& json);

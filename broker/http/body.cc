@@ -27,9 +27,11 @@ void add_words(std::string_view text, std::vector<std::string>& words) {
 
 Body::Body(const Request& request) {
   if (request.body.empty()) return;
-  auto parsed = parse_json(request.body);
+  auto parsed = parse_client_json(request.body);
   if (!parsed.ok()) {
-    fail("not_json");
+    // RabbitMQ's reason for a syntax error; a limit is named.
+    const std::string& why = parsed.status().text();
+    fail(why.starts_with("not JSON") ? "not_json" : why);
   } else if (parsed.value().is_object()) {
     json_ = std::move(parsed).value();
   } else if (!parsed.value().is_null()) {

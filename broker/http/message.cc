@@ -102,7 +102,7 @@ bool read_target(std::string_view target, Request& request) {
     const std::size_t end = std::min(path.find('/'), path.size());
     if (end > 0) {
       auto segment = percent_decode(path.substr(0, end));
-      if (!segment || segment->find('\0') != std::string::npos) return false;
+      if (!segment) return false;
       request.segments.push_back(std::move(*segment));
     }
     path.remove_prefix(std::min(end + 1, path.size()));

@@ -38,8 +38,8 @@ struct Response {
   std::vector<std::pair<std::string, std::string>> headers;
 };
 
-// Splits "/api/queues/%2F?page=1" into `request`. False: a percent sign without two digits, or a
-// zero byte.
+// Splits "/api/queues/%2F?page=1" into `request`. False: a percent sign without two digits.
+// A segment may contain zero bytes, as AMQP names may.
 bool read_target(std::string_view target, Request& request);
 // %XX becomes its byte; none: cut short, or no digits. '+' stays as it is.
 std::optional<std::string> percent_decode(std::string_view text);

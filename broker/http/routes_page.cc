@@ -40,7 +40,8 @@ const char* type_of(const std::filesystem::path& file) {
 
 // A name may have been "..%2F..".
 bool is_plain(const std::string& name) {
-  return !name.starts_with('.') && name.find('/') == std::string::npos;
+  return !name.starts_with('.') && name.find('/') == std::string::npos &&
+         name.find('\0') == std::string::npos;
 }
 
 std::optional<Response> file_response(const std::string& name) {

@@ -46,9 +46,10 @@ TEST_CASE("a path is split first and decoded then, empty segments do not count")
   CHECK(request_of("/").segments.empty());
   CHECK(request_of("").segments.empty());
   CHECK(request_of("/a+b%20c%2B").segments == Segments{"a+b c+"});
+  CHECK(request_of("/a%00").segments == Segments{std::string("a\0", 2)});
   CHECK(request_of("/%C3%BC#part").segments == Segments{"\xC3\xBC"});
   Request request;
-  for (const char* wrong : {"/%", "/%2", "/%2G", "/%G2", "/%00", "/a?x=%", "/a?%2=x"}) {
+  for (const char* wrong : {"/%", "/%2", "/%2G", "/%G2", "/a?x=%", "/a?%2=x"}) {
     CAPTURE(wrong);
     CHECK_FALSE(http::read_target(wrong, request));
   }
@@ -81,7 +82,8 @@ TEST_CASE("a body: nothing and null are the empty object, no other value will do
     CAPTURE(wrong);
     CHECK(reason(Body(with_body(wrong))) == "not_json");
   }
-  CHECK(reason(Body(with_body(std::string(100000, '[')))) == "not_json");
+  CHECK(reason(Body(with_body(std::string(100000, '[')))) ==
+        "the JSON is nested 100000 deep: at most 72 is read");
 }
 
 TEST_CASE("a body: true, false and numbers may be text") {

@@ -92,11 +92,44 @@ TEST_CASE("text that is no JSON is refused with its place") {
   CHECK(fault_of("{\"a\":1} x").starts_with("not JSON at line 1, column 9: "));
   CHECK(fault_of("\"\xFF\"").starts_with("not JSON at line 1"));
   CHECK(fault_of("1e999").starts_with("not JSON"));
-  CHECK(fault_of(std::string(64, '[') + std::string(64, ']')) == "accepted");
-  CHECK(fault_of(std::string(65, '[') + std::string(65, ']')) ==
-        "the JSON is nested 65 deep: at most 64 is read");
+  CHECK(fault_of(std::string(80, '[') + std::string(80, ']')) == "accepted");
+  CHECK(fault_of(std::string(81, '[') + std::string(81, ']')) ==
+        "the JSON is nested 81 deep: at most 80 is read");
   CHECK(fault_of(std::string(1000000, '[')).starts_with("the JSON is nested 1000000 deep"));
   CHECK(fault_of("\"[[[[\\\"" + std::string(100, '[') + "\"") == "accepted");
+}
+
+TEST_CASE("a table from JSON is as deep as one from AMQP") {
+  const auto nested = [](std::size_t depth) {
+    return "{\"a\":" + std::string(depth - 1, '[') + std::string(depth - 1, ']') + "}";
+  };
+  const auto deepest = arguments_of_json(json_of(nested(64).c_str()));
+  REQUIRE(deepest.ok());
+  CHECK(json_text(json_of_arguments(deepest.value())) == nested(64));
+  CHECK(refusal_of(nested(65).c_str()) == "the table is nested 65 deep: the limit is 64");
+}
+
+TEST_CASE("the values in a client's JSON are limited") {
+  const auto list_of = [](std::size_t values) {
+    std::string text = "[0";
+    while (--values > 0) text += ",0";
+    return text + "]";
+  };
+  CHECK(parse_client_json(list_of(kJsonValuesMax)).ok());
+  CHECK(parse_client_json(list_of(kJsonValuesMax + 1)).status().text() ==
+        "the JSON has 200001 values: at most 200000 are read");
+  CHECK(parse_client_json("\"" + std::string(kJsonValuesMax + 1, ',') + "\"").ok());
+  const std::string wide = list_of(3 * kJsonValuesMax);
+  CHECK(parse_json(wide).ok());
+
+  const auto fault_of_lists = [](const std::string& text) {
+    const auto drop = [](int depth, Json::parse_event_t, Json&) { return depth < 2; };
+    const auto json = parse_json_lists(text, drop);
+    return json.ok() ? "accepted" : json.status().text();
+  };
+  CHECK(fault_of_lists("{\"a\":" + wide + "}") == "accepted");
+  CHECK(fault_of_lists("{\"a\":[" + wide + "]}").starts_with("an item of a list has 600001"));
+  CHECK(fault_of_lists("{\"a\":[],\"b\":{\"c\":" + wide + "}}").starts_with("the JSON outside"));
 }
 
 TEST_CASE("a policy's definition and back") {
