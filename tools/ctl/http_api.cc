@@ -1,15 +1,15 @@
 #include "tools/ctl/http_api.h"
 
 #include <fmt/format.h>
-#include <httplib.h>
 #include <poll.h>
 
 #include <algorithm>
 #include <chrono>
-#include <csignal>
 #include <utility>
 
 #include "broker/runtime/local_socket.h"
+#include "tools/ctl/http_client.h"
+#include "tools/ctl/message_json.h"
 #include "tools/ctl/named_node.h"
 
 namespace ringtail::ctl {
@@ -25,7 +25,6 @@ using std::chrono::milliseconds;
 
 constexpr milliseconds kPause{kPauseMs};
 constexpr milliseconds kForever = std::chrono::hours(24);
-constexpr milliseconds kConnectTimeout{5000};
 // A node of this machine that hangs keeps nobody from another one for longer.
 constexpr milliseconds kNameTimeout{2000};
 
@@ -35,34 +34,6 @@ std::string origin_of(const Url& url) {
                      url.host.find(':') == std::string::npos ? url.host : "[" + url.host + "]",
                      url.port);
 }
-
-// From a URL the library reads no IPv6 address with letters, so only TLS comes that way.
-httplib::Client client_of(const Url& url) {
-  return url.tls ? httplib::Client(origin_of(url)) : httplib::Client(url.host, url.port);
-}
-
-httplib::Client client_of(const runtime::LocalSocketPath& socket) {
-  httplib::Client client(socket.address(), 80);
-  client.set_address_family(AF_UNIX);
-  return client;
-}
-
-void set_timeouts(httplib::Client& client, milliseconds left) {
-  client.set_connection_timeout(std::min(left, kConnectTimeout));
-  client.set_read_timeout(left);
-  client.set_write_timeout(left);
-}
-
-// While the library writes: a node may end the connection at any moment. Not for good, since a
-// closed standard output is to end the tool.
-class SigpipeIgnored {
- public:
-  SigpipeIgnored() : before_(std::signal(SIGPIPE, SIG_IGN)) {}
-  ~SigpipeIgnored() { std::signal(SIGPIPE, before_); }
-
- private:
-  void (*const before_)(int);
-};
 
 class HttpApi final : public Api {
  public:
@@ -78,30 +49,17 @@ class HttpApi final : public Api {
     const milliseconds left = time_left();
     if (left <= milliseconds::zero()) return timed_out();
     if (!client_) return nobody_answers("");
-    set_timeouts(*client_, left);
-    const auto result = send(request);
-    if (result) {
+    Result<Reply> result = send(request);
+    if (result.ok()) {
       answered_ = true;
-      return Reply{result->status, result->body, result->get_header_value("X-Warning")};
+      return result;
     }
-    if (result.error() == httplib::Error::Read && time_left() <= milliseconds::zero()) {
-      return timed_out();
-    }
-    return nobody_answers(fmt::format("\n * {}: {}", where(),
-                                      result.error() == httplib::Error::Connection
-                                          ? "no connection"
-                                          : httplib::to_string(result.error()) + " failed"));
+    if (result.status().code() == Code::kTimeout) return timed_out();
+    return nobody_answers(fmt::format("\n * {}: {}", where(), result.status().text()));
   }
 
   bool connects(const std::string& host, std::uint16_t port) override {
-    httplib::Error error = httplib::Error::Success;
-    const std::string& where = host.empty() ? url_.host : host;
-    const socket_t socket = httplib::detail::create_client_socket(
-        where, "", port, AF_UNSPEC, true, nullptr, kConnectTimeout.count() / 1000, 0, 5, 0, 5, 0,
-        "", error);
-    if (socket == INVALID_SOCKET) return false;
-    httplib::detail::close_socket(socket);
-    return true;
+    return HttpClient({.host = host.empty() ? url_.host : host, .port = port}).connects();
   }
 
   bool pause() override {
@@ -123,12 +81,12 @@ class HttpApi final : public Api {
     passed_over_.clear();
     for (const Ways::Directory& directory : ways_.data_dirs) {
       const Status status = judge(socket_.emplace(directory.path), directory.own_only);
-      if (status.ok()) return use(client_of(*socket_));
+      if (status.ok()) return use({.socket_path = socket_->address()});
       passed_over_ += "\n * " + status.text();
     }
     socket_.reset();
     client_.reset();
-    if (ways_.url) use(client_of(url_));
+    if (ways_.url) use({.host = url_.host, .port = url_.port, .tls = url_.tls});
   }
 
   // Whether the node that is meant is behind it.
@@ -139,28 +97,22 @@ class HttpApi final : public Api {
               socket.name() + ": another user's; --data-dir says that it is meant"};
     }
     if (ways_.foreign_node.empty()) return {};
-    const SigpipeIgnored ignored;
-    httplib::Client client = client_of(socket);
-    set_timeouts(client, std::clamp(time_left() / 2, milliseconds(1), kNameTimeout));
-    const auto who = client.Get("/api/app");
-    if (who && name_in({who->status, who->body}) == ways_.foreign_node) return {};
+    const auto who =
+        HttpClient({.socket_path = socket.address()})
+            .send({"GET", "/api/app"}, std::clamp(time_left() / 2, milliseconds(1), kNameTimeout));
+    if (who.ok() && name_in(who.value()) == ways_.foreign_node) return {};
     return {Code::kUnavailable, socket.name() + ": not " + ways_.foreign_node};
   }
 
-  void use(httplib::Client client) {
-    client_.emplace(std::move(client));
-    client_->set_keep_alive(true);
-    client_->set_url_encode(false);  // paths come encoded
-  }
+  void use(HttpClient::Server server) { client_.emplace(std::move(server)); }
 
-  httplib::Result send(const Request& request) {
-    const SigpipeIgnored ignored;
-    auto result = client_->send(httplib_request(request));
-    if (result || !local() || request.method != "GET" || time_left() <= milliseconds::zero())
+  Result<Reply> send(const Request& request) {
+    const HttpClient::Message message = message_of(request);
+    Result<Reply> result = client_->send(message, time_left());
+    if (result.ok() || !local() || request.method != "GET" || time_left() <= milliseconds::zero())
       return result;
     // When the app starts or stops its connections end, and the socket stays.
-    set_timeouts(*client_, time_left());
-    return client_->send(httplib_request(request));
+    return client_->send(message, time_left());
   }
 
   milliseconds time_left() const {
@@ -188,15 +140,12 @@ class HttpApi final : public Api {
                         where(), passed_over(), last_attempt)};
   }
 
-  httplib::Request httplib_request(const Request& request) const {
-    httplib::Request out;
-    out.method = request.method;
-    out.path = url_.prefix + "/api/" + request.path;
+  HttpClient::Message message_of(const Request& request) const {
+    HttpClient::Message out{request.method, url_.prefix + "/api/" + request.path, request.headers};
     if (request.login || !local()) {
       const auto& [user, password] = request.login.value_or(std::pair(url_.user, url_.password));
-      out.headers.insert(httplib::make_basic_authentication_header(user, password));
+      out.headers.emplace("Authorization", "Basic " + base64(user + ":" + password));
     }
-    for (const auto& [name, value] : request.headers) out.headers.emplace(name, value);
     if (request.body) {
       out.body = *request.body;
       out.headers.emplace("Content-Type", "application/json");
@@ -207,7 +156,7 @@ class HttpApi final : public Api {
   const Ways ways_;
   const Url url_;
   std::optional<runtime::LocalSocketPath> socket_;  // none: `client_` leads to `url_`
-  std::optional<httplib::Client> client_;           // none: there is no way at present
+  std::optional<HttpClient> client_;                // none: there is no way at present
   std::string passed_over_;
   bool answered_ = false;
   bool choose_again_ = false;

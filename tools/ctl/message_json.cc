@@ -21,8 +21,6 @@ using amqp::FieldTable;
 using amqp::FieldValue;
 using queue::Message;
 
-namespace {
-
 std::string base64(std::string_view bytes) {
   std::string out((bytes.size() + 2) / 3 * 4 + 1, '\0');  // it ends with a zero
   const auto encoded = runtime::as_bytes(bytes);
@@ -31,6 +29,8 @@ std::string base64(std::string_view bytes) {
   out.pop_back();
   return out;
 }
+
+namespace {
 
 std::string text(std::string_view bytes) {
   return amqp::valid_utf8(bytes) ? std::string(bytes) : base64(bytes);
