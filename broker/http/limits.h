@@ -12,22 +12,33 @@ inline constexpr std::size_t kThreads = 8;
 // Those of the local socket, which no client of a port can hold up: a command of the operator that
 // takes long, and a probe beside it.
 inline constexpr std::size_t kLocalThreads = 2;
-// Requests whose heads are here and that wait for a thread; above it no connection is accepted, and
-// the kernel's backlog holds those that come.
-inline constexpr std::size_t kReadyMax = 128;
-// Connections on which nothing is worked on: a descriptor each. Above it the oldest goes.
-inline constexpr std::size_t kParkedMax = 256;
-inline constexpr int kBacklog = 128;
+// Connections of one server, and the part of the clients' descriptors that they may take. At the
+// limit a new connection replaces the one that has been inactive longest.
+inline constexpr std::size_t kConnectionsMax = 2048;
+inline constexpr std::size_t kDescriptorShare = 8;  // one in so many
+inline constexpr int kBacklog = 1024;
 // The line and headers of a request, and its body, as RabbitMQ's
 // max_body_size. Imports of definitions take more.
 inline constexpr std::size_t kHeadMax = 64 * 1024;
 inline constexpr std::size_t kBodyMax = 20'000'000;
+// A parsed header takes about 100 bytes, however short it is.
+inline constexpr std::size_t kHeadersMax = 256;
+// Request bodies that one server holds, and answers that wait for their clients. The largest of
+// each is not counted, so that a large import or export is possible.
+inline constexpr std::size_t kBufferedBodiesMax = kThreads * kBodyMax;
+inline constexpr std::size_t kBufferedAnswersMax = 128 * 1024 * 1024;
+// Nor are those up to this size counted, so that small requests are always served.
+inline constexpr std::size_t kSmallMessageMax = 64 * 1024;
 // How long the head of a request may take, its body, and the answer.
 inline constexpr int kHeadTimeoutMs = 5000;
 inline constexpr int kBodyTimeoutMs = 60000;
 inline constexpr int kAnswerTimeoutMs = 60000;
-// How long input is thrown away behind the last answer, and a stopping server waits for a client.
+// How long a body or an answer may make no progress.
+inline constexpr int kSilenceTimeoutMs = 5000;
+// Input is discarded after the last answer, and a stopping server waits for its clients, until they
+// pause for kLingerMs, and for kLingerTotalMs at most.
 inline constexpr int kLingerMs = 500;
+inline constexpr int kLingerTotalMs = 5000;
 // An idle connection is kept so long.
 inline constexpr int kIdleTimeoutMs = 30000;
 // Requests on one connection.

@@ -65,8 +65,8 @@ runtime::Result<ListenSocket> ListenSocket::open(const std::string& address, std
   ListenSocket listening(socket, address);
   const int on = 1;
   ::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-  // For what is accepted, too. The library writes head and body one after the other: the body would
-  // wait until the client has acknowledged the head, which it puts off for 40 ms.
+  // For what is accepted, too. A large answer's head and body are written one after the other: the
+  // body would wait until the client has acknowledged the head, which it puts off for 40 ms.
   ::setsockopt(socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   if (name.ss_family == AF_INET6) {
     ::setsockopt(socket, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof on);

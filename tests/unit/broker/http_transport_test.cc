@@ -1,0 +1,142 @@
+// The parts of the HTTP transport that need no socket.
+#include <doctest/doctest.h>
+
+#include <string>
+#include <thread>
+#include <vector>
+
+#include "broker/http/buffer_budget.h"
+#include "broker/http/multipart.h"
+#include "broker/http/request_reader.h"
+#include "broker/http/responder.h"
+#include "broker/http/worker_pool.h"
+
+namespace ringtail::broker::http::transport_test {
+
+using Progress = RequestReader::Progress;
+
+namespace {
+
+// "METHOD target body" for each request in the bytes, then the status of a fault.
+std::vector<std::string> requests_in(const std::string& bytes, std::size_t step) {
+  std::vector<std::string> seen;
+  RequestReader reader;
+  bool in_body = false;
+  for (std::size_t at = 0; at < bytes.size(); at += step) {
+    reader.append(std::string_view(bytes).substr(at, step));
+    Progress progress = Progress::kDone;
+    while ((progress = in_body ? reader.read_body(10) : reader.read_head()) == Progress::kDone) {
+      in_body = !in_body;
+      if (in_body) continue;
+      const IncomingRequest& one = reader.current();
+      seen.push_back(one.request.method + " " + one.target + " " + one.request.body);
+      reader.next();
+    }
+    if (progress == Progress::kFailed) {
+      seen.push_back(std::to_string(reader.fault().status));
+      break;
+    }
+  }
+  return seen;
+}
+
+}  // namespace
+
+TEST_CASE("requests are framed the same however their bytes are split") {
+  const std::string bytes =
+      "GET /a HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}\r\n"
+      "PUT /b HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2;x=y\r\nab\r\n1\r\nc\r\n0\r\nT: "
+      "u\r\n\r\n"
+      "DELETE /c HTTP/1.1\r\nHost: x\r\n\r\n";
+  for (std::size_t step = 1; step <= bytes.size(); ++step) {
+    CAPTURE(step);
+    CHECK(requests_in(bytes, step) ==
+          std::vector<std::string>{"GET /a {}", "PUT /b abc", "DELETE /c "});
+  }
+}
+
+TEST_CASE("ambiguous framing and oversized parts of a request are refused") {
+  const std::string chunked = "Transfer-Encoding: chunked\r\n";
+  const std::string long_header = "A: " + std::string(kHeadMax / 2, 'x') + "\r\n";
+  std::string many_headers;
+  for (std::size_t i = 0; i <= kHeadersMax; ++i) many_headers += "A: b\r\n";
+  const std::vector<std::pair<std::string, std::string>> cases = {
+      {"Content-Length: 1\r\nContent-Length: 2\r\n\r\nab", "400"},
+      {"Content-Length: -1\r\n\r\n", "400"},
+      {"Content-Length: 1\r\n" + chunked + "\r\n", "400"},
+      {"Transfer-Encoding: gzip\r\n\r\n", "400"},
+      {"Transfer-Encoding: gzip, chunked\r\n\r\n", "400"},
+      {chunked + "\r\nxyz\r\n", "400"},
+      {chunked + "\r\nb\r\n12345678901\r\n", "413"},
+      {chunked + "\r\n1;" + std::string(2 * kHeadMax, 'x'), "431"},
+      {long_header + long_header + "\r\n", "431"},
+      {many_headers + "\r\n", "431"}};
+  for (const auto& one : cases) {
+    const std::string shown = one.first.substr(0, 60);
+    CAPTURE(shown);
+    for (const std::size_t step : {std::size_t{7}, std::size_t{16384}}) {
+      CHECK(requests_in("PUT / HTTP/1.1\r\n" + one.first, step) == std::vector{one.second});
+    }
+  }
+}
+
+TEST_CASE("a trailer does not replace a header") {
+  RequestReader reader;
+  reader.append(
+      "PUT / HTTP/1.1\r\nX-A: %2F\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nX-A: b\r\n\r\n");
+  REQUIRE(reader.read_head() == Progress::kDone);
+  REQUIRE(reader.read_body(0) == Progress::kDone);
+  CHECK(reader.current().request.header("x-a") == "%2F");
+}
+
+TEST_CASE("a part of a form is found by its name") {
+  const std::string body =
+      "preamble\r\n--b 1\r\nContent-Disposition: form-data; filename=\"; name=file\"; "
+      "name=other\r\n"
+      "\r\nno\r\n--b 1\r\nContent-Type: a/b\r\ncontent-disposition: form-data; name=\"file\"\r\n"
+      "\r\n{\r\n\r\n}\r\n--b 1--\r\n";
+  const std::string type = "Multipart/Form-Data; charset=x; Boundary=\"b 1\"";
+  CHECK(is_multipart_form(type));
+  CHECK(form_part(type, body, "file").value_or("none") == "{\r\n\r\n}");
+  CHECK(form_part(type, body, "other").value_or("none") == "no");
+  CHECK_FALSE(form_part(type, body, "absent").has_value());
+  CHECK_FALSE(form_part(type, body.substr(0, body.size() - 8), "file").has_value());
+  CHECK_FALSE(form_part("multipart/form-data", body, "file").has_value());
+}
+
+TEST_CASE("a header with a line break is left out of an answer") {
+  Response response = no_content();
+  response.headers = {{"A", "b\r\nC: d"}, {"E", "f"}};
+  CHECK(response_head(response, false, false) ==
+        "HTTP/1.1 204 No Content\r\nE: f\r\nConnection: close\r\n\r\n");
+}
+
+TEST_CASE("a budget counts neither small buffers nor the largest") {
+  constexpr std::size_t kLarge = kSmallMessageMax + 1;
+  BufferBudget budget(kLarge);
+  std::size_t small = 0;
+  std::size_t huge = 0;
+  std::size_t first = 0;
+  std::size_t second = 0;
+  budget.resize(small, kSmallMessageMax);
+  budget.resize(huge, 100 * kLarge);
+  budget.resize(first, kLarge);
+  CHECK_FALSE(budget.exceeded());
+  budget.resize(second, kLarge);
+  CHECK(budget.exceeded());
+  budget.resize(first, 0);
+  CHECK_FALSE(budget.exceeded());
+}
+
+TEST_CASE("urgent jobs take turns with a backlog of others") {
+  WorkerPool pool;
+  std::string order;
+  for (const char name : std::string("abcXY")) {
+    pool.submit([&order, name] { order += name; }, name >= 'A' && name <= 'Z');
+  }
+  pool.close();
+  std::thread([&pool] { pool.work(); }).join();
+  CHECK(order == "XaYbc");
+}
+
+}  // namespace ringtail::broker::http::transport_test
