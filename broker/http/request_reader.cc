@@ -136,6 +136,12 @@ RequestReader::Progress RequestReader::check_head() {
 }
 
 RequestReader::Progress RequestReader::read_body(std::size_t limit) {
+  // In debug builds, Beast asserts when it is given the shortest chunked body in pieces.
+  constexpr std::string_view kEmptyChunkedBody = "0\r\n\r\n";
+  if (parser_->chunked() && current_.request.body.empty() &&
+      input_.size() < kEmptyChunkedBody.size()) {
+    return Progress::kNeedMore;
+  }
   if (const beast::error_code error = parser_->consume(input_)) {
     return fail(malformed_request(error));
   }

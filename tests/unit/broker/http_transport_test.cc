@@ -47,11 +47,12 @@ TEST_CASE("requests are framed the same however their bytes are split") {
       "GET /a HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}\r\n"
       "PUT /b HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2;x=y\r\nab\r\n1\r\nc\r\n0\r\nT: "
       "u\r\n\r\n"
-      "DELETE /c HTTP/1.1\r\nHost: x\r\n\r\n";
+      "DELETE /c HTTP/1.1\r\nHost: x\r\n\r\n"
+      "POST /d HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n";
   for (std::size_t step = 1; step <= bytes.size(); ++step) {
     CAPTURE(step);
     CHECK(requests_in(bytes, step) ==
-          std::vector<std::string>{"GET /a {}", "PUT /b abc", "DELETE /c "});
+          std::vector<std::string>{"GET /a {}", "PUT /b abc", "DELETE /c ", "POST /d "});
   }
 }
 
