@@ -21,7 +21,7 @@ constexpr std::size_t kProbes[] = {24 * kMiB, 12 * kMiB, 6 * kMiB, 3 * kMiB, kMi
 #endif
 
 void set_up_allocator() {
-#ifdef RINGTAIL_MIMALLOC
+#if defined(RINGTAIL_MIMALLOC) && MI_MALLOC_VERSION < 212  // later versions have no segment cache
   // A segment in which nothing is left goes back at once. Kept for a while, as is usual, some stay
   // for good: nobody comes by when the node is idle then.
   mi_option_set(mi_option_segment_decommit_delay, 0);
@@ -29,7 +29,9 @@ void set_up_allocator() {
 }
 
 void set_release_at_once([[maybe_unused]] bool at_once) {
-#ifdef RINGTAIL_MIMALLOC
+  // In later versions mi_collect(true) ignores the delay, and a delay of 0 would make it skip the
+  // pages that are already waiting.
+#if defined(RINGTAIL_MIMALLOC) && MI_MALLOC_VERSION < 212
   // Pages are given back some time after they were freed, by the next operation that passes; at 0
   // that time has come for all of them.
   static const long ordinary = mi_option_get(mi_option_decommit_delay);
