@@ -90,6 +90,9 @@ def a_queue_that_was_deleted_and_declared_again_has_nothing_old():
             conn = kept.again(kill=kill)
             equal(bodies(take_all(conn, 1, 'again')), ['new 1', 'new 2'], 'bodies')
             conn.rpc(1, 'queue.delete', queue='again')
+            # The directory is renamed in the background; a start finishes removing it.
+            wait_for('the directory keeps its name', lambda: all(
+                '.gone-' in name for name in os.listdir(kept.path + '/queues')))
             conn = kept.again(kill=kill)
             refuse(conn, 404, "NOT_FOUND - no queue 'again' in vhost '/'", 'queue.declare',
                    queue='again', passive=True)
