@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# Installs the Debian packages that are missing; at once and without a network when none is.
+# Installs the packages of Debian 12 or 13 that are missing or too old; at once and without a
+# network when none is.
 #   tools/deps.sh [--check] build|page|test|package|fuzz|model
 # build: what compiles and runs the node; page: what builds the page for browsers; test: both and
-# what `make test` needs; package: what `make deb` needs; fuzz: that of build and clang; model: what
-# `make model` needs.
+# what `make test` needs; package: what `make deb` and `make dist` need; fuzz: that of build and
+# clang; model: what `make model` needs.
 # --check installs nothing and fails when something is missing.
 set -euo pipefail
 
-# package, or package:command where any program of that name will do
+# package, package:command where any program of that name will do, or 'package>=version'
 build_packages=(
-  g++:g++ cmake:cmake make:make pkg-config:pkg-config python3:/usr/bin/python3
+  g++:g++ cmake:cmake make:make pkgconf:pkg-config python3:/usr/bin/python3
   libuv1-dev libfmt-dev libspdlog-dev libboost-dev zlib1g-dev doctest-dev libcxxopts-dev
   nlohmann-json3-dev libmimalloc-dev libpcre2-dev libdeflate-dev libssl-dev libcpp-httplib-dev
   libprotobuf-dev protobuf-compiler:protoc libraft-dev prometheus-cpp-dev
@@ -20,8 +21,8 @@ test_packages=(
   python3-yaml chromium:chromium ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
   shellcheck:shellcheck eslint haproxy
 )
-package_packages=(debhelper dpkg-dev)
-fuzz_packages=(clang:clang++ libclang-rt-14-dev)
+package_packages=(debhelper dpkg-dev patchelf:patchelf)
+fuzz_packages=(clang:clang++ libclang-rt-dev)
 model_packages=(spin gcc:gcc python3:/usr/bin/python3)
 
 usage() {
@@ -30,14 +31,16 @@ usage() {
 }
 
 installed() {
-  local package=${1%%:*} command=
+  local package=${1%%[:>]*} command=
   [[ $1 == *:* ]] && command=${1#*:}
   if [[ -n $command ]]; then
     command -v "$command" >/dev/null
   else
     local status
     status=$(dpkg-query --show --showformat='${db:Status-Status}' "$package" 2>/dev/null)
-    [[ $status == installed ]]
+    [[ $status == installed ]] || return 1
+    [[ $1 != *'>='* ]] || dpkg --compare-versions \
+      "$(dpkg-query --show --showformat='${Version}' "$package")" ge "${1#*>=}"
   fi
 }
 
@@ -45,11 +48,47 @@ installed() {
 as_root() {
   if [[ $(id -u) == 0 ]]; then
     "$@"
-  elif [[ -t 0 ]]; then
-    sudo "$@"
+  elif (: </dev/tty) 2>/dev/null; then
+    sudo "$@"  # asks for the password on the terminal, wherever standard input comes from
   else
     sudo --non-interactive "$@"  # nobody is there to type a password
   fi
+}
+
+apt_get() {
+  as_root env DEBIAN_FRONTEND=noninteractive apt-get -q -o DPkg::Lock::Timeout=300 "$@"
+}
+
+# Whether the version that apt would install by default satisfies 'package>=version'.
+candidate_suffices() {
+  local candidate
+  candidate=$(LC_ALL=C apt-cache policy "${1%>=*}" | sed -n 's/^ *Candidate: \([0-9]\)/\1/p')
+  [[ -n $candidate ]] && dpkg --compare-versions "$candidate" ge "${1#*>=}"
+}
+
+# The address of the configured Debian mirror that has this suite; empty if there is none.
+mirror_of() {
+  # shellcheck disable=SC2016  # apt expands the field
+  apt-get indextargets --format '$(REPO_URI)' 'Identifier: Packages' 'Component: main' \
+    "Codename: $1" | sed -n 1p
+}
+
+add_backports_source() {
+  [[ -n $(mirror_of bookworm-backports) ]] && return 0
+  local mirror file=/etc/apt/sources.list.d/bookworm-backports.sources
+  local keyring=/usr/share/keyrings/debian-archive-keyring.gpg
+  if [[ -e $file ]]; then
+    echo "$file exists, but apt has no package list for bookworm-backports" >&2
+    return 1
+  fi
+  mirror=$(mirror_of bookworm)
+  if [[ -z $mirror ]]; then
+    echo "apt's sources name no Debian mirror: add bookworm-backports to them" >&2
+    return 1
+  fi
+  echo "adding bookworm-backports from $mirror to apt's sources: $file"
+  printf '%s\n' 'Types: deb' "URIs: $mirror" 'Suites: bookworm-backports' 'Components: main' \
+    "Signed-By: $keyring" | as_root install --mode=644 /dev/stdin "$file" && apt_get update
 }
 
 check_only=
@@ -70,20 +109,32 @@ case ${1:-} in
   *) usage ;;
 esac
 
-missing=()
+# shellcheck disable=SC1091
+release=$(. /etc/os-release 2>/dev/null && echo "${VERSION_CODENAME:-}") || release=
+
+missing=() packages=() by_hand=()
 for entry in "${wanted[@]}"; do
-  installed "$entry" || missing+=("${entry%%:*}")
+  installed "$entry" && continue
+  missing+=("${entry%%:*}")
+  packages+=("${entry%%[:>]*}")
+  by_hand+=("${packages[-1]}")
+  if [[ $entry == *'>='* && $release == bookworm ]] && ! candidate_suffices "$entry"; then
+    by_hand[-1]+=/bookworm-backports
+  fi
 done
 [[ ${#missing[@]} == 0 ]] && exit 0
 
-command_line="apt-get install ${missing[*]}"
-if [[ -n $check_only ]]; then
-  echo "missing: ${missing[*]}" >&2
-  echo "'make deps' installs them, or as root: $command_line" >&2
-  exit 1
+command_line="apt-get install ${by_hand[*]}"
+if [[ $command_line == */bookworm-backports* ]]; then
+  command_line+=" (with bookworm-backports in apt's sources)"
 fi
 if ! command -v apt-get >/dev/null; then
   echo "missing: ${missing[*]} (Debian names); this system has no apt-get to install them" >&2
+  exit 1
+fi
+if [[ -n $check_only ]]; then
+  echo "missing: ${missing[*]}" >&2
+  echo "'make deps' installs them, or as root: $command_line" >&2
   exit 1
 fi
 if [[ $(id -u) != 0 ]] && ! command -v sudo >/dev/null; then
@@ -91,11 +142,24 @@ if [[ $(id -u) != 0 ]] && ! command -v sudo >/dev/null; then
   exit 1
 fi
 
-echo "installing: ${missing[*]}"
-options=(-q -o DPkg::Lock::Timeout=300)
-if ! as_root env DEBIAN_FRONTEND=noninteractive apt-get "${options[@]}" update ||
-  ! as_root env DEBIAN_FRONTEND=noninteractive \
-    apt-get "${options[@]}" install --yes --no-install-recommends "${missing[@]}"; then
+give_up() {
   echo "could not install: ${missing[*]}. Run as root: $command_line" >&2
   exit 1
-fi
+}
+
+echo "installing: ${missing[*]}"
+as_root true || give_up
+# One unreachable source, perhaps of other software, need not stop the installation.
+apt_get update || echo "apt-get update failed; continuing with the package lists that exist" >&2
+for i in "${!missing[@]}"; do
+  entry=${missing[i]}
+  if [[ $entry != *'>='* ]] || candidate_suffices "$entry"; then continue; fi
+  if [[ $release != bookworm ]]; then
+    echo "apt offers no ${packages[i]} ${entry#*>=} or later on this system" >&2
+    exit 1
+  fi
+  echo "Debian 12's ${packages[i]} is older than ${entry#*>=}: taking it from bookworm-backports"
+  add_backports_source || give_up
+  packages[i]+=/bookworm-backports
+done
+apt_get install --yes --no-install-recommends "${packages[@]}" || give_up
