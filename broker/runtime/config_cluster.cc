@@ -21,7 +21,7 @@ std::string apply_time(std::uint32_t& place, std::string_view value) {
   return {};
 }
 
-std::string_view trimmed(std::string_view text) {
+std::string_view without_spaces(std::string_view text) {
   while (text.starts_with(' ')) text.remove_prefix(1);
   while (text.ends_with(' ')) text.remove_suffix(1);
   return text;
@@ -179,7 +179,7 @@ std::string apply_join(ConfigDraft& draft, std::string_view value) {
   while (true) {
     const std::size_t comma = std::min(value.find(','), value.size());
     PeerAddress peer;
-    if (!parse_peer(trimmed(value.substr(0, comma)), peer)) {
+    if (!parse_peer(without_spaces(value.substr(0, comma)), peer)) {
       return "is not a list of nodes (host:port or name@host, comma separated)";
     }
     join.push_back(std::move(peer));

@@ -15,12 +15,12 @@ namespace {
 using runtime::Result;
 using runtime::Status;
 
-constexpr std::string_view kMagic = "RTQINDEX";
+constexpr std::string_view kIndexMagic = "RTQINDEX";
 constexpr std::string_view kIdentityMagic = "RTQUEUE1";
 constexpr std::uint32_t kIdentityVersion = 1;
 constexpr std::size_t kIdentityFixedSize = 28;  // without the names
 constexpr std::size_t kCommitHeaderSize = 8;
-constexpr std::size_t kSumAt = 4;  // in a commit, behind its size
+constexpr std::size_t kCommitSumAt = 4;  // in a commit, behind its size
 enum : std::uint8_t { kSegment = 1, kGone = 2, kState = 3 };
 
 void put_segment(ByteBuffer& out, const SegmentState& segment) {
@@ -149,8 +149,8 @@ std::optional<std::span<const std::uint8_t>> commit_at(std::span<const std::uint
   if (size > rest.size() - kCommitHeaderSize) return std::nullopt;
   const auto payload = rest.subspan(kCommitHeaderSize, size);
   if (search && !looks_like_commit(payload)) return std::nullopt;
-  const std::uint32_t sum = checksum(checksum(salt_sum, rest.first(kSumAt)), payload);
-  if (number_at<std::uint32_t>(rest, kSumAt) != sum) return std::nullopt;
+  const std::uint32_t sum = checksum(checksum(salt_sum, rest.first(kCommitSumAt)), payload);
+  if (number_at<std::uint32_t>(rest, kCommitSumAt) != sum) return std::nullopt;
   return payload;
 }
 
@@ -166,7 +166,7 @@ bool later_commit(std::span<const std::uint8_t> content, std::size_t offset,
 
 void put_index_header(ByteBuffer& out, const IndexHeader& header) {
   const std::size_t begin = out.size();
-  out.append(kMagic);
+  out.append(kIndexMagic);
   out.put(kIndexVersion);
   out.put(header.qid.value);
   out.put(header.salt);
@@ -197,12 +197,12 @@ void put_index_commit(ByteBuffer& out, std::uint64_t salt,
   RT_CHECK(size <= std::numeric_limits<std::uint32_t>::max(), "a commit of 4 GiB");
   out.patch(begin, static_cast<std::uint32_t>(size));
   const auto whole = out.span().subspan(begin);
-  const std::uint32_t sum = checksum(checksum_of_salt(salt), whole.first(kSumAt));
-  out.patch(begin + kSumAt, checksum(sum, whole.subspan(kCommitHeaderSize)));
+  const std::uint32_t sum = checksum(checksum_of_salt(salt), whole.first(kCommitSumAt));
+  out.patch(begin + kCommitSumAt, checksum(sum, whole.subspan(kCommitHeaderSize)));
 }
 
 Result<IndexScan> scan_index(std::span<const std::uint8_t> content, const std::string& name) {
-  RT_TRY(check_header(content, kMagic, kIndexHeaderSize, kIndexVersion, name));
+  RT_TRY(check_header(content, kIndexMagic, kIndexHeaderSize, kIndexVersion, name));
   IndexScan scan;
   scan.header.qid = {number_at<std::uint64_t>(content, 12)};
   scan.header.salt = number_at<std::uint64_t>(content, 20);

@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::uint64_t kTrashPauseMs = 5;
 // In the name of a directory that is on its way out.
-constexpr std::string_view kGone = ".gone-";
+constexpr std::string_view kGoneInfix = ".gone-";
 
 }  // namespace
 
@@ -91,7 +91,7 @@ void StoreShard::close(std::function<void()> done) {
 }
 
 std::string StoreShard::name_of_gone(const std::string& directory) {
-  return fmt::format("{}{}{}-{}-{}", directory.substr(0, directory.find(kGone)), kGone,
+  return fmt::format("{}{}{}-{}-{}", directory.substr(0, directory.find(kGoneInfix)), kGoneInfix,
                      shard_.env().clock().wall_ms(), shard_.id().value, ++last_trash_);
 }
 
@@ -167,7 +167,7 @@ runtime::Status StoreShard::remove_gone() {
   const auto names = shard_.env().disk().list(queues());
   if (!names.ok()) return names.status();
   for (const std::string& name : names.value()) {
-    if (name.find(kGone) != std::string::npos) add_trash(queues() + "/" + name);
+    if (name.find(kGoneInfix) != std::string::npos) add_trash(queues() + "/" + name);
   }
   return {};
 }

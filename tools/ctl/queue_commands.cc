@@ -50,7 +50,7 @@ int delete_queue(Context& context) {
 
 // --- directories ---------------------------------------------------------------------------------
 
-std::string text_in(const Json& object, const char* member) {
+std::string text_of_field(const Json& object, const char* member) {
   const Json& value = field(object, member);
   return value.is_string() ? value.get<std::string>() : "";
 }
@@ -64,8 +64,8 @@ int find_directory(Context& context, const std::string& directory) {
   if (!reply.good()) return context.refused(reply);
   Table table{{"vhost", "name"}, {}};
   for (const Json& queue : reply.json()) {
-    const std::string vhost = text_in(queue, "vhost");
-    const std::string name = text_in(queue, "name");
+    const std::string vhost = text_of_field(queue, "vhost");
+    const std::string name = text_of_field(queue, "name");
     const auto made = queue::store::directory_name(vhost, name);
     if (made.ok() && made.value() == directory) table.add({vhost, name});
   }
