@@ -1,6 +1,7 @@
 #include "broker/config_check.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <string>

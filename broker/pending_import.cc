@@ -1,6 +1,7 @@
 #include "broker/pending_import.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <iterator>

@@ -17,11 +17,17 @@ namespace {
 constexpr std::size_t kMiB = 1024 * 1024;
 constexpr std::size_t kProbes[] = {24 * kMiB, 12 * kMiB, 6 * kMiB, 3 * kMiB, kMiB};
 
+#if MI_MALLOC_VERSION >= 212
+constexpr mi_option_t kReleaseDelay = mi_option_purge_delay;
+#else
+constexpr mi_option_t kReleaseDelay = mi_option_decommit_delay;
+#endif
+
 }  // namespace
 #endif
 
 void set_up_allocator() {
-#ifdef RINGTAIL_MIMALLOC
+#if defined(RINGTAIL_MIMALLOC) && MI_MALLOC_VERSION < 212  // later versions have no segment cache
   // A segment in which nothing is left goes back at once. Kept for a while, as is usual, some stay
   // for good: nobody comes by when the node is idle then.
   mi_option_set(mi_option_segment_decommit_delay, 0);
@@ -32,8 +38,8 @@ void set_release_at_once([[maybe_unused]] bool at_once) {
 #ifdef RINGTAIL_MIMALLOC
   // Pages are given back some time after they were freed, by the next operation that passes; at 0
   // that time has come for all of them.
-  static const long ordinary = mi_option_get(mi_option_decommit_delay);
-  mi_option_set(mi_option_decommit_delay, at_once ? 0 : ordinary);
+  static const long ordinary = mi_option_get(kReleaseDelay);
+  mi_option_set(kReleaseDelay, at_once ? 0 : ordinary);
 #endif
 }
 

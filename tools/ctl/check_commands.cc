@@ -1,5 +1,6 @@
 // Health checks: the exit code is what counts.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>

@@ -1,5 +1,6 @@
 // What rabbitmq-diagnostics tells of a node.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,7 @@
 // There is no Erlang in the node. But scripts of others ask a few things by `eval`, always in the
 // same words; these are answered as RabbitMQ does.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <array>
 #include <vector>

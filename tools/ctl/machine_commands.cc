@@ -1,5 +1,6 @@
 // What the node's process was started with, what it sees of its machine, and how its threads do.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>

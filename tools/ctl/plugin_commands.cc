@@ -1,6 +1,7 @@
 // rabbitmq-plugins. What is built in runs whatever anybody enables; but configuration management
 // wants to find what it has enabled, so that is kept in RabbitMQ's file.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>

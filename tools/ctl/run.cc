@@ -1,5 +1,6 @@
 // From a command line to its command.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <ostream>

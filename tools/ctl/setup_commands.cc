@@ -1,5 +1,6 @@
 // How a node is set up: feature flags, its log, its configuration.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>

@@ -1,5 +1,6 @@
 // Users: who may log in, with which tags and limits.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <array>
 #include <istream>

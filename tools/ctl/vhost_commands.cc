@@ -1,5 +1,6 @@
 // Virtual hosts and their limits.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <array>
 #include <ostream>
