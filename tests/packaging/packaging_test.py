@@ -6,6 +6,7 @@ a node; unit, manifests, alerts and dashboard are well-formed; the books name wh
 """
 
 import argparse
+import configparser
 import contextlib
 import glob
 import json
@@ -69,11 +70,13 @@ class Package(unittest.TestCase):
         cls.names, cls.broker = sorted(packages, key=lambda path: "-names_" not in path)
         run("dpkg-deb", "--extract", cls.broker, cls.root)
         run("dpkg-deb", "--extract", cls.names, cls.root)
+        # Debian 12 keeps units in /lib, Debian 13 in /usr/lib.
+        (cls.unit,) = glob.glob(f"{cls.root}/**/system/ringtail.service", recursive=True)
 
     def test_holds_what_operators_need(self):
         for path in ("usr/bin/ringtail", "usr/bin/ringtailctl", "usr/bin/ringtail-perf",
                      "usr/bin/ringtail-dump", "etc/ringtail/ringtail.conf",
-                     "lib/systemd/system/ringtail.service", "usr/share/doc/ringtail/OPERATING.md",
+                     "usr/share/doc/ringtail/OPERATING.md",
                      "usr/share/doc/ringtail/monitoring/alerts.yml"):
             self.assertTrue(os.path.isfile(os.path.join(self.root, path)), path)
         for program in os.listdir(os.path.join(self.root, "usr/bin")):
@@ -97,14 +100,24 @@ class Package(unittest.TestCase):
 
     @unittest.skipUnless(shutil.which("systemd-analyze"), "no systemd-analyze")
     def test_unit(self):
-        unit = os.path.join(self.root, "lib/systemd/system/ringtail.service")
-        with open(unit, encoding="utf-8") as file:
+        with open(self.unit, encoding="utf-8") as file:
             text = file.read()
         with tempfile.TemporaryDirectory() as folder:
             unit = os.path.join(folder, "ringtail.service")
             with open(unit, "w", encoding="utf-8") as file:
                 file.write(text.replace("=/usr/bin/", f"={self.root}/usr/bin/"))
             self.assertEqual(run("systemd-analyze", "verify", "--man=no", unit), "")
+
+
+class Unit(unittest.TestCase):
+    def test_a_node_that_always_fails_is_not_restarted_for_ever(self):
+        unit = configparser.ConfigParser(strict=False, interpolation=None)
+        unit.read_string(read("tools/packaging/ringtail.service"))
+        # The limit only applies if that many starts fit into its interval. A forgotten node may
+        # need some seconds to learn that from the others.
+        attempt = unit.getint("Service", "RestartSec") + 20
+        self.assertLessEqual(unit.getint("Unit", "StartLimitBurst") * attempt,
+                             unit.getint("Unit", "StartLimitIntervalSec"))
 
 
 class Kubernetes(unittest.TestCase):
@@ -141,8 +154,25 @@ class Kubernetes(unittest.TestCase):
             self.assertLessEqual(set(re.findall(r"\$\((\w+)\)", variable.get("value", ""))), known)
             known.add(variable["name"])
         entry_point = read("tools/packaging/container/entrypoint.sh")
-        for name in known - {"POD_NAME"}:
+        for name in known - {"POD_NAME", "CPU_REQUEST"}:
             self.assertIn(f"setting {name} ", entry_point)
+
+    def test_shards_follow_the_cpu_request(self):
+        source = next(one["valueFrom"] for one in self.container["env"]
+                      if one["name"] == "CPU_REQUEST")
+        self.assertEqual(source, {"resourceFieldRef": {"resource": "requests.cpu"}})
+        with tempfile.NamedTemporaryFile("w", suffix=".conf") as file:
+            file.write(self.parts["ConfigMap", "ringtail"]["data"]["shards.conf"])
+            file.flush()
+            check = (os.path.join(BUILD, "ringtail"), "--config", file.name, "--check-config")
+            run(*check, env={"CPU_REQUEST": self.container["resources"]["requests"]["cpu"]})
+            with self.assertRaisesRegex(AssertionError, "not a number of shards"):
+                run(*check, env={"CPU_REQUEST": "0"})
+
+    def test_a_restart_does_not_change_the_version(self):
+        version = re.search(r"project\(ringtail VERSION (\S+)", read("CMakeLists.txt"))[1]
+        self.assertEqual(self.container["image"], f"ringtail:{version}")
+        self.assertEqual(self.container["imagePullPolicy"], "IfNotPresent")
 
     def test_the_secret_is_made_as_the_book_says(self):
         keys = {one["valueFrom"]["secretKeyRef"]["key"] for one in self.container["env"]

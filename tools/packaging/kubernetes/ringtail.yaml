@@ -11,6 +11,9 @@ data:
     cluster_formation.classic_config.nodes.1 = ringtail@ringtail-0.ringtail-nodes
     cluster_formation.classic_config.nodes.2 = ringtail@ringtail-1.ringtail-nodes
     cluster_formation.classic_config.nodes.3 = ringtail@ringtail-2.ringtail-nodes
+  shards.conf: |
+    # Without a CPU limit the default would follow the host's cores, not the pod's share of them.
+    shards = $(CPU_REQUEST)
 ---
 # The names of the nodes. They find each other before they are ready.
 apiVersion: v1
@@ -109,7 +112,9 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: ringtail
-          image: ringtail:latest
+          # A fixed version: with "latest", any restart of a pod could be an upgrade.
+          image: ringtail:0.2.0
+          imagePullPolicy: IfNotPresent
           command:
             - bash
             - -c
@@ -121,6 +126,9 @@ spec:
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            # Rounded up to whole cores.
+            - name: CPU_REQUEST
+              valueFrom: {resourceFieldRef: {resource: requests.cpu}}
             - name: RABBITMQ_NODENAME
               value: ringtail@$(POD_NAME).ringtail-nodes
             - name: RABBITMQ_ERLANG_COOKIE
