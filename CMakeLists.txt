@@ -14,22 +14,22 @@ set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1 -DNDEBUG -fno-omit-frame-pointer")
 set(RINGTAIL_SANITIZE "" CACHE STRING "address, thread or empty: sanitizers to build with")
 option(RINGTAIL_FUZZ "build the libFuzzer targets (clang)" OFF)
 option(RINGTAIL_LTO "link-time optimisation of the layers and the programs" OFF)
-# Three quarters of a file's compilation are the headers that it shares with the others of its
-# layer (docs/decisions/0013-unity-builds.md).
-option(RINGTAIL_UNITY "compile the files of a layer eight at a time" ON)
+# Much of a file's compilation is the headers that it shares with the others of its directory
+# (docs/decisions/0027-build-time.md).
+option(RINGTAIL_UNITY "compile the files of a directory together" ON)
 set(CMAKE_UNITY_BUILD ${RINGTAIL_UNITY})
-set(CMAKE_UNITY_BUILD_BATCH_SIZE 8)
+set(CMAKE_UNITY_BUILD_BATCH_SIZE 16)  # for tests; libraries use ringtail_unity_groups
+# A static library is compiled without waiting for those that it uses.
+set(CMAKE_OPTIMIZE_DEPENDENCIES ON)
 if(RINGTAIL_UNITY AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # It takes the file that includes the sources for a source, and them for headers.
   add_compile_options(-Wno-subobject-linkage)
 endif()
 
-find_program(CCACHE ccache)
-if(CCACHE)
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CCACHE})
-endif()
+# Adds ccache, and -Werror if the environment has RINGTAIL_WERROR=1.
+set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_SOURCE_DIR}/tools/compile.sh)
 
-add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Werror)
+add_compile_options(-Wall -Wextra -Wconversion -Wshadow)
 if(RINGTAIL_SANITIZE)
   add_compile_options(-O1 -g1)  # lines are all that a report names: builds a third faster
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
@@ -53,23 +53,55 @@ include_directories(${CMAKE_SOURCE_DIR})
 include_directories(SYSTEM ${CMAKE_BINARY_DIR}/generated)  # its warnings are not ours
 
 # What the Makefile builds by name; each gathers those of its programs that exist.
-foreach(group programs unit_tests sim_programs fuzz_targets bench_programs)
+foreach(group node_programs programs unit_tests sim_programs fuzz_targets bench_programs)
   add_custom_target(${group})
 endforeach()
 
-find_package(PkgConfig REQUIRED)
-find_package(Threads REQUIRED)
-pkg_check_modules(UV REQUIRED IMPORTED_TARGET libuv)
-pkg_check_modules(DEFLATE REQUIRED IMPORTED_TARGET libdeflate)
-pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
-pkg_check_modules(HTTPLIB REQUIRED IMPORTED_TARGET cpp-httplib)
-pkg_check_modules(PROMETHEUS REQUIRED IMPORTED_TARGET prometheus-cpp-core)
-find_package(OpenSSL REQUIRED)
-find_package(nlohmann_json REQUIRED)
-find_package(Protobuf REQUIRED)
-find_package(ZLIB REQUIRED)
-find_package(fmt REQUIRED)
-find_package(spdlog REQUIRED)
+include(tools/dependencies.cmake)
+
+# One translation unit for each directory. The two largest are divided, so that no unit takes
+# much longer than the others.
+function(ringtail_unity_groups target)
+  set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
+  get_target_property(sources ${target} SOURCES)
+  foreach(source ${sources})
+    file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${source})
+    if(path MATCHES "^broker/(channel|confirms|connection|unacked)")
+      set(group channels)
+    elseif(path MATCHES "^broker/(app|boot|config_check|definitions|json_table|pending_import)")
+      set(group startup)
+    elseif(path MATCHES "^broker/http/(routes_queues|[^r]|r[^o]|router)")
+      set(group http)  # routes_queues.cc and routes_exchanges.cc both define find()
+    elseif(path MATCHES "^broker/http/")
+      set(group http_routes)
+    else()
+      cmake_path(GET source PARENT_PATH directory)
+      cmake_path(GET directory FILENAME group)
+    endif()
+    set_source_files_properties(${source} PROPERTIES UNITY_GROUP ${group})
+  endforeach()
+endfunction()
+
+# <path>.proto to generated/<path>.pb.{h,cc}. Generating is a target of its own, so that the layers
+# wait for the headers only.
+set(generated)
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/generated)
+foreach(proto broker/letters cluster/control cluster/metadata/commands cluster/metadata/records
+              cluster/raft/raft gm/letters queue/letters queue/mirror/letters)
+  set(out ${CMAKE_BINARY_DIR}/generated/${proto}.pb)
+  add_custom_command(
+    OUTPUT ${out}.cc ${out}.h
+    COMMAND protobuf::protoc --proto_path=${CMAKE_SOURCE_DIR}
+            --cpp_out=${CMAKE_BINARY_DIR}/generated ${CMAKE_SOURCE_DIR}/${proto}.proto
+    DEPENDS ${proto}.proto)
+  list(APPEND generated ${out}.cc)
+endforeach()
+add_custom_target(generate_proto DEPENDS ${generated})
+add_library(rt_proto STATIC ${generated})
+add_dependencies(rt_proto generate_proto)
+target_compile_options(rt_proto PRIVATE -w)
+target_link_libraries(rt_proto PUBLIC protobuf::libprotobuf-lite)
+set_target_properties(rt_proto PROPERTIES INTERPROCEDURAL_OPTIMIZATION ${RINGTAIL_LTO})
 
 # One static library per layer; tools/lint_layers.py holds the table of who may include whom.
 function(ringtail_layer name)
@@ -79,57 +111,30 @@ function(ringtail_layer name)
     file(GLOB found CONFIGURE_DEPENDS ${dir}/*.cc)
     list(APPEND sources ${found})
   endforeach()
-  list(FILTER sources EXCLUDE REGEX "broker/main\\.cc$")
-  if(sources)
-    add_library(${name} STATIC ${sources})
-    target_link_libraries(${name} PUBLIC ${LAYER_USES})
-    set_target_properties(${name} PROPERTIES INTERPROCEDURAL_OPTIMIZATION ${RINGTAIL_LTO})
-  else()
-    add_library(${name} INTERFACE)
-    target_link_libraries(${name} INTERFACE ${LAYER_USES})
-  endif()
+  list(FILTER sources EXCLUDE REGEX "/(share_)?main\\.cc$")
+  add_library(${name} STATIC ${sources})
+  add_dependencies(${name} generate_proto)
+  target_link_libraries(${name} PUBLIC ${LAYER_USES})
+  set_target_properties(${name} PROPERTIES INTERPROCEDURAL_OPTIMIZATION ${RINGTAIL_LTO})
+  ringtail_unity_groups(${name})
 endfunction()
 
-ringtail_layer(rt_runtime DIRS broker/runtime broker/runtime/tls broker/runtime/uv broker/runtime/sim
+ringtail_layer(rt_runtime DIRS broker/runtime broker/runtime/tls broker/runtime/uv
                USES PkgConfig::UV PkgConfig::PCRE2 PkgConfig::DEFLATE OpenSSL::SSL OpenSSL::Crypto fmt::fmt spdlog::spdlog
-                    Threads::Threads)
-# Sanitizers bring an allocator of their own (docs/decisions/0005-mimalloc.md).
-if(NOT RINGTAIL_SANITIZE AND NOT RINGTAIL_FUZZ)
-  find_package(mimalloc REQUIRED)
+                    Boost::headers cxxopts::cxxopts Threads::Threads)
+if(use_mimalloc)
   target_compile_definitions(rt_runtime PRIVATE RINGTAIL_MIMALLOC)
   target_link_libraries(rt_runtime PUBLIC mimalloc)
 endif()
+ringtail_layer(rt_simulator DIRS broker/runtime/sim USES rt_runtime)
 ringtail_layer(rt_amqp DIRS broker/amqp USES rt_runtime)
-ringtail_layer(rt_gm DIRS gm USES rt_runtime protobuf::libprotobuf-lite)
-find_library(RAFT_LIBRARY raft REQUIRED)
+ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
 ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
-               USES rt_runtime protobuf::libprotobuf-lite ${RAFT_LIBRARY} OpenSSL::Crypto)
-
-# <path>.proto to generated/<path>.pb.{h,cc}, into the layer's library.
-function(ringtail_proto layer proto)
-  string(REGEX REPLACE "\\.proto$" "" base ${proto})
-  set(out ${CMAKE_BINARY_DIR}/generated/${base}.pb)
-  file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/generated)
-  add_custom_command(
-    OUTPUT ${out}.cc ${out}.h
-    COMMAND protobuf::protoc --proto_path=${CMAKE_SOURCE_DIR}
-            --cpp_out=${CMAKE_BINARY_DIR}/generated ${CMAKE_SOURCE_DIR}/${proto}
-    DEPENDS ${proto})
-  set_source_files_properties(${out}.cc PROPERTIES COMPILE_OPTIONS -w)
-  target_sources(${layer} PRIVATE ${out}.cc ${out}.h)
-endfunction()
-ringtail_proto(rt_cluster cluster/metadata/records.proto)
-ringtail_proto(rt_cluster cluster/metadata/commands.proto)
-ringtail_proto(rt_cluster cluster/raft/raft.proto)
-ringtail_proto(rt_gm gm/letters.proto)
-ringtail_proto(rt_cluster cluster/control.proto)
+               USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_queue DIRS queue queue/mirror queue/store USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
-ringtail_proto(rt_queue queue/letters.proto)
-ringtail_proto(rt_queue queue/mirror/letters.proto)
 ringtail_layer(rt_broker DIRS broker broker/routing broker/http
                USES rt_amqp rt_queue rt_cluster rt_runtime PkgConfig::HTTPLIB PkgConfig::PROMETHEUS
                     nlohmann_json::nlohmann_json)
-ringtail_proto(rt_broker broker/letters.proto)
 
 # The page for browsers, into share/page beside the programs: the one thing that is built from
 # packages of a network, and that may be missing (tools/page.sh).
@@ -139,7 +144,6 @@ add_custom_command(
   COMMAND ${CMAKE_SOURCE_DIR}/tools/page.sh ${CMAKE_BINARY_DIR}
   DEPENDS ${page_sources} tools/page.sh)
 add_custom_target(page ALL DEPENDS share/page/index.html)
-add_dependencies(programs page)
 
 function(ringtail_program name main)
   if(EXISTS ${CMAKE_SOURCE_DIR}/${main})
@@ -152,24 +156,23 @@ endfunction()
 
 ringtail_program(ringtail broker/main.cc rt_broker)
 
-file(GLOB perf_sources CONFIGURE_DEPENDS tools/perf/*.cc)
-list(FILTER perf_sources EXCLUDE REGEX "perf/main\\.cc$")
-if(perf_sources)
-  add_library(rt_perf STATIC ${perf_sources})
-  target_link_libraries(rt_perf PUBLIC rt_amqp rt_runtime)
-  add_executable(ringtail-perf tools/perf/main.cc)
-  target_link_libraries(ringtail-perf PRIVATE rt_perf)
-  set_target_properties(rt_perf ringtail-perf PROPERTIES INTERPROCEDURAL_OPTIMIZATION ${RINGTAIL_LTO})
-  add_dependencies(programs ringtail-perf)
+ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)
+ringtail_program(ringtail-perf tools/perf/main.cc rt_perf)
+
+ringtail_layer(rt_ctl DIRS tools/ctl
+               USES rt_runtime rt_amqp rt_queue rt_cluster PkgConfig::HTTPLIB nlohmann_json::nlohmann_json)
+ringtail_program(ringtailctl tools/ctl/main.cc rt_ctl)
+if(CMAKE_BUILD_TYPE STREQUAL "Release")
+  target_compile_options(rt_ctl PRIVATE -O1)  # it mostly waits for the node
 endif()
 
-file(GLOB ctl_sources CONFIGURE_DEPENDS tools/ctl/*.cc)
-list(FILTER ctl_sources EXCLUDE REGEX "ctl/(share_)?main\\.cc$")
-add_library(rt_ctl STATIC ${ctl_sources})
-target_link_libraries(rt_ctl PUBLIC rt_runtime rt_amqp rt_queue rt_cluster PkgConfig::HTTPLIB nlohmann_json::nlohmann_json)
-add_executable(ringtailctl tools/ctl/main.cc)
-target_link_libraries(ringtailctl PRIVATE rt_ctl)
-add_dependencies(programs ringtailctl)
+# What `make run` and `make cluster` build.
+add_dependencies(node_programs ringtail ringtailctl page)
+add_dependencies(programs page)
+
+# Loaded by the programs of the tarball only (tools/packaging/dist.sh).
+add_library(ringtail-openssl-defaults MODULE tools/packaging/openssl_defaults.cc)
+add_dependencies(programs ringtail-openssl-defaults)
 
 # Manual pages and completions, where packages look for them.
 add_executable(ringtail-share tools/ctl/share_main.cc)
@@ -201,12 +204,14 @@ function(ringtail_test_options target)
 endfunction()
 
 # Unit tests: one program per layer, tests/unit/<layer>/*_test.cc.
-find_package(doctest REQUIRED)
+add_library(doctest_main OBJECT tests/unit/main.cc)
+target_link_libraries(doctest_main PUBLIC doctest::doctest)
+ringtail_test_options(doctest_main)
 function(ringtail_unit layer)
   file(GLOB found CONFIGURE_DEPENDS tests/unit/${layer}/*_test.cc)
   if(found)
-    add_executable(unit_${layer} tests/unit/main.cc ${found})
-    target_link_libraries(unit_${layer} PRIVATE ${ARGN} doctest::doctest)
+    add_executable(unit_${layer} ${found})
+    target_link_libraries(unit_${layer} PRIVATE ${ARGN} rt_simulator doctest_main)
     ringtail_test_options(unit_${layer})
     # Where tests find the files they read.
     target_compile_definitions(unit_${layer} PRIVATE RINGTAIL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
@@ -223,14 +228,14 @@ ringtail_unit(ctl rt_ctl)
 
 # Files of queues for the reader in tests/formats.
 add_executable(make_queue_files tests/formats/make_files.cc)
-target_link_libraries(make_queue_files PRIVATE rt_queue doctest::doctest)
+target_link_libraries(make_queue_files PRIVATE rt_queue rt_simulator doctest::doctest)
 ringtail_test_options(make_queue_files)
 
 # Whole nodes under the simulator.
 file(GLOB sim_sources CONFIGURE_DEPENDS tests/sim/*.cc tests/sim/checkers/*.cc)
 if(sim_sources)
-  add_executable(sim_tests tests/unit/main.cc ${sim_sources})
-  target_link_libraries(sim_tests PRIVATE rt_broker doctest::doctest)
+  add_executable(sim_tests ${sim_sources})
+  target_link_libraries(sim_tests PRIVATE rt_broker rt_simulator doctest_main)
   ringtail_test_options(sim_tests)
   add_dependencies(sim_programs sim_tests)
 endif()
@@ -248,7 +253,7 @@ foreach(source ${fuzz_sources})
   else()
     add_executable(${name} ${source} tests/fuzz/replay_main.cc)
   endif()
-  target_link_libraries(${name} PRIVATE rt_amqp rt_queue ZLIB::ZLIB)
+  target_link_libraries(${name} PRIVATE rt_amqp rt_queue rt_simulator ZLIB::ZLIB)
   add_dependencies(fuzz_targets ${name})
 endforeach()
 
@@ -257,6 +262,6 @@ file(GLOB bench_sources CONFIGURE_DEPENDS tests/bench/*_bench.cc)
 foreach(source ${bench_sources})
   get_filename_component(name ${source} NAME_WE)
   add_executable(${name} EXCLUDE_FROM_ALL ${source})
-  target_link_libraries(${name} PRIVATE rt_broker)
+  target_link_libraries(${name} PRIVATE rt_broker rt_simulator)
   add_dependencies(bench_programs ${name})
 endforeach()

@@ -30,7 +30,13 @@ FIXED_ADDRESSES = $(shell setarch -R true 2>/dev/null && echo setarch -R)
 CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -name '*.h' 2>/dev/null)
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
-  soak configure programs everything
+  soak dist configure node-programs programs everything
+
+# Warnings are errors in development builds, but not for those who only want the programs
+# (tools/compile.sh). `make test WERROR=0` and `make WERROR=1` choose otherwise.
+WERROR ?= $(if $(filter test soak unit asan tsan fuzz bench conformance sim,$(MAKECMDGOALS)),1,0)
+export WERROR := $(WERROR)
+export RINGTAIL_WERROR := $(WERROR)
 
 all: ## build build/ringtail and build/ringtail-perf (release)
 	@tools/deps.sh --check build
@@ -39,12 +45,12 @@ all: ## build build/ringtail and build/ringtail-perf (release)
 run: ## install what the build lacks, build, start a node on this machine (ARGS="--help")
 	@tools/deps.sh build
 	@tools/deps.sh page || echo "going on without the page for browsers"
-	@$(MAKE) programs
+	@$(MAKE) node-programs
 	@exec $(BUILD)/ringtail $(ARGS)
 
 cluster: ## three nodes on this machine, to play with (Ctrl-C stops them; run again: starts those that do not run)
 	@tools/deps.sh --check build
-	@$(MAKE) programs
+	@$(MAKE) node-programs
 	@exec tools/cluster.sh $(BUILD)/ringtail
 
 test: ## everything that CI runs: lint, unit, simulation, fuzz corpora, real clients
@@ -127,6 +133,11 @@ deb: ## Debian packages of it, in build/
 	@$(MAKE) programs
 	@tools/packaging/deb.sh $(BUILD)
 
+dist: ## a relocatable tarball for other distributions, in build/
+	@tools/deps.sh package
+	@$(MAKE) programs
+	@tools/packaging/dist.sh $(BUILD)
+
 install: ## copy what `make` has built to the system (DESTDIR=, PREFIX=/usr/local)
 	@tools/packaging/install.sh $(BUILD) "$(DESTDIR)" "$(PREFIX)"
 
@@ -145,6 +156,10 @@ help: ## this list
 configure:
 	@if [ ! -f $(BUILD)/Makefile ]; then \
 	  cmake -S . -B $(BUILD) -DCMAKE_BUILD_TYPE=$(BUILD_TYPE) $(CMAKE_FLAGS); fi
+	@if [ "$(WERROR)" = 1 ]; then tools/compile.sh --remove-warned $(BUILD); fi
+
+node-programs: configure
+	@cmake --build $(BUILD) -j $(JOBS) --target node_programs
 
 programs: configure
 	@cmake --build $(BUILD) -j $(JOBS) --target programs

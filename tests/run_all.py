@@ -209,6 +209,11 @@ def run_formats(runner):
 def run_packaging(runner):
     runner.run("packaging_test", [sys.executable, "tests/packaging/packaging_test.py", "--build",
                                   runner.build], 300, tally_of_unittest)
+    runner.run("build_test", [sys.executable, "tests/packaging/build_test.py"], 300,
+               tally_of_unittest)
+    if not sanitizer_of(runner.build):  # a sanitizer's runtime must be the first library loaded
+        runner.run("dist_test", [sys.executable, "tests/packaging/dist_test.py", "--build",
+                                 runner.build], 300, tally_of_unittest)
 
 
 def run_sim(runner):

@@ -21,7 +21,7 @@ test_packages=(
   python3-yaml chromium:chromium ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
   shellcheck:shellcheck eslint haproxy
 )
-package_packages=(debhelper dpkg-dev patchelf:patchelf)
+package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
 model_packages=(spin gcc:gcc python3:/usr/bin/python3)
 

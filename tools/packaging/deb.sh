@@ -16,8 +16,10 @@ rm -rf "$work"
 mkdir -p "$work/ringtail"
 cp -r tools/packaging/debian "$work/ringtail/debian"
 cp tools/packaging/ringtail.service "$work/ringtail/debian/"
+# shellcheck disable=SC1091
+release=$(. /etc/os-release && echo "${VERSION_CODENAME:-unstable}")
 cat >"$work/ringtail/debian/changelog" <<TEXT
-ringtail ($version) bookworm; urgency=medium
+ringtail ($version) $release; urgency=medium
 
   * What has changed: /usr/share/doc/ringtail/changelog.gz
 

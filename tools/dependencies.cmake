@@ -1,0 +1,77 @@
+# Finds the compiler's and the libraries' versions, and reports all that is missing or too old in
+# one message. The minimum versions are those of Debian 12; tools/deps.sh installs the packages.
+
+set(missing)
+function(ringtail_require found what package)
+  if(NOT ${found})
+    set(missing "${missing}  ${what} (Debian package: ${package})\n" PARENT_SCOPE)
+  endif()
+endfunction()
+
+macro(ringtail_cmake_package name version package)
+  find_package(${name} ${version} QUIET ${ARGN})
+  ringtail_require(${name}_FOUND "${name} ${version} or later" ${package})
+endmacro()
+
+# For packages whose version files refuse a later major or minor version.
+macro(ringtail_config_package name version package)
+  find_package(${name} QUIET CONFIG)
+  set(suitable FALSE)
+  if(${name}_FOUND AND ${name}_VERSION VERSION_GREATER_EQUAL ${version})
+    set(suitable TRUE)
+  endif()
+  ringtail_require(suitable "${name} ${version} or later" ${package})
+endmacro()
+
+macro(ringtail_pkg_config prefix name version package)
+  unset(${prefix}_FOUND CACHE)  # the package may have changed since the last run
+  if(PKG_CONFIG_FOUND)
+    pkg_check_modules(${prefix} QUIET IMPORTED_TARGET ${name}>=${version})
+  endif()
+  ringtail_require(${prefix}_FOUND "${name} ${version} or later" ${package})
+endmacro()
+
+set(suitable TRUE)
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12) OR
+   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 14))
+  set(suitable FALSE)
+endif()
+ringtail_require(suitable "g++ 12 or clang 14, or later" g++)
+
+find_package(Threads REQUIRED)
+find_package(PkgConfig QUIET)
+ringtail_require(PKG_CONFIG_FOUND pkg-config pkgconf)
+ringtail_pkg_config(UV libuv 1.44 libuv1-dev)
+ringtail_pkg_config(DEFLATE libdeflate 1.14 libdeflate-dev)
+ringtail_pkg_config(PCRE2 libpcre2-8 10.42 libpcre2-dev)
+ringtail_pkg_config(HTTPLIB cpp-httplib 0.11 libcpp-httplib-dev)
+ringtail_pkg_config(PROMETHEUS prometheus-cpp-core 1.0 prometheus-cpp-dev)
+ringtail_cmake_package(OpenSSL 3.0 libssl-dev)
+ringtail_cmake_package(ZLIB 1.2 zlib1g-dev)
+ringtail_cmake_package(Protobuf 3.21 libprotobuf-dev)
+ringtail_require(Protobuf_PROTOC_EXECUTABLE protoc protobuf-compiler)
+ringtail_config_package(Boost 1.74 libboost-dev)
+ringtail_config_package(cxxopts 3.1 libcxxopts-dev)
+ringtail_config_package(doctest 2.4 doctest-dev)
+ringtail_config_package(nlohmann_json 3.11 nlohmann-json3-dev)
+ringtail_config_package(fmt 9.1 libfmt-dev)
+if(fmt_FOUND)  # spdlog's own configuration fails without it
+  ringtail_config_package(spdlog 1.10 libspdlog-dev)
+else()
+  ringtail_require(fmt_FOUND "spdlog 1.10 or later, which needs fmt" libspdlog-dev)
+endif()
+
+# Sanitizers bring an allocator of their own (docs/decisions/0005-mimalloc.md).
+if(NOT RINGTAIL_SANITIZE AND NOT RINGTAIL_FUZZ)
+  set(use_mimalloc TRUE)
+  ringtail_config_package(mimalloc 2.0 libmimalloc-dev)
+endif()
+
+ringtail_pkg_config(RAFT raft 0.15 libraft-dev)
+
+if(missing)
+  message(FATAL_ERROR "Ringtail cannot be built. Missing or too old:\n${missing}"
+                      "On Debian 12 and 13, 'tools/deps.sh build' installs them.")
+endif()
+
+add_library(raft::raft ALIAS PkgConfig::RAFT)
