@@ -35,7 +35,8 @@ def openssl(*arguments):
 def authority(name):
     openssl('req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes',
             '-keyout', name + '.key', '-out', name + '.pem', '-days', '30', '-subj', '/CN=' + name,
-            '-addext', 'basicConstraints=critical,CA:TRUE')
+            '-addext', 'basicConstraints=critical,CA:TRUE',
+            '-addext', 'keyUsage=keyCertSign,cRLSign')
 
 
 def certificate(name, subject, issuer='ca', days=30):

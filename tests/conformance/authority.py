@@ -25,10 +25,12 @@ class Authority:
         signer = ('-CA', issuer + '.pem', '-CAkey', issuer + '.key') if issuer else ()
         extension = ('subjectAltName=' + alternative_names if alternative_names
                      else 'basicConstraints=critical,CA:TRUE')
+        # Since Python 3.13, clients refuse an authority that does not state its key's usage.
+        usage = () if alternative_names else ('-addext', 'keyUsage=critical,keyCertSign,cRLSign')
         self._openssl('req', '-x509', '-config', '/dev/null', '-newkey', 'ec', '-pkeyopt',
                       'ec_paramgen_curve:P-256', '-nodes', '-days', '2', '-subj', '/CN=' + name,
                       '-addext', extension, '-keyout', name + '.key', '-out', name + '.pem',
-                      *signer)
+                      *usage, *signer)
         with open(self.path(name + '.chain'), 'wb') as chain:
             for part in [name + '.pem'] + [issuer + '.chain' for _ in signer[:1]]:
                 with open(self.path(part), 'rb') as source:

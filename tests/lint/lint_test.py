@@ -224,6 +224,8 @@ class Formatting(LintCase):
         self.accepts(lint_style, {".clang-format": style, "queue/a.cc": "int a = 1;\n"})
         if lint_style.shutil.which("clang-format") is None:
             self.skipTest("clang-format is not installed")
+        if "version 14." not in lint_style.subprocess.getoutput("clang-format --version"):
+            self.skipTest("only clang-format 14 checks the formatting")
         self.refuses(lint_style, {".clang-format": style, "queue/a.cc": "int  a=1;\n"},
                      "queue/a.cc:1: not formatted")
 

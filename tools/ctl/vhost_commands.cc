@@ -52,9 +52,12 @@ int change_vhost(Context& context, const std::string& vhost, const Json& changes
   int code = kExitOk;
   if (!context.vhost_exists(vhost, code)) return code;
   if (!context.get({"vhosts", vhost}, present, code)) return code;
-  const Json& tags = field(present, "tags");
+  Json tags = field(present, "tags");
+  if (tags.is_array()) {
+    tags = fmt::format("{}", fmt::join(tags.get<std::vector<std::string>>(), ","));
+  }
   Json body = {{"description", field(present, "description")},
-               {"tags", tags.is_array() ? Json(fmt::format("{}", fmt::join(tags, ","))) : tags},
+               {"tags", tags},
                {"default_queue_type", field(present, "default_queue_type")}};
   for (auto member = body.begin(); member != body.end();) {
     member = member->is_string() ? std::next(member) : body.erase(member);
