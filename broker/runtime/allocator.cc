@@ -17,12 +17,6 @@ namespace {
 constexpr std::size_t kMiB = 1024 * 1024;
 constexpr std::size_t kProbes[] = {24 * kMiB, 12 * kMiB, 6 * kMiB, 3 * kMiB, kMiB};
 
-#if MI_MALLOC_VERSION >= 212
-constexpr mi_option_t kReleaseDelay = mi_option_purge_delay;
-#else
-constexpr mi_option_t kReleaseDelay = mi_option_decommit_delay;
-#endif
-
 }  // namespace
 #endif
 
@@ -35,11 +29,13 @@ void set_up_allocator() {
 }
 
 void set_release_at_once([[maybe_unused]] bool at_once) {
-#ifdef RINGTAIL_MIMALLOC
+  // In later versions mi_collect(true) ignores the delay, and a delay of 0 would make it skip the
+  // pages that are already waiting.
+#if defined(RINGTAIL_MIMALLOC) && MI_MALLOC_VERSION < 212
   // Pages are given back some time after they were freed, by the next operation that passes; at 0
   // that time has come for all of them.
-  static const long ordinary = mi_option_get(kReleaseDelay);
-  mi_option_set(kReleaseDelay, at_once ? 0 : ordinary);
+  static const long ordinary = mi_option_get(mi_option_decommit_delay);
+  mi_option_set(mi_option_decommit_delay, at_once ? 0 : ordinary);
 #endif
 }
 
