@@ -466,6 +466,7 @@ def lines_of(text, compared, facts):
     if compared == '=':
         if value is not None:
             return sorted(set(plain('\n'.join(shape_of_json(value)), facts)))
+        text = re.sub(r'(OpenSSL \S+ \d+) [A-Z][a-z]{2} ', r'\1 0 ', text)  # its release month
         return sorted({re.sub(r'\[::\]|\d+(\.\d+)*', 'N', line) for line in plain(text, facts)})
     if isinstance(value, (dict, list)):
         rows = value if isinstance(value, list) else [value]
