@@ -67,7 +67,7 @@ void Member::begin_epoch() {
 void Member::meet_right() {
   const auto right = view_.right_of(options_.self);
   if (!right.has_value()) return;
-  right_.emplace();
+  right_.emplace(Right{});
   right_->id = *right;
   right_->session = ++last_session_;
 }

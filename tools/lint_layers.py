@@ -119,6 +119,7 @@ L1_EXEMPT = {
     "tools/ctl/files.cc": "reads and writes definitions files",
     "tools/ctl/data_disk.cc": "reads the files of a node that does not run",
     "tools/dump/main.cc": "reads the files it is asked for",
+    "tools/packaging/openssl_defaults.cc": "looks for the certificate authorities before main()",
     "tests/": "tests",
 }
 

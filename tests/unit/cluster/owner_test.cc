@@ -552,10 +552,10 @@ TEST_CASE("a node that comes back to lead says so in its new life") {
                      ViewChangeKind::kLead, first.node, first.life},
           true);
   REQUIRE(world.run_until([&] {
-    const QueueView& view = view_at(a, "q");
+    const QueueView view = view_at(a, "q");
     return !view.vacant() && view.led() && view.members.size() == 2;
   }));
-  const QueueView& view = view_at(a, "q");
+  const QueueView view = view_at(a, "q");
   CHECK(view.members.front().life == 2);
   CHECK_FALSE(view.members.back().in_sync);
   CHECK(text_of(a.owner->store()) == text_of(b.owner->store()));
