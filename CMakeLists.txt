@@ -132,7 +132,7 @@ ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_queue DIRS queue queue/mirror queue/store USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
 ringtail_layer(rt_broker DIRS broker broker/routing broker/http
-               USES rt_amqp rt_queue rt_cluster rt_runtime PkgConfig::HTTPLIB PkgConfig::PROMETHEUS
+               USES rt_amqp rt_queue rt_cluster rt_runtime PkgConfig::PROMETHEUS
                     nlohmann_json::nlohmann_json)
 
 # The page for browsers, into share/page beside the programs: the one thing that is built from
@@ -159,7 +159,7 @@ ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)
 ringtail_program(ringtail-perf tools/perf/main.cc rt_perf)
 
 ringtail_layer(rt_ctl DIRS tools/ctl
-               USES rt_runtime rt_amqp rt_queue rt_cluster PkgConfig::HTTPLIB nlohmann_json::nlohmann_json)
+               USES rt_runtime rt_amqp rt_queue rt_cluster nlohmann_json::nlohmann_json)
 ringtail_program(ringtailctl tools/ctl/main.cc rt_ctl)
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
   target_compile_options(rt_ctl PRIVATE -O1)  # it mostly waits for the node

@@ -1,5 +1,6 @@
 # Finds the compiler's and the libraries' versions, and reports all that is missing or too old in
-# one message. The minimum versions are those of Debian 12; tools/deps.sh installs the packages.
+# one message. The minimum versions are those of Debian 12, except libraft's.
+# tools/deps.sh installs the packages.
 
 set(missing)
 function(ringtail_require found what package)
@@ -44,7 +45,6 @@ ringtail_require(PKG_CONFIG_FOUND pkg-config pkgconf)
 ringtail_pkg_config(UV libuv 1.44 libuv1-dev)
 ringtail_pkg_config(DEFLATE libdeflate 1.14 libdeflate-dev)
 ringtail_pkg_config(PCRE2 libpcre2-8 10.42 libpcre2-dev)
-ringtail_pkg_config(HTTPLIB cpp-httplib 0.11 libcpp-httplib-dev)
 ringtail_pkg_config(PROMETHEUS prometheus-cpp-core 1.0 prometheus-cpp-dev)
 ringtail_cmake_package(OpenSSL 3.0 libssl-dev)
 ringtail_cmake_package(ZLIB 1.2 zlib1g-dev)
@@ -67,11 +67,19 @@ if(NOT RINGTAIL_SANITIZE AND NOT RINGTAIL_FUZZ)
   ringtail_config_package(mimalloc 2.0 libmimalloc-dev)
 endif()
 
-ringtail_pkg_config(RAFT raft 0.15 libraft-dev)
+# Linked statically, so that the Debian 12 package does not depend on backports.
+set(raft_package "libraft-dev, on Debian 12 from bookworm-backports")
+ringtail_pkg_config(RAFT raft 0.22.1 ${raft_package})
+if(RAFT_FOUND)
+  find_library(RAFT_ARCHIVE libraft.a HINTS ${RAFT_LIBRARY_DIRS} NO_CACHE)
+  ringtail_require(RAFT_ARCHIVE "the static library libraft.a" ${raft_package})
+endif()
 
 if(missing)
   message(FATAL_ERROR "Ringtail cannot be built. Missing or too old:\n${missing}"
                       "On Debian 12 and 13, 'tools/deps.sh build' installs them.")
 endif()
 
-add_library(raft::raft ALIAS PkgConfig::RAFT)
+add_library(raft::raft STATIC IMPORTED)
+set_target_properties(raft::raft PROPERTIES IMPORTED_LOCATION ${RAFT_ARCHIVE}
+                                            INTERFACE_INCLUDE_DIRECTORIES "${RAFT_INCLUDE_DIRS}")

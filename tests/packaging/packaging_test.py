@@ -88,6 +88,7 @@ class Package(unittest.TestCase):
                 os.path.isfile(f"{self.root}/usr/share/bash-completion/completions/{name}"))
         fields = run("dpkg-deb", "--field", self.broker, "Depends")
         self.assertIn("libuv1", fields)
+        self.assertNotIn("libraft", fields)  # Debian 12 has the version in backports only
         self.assertEqual(run("dpkg-deb", "--field", self.names, "Conflicts"), "rabbitmq-server\n")
 
     def test_configuration_starts_a_node_that_says_when_it_is_ready(self):
