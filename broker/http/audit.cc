@@ -1,6 +1,7 @@
 #include "broker/http/audit.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <variant>
 

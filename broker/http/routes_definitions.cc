@@ -1,5 +1,6 @@
 // Export and import of definitions.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <span>

@@ -111,16 +111,18 @@ void RaftEngine::received(NodeId from, std::string_view header, std::string_view
                         from.value, decoded.status().text());
   }
   std::visit(
-      [&]<typename Kind>(Kind message) {
-        if constexpr (std::is_same_v<Kind, SnapshotPart>) {
+      [&]<typename Kind>(Kind& message) {
+        if constexpr (std::is_same_v<Kind, AppendEntries>) {
+          handle(from, std::move(message));
+        } else if constexpr (std::is_same_v<Kind, SnapshotPart>) {
           handle(from, message, body);
         } else if constexpr (std::is_same_v<Kind, SnapshotProgress>) {
           snapshot_senders_.progressed(from, message);
         } else {
-          handle(from, std::move(message));
+          handle(from, message);
         }
       },
-      std::move(decoded).value());
+      decoded.value());
   notify();
 }
 

@@ -36,6 +36,7 @@ TEST_CASE("a client that arrives as the lease returns does not leave its shard c
     world.declare("q");
     BrokerNode& node = *world.brokers.node(1);
     std::vector<std::unique_ptr<AmqpClient>> clients;
+    clients.reserve(node.shards());
     for (std::size_t shard = 0; shard < node.shards(); ++shard) clients.push_back(world.connect(1));
     for (const std::uint32_t other : {2U, 3U}) world.brokers.freeze(other);
     REQUIRE(world.await([&] { return node.shard(0).cut_off(); }));
