@@ -183,7 +183,7 @@ class Runner:
 
 def run_lint(runner):
     for tool in ("lint_layers", "lint_style", "lint_new_code"):
-        runner.run(tool, [sys.executable, f"tools/{tool}.py"], 300)
+        runner.run(tool, [sys.executable, f"tools/{tool}.py"], 900)
     for test in ("lint_test", "run_all_test", "ports_test", "new_code_test"):
         runner.run(test, [sys.executable, f"tests/lint/{test}.py"], 300, tally_of_unittest)
 

@@ -154,7 +154,7 @@ RequestReader::Progress RequestReader::read_body(std::size_t limit) {
 
 Response body_too_large(std::uint64_t size, std::size_t limit) {
   return failure(413, "payload_too_large",
-                 fmt::format("the body has {} bytes; the limit is {}", size, limit));
+                 fmt::format("the body has at least {} bytes; the limit is {}", size, limit));
 }
 
 std::string_view reason_phrase(int status) {

@@ -54,7 +54,7 @@ Response get_resolver(Call&) {
 
 Response get_addresses(Call& call) {
   if (call.part(1).find('\0') != std::string::npos)
-    return bad_request("a host name has no zero byte");
+    return bad_request("a host name must not contain a zero byte");
   const std::string& family = call.part(0);
   if (family != "ipv4" && family != "ipv6") return bad_request("the family is ipv4 or ipv6");
   const auto found = runtime::addresses_of_host(call.part(1), family == "ipv6");

@@ -55,6 +55,12 @@ class HttpApi final : public Api {
       return result;
     }
     if (result.status().code() == Code::kTimeout) return timed_out();
+    if (result.status().code() == Code::kInvalid) {
+      return Status(
+          Code::kUnavailable,
+          fmt::format("{}: {}. For a private certificate authority, name its file in SSL_CERT_FILE",
+                      where(), result.status().text()));
+    }
     return nobody_answers(fmt::format("\n * {}: {}", where(), result.status().text()));
   }
 

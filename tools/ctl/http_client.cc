@@ -192,8 +192,8 @@ class HttpClient::Connection {
     tls_->async_handshake(asio::ssl::stream_base::client, handler());
     const error_code error = await(std::min(deadline_, ClientClock::now() + kConnectTimeout));
     if (const long verdict = SSL_get_verify_result(session); verdict != X509_V_OK) {
-      return {Code::kUnavailable, fmt::format("the server's certificate is refused: {}",
-                                              X509_verify_cert_error_string(verdict))};
+      return {Code::kInvalid, fmt::format("the server's certificate is refused: {}",
+                                          X509_verify_cert_error_string(verdict))};
     }
     return error ? failure("the TLS handshake", error) : Status();
   }

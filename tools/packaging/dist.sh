@@ -58,6 +58,7 @@ cp LICENSE "$root"
 cp tools/packaging/debian/copyright "$licenses/ringtail.txt"
 cp -rL /usr/share/common-licenses "$licenses"
 echo "# component, licence file, Debian source package, its version" >"$licenses/INDEX"
+echo "# Preact and uPlot, in the management page: ringtail.txt" >>"$licenses/INDEX"
 
 resolved=$(ldd "$root"/bin/*)
 [[ $resolved != *'not found'* ]] || fail "libraries are missing: $(grep 'not found' <<<"$resolved")"
