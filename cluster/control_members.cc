@@ -229,6 +229,7 @@ void ControlPlane::keep_links_to_servers() {
     wanted.insert(server.id);
   }
   keep_links(members);
+  wanted.insert(raft_.leader());  // a log that is behind may not name it yet
   owner_.store().for_each_node([&wanted](const auto& record) { wanted.insert(record->id); });
   // Who is to be a member may not be known yet.
   if (raft_.leader().value == 0 || raft_.members().empty()) return;

@@ -19,16 +19,22 @@ void EntrySender::request(runtime::NodeId to, SendEntries range, bool heartbeat)
   const bool restart = added || range.previous_index > follower.wanted || !can_continue(follower);
   if (restart) follower = {.sent = range.previous_index};
   follower.wanted = std::max(follower.wanted, range.last_index);
+  follower.probe = range.previous_index;
   send(to, follower, heartbeat || restart);
 }
 
 void EntrySender::acknowledged(runtime::NodeId from, const AppendResult& result) {
   const auto found = followers_.find(from);
   if (found == followers_.end()) return;
-  if (result.rejected != 0) {
+  Follower& follower = found->second;
+  if (result.rejected == 0) {
+    if (result.last_index >= follower.awaited) follower.awaited = 0;
+  } else if (follower.probe && *follower.probe < result.rejected) {
+    // libraft waits for the answer to an earlier position, and would ignore this one.
+    follower = {.sent = *follower.probe, .wanted = follower.wanted};
+    if (can_continue(follower)) send(from, follower, true);
+  } else {
     followers_.erase(found);
-  } else if (result.last_index >= found->second.awaited) {
-    found->second.awaited = 0;
   }
 }
 

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <map>
+#include <optional>
 
 #include "cluster/raft/memory_log.h"
 #include "cluster/raft/raft_library.h"
@@ -44,6 +45,7 @@ class EntrySender {
     Index wanted = 0;   // the last entry that libraft asked to send
     Index awaited = 0;  // nothing more is sent until this entry is acknowledged; 0: no wait
     Index commit = 0;   // the commit index that it was told
+    std::optional<Index> probe = {};  // where the last request began, until it is repeated
   };
 
   bool lacks_commit(const Follower& follower) const;

@@ -43,4 +43,18 @@ TEST_CASE("CL20: a log that ends while its node was the only voter does not elec
   CHECK(world.publish("q", 1) == 1);
 }
 
+TEST_CASE("CL20: a node whose shortened log does not name the leader keeps its link to it") {
+  for (std::uint64_t seed = 1; seed <= 16; ++seed) {
+    CAPTURE(seed);
+    DiskWorld world(seed);
+    world.kill_all();
+    world.damage(2, "/raft/log", Damage::kTruncate, true);
+    // Catching up then takes longer than a tick of the control plane.
+    runtime::SimNetOptions& net = world.brokers.world.network().options();
+    net.latency_min_ns = net.latency_max_ns = 80 * runtime::kMillisecondNs;
+    world.converge();
+    CHECK(world.brokers.serves(2));
+  }
+}
+
 }  // namespace ringtail::sim::cl20_restoring

@@ -45,6 +45,23 @@ TEST_CASE("raft: what is proposed leaves in messages of bounded size, and all of
   CHECK(puppet.machine.applied.size() == 100);
 }
 
+TEST_CASE("raft: a follower that returns gets what it missed without waiting for a heartbeat") {
+  runtime::SimWorld world(3);
+  runtime::SimHost host(world);
+  leave(host, 1, {conf(1, 3), text(1, "a")});
+  Puppet puppet(host);
+  puppet.win(2, {2});
+  REQUIRE(puppet.settle());
+  puppet.say_result(2, 2, 0, 3);
+  puppet.sent.clear();
+  puppet.say_result(3, 2, 3, 2);  // the barrier was lost, and a later heartbeat is rejected
+  const auto* append = puppet.next<AppendEntries>();
+  REQUIRE(append != nullptr);
+  CHECK(puppet.last_to().value == 3);
+  CHECK(append->previous_index == 2);
+  CHECK(append->entries.size() == 1);
+}
+
 TEST_CASE("raft: followers hear of a commit in the turn in which it happens") {
   runtime::SimWorld world(13);
   runtime::SimHost host(world);
