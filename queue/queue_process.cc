@@ -166,6 +166,7 @@ void QueueProcess::dispatch() {
 
 Entry QueueProcess::take_first(Terms& terms) {
   Entry entry = state_.take(terms);
+  if (store::number_of(entry.position()) <= redelivered_up_to_) entry.mark_redelivered();
   if (rules_ != nullptr && !rules_->returned_before.empty()) [[unlikely]] {
     const auto before = rules_->returned_before.find(store::number_of(entry.position()));
     if (before != rules_->returned_before.end()) {

@@ -184,6 +184,8 @@ class QueueProcess final : public runtime::Actor,
   std::uint64_t next_number() const { return state_.next_number(); }
   // No message above this number was ever delivered.
   std::uint64_t delivered_up_to() const;
+  // Another node may have delivered messages up to this number: they count as redelivered.
+  void delivered_elsewhere(std::uint64_t number);
   bool has_consumers() const { return consumers_.count() > 0; }
   // Whether there may be a message with a lower number than this; 0: any.
   bool has_older(std::uint64_t number) const;
@@ -451,7 +453,8 @@ class QueueProcess final : public runtime::Actor,
   Position furthest_ = 0;
   Receiver furthest_receiver_ = kGetter;
   Position furthest_of_others_ = 0;
-  std::uint64_t delivered_before_ = 0;  // by a former master or run, at most up to this number
+  std::uint64_t delivered_before_ = 0;   // by a former master or run, at most up to this number
+  std::uint64_t redelivered_up_to_ = 0;  // delivered_elsewhere()
 
   std::uint64_t last_serial_ = 0;
   std::map<runtime::Address, ChannelLink> links_;

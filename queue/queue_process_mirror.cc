@@ -26,6 +26,16 @@ std::uint64_t QueueProcess::delivered_up_to() const {
   return std::max(delivered_before_, store::number_of(furthest_));
 }
 
+void QueueProcess::delivered_elsewhere(std::uint64_t number) {
+  if (number <= redelivered_up_to_) return;
+  redelivered_up_to_ = number;
+  if (store_ == nullptr) return;
+  // The journal notes it for the next start.
+  for (std::size_t lane = 0; lane < state_.lanes(); ++lane) {
+    store_->may_deliver(store::position_at(static_cast<std::uint8_t>(lane), number));
+  }
+}
+
 // --- taking over, and giving up -----------------------------------------------------------------
 
 void QueueProcess::take_over(Contents& contents, std::uint64_t delivered,

@@ -41,7 +41,7 @@ std::size_t Donor::Guest::weight_of(Position position, const Message& message) c
 
 // --- who asks -----------------------------------------------------------------------------------
 
-void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most) {
+void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint64_t had_below) {
   auto guest = std::find_if(guests_.begin(), guests_.end(),
                             [&](const Guest& one) { return one.id == question->sender; });
   if (guest == guests_.end()) {
@@ -55,6 +55,7 @@ void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most) {
   guest->above = question->above;
   guest->answer = std::make_unique<Older>(question->ring);
   guest->answer->up_to = question->above;
+  guest->had_below = had_below;
   guest->digest = {};
   guest->weight = 0;
   guest->weight_min = most == 0 ? 0 : (portion_octets_ + most - 1) / most;
@@ -147,7 +148,13 @@ void Donor::add(Guest& guest, Position position, const MessageRef& message,
   const std::uint64_t number = number_of(position);
   guest.weight += guest.weight_of(position, *message);
   ++guest.messages;
-  if (guest.lacks(number)) guest.answer->messages.push_back({position, expires_at_ms, message});
+  if (guest.lacks(number)) {
+    guest.answer->messages.push_back({position, expires_at_ms, message});
+    // MR17. It has removed the message, so this master's disk has forgotten a delivery.
+    if (number < guest.had_below && message->traits().persistent) {
+      process_.delivered_elsewhere(number);
+    }
+  }
   if (!guest.question->claimed.contains(number)) return;
   guest.answer->kept.add(number);
   guest.digest.add(position, *message);

@@ -24,8 +24,8 @@ class Donor {
   Donor(QueueProcess& process, store::StoreShard* stores, std::function<void()> moved);
 
   // Takes the place of what the same copy has asked before. `most`: messages in the answer; 0: as
-  // many as there is room for.
-  void ask(std::unique_ptr<Missing> question, std::uint64_t most);
+  // many as there is room for. `had_below`: it once had all persistent messages below this number.
+  void ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint64_t had_below);
   // Whoever is not among these asks no more.
   void keep(const std::function<bool(const gm::MemberId&)>& joins);
   // Sends the answers that are whole: messages, and up to which number that is all.
@@ -40,10 +40,11 @@ class Donor {
     std::unique_ptr<Missing> question;  // null: it is answered
     std::unique_ptr<Older> answer;
     Digest digest;
-    std::size_t weight = 0;                        // of the answer
-    std::size_t weight_min = 0;                    // of each message in it
-    std::uint64_t above = 0;                       // it has had answers up to there,
-    std::uint64_t messages = 0;                    // with so many
+    std::size_t weight = 0;      // of the answer
+    std::size_t weight_min = 0;  // of each message in it
+    std::uint64_t above = 0;     // it has had answers up to there,
+    std::uint64_t messages = 0;  // with so many
+    std::uint64_t had_below = 0;
     std::unique_ptr<store::BacklogReader> reader;  // null: nothing was read for it
 
     bool lacks(std::uint64_t number) const;

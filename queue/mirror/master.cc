@@ -306,7 +306,11 @@ void Master::answer(std::unique_ptr<Missing> question) {
   }
   const auto wish =
       cluster::metadata::wanted_mirrors(copy_.record->options, copy_.record->policy.get());
-  donor_->ask(std::move(question), wish ? wish->sync_batch_size : 0);
+  const auto* const former = copy_.view().former_on(question->sender.node);
+  const bool intact =
+      former != nullptr && former->fault <= cluster::metadata::ReplicaFault::kOutdated;
+  donor_->ask(std::move(question), wish ? wish->sync_batch_size : 0,
+              intact ? std::min(former->length, former->shared_below) : 0);
 }
 
 void Master::give_older() {

@@ -260,7 +260,7 @@ void Journal::rest_ends() {
 }
 
 void Journal::write_next() {
-  if (!open_ || writing_ || retries_ || !failure_.ok()) return;
+  if (!open_ || ended_ || writing_ || retries_ || !failure_.ok()) return;
   if (finished_.empty()) {
     if (batch_.empty() || batch_rests()) return;
     finish_batch();
@@ -385,10 +385,10 @@ void Journal::close(std::function<void()> done) {
 }
 
 void Journal::end_if_idle() {
-  if (!closed_ || writing_ || !finished_.empty()) return;
-  if (failure_.ok() && !batch_.empty()) return;
+  if (!closed_) return;
+  if (!ended_ && (writing_ || !finished_.empty() || (failure_.ok() && !batch_.empty()))) return;
+  ended_ = true;  // before the files close: a later change could never be written
   if (!files_->close(failure_.ok())) return;
-  ended_ = true;
   if (const auto opened = std::exchange(opened_, nullptr)) opened(closed_early());
   const auto done = std::exchange(closed_, nullptr);
   done();

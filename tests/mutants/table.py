@@ -299,6 +299,8 @@ MUTANTS = [
            '«wanted.insert(raft_.leader());»', None, SIM, of('cl20_')),
     Mutant('rejection-waits-for-heartbeat', 'libraft 20', SENDER,
            '«*follower.probe < result.rejected»', 'false', CLUSTER, of('raft_node')),
+    Mutant('stale-master-does-not-mark', 'MR17', 'queue/mirror/donor.cc',
+           '«process_.delivered_elsewhere(number);»', None, SIM, of('mr17_')),
     Mutant('short-log-elects-itself', 'CL20', 'cluster/control_plane.cc',
            'if («!options.identity.shares_vote» ||', 'true', SIM, of('cl20_')),
     Mutant('resent-to-restarted-master', 'MR3', 'broker/channel_mirrors.cc',

@@ -44,7 +44,8 @@ TEST_CASE("CL20: a log that ends while its node was the only voter does not elec
 }
 
 TEST_CASE("CL20: a node whose shortened log does not name the leader keeps its link to it") {
-  for (std::uint64_t seed = 1; seed <= 16; ++seed) {
+  int unnamed_leaders = 0;
+  for (std::uint64_t seed = 1; seed <= 200 && unnamed_leaders < 3; ++seed) {
     CAPTURE(seed);
     DiskWorld world(seed);
     world.kill_all();
@@ -52,9 +53,14 @@ TEST_CASE("CL20: a node whose shortened log does not name the leader keeps its l
     // Catching up then takes longer than a tick of the control plane.
     runtime::SimNetOptions& net = world.brokers.world.network().options();
     net.latency_min_ns = net.latency_max_ns = 80 * runtime::kMillisecondNs;
-    world.converge();
-    CHECK(world.brokers.serves(2));
+    world.brokers.come_back();
+    const cluster::raft::RaftNode& raft = world.brokers.node(2)->control().raft();
+    REQUIRE(world.brokers.world.run_until([&] { return raft.leader().value != 0; }));
+    if (raft.members().empty() || raft.engine().log().server(raft.leader()) != nullptr) continue;
+    ++unnamed_leaders;
+    CHECK(world.await([&] { return world.brokers.serves(2); }, 10'000));
   }
+  CHECK(unnamed_leaders == 3);
 }
 
 }  // namespace ringtail::sim::cl20_restoring

@@ -51,4 +51,20 @@ TEST_CASE("MR17: a master that may still be replaced sends no dead letters") {
   CHECK(world.brokers.ready_in(*world.record("dead")) == 150);
 }
 
+TEST_CASE("MR17: messages that a stale master brings back are marked redelivered") {
+  for (std::uint64_t seed = 1; seed <= 4; ++seed) {
+    CAPTURE(seed);
+    DiskWorld world(seed);
+    world.declare("q");
+    REQUIRE(world.publish("q", 6) == 6);
+    world.pass(1000);
+    const DiskWorld::Files before = world.files(1);
+    world.consume("q", seed % 2 == 0 ? 6 : 3);
+    for (const std::uint32_t node : {3U, 2U, 1U}) world.stop(node);
+    world.damage(1, "/journal", Damage::kStale, true, before);
+    world.converge();
+    CHECK(world.lost("q") == 0);  // it checks the marks
+  }
+}
+
 }  // namespace ringtail::sim::mr17_stale

@@ -540,6 +540,21 @@ TEST_CASE("journal: open says what went wrong") {
   }
 }
 
+TEST_CASE("journal: a change that comes while its files close does not keep it from closing") {
+  JournalTest test(kSmall);
+  User user(test.life, 1);
+  test.life.run([&] { test.life.journal->use_checkpoints(); });
+  test.life.open();
+  test.life.run([&] { user.publish("a"); });
+  test.world.run_for(100 * runtime::kMillisecondNs);
+  bool closed = false;
+  test.life.run([&] { test.life.journal->close([&] { closed = true; }); });
+  REQUIRE_FALSE(closed);  // it is marking its end
+  test.life.run([&] { user.publish("late"); });
+  CHECK(test.world.run_until([&] { return closed; }));
+  CHECK(test.bodies(user) == std::vector<std::string>{"a"});
+}
+
 TEST_CASE("journal: closing writes what was appended") {
   JournalTest test(kSmall);
   User user(test.life, 1);
