@@ -128,21 +128,36 @@ TEST_CASE("raft fault 3: entries that are cut on their way to the disk do not co
   CHECK(puppet.machine.texts() == Texts{"A"});
 }
 
+TEST_CASE("raft fault 3: a write of entries that were cut does not stand for their replacements") {
+  runtime::SimWorld world(5);
+  runtime::SimHost host(world);
+  leave(host, 3, {conf(1, 3)});
+  {
+    Puppet puppet(host);
+    puppet.say_append(2, 3, 1, 1, 1, {text(2, "a")});
+    puppet.say_append(3, 4, 1, 1, 1, {text(4, "A")});
+    REQUIRE(world.run_until([&] { return puppet.stored() == 2; }));
+    host.drive().options().crash_keeps = 0;
+    host.drive().crash();
+  }
+  const Puppet puppet(host);
+  CHECK(puppet.node->log_end() == LogEnd{4, 2});
+}
+
 TEST_CASE("raft fault 4: no candidate with entries that are on their way to the disk") {
   runtime::SimWorld world(6);
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3)});
   host.drive().options().sync_min_ns = host.drive().options().sync_max_ns = 10 * runtime::kSecondNs;
   Puppet puppet(host);
-  const std::uint64_t begun = world.now_ns();
   puppet.say_append(2, 2, 1, 1, 1, {text(2, "a")});
   puppet.say(2, TimeoutNow{2, {2, 2}});
   CHECK(puppet.state() == RaftState::kFollower);
   world.run_for(9 * runtime::kSecondNs);
   CHECK(puppet.state() == RaftState::kFollower);
   // Then it is one, at once.
-  REQUIRE(world.run_until([&] { return puppet.state() != RaftState::kFollower; }));
-  CHECK(world.now_ns() - begun < 12 * runtime::kSecondNs);
+  REQUIRE(world.run_until([&] { return puppet.stored() == 2; }));
+  CHECK(puppet.state() == RaftState::kCandidate);
 }
 
 TEST_CASE("raft fault 5: a message from before the log's start appends nothing") {
