@@ -307,6 +307,8 @@ void Master::answer(std::unique_ptr<Missing> question) {
   const auto wish =
       cluster::metadata::wanted_mirrors(copy_.record->options, copy_.record->policy.get());
   const auto* const former = copy_.view().former_on(question->sender.node);
+  // MR17. Its position is about to be reported, and it will ask again.
+  if (former != nullptr && former->unchecked) return;
   const bool intact =
       former != nullptr && former->fault <= cluster::metadata::ReplicaFault::kOutdated;
   donor_->ask(std::move(question), wish ? wish->sync_batch_size : 0,
