@@ -42,7 +42,8 @@ std::optional<Response> refuse_names(const std::vector<std::string>& parts) {
   constexpr std::size_t kShown = 32;
   for (const std::string& name : parts) {
     if (!amqp::valid_utf8(name)) return bad_request("a name has to be UTF-8");
-    if (name.find('\0') != std::string::npos) return bad_request("a new name must not contain a zero byte");
+    if (name.find('\0') != std::string::npos)
+      return bad_request("a new name must not contain a zero byte");
     if (name.size() <= runtime::kShortStringMax) continue;
     return bad_request("the name '" + std::string(amqp::utf8_prefix(name, kShown)) + "...' has " +
                        std::to_string(name.size()) + " bytes, it may have up to " +
