@@ -395,12 +395,17 @@ void ControlPlane::change_members() {
       joining_.erase(server.id);
     }
   }
-  const auto change = next_change(raft_.members(), owner_.store(), identity_.node, joining_);
+  auto change = next_change(raft_.members(), owner_.store(), identity_.node, joining_);
   if (!change) return;
   if (change->kind == MemberChange::Kind::kRemove) {
     // Whoever is no server hears no more of what was agreed on, and may wait to hear just that.
     const auto told = told_until_.find(change->node);
-    if (told != told_until_.end() && now < told->second) return;
+    if (told != told_until_.end() && now < told->second) {
+      // Its vote goes at once: a dead voter would make the loss of one more node fatal.
+      const std::vector<NodeId> all = voters();
+      if (std::find(all.begin(), all.end(), change->node) == all.end()) return;
+      change = {MemberChange::Kind::kAssign, change->node, {}, raft::Role::kStandby};
+    }
   }
   changing_members_ = true;
   // Before the log says that this node is the only voter.

@@ -3,6 +3,7 @@
 
 import datetime
 import pathlib
+import shutil
 import sys
 
 from cluster import arguments_of, run_cases
@@ -139,9 +140,23 @@ def quorum_queues_grow_and_shrink(arguments):
         expect(cluster.drain(1, 'q'), list(range(50)), 'the messages')
 
 
+def two_nodes_lose_their_disks_one_after_the_other(arguments):
+    with Replicated(arguments) as cluster:
+        cluster.start_stopped()
+        cluster.declare(3, 'q', MIRRORED)
+        cluster.publish(3, 'q', range(10))
+        for victim in (2, 1):
+            cluster.await_replicas('q')
+            cluster.kill(victim)
+            shutil.rmtree(cluster.data(victim))
+            cluster.start_stopped()
+        expect(cluster.drain(1, 'q'), list(range(10)), 'the messages')
+
+
 CASES = [salvage_loses_only_the_damaged_record, an_export_is_imported_as_it_was,
          promotion_reports_the_loss_and_import_recovers_it, quorum_queues_grow_and_shrink,
-         any_node_reports_a_damaged_queue, a_data_directory_that_is_emptied_is_a_failed_disk]
+         any_node_reports_a_damaged_queue, a_data_directory_that_is_emptied_is_a_failed_disk,
+         two_nodes_lose_their_disks_one_after_the_other]
 
 if __name__ == '__main__':
     sys.exit(run_cases(CASES, arguments_of(__doc__)))
