@@ -54,11 +54,18 @@ TEST_CASE("CL20: a node whose shortened log does not name the leader keeps its l
     runtime::SimNetOptions& net = world.brokers.world.network().options();
     net.latency_min_ns = net.latency_max_ns = 80 * runtime::kMillisecondNs;
     world.brokers.come_back();
-    const cluster::raft::RaftNode& raft = world.brokers.node(2)->control().raft();
+    cluster::ControlPlane& control = world.brokers.node(2)->control();
+    const cluster::raft::RaftNode& raft = control.raft();
     REQUIRE(world.brokers.world.run_until([&] { return raft.leader().value != 0; }));
     if (raft.members().empty() || raft.engine().log().server(raft.leader()) != nullptr) continue;
     ++unnamed_leaders;
-    CHECK(world.await([&] { return world.brokers.serves(2); }, 10'000));
+    const runtime::NodeId leader = raft.leader();
+    bool dropped = false;
+    CHECK(world.brokers.world.run_until([&] {
+      dropped = dropped || control.links().control().peer_name(leader).empty();
+      return dropped || world.brokers.serves(2);
+    }));
+    CHECK_FALSE(dropped);
   }
   CHECK(unnamed_leaders == 3);
 }
