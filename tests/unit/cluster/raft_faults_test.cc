@@ -248,9 +248,7 @@ TEST_CASE("raft fault 7: one vote in a term, for whom it was handed leadership t
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3)});
   Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 2);
+  puppet.lead();
   puppet.say_result(3, 2, 0, 2);
   REQUIRE(puppet.node->leads());
   puppet.env.enter([&] { puppet.node->transfer_leadership({3}, [](const runtime::Status&) {}); });
@@ -313,9 +311,7 @@ TEST_CASE("raft fault 14: a configuration leaves when it is on the leader's disk
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3)});
   Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 2);
+  puppet.lead();
   puppet.say_result(3, 2, 0, 2);
   REQUIRE(puppet.node->leads());
   REQUIRE(puppet.settle());
@@ -503,9 +499,7 @@ TEST_CASE("raft fault 19: a successor is asked to take over once it has the whol
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3), text(1, "a")});
   Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 3);
+  puppet.lead();
   puppet.env.enter([&] { puppet.node->transfer_leadership({3}, [](const runtime::Status&) {}); });
   puppet.say_result(3, 2, 0, 2);
   CHECK(puppet.next<TimeoutNow>() == nullptr);
@@ -540,10 +534,7 @@ TEST_CASE(
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3), text(1, "a")});
   Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 3);
-  REQUIRE(puppet.node->leads());
+  puppet.lead();
   puppet.say_append(3, 2, 1, 1, 3, {text(2, "x")});
   CHECK(puppet.node->leads());
   puppet.say_append(3, 3, 1, 1, 3, {text(3, "x")});

@@ -15,10 +15,7 @@ TEST_CASE("raft: what is proposed leaves in messages of bounded size, and all of
   RaftNodeOptions options;
   options.io.append_bytes = 1000;
   Puppet puppet(host, options);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 2);
-  REQUIRE(puppet.node->leads());
+  puppet.lead();
   REQUIRE(puppet.settle());
   puppet.sent.clear();
   const std::string payload(100, 'p');
@@ -50,9 +47,7 @@ TEST_CASE("raft: a follower that returns gets what it missed without waiting for
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3), text(1, "a")});
   Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 3);
+  puppet.lead();
   puppet.sent.clear();
   puppet.say_result(3, 2, 3, 2);  // the barrier was lost, and a later heartbeat is rejected
   const auto* append = puppet.next<AppendEntries>();
@@ -83,10 +78,7 @@ TEST_CASE("raft: a node that is closed with everything under way frees all of it
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3)});
   Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 2);
-  REQUIRE(puppet.node->leads());
+  puppet.lead();
   std::vector<Proposed> outcomes;
   for (int i = 0; i < 5; ++i) {
     puppet.env.enter([&] {
@@ -105,10 +97,7 @@ TEST_CASE("raft: a node that is destroyed with something under way calls nobody"
   runtime::SimHost host(world);
   leave(host, 1, {conf(1, 3)});
   Puppet puppet(host);
-  puppet.win(2, {2});
-  REQUIRE(puppet.settle());
-  puppet.say_result(2, 2, 0, 2);
-  REQUIRE(puppet.node->leads());
+  puppet.lead();
   bool told = false;
   const auto done = [&told](const auto&...) { told = true; };
   puppet.env.enter([&] {

@@ -159,6 +159,13 @@ class Puppet final : public Transport {
     REQUIRE(state() == RaftState::kLeader);
     REQUIRE(node->term() == term);
   }
+  // This node, of three, leads term 2, and node 2 has acknowledged its barrier.
+  void lead() {
+    win(2, {2});
+    REQUIRE(settle());
+    say_result(2, 2, 0, log().last_index());
+    REQUIRE(node->leads());
+  }
 
  private:
   runtime::SimHost& host_;
