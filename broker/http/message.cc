@@ -131,6 +131,10 @@ Response not_authorised(std::string_view reason) {
 
 Response not_found() { return failure(404, "Object Not Found", "Not Found"); }
 
+Response internal_error() {
+  return failure(500, "internal_error", "the request could not be worked on");
+}
+
 void add_warning(Response& response, std::string_view text) {
   constexpr std::size_t kLongest = 4000;
   std::string line(amqp::utf8_prefix(text, kLongest));

@@ -53,6 +53,7 @@ Response bad_request(const Json& reason);
 // 401, with the header that makes a browser ask.
 Response not_authorised(std::string_view reason);
 Response not_found();
+Response internal_error();
 // In the header X-Warning, which ringtailctl prints. A long text is cut.
 void add_warning(Response& response, std::string_view text);
 Response created();     // 201

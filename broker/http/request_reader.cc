@@ -123,15 +123,16 @@ RequestReader::Progress RequestReader::check_head() {
   const auto& headers = current_.request.headers;
   // RFC 9112, 6.3: with another coding, the end of the body is unknown.
   if (const auto coding = headers.find("transfer-encoding");
-      coding != headers.end() && (!parser_->chunked() || lower_case(coding->second) != "chunked")) {
+      coding != headers.end() &&
+      (!parser_->chunked() || !beast::iequals(coding->second, "chunked"))) {
     return fail(bad_request("the only transfer encoding that is read is chunked"));
   }
   if (const auto length = parser_->content_length()) current_.content_length = *length;
   current_.has_body = !parser_->is_done();
   current_.keep_alive = parser_->keep_alive();
   const auto expect = headers.find("expect");
-  current_.expects_continue =
-      !current_.http_1_0 && expect != headers.end() && lower_case(expect->second) == "100-continue";
+  current_.expects_continue = !current_.http_1_0 && expect != headers.end() &&
+                              beast::iequals(expect->second, "100-continue");
   return Progress::kDone;
 }
 

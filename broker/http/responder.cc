@@ -37,10 +37,6 @@ bool is_below(std::string_view prefix, std::string_view target) {
           target[prefix.size()] == '?');
 }
 
-Response route_threw() {
-  return failure(500, "internal_error", "the request could not be worked on");
-}
-
 // A form's file is as good as a body (RabbitMQ's management pages upload definitions so).
 bool unwrap_form(Request& request) {
   const std::string_view type = request.header("content-type");
@@ -77,7 +73,7 @@ Router::Begun Responder::authorise(IncomingRequest& incoming) const {
     try {
       begun = router_.begin(request, now_ms());
     } catch (const std::exception&) {
-      begun.refused = route_threw();
+      begun.refused = internal_error();
     }
   }
   if (!begun.refused && incoming.content_length > begun.route->body_limit) {
@@ -99,7 +95,7 @@ Response Responder::answer(IncomingRequest& incoming, Router::Begun begun) const
   try {
     return decorate(request, router_.finish(request, std::move(begun)));
   } catch (const std::exception&) {  // of a library
-    return decorate(request, route_threw());
+    return decorate(request, internal_error());
   }
 }
 

@@ -269,7 +269,7 @@ PeerReply Router::answer_peer(const PeerRequest& from) {
   try {
     response = answer();
   } catch (const std::exception&) {  // of a library; clients' requests have the server's handler
-    response = failure(500, "internal_error", "the request could not be worked on");
+    response = internal_error();
   }
   return {static_cast<std::uint32_t>(response.status), gzip(response.body)};
 }
