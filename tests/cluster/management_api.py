@@ -8,6 +8,7 @@ RabbitMQ 3.10.8 has said of the same scene (recorded/management.json), to the nu
 The last line is `N passed, N failed`.
 """
 import base64
+import concurrent.futures
 import contextlib
 import functools
 import http.client
@@ -230,10 +231,34 @@ def record(programs):
             write_json('management.json', {one: unordered(api(1, one)) for one in REQUESTS})
 
 
+def large_and_small_changes_reach_a_node_that_was_down(arguments):
+    """On a link, a small message can overtake a large one."""
+    values = {'p%d' % one: str(one % 10) * (3_000_000 if one % 3 == 0 else 10) for one in range(24)}
+
+    def put(name):
+        number = 1 + int(name[1:]) % 2
+        api(number, '/global-parameters/' + name, 'PUT', {'value': values[name]}, 201)
+
+    with started(arguments) as cluster:
+        api = api_of(cluster)
+        cluster.kill(3)
+        with concurrent.futures.ThreadPoolExecutor(6) as pool:
+            list(pool.map(put, values))
+        cluster.start(3)
+        cluster.await_ready(3)
+        cluster.kill(1)
+        api(3, '/global-parameters/last', 'PUT', {'value': 1}, 201)
+        for number in (2, 3):
+            for name, value in values.items():
+                if api(number, '/global-parameters/' + name)['value'] != value:
+                    raise Wrong('node %d has another value for %s' % (number, name))
+
+
 CASES = [every_node_answers_as_rabbitmq, a_queue_has_samples_once_it_was_asked_for_them,
          a_drained_node_is_not_ready_and_takes_no_queue,
          persistent_messages_are_counted_wherever_they_are,
-         a_sync_that_is_cancelled_stops_and_can_be_begun_again]
+         a_sync_that_is_cancelled_stops_and_can_be_begun_again,
+         large_and_small_changes_reach_a_node_that_was_down]
 
 if __name__ == '__main__':
     if len(sys.argv) == 3 and sys.argv[1] == '--record':
