@@ -1,7 +1,5 @@
 #include "broker/http/multipart.h"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <string>
 
@@ -11,12 +9,14 @@ namespace {
 
 constexpr std::size_t kBoundaryMax = 70;  // RFC 2046, 5.1.1
 
-bool starts_with_any_case(std::string_view text, std::string_view prefix) {
-  return text.size() >= prefix.size() &&
-         ::strncasecmp(text.data(), prefix.data(), prefix.size()) == 0;
+bool starts_with_any_case(std::string_view text, std::string_view lower) {
+  return text.size() >= lower.size() &&
+         std::equal(lower.begin(), lower.end(), text.begin(), [](char wanted, char c) {
+           return wanted == (c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c);
+         });
 }
 
-// From `type; key=value; key="value"`. `key` includes the equals sign.
+// From `type; key=value; key="value"`. `key` is in lower case and includes the equals sign.
 std::string_view header_parameter(std::string_view header, std::string_view key) {
   bool quoted = false;
   for (std::size_t at = 0; at < header.size(); ++at) {
