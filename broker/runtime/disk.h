@@ -25,6 +25,8 @@ struct DiskRequest {
   std::span<std::uint8_t> buffer;         // read_at
   std::span<const std::uint8_t> content;  // append, write_at
   std::uint64_t offset = 0;               // read_at, write_at
+  // write_at: the bytes will be synced later, so hand them to the device now, not in a burst then.
+  bool write_back = false;
   std::uint64_t transferred = 0;  // out: bytes read (short at the end of the file) or written
 };
 
@@ -35,9 +37,11 @@ class File {
   virtual void write_at(DiskRequest& request) = 0;
   virtual void append(DiskRequest& request) = 0;
   // A write_at() and a sync() in one, without a way through the loop between them. When it failed,
-  // `transferred` says which: less than the content, it was the write.
+  // `transferred` says which: less than the content, it was the write. For commits that clients
+  // wait for: it never queues behind requests of other files.
   virtual void write_at_and_sync(DiskRequest& request) = 0;
-  // Everything written before is on stable storage when `done` says ok (fdatasync).
+  // Everything written before is on stable storage when `done` says ok (fdatasync). It may
+  // wait to be batched with the syncs of other files.
   virtual void sync(DiskRequest& request) = 0;
   // Makes the file at least so long, with zeros for which the disk has room (kNoSpace: it has not),
   // so that a later write within it changes no more than its content.
@@ -72,6 +76,17 @@ class Disk {
   // captured by value, and then `done` on this loop. Both are destroyed on this loop.
   virtual void offload(DiskLane lane, std::function<Status()> work,
                        std::function<void(const Status&)> done) = 0;
+  // Like offload() of sync_directory() for each path, but it may be batched like File::sync().
+  virtual void offload_directory_syncs(DiskLane lane, std::vector<std::string> paths,
+                                       std::function<void(const Status&)> done) {
+    const auto sync_each = [this, paths = std::move(paths)] {
+      for (const std::string& path : paths) RT_TRY(sync_directory(path));
+      return Status();
+    };
+    offload(lane, sync_each, std::move(done));
+  }
+  // So many files are open that none should be kept open for later use.
+  virtual bool descriptors_are_scarce() const { return false; }
   virtual Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) = 0;
   virtual Status make_directory(const std::string& path) = 0;  // with its parents; existing is ok
   virtual Result<std::vector<std::string>> list(const std::string& path) = 0;  // sorted names

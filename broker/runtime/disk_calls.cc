@@ -25,17 +25,26 @@ DiskCall& DiskCalls::make(FileRef file, const Alive& asker, Then then) {
   return *call;
 }
 
-void DiskCalls::run(Disk& disk, DiskLane lane, const Alive& asker, Work work, Done done) {
+DiskCalls::Done DiskCalls::begin_job(const Alive& asker, Done done) {
   ++jobs_;
+  return [this, self = std::weak_ptr<bool>(alive_.token_),
+          alive = std::weak_ptr<bool>(asker.token_), done = std::move(done)](const Status& status) {
+    if (self.expired()) return;
+    --jobs_;
+    if (done && !alive.expired()) done(status);
+    if (!self.expired()) tell_if_idle();
+  };
+}
+
+void DiskCalls::run(Disk& disk, DiskLane lane, const Alive& asker, Work work, Done done) {
   disk.offload(
       lane, [&disk, work = std::move(work)] { return work(disk); },
-      [this, self = std::weak_ptr<bool>(alive_.token_), alive = std::weak_ptr<bool>(asker.token_),
-       done = std::move(done)](const Status& status) {
-        if (self.expired()) return;
-        --jobs_;
-        if (done && !alive.expired()) done(status);
-        if (!self.expired()) tell_if_idle();
-      });
+      begin_job(asker, std::move(done)));
+}
+
+void DiskCalls::sync_directories(Disk& disk, DiskLane lane, const Alive& asker,
+                                 std::vector<std::string> paths, Done done) {
+  disk.offload_directory_syncs(lane, std::move(paths), begin_job(asker, std::move(done)));
 }
 
 void DiskCalls::open(Disk& disk, DiskLane lane, const Alive& asker, Opening work, Opened done) {

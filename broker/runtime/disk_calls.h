@@ -56,6 +56,9 @@ class DiskCalls {
   // Runs `work` off the loop (Disk::offload), then `done`, if any, unless `asker` has ended. The
   // work is done even then.
   void run(Disk& disk, DiskLane lane, const Alive& asker, Work work, Done done = nullptr);
+  // The same for Disk::offload_directory_syncs().
+  void sync_directories(Disk& disk, DiskLane lane, const Alive& asker,
+                        std::vector<std::string> paths, Done done);
   // The same for work that ends with an open file; null after a failure.
   void open(Disk& disk, DiskLane lane, const Alive& asker, Opening work, Opened done);
   void open(Disk& disk, DiskLane lane, const Alive& asker, std::string path, OpenMode mode,
@@ -65,6 +68,7 @@ class DiskCalls {
   void when_none(std::function<void()> idle) { idle_ = std::move(idle); }
 
  private:
+  Done begin_job(const Alive& asker, Done done);
   void tell_if_idle();
 
   boost::intrusive::list<DiskCall> under_way_;

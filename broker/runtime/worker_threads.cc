@@ -6,6 +6,7 @@
 #include <map>
 #include <mutex>
 #include <string>
+#include <system_error>
 #include <thread>
 #include <utility>
 
@@ -21,8 +22,14 @@ struct WorkerThreads::State {
   using Lanes = std::map<std::string, Lane, std::less<>>;
 
   void make_ready(Lanes::iterator lane) { (lane->second.urgent ? urgent : ready).push_back(lane); }
+  bool has_job() const { return !unordered.empty() || !urgent.empty() || !ready.empty(); }
+  void wake_one(std::unique_lock<std::mutex> lock);
+  void start_thread();
   [[noreturn]] void work();
 
+  std::size_t unstarted = 0;
+  std::size_t idle = 0;
+  std::deque<std::function<void()>> unordered;
   std::mutex mutex;
   std::condition_variable has_work;
   Lanes lanes;  // each is running, or listed below
@@ -33,7 +40,18 @@ struct WorkerThreads::State {
 void WorkerThreads::State::work() {
   std::unique_lock lock(mutex);
   for (;;) {
-    has_work.wait(lock, [this] { return !urgent.empty() || !ready.empty(); });
+    has_work.wait(lock, [this] { return has_job(); });
+    --idle;
+    if (!unordered.empty()) {
+      std::function<void()> job = std::move(unordered.front());
+      unordered.pop_front();
+      lock.unlock();
+      job();
+      job = nullptr;
+      lock.lock();
+      ++idle;
+      continue;
+    }
     auto& from = urgent.empty() ? ready : urgent;
     const Lanes::iterator lane = from.front();
     from.pop_front();
@@ -43,6 +61,7 @@ void WorkerThreads::State::work() {
     job();
     job = nullptr;  // what it holds may submit a job as it goes
     lock.lock();
+    ++idle;
     if (lane->second.jobs.empty()) {
       lanes.erase(lane);
     } else {
@@ -51,21 +70,45 @@ void WorkerThreads::State::work() {
   }
 }
 
-WorkerThreads::WorkerThreads(std::size_t threads) : state_(new State) {
+void WorkerThreads::State::start_thread() {
   const SignalsBlocked blocked;
-  for (std::size_t each = 0; each < threads; ++each) std::thread(&State::work, state_).detach();
+  std::thread(&State::work, this).detach();
+  --unstarted;
+  ++idle;
+}
+
+void WorkerThreads::State::wake_one(std::unique_lock<std::mutex> lock) {
+  if (unstarted > 0 && unordered.size() + urgent.size() + ready.size() > idle) {
+    try {
+      start_thread();
+    } catch (const std::system_error&) {
+      unstarted = 0;  // the process may have no more threads; those that exist do the work
+    }
+  }
+  lock.unlock();
+  has_work.notify_one();
+}
+
+WorkerThreads::WorkerThreads(std::size_t threads) : state_(new State) {
+  const std::lock_guard lock(state_->mutex);
+  state_->unstarted = threads;
+  state_->start_thread();
 }
 
 void WorkerThreads::submit(std::string_view lane, bool urgent, std::function<void()> job) {
-  {
-    const std::lock_guard lock(state_->mutex);
-    const auto [at, added] = state_->lanes.try_emplace(std::string(lane));
-    at->second.jobs.push_back(std::move(job));
-    if (!added) return;
-    at->second.urgent = urgent;
-    state_->make_ready(at);
-  }
-  state_->has_work.notify_one();
+  std::unique_lock lock(state_->mutex);
+  const auto [at, added] = state_->lanes.try_emplace(std::string(lane));
+  at->second.jobs.push_back(std::move(job));
+  if (!added) return;
+  at->second.urgent = urgent;
+  state_->make_ready(at);
+  state_->wake_one(std::move(lock));
+}
+
+void WorkerThreads::submit(std::function<void()> job) {
+  std::unique_lock lock(state_->mutex);
+  state_->unordered.push_back(std::move(job));
+  state_->wake_one(std::move(lock));
 }
 
 }  // namespace ringtail::runtime

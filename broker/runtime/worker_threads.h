@@ -11,12 +11,15 @@ namespace ringtail::runtime {
 // destroyed.
 class WorkerThreads {
  public:
+  // Threads are started when they are needed, up to this number.
   explicit WorkerThreads(std::size_t threads);
   ~WorkerThreads() = delete;
 
   // Jobs of one lane run one at a time, in the order of these calls. Lanes take turns, and urgent
   // ones go first.
   void submit(std::string_view lane, bool urgent, std::function<void()> job);
+  // A job that is in no order with any other.
+  void submit(std::function<void()> job);
 
  private:
   struct State;

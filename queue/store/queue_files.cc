@@ -19,6 +19,13 @@ using runtime::FileRef;
 using runtime::OpenMode;
 using runtime::Status;
 
+namespace {
+
+// Smaller writes are left to the next sync, which writes several of them together.
+constexpr std::size_t kWriteBackBytes = 16 * 1024;
+
+}  // namespace
+
 runtime::DiskLane directory_lane(const std::string& directory) {
   const std::string_view name = std::string_view(directory).substr(directory.rfind('/') + 1);
   return {name.substr(0, name.find('.'))};
@@ -46,10 +53,12 @@ void QueueFiles::enqueue(std::function<void()> start) {
 void QueueFiles::run_next() {
   full_ = full_ && !waiting_.empty();
   if (waiting_.empty()) {
-    if (close_wanted_ && reads_ == 0) {
+    const bool scarce = env_.disk().descriptors_are_scarce();
+    // Closing a file before its sync could lose a write error.
+    if (scarce && !unsynced_.empty()) return sync([](const Status&) {});
+    if ((close_wanted_ || scarce) && reads_ == 0) {
       close_wanted_ = false;
-      std::erase_if(segments_, [this](const auto& one) { return !unsynced_.contains(one.first); });
-      index_.reset();
+      close_synced();
     }
     return;
   }
@@ -57,6 +66,11 @@ void QueueFiles::run_next() {
   const auto start = std::move(waiting_.front());
   waiting_.pop_front();
   start();
+}
+
+void QueueFiles::close_synced() {
+  std::erase_if(segments_, [this](const auto& one) { return !unsynced_.contains(one.first); });
+  index_.reset();
 }
 
 void QueueFiles::finished() {
@@ -93,22 +107,28 @@ void QueueFiles::ready_directory(const Done& then) {
   };
   const auto made = [this, then](const Status& opened, const FileRef& file) {
     if (!opened.ok()) return then(opened);
-    directory_made_ = true;
-    names_changed_ = true;
-    identity_file_ = file;
-    identity_whole_ = false;
-    DiskCall& call = calls_.make(file, alive_, [this](const Status& status, DiskCall&) {
-      identity_whole_ = status.ok();
-      if (!status.ok() && !may_pass(status) && failure_.ok()) failure_ = status;
-    });
     ByteBuffer text;
     put_identity(text, identity_);
-    call.written = text.share();
-    call.request.content = call.written.span();
-    file->write_at(call.request);
-    then({});
+    write_synced(file, text.share(), 0, [this, then](const Status& status) {
+      if (status.ok()) directory_made_ = names_changed_ = identity_written_ = true;
+      then(status);
+    });
   };
   calls_.open(env_.disk(), directory_lane(directory_), alive_, make, made);
+}
+
+void QueueFiles::write_synced(const FileRef& file, const runtime::Bytes& bytes,
+                              std::uint64_t offset, const Done& then) {
+  DiskCall& call = calls_.make(file, alive_, [this, then](const Status& status, DiskCall& write) {
+    if (!status.ok() || !durable_) return then(status);
+    DiskCall& sync =
+        calls_.make(write.file, alive_, [then](const Status& synced, DiskCall&) { then(synced); });
+    write.file->sync(sync.request);
+  });
+  call.written = bytes;
+  call.request.content = bytes.span();
+  call.request.offset = offset;
+  file->write_at(call.request);
 }
 
 void QueueFiles::segment_file(std::uint64_t number, bool make, const DiskCalls::Opened& then) {
@@ -156,6 +176,7 @@ void QueueFiles::start_write(std::uint64_t number, std::uint64_t offset,
     call.written = bytes;
     call.request.content = bytes.span();
     call.request.offset = offset;
+    call.request.write_back = durable_ && bytes.size() >= kWriteBackBytes;
     file->write_at(call.request);
   };
   ready_directory([this, number, offset, write](const Status& ready) {
@@ -169,6 +190,7 @@ void QueueFiles::retry(std::function<void()> start, const Status& why) {
     runtime::log(runtime::LogLevel::kError, "storage", "trying again until there is room: {}",
                  why.text());
   }
+  if (why.code() == Code::kUnavailable) close_synced();  // others may wait for these descriptors
   waiting_.push_front(std::move(start));
   if (retry_timer_ == nullptr) retry_timer_ = env_.timers().make([this] { run_next(); });
   retry_timer_->start(kDiskRetryMs);
@@ -192,10 +214,6 @@ void QueueFiles::start_sync(const Done& done) {
 
 void QueueFiles::sync_files(const Done& done) {
   std::vector<FileRef> files;
-  if (identity_file_ != nullptr) {
-    files.push_back(std::move(identity_file_));
-    identity_written_ = true;
-  }
   for (const auto& [number, yes] : unsynced_) {
     const auto at = segments_.find(number);
     if (at != segments_.end()) files.push_back(at->second);
@@ -232,10 +250,6 @@ void QueueFiles::sync_next(std::vector<FileRef> files, const Done& done) {
 }
 
 void QueueFiles::sync_names(const Done& then) {
-  if (identity_written_ && !identity_whole_) {
-    identity_written_ = directory_made_ = false;  // once more
-    return then({Code::kNoSpace, identity_path() + ": no space left on device"});
-  }
   if (identity_written_) {
     return offload(
         [path = identity_path()](Disk& disk) { return disk.rename(path + ".new", path); },
@@ -244,17 +258,14 @@ void QueueFiles::sync_names(const Done& then) {
           renamed.ok() ? sync_names(then) : then(renamed);
         });
   }
-  offload(
-      [directory = directory_, with_parent = !parent_synced_](Disk& disk) {
-        RT_TRY(disk.sync_directory(directory));
-        return with_parent ? disk.sync_directory(directory.substr(0, directory.rfind('/')))
-                           : Status();
-      },
-      [this, then](const Status& synced) {
-        parent_synced_ = parent_synced_ || synced.ok();
-        names_changed_ = !synced.ok();
-        then(synced);
-      });
+  std::vector<std::string> paths{directory_};
+  if (!parent_synced_) paths.push_back(directory_.substr(0, directory_.rfind('/')));
+  calls_.sync_directories(env_.disk(), directory_lane(directory_), alive_, std::move(paths),
+                          [this, then](const Status& synced) {
+                            parent_synced_ = parent_synced_ || synced.ok();
+                            names_changed_ = !synced.ok();
+                            then(synced);
+                          });
 }
 
 void QueueFiles::write_index(ByteBuffer bytes, bool whole, Done done) {
@@ -266,14 +277,10 @@ void QueueFiles::start_index(const runtime::Bytes& bytes, bool whole, const Done
   const auto write = [this, bytes, whole, done](const Status& opened, const FileRef& file) {
     if (!opened.ok()) return end_index(bytes, whole, opened, done);
     index_ = file;
-    DiskCall& call =
-        calls_.make(file, alive_, [this, bytes, whole, done](const Status& result, DiskCall&) {
-          index_written(bytes, whole, result, done);
-        });
-    call.written = bytes;
-    call.request.content = bytes.span();
-    call.request.offset = whole ? 0 : index_size_;
-    file->write_at_and_sync(call.request);
+    write_synced(file, bytes, whole ? 0 : index_size_,
+                 [this, bytes, whole, done](const Status& result) {
+                   index_written(bytes, whole, result, done);
+                 });
   };
   ready_directory([this, whole, write](const Status& ready) {
     if (!ready.ok() || (!whole && index_ != nullptr)) return write(ready, FileRef(index_));

@@ -84,8 +84,11 @@ class QueueFiles {
  private:
   void enqueue(std::function<void()> start);
   void run_next();
+  void close_synced();
   void finished();
   void ready_directory(const Done& then);
+  void write_synced(const runtime::FileRef& file, const runtime::Bytes& bytes, std::uint64_t offset,
+                    const Done& then);
   // Replaces a file of that name.
   void create(const std::string& path, runtime::DiskCalls::Opened done);
   void segment_file(std::uint64_t number, bool make, const runtime::DiskCalls::Opened& then);
@@ -117,9 +120,7 @@ class QueueFiles {
   bool directory_made_ = false;
   bool names_changed_ = false;
   bool parent_synced_ = false;
-  runtime::FileRef identity_file_;  // until it is synced
-  bool identity_whole_ = false;     // all of it was written,
-  bool identity_written_ = false;   // but without its name
+  bool identity_written_ = false;  // and synced, but without its name
   std::map<std::uint64_t, runtime::FileRef> segments_;
   std::map<std::uint64_t, bool> unsynced_;
   runtime::FileRef index_;

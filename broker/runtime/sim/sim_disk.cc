@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/runtime/buggify.h"
 #include "broker/runtime/check.h"
 #include "broker/runtime/sim/sim_env.h"
 
@@ -361,6 +362,8 @@ Status SimFile::run_sync() {
 SimDisk::SimDisk(SimEnv& env) : env_(env), generation_(drive().generation_) {}
 
 SimDrive& SimDisk::drive() const { return env_.host().drive(); }
+
+bool SimDisk::descriptors_are_scarce() const { return RT_BUGGIFY(0.1); }
 
 void SimDisk::offload(DiskLane lane, std::function<Status()> work,
                       std::function<void(const Status&)> done) {

@@ -216,6 +216,7 @@ class SimDisk final : public Disk {
 
   void offload(DiskLane lane, std::function<Status()> work,
                std::function<void(const Status&)> done) override;
+  bool descriptors_are_scarce() const override;
   // Its loop has ended: jobs that have not run never will.
   void drop_jobs();
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override;

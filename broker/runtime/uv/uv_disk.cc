@@ -44,7 +44,56 @@ int write_whole(int fd, std::string_view content) {
   return 0;
 }
 
+// Syncs directories one after the other, off the loop.
+struct DirectorySyncs {
+  UvLoop& loop;
+  std::vector<std::string> paths;
+  std::function<void(const Status&)> done;
+  std::vector<int> descriptors = {};
+  std::size_t synced = 0;
+  Status status = {};
+
+  // In the lane: later jobs may rename the directories.
+  void open_all() {
+    for (const std::string& path : paths) {
+      const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+      if (fd < 0) return finish(errno, path);
+      descriptors.push_back(fd);
+    }
+    sync_next();
+  }
+  void sync_next() {
+    if (synced == paths.size()) return finish(0, {});
+    sync_batcher().submit({descriptors[synced], true, [this](int error) {
+                             if (error != 0) return finish(error, paths[synced]);
+                             ++synced;
+                             sync_next();
+                           }});
+  }
+  void finish(int error, const std::string& path) {
+    if (error != 0) status = errno_status(error, "cannot sync directory " + path);
+    for (const int fd : descriptors) ::close(fd);
+    loop.post_expected([this] {
+      const std::unique_ptr<DirectorySyncs> own(this);
+      done(status);
+    });
+  }
+};
+
 }  // namespace
+
+void UvDisk::offload_directory_syncs(DiskLane lane, std::vector<std::string> paths,
+                                     std::function<void(const Status&)> done) {
+  auto* const job = new DirectorySyncs{loop_, std::move(paths), std::move(done)};
+  loop_.expect_call();
+  disk_threads().submit(lane.name, lane.urgent, [job] { job->open_all(); });
+}
+
+bool UvDisk::descriptors_are_scarce() const {
+  constexpr std::uint64_t kFew = 64;
+  const std::uint64_t open = UvFile::open_files();
+  return open > kFew && open > descriptors_for_clients() * 2 / 3;
+}
 
 void UvDisk::offload(DiskLane lane, std::function<Status()> work,
                      std::function<void(const Status&)> done) {

@@ -17,6 +17,7 @@ namespace ringtail::runtime {
 namespace {
 
 std::atomic<std::uint64_t> syncs_completed = 0;
+std::atomic<std::uint64_t> files_open = 0;
 
 constexpr std::size_t kZerosSize = 256 * 1024;
 constexpr std::uint8_t kZeros[kZerosSize] = {};
@@ -52,7 +53,26 @@ int write_zeros(int fd, std::uint64_t from, std::uint64_t to) {
   return error;
 }
 
+// A journal and Raft have one commit under way each, and none waits for a thread.
+WorkerThreads& commit_threads() {
+  constexpr std::size_t kThreads = 1024;
+  static auto* const threads = new WorkerThreads(kThreads);
+  return *threads;
+}
+
+// Few, because their number bounds the bytes that a commit finds ahead of it at the device.
+WorkerThreads& write_back_threads() {
+  constexpr std::size_t kThreads = 4;
+  static auto* const threads = new WorkerThreads(kThreads);
+  return *threads;
+}
+
 }  // namespace
+
+SyncBatcher& sync_batcher() {
+  static auto* const batcher = new SyncBatcher(SyncCalls::of_system());
+  return *batcher;
+}
 
 WorkerThreads& disk_threads() {
   constexpr std::size_t kThreads = 4;
@@ -61,14 +81,21 @@ WorkerThreads& disk_threads() {
 }
 
 UvFile::UvFile(UvLoop& loop, int fd, std::uint64_t size, std::string path)
-    : loop_(loop), fd_(fd), size_(size), path_(std::move(path)) {}
+    : loop_(loop), fd_(fd), size_(size), path_(std::move(path)) {
+  files_open.fetch_add(1, std::memory_order_relaxed);
+}
 
 UvFile::~UvFile() {
   RT_CHECK(waiting_.empty() && reads_running_ == 0 && !write_running_ && !sync_running_,
            "a file closed with requests under way");
   // Closing a removed file frees its blocks, and so waits for the disk.
-  disk_threads().submit("close", true, [fd = fd_] { ::close(fd); });
+  disk_threads().submit("close", true, [fd = fd_] {
+    ::close(fd);
+    files_open.fetch_sub(1, std::memory_order_relaxed);
+  });
 }
+
+std::uint64_t UvFile::open_files() { return files_open.load(std::memory_order_relaxed); }
 
 std::uint64_t UvFile::completed_syncs() { return syncs_completed.load(std::memory_order_relaxed); }
 
@@ -87,7 +114,6 @@ void UvFile::enqueue(Kind kind, DiskRequest& request) {
   operation->kind = kind;
   operation->offset = request.offset;
   operation->call.data = operation.get();
-  operation->work.data = operation.get();
   waiting_.push_back(operation.release());
   start_waiting();
 }
@@ -156,14 +182,22 @@ int UvFile::submit(Operation* operation) {
       return uv_fs_read(loop_.handle(), call, fd_, &buffer, 1, offset, on_call_done);
     case Kind::kWrite:
     case Kind::kAppend:
+      if (request.write_back) {
+        submit_to(write_back_threads(), write_back, operation);
+        return 0;
+      }
       buffer.base = const_cast<char*>(reinterpret_cast<const char*>(request.content.data() + done));
       buffer.len = request.content.size() - done;
       return uv_fs_write(loop_.handle(), call, fd_, &buffer, 1, offset, on_call_done);
     case Kind::kSync:
-      return uv_fs_fdatasync(loop_.handle(), call, fd_, on_call_done);
+      submit_sync(operation);
+      return 0;
     case Kind::kWriteAndSync:
+      submit_to(commit_threads(), write_and_sync, operation);
+      return 0;
     case Kind::kPreallocate:
-      return submit_work(operation);
+      submit_to(disk_threads(), allocate, operation);
+      return 0;
   }
   return UV_EINVAL;
 }
@@ -175,22 +209,17 @@ void UvFile::on_call_done(uv_fs_t* call) noexcept {
   const auto result = call->result;
   uv_fs_req_cleanup(call);
   if (result < 0) {
-    Status failed = uv_status(static_cast<int>(result), file->describe(operation->kind));
-    if (operation->kind == Kind::kSync) file->poison_ = failed;
-    file->finish(operation, std::move(failed));
-    return;
+    return file->finish(operation,
+                        uv_status(static_cast<int>(result), file->describe(operation->kind)));
   }
-  bool more = false;
-  if (operation->kind != Kind::kSync) {
-    request.transferred += static_cast<std::uint64_t>(result);
-    const std::size_t wanted =
-        operation->kind == Kind::kRead ? request.buffer.size() : request.content.size();
-    // A read that brings nothing is at the end of the file.
-    more = request.transferred < wanted && result > 0;
-    if (operation->kind != Kind::kRead && result == 0 && wanted > 0) {
-      file->finish(operation, {Code::kIo, file->describe(operation->kind) + ": nothing written"});
-      return;
-    }
+  request.transferred += static_cast<std::uint64_t>(result);
+  const std::size_t wanted =
+      operation->kind == Kind::kRead ? request.buffer.size() : request.content.size();
+  // A read that brings nothing is at the end of the file.
+  const bool more = request.transferred < wanted && result > 0;
+  if (operation->kind != Kind::kRead && result == 0 && wanted > 0) {
+    file->finish(operation, {Code::kIo, file->describe(operation->kind) + ": nothing written"});
+    return;
   }
   if (!more) {
     file->finish(operation, {});
@@ -199,18 +228,39 @@ void UvFile::on_call_done(uv_fs_t* call) noexcept {
   }
 }
 
-int UvFile::submit_work(Operation* operation) {
-  return uv_queue_work(
-      loop_.handle(), &operation->work,
-      [](uv_work_t* work) {
-        auto& asked = *static_cast<Operation*>(work->data);
-        if (asked.kind == Kind::kWriteAndSync) {
-          write_and_sync(asked);
-        } else {
-          allocate(asked);
-        }
-      },
-      [](uv_work_t* work, int) { on_work_done(static_cast<Operation*>(work->data)); });
+void UvFile::submit_to(WorkerThreads& threads, Work work, Operation* operation) {
+  loop_.expect_call();
+  threads.submit([work, operation, &loop = loop_] {
+    work(*operation);
+    loop.post_expected([operation] { on_work_done(operation); });
+  });
+}
+
+void UvFile::submit_sync(Operation* operation) {
+  loop_.expect_call();
+  sync_batcher().submit({fd_, false, [operation, &loop = loop_](int error) {
+                           operation->error = error;
+                           operation->sync_failed = error != 0;
+                           loop.post_expected([operation] { on_work_done(operation); });
+                         }});
+}
+
+// Only whole pages: the next write would change the last one again. Waiting takes a write-back
+// error away from the next sync, so such an error counts as a failed sync.
+void UvFile::write_back(Operation& operation) noexcept {
+  constexpr std::uint64_t kPage = 4096;
+  DiskRequest& request = *operation.request;
+  const int fd = operation.file->fd_;
+  operation.error = write_all(fd, request.content, operation.offset, request.transferred);
+  const std::uint64_t from = operation.offset / kPage * kPage;
+  const std::uint64_t to = (operation.offset + request.transferred) / kPage * kPage;
+  if (operation.error != 0 || to == from) return;
+  const int result = ::sync_file_range(fd, static_cast<off_t>(from), static_cast<off_t>(to - from),
+                                       SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+  const bool unsupported = errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP;
+  if (result == 0 || unsupported) return;
+  operation.error = errno;
+  operation.sync_failed = true;
 }
 
 void UvFile::write_and_sync(Operation& operation) noexcept {

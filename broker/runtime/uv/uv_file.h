@@ -3,10 +3,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
+#include <list>
 #include <string>
 
 #include "broker/runtime/disk.h"
+#include "broker/runtime/uv/sync_batcher.h"
 #include "broker/runtime/uv/uv_loop.h"
 #include "broker/runtime/worker_threads.h"
 
@@ -14,14 +15,15 @@ namespace ringtail::runtime {
 
 // For the disk calls of all loops that are not reads, writes or syncs of a file.
 WorkerThreads& disk_threads();
+SyncBatcher& sync_batcher();
 
 // The pool runs requests in any order, so this file starts them in theirs: a write waits for all
 // that was asked before it, a sync for the writes, a read for the writes too, but not for a sync
 // (which may take long and changes nothing that can be read).
 //
 // A failed append leaves size() as it was: the next one writes over what the failed one left.
-// write_at_and_sync() and preallocate() are one job of the pool each, and take their turn as
-// writes.
+// write_at_and_sync() and preallocate() are one job each, and take their turn as writes. The former
+// runs on threads of its own, and sync() in the SyncBatcher.
 class UvFile final : public File {
  public:
   UvFile(UvLoop& loop, int fd, std::uint64_t size, std::string path);
@@ -35,12 +37,12 @@ class UvFile final : public File {
   void preallocate(DiskRequest& request) override;
   std::uint64_t size() const override { return size_; }
   static std::uint64_t completed_syncs();  // of all files
+  static std::uint64_t open_files();
 
  private:
   enum class Kind : unsigned char { kRead, kWrite, kAppend, kWriteAndSync, kSync, kPreallocate };
   struct Operation {
     uv_fs_t call{};
-    uv_work_t work{};  // of one that libuv has no call for
     UvFile* file = nullptr;
     DiskRequest* request = nullptr;
     Kind kind = Kind::kRead;
@@ -57,8 +59,11 @@ class UvFile final : public File {
   void start(Operation* operation);
   int submit(Operation* operation);
   static void on_call_done(uv_fs_t* call) noexcept;
-  int submit_work(Operation* operation);
-  // On a thread of the pool: they touch the operation and the descriptor alone.
+  using Work = void (*)(Operation&) noexcept;
+  void submit_to(WorkerThreads& threads, Work work, Operation* operation);
+  void submit_sync(Operation* operation);
+  // On another thread: they touch the operation and the descriptor alone.
+  static void write_back(Operation& operation) noexcept;
   static void write_and_sync(Operation& operation) noexcept;
   static void allocate(Operation& operation) noexcept;
   static void on_work_done(Operation* operation) noexcept;
@@ -69,7 +74,7 @@ class UvFile final : public File {
   const int fd_;
   std::uint64_t size_;
   const std::string path_;
-  std::deque<Operation*> waiting_;
+  std::list<Operation*> waiting_;
   std::size_t reads_running_ = 0;
   bool write_running_ = false;
   bool sync_running_ = false;

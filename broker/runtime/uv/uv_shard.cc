@@ -84,9 +84,9 @@ UvShard::Impl::Impl(NodeId node, ShardId id, Mailboxes& mailboxes, Call started,
       started_(std::move(started)),
       stopping_(std::move(stopping)) {
   // The pool is made at its first use, of this size. What it does is wait for the disk.
-  // Each shard's journal needs a thread, and libuv lets name look-ups take half of them.
+  // It reads and writes segments, and libuv lets name look-ups take half of it.
   setenv("UV_THREADPOOL_SIZE",
-         std::to_string(2 * std::max<std::size_t>(2, mailboxes.shards())).c_str(), 0);
+         std::to_string(std::clamp<std::size_t>(mailboxes.shards() + 2, 4, 32)).c_str(), 0);
   // A write to a connection that the peer has closed is an error, not the end of the process.
   std::signal(SIGPIPE, SIG_IGN);
   int error = uv_loop_init(&loop_);

@@ -370,4 +370,33 @@ TEST_CASE("disk: a file replaced is the new one, whole, with nothing beside it")
   CHECK(disk.list(scratch.path).value() == std::vector<std::string>{"directory", "state"});
 }
 
+TEST_CASE("disk: hundreds of files are written back and synced at once, with their directory") {
+  UvFixture uv;
+  const Scratch scratch;
+  constexpr std::size_t kFiles = 200;
+  std::vector<std::unique_ptr<File>> files;
+  std::vector<Asked> writes(kFiles);
+  std::vector<Asked> syncs(kFiles);
+  for (std::size_t at = 0; at < kFiles; ++at) {
+    files.push_back(open(uv, scratch.file(std::to_string(at)), OpenMode::kCreateNew));
+    writes[at].write_back = true;
+    files[at]->write_at(writes[at].write(std::string(at * 100, 'x'), 10));
+    files[at]->sync(syncs[at]);
+  }
+  Asked present;
+  Asked missing;
+  uv.env().disk().offload_directory_syncs({"a"}, {scratch.path, scratch.path}, present.done);
+  uv.env().disk().offload_directory_syncs({"a"}, {scratch.path, scratch.file("no")}, missing.done);
+  for (std::size_t at = 0; at < kFiles; ++at) {
+    wait(uv, syncs[at]);
+    CHECK(syncs[at].status.ok());
+    CHECK(writes[at].transferred == at * 100);
+  }
+  CHECK(std::filesystem::file_size(scratch.file("199")) == 19'910);
+  wait(uv, present);
+  wait(uv, missing);
+  CHECK(present.status.ok());
+  CHECK(missing.status.code() == Code::kNotFound);
+}
+
 }  // namespace uv_disk_test

@@ -2,7 +2,9 @@
 
 #include <doctest/doctest.h>
 
+#include <atomic>
 #include <future>
+#include <latch>
 #include <numeric>
 #include <string>
 #include <vector>
@@ -43,6 +45,24 @@ TEST_CASE("worker threads: an urgent lane goes first") {
   release.set_value();
   last.get_future().wait();
   CHECK(order == "ba");
+}
+
+TEST_CASE("worker threads: jobs without a lane run side by side, on threads started for them") {
+  constexpr int kThreads = 8;
+  static auto* const threads = new WorkerThreads(kThreads);
+  static std::latch all_run(kThreads);
+  static std::atomic<int> running = 0;
+  std::promise<int> seen;
+  for (int job = 0; job < kThreads; ++job) {
+    threads->submit([&seen, job] {
+      ++running;
+      all_run.arrive_and_wait();
+      if (job == 0) seen.set_value(running);
+    });
+  }
+  std::future<int> result = seen.get_future();
+  REQUIRE(result.wait_for(std::chrono::seconds(30)) == std::future_status::ready);
+  CHECK(result.get() == kThreads);
 }
 
 TEST_CASE("log writer: a stalled output blocks nobody, and lines beyond the buffer are counted") {
