@@ -115,7 +115,8 @@ void ControlBus::Peer::tick(std::uint64_t now_ms) {
 Status ControlBus::Inbound::inbound_frame(InboundLink& link,
                                           const FrameReader::Frame& frame) noexcept {
   heard_ms_ = bus_.now_ms();
-  link.acknowledge(frame.number);
+  // Only the sender of large messages waits for it.
+  frame.lane == kBulkLane ? link.acknowledge(frame.number) : link.acknowledge_later(frame.number);
   return lanes_[frame.lane].read(frame.payload, *this);
 }
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "cluster/link_limits.h"
+
 namespace ringtail::cluster {
 
 using runtime::OutChain;
@@ -27,6 +29,18 @@ void InboundLink::acknowledge(std::uint64_t number) {
   to_acknowledge_ = number;
   acknowledge_due_ = true;
   shard_.write_output_at_turn_end(*this);
+}
+
+void InboundLink::acknowledge_later(std::uint64_t number) {
+  to_acknowledge_ = number;
+  if (std::exchange(later_runs_, true)) return;
+  if (later_ == nullptr) {
+    later_ = shard_.env().timers().make([this] {
+      later_runs_ = false;
+      acknowledge(to_acknowledge_);
+    });
+  }
+  later_->start(kAcknowledgeDelayMs);
 }
 
 void InboundLink::write(OutChain& bytes, bool last) {

@@ -39,6 +39,8 @@ class InboundLink final : public runtime::StreamEvents, private runtime::TurnTas
   void start(const std::string& welcome, LinkSecurity& security);
   // Frames up to this number have arrived; the peer is told at the end of the turn.
   void acknowledge(std::uint64_t number);
+  // The same, but the peer is told after kAcknowledgeDelayMs at the latest.
+  void acknowledge_later(std::uint64_t number);
   // Something else to write, in order; takes all of it. With `last` the link ends when it is out.
   void write(runtime::OutChain& bytes, bool last);
   void end();
@@ -62,6 +64,8 @@ class InboundLink final : public runtime::StreamEvents, private runtime::TurnTas
   FrameReader reader_;
   runtime::OutChain output_;
   std::uint64_t to_acknowledge_ = 0;
+  std::unique_ptr<runtime::Timer> later_;
+  bool later_runs_ = false;
   bool acknowledge_due_ = false;
   bool last_ = false;
 };

@@ -43,7 +43,7 @@ inline constexpr std::size_t kKeptLowMark = 32 * 1024 * 1024;
 // Frames are acknowledged together: when so many bytes of them have come, or after so long. Two
 // threads would wake for each alone, while its sender waits for nothing but memory.
 inline constexpr std::size_t kAcknowledgeBytes = 64 * 1024;
-inline constexpr std::uint64_t kAcknowledgeDelayMs = 5;
+inline constexpr std::uint64_t kAcknowledgeDelayMs = 20;
 // A link on which frames are under way and none is acknowledged for so long is taken for dead and
 // made again: a half-open connection does not end by itself.
 inline constexpr std::uint64_t kAcknowledgeTimeoutMs = 10'000;
