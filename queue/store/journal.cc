@@ -228,6 +228,17 @@ void Journal::finish_batch() {
   begin_batch();
 }
 
+// The least time from the last write to the next, while the users fall behind in leaving files:
+// what they have not written elsewhere is in memory. Small writes are not delayed.
+std::uint64_t Journal::backpressure_ms() const {
+  constexpr std::size_t kStepsMax = 3;
+  constexpr std::uint64_t kRestMsMax = 50;
+  const std::size_t steps = std::min(files_->overdue(), kStepsMax);
+  if (steps == 0) return 0;
+  const std::uint64_t ms_per_mebibyte = std::uint64_t{1} << (2 * steps);
+  return std::min((wrote_bytes_ * ms_per_mebibyte) >> 20, kRestMsMax);
+}
+
 // A batch that nobody awaits (acknowledgements, mostly) has time: it goes with the next one that is
 // awaited, for a sync costs much the same whatever it brings.
 bool Journal::batch_rests() {
@@ -236,9 +247,9 @@ bool Journal::batch_rests() {
   if (asked_at_ms_ == 0) asked_at_ms_ = now_ms;
   const bool awaited = !waiting_.empty() || !told_.empty();
   const std::uint64_t pace_ms = pace_.interval_ms(now_ms);
-  const std::uint64_t until_ms = awaited
-                                     ? wrote_at_ms_ + std::max(options_.sync_interval_ms, pace_ms)
-                                     : asked_at_ms_ + kUnawaitedMs;
+  const std::uint64_t until_ms =
+      awaited ? wrote_at_ms_ + std::max({options_.sync_interval_ms, pace_ms, backpressure_ms()})
+              : asked_at_ms_ + kUnawaitedMs;
   if (now_ms >= until_ms) return false;
   if (awaited && pace_ms > 0) note_rest();
   write_later_->start(until_ms - now_ms);
@@ -274,6 +285,7 @@ void Journal::write_next() {
   writing_ = true;
   wrote_at_ms_ = shard_.env().clock().monotonic_ms();
   wrote_at_ns_ = shard_.env().clock().monotonic_ns();
+  wrote_bytes_ = batch.content.size();
   asked_at_ms_ = 0;
   rest_ends();
   write_.content = batch.content;

@@ -64,6 +64,7 @@ class JournalUser {
   Hook needing_;                         // on the list of the oldest file it needs
   JournalFileNumber oldest_needed_ = 0;  // 0: none
   JournalFileNumber newest_ = 0;         // that it appended to
+  bool leaves_ = false;                  // it was told to
   bool told_of_failure_ = false;
 };
 
@@ -87,6 +88,16 @@ struct JournalOptions {
   std::uint64_t file_size_max = 16 * 1024 * 1024;
   std::uint64_t file_messages = 40 * 1024;
   std::size_t files = 2;  // with more than so many in use the oldest is given up
+  // Giving up a file costs each user a write and a sync, whatever it has in it. With many users
+  // more files are kept, up to this number, so that each user has about `user_bytes` in them.
+  std::size_t files_max = 0;
+  std::uint64_t user_bytes = 128 * 1024;
+  // So many users or more are told to leave one after the other as the journal grows. All at once
+  // they would write a burst that holds up the journal's own syncs.
+  std::size_t staggered_users = 16;
+  // The room that a file gets, if that is less than file_size, until the journal is first written.
+  std::uint64_t unused_file_size = UINT64_MAX;
+  std::size_t leaving_users = 1024;  // at a time: each has a few files open meanwhile
   // From the beginning of one awaited write to the next, at least. Where the disk stands still
   // again and again the journal rests by itself (journal_pace.h).
   std::uint64_t sync_interval_ms = 0;
@@ -179,6 +190,7 @@ class Journal : private runtime::TurnTask {
   bool is_full_at(std::uint64_t offset) const;
   void begin_batch();
   void finish_batch();
+  std::uint64_t backpressure_ms() const;
   bool batch_rests();
   void note_rest();
   void rest_ends();
@@ -225,6 +237,7 @@ class Journal : private runtime::TurnTask {
   std::unique_ptr<runtime::Timer> write_later_;
   std::uint64_t wrote_at_ms_ = 0;
   std::uint64_t wrote_at_ns_ = 0;
+  std::uint64_t wrote_bytes_ = 0;
   std::uint64_t asked_at_ms_ = 0;  // first, to write the batch that grows; 0: not yet
   JournalPace pace_;
   std::uint64_t publishes_ = 0;  // publish records

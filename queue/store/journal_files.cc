@@ -39,6 +39,16 @@ JournalFiles::JournalFiles(runtime::Shard& shard, std::string directory,
 
 JournalFiles::~JournalFiles() = default;
 
+std::size_t JournalFiles::files_wanted() const {
+  const std::size_t for_users = users_ * options_.user_bytes / options_.file_size_max;
+  return std::max(options_.files, std::min(for_users, options_.files_max));
+}
+
+std::uint64_t JournalFiles::room() const {
+  return kept_file_ == 0 ? std::min(options_.file_size, options_.unused_file_size)
+                         : options_.file_size;
+}
+
 void JournalFiles::add_file() {
   auto file = std::make_unique<JournalFile>();
   file->number = files_.empty() ? current_ : files_.back()->number + 1;
@@ -58,6 +68,18 @@ void JournalFiles::open(JournalFileNumber before) {
   ready_ = files_.front()->number - 1;
   open_ = true;
   prepare();
+}
+
+// Each user has a turn a little more often than once in files_wanted() files.
+void JournalFiles::kept_up_to(JournalFileNumber file, std::uint64_t offset) {
+  if (std::exchange(kept_file_, file) != file) last_file_bytes_ = std::exchange(kept_offset_, 0);
+  const auto grown = static_cast<double>(offset - std::exchange(kept_offset_, offset));
+  if (last_file_bytes_ == 0 || users_ < options_.staggered_users) return;
+  constexpr double kAhead = 1.15;
+  constexpr double kSavedPart = 0.25;  // of the users
+  const auto users = static_cast<double>(users_);
+  const auto round_bytes = static_cast<double>(last_file_bytes_ * files_wanted());
+  turns_ = std::min(turns_ + kAhead * users * grown / round_bytes, 1 + kSavedPart * users);
 }
 
 void JournalFiles::begin_next() {
@@ -101,7 +123,7 @@ void JournalFiles::run_step() {
   }
   request_.content = {};
   if (step_ == Step::kRoom) {
-    request_.offset = options_.file_size;
+    request_.offset = room();
     return file.file->preallocate(request_);
   }
   header_.clear();
@@ -166,7 +188,7 @@ void JournalFiles::step_done(const Status& status) {
   if (!status.ok()) return step_failed(status);
   if (step_ != Step::kHeader) {
     step_ = static_cast<Step>(static_cast<int>(step_) + 1);
-    if (step_ == Step::kRoom && preparing()->file->size() >= options_.file_size) {
+    if (step_ == Step::kRoom && preparing()->file->size() >= room()) {
       step_ = Step::kHeader;
     }
     return run_step();
@@ -239,12 +261,15 @@ bool JournalFiles::close(bool marks_end) {
 void JournalFiles::unlink(JournalUser& user) {
   user.needing_.unlink();
   user.oldest_needed_ = 0;
+  --users_;
+  if (std::exchange(user.leaves_, false)) --leaving_;
 }
 
 void JournalFiles::appends(JournalUser& user) {
   user.newest_ = current_;
   if (user.oldest_needed_ != 0) return;
   user.oldest_needed_ = current_;
+  ++users_;
   at(current_).needing.push_back(user);
 }
 
@@ -255,6 +280,7 @@ void JournalFiles::left(JournalUser& user, JournalFileNumber needed) {
   unlink(user);
   if (user.newest_ < oldest) return;
   user.oldest_needed_ = oldest;
+  ++users_;
   at(oldest).needing.push_back(user);
 }
 
@@ -287,7 +313,7 @@ void JournalFiles::release(JournalFileNumber unwritten) {
 }
 
 void JournalFiles::remove_spares() {
-  while (!spares_.empty() && (spares_.size() > options_.files + 1 ||
+  while (!spares_.empty() && (spares_.size() > std::max(options_.files, options_.files_max) + 1 ||
                               spares_.front().size > kSpareSizeMultiple * options_.file_size_max)) {
     change_names([spare = spares_.front().number,
                   wanted = marks()](auto& names) { return names.remove(spare, wanted); },
@@ -301,7 +327,14 @@ void JournalFiles::remove_spares() {
 }
 
 bool JournalFiles::must_tell() const {
-  return open_ && holds_ == 0 && in_use() > options_.files && !files_.front()->needing.empty();
+  if (!open_ || holds_ > 0 || files_.front()->needing.empty()) return false;
+  if (leaving_ >= options_.leaving_users) return false;
+  if (users_ < options_.staggered_users) return in_use() > files_wanted();
+  return in_use() > files_wanted() + 1 || (in_use() > 1 && turns_ >= 1);
+}
+
+std::size_t JournalFiles::overdue() const {
+  return holds_ > 0 ? 0 : in_use() - std::min(in_use(), files_wanted() + 1);
 }
 
 void JournalFiles::tell_one() {
@@ -309,7 +342,10 @@ void JournalFiles::tell_one() {
   JournalUser& user = oldest.needing.front();
   user.needing_.unlink();
   oldest.leaving.push_back(user);
-  user.leave_journal(current_ - options_.files);
+  user.leaves_ = true;
+  ++leaving_;
+  turns_ = std::max(turns_ - 1, 0.0);
+  user.leave_journal(in_use() > files_wanted() ? current_ - files_wanted() : oldest.number);
 }
 
 }  // namespace ringtail::queue::store

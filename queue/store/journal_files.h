@@ -52,10 +52,7 @@ class JournalFiles {
 
   // Of files that are made ready from here on.
   void use_version(std::uint32_t version) { version_ = version; }
-  void kept_up_to(JournalFileNumber file, std::uint64_t offset) {
-    kept_file_ = file;
-    kept_offset_ = offset;
-  }
+  void kept_up_to(JournalFileNumber file, std::uint64_t offset);
   // From version 3 on: names that place (end_path()).
   void mark_end(runtime::DiskCalls::Done done);
 
@@ -79,8 +76,10 @@ class JournalFiles {
   void hold(bool held) { holds_ += held ? 1 : -1; }
   // Gives up the oldest files that nobody needs, all before `unwritten`.
   void release(JournalFileNumber unwritten);
-  // More files are in use than should be, and somebody who needs the oldest was not told.
+  // It is time to tell somebody who needs the oldest file to leave it.
   bool must_tell() const;
+  // By how many files the users are behind, beyond the one that they have time to leave.
+  std::size_t overdue() const;
   // Tells one of them.
   void tell_one();
   std::size_t in_use() const {
@@ -113,6 +112,8 @@ class JournalFiles {
   const JournalFile& at(JournalFileNumber number) const {
     return *files_[static_cast<std::size_t>(number - files_.front()->number)];
   }
+  std::size_t files_wanted() const;
+  std::uint64_t room() const;
   void add_file();
   void unlink(JournalUser& user);
   JournalFile* preparing();
@@ -141,6 +142,8 @@ class JournalFiles {
   runtime::DiskCalls calls_;
   const runtime::Alive alive_;
   int holds_ = 0;
+  std::size_t users_ = 0;                           // that need a file
+  std::size_t leaving_ = 0;                         // users that were told and have not left
   std::deque<std::unique_ptr<JournalFile>> files_;  // by number, without a gap
   std::deque<SpareFile> spares_;
   JournalFileNumber current_ = 0;
@@ -148,6 +151,8 @@ class JournalFiles {
   std::uint32_t version_ = kJournalVersion;
   JournalFileNumber kept_file_ = 0;
   std::uint64_t kept_offset_ = 0;
+  std::uint64_t last_file_bytes_ = 0;  // of the last one that was filled
+  double turns_ = 0;                   // users whose turn to leave has come, if they are staggered
 
   // Of the file behind ready_.
   Step step_ = Step::kName;

@@ -346,8 +346,98 @@ TEST_CASE("journal: a user that ends needs nothing") {
   CHECK(test.life.journal->statistics().files == 3);
 }
 
+TEST_CASE("journal: more files are kept for many users, and few users leave at a time") {
+  JournalOptions options = kSmall;
+  options.files_max = 6;
+  options.user_bytes = 2048;
+  options.leaving_users = 5;
+  options.staggered_users = 100;
+  JournalTest test(options);
+  test.life.open();
+  std::vector<std::unique_ptr<User>> users;
+  test.life.run([&] {
+    for (std::uint64_t qid = 10; qid < 30; ++qid) {
+      users.emplace_back(std::make_unique<User>(test.life, qid))->publish("x");
+    }
+  });
+  const auto told = [&] {
+    return std::ranges::count_if(users, [](const auto& user) { return !user->told.empty(); });
+  };
+  User busy(test.life, 2);
+  while (told() == 0) fill(test, busy, 1);
+  CHECK(test.life.journal->statistics().files == 7);
+  test.life.settle();
+  CHECK(told() == 5);
+  test.life.run([&] { test.life.journal->left(*users[0], test.life.journal->current_file()); });
+  test.life.settle();
+  CHECK(told() == 6);
+}
+
+TEST_CASE("journal: many users leave in turn as it grows, and it keeps few files") {
+  constexpr std::uint64_t kFileSize = 64 * 1024;
+  JournalTest test({.file_size = kFileSize, .file_size_max = kFileSize});
+  test.life.open();
+  std::vector<std::unique_ptr<User>> users;
+  for (std::uint64_t qid = 1; qid <= 32; ++qid) {
+    users.push_back(std::make_unique<User>(test.life, qid));
+  }
+  std::size_t told_in_all = 0;
+  for (int write = 0; write < 200; ++write) {
+    std::size_t told = 0;
+    test.life.run([&] {
+      for (const auto& user : users) {
+        if (!std::exchange(user->told, {}).empty()) {
+          ++told;
+          test.life.journal->left(*user, test.life.journal->current_file());
+        }
+        user->publish(std::string(100, 'x'));
+      }
+    });
+    REQUIRE(test.life.wait_kept());
+    CHECK(told <= 3);
+    CHECK(test.life.journal->statistics().files <= 3);
+    told_in_all += told;
+  }
+  CHECK(told_in_all < users.size() * test.life.journal->current_file() * 2 / 3);
+}
+
+TEST_CASE("journal: large writes slow down while its users fall behind in leaving files") {
+  constexpr std::uint64_t kFileSize = 1024 * 1024;
+  const auto milliseconds = [](bool users_leave) {
+    JournalTest test({.file_size = kFileSize, .file_size_max = kFileSize});
+    test.life.open();
+    User user(test.life, 1);
+    user.leaves = users_leave;
+    const std::uint64_t began = test.world.now_ns();
+    for (int write = 0; write < 20; ++write) {
+      test.life.run([&] {
+        user.publish(std::string(kFileSize / 2, 'x'));
+        test.life.journal->await(user);
+      });
+      REQUIRE(test.life.wait_kept());
+    }
+    return (test.world.now_ns() - began) / runtime::kMillisecondNs;
+  };
+  CHECK(milliseconds(false) > milliseconds(true) + 150);
+}
+
+TEST_CASE("journal: takes little room until it is written") {
+  JournalOptions options = kRoomy;
+  options.unused_file_size = 1024;
+  JournalTest test(options);
+  test.life.open();
+  test.life.settle();
+  CHECK(test.host.drive().used_bytes() == 2 * 1024);
+  User user(test.life, 1);
+  fill(test, user, 20);
+  test.life.settle();
+  CHECK(test.host.drive().content(journal_path("/journal", 0, 3)).value().size() == 64 * 1024);
+}
+
 TEST_CASE("journal: not all of very many users are told to leave at once") {
-  JournalTest test(kSmall);
+  JournalOptions options = kSmall;
+  options.staggered_users = 2000;
+  JournalTest test(options);
   test.life.open();
   std::vector<std::unique_ptr<User>> users;
   test.life.run([&] {
