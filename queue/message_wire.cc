@@ -46,21 +46,25 @@ std::uint8_t* write_message_head(std::uint8_t* at, const Message& message) {
   return write_varint(at, message.body_size());
 }
 
-void put_message_octets(const Message& message, runtime::OutChain& out) {
+std::size_t copied_size(const Message& message) {
+  return message.route().size() + message.properties().size() + message.blind_keys().size() +
+         (message.body_is_inline() ? static_cast<std::size_t>(message.body_size()) : 0);
+}
+
+std::uint8_t* write_copied(std::uint8_t* at, const Message& message) {
   RT_DCHECK(message.body_complete(), "the body is still coming");
-  const bool inlined = message.body_is_inline();
-  const std::size_t size = message.route().size() + message.properties().size() +
-                           message.blind_keys().size() +
-                           (inlined ? static_cast<std::size_t>(message.body_size()) : 0);
-  if (size != 0) {
-    std::uint8_t* at = out.reserve(size);
-    at = write_bytes(at, message.route());
-    at = write_bytes(at, message.properties());
-    at = write_bytes(at, message.blind_keys());
-    if (inlined) write_bytes(at, message.inline_body());
+  at = write_bytes(at, message.route());
+  at = write_bytes(at, message.properties());
+  at = write_bytes(at, message.blind_keys());
+  return message.body_is_inline() ? write_bytes(at, message.inline_body()) : at;
+}
+
+void put_message_octets(const Message& message, runtime::OutChain& out) {
+  if (const std::size_t size = copied_size(message); size != 0) {
+    write_copied(out.reserve(size), message);
     out.advance(size);
   }
-  if (inlined) return;
+  if (message.body_is_inline()) return;
   for (const runtime::Bytes& piece : message.large_body().pieces()) out.append(piece);
 }
 

@@ -19,6 +19,9 @@ inline constexpr std::size_t kMessageHeadMin = 4;
 std::uint8_t* write_message_head(std::uint8_t* at, const Message& message);
 // What is small is copied side by side, the pieces of a large body are shared.
 void put_message_octets(const Message& message, runtime::OutChain& out);
+// The part of that which is copied: all but a large body.
+std::size_t copied_size(const Message& message);
+std::uint8_t* write_copied(std::uint8_t* at, const Message& message);
 // None: the next bytes of `heads` are no head, or `octets` has fewer than it says; both may be
 // anywhere then, and nothing was allocated.
 MessageRef take_message(store::ByteReader& heads, store::ByteReader& octets);

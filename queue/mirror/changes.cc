@@ -163,8 +163,34 @@ void ChangesWriter::publish(const Published& published) {
     const std::uint8_t* const end = write_message_head(begin + 1, *one.message);
     changes_.advance(static_cast<std::size_t>(end - begin));
     if (expires) changes_.put_varint(one.expires_at_ms);
-    put_message_octets(*one.message, octets_);
   }
+  put_octets(published.messages);
+}
+
+// A few messages get a block of their own size: with thousands of queues, a whole block of the
+// chain for each would take more memory than their messages.
+void ChangesWriter::put_octets(const std::vector<PublishedMessage>& messages) {
+  std::size_t size = 0;
+  for (const PublishedMessage& one : messages) size += copied_size(*one.message);
+  if (size == 0 || size >= runtime::kOutBlockSize / 2) {
+    for (const PublishedMessage& one : messages) put_message_octets(*one.message, octets_);
+    return;
+  }
+  store::ByteBuffer buffer;
+  std::uint8_t* at = buffer.reserve(size);
+  for (const PublishedMessage& one : messages) at = write_copied(at, *one.message);
+  buffer.advance(size);
+  const Bytes copied = buffer.share();
+  std::size_t from = 0;
+  std::size_t to = 0;
+  for (const PublishedMessage& one : messages) {
+    to += copied_size(*one.message);
+    if (one.message->body_is_inline()) continue;
+    octets_.append(copied.slice(from, to - from));
+    from = to;
+    for (const Bytes& piece : one.message->large_body().pieces()) octets_.append(piece);
+  }
+  octets_.append(copied.slice(from, to - from));
 }
 
 void ChangesWriter::remove(const store::CountedMessage& message) { removed_.push_back(message); }
@@ -254,6 +280,7 @@ gm::Entry ChangesWriter::finish(std::uint64_t next, std::uint64_t mark, std::uin
   changes_.clear();
   entry.changes = all.share();
   while (!octets_.empty()) entry.bodies.append(octets_.take_front(octets_.size()));
+  octets_.clear();
   return entry;
 }
 

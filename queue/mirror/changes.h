@@ -108,6 +108,7 @@ class ChangesWriter {
   gm::Entry finish(std::uint64_t next, std::uint64_t mark, std::uint64_t sure);
 
  private:
+  void put_octets(const std::vector<PublishedMessage>& messages);
   void put_removed();
   void put_runs(std::vector<store::CountedMessage>& messages);
 

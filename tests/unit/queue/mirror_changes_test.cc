@@ -5,7 +5,9 @@
 #include <map>
 #include <random>
 
+#include "broker/runtime/memory_gauge.h"
 #include "queue/mirror/changes.h"
+#include "tests/unit/queue/queue_fixture.h"
 
 namespace mirror_changes_test {
 
@@ -21,7 +23,10 @@ class Reader final : public ChangesReader {
   void begins(std::uint64_t next, std::uint64_t mark, std::uint64_t sure) override {
     head = {next, mark, sure};
   }
-  void published(Published&) override {}
+  void published(Published& change) override {
+    for (const PublishedMessage& one : change.messages)
+      bodies.push_back(test::text_of(*one.message));
+  }
   void removed(const MessageRun& run) override {
     ++runs;
     for (std::uint64_t number = run.numbers.first; number <= run.numbers.last; ++number) {
@@ -42,6 +47,7 @@ class Reader final : public ChangesReader {
   std::size_t runs = 0;
   std::uint64_t purged_up_to = 0;
   std::vector<OutboxRun> dying;
+  std::vector<std::string> bodies;
 };
 
 std::vector<CountedMessage> some_messages(std::uint64_t seed) {
@@ -100,6 +106,30 @@ TEST_CASE("changes: messages side by side that are alike take a few octets toget
   Reader reader;
   REQUIRE(read_changes(entry, reader));
   CHECK(reader.runs == 1);
+}
+
+TEST_CASE("changes: bodies of all sizes arrive, and the writer keeps no block for them") {
+  for (const std::vector<std::size_t>& sizes : {std::vector<std::size_t>{0},
+                                                {10, 5000, 0, 70'000, 20},
+                                                std::vector<std::size_t>(50, 4000)}) {
+    Published change;
+    change.first = 1;
+    change.up_to = sizes.size();
+    std::vector<std::string> bodies;
+    for (const std::size_t size : sizes) {
+      bodies.emplace_back(size, static_cast<char>('a' + bodies.size() % 26));
+      change.messages.push_back({test::make_message(bodies.back()), kNoExpiration});
+    }
+    const auto in_use = ringtail::runtime::MemoryGauge::total;
+    const std::int64_t before = in_use();
+    ChangesWriter writer;
+    writer.publish(change);
+    if (sizes.size() < 10) CHECK(in_use() - before < 8192);
+    Reader reader;
+    REQUIRE(read_changes(writer.finish(1, 0, 1), reader));
+    CHECK(reader.bodies == bodies);
+    CHECK(in_use() - before < 8192);
+  }
 }
 
 TEST_CASE("changes: dead letters on their way") {
