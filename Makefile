@@ -7,7 +7,7 @@ BUILD ?= build
 BUILD_TYPE ?= Release
 JOBS ?= $(shell nproc)
 PYTHON ?= /usr/bin/python3
-# What `make run` passes on: make run ARGS="--amqp-port 5673"
+# What `make run` and `make compare` pass on: make run ARGS="--amqp-port 5673"
 ARGS ?=
 # The broker that `make conformance AGAINST=rabbitmq` speaks to.
 URL ?= amqp://guest:guest@127.0.0.1:5672
@@ -30,7 +30,7 @@ FIXED_ADDRESSES = $(shell setarch -R true 2>/dev/null && echo setarch -R)
 CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -name '*.h' 2>/dev/null)
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
-  soak dist configure node-programs programs everything
+  soak dist compare configure node-programs programs everything
 
 # Warnings are errors in development builds, but not for those who only want the programs
 # (tools/compile.sh). `make test WERROR=0` and `make WERROR=1` choose otherwise.
@@ -106,6 +106,11 @@ bench: ## build and run the benchmarks of tests/bench
 	@for program in $(BUILD)/*_bench; do \
 	  if [ -x "$$program" ]; then echo "== $$(basename $$program)"; "$$program" || exit 1; fi; \
 	done
+
+compare: ## benchmark three nodes against RabbitMQ's (ARGS="--help")
+	@tools/deps.sh --check build >&2
+	@$(MAKE) programs >&2
+	@exec $(PYTHON) tests/bench/compare.py --broker-binary $(BUILD)/ringtail $(ARGS)
 
 conformance: ## real clients against a node (AGAINST=rabbitmq [URL=] [MANAGEMENT=]: the referee)
 	@tools/deps.sh test

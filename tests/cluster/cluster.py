@@ -57,6 +57,9 @@ class Cluster:
         del number
         return [self.binary]
 
+    def shard_flags(self, number):
+        return ['--shards', str(2 + number % 2)]
+
     def path(self, name):
         return os.path.join(self._dir, name)
 
@@ -74,7 +77,7 @@ class Cluster:
              self.addresses[number], '--amqp-port', str(self.port), '--management-port', '0',
              '--cluster-port', str(self.cluster_port),
              '--cookie-file', self.path('cookie'), '--data-dir',
-             self.path('data%d' % number), '--shards', str(2 + number % 2), *flags],
+             self.path('data%d' % number), *self.shard_flags(number), *flags],
             stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT)
         log.close()
 

@@ -1,0 +1,29 @@
+"""A Ringtail cluster with default settings."""
+
+import argparse
+import subprocess
+
+from replicated import MIRRORED, Replicated
+
+from .broker import Broker
+
+
+class Ringtail(Replicated, Broker):
+    queue_arguments = MIRRORED
+
+    def __init__(self, binary: str) -> None:
+        super().__init__(argparse.Namespace(broker_binary=binary, slow=1.0, keep=False))
+
+    def shard_flags(self, number: int) -> list[str]:
+        return []
+
+    def boot(self) -> None:
+        self.start_stopped()
+        self.await_one()
+
+    def version(self) -> str:
+        return subprocess.check_output([self.binary, '--version'], text=True).split()[1]
+
+    def await_leader(self, queue: str) -> int:
+        self.await_replicas(queue)
+        return {self.name(number): number for number in self.addresses}[self.queue(queue)['node']]

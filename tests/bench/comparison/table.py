@@ -1,0 +1,42 @@
+"""Renders results as a Markdown table."""
+
+from .results import Results, number_text
+from .workloads import WORKLOADS
+
+UNITS = {
+    'messages_per_s': 'messages/s',
+    'per_s': 'per second',
+    'p50_ms': 'confirm p50, ms',
+    'p99_ms': 'confirm p99, ms',
+    'gap_ms': 'longest confirm gap, ms',
+    'peak_rss_mib': 'peak RSS of the largest node, MiB',
+    'written_per_byte': 'bytes written per body byte per node',
+    'ms': 'ms',
+}
+
+
+def ratio_text(results: Results, workload: str, name: str) -> str:
+    ours, theirs = (results.figure(key, workload, name) for key in ('ringtail', 'rabbitmq4'))
+    return number_text(ours / theirs) if ours is not None and theirs else ''
+
+
+def render(results: Results) -> str:
+    columns = results.columns()
+    has_ratio = 'ringtail' in columns and 'rabbitmq4' in columns
+    titles = [results.title(key) for key in columns]
+    if has_ratio:
+        titles.append('Ringtail / RabbitMQ 4')
+    rows = [['Workload', 'Figure', *titles], ['---', '---', *['---:'] * len(titles)]]
+    for workload in WORKLOADS:
+        if not results.was_run(workload.name):
+            continue
+        # A workload that failed on every broker has no figures, but still gets a row.
+        for index, name in enumerate(results.figure_names(workload.name) or ['']):
+            row = [workload.title if index == 0 else '', UNITS.get(name, name)]
+            row += [results.text(key, workload.name, name) for key in columns]
+            if has_ratio:
+                row.append(ratio_text(results, workload.name, name))
+            rows.append(row)
+    lines = ['| ' + ' | '.join(row) + ' |' for row in rows]
+    return '\n'.join([*lines, '', 'Medians. For rates higher is better, for all other figures '
+                      f'lower. Hardware: {results.hardware_text()}.'])
