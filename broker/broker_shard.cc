@@ -42,9 +42,27 @@ std::string random_text(runtime::Rng& rng) {
   return text;
 }
 
+// Paging must free memory well before the watermark blocks publishers.
+std::uint64_t memory_budget(const runtime::Config& config, std::uint64_t watermark) {
+  return std::min(config.queue_memory_budget, watermark / 4);
+}
+
+void set_memory_limits(queue::store::MemoryBudget& budget, const runtime::Config& config,
+                       std::uint64_t watermark) {
+  const double short_above = config.paging_ratio * static_cast<double>(watermark);
+  budget.set_limits(memory_budget(config, watermark),
+                    config.paging_ratio > 1 ? UINT64_MAX : static_cast<std::uint64_t>(short_above));
+}
+
 queue::store::StoreOptions configured(queue::store::StoreOptions options,
                                       const runtime::Config& config, std::uint16_t shards) {
   options.journal.sync_interval_ms = config.sync_interval_ms;
+  options.memory_budget_bytes = memory_budget(config, config.memory_high_watermark);
+  options.sync_bytes = options.memory_budget_bytes / 8 / shards;
+  // A start reads the journals into memory.
+  options.journal.files_max = options.memory_budget_bytes / shards / options.journal.file_size_max;
+  constexpr std::uint64_t kUnusedFilesBytes = 20 * 1024 * 1024;  // one file of each shard
+  options.journal.unused_file_size = kUnusedFilesBytes / shards;
   options.scrub_interval_ms = config.scrub_interval_s * 1000;
   options.scrub_bytes_per_s = config.scrub_bytes_per_s / shards;
   return options;
@@ -105,6 +123,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       memory_limit_(config.memory_high_watermark),
       tls_handshakes_(shard.env(), config.tls.handshake_timeout_ms, runtime::kTlsHandshakesMax),
       shards_(shards) {
+  set_memory_limits(stores_.memory(), config_, memory_limit_);
   shard_.add(kBrokerShardActor, *this);
   peers_.set_name(shard_.node(), config.node_name);
   metadata_.store().add_observer(*this);
@@ -254,8 +273,8 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
     case kMemoryAlarm:
       memory_alarm_ = runtime::letter_cast<MemoryAlarm>(*letter).on;
       memory_limit_ = runtime::letter_cast<MemoryAlarm>(*letter).limit;
-      alarm_changed();
-      break;
+      set_memory_limits(stores_.memory(), config_, memory_limit_);
+      return alarm_changed();
     case kDiskAlarm:
       disk_alarm_ = runtime::letter_cast<DiskAlarm>(*letter).on;
       alarm_changed();

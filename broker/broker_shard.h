@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "broker/access_control.h"
+#include "broker/body_turns.h"
 #include "broker/connection_registry.h"
 #include "broker/dead_letters.h"
 #include "broker/departures.h"
@@ -126,14 +127,13 @@ class BrokerShard : public runtime::Actor,
   void look_at_memory() {
     const auto limit = static_cast<std::int64_t>(memory_limit_);
     const std::int64_t used = runtime::MemoryGauge::total();
-    stores_.set_memory_is_short(static_cast<double>(used) >
-                                config_.paging_ratio * static_cast<double>(limit));
     if (!memory_alarm_ && used > limit) raise_memory_alarm();
   }
   // The high watermark in force, in bytes.
   std::uint64_t memory_limit() const { return memory_limit_; }
   bool memory_alarm() const { return memory_alarm_; }
   bool disk_alarm() const { return disk_alarm_; }
+  BodyTurns& body_turns() { return body_turns_; }
   // Publishers are to be blocked, because this node or another one is short of something; and why,
   // as RabbitMQ says it: "low on memory & disk".
   bool alarm() const { return memory_alarm_ || disk_alarm_ || peers_short_.any(); }
@@ -319,6 +319,7 @@ class BrokerShard : public runtime::Actor,
   RecentHistory recent_history_;
   Tracer tracer_{*this, shard_, store_};
   DeadLetters dead_letters_;
+  BodyTurns body_turns_{shard_.env().timers()};
   queue::store::StoreShard stores_;
   queue::QueueRegistry queues_;
   queue::Recovery recovery_;

@@ -165,9 +165,10 @@ void Channel::handle_body(const amqp::Frame& frame) {
   }
   incoming_.message->append_body(frame.payload);
   if (incoming_.message->body_complete()) {
+    broker_shard_.body_turns().finished(connection_);
     publish_complete();
   } else if (broker_shard_.alarm()) {
-    connection_.publish_under_alarm();
+    connection_.body_under_alarm();
   }
 }
 

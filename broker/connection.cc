@@ -351,8 +351,22 @@ void Connection::publish_under_alarm() {
   update_reading();
 }
 
+void Connection::body_under_alarm() {
+  if (!broker_shard_.memory_alarm() || !broker_shard_.body_turns().may_continue(*this)) {
+    publish_under_alarm();
+  }
+}
+
+// It is still blocked as far as its client knows: its next publish waits.
+void Connection::body_turn_came() noexcept {
+  if (!std::exchange(blocked_by_alarm_, false)) return;
+  look_at_clock();
+  if (state_ == ConnectionState::kOpen) parse(std::exchange(leftover_, {}));
+  update_reading();
+}
+
 void Connection::alarm_changed() {
-  if (broker_shard_.alarm() || !blocked_by_alarm_) return;
+  if (broker_shard_.alarm() || !(blocked_by_alarm_ || told_blocked_)) return;
   blocked_by_alarm_ = false;
   if (told_blocked_ && state_ == ConnectionState::kOpen) {
     send(0, amqp::ConnectionUnblocked{});

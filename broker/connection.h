@@ -22,6 +22,7 @@
 #include "broker/amqp/frame_writer.h"
 #include "broker/amqp/methods.h"
 #include "broker/amqp/reply_codes.h"
+#include "broker/body_turns.h"
 #include "broker/broker_shard.h"
 #include "broker/connection_info.h"
 #include "broker/connection_state.h"
@@ -33,7 +34,9 @@ namespace ringtail::broker {
 class Channel;
 struct Admitted;
 
-class Connection final : public runtime::StreamEvents, public runtime::Actor {
+class Connection final : public runtime::StreamEvents,
+                         public runtime::Actor,
+                         public BodyTurns::Reader {
  public:
   Connection(BrokerShard& broker_shard, std::unique_ptr<runtime::Stream> stream);
   ~Connection() override;
@@ -121,6 +124,9 @@ class Connection final : public runtime::StreamEvents, public runtime::Actor {
   void count_pending(std::ptrdiff_t change);
   // A publish arrived while the memory alarm is on.
   void publish_under_alarm();
+  // A part of a body has come during an alarm.
+  void body_under_alarm();
+  void body_turn_came() noexcept override;
   // Exclusive queues of this connection go when it goes. False: they have gone already.
   bool own_queue(std::shared_ptr<const cluster::metadata::QueueRecord> record);
   void disown_queue(runtime::Qid qid);

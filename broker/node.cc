@@ -129,7 +129,9 @@ void Node::make_shards() {
     shards_.emplace_back(
         node, ShardId{i}, mailboxes_,
         [this, &mine](Shard& shard) {
-          mine.broker_shard = std::make_unique<BrokerShard>(shard, config_, shard_count_, &lease_);
+          mine.broker_shard = std::make_unique<BrokerShard>(
+              shard, config_, shard_count_, &lease_,
+              queue::store::StoreOptions{.node_memory = &node_memory_});
           mine.bus = std::make_unique<cluster::MessageBus>(
               shard, shard_count_, data_directory_.cookie, codecs_, link_tls_.get());
           mine.broker_shard->stores().journal().on_failure([this](const Status& why) {

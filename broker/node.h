@@ -92,6 +92,7 @@ class Node {
   std::unique_ptr<cluster::LinkTls> link_tls_;  // null: links between nodes are not encrypted
   runtime::LetterCodecs codecs_;
   cluster::Lease lease_;
+  queue::store::NodeMemory node_memory_{shard_count_};
   std::atomic<bool> disk_failed_ = false;
   std::unique_ptr<cluster::ControlPlane> control_;  // on the control shard
   // On shard 0.

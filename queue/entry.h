@@ -26,6 +26,15 @@ class Entry {
   bool redelivered() const { return (place_ & 1U) != 0; }
   void mark_redelivered() { place_ |= 1U; }
 
+  // What release_body() would take off the memory budget; 0 if it would free too little.
+  std::size_t releasable_size() const {
+    constexpr std::size_t kWorthwhileBytes = 512;
+    const std::size_t size = message_->budgeted_size();
+    return size >= kWorthwhileBytes ? size : 0;
+  }
+  // The message must be on the disk.
+  void release_body() { message_ = MessageRef(Message::without_body(*message_)); }
+
  private:
   MessageRef message_;
   std::uint64_t place_ = 0;

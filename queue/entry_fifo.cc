@@ -14,6 +14,7 @@ void EntryFifo::swap(EntryFifo& other) noexcept {
   std::swap(head_at_, other.head_at_);
   std::swap(tail_at_, other.tail_at_);
   std::swap(size_, other.size_);
+  std::swap(bytes_, other.bytes_);
 }
 
 void EntryFifo::grow() {
@@ -38,23 +39,13 @@ void EntryFifo::advance() {
   spare_ = std::move(used);
 }
 
-EntryFifo EntryFifo::split_off(std::size_t keep) {
+EntryFifo EntryFifo::split_off(std::size_t keep, std::uint64_t keep_bytes) {
   EntryFifo rest;
-  if (head_ == nullptr) return rest;
-  Chunk* last = head_.get();  // of what stays
-  std::size_t kept = kChunkEntries - head_at_;
-  while (last->next != nullptr && kept < keep) {
-    last = last->next.get();
-    kept += kChunkEntries;
+  if (size_ <= keep && bytes_ <= keep_bytes) return rest;
+  swap(rest);
+  while (size_ < keep && bytes_ + rest.front().message()->budgeted_size() <= keep_bytes) {
+    push(rest.pop());
   }
-  if (last->next == nullptr) return rest;  // all of it stays
-  rest.head_ = std::move(last->next);
-  rest.tail_ = tail_;
-  rest.tail_at_ = tail_at_;
-  rest.size_ = size_ - kept;
-  tail_ = last;
-  tail_at_ = kChunkEntries;
-  size_ = kept;
   return rest;
 }
 

@@ -27,18 +27,21 @@ class EntryFifo {
 
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
+  // Of the messages, as the memory budget counts them.
+  std::uint64_t bytes() const { return bytes_; }
   // Only when not empty.
   const Entry& front() const { return head_->entries[head_at_]; }
   void push(Entry entry) {
     if (tail_ == nullptr || tail_at_ == kChunkEntries) grow();
+    bytes_ += entry.message()->budgeted_size();
     tail_->entries[tail_at_++] = std::move(entry);
     ++size_;
   }
   // Only when not empty: the position of the entry pushed last.
   Position last_position() const { return tail_->entries[tail_at_ - 1].position(); }
-  // Everything from about the `keep`th entry on: a chunk is never divided. Takes time in proportion
-  // to `keep`.
-  EntryFifo split_off(std::size_t keep);
+  // Keeps the first entries that fit into both limits, and returns the others. Takes time in
+  // proportion to what is kept.
+  EntryFifo split_off(std::size_t keep, std::uint64_t keep_bytes);
   // The entries whose position is above `above`, in order, until `visit` returns false.
   template <typename Visit>
   void visit_above(Position above, Visit&& visit) const;
@@ -51,6 +54,7 @@ class EntryFifo {
       __builtin_prefetch(head_->entries[head_at_ + kAhead].message().get(), 1);
     }
     --size_;
+    bytes_ -= entry.message()->budgeted_size();
     if (head_at_ == kChunkEntries || size_ == 0) advance();
     return entry;
   }
@@ -80,6 +84,7 @@ class EntryFifo {
   std::size_t head_at_ = 0;
   std::size_t tail_at_ = 0;
   std::size_t size_ = 0;
+  std::uint64_t bytes_ = 0;
 };
 
 template <typename Visit>

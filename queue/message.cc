@@ -68,6 +68,17 @@ Message* Message::create_around(const Message& body, std::span<const std::uint8_
   return message;
 }
 
+Message* Message::without_body(const Message& original) {
+  constexpr std::size_t kPropertiesMax = 256;
+  const auto properties = original.properties();
+  Message* message =
+      create({}, properties.first(properties.size() <= kPropertiesMax ? properties.size() : 0), 0,
+             original.traits_);
+  message->body_size_ = original.body_size_;
+  message->body_released_ = true;
+  return message;
+}
+
 void Message::destroy(Message* message) {
   const std::size_t size = message->allocated();
   message->~Message();

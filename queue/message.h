@@ -45,6 +45,10 @@ class Message {
   static Message* create_around(const Message& body, std::span<const std::uint8_t> route,
                                 std::span<const std::uint8_t> properties, const Traits& traits,
                                 std::span<const std::uint8_t> blind_keys = {});
+  // Stands in for a message that is on the disk: it has the traits and body_size() of the original,
+  // its properties if they are short, and nothing else. It must not leave its queue.
+  static Message* without_body(const Message& original);
+  bool body_released() const { return body_released_; }
 
   // Building: copies the next `part` of the body. At most body_size() in all.
   void append_body(std::span<const std::uint8_t> part);
@@ -82,6 +86,13 @@ class Message {
            static_cast<std::size_t>(body_size_);
   }
 
+  // What the memory budget counts for it: footprint() and its entry in a queue, or nothing if its
+  // body was released.
+  std::size_t budgeted_size() const {
+    constexpr std::size_t kEntryPart = 48;
+    return body_released_ ? 0 : footprint() + kEntryPart;
+  }
+
   // Somebody else has it, too. What one thread is told of a message that only it has stays so.
   bool shared() const { return refs_.load(std::memory_order_acquire) > 1; }
   void ref() { refs_.fetch_add(1, std::memory_order_relaxed); }
@@ -99,7 +110,7 @@ class Message {
   // Of the one allocation.
   std::size_t allocated() const {
     return sizeof(Message) + route_size_ + properties_size_ + blind_size_ +
-           (body_is_inline() ? static_cast<std::size_t>(body_size_) : 0);
+           (body_is_inline() && !body_released_ ? static_cast<std::size_t>(body_size_) : 0);
   }
   // Room in the last block of a large body, after making a new one if it is full.
   std::size_t body_room(std::size_t wanted);
@@ -111,6 +122,7 @@ class Message {
   std::uint32_t properties_size_ = 0;
   std::uint64_t body_size_ = 0;
   std::uint16_t route_size_ = 0;
+  bool body_released_ = false;
   std::uint32_t blind_size_ = 0;
   Traits traits_;
   std::uint64_t body_received_ = 0;

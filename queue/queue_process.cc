@@ -49,9 +49,10 @@ QueueProcess::QueueProcess(runtime::Shard& shard,
 }
 
 QueueProcess::~QueueProcess() {
-  if (backing_ != nullptr && backing_->has_backlog) stores_->backlog_ended();
+  if (stores_ != nullptr) stores_->memory().report(*this, 0, false);
   reader_.reset();
   outbox_reader_.reset();
+  released_.reset();
   store_.reset();
   if (ring_ == nullptr) shard_.remove(address_.actor);
   empty_out();
@@ -232,6 +233,7 @@ void QueueProcess::on_get(const Get& letter) {
     give(get);
   } else {
     waiting_gets_.push_back(get);
+    shard_.flush_batches_at_turn_end(*this);  // to read it
   }
 }
 
@@ -276,6 +278,7 @@ void QueueProcess::give(const WaitingGet& get) {
   } else {
     ++counts_[MessageEvent::kGetEmpty];
   }
+  if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // to read ahead, or page out
   answer(get.from, std::move(result));
 }
 
@@ -337,7 +340,8 @@ void QueueProcess::settle(Consumer* consumer) {
 
 void QueueProcess::settled() {
   // The turn's end gives back the memory of many slots, unless the dispatch fills them again.
-  if (unacked_.count() == 0) shard_.flush_batches_at_turn_end(*this);
+  // A message that came back may have to be read again.
+  if (unacked_.count() == 0 || released_ != nullptr) shard_.flush_batches_at_turn_end(*this);
   dispatch();
 }
 
@@ -365,6 +369,7 @@ void QueueProcess::on_consume(const Consume& letter) {
     return;
   }
   consumers_.add(*at->second, letter.priority, letter.exclusive);
+  if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // to read for it
   dispatch();
 }
 
@@ -497,6 +502,7 @@ QueueStats QueueProcess::stats() const {
 std::uint64_t QueueProcess::head_timestamp() const {
   std::uint64_t earliest = 0;
   const auto look_at = [&](const Entry& entry) {
+    if (entry.message()->properties().empty()) return;  // released with its body
     const std::uint64_t timestamp = outboxes_.router().timestamp_of(*entry.message());
     if (timestamp != 0 && (earliest == 0 || timestamp < earliest)) earliest = timestamp;
   };
@@ -595,6 +601,7 @@ void QueueProcess::removed() {
   }
   reader_.reset();
   outbox_reader_.reset();
+  released_.reset();
   if (store_ != nullptr) {
     store_->erase();
     settle_all();

@@ -38,6 +38,7 @@
 #include "queue/mirror/master_ring.h"
 #include "queue/outbox.h"
 #include "queue/queue_state.h"
+#include "queue/released_bodies.h"
 #include "queue/removals.h"
 #include "queue/rules.h"
 #include "queue/store/backlog_reader.h"
@@ -85,6 +86,7 @@ struct ConsumerStats {
 class QueueProcess final : public runtime::Actor,
                            private runtime::TurnTask,
                            private store::StoreOwner,
+                           private store::MemoryHolder,
                            private OutboxOwner {
  public:
   // `stores`: null where nothing is kept on a disk (in tests). `ring`: of a mirrored queue, whose
@@ -296,6 +298,7 @@ class QueueProcess final : public runtime::Actor,
   // --- queue_process_outbox.cc ---
   // The message leaves the queue: at once, or when those queues have it that are to.
   void die(DeathReason reason, Entry entry, Terms terms);
+  void dead_letter(DeathReason reason, Entry entry, Terms terms);
   void die_outside(DeathReason reason, const Message& message);
   // Whether it has targets: then outboxes_.letter() says which.
   bool has_targets(DeathReason reason, const Message& message);
@@ -304,10 +307,8 @@ class QueueProcess final : public runtime::Actor,
   bool outbox_is_full() const { return outbox_ != nullptr && outbox_->is_full(); }
   // What is ready may not be handed out before a queue elsewhere is there again.
   bool is_stopped() const;
-  // Of a message that came back from the disk; true: it is a dead letter on its way.
+  // Of a message that was restored or read from the disk; true: it is a dead letter on its way.
   bool resume_outbox(MessageRef& message, Position position, Terms terms);
-  // The same of one that is in memory, perhaps behind others that are not.
-  bool resume_ahead(MessageRef& message, Position position, Terms terms);
   // Some of its dead letters are on the disk yet.
   bool outbox_is_incomplete() const {
     return outbox_ != nullptr && outbox_->awaits() && !is_unreadable();
@@ -352,8 +353,15 @@ class QueueProcess final : public runtime::Actor,
   void gone_from_store(const Entry& entry, Terms terms);
   void purge_store();
   void look_at_backlog();
-  void page(std::size_t keep);
-  void page_lane(std::uint8_t lane, std::size_t keep);
+  void memory_wanted() noexcept override { shard_.flush_batches_at_turn_end(*this); }
+  std::uint64_t budgeted_bytes() const;
+  // Whether anything waits for the next message, or has to look at it.
+  bool needs_next() const;
+  void page(std::uint64_t allowance);
+  void page_lane(std::uint8_t lane, HeadLimit keep, bool over_allowance);
+  void release_bodies(std::uint64_t allowance);
+  ReleasedBodies& released_bodies();
+  std::uint64_t mean_ready_size() const;
   void visit_above(std::uint64_t above, const Visit& visit) const override;
   // Those that nobody can get now: they are handed out, or on their way to other queues.
   void visit_busy(const std::function<void(const Entry&, Terms)>& visit) const;
@@ -366,7 +374,7 @@ class QueueProcess final : public runtime::Actor,
   void survey(std::uint64_t up_to);
   void take_found(const store::ScatteredReader::Found& one, std::uint64_t due_ms);
   void surveyed();
-  void page_by_time(std::size_t count);
+  void page_by_time(HeadLimit keep);
   void take_head(std::vector<store::StoredMessage>& messages);
   // --- OutboxOwner ---
   bool note_outbox(const OutboxRun& run) override;
@@ -475,14 +483,18 @@ class QueueProcess final : public runtime::Actor,
     std::deque<Unkept> unkept;
     // Runs of the outbox that the journal has not kept: until when, and the first number.
     std::deque<std::pair<store::JournalPosition, std::uint64_t>> outbox_runs;
-    // Dead letters of a former run, or master, behind messages that are not in memory.
-    std::set<Position> letters_ahead;
     bool has_backlog = false;  // that is not in memory
-    bool idle = false;         // a restart found nothing
+    // At the last release of bodies: what was written, and what could not be released.
+    std::uint64_t released_up_to = 0;
+    std::uint64_t unreleased_bytes = 0;
+    bool head_evicted = false;  // so it is read again only when it is needed
+    bool idle = false;          // a restart found nothing
     runtime::Status damage;
     bool unreadable = false;  // so that it is of no use
   };
   std::unique_ptr<Backing> backing_;
+  // Dead letters of a former run, or master: they lie among the ready messages in the segments.
+  std::set<Position> resumed_letters_;
   // Up to which number it has the dead letters of other queues.
   std::map<Qid, std::uint64_t> sources_;
   std::size_t sources_max_ = 1024;            // with more it looks for those that are gone
@@ -491,6 +503,7 @@ class QueueProcess final : public runtime::Actor,
   // Of a queue that delays, from when something was on the disk alone.
   std::unique_ptr<store::ScatteredReader> reader_;
   std::unique_ptr<store::ScatteredReader> outbox_reader_;
+  std::unique_ptr<ReleasedBodies> released_;  // null: no body was ever released
 
   bool going_ = false;  // the removal has been asked for: nothing is delivered any more
 };

@@ -66,15 +66,14 @@ void QueueProcess::surveyed() {
 }
 
 // Nobody can drain it: what is large leaves memory too, however few they are.
-void QueueProcess::page_by_time(std::size_t count) {
+void QueueProcess::page_by_time(HeadLimit keep) {
   if (!state_.knows_all()) return;
   if (state_.ready() == 0) return state_.end_tail();
-  const HeadLimit keep{count, stores_->head_budget()};
   const bool long_head = state_.is_long(keep);
   // Publishes may wait until it is written: those do by the mean of all (settle_publishes()).
   if (long_head || state_.has_tail()) {
-    const std::uint64_t mean = state_.ready_bytes() / state_.ready() + store::kMessageOverhead;
-    store_->write_tail(std::max(mean, state_.mean_above(store_->written())));
+    store_->write_tail(std::max(mean_ready_size(), state_.mean_above(store_->written())),
+                       keep.bytes);
   }
   if (long_head) {
     EntryFifo out =

@@ -67,7 +67,7 @@ void QueueProcess::take_over(Contents& contents, std::uint64_t delivered,
   }
   store_ = contents.take_store();
   if (store_ != nullptr) take_over_store(delivered, paged);
-  for (KeptMessage& one : dead) resume_ahead(one.message, one.position, one.terms);
+  for (KeptMessage& one : dead) resume_outbox(one.message, one.position, one.terms);
   survey(on_disk_up_to);
   look_at_outbox();
 }
@@ -118,7 +118,7 @@ bool QueueProcess::give_up(Contents& contents, std::uint64_t purged_up_to) {
   contents.set_purged(std::move(purge));
   contents.set_next(state_.next_number());
   contents.set_store(std::move(store_), std::move(on_disk), last_number());
-  if (backing_ != nullptr && std::exchange(backing_->has_backlog, false)) stores_->backlog_ended();
+  released_.reset();
   backing_.reset();
   return readable;
 }
@@ -264,7 +264,7 @@ void QueueProcess::may_go_on() {
 bool QueueProcess::has_older(std::uint64_t number) const {
   for (std::size_t lane = 0; lane < state_.lanes(); ++lane) {
     const auto of = static_cast<std::uint8_t>(lane);
-    if (state_.paged(of) > 0 && (number == 0 || state_.head_size(of) == 0)) return true;
+    if (state_.paged(of) > 0 && (number == 0 || store_->next_to_load(of) < number)) return true;
   }
   bool found = false;
   visit_above(0, [&](const Entry& entry, Terms, Whereabouts) {

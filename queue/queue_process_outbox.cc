@@ -26,6 +26,15 @@ bool QueueProcess::has_targets(DeathReason reason, const Message& message) {
 }
 
 void QueueProcess::die(DeathReason reason, Entry entry, Terms terms) {
+  const bool waits = released_ != nullptr && rules_ != nullptr &&
+                     rules_->options.dead_letter_exchange.has_value() &&
+                     (entry.message()->body_released() || !released_->dying().empty());
+  if (!waits) return dead_letter(reason, std::move(entry), terms);
+  released_->add_dying({std::move(entry), terms, reason});
+  shard_.flush_batches_at_turn_end(*this);
+}
+
+void QueueProcess::dead_letter(DeathReason reason, Entry entry, Terms terms) {
   if (!has_targets(reason, *entry.message())) return gone(entry, terms);
   const bool noted = ring_ != nullptr || is_kept(*entry.message());
   outbox().add(std::move(entry), terms, reason, outboxes_.letter(), noted);
@@ -84,7 +93,7 @@ void QueueProcess::store_outbox(const OutboxRun& run) {
 
 void QueueProcess::left_outbox(const store::CountedMessage& message) {
   if (!record_->delays) ++outboxes_.deaths(*record_).arrived;
-  if (backing_ != nullptr) backing_->letters_ahead.erase(message.position);
+  resumed_letters_.erase(message.position);
   if (ring_ != nullptr) ring_->removed(message);
   if (store_ == nullptr) return;
   store_->removed(message.position, message.facts);
@@ -128,17 +137,12 @@ void QueueProcess::visit_outbox(const std::function<void(const OutboxRun&)>& vis
 
 bool QueueProcess::resume_outbox(MessageRef& message, Position position, Terms terms) {
   if (outbox_ == nullptr || !outbox_->awaits(position)) return false;
+  resumed_letters_.insert(position);
   if (outbox_->is_busy() && store::number_of(position) <= written()) {
     outbox_->resume_paged({position, store::facts_of(*message, terms)}, terms);
   } else {
     outbox_->resume(Entry(message, position, true), terms);
   }
-  return true;
-}
-
-bool QueueProcess::resume_ahead(MessageRef& message, Position position, Terms terms) {
-  if (!resume_outbox(message, position, terms)) return false;
-  if (state_.paged(store::lane_of(position)) > 0) backing_->letters_ahead.insert(position);
   return true;
 }
 

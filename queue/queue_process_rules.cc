@@ -47,6 +47,7 @@ void QueueProcess::changed(std::shared_ptr<const QueueRecord> record) {
   if (going_) return;
   apply_options();
   dispatch();
+  if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // a limit may need the head
 }
 
 void QueueProcess::apply_options() {

@@ -66,10 +66,12 @@ void QueueProcess::settle_publishes(ChannelLink& link, std::uint64_t from, std::
     std::deque<Backing::Unkept>& unkept = backing_->unkept;
     std::uint64_t written = 0;
     if (backing_->has_backlog && state_.ready() > 0) {
-      const std::uint64_t each = state_.ready_bytes() / state_.ready() + kMessageOverhead;
-      const std::uint64_t ahead = std::clamp<std::uint64_t>(
-          stores_->options().unwritten_bytes / each, stores_->options().head_messages_min,
-          stores_->options().unwritten_messages);
+      const store::StoreOptions& options = stores_->options();
+      const std::uint64_t bytes = std::min(
+          options.unwritten_bytes,
+          std::max<std::uint64_t>(2 * options.write_bytes, stores_->memory().allowance(*this)));
+      const std::uint64_t ahead =
+          std::clamp<std::uint64_t>(bytes / mean_ready_size(), 1, options.unwritten_messages);
       if (last_number() > ahead) written = last_number() - ahead;
       if (written <= store_->written()) written = 0;
     }
@@ -181,7 +183,7 @@ void QueueProcess::store_moved() noexcept {
 void QueueProcess::store_loaded(std::uint8_t lane,
                                 std::vector<store::StoredMessage>& messages) noexcept {
   for (store::StoredMessage& one : messages) {
-    if (backing_->letters_ahead.erase(one.position) > 0) continue;  // it was never out of memory
+    if (resumed_letters_.contains(one.position)) continue;  // it does not count as paged out
     const Terms terms = one.expires_at_ms == kNoExpiration
                             ? Terms()
                             : Terms::expiring_at(stores_->monotonic_of(one.expires_at_ms));
@@ -259,53 +261,130 @@ void QueueProcess::look_at_backlog() {
     backing_.reset();
     return;
   }
-  if (state_.ready() > 2 * stores_->options().head_messages_min) {
-    if (store_ == nullptr && !keeps_ && stores_->memory_is_short() && !going_) make_store();
-    if (store_ != nullptr && store_->failure().ok()) {
-      page(stores_->head_limit(state_.ready_bytes() / state_.ready() + kMessageOverhead));
-    }
-  } else if ((state_.paged() > 0 || (state_.by_time() && store_ != nullptr)) &&
-             store_->failure().ok()) {
-    page(stores_->options().head_messages_min);
+  store::MemoryBudget& memory = stores_->memory();
+  memory.report(*this, budgeted_bytes(), store_ != nullptr);
+  if (store_ == nullptr) {
+    if (!memory.memory_is_short() || going_ || budgeted_bytes() <= memory.allowance(*this)) return;
+    make_store();
   }
-  if (backing_ == nullptr) return;
-  const bool backlog = state_.has_tail();
-  if (backlog == backing_->has_backlog) return;
-  backing_->has_backlog = backlog;
-  if (backlog) {
-    stores_->backlog_began();
-  } else {
-    stores_->backlog_ended();
+  if (store_->failure().ok()) {
+    page(memory.allowance(*this));
+    memory.report(*this, budgeted_bytes(), true);
+  }
+  if (std::exchange(backing_->has_backlog, state_.has_tail()) && !backing_->has_backlog) {
     settle_kept();
   }
 }
 
-void QueueProcess::page(std::size_t keep) {
+std::uint64_t QueueProcess::budgeted_bytes() const {
+  return state_.waiting_bytes() + state_.releasable_bytes() + unacked_.releasable_bytes() +
+         (store_ == nullptr ? 0 : store_->loading_bytes());
+}
+
+std::uint64_t QueueProcess::mean_ready_size() const {
+  return state_.ready_bytes() / std::max<std::size_t>(state_.ready(), 1) + kMessageOverhead;
+}
+
+bool QueueProcess::needs_next() const {
+  return consumers_.count() > 0 || !waiting_gets_.empty() || state_.ready_expiring() > 0 ||
+         (rules_ != nullptr && over_limit());
+}
+
+// A quarter of the allowance is for the head. The rest is for the tail while it is being written,
+// and for what is handed out.
+void QueueProcess::page(std::uint64_t allowance) {
+  const store::StoreOptions& options = stores_->options();
+  HeadLimit keep{options.head_messages_max,
+                 std::min<std::uint64_t>(allowance / 4, options.head_bytes_max)};
   if (state_.by_time()) return page_by_time(keep);
+  release_bodies(allowance);
+  if (released_ != nullptr) {
+    released_->read_next(std::min<std::uint64_t>(keep.bytes, options.write_bytes), needs_next());
+  }
+  if (state_.ready() == 0) return;
+  std::size_t lanes_in_use = 0;
+  for (std::size_t at = 0; at < state_.lanes(); ++at) {
+    const auto lane = static_cast<std::uint8_t>(at);
+    if (state_.head_size(lane) > 0 || state_.paged(lane) > 0) ++lanes_in_use;
+  }
+  keep.bytes /= std::max<std::size_t>(lanes_in_use, 1);
+  const bool over_allowance = budgeted_bytes() > allowance;
   for (std::size_t lane = 0; lane < state_.lanes(); ++lane) {
-    page_lane(static_cast<std::uint8_t>(lane), keep);
+    page_lane(static_cast<std::uint8_t>(lane), keep, over_allowance);
   }
 }
 
-void QueueProcess::page_lane(std::uint8_t lane, std::size_t keep) {
+void QueueProcess::page_lane(std::uint8_t lane, HeadLimit keep, bool over_allowance) {
+  const store::StoreOptions& options = stores_->options();
   if (state_.paged(lane) == 0 && state_.tail_size(lane) == 0) {
-    if (state_.head_size(lane) <= 2 * keep) return;
+    const bool is_long = state_.head_size(lane) > 2 * keep.messages ||
+                         state_.head_bytes(lane) > 2 * options.head_bytes_max;
+    if (!over_allowance && !is_long) return;
     state_.begin_tail(lane, keep);
   }
   if (state_.tail_size(lane) > 0) {
-    store_->write_tail(state_.ready_bytes() / state_.ready() + kMessageOverhead);
+    const bool awaited = !backing_->unkept.empty() && backing_->unkept.back().written > written();
+    store_->write_tail(mean_ready_size(), over_allowance || awaited ? 0 : 2 * keep.bytes);
     const bool first = state_.paged(lane) == 0;
-    EntryFifo out = state_.page_out(lane, store_->written(), stores_->options().paged_out_messages);
+    EntryFifo out = state_.page_out(lane, written(), options.paged_out_messages);
     if (first && !out.empty()) store_->paged_from(out.front().position());
-    if (out.size() == stores_->options().paged_out_messages)
-      shard_.flush_batches_at_turn_end(*this);
+    if (out.size() == options.paged_out_messages) shard_.flush_batches_at_turn_end(*this);
     discard_.add(std::move(out));
   }
-  const bool wanted = state_.head_size(lane) <= keep / 2 ||
-                      (outbox_ != nullptr && outbox_->awaits(lane));  // a former run's
-  if (state_.paged(lane) > 0 && wanted && !store_->loading(lane)) {
-    store_->load(lane, stores_->options().load_bytes, state_.paged(lane));
+  const bool needed = needs_next() || (outbox_ != nullptr && outbox_->awaits(lane));
+  // The allowance has shrunk, or even the first message is too large for it.
+  const HeadLimit head = needed ? state_.with_first(lane, keep) : keep;
+  if (over_allowance && state_.head_bytes(lane) > 2 * head.bytes) {
+    if (state_.head_end(lane) > written()) return store_->write_some();
+    EntryFifo out = state_.page_out_head(lane, head);
+    store_->paged_from(out.front().position());
+    backing_->head_evicted = true;
+    return discard_.add(std::move(out));
   }
+  if (state_.paged(lane) == 0 || store_->loading(lane)) return;
+  const bool low =
+      state_.head_size(lane) <= keep.messages / 2 && state_.head_bytes(lane) <= keep.bytes / 2;
+  const bool read_ahead = !backing_->head_evicted && mean_ready_size() <= keep.bytes;
+  if ((low && (needed || read_ahead)) ||
+      (outbox_ != nullptr && outbox_->awaits(lane))) {  // a former run's
+    constexpr std::uint64_t kLoadBytesMin = 4096;
+    store_->load(
+        lane, std::min<std::uint64_t>(options.load_bytes, std::max(keep.bytes / 2, kLoadBytesMin)),
+        state_.paged(lane));
+  }
+}
+
+// Of messages that are unacknowledged or requeued, when they take more than half of the allowance.
+void QueueProcess::release_bodies(std::uint64_t allowance) {
+  const auto releasable = [this] {
+    return state_.releasable_bytes() + unacked_.releasable_bytes();
+  };
+  Backing& backing = *backing_;
+  backing.unreleased_bytes = std::min(backing.unreleased_bytes, releasable());
+  if (releasable() <= allowance / 2) return;
+  // Each release looks at all of them.
+  if (written() > backing.released_up_to ||
+      releasable() > backing.unreleased_bytes + allowance / 4) {
+    const Position about_to_leave = released_bodies().read_up_to();
+    unacked_.release_bodies(written());
+    state_.release_bodies(needs_next() ? about_to_leave : 0, written());
+    backing.released_up_to = written();
+    backing.unreleased_bytes = releasable();
+  }
+  if (releasable() > allowance / 2 && written() < last_number()) store_->write_some();
+}
+
+ReleasedBodies& QueueProcess::released_bodies() {
+  if (released_ != nullptr) return *released_;
+  ReleasedBodies::Owner owner;
+  owner.dead_letter = [this](ReleasedBodies::Dying one) {
+    dead_letter(one.reason, std::move(one.entry), one.terms);
+  };
+  owner.read_done = [this](const Status& status) {
+    status.ok() ? may_go_on() : make_unreadable(status);
+  };
+  released_ = std::make_unique<ReleasedBodies>(*store_, state_, std::move(owner));
+  return *released_;
 }
 
 void QueueProcess::visit_above(std::uint64_t above, const Visit& visit) const {
@@ -320,6 +399,8 @@ void QueueProcess::visit_above(std::uint64_t above, const Visit& visit) const {
 void QueueProcess::visit_busy(const std::function<void(const Entry&, Terms)>& visit) const {
   unacked_.for_each(visit);
   if (outbox_ != nullptr) outbox_->for_each(visit);
+  if (released_ == nullptr) return;
+  for (const ReleasedBodies::Dying& one : released_->dying()) visit(one.entry, one.terms);
 }
 
 // --- a restart ----------------------------------------------------------------------------------
@@ -351,7 +432,7 @@ void QueueProcess::take_restored(QueueStore::Restored& restored) {
                             ? Terms()
                             : Terms::expiring_at(stores_->monotonic_of(one.expires_at_ms));
     if (terms.expires()) rules();
-    if (resume_ahead(one.message, one.position, terms)) continue;
+    if (resume_outbox(one.message, one.position, terms)) continue;
     state_.restore(std::move(one.message), one.position, terms, one.delivered);
   }
   if (state_.ready_expiring() > 0) rules();

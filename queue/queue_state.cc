@@ -111,7 +111,8 @@ bool QueueState::first_is_here() const {
   if (schedule_ != nullptr) [[unlikely]]
     return knows_all_ && schedule_->first_is_here();
   const Line& line = first_line();
-  return !line.head.entries.empty() || returned_comes_first(line);
+  if (returned_comes_first(line)) return !returned_.front().entry.message()->body_released();
+  return !line.head.entries.empty();
 }
 
 Entry QueueState::take_first(Terms& terms) {
@@ -180,6 +181,8 @@ QueueState::Returned QueueState::take_returned() {
   std::pop_heap(returned_.begin(), returned_.end(), comes_later);
   Returned returned = std::move(returned_.back());
   returned_.pop_back();
+  returned_releasable_bytes_ -= returned.entry.releasable_size();
+  if (returned.entry.message()->body_released()) --returned_released_;
   if (returned_.empty() && returned_.capacity() > kReturnedKept) {
     const std::size_t capacity = returned_.capacity();
     std::vector<Returned>().swap(returned_);
@@ -196,10 +199,35 @@ void QueueState::put_back(Entry entry, Terms terms, bool redelivered) {
   ++ready_;
   ready_bytes_ += entry.message()->body_size();
   if (terms.expires()) ++ready_expiring_;
+  add_returned({std::move(entry), terms});
+}
+
+void QueueState::add_returned(Returned returned) {
+  returned_releasable_bytes_ += returned.entry.releasable_size();
+  if (returned.entry.message()->body_released()) ++returned_released_;
   const std::size_t capacity = returned_.capacity();
-  returned_.push_back({std::move(entry), terms});
+  returned_.push_back(std::move(returned));
   if (returned_.capacity() != capacity) returned_resized(capacity);
   std::push_heap(returned_.begin(), returned_.end(), comes_later);
+}
+
+void QueueState::release_bodies(Position after, std::uint64_t up_to) {
+  for (Returned& returned : returned_) {
+    Entry& entry = returned.entry;
+    const std::size_t size = entry.releasable_size();
+    if (size == 0 || entry.position() <= after || (entry.position() & kNumberMask) > up_to)
+      continue;
+    returned_releasable_bytes_ -= size;
+    ++returned_released_;
+    entry.release_body();
+  }
+}
+
+void QueueState::change_first_returned(const std::function<bool(Entry&)>& change) {
+  std::vector<Returned> first;
+  while (!returned_.empty() && change(first.emplace_back(take_returned()).entry)) {
+  }
+  for (Returned& returned : first) add_returned(std::move(returned));
 }
 
 void QueueState::returned_resized(std::size_t capacity_before) {
@@ -244,6 +272,8 @@ std::vector<EntryFifo> QueueState::take_all() {
   ready_bytes_ = 0;
   ready_expiring_ = 0;
   paged_ = 0;
+  returned_released_ = 0;
+  returned_releasable_bytes_ = 0;
   simple_ = is_simple();
   return all;
 }
@@ -263,10 +293,47 @@ bool QueueState::has_tail() const {
                                           [](const Line& line) { return line.tail != nullptr; });
 }
 
-void QueueState::begin_tail(std::uint8_t lane, std::size_t keep) {
+std::uint64_t QueueState::waiting_bytes() const {
+  if (schedule_ != nullptr) return schedule_->here_bytes();
+  const auto bytes_of = [](const Line& line) {
+    return line.head.entries.bytes() + (line.tail == nullptr ? 0 : line.tail->entries.bytes());
+  };
+  std::uint64_t bytes = bytes_of(lowest_);
+  if (upper_ != nullptr) {
+    for (const Line& line : upper_->lines) bytes += bytes_of(line);
+  }
+  return bytes;
+}
+
+HeadLimit QueueState::with_first(std::uint8_t lane, HeadLimit keep) const {
+  const EntryFifo& head = line_at(lane).head.entries;
+  if (head.empty()) return keep;
+  return {std::max<std::size_t>(keep.messages, 1),
+          std::max<std::uint64_t>(keep.bytes, head.front().message()->budgeted_size())};
+}
+
+std::uint64_t QueueState::head_end(std::uint8_t lane) const {
+  return line_at(lane).head.entries.last_position() & kNumberMask;
+}
+
+EntryFifo QueueState::page_out_head(std::uint8_t lane, HeadLimit keep) {
+  Line& line = line_at(lane);
+  EntryFifo out = line.head.entries.split_off(keep.messages, keep.bytes);
+  if (out.empty()) return out;
+  line.head.expiries.split_from(out.front().position());
+  if (line.tail == nullptr) line.tail = std::make_unique<Zone>();
+  line.in = line.tail.get();
+  line.paged += out.size();
+  paged_ += out.size();
+  simple_ = false;
+  return out;
+}
+
+void QueueState::begin_tail(std::uint8_t lane, HeadLimit keep) {
   Line& line = line_at(lane);
   RT_CHECK(line.tail == nullptr && line.paged == 0, "a second tail");
-  EntryFifo rest = line.head.entries.split_off(keep);
+  keep = with_first(lane, keep);
+  EntryFifo rest = line.head.entries.split_off(keep.messages, keep.bytes);
   if (rest.empty()) return;
   line.tail = std::make_unique<Zone>();
   const Position first = rest.front().position();

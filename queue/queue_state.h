@@ -64,7 +64,7 @@ class QueueState {
   Entry pass(MessageRef message, std::uint8_t priority);
   // Whether the next one is here: something is ready, and its first message is not paged out.
   bool can_take() const {
-    if (paged_ == 0) [[likely]]
+    if ((paged_ | returned_released_) == 0) [[likely]]
       return ready_ > 0;
     return ready_ > 0 && first_is_here();
   }
@@ -103,9 +103,19 @@ class QueueState {
   // Messages of the lane's head, where it is followed by messages that are paged out.
   std::size_t head_size(std::uint8_t lane) const { return line_at(lane).head.entries.size(); }
   std::size_t tail_size(std::uint8_t lane) const { return line_at(lane).tail_size(); }
-  // Keeps about `keep` messages as the lane's head: what follows becomes its tail. Only when it has
-  // none.
-  void begin_tail(std::uint8_t lane, std::size_t keep);
+  std::uint64_t head_bytes(std::uint8_t lane) const { return line_at(lane).head.entries.bytes(); }
+  // Of the ready messages in memory that were never taken, as the memory budget counts them.
+  std::uint64_t waiting_bytes() const;
+  // Keeps what fits into `keep`, and at least one message, as the lane's head: what follows becomes
+  // its tail. Only when it has none.
+  void begin_tail(std::uint8_t lane, HeadLimit keep);
+  // The number of the last message of the lane's head, which must not be empty.
+  std::uint64_t head_end(std::uint8_t lane) const;
+  // Takes the end of the lane's head out of memory, all that does not fit into `keep`, and perhaps
+  // all of it. It is kept elsewhere. Returns it, to be freed.
+  EntryFifo page_out_head(std::uint8_t lane, HeadLimit keep);
+  // At least the first message of the lane's head fits into the result.
+  HeadLimit with_first(std::uint8_t lane, HeadLimit keep) const;
   // Takes the tail's first messages up to this number out of memory, `limit` at most: they are kept
   // elsewhere. Returns them, to be freed.
   EntryFifo page_out(std::uint8_t lane, std::uint64_t up_to, std::size_t limit);
@@ -119,6 +129,18 @@ class QueueState {
   // The same: one that is in memory, behind all others of its lane.
   void restore(MessageRef message, Position position, Terms terms, bool redelivered);
   void restore_next(std::uint64_t number) { next_position_ = number; }
+
+  // --- bodies of messages that came back (released_bodies.h) ---
+  std::uint64_t releasable_bytes() const { return returned_releasable_bytes_; }
+  // Of those behind position `after` with numbers up to `up_to`, which are on the disk.
+  void release_bodies(Position after, std::uint64_t up_to);
+  bool next_lacks_body() const {
+    return returned_released_ > 0 && returned_comes_first(first_line()) &&
+           returned_.front().entry.message()->body_released();
+  }
+  // Calls `change` for those that came back, in order, until it returns false. It may replace the
+  // message of an entry.
+  void change_first_returned(const std::function<bool(Entry&)>& change);
 
   // --- the same, by time ---
   bool by_time() const { return schedule_ != nullptr; }
@@ -213,6 +235,7 @@ class QueueState {
   void add_to_schedule(Entry entry, Terms terms);
   Entry take_any(Terms& terms);
   Entry take_first(Terms& terms);
+  void add_returned(Returned returned);
   Returned take_returned();
   void returned_resized(std::size_t capacity_before);
 
@@ -229,8 +252,10 @@ class QueueState {
   std::size_t ready_expiring_ = 0;
   std::uint64_t paged_ = 0;  // of the ready ones
   Line lowest_;
-  std::unique_ptr<Upper> upper_;    // none: one level
-  std::vector<Returned> returned_;  // a heap, smallest position first
+  std::unique_ptr<Upper> upper_;         // none: one level
+  std::vector<Returned> returned_;       // a heap, smallest position first
+  std::uint64_t returned_released_ = 0;  // of them, without their bodies
+  std::uint64_t returned_releasable_bytes_ = 0;
   // Null: the order is that of the positions.
   std::unique_ptr<Schedule> schedule_;
   // What restore_paged() counted and found() did not.

@@ -29,6 +29,7 @@ class Schedule {
   // Known by their index alone, or not at all yet, are the others.
   std::size_t here() const { return here_.size(); }
   // Much more is in memory than `keep` allows.
+  std::uint64_t here_bytes() const { return here_bytes_; }
   bool is_long(HeadLimit keep) const {
     return here() > 2 * keep.messages || here_bytes_ > 2 * keep.bytes;
   }

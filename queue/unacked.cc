@@ -5,6 +5,7 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/memory_gauge.h"
 #include "queue/channel_link.h"
+#include "queue/store/message_codec.h"
 
 namespace ringtail::queue {
 
@@ -31,6 +32,7 @@ DeliveryToken Unacked::hold(Entry entry, Terms terms, ChannelLink& link, Consume
   if (++attempts_ >> (64 - kIndexBits) != 0) attempts_ = 1;
   slot.token = attempts_ << kIndexBits | (slot.token & kIndexMask);
   bytes_ += entry.message()->body_size();
+  releasable_bytes_ += entry.releasable_size();
   slot.entry = std::move(entry);
   slot.terms = terms;
   slot.consumer = consumer;
@@ -61,7 +63,20 @@ Unacked::Held Unacked::release(UnackedSlot& slot, ChannelLink& link) {
   free_.push_front(slot);
   --count_;
   bytes_ -= held.entry.message()->body_size();
+  releasable_bytes_ -= held.entry.releasable_size();
   return held;
+}
+
+void Unacked::release_bodies(std::uint64_t up_to) {
+  for (const std::unique_ptr<Chunk>& chunk : chunks_) {
+    for (UnackedSlot& slot : *chunk) {
+      if (slot.link == nullptr || store::number_of(slot.entry.position()) > up_to) continue;
+      const std::size_t size = slot.entry.releasable_size();
+      if (size == 0) continue;
+      releasable_bytes_ -= size;
+      slot.entry.release_body();
+    }
+  }
 }
 
 void Unacked::grow() {

@@ -57,6 +57,10 @@ class Unacked {
 
   std::size_t count() const { return count_; }
   std::uint64_t bytes() const { return bytes_; }  // of their bodies
+  // Of the bodies that release_bodies() could release.
+  std::uint64_t releasable_bytes() const { return releasable_bytes_; }
+  // Of the messages with numbers up to this one, which are on the disk.
+  void release_bodies(std::uint64_t up_to);
   // Every delivery that is held, in no useful order.
   template <typename Visit>
   void for_each(Visit&& visit) const {
@@ -82,6 +86,7 @@ class Unacked {
   std::uint64_t attempts_ = 0;
   std::size_t count_ = 0;
   std::uint64_t bytes_ = 0;
+  std::uint64_t releasable_bytes_ = 0;
 };
 
 }  // namespace ringtail::queue

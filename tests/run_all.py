@@ -279,6 +279,7 @@ def run_cluster(runner):
                                      ("operating", "operating.py", "1"),
                                      ("management_api", "management_api.py", "1"),
                                      ("discovery", "discovery.py", "1"),
+                                     ("memory", "memory.py", "1"),
                                      ("damage", "damage.py", "1")))
 
 

@@ -10,6 +10,7 @@
 
 #include "broker/runtime/config_file.h"
 #include "broker/runtime/config_key.h"
+#include "broker/runtime/limits.h"
 #include "broker/runtime/machine.h"
 #include "broker/runtime/version.h"
 
@@ -88,7 +89,7 @@ void fill_defaults(Config& config, const Machine& machine) {
     config.data_dir = machine.root && machine.system_data_dir ? kSystemDataDir : kCurrentDataDir;
   }
   // One core is left to the kernel's network work, the disk's threads and whoever runs beside.
-  if (config.shards == 0) config.shards = std::clamp(machine.cores, 2U, 257U) - 1;
+  if (config.shards == 0) config.shards = std::clamp(machine.cores, 2U, kDefaultShardsMax + 1) - 1;
   const auto memory = static_cast<double>(config.memory_override != 0 ? config.memory_override
                                                                       : machine.memory_bytes);
   if (config.memory_high_watermark == 0) {

@@ -128,7 +128,7 @@ constexpr std::array kSettings = {
             apply_node_name},
     Setting{"data-dir", kNodeGroup, "DIR", "what the node writes", "./ringtail-data; see below",
             apply_data_dir},
-    Setting{"shards", kNodeGroup, "N", "event loops, each a thread", "cores available less one",
+    Setting{"shards", kNodeGroup, "N", "event loop threads", "cores less one, at most 16",
             apply_shards},
     Setting{"definitions", kNodeGroup, "PATH", "JSON file or directory, loaded at boot", "none",
             apply_definitions},
@@ -220,7 +220,7 @@ std::string apply_disk_limit_relative(ConfigDraft& draft, std::string_view value
 
 std::string apply_paging_ratio(ConfigDraft& draft, std::string_view value) {
   double ratio = 0;
-  if (!parse_fraction(value, ratio) || ratio > 1) return "is not a part of the watermark (0 to 1)";
+  if (!parse_fraction(value, ratio)) return "is not a part of the watermark, such as 0.5";
   draft.config.paging_ratio = ratio;
   return {};
 }

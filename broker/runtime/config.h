@@ -203,8 +203,10 @@ struct Config {
   std::uint64_t memory_high_watermark = 0;      // bytes; from a fraction of RAM or cgroup when 0
   double memory_high_watermark_fraction = 0.4;  // 0: a size was given
   std::uint64_t memory_override = 0;            // in place of the machine's memory; 0: none
-  // The part of the watermark from which messages in memory go to the disk; 0 to 1.
+  // The part of the watermark from which messages in memory go to the disk; above 1: never.
   double paging_ratio = 0.5;
+  // For messages in memory that could be on the disk alone (queue/store/memory_budget.h).
+  std::uint64_t queue_memory_budget = 64 * 1024 * 1024;
   std::uint64_t disk_free_limit = 50'000'000;  // bytes
   // Times the memory of the machine or the cgroup; then it has set disk_free_limit. 0: not given.
   double disk_free_limit_relative = 0;

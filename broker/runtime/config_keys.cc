@@ -113,6 +113,13 @@ std::string apply_scrub_rate(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
+std::string apply_queue_memory_budget(ConfigDraft& draft, std::string_view value) {
+  std::uint64_t bytes = 0;
+  if (!parse_size(value, bytes) || bytes < 1'000'000) return "is not a size of at least 1MB";
+  draft.config.queue_memory_budget = bytes;
+  return {};
+}
+
 constexpr std::array kNodeKeys = {
     applied("listeners.tcp.**", apply_listener,
             "`port`, on every address of `bind`, or `address:port`; replaces the default listener"),
@@ -145,7 +152,11 @@ constexpr std::array kNodeKeys = {
             "the memory to which relative limits refer; by default that of the machine or cgroup"),
     applied("vm_memory_high_watermark_paging_ratio memory_high_watermark_paging_ratio",
             apply_paging_ratio,
-            "the part of the watermark from which messages are paged out, 0 to 1; 0.5"),
+            "the part of the watermark from which queues without persistent messages are paged "
+            "out; 0.5; above 1 they never are"),
+    applied("queue_memory_budget", apply_queue_memory_budget,
+            "the [memory](CONFIGURATION.md#memory) that all queues share for messages that can be "
+            "on disk; 64MiB, at least 1MB, and a quarter of the watermark if that is less"),
     applied("disk_free_limit.absolute", apply_disk_limit_absolute,
             "a size; overrides the relative one"),
     applied("disk_free_limit.relative", apply_disk_limit_relative, "a multiple of the memory"),

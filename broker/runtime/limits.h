@@ -30,6 +30,9 @@ inline constexpr std::size_t kReadHeadroom = 128 * 1024 + 64;
 // Letters of one (sender shard, receiver shard) ring. A letter carries a batch, so a few
 // thousand are far more than credit lets be on their way; the rest waits at the sender.
 inline constexpr std::size_t kMailboxCapacity = 1024;
+// Unless `shards` says otherwise. Each shard has a journal and a link to each node, and each pair
+// of shards a mailbox; more of them only make batches smaller.
+inline constexpr unsigned kDefaultShardsMax = 16;
 // Rounds of letters, flushes and output in one turn before the loop looks at its sockets again.
 inline constexpr int kRoundsPerTurn = 8;
 

@@ -25,7 +25,7 @@ Contents::Contents(runtime::Shard& shard, std::uint64_t joined, store::StoreShar
       keeps_(stores != nullptr && owner.queue().durable && !owner.queue().exclusive()) {}
 
 Contents::~Contents() {
-  if (has_backlog_) stores_->backlog_ended();
+  if (stores_ != nullptr) stores_->memory().report(*this, 0, false);
 }
 
 // --- messages -----------------------------------------------------------------------------------
@@ -62,13 +62,13 @@ Contents::Slot& Contents::make(std::uint64_t number) {
 
 void Contents::add(std::uint64_t number, MessageRef message, Terms terms, std::uint8_t lane) {
   ++size_;
-  bytes_ += message->body_size() + store::kMessageOverhead;
+  bytes_ += message->budgeted_size();
   make(number) = {std::move(message), terms, lane};
 }
 
 void Contents::take_out(std::uint64_t number, Slot& slot) {
   --size_;
-  bytes_ -= slot.message->body_size() + store::kMessageOverhead;
+  bytes_ -= slot.message->budgeted_size();
   slot = {};
   const std::uint64_t at = number / kBlockSlots * kBlockSlots;
   const auto block = blocks_.find(at);
@@ -103,7 +103,15 @@ void Contents::forget_new() {
 }
 
 bool Contents::has_room() const {
-  return store_ == nullptr || bytes_ <= stores_->options().unwritten_bytes;
+  if (store_ == nullptr) return true;
+  const store::StoreOptions& options = stores_->options();
+  if (bytes_ > options.unwritten_bytes) return false;
+  return bytes_ <= options.write_bytes || bytes_ <= stores_->memory().allowance(*this);
+}
+
+bool Contents::is_paging_out() const {
+  return store_ != nullptr && store_->writing() && store_->failure().ok() &&
+         bytes_ > stores_->memory().allowance(*this);
 }
 
 void Contents::insert(KeptMessage message) {
@@ -248,6 +256,7 @@ void Contents::drain(const std::function<void(KeptMessage&)>& take) {
   last_block_ = nullptr;
   size_ = 0;
   bytes_ = 0;
+  report_memory();
 }
 
 // --- the disk -----------------------------------------------------------------------------------
@@ -317,24 +326,21 @@ void Contents::end_turn() {
 
 // As the master does it (QueueProcess::look_at_backlog()), but for the head: nobody takes it here.
 void Contents::look_at_backlog() {
-  const bool pages = on_disk_.count > 0 || !has_room();
-  if (pages || size_ > 2 * stores_->options().head_messages_min) {
-    if (store_ == nullptr && stores_->memory_is_short()) make_store();
-    if (store_ != nullptr && store_->failure().ok() && size_ > 0) {
-      const std::uint64_t each = bytes_ / size_;
-      if (pages || size_ > 2 * stores_->head_limit(each)) {
-        store_->write_tail(each);
-        page_out(std::min(store_->written(), sure_up_to_));
-      }
-    }
-  }
-  look_at_budget();
+  report_memory();
+  if (size_ == 0 || (store_ == nullptr && !stores_->memory().memory_is_short())) return;
+  const std::uint64_t allowance = stores_->memory().allowance(*this);
+  const bool full = bytes_ > allowance || !has_room();
+  const store::StoreOptions& options = stores_->options();
+  const bool is_long = size_ > 2 * options.head_messages_max || bytes_ > 2 * options.head_bytes_max;
+  if (!full && !is_long && on_disk_.count == 0) return;
+  if (!make_store().failure().ok()) return;
+  store_->write_tail(bytes_ / size_, full ? 0 : allowance / 2);
+  page_out(std::min(store_->written(), sure_up_to_));
+  report_memory();
 }
 
-void Contents::look_at_budget() {
-  if (has_backlog_ == (on_disk_.count > 0)) return;
-  has_backlog_ = !has_backlog_;
-  has_backlog_ ? stores_->backlog_began() : stores_->backlog_ended();
+void Contents::report_memory() {
+  if (stores_ != nullptr) stores_->memory().report(*this, bytes_, store_ != nullptr);
 }
 
 // All up to there is in segments.
@@ -376,6 +382,7 @@ void Contents::store_failed(const runtime::Status& why) noexcept {
 
 void Contents::visit_above(std::uint64_t above, const Visit& visit) const {
   std::array<bool, 256> over{};
+  std::size_t lanes_left = lanes();
   for (auto block = blocks_.lower_bound((above + 1) / kBlockSlots * kBlockSlots);
        block != blocks_.end(); ++block) {
     for (std::uint64_t at = 0; at < kBlockSlots; ++at) {
@@ -384,13 +391,13 @@ void Contents::visit_above(std::uint64_t above, const Visit& visit) const {
       if (!slot.message || number <= above || number > stored_up_to_ || over[slot.lane]) continue;
       const Entry entry(slot.message, store::position_at(slot.lane, number));
       over[slot.lane] = !visit(entry, slot.terms, Whereabouts::kWaiting);
+      if (over[slot.lane] && --lanes_left == 0) return;
     }
   }
 }
 
 std::unique_ptr<QueueStore> Contents::take_store() {
   on_disk_ = {};
-  if (stores_ != nullptr) look_at_budget();
   return std::move(store_);
 }
 
@@ -434,7 +441,6 @@ void Contents::erase() {
   on_disk_ = {};
   next_ = 1;
   stored_up_to_ = 0;
-  if (stores_ != nullptr) look_at_budget();
 }
 
 }  // namespace ringtail::queue

@@ -52,7 +52,7 @@ class ContentsOwner {
 };
 
 // Owned by its mirrored queue, on its shard.
-class Contents final : private store::StoreOwner {
+class Contents final : private store::StoreOwner, private store::MemoryHolder {
  public:
   // `stores`: null where nothing is kept on a disk. `joined`: which of the node's copies this is
   // (QueueMember::joined). One that began anew has files of its own, so that what a former one left
@@ -86,6 +86,8 @@ class Contents final : private store::StoreOwner {
   void came_up_to(std::uint64_t number);
   // Whether there is room for more of what is older.
   bool has_room() const;
+  // It is above its allowance, and a write that is under way will change that.
+  bool is_paging_out() const;
   // Makes some: new messages that are not in the store are forgotten.
   void forget_new();
   // Those up to this number were. 0: none.
@@ -187,7 +189,7 @@ class Contents final : private store::StoreOwner {
     Terms terms;
     std::uint8_t lane = 0;
   };
-  static constexpr std::uint64_t kBlockSlots = 256;
+  static constexpr std::uint64_t kBlockSlots = 64;
   struct Block {
     std::array<Slot, kBlockSlots> slots;
     std::size_t used = 0;
@@ -210,7 +212,8 @@ class Contents final : private store::StoreOwner {
   void store_range(std::uint64_t up_to, std::size_t limit);
   void look_at_backlog();
   void page_out(std::uint64_t up_to);
-  void look_at_budget();
+  void report_memory();
+  void memory_wanted() noexcept override { owner_->contents_kept(); }
 
   // --- StoreOwner ---
   bool has_other_replicas() const override { return true; }
@@ -243,9 +246,8 @@ class Contents final : private store::StoreOwner {
   Purge purged_;
   Returns returns_;
   std::size_t size_ = 0;     // in memory,
-  std::uint64_t bytes_ = 0;  // with what a message costs beside its body
+  std::uint64_t bytes_ = 0;  // as the memory budget counts them
   OnDisk on_disk_;
-  bool has_backlog_ = false;
   std::unique_ptr<store::QueueStore> store_;
 };
 

@@ -114,11 +114,7 @@ void Copy::pass_over(const runtime::Letter& letter) {
 void Copy::keep_former(std::unique_ptr<Contents> contents) {
   if (former == nullptr || retained != nullptr) {
     FormerOwner& owner = *this;
-    const store::StoreShard* stores = services.stores;
-    // More comes to memory at once than one answer speaks of.
-    const std::size_t octets =
-        8 * (stores == nullptr ? store::StoreOptions() : stores->options()).load_bytes;
-    former = std::make_unique<Former>(owner, octets);
+    former = std::make_unique<Former>(owner, services.stores);
   }
   if (retained == nullptr) return former->add(std::move(contents));
   if (contents != nullptr) contents->erase();  // an unfinished replacement

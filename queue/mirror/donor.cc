@@ -24,11 +24,12 @@ std::uint64_t end_of(const Missing& question, std::uint64_t up_to) {
 }  // namespace
 
 Donor::Donor(QueueProcess& process, store::StoreShard* stores, std::function<void()> moved)
-    : process_(process),
-      stores_(stores),
-      portion_octets_(
-          (stores == nullptr ? store::StoreOptions() : stores->options()).portion_bytes),
-      moved_(std::move(moved)) {}
+    : process_(process), stores_(stores), moved_(std::move(moved)) {}
+
+std::size_t Donor::portion_octets() const {
+  return stores_ == nullptr ? store::StoreOptions().portion_bytes
+                            : stores_->sync_share(stores_->options().portion_bytes);
+}
 
 bool Donor::Guest::lacks(std::uint64_t number) const {
   return !question->claimed.contains(number) && (question->from == 0 || number < question->from);
@@ -58,7 +59,7 @@ void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint
   guest->had_below = had_below;
   guest->digest = {};
   guest->weight = 0;
-  guest->weight_min = most == 0 ? 0 : (portion_octets_ + most - 1) / most;
+  guest->weight_min = most == 0 ? 0 : (portion_octets() + most - 1) / most;
   guest->question = std::move(question);
 }
 
@@ -95,7 +96,7 @@ Donor::Part Donor::put_together(Guest& guest) {
   const std::uint64_t all = std::max(guest.question->above, guest.question->claimed_up_to);
   const std::uint64_t up_to = end_of(*guest.question, all);
   std::uint64_t& reached = guest.answer->up_to;
-  while (guest.weight < portion_octets_ && reached < up_to) {
+  while (guest.weight < portion_octets() && reached < up_to) {
     const std::uint64_t written = std::min(process_.written(), up_to);
     if (reached >= written) {
       take_from_memory(guest, up_to);
@@ -114,7 +115,7 @@ Donor::Part Donor::take_from_disk(Guest& guest, std::uint64_t up_to) {
     guest.reader = process_.read_backlog(guest.answer->up_to, moved_);
   }
   guest.reader->skip(guest.answer->up_to);
-  while (guest.weight < portion_octets_) {
+  while (guest.weight < portion_octets()) {
     const Next next = guest.reader->look(up_to);
     if (next == Next::kLater) return Part::kLater;
     if (next == Next::kNever) return Part::kNever;
@@ -132,7 +133,7 @@ Donor::Part Donor::take_from_disk(Guest& guest, std::uint64_t up_to) {
 void Donor::take_from_memory(Guest& guest, std::uint64_t up_to) {
   const QueueProcess::Portion portion{.above = guest.answer->up_to,
                                       .up_to = up_to,
-                                      .weight = portion_octets_ - guest.weight,
+                                      .weight = portion_octets() - guest.weight,
                                       .weight_of = [&guest](const Entry& entry) {
                                         return guest.weight_of(entry.position(), *entry.message());
                                       }};

@@ -52,6 +52,7 @@ class Donor {
   };
   enum class Part : std::uint8_t { kWhole, kLater, kNever };
 
+  std::size_t portion_octets() const;
   Part put_together(Guest& guest);
   Part take_from_disk(Guest& guest, std::uint64_t up_to);
   void take_from_memory(Guest& guest, std::uint64_t up_to);
@@ -59,7 +60,6 @@ class Donor {
 
   QueueProcess& process_;
   store::StoreShard* const stores_;
-  const std::size_t portion_octets_;
   const std::function<void()> moved_;
   std::vector<Guest> guests_;
 };

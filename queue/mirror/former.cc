@@ -161,7 +161,11 @@ void Former::read(Contents& contents) {
 
 bool Former::go_on() {
   using Next = store::BacklogReader::Next;
-  while (octets_ < octets_at_once_ && messages_.size() < kClaimedMessages && !sources_.empty()) {
+  // More comes to memory at once than one answer speaks of.
+  const std::size_t at_once = stores_ == nullptr
+                                  ? 8 * store::StoreOptions().load_bytes
+                                  : stores_->sync_share(8 * stores_->options().load_bytes);
+  while (octets_ < at_once && messages_.size() < kClaimedMessages && !sources_.empty()) {
     Source& source = sources_.front();
     const Next next =
         source.reader == nullptr ? Next::kNothing : source.reader->look(source.on_disk_up_to);

@@ -58,8 +58,8 @@ class FormerOwner {
 // in the order of the numbers, and goes when it has been asked about.
 class Former {
  public:
-  // `octets`: what comes to memory at once.
-  Former(FormerOwner& owner, std::size_t octets) : owner_(owner), octets_at_once_(octets) {}
+  // `stores`: null where nothing is kept on a disk.
+  Former(FormerOwner& owner, const store::StoreShard* stores) : owner_(owner), stores_(stores) {}
   Former(const Former&) = delete;
   Former& operator=(const Former&) = delete;
   ~Former();
@@ -109,7 +109,7 @@ class Former {
   void end_reading(Source& source);
 
   FormerOwner& owner_;
-  const std::size_t octets_at_once_;
+  const store::StoreShard* const stores_;
   std::deque<Source> sources_;  // still to be read
   std::deque<KeptMessage> messages_;
   std::size_t octets_ = 0;  // of those

@@ -132,7 +132,7 @@ void Joining::ask(Contents& contents) {
   if (!copy_.member->matched()) return;
   if (!contents.has_room()) contents.forget_new();
   // What is on its way to the disk leaves memory, and makes another turn.
-  if (!contents.has_room()) return;
+  if (!contents.has_room() || contents.is_paging_out()) return;
   auto question = std::make_unique<Missing>(copy_.record->qid.value);
   question->epoch = copy_.member->view().epoch;
   question->question = ++question_;

@@ -26,9 +26,13 @@ BacklogReader::BacklogReader(QueueStore& store, std::size_t lanes, std::uint64_t
     lanes_[lane].through = above;
   }
   store_.readers_.insert(id_);
+  store_.shared_.backlog_reader_began();
 }
 
-BacklogReader::~BacklogReader() { store_.readers_.erase(id_); }
+BacklogReader::~BacklogReader() {
+  store_.readers_.erase(id_);
+  store_.shared_.backlog_reader_ended();
+}
 
 void BacklogReader::skip(std::uint64_t up_to) {
   for (std::size_t lane = 0; lane < lanes_.size(); ++lane) {
@@ -78,7 +82,7 @@ void BacklogReader::read(std::size_t lane, std::uint64_t up_to) {
   }
   one.cursor.loading = true;
   // Of all lanes together, but not so little of each that it is hardly worth it.
-  const std::size_t octets = store_.shared_.options().load_bytes;
+  const std::size_t octets = store_.shared_.sync_share(store_.shared_.options().load_bytes);
   const std::size_t wanted =
       std::max({octets / std::min<std::size_t>(lanes_.size(), 8), kReadMin, one.cursor.needs});
   const std::uint64_t left = segment->written - one.cursor.offset;

@@ -70,6 +70,10 @@ void QueueStore::publish(Position position, const Message& message, Terms terms,
     write_removals();  // what is kept of a queue is kept in its order
     shared_.journal().begin_publish(*this, qid_);
     open_record_ = true;
+    const JournalFileNumber file = shared_.journal().current_file();
+    if (first_numbers_.empty() || first_numbers_.back().first != file) {
+      first_numbers_.emplace_back(file, number_of(position));
+    }
   }
   shared_.journal().add(position, message, expires_wall(terms), delivered);
   above_assigned_.add(message.body_size());
@@ -94,7 +98,7 @@ void QueueStore::end_publish() {
   }
   std::uint64_t& known = sources_[source];
   known = std::max(known, up_to);
-  published_ = shared_.journal().end_publish(qid_, source, known);
+  sources_noted_ = published_ = shared_.journal().end_publish(qid_, source, known);
 }
 
 void QueueStore::know_source(Qid source, std::uint64_t up_to) {
@@ -102,7 +106,7 @@ void QueueStore::know_source(Qid source, std::uint64_t up_to) {
   end_publish();
   std::uint64_t& known = sources_[source];
   known = std::max(known, up_to);
-  published_ = shared_.journal().source(*this, qid_, source, known);
+  sources_noted_ = published_ = shared_.journal().source(*this, qid_, source, known);
 }
 
 void QueueStore::published_again() {
@@ -243,6 +247,7 @@ bool QueueStore::journal_kept(JournalPosition kept) noexcept {
       awaiting_ = true;
     }
   }
+  if (waiting_commit_) commit_when_sources_are_kept();
   owner_->store_kept();
   in_journal_call_ = false;
   return awaiting_;
@@ -317,7 +322,8 @@ void QueueStore::verify_next() {
   verified_ = true;
 }
 
-void QueueStore::leave_journal(JournalFileNumber) noexcept {
+void QueueStore::leave_journal(JournalFileNumber last) noexcept {
+  leaving_.last = last;
   leaving_.needed = shared_.journal().current_file();
   leaving_.up_to = owner_->last_number();
   leaving_.wanted = true;
@@ -390,6 +396,7 @@ void QueueStore::reinstate() {
 void QueueStore::quarantine() {
   JournaledQueue rest = not_restored_ != nullptr ? *not_restored_ : JournaledQueue();
   owner_->visit_above(covered_, [&](const Entry& entry, Terms terms, Whereabouts) {
+    if (entry.message()->body_released()) return true;  // it is in a segment
     rest.published.push_back({entry.position(), expires_wall(terms), true, entry.message()});
     return true;
   });

@@ -15,6 +15,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -156,14 +157,19 @@ class QueueStore final : public JournalUser {
   // Writes to segments what is in memory above written(), about a mebioctet for each call.
   void write_some();
   bool writing() const { return writing_ || committing_; }
-  // The same when it is worth it: of messages that cost `each`.
-  void write_tail(std::uint64_t each);
+  // The same when it is worth it: of messages that cost `each`, and at the latest when they
+  // amount to `bytes`.
+  void write_tail(std::uint64_t each, std::uint64_t bytes);
   // The first message of the lane that is not in memory any more; before its first load().
   void paged_from(Position first) { cursors_[lane_of(first)] = Cursor{.next = first}; }
   // Reads messages of the lane behind those it has read before, about `octets` of the file, `limit`
   // messages at most: so many are out of memory.
   void load(std::uint8_t lane, std::size_t octets, std::uint64_t limit);
   bool loading(std::uint8_t lane) const;
+  // What the loads that are under way will bring into memory, about.
+  std::uint64_t loading_bytes() const { return loading_bytes_; }
+  // No message of the lane that is paged out has a lower number.
+  std::uint64_t next_to_load(std::uint8_t lane) const;
 
   // --- the queue's life ---
   // What a restart found. `done` when it is known how many messages there are: restored().
@@ -238,6 +244,7 @@ class QueueStore final : public JournalUser {
     bool wanted = false;
     std::uint64_t up_to = 0;            // messages that must be covered
     JournalFileNumber needed = 0;       // for Journal::left(); 0: it has not asked
+    JournalFileNumber last = 0;         // the newest file that has to be left
     JournalPosition written_again = 0;  // 0: not so
     JournalPosition tables = 0;         // the sources and the outbox are, up to there
     bool committing = false;            // the index that is being written says all of it
@@ -276,7 +283,9 @@ class QueueStore final : public JournalUser {
   void write_done(const runtime::Status& status);
   void continue_leaving();
   bool leave_lightly();
+  bool has_messages_in(JournalFileNumber last) const;
   void cover();
+  void commit_when_sources_are_kept();
   void commit_index(std::uint64_t covered);
   void committed(std::uint64_t covered, const runtime::Status& status);
   void left();
@@ -357,8 +366,11 @@ class QueueStore final : public JournalUser {
 
   bool open_record_ = false;
   JournalPosition published_ = 0;
+  // For each journal file in use: the first number that was published to it.
+  std::vector<std::pair<JournalFileNumber, std::uint64_t>> first_numbers_;
   std::pair<Qid, std::uint64_t> source_;  // of what is being published; 0: a channel's
   std::map<Qid, std::uint64_t> sources_;
+  JournalPosition sources_noted_ = 0;  // the journal has them when it has kept this much
   std::vector<PositionRange> removing_;
   bool awaiting_ = false;
   bool in_journal_call_ = false;
@@ -372,6 +384,10 @@ class QueueStore final : public JournalUser {
   std::uint64_t covered_ = 0;
   bool writing_ = false;
   bool committing_ = false;
+  // An index commit that waits for the journal: what it covers, and until when.
+  std::optional<std::pair<std::uint64_t, JournalPosition>> waiting_commit_;
+  // A former run wrote it. If its last sync failed, the end may be in the page cache alone.
+  bool index_is_inherited_ = false;
   std::uint64_t index_salt_ = 0;
   int writes_under_way_ = 0;
   std::vector<std::uint64_t> writing_to_;  // segments
@@ -387,6 +403,7 @@ class QueueStore final : public JournalUser {
   std::deque<std::pair<std::uint64_t, std::function<void()>>> to_mend_;  // segments
   std::map<std::uint8_t, Cursor> cursors_;
   std::uint64_t last_load_ = 0;
+  std::uint64_t loading_bytes_ = 0;
   std::set<std::uint64_t> readers_;  // those that live, by a number that none had before
   std::uint64_t last_reader_ = 0;
   const std::uint64_t id_ = shared_.add_store(*this);

@@ -16,6 +16,11 @@ bool QueueStore::loading(std::uint8_t lane) const {
   return at != cursors_.end() && at->second.loading;
 }
 
+std::uint64_t QueueStore::next_to_load(std::uint8_t lane) const {
+  const auto at = cursors_.find(lane);
+  return at == cursors_.end() ? 0 : number_of(at->second.next);
+}
+
 // Where the cursor's next message is: in that segment, or in one behind it. Null: nowhere.
 Segment* QueueStore::segment_of(Cursor& cursor) {
   Segment* segment = cursor.segment == 0 ? nullptr : segments_.find(cursor.segment);
@@ -37,6 +42,9 @@ void QueueStore::load(std::uint8_t lane, std::size_t octets, std::uint64_t limit
   Cursor& cursor = at->second;
   if (cursor.loading) return;
   const Segment* segment = segment_of(cursor);
+  if (segment != nullptr && cursor.offset == 0) {
+    cursor.offset = segment->block_of(number_of(cursor.next)).begin;
+  }
   if (segment == nullptr || cursor.offset >= segment->written) {
     damaged({Code::kCorrupt, files_.directory() +
                                  ": the segments hold fewer messages than the index "
@@ -48,11 +56,14 @@ void QueueStore::load(std::uint8_t lane, std::size_t octets, std::uint64_t limit
   cursor.load = ++last_load_;
   const std::uint64_t left = segment->written - cursor.offset;
   const std::uint64_t wanted = std::max<std::uint64_t>(octets, cursor.needs);
-  files_.read_segment(
-      cursor.segment, cursor.offset, static_cast<std::size_t>(std::min(wanted, left)),
-      [this, lane, load = cursor.load](const Status& status, std::vector<std::uint8_t>& bytes) {
-        read_done(lane, load, status, bytes);
-      });
+  const auto size = static_cast<std::size_t>(std::min(wanted, left));
+  loading_bytes_ += size;
+  files_.read_segment(cursor.segment, cursor.offset, size,
+                      [this, lane, size, load = cursor.load](const Status& status,
+                                                             std::vector<std::uint8_t>& bytes) {
+                        loading_bytes_ -= size;
+                        read_done(lane, load, status, bytes);
+                      });
 }
 
 void QueueStore::read_done(std::uint8_t lane, std::uint64_t load, const Status& status,

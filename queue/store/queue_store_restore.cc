@@ -150,6 +150,7 @@ Status QueueStore::take_index(std::span<const std::uint8_t> content) {
         files_.index_path(), found.torn, found.end);
   }
   index_salt_ = found.header.salt;
+  index_is_inherited_ = true;
   files_.restore_index_size(found.end);
   segments_.restore(found.state);
   covered_ = written_ = assigned_ = found.state.covered;
@@ -295,7 +296,8 @@ void QueueStore::end_restore(const Status& damage) {
       above_assigned_.add(one.message->body_size());
       restored.messages.push_back(std::move(one));
     }
-    checkpoint.merge({covered_, restored.next});
+    // While former journals speak of the queue, its index counts only once it is written anew.
+    checkpoint.merge({former_ ? 0 : covered_, restored.next});
     restored.outbox = std::move(restoring->journaled.outbox);
     sources_ = std::move(restoring->journaled.sources);
   } else {

@@ -70,11 +70,12 @@ void QueueStore::write_some() {
   encode(messages);
 }
 
-void QueueStore::write_tail(std::uint64_t each) {
+void QueueStore::write_tail(std::uint64_t each, std::uint64_t bytes) {
   const std::uint64_t last = owner_->last_number();
   const std::uint64_t unwritten = last - std::min(last, written_);
+  if (unwritten == 0) return;
   if (unwritten >= shared_.options().write_messages ||
-      unwritten * each >= shared_.options().write_bytes) {
+      unwritten * each >= std::min<std::uint64_t>(bytes, shared_.options().write_bytes)) {
     write_some();
   }
 }
@@ -160,11 +161,35 @@ void QueueStore::continue_leaving() {
   }
 }
 
+// Whether a message that is alive may stand nowhere but in journal files up to this one.
+bool QueueStore::has_messages_in(JournalFileNumber last) const {
+  const auto newer = std::find_if(first_numbers_.begin(), first_numbers_.end(),
+                                  [last](const auto& one) { return one.first > last; });
+  if (newer == first_numbers_.end()) return true;
+  bool found = false;
+  owner_->visit_above(covered_, [&](const Entry& entry, Terms, Whereabouts) {
+    const bool older = number_of(entry.position()) < newer->second;
+    found = found || (older && entry.message()->traits().persistent);
+    return older && !found;
+  });
+  return found;
+}
+
 // A queue that has next to nothing: true, that is how it goes.
 bool QueueStore::leave_lightly() {
   if (!durable_ || has_own_journal_ || written_ != covered_ || segments_.has_dirty() ||
       !gone_.empty())
     return false;
+  if (former_left_ && index_is_inherited_) return false;
+  // Messages that are in segments need the marks in the index.
+  if (!segments_.empty() && marks_changed_) return false;
+  // Its consumers keep up: what it has now will probably be gone before the next file is given up.
+  if (!former_left_ && above_assigned_.messages > 0 && !has_messages_in(leaving_.last)) {
+    leaving_.needed = leaving_.last + 1;
+    shared_.give_light(std::exchange(light_, 0));
+    left();
+    return true;
+  }
   std::vector<StoredMessage> messages;
   std::size_t bytes = 0;
   bool all = true;
@@ -181,9 +206,7 @@ bool QueueStore::leave_lightly() {
                         entry.message()});
     return true;
   });
-  // Messages that are in segments need the marks in the index.
-  if (!all || (!segments_.empty() && marks_changed_)) return false;
-  if (!shared_.take_light(light_, bytes)) return false;
+  if (!all || !shared_.take_light(light_, bytes)) return false;
   light_ = bytes;
   if (messages.empty()) {
     left();
@@ -203,13 +226,23 @@ bool QueueStore::leave_lightly() {
 void QueueStore::cover() {
   if (!durable_ || committing_ || shared_.closing()) return;
   committing_ = true;
-  files_.sync([this, covered = written_](const Status& status) {
+  files_.sync([this, covered = written_, sources = sources_noted_](const Status& status) {
     if (!status.ok()) {
       fail(status);
       return;
     }
-    commit_index(covered);
+    waiting_commit_ = {covered, sources};
+    commit_when_sources_are_kept();
   });
+}
+
+// Dead letters that a crash left in the index without their source record would come once more.
+void QueueStore::commit_when_sources_are_kept() {
+  const auto [covered, sources] = *waiting_commit_;
+  if (!failure_.ok()) return;
+  if (kept() < sources) return await();
+  waiting_commit_.reset();
+  commit_index(covered);
 }
 
 void QueueStore::commit_index(std::uint64_t covered) {
@@ -228,7 +261,7 @@ void QueueStore::commit_index(std::uint64_t covered) {
   leaving_.committing = leaving_.wanted && leaving_.written_again == 0 && covered >= leaving_.up_to;
   ByteBuffer out;
   const bool whole =
-      files_.index_size() == 0 ||
+      std::exchange(index_is_inherited_, false) || files_.index_size() == 0 ||
       files_.index_size() > kIndexBytesMin + kIndexBytesPerSegment * segments_.size();
   if (index_salt_ == 0 || whole) index_salt_ = shared_.shard().env().rng().next() | 1;
   std::vector<const SegmentState*> changed = segments_.take_dirty();
@@ -273,6 +306,7 @@ void QueueStore::left() {
     return await();
   }
   const Leaving leaving = std::exchange(leaving_, {});
+  std::erase_if(first_numbers_, [&](const auto& one) { return one.first < leaving.needed; });
   if (leaving.needed != 0) shared_.journal().left(*this, leaving.needed);
   if (std::exchange(has_own_journal_, false)) files_.remove_small(kOwnJournal);
   if (std::exchange(salvaged_, false)) files_.remove_small(kSalvagedMark);

@@ -26,7 +26,8 @@ StoreShard::StoreShard(runtime::Shard& shard, std::string data_dir, StoreOptions
       data_dir_(std::move(data_dir)),
       options_(options),
       time_(shard.env().clock()),
-      journal_(shard, data_dir_ + "/journal", options.journal) {}
+      journal_(shard, data_dir_ + "/journal", options.journal),
+      memory_(shard, options.memory_budget_bytes, options.node_memory) {}
 
 std::string StoreShard::directory_of(std::string_view vhost, std::string_view name,
                                      bool durable) const {
@@ -42,14 +43,10 @@ bool StoreShard::take_light(std::size_t before, std::size_t octets) {
   return true;
 }
 
-std::size_t StoreShard::head_budget() const {
-  return std::min(options_.heads_bytes / std::max<std::size_t>(backlogs_, 1),
-                  options_.head_bytes_max);
-}
-
-std::size_t StoreShard::head_limit(std::uint64_t each) const {
-  return std::clamp<std::size_t>(head_budget() / each, options_.head_messages_min,
-                                 options_.head_messages_max);
+std::size_t StoreShard::sync_share(std::size_t wanted) const {
+  constexpr std::size_t kLeast = 8 * 1024;
+  const std::size_t share = options_.sync_bytes / std::max<std::size_t>(backlog_readers_, 1);
+  return std::min(wanted, std::max(share, kLeast));
 }
 
 void StoreShard::make_directory(const QueueIdentity& identity, const runtime::Alive& asker,

@@ -17,6 +17,7 @@
 #include "broker/runtime/wall_time.h"
 #include "queue/store/index_format.h"
 #include "queue/store/journal.h"
+#include "queue/store/memory_budget.h"
 #include "queue/store/scrubber.h"
 
 namespace ringtail::queue::store {
@@ -33,16 +34,19 @@ struct JournaledQueue;
 // Sizes; a test makes them small.
 struct StoreOptions {
   JournalOptions journal = {};
-  // What stays in memory before a backlog: of all queues of a shard together, of one of them.
-  std::size_t heads_bytes = 64 * 1024 * 1024;
+  // The node's memory budget, and what its shards have used of it (null: there is one shard).
+  std::uint64_t memory_budget_bytes = 64 * 1024 * 1024;
+  NodeMemory* node_memory = nullptr;
+  // What stays in memory before the backlog of one queue, at most.
   std::size_t head_bytes_max = 8 * 1024 * 1024;
-  std::size_t head_messages_min = 256;
   std::size_t head_messages_max = 16 * 1024;
   // What one turn takes out of memory, writes to segments and reads from them, about.
   std::size_t paged_out_messages = 8 * 1024;
   std::size_t write_messages = 2 * 1024;
   std::size_t write_bytes = 1024 * 1024;
   std::size_t load_bytes = 512 * 1024;
+  // For each kind of buffer of all replicas of a shard that are being synchronised.
+  std::size_t sync_bytes = 8 * 1024 * 1024;
   // What a copy that joins is sent at once.
   std::size_t portion_bytes = 256 * 1024;
   // Publishes wait when so much of a backlog is not written yet.
@@ -103,9 +107,12 @@ class StoreShard {
   std::uint64_t wall_of(std::uint64_t monotonic_ms) const { return time_.wall_of(monotonic_ms); }
   std::uint64_t monotonic_of(std::uint64_t wall_ms) const { return time_.monotonic_of(wall_ms); }
 
-  // Memory is so full that messages which need not be there leave it.
-  bool memory_is_short() const { return memory_is_short_; }
-  void set_memory_is_short(bool yes) { memory_is_short_ = yes; }
+  MemoryBudget& memory() { return memory_; }
+  // Replicas that are being synchronised, on either side, share a part of the budget.
+  void backlog_reader_began() { ++backlog_readers_; }
+  void backlog_reader_ended() { --backlog_readers_; }
+  // How much of `wanted` bytes one of them may have in a buffer.
+  std::size_t sync_share(std::size_t wanted) const;
 
   // What queues with little in them have written to the journal again, instead of to segments: a
   // part of the journal, or it would be full of that alone. False: no room for `octets` in place of
@@ -121,14 +128,6 @@ class StoreShard {
   // anything (a dead letter could reach a queue before its own messages do).
   bool starting() const { return starting_; }
   void set_starting(bool yes) { starting_ = yes; }
-
-  // A queue has a backlog that is not in memory, or has it no more.
-  void backlog_began() { ++backlogs_; }
-  void backlog_ended() { --backlogs_; }
-  // What such a queue keeps in memory before it, in octets.
-  std::size_t head_budget() const;
-  // The same in messages that cost `each`.
-  std::size_t head_limit(std::uint64_t each) const;
 
   // Makes a queue's directory, for who looks into the data directory: the queue's store does not
   // rely on it. Blocks for some ten microseconds.
@@ -166,9 +165,9 @@ class StoreShard {
   runtime::WallTime time_;
   runtime::DiskCalls calls_;
   Journal journal_;
-  bool memory_is_short_ = false;
+  MemoryBudget memory_;
   bool starting_ = false;
-  std::size_t backlogs_ = 0;
+  std::size_t backlog_readers_ = 0;
   std::size_t light_ = 0;
   bool compacting_ = false;
   bool closing_ = false;

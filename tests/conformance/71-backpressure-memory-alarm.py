@@ -10,7 +10,9 @@ LIMIT = ('--memory-high-watermark', '8MiB')
 
 
 def start(*flags, **options):
-    return Node(BINARY, *flags, slow=SLOW, **options)
+    """Its queues never page transient messages out, so the alarm lasts until they are consumed."""
+    return Node(BINARY, *flags, slow=SLOW, config='vm_memory_high_watermark_paging_ratio = 2',
+                **options)
 
 
 def publish_until_blocked(conn, queue, count=COUNT):

@@ -96,6 +96,7 @@ void BrokerCluster::start(std::uint32_t number) {
   config.node_name = name_of(number);
   config.bind = {address_of(number)};
   config.loopback_users = {};  // clients come from elsewhere
+  config.queue_memory_budget = memory_budget;
   config.scrub_interval_s = scrub_interval_s;
   if (joining_) {
     if (number != 1) config.cluster.join = {{address_of(1), config.cluster.port}};

@@ -76,6 +76,7 @@ class BrokerCluster {
   runtime::SimWorld world;
   // For nodes that start from here on.
   queue::store::StoreOptions sizes;
+  std::uint64_t memory_budget = runtime::Config().queue_memory_budget;
   std::uint64_t scrub_interval_s = 0;
   void set_shards(std::uint32_t number, std::uint16_t shards) {
     machines_[number - 1].shards = shards;

@@ -47,6 +47,7 @@ class BrokerLife {
     common_.mirrored = mirrored;
     if (mirrored) cluster_.started = [this](BrokerNode& node) { mirrors_.observe(node); };
     cluster_.world.set_buggify(seed % 3 == 0);
+    if (seed % 7 >= 4) cluster_.memory_budget = 1024 << (2 * (seed % 7 - 4));
     for (std::uint32_t i = 1; i <= kClients; ++i) {
       clients_.push_back(std::make_unique<LifeClient>(cluster_, common_, i));
     }

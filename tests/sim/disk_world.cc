@@ -13,9 +13,8 @@ DiskWorld::DiskWorld(std::uint64_t seed, std::uint64_t scrub_interval_s, Sizes s
     runtime::set_log_level(runtime::LogLevel::kInfo);
   queue::store::StoreOptions& sizes = brokers.sizes;
   const std::size_t scale = size == Sizes::kSmall ? 1 : 200;
-  sizes.journal = {.file_size = 6000 * scale, .file_size_max = 6000 * scale};
-  sizes.head_messages_min = sizes.head_messages_max = sizes.write_messages = sizes.light_messages =
-      4;
+  sizes.journal = {.file_size = 6000 * scale, .file_size_max = 6000 * scale, .user_bytes = 0};
+  sizes.head_messages_max = sizes.write_messages = sizes.light_messages = 4;
   sizes.write_bytes = sizes.load_bytes = sizes.portion_bytes = sizes.compact_bytes = 2000 * scale;
   sizes.segment_bytes = 5000 * scale;
   brokers.scrub_interval_s = scrub_interval_s;

@@ -233,6 +233,7 @@ TEST_CASE("the memory alarm blocks publishers until consumers have made room") {
     INFO("seed " << seed);
     runtime::Config config;
     config.memory_high_watermark = 4 * kMiB;
+    config.paging_ratio = 2;  // never
     Scenario sim(seed, 2, config);
     AmqpClient publisher(sim.host);
     AmqpClient consumer(sim.host);

@@ -145,8 +145,8 @@ class MirrorWorld {
   // So small that a few messages are a backlog, most of which is on the disk alone.
   static store::StoreOptions small_memory() {
     store::StoreOptions options = store_options();
-    options.head_messages_min = 2;
     options.head_messages_max = 4;
+    options.memory_budget_bytes = 8192;
     options.paged_out_messages = 8;
     options.write_messages = 4;
     options.load_bytes = 256;

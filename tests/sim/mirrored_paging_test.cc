@@ -14,8 +14,8 @@ struct Stage {
 
   void publish(int count) {
     while (count-- > 0) {
-      channel.publish("m" + std::to_string(++published));
-      expected.push_back("m" + std::to_string(published));
+      expected.push_back("m" + std::to_string(++published) + padding);
+      channel.publish(expected.back());
     }
     world.settle();
   }
@@ -83,6 +83,7 @@ struct Stage {
   MirrorChannel channel{world, "q"};
   std::unique_ptr<MirrorChannel> consumer;
   int published = 0;
+  std::string padding;
   Names expected;
 };
 
@@ -100,6 +101,30 @@ TEST_CASE("a slave with a backlog on its disk leads with all of it") {
   stage.kill(2);
   stage.check_drained();
   CHECK(stage.segments(3) <= 1);
+}
+
+TEST_CASE("released bodies come back after a requeue, a transfer, a failover and a sync") {
+  Stage stage;
+  stage.padding.assign(1000, '.');
+  stage.publish(60);
+  stage.take(5);
+  REQUIRE(stage.consumer->held.size() * stage.padding.size() > 8192 / 2);
+  stage.publish(10);
+  SUBCASE("requeue") {}
+  SUBCASE("transfer and back") {
+    stage.lead(2);
+    stage.wait();
+    stage.lead(1);
+  }
+  SUBCASE("a new replica leads") {
+    stage.kill(2);
+    stage.kill(3);
+    stage.world.come_back(3, 2);
+    stage.wait();
+    stage.kill(1);
+  }
+  stage.end_consumer();
+  stage.check_drained();
 }
 
 TEST_CASE("a purge takes what a slave has on its disk alone, but for what is handed out") {

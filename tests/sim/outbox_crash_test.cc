@@ -150,10 +150,13 @@ class Run {
     options.journal.file_size_max = 2 * options.journal.file_size;
     options.journal.file_messages = rng.between(0, 200);
     options.journal.files = static_cast<std::size_t>(rng.between(1, 3));
-    options.head_messages_min = static_cast<std::size_t>(rng.between(4, 60));
-    options.head_messages_max = options.head_messages_min;
+    options.head_messages_max = static_cast<std::size_t>(rng.between(4, 60));
+    options.memory_budget_bytes = std::uint64_t{1024} << rng.between(0, 12);
     options.write_messages = static_cast<std::size_t>(rng.between(1, 64));
     options.light_messages = static_cast<std::size_t>(rng.between(0, 32));
+    // So that an index can be ready before the journal is.
+    if (rng.chance(0.5)) options.journal.sync_interval_ms = rng.between(10, 50);
+    if (rng.chance(0.5)) options.journal.file_size_max = options.journal.file_size = 2048;
     return options;
   }
 

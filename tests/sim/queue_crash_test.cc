@@ -24,8 +24,12 @@ queue::store::StoreOptions small_options(runtime::SimRng& rng) {
   options.journal.file_size_max = 2 * options.journal.file_size;
   options.journal.file_messages = rng.between(0, 200);
   options.journal.files = static_cast<std::size_t>(rng.between(1, 3));
-  options.head_messages_min = static_cast<std::size_t>(rng.between(4, 100));
-  options.head_messages_max = options.head_messages_min;
+  options.journal.files_max = static_cast<std::size_t>(rng.between(0, 5));
+  options.journal.staggered_users = static_cast<std::size_t>(rng.between(1, 8));
+  options.journal.user_bytes = options.journal.file_size_max;
+  options.journal.leaving_users = static_cast<std::size_t>(rng.between(1, 4));
+  options.head_messages_max = static_cast<std::size_t>(rng.between(4, 100));
+  options.memory_budget_bytes = std::uint64_t{1024} << rng.between(0, 12);
   options.paged_out_messages = static_cast<std::size_t>(rng.between(3, 200));
   options.write_messages = static_cast<std::size_t>(rng.between(1, 64));
   options.write_bytes = static_cast<std::size_t>(rng.between(1, 64)) * 1024;

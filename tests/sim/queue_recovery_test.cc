@@ -91,7 +91,7 @@ class Starts {
 // Segments are written early and often, journal files never given up.
 queue::store::StoreOptions eager_segments() {
   queue::store::StoreOptions options;
-  options.head_messages_min = options.head_messages_max = 10;
+  options.head_messages_max = 10;
   options.paged_out_messages = 10;
   options.write_messages = 10;
   options.write_bytes = 4 * 1024;
@@ -278,6 +278,61 @@ TEST_CASE("what the journal costs: a message of ten queues is in it once") {
   starts.crash();
   starts.start(1);
   for (std::size_t at = 0; at < kQueues; ++at) check_numbers(starts.drain(at), 0, kMessages - 1);
+}
+
+TEST_CASE("an index whose sync failed is not relied on by the next start") {
+  queue::store::StoreOptions options = eager_segments();
+  options.journal.file_size = options.journal.file_size_max = 8 * 1024;
+  options.light_messages = 0;
+  const auto publish = [](Starts& starts) {
+    for (int round = 0; round < 10; ++round) {
+      starts.run([](Client& client) { client.publish(0, 40, 100, true); });
+    }
+  };
+  for (std::uint64_t failing = 1; failing <= 40; ++failing) {
+    CAPTURE(failing);
+    Starts starts(1);
+    starts.start(1, options);
+    publish(starts);
+    starts.host().drive().fail_call(runtime::SimDiskCall::kSync, failing, runtime::Code::kIo);
+    publish(starts);
+    starts.host().drive().kill_processes();
+    starts.host().drive().forget_failures();
+    starts.start(1, options);
+    publish(starts);
+    const std::size_t ready = starts.ready(0);
+    starts.crash();
+    starts.start(1, options);
+    CHECK(starts.node().find(starts.known(0).record)->damage().ok());
+    CHECK(starts.ready(0) == ready);
+  }
+}
+
+TEST_CASE("a queue whose consumer keeps up writes no segment, and a crash loses nothing of it") {
+  queue::store::StoreOptions options;
+  options.journal.file_size = options.journal.file_size_max = 1024 * 1024;
+  constexpr std::uint64_t kRounds = 30;
+  constexpr std::uint64_t kEach = 4;
+  Starts starts(1);
+  starts.start(1, options);
+  starts.run([](Client& client) { client.consume(0, 0); });
+  for (std::uint64_t round = 0; round < kRounds; ++round) {
+    starts.run([&](Client& client) {
+      if (round > 0) client.settle_all(0);
+      client.publish(0, kEach, 65'536, true);
+    });
+    for (const std::string& path : starts.host().drive().paths())
+      CHECK_FALSE(path.ends_with(".seg"));
+  }
+  // These stay unacknowledged while the files that hold them are given up.
+  for (std::uint64_t round = 0; round < kRounds; ++round) {
+    starts.run([&](Client& client) { client.publish(0, kEach, 65'536, true); });
+  }
+  starts.crash();
+  starts.start(1, options);
+  starts.run([](Client& client) { client.consume(0, 8); });
+  CHECK(starts.client().take_came(0).front().number == (kRounds - 1) * kEach);
+  CHECK(starts.ready(0) == (kRounds + 1) * kEach - 8);
 }
 
 }  // namespace queue_recovery_test

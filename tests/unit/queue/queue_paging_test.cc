@@ -89,9 +89,12 @@ class PagedQueue {
     state_.put_back(std::move(entry), terms, true);
   }
   void page_out() {
-    if (!state_.has_tail()) state_.begin_tail(0, 1 + random_() % 100);
+    if (!state_.has_tail()) state_.begin_tail(0, {1 + random_() % 100, random_() % 20'000});
     EntryFifo out = state_.page_out(0, state_.next_number(), 1 + random_() % 100);
     while (!out.empty()) paged_.push_back(out.pop());
+    if (random_() % 4 != 0) return;
+    out = state_.page_out_head(0, {random_() % 10, random_() % 2000});
+    for (auto at = paged_.begin(); !out.empty(); ++at) at = paged_.insert(at, out.pop());
   }
   void page_in(std::size_t most) {
     for (; most > 0 && !paged_.empty(); --most) {
@@ -125,7 +128,7 @@ TEST_CASE("paging: a higher level that is paged out holds the lower ones back") 
   QueueState state(1);
   for (int i = 0; i < 200; ++i) state.push(make_message("high"), {}, 1);
   state.push(make_message("low"), {}, 0);
-  state.begin_tail(0, 1);
+  state.begin_tail(0, {1, 0});
   CHECK(state.page_out(0, state.next_number(), 1000).size() > 0);
   Terms terms;
   std::size_t here = 0;

@@ -372,7 +372,7 @@ TEST_CASE("a file: RabbitMQ's keys that act") {
                             "disk_free_limit.absolute = much",
                             "disk_free_limit.relative = 0",
                             "disk_free_limit.relative = 1GB",
-                            "vm_memory_high_watermark_paging_ratio = 1.5",
+                            "vm_memory_high_watermark_paging_ratio = -0.5",
                             "vm_memory_high_watermark.absolute = much",
                             "default_pass = encrypted:abc",
                             "default_pass = $(RINGTAIL_NO_SUCH)",

@@ -1,0 +1,93 @@
+// The node's budget for messages that queues and mirrors hold in memory although the disk could
+// hold them (docs/decisions/0028-memory-budget.md).
+//
+// Each holder reports what it has and is told its allowance: an equal share of the budget, or half
+// of what the others leave unused if that is more. Above its allowance it pages out. While the node
+// is over budget, holders above their allowance are woken, so that idle queues page out too.
+#pragma once
+
+#include <boost/intrusive/list.hpp>
+#include <cstdint>
+#include <memory>
+
+#include "broker/runtime/shard.h"
+#include "broker/runtime/shard_tally.h"
+
+namespace ringtail::queue::store {
+
+// What all shards of a node have reported.
+struct NodeMemory {
+  explicit NodeMemory(std::size_t shards) : bytes(shards), holders(shards) {}
+  runtime::ShardTally bytes;
+  runtime::ShardTally holders;
+};
+
+// A queue or a mirror. It must report 0 bytes before it is destroyed.
+class MemoryHolder {
+ public:
+  MemoryHolder() = default;
+  MemoryHolder(const MemoryHolder&) = delete;
+  MemoryHolder& operator=(const MemoryHolder&) = delete;
+
+  // It is above its allowance. It must not call the budget from here.
+  virtual void memory_wanted() noexcept = 0;
+
+ protected:
+  ~MemoryHolder() = default;
+
+ private:
+  friend class MemoryBudget;
+  boost::intrusive::list_member_hook<> hook_;
+  std::uint64_t bytes_ = 0;
+  bool has_store_ = false;
+};
+
+// One shard's view of the budget, on its thread.
+class MemoryBudget {
+ public:
+  // `node` outlives it; null: this shard has the whole budget.
+  MemoryBudget(runtime::Shard& shard, std::uint64_t bytes, NodeMemory* node);
+
+  // `short_above`: of the MemoryGauge; see memory_is_short().
+  void set_limits(std::uint64_t bytes, std::uint64_t short_above);
+  // The node is near its high watermark. Only then do holders without a store count, and make one.
+  bool memory_is_short() const { return memory_is_short_; }
+
+  void report(MemoryHolder& holder, std::uint64_t bytes, bool has_store) {
+    if (bytes != holder.bytes_ || has_store != holder.has_store_) update(holder, bytes, has_store);
+  }
+  std::uint64_t allowance(const MemoryHolder& holder) const;
+
+ private:
+  struct Usage {
+    std::uint64_t bytes = 0;
+    std::uint64_t holders = 0;
+  };
+
+  void update(MemoryHolder& holder, std::uint64_t bytes, bool has_store);
+  void look_at_gauge();
+  void changed();
+  void check_in(std::uint64_t delay_ms);
+  void check();
+  bool counts(const MemoryHolder& holder) const { return holder.has_store_ || memory_is_short_; }
+  Usage of_shard() const;
+  Usage of_node() const;
+
+  runtime::Shard& shard_;
+  NodeMemory* const node_;
+  std::uint64_t budget_;
+  std::uint64_t short_above_ = UINT64_MAX;
+  std::uint64_t looked_at_bytes_ = 0;  // without_store_.bytes at the last look at the gauge
+  bool memory_is_short_ = false;
+  Usage with_store_;
+  Usage without_store_;
+  // Those that hold anything, in the order in which they are next looked at.
+  boost::intrusive::list<
+      MemoryHolder, boost::intrusive::member_hook<
+                        MemoryHolder, boost::intrusive::list_member_hook<>, &MemoryHolder::hook_>>
+      holders_;
+  std::unique_ptr<runtime::Timer> timer_;
+  std::uint64_t timer_ms_ = 0;  // the delay that it was started with; 0: it does not run
+};
+
+}  // namespace ringtail::queue::store

@@ -1,0 +1,45 @@
+#!/usr/bin/python3
+"""Backlogs over many mirrored queues are filled, failed over, synchronised and drained on nodes
+whose high watermark and descriptor limit are far too low to keep them in memory, or open."""
+
+import resource
+import sys
+
+from backlogs import Backlogs
+from cluster import arguments_of, run_cases
+from replicated import expect
+
+
+class SmallNodes(Backlogs):
+    def start(self, number, *flags, together=True):
+        super().start(number, '--memory-high-watermark', '64MiB', *flags, together=together)
+        resource.prlimit(self.processes[number].pid, resource.RLIMIT_NOFILE, (800, 800))
+
+
+def many_backlogs_stay_within_the_budget(arguments):
+    with SmallNodes(arguments, queues=900, each=30) as cluster:
+        cluster.start_stopped()
+        cluster.fill(size=4000, producers=1, window=300)
+        logs = [cluster.log(1)]
+        cluster.kill(1)
+        cluster.await_mirrors(2, 1)
+        cluster.start_stopped()
+        cluster.await_mirrors(2, 2)
+        cluster.consume(3, consumers=1, prefetch=1)
+        logs += map(cluster.log, cluster.addresses)
+        expect(['publishers are blocked' in log for log in logs], [False] * 4, 'memory alarms')
+
+
+def mirrors_without_clients_page_transient_messages_out(arguments):
+    with SmallNodes(arguments, queues=10, each=200) as cluster:
+        cluster.start_stopped()
+        cluster.fill(size=50_000, producers=1, window=20, persistent=False)
+        cluster.kill(1)
+        cluster.await_mirrors(2, 1)
+        cluster.consume(3, consumers=1, prefetch=1)
+
+
+CASES = [many_backlogs_stay_within_the_budget, mirrors_without_clients_page_transient_messages_out]
+
+if __name__ == '__main__':
+    sys.exit(run_cases(CASES, arguments_of(__doc__)))
