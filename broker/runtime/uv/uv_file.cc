@@ -259,7 +259,8 @@ void UvFile::write_back(Operation& operation) noexcept {
                                        SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
   const bool unsupported = errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP;
   if (result == 0 || unsupported) return;
-  operation.error = errno;
+  operation.error =
+      EIO;  // also for a full disk: earlier pages may be lost, so a retry is no remedy
   operation.sync_failed = true;
 }
 
