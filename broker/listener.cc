@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/broker_shard.h"
+#include "broker/runtime/any_port.h"
 #include "broker/runtime/log.h"
 
 namespace ringtail::broker {
@@ -34,8 +35,7 @@ void Listener::suspend() {
 Status Listener::resume() {
   if (broker_shard_.drained()) return {runtime::Code::kInvalid, "the node is drained: revive it"};
   if (!listeners_.empty()) return {};
-  Status status = open_plain();
-  if (status.ok() && has_tls()) status = open_tls();
+  const Status status = open_all();
   if (!status.ok()) suspend();
   return status;
 }
@@ -54,19 +54,33 @@ bool Listener::has_tls() const {
 Status Listener::open() {
   // The certificate first: a node that cannot start for it has accepted nobody.
   if (has_tls()) RT_TRY(load_certificate());
+  return open_all();
+}
+
+Status Listener::open_all() {
   RT_TRY(open_plain());
-  return has_tls() ? open_tls() : Status();
+  if (has_tls()) RT_TRY(open_tls());
+  for (std::size_t i = 0; i < listeners_.size(); ++i) {
+    log(LogLevel::kInfo, "listener", "{} on {}", protocols_[i] == "amqp" ? "AMQP" : "AMQP over TLS",
+        listeners_[i]->local_name());
+  }
+  return {};
 }
 
 Status Listener::open_plain() {
   const runtime::Config& config = broker_shard_.config();
   if (config.amqp_listener_enabled) {
     Status skipped;
-    for (const std::string& address : config.bind) {
-      // With port 0 all addresses share the port that the first one got.
-      const std::uint16_t port = config.amqp_port == 0 ? first_port() : config.amqp_port;
-      RT_TRY(open_bound(address, port, false, skipped));
-    }
+    // With port 0 all addresses share the port that the first one got.
+    const std::uint16_t wanted = config.amqp_port == 0 ? former_port_ : config.amqp_port;
+    RT_TRY(runtime::retry_for_any_port(wanted, [&]() -> Status {
+      listeners_.clear();
+      protocols_.clear();
+      for (const std::string& address : config.bind) {
+        RT_TRY(open_bound(address, wanted == 0 ? first_port() : wanted, false, skipped));
+      }
+      return {};
+    }));
     if (listeners_.empty() && !skipped.ok()) return skipped;
   }
   for (const runtime::ListenAddress& extra : config.extra_amqp_listeners) {
@@ -120,8 +134,6 @@ Status Listener::open_one(const std::string& address, std::uint16_t port, bool t
       },
       {.backlog = broker_shard_.config().tcp_backlog});
   if (!listener) return listener.status();
-  log(LogLevel::kInfo, "listener", "{} on {}", tls ? "AMQP over TLS" : "AMQP",
-      listener.value()->local_name());
   listeners_.push_back(std::move(listener).value());
   protocols_.emplace_back(tls ? "amqp/ssl" : "amqp");
   return {};

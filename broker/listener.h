@@ -56,6 +56,7 @@ class Listener {
  private:
   bool has_tls() const;
   runtime::Status load_certificate();
+  runtime::Status open_all();
   runtime::Status open_plain();
   runtime::Status open_tls();
   // An address of `bind`; adds what may be passed over to `skipped`.

@@ -129,14 +129,8 @@ void ControlPlane::reload_certificate() {
 }
 
 Status ControlPlane::listen() {
-  std::uint16_t port = options_.port;
-  for (const std::string& address : options_.bind) {
-    if (const Status status = hub_.listener().listen(address, port); !status.ok()) {
-      return status.within("cluster listener");
-    }
-    if (port == 0) port = hub_.listener().port();
-  }
-  return {};
+  const Status status = hub_.listener().listen(options_.bind, options_.port);
+  return status.ok() ? status : status.within("cluster listener");
 }
 
 void ControlPlane::raft_opened(const Result<bool>& pristine, bool had_files) {

@@ -38,12 +38,10 @@ JoinCheck::JoinCheck(runtime::Shard& shard, std::string_view cookie, const LinkT
 
 void JoinCheck::start(const std::vector<std::string>& bind, const PeerAddress& member,
                       std::function<void(const Status&)> done) {
-  for (const std::string& address : bind) {
-    if (const Status status = hub_.listener().listen(address, own_.where.port); !status.ok()) {
-      return done(status.within("cluster listener"));
-    }
-    own_.where.port = hub_.listener().port();
+  if (const Status status = hub_.listener().listen(bind, own_.where.port); !status.ok()) {
+    return done(status.within("cluster listener"));
   }
+  own_.where.port = hub_.listener().port();
   done_ = std::move(done);
   ask(member);
 }

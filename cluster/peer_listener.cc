@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "broker/runtime/any_port.h"
 #include "broker/runtime/log.h"
 #include "cluster/link_limits.h"
 
@@ -155,14 +156,22 @@ PeerListener::PeerListener(runtime::Env& env, std::string_view cookie, PeerListe
 
 PeerListener::~PeerListener() = default;
 
-Status PeerListener::listen(const std::string& address, std::uint16_t port) {
-  Result<std::unique_ptr<runtime::Listener>> made = env_.net().listen(
-      address, port,
-      [this](std::unique_ptr<AcceptedSocket> socket) { accepted(std::move(socket)); },
-      {.uses_reserve = true});
-  RT_TRY(made.status());
-  listeners_.push_back(std::move(made).value());
-  log(LogLevel::kInfo, "link", "other nodes on {}", listeners_.back()->local_name());
+Status PeerListener::listen(const std::vector<std::string>& addresses, std::uint16_t wanted) {
+  RT_TRY(runtime::retry_for_any_port(wanted, [&]() -> Status {
+    listeners_.clear();
+    for (const std::string& address : addresses) {
+      Result<std::unique_ptr<runtime::Listener>> made = env_.net().listen(
+          address, wanted == 0 ? port() : wanted,
+          [this](std::unique_ptr<AcceptedSocket> socket) { accepted(std::move(socket)); },
+          {.uses_reserve = true});
+      RT_TRY(made.status());
+      listeners_.push_back(std::move(made).value());
+    }
+    return {};
+  }));
+  for (const auto& one : listeners_) {
+    log(LogLevel::kInfo, "link", "other nodes on {}", one->local_name());
+  }
   return {};
 }
 

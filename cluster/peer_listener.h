@@ -40,8 +40,8 @@ class PeerListener {
   PeerListener(const PeerListener&) = delete;
   PeerListener& operator=(const PeerListener&) = delete;
 
-  // Listens on a numeric address and port (0: any); several times for several addresses.
-  runtime::Status listen(const std::string& address, std::uint16_t port);
+  // Listens on one port (0: any free one) of each numeric address. Call it once.
+  runtime::Status listen(const std::vector<std::string>& addresses, std::uint16_t wanted);
   std::uint16_t port() const;  // the first one
   // "127.0.0.1:25672" of each.
   std::vector<std::string> listening() const;

@@ -12,6 +12,7 @@
 #include "broker/http/peer_desk.h"
 #include "broker/http/responder.h"
 #include "broker/http/routes.h"
+#include "broker/runtime/any_port.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/signals_blocked.h"
 
@@ -36,7 +37,7 @@ struct HttpServer::Impl {
 
   Status listen();
   Status listen_for_metrics();
-  Status listen(Port wanted);
+  Status listen(const Port& wanted);
   Status start_threads();
 
   Gateway& gateway;
@@ -84,25 +85,33 @@ Status HttpServer::Impl::listen_for_metrics() {
 }
 
 // With port 0 all addresses share the one that the first has got.
-Status HttpServer::Impl::listen(Port wanted) {
-  const std::size_t before = sockets.size();
-  Status skipped;
+Status HttpServer::Impl::listen(const Port& wanted) {
   const auto addresses = wanted.address.empty() ? config.bind : std::vector{wanted.address};
-  for (const std::string& address : addresses) {
-    auto listening = ListenSocket::open(address, wanted.port);
-    if (listening.ok()) {
-      wanted.port = listening.value().port();
-      log(LogLevel::kInfo, "listener", "{} on {}", wanted.name, listening.value().name());
-      facts.listeners.push_back({wanted.protocol, address, wanted.port});
-      endpoints.push_back({listening.value().socket(), wanted.certificate});
-      sockets.push_back(std::move(listening).value());
-      continue;
+  std::vector<ListenSocket> opened;
+  Status skipped;
+  RT_TRY(runtime::retry_for_any_port(wanted.port, [&]() -> Status {
+    opened.clear();
+    for (const std::string& address : addresses) {
+      auto listening = ListenSocket::open(address, opened.empty() ? wanted.port : opened[0].port());
+      if (listening.ok()) {
+        opened.push_back(std::move(listening).value());
+        continue;
+      }
+      if (listening.status().code() != Code::kInvalid || address != "::1") {
+        return listening.status();
+      }
+      skipped = listening.status();
     }
-    skipped = listening.status();
-    if (skipped.code() != Code::kInvalid || address != "::1") return skipped;
-    log(LogLevel::kWarning, "listener", "{}", skipped.text());
+    return {};
+  }));
+  if (!skipped.ok()) log(LogLevel::kWarning, "listener", "{}", skipped.text());
+  for (ListenSocket& one : opened) {
+    log(LogLevel::kInfo, "listener", "{} on {}", wanted.name, one.name());
+    facts.listeners.push_back({wanted.protocol, one.address(), one.port()});
+    endpoints.push_back({one.socket(), wanted.certificate});
+    sockets.push_back(std::move(one));
   }
-  return sockets.size() == before ? skipped : Status();
+  return opened.empty() ? skipped : Status();
 }
 
 Status HttpServer::Impl::start_threads() {

@@ -38,18 +38,19 @@ def the_disk_space_is_given_back():
 @case(**OWN)
 def over_restarts_each_comes_once_and_at_its_time():
     """Some have gone when the node ends, others become due while it is away, the rest later."""
-    count, steps = 1500, 25
+    count, steps, late = 1500, 25, 10
     delays = [300 + at * 7 % steps * 100 for at in range(count)]
     for kill in (False, True):
         with Delaying() as node:
             conn = node.begin()
             begin = time.monotonic()
             delay(conn, count, lambda at: delays[at])
+            delay(conn, late, LONG)  # these wait however long the restarts take
             publishing = (time.monotonic() - begin) * 1000
             wait_for('none comes', lambda: conn.passive(1, 'q')[0])
             for _ in range(2):
                 conn = node.again(kill=kill)
-            assert 0 < node.delayed() < count, 'there wait %d' % node.delayed()
+            wait_for('none has left the exchange', lambda: late <= node.delayed() < count + late)
             conn.consume(1, 'q', no_ack=True)
             came = []
             for _ in range(count):
@@ -62,7 +63,7 @@ def over_restarts_each_comes_once_and_at_its_time():
                     at, following)
             conn = node.again(kill=kill)
             fresh = [message for message in take_all(conn, 1, 'q') if not message.redelivered]
-            equal((node.delayed(), bodies(fresh)), (0, []), 'what comes again')
+            equal((node.delayed(), bodies(fresh)), (late, []), 'what comes again')
 
 
 def flip(path):

@@ -57,6 +57,14 @@ class Node:
         with open(self.log_path, encoding='utf-8', errors='replace') as log:
             return log.read()
 
+    def _pause(self):
+        """Waits 10 ms; fails with the end of the log if the node has exited."""
+        try:
+            code = self.process.wait(0.01)
+        except subprocess.TimeoutExpired:
+            return
+        raise AssertionError('the node ended with exit code %d: %s' % (code, self.log()[-1500:]))
+
     def management_url(self):
         """Where its HTTP listener is, as its log says, for it was told to take any free port."""
         begin, said = time.monotonic(), ''
@@ -64,11 +72,8 @@ class Node:
             with open(self.log_path, 'rb') as log:
                 log.seek(self._log_begins)
                 said = log.read().decode(errors='replace')
-            try:
-                self.process.wait(0.01)
-                break
-            except subprocess.TimeoutExpired:
-                pass
+            if 'ready' not in said:
+                self._pause()
         found = re.search(r'HTTP on 127\.0\.0\.1:(\d+)', said)
         return 'http://guest:guest@127.0.0.1:' + found[1] if found else ''
 
@@ -81,12 +86,7 @@ class Node:
                 return time.monotonic() - begin
             except OSError:
                 pass
-            try:
-                code = self.process.wait(0.01)
-            except subprocess.TimeoutExpired:
-                continue
-            raise AssertionError('the node ended with exit code %d: %s' % (
-                code, self.log()[-1500:]))
+            self._pause()
         raise AssertionError('the node does not accept: %s' % self.log()[-1500:])
 
     def stop(self, seconds=10):

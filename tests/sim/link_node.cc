@@ -147,7 +147,7 @@ LinkNode::LinkNode(runtime::SimHost& host, NodeId id, std::uint16_t shards, Link
     hub_ = std::make_unique<cluster::LinkHub>(node_.shard(shards), shards, cookie_,
                                               cluster::ControlOptions{}, *this, tls_);
     hub_->set_own(identity(0));
-    REQUIRE(hub_->listener().listen(host.addresses().front(), kPort).ok());
+    REQUIRE(hub_->listener().listen({host.addresses().front()}, kPort).ok());
   });
 }
 

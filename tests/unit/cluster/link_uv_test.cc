@@ -145,7 +145,7 @@ class Node final : public ControlReceiver {
     own.life = 1;
     own.shards = kShards;
     parts.hub->set_own(own);
-    CHECK(parts.hub->listener().listen("127.0.0.1", 0).ok());
+    CHECK(parts.hub->listener().listen({"127.0.0.1"}, 0).ok());
   }
 
   void control_received(NodeId, NodeLife, ControlKind, std::string_view header,
