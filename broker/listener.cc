@@ -73,14 +73,15 @@ Status Listener::open_plain() {
     Status skipped;
     // With port 0 all addresses share the port that the first one got.
     const std::uint16_t wanted = config.amqp_port == 0 ? former_port_ : config.amqp_port;
-    RT_TRY(runtime::retry_for_any_port(wanted, [&]() -> Status {
+    const auto attempt = [&]() -> Status {
       listeners_.clear();
       protocols_.clear();
       for (const std::string& address : config.bind) {
         RT_TRY(open_bound(address, wanted == 0 ? first_port() : wanted, false, skipped));
       }
       return {};
-    }));
+    };
+    RT_TRY(runtime::retry_for_any_port(wanted, attempt));
     if (listeners_.empty() && !skipped.ok()) return skipped;
   }
   for (const runtime::ListenAddress& extra : config.extra_amqp_listeners) {

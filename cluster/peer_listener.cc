@@ -157,7 +157,7 @@ PeerListener::PeerListener(runtime::Env& env, std::string_view cookie, PeerListe
 PeerListener::~PeerListener() = default;
 
 Status PeerListener::listen(const std::vector<std::string>& addresses, std::uint16_t wanted) {
-  RT_TRY(runtime::retry_for_any_port(wanted, [&]() -> Status {
+  const auto attempt = [&]() -> Status {
     listeners_.clear();
     for (const std::string& address : addresses) {
       Result<std::unique_ptr<runtime::Listener>> made = env_.net().listen(
@@ -168,7 +168,8 @@ Status PeerListener::listen(const std::vector<std::string>& addresses, std::uint
       listeners_.push_back(std::move(made).value());
     }
     return {};
-  }));
+  };
+  RT_TRY(runtime::retry_for_any_port(wanted, attempt));
   for (const auto& one : listeners_) {
     log(LogLevel::kInfo, "link", "other nodes on {}", one->local_name());
   }

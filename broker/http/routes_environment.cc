@@ -1,5 +1,6 @@
 // The configuration that the node runs with, under the keys of RabbitMQ's application environment;
 // and its log's level. Routes of our own, for ringtailctl. No secret is in the answer.
+#include "broker/broker_shard.h"
 #include "broker/http/body.h"
 #include "broker/http/router.h"
 #include "broker/http/routes.h"
@@ -51,6 +52,9 @@ Json ports_of(const NodeFacts& facts, std::string_view protocol) {
 Response environment(Call& call) {
   const runtime::Config& config = call.config();
   if (call.part(0) != config.node_name) return not_found();
+  std::uint64_t budget = 0;  // in force: the watermark may have reduced it
+  call.on_shard(runtime::ShardId{0},
+                [&budget](BrokerShard& shard) { budget = shard.stores().memory().bytes(); });
   const Json rabbit = {{"tcp_listeners", ports_of(call.facts(), "amqp")},
                        {"ssl_listeners", ports_of(call.facts(), "amqp/ssl")},
                        {"data_dir", config.data_dir},
@@ -66,6 +70,7 @@ Response environment(Call& call) {
                        {"max_message_size", config.max_message_size},
                        {"vm_memory_high_watermark", config.memory_high_watermark},
                        {"vm_memory_high_watermark_paging_ratio", config.paging_ratio},
+                       {"queue_memory_budget", budget},
                        {"disk_free_limit", config.disk_free_limit},
                        {"loopback_users", config.loopback_users},
                        {"auth_mechanisms", config.auth_mechanisms},

@@ -222,6 +222,10 @@ std::string apply_paging_ratio(ConfigDraft& draft, std::string_view value) {
   double ratio = 0;
   if (!parse_fraction(value, ratio)) return "is not a part of the watermark, such as 0.5";
   draft.config.paging_ratio = ratio;
+  if (ratio > 1) {
+    draft.config.warnings.push_back("vm_memory_high_watermark_paging_ratio " + std::string(value) +
+                                    " is above 1: transient queues never page out");
+  }
   return {};
 }
 

@@ -68,6 +68,11 @@ void Joining::go_on(Contents& contents) {
     at_.waits = !at_.waits;
     if (at_.step == Step::kAsked) at_.step = Step::kToAsk;
   }
+  if (at_.waits) {
+    slot_.reset();
+  } else if (at_.step == Step::kToAsk && !acquire_slot(contents)) {
+    return;
+  }
   if (!at_.waits && copy_.former != nullptr && !copy_.former->go_on()) return;
   if (at_.step == Step::kAsked) return;
   if (at_.step == Step::kToAsk) return ask(contents);
@@ -77,6 +82,7 @@ void Joining::go_on(Contents& contents) {
     at_.step = Step::kStored;
   }
   if (contents.kept() < at_.position) return contents.await_disk();
+  slot_.reset();
   // Admission drops the record of the former replica, so its fate is settled first.
   const auto* before = copy_.view().former_on(copy_.self.node);
   if (before != nullptr && before->unchecked) return;
@@ -89,6 +95,16 @@ void Joining::go_on(Contents& contents) {
                at_.sent_messages, at_.sent_octets);
   copy_.member->completed();
   copy_.ask_turn();
+}
+
+// A mirror that waits for a slot reads nothing, and drops new messages that it has no room for.
+bool Joining::acquire_slot(Contents& contents) {
+  if (!copy_.member->matched()) return false;
+  if (copy_.services.stores == nullptr) return true;
+  if (!slot_) slot_.emplace(copy_.services.stores->sync_slots(), [this] { copy_.ask_turn(); });
+  if (slot_->acquire()) return true;
+  if (!contents.has_room()) contents.forget_new();
+  return false;
 }
 
 // False: the rest another time.
@@ -174,6 +190,7 @@ bool Joining::lacks_new(const Contents& contents) const {
 
 void Joining::take_older(Older& letter, Contents& contents) {
   at_.step = Step::kToAsk;
+  if (slot_) slot_->renew();
   if (!take_former(letter, contents)) return;
   if (copy_.former != nullptr) {
     copy_.set_aside(copy_.former->take_strangers(letter.up_to, [&letter](const KeptMessage& one) {

@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "queue/mirror/copy.h"
 #include "queue/mirror/letters.h"
+#include "queue/store/sync_slots.h"
 
 namespace ringtail::queue {
 
@@ -63,6 +65,7 @@ class Joining {
   };
 
   bool is_to_wait() const;
+  bool acquire_slot(Contents& contents);
   void ask(Contents& contents);
   bool lacks_new(const Contents& contents) const;
   void take_older(Older& letter, Contents& contents);
@@ -74,6 +77,7 @@ class Joining {
 
   Copy& copy_;
   Progress at_;
+  std::optional<store::SyncSlots::Request> slot_;
   std::uint64_t question_ = 0;  // the last one that it asked
   bool doubts_ = false;         // some that were here are other ones than the master's
 };

@@ -50,6 +50,7 @@ class MemoryBudget {
 
   // `short_above`: of the MemoryGauge; see memory_is_short().
   void set_limits(std::uint64_t bytes, std::uint64_t short_above);
+  std::uint64_t bytes() const { return budget_; }
   // The node is near its high watermark. Only then do holders without a store count, and make one.
   bool memory_is_short() const { return memory_is_short_; }
 

@@ -27,7 +27,8 @@ StoreShard::StoreShard(runtime::Shard& shard, std::string data_dir, StoreOptions
       options_(options),
       time_(shard.env().clock()),
       journal_(shard, data_dir_ + "/journal", options.journal),
-      memory_(shard, options.memory_budget_bytes, options.node_memory) {}
+      memory_(shard, options.memory_budget_bytes, options.node_memory),
+      sync_slots_(shard.env(), options.syncs_at_once) {}
 
 std::string StoreShard::directory_of(std::string_view vhost, std::string_view name,
                                      bool durable) const {

@@ -7,6 +7,7 @@ import contextlib
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import amqp
@@ -18,6 +19,7 @@ from cluster import arguments_of  # noqa: E402
 from comparison import system  # noqa: E402
 
 CLIENTS_MAX = 1000
+PUBLISH_RATE = 5000
 UNCONFIRMED_BYTES = 2000 * 1024
 
 
@@ -37,6 +39,18 @@ class Measured(Backlogs):
         peak = max(map(system.peak_rss_mib, self.pids()))
         print(f'{name}: {time.monotonic() - began:.1f} s, {peak:.0f} MiB', flush=True)
 
+    @contextlib.contextmanager
+    def publishing(self, count: int, size: int) -> Iterator[None]:
+        """Publishes so many more messages through node 2 meanwhile."""
+        flags = (f'--existing --persistent --drain 0 --consumers 0 --confirm 1000 --size {size} '
+                 f'--rate {PUBLISH_RATE}')
+        with ThreadPoolExecutor(1) as pool:
+            publisher = pool.submit(self.perf, 2, flags, count) if count else None
+            yield
+            if publisher is not None:
+                publisher.result()
+        self.total += count
+
     def receive_and_requeue(self) -> None:
         received: list[None] = []
         with amqp.Connection(f'{self.addresses[1]}:{self.port}') as connection:
@@ -54,6 +68,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument('--nodes', type=int, choices=(1, 3), default=3)
     parser.add_argument('--requeue', action='store_true',
                         help='first receive everything without acknowledging, and requeue it')
+    parser.add_argument('--meanwhile', type=int, default=0, metavar='COUNT',
+                        help=f'messages to publish, {PUBLISH_RATE} a second, from the failover on')
     parser.set_defaults(slow=10.0)
 
 
@@ -71,12 +87,13 @@ def main() -> None:
             with cluster.step('receive and requeue'):
                 cluster.receive_and_requeue()
         if arguments.nodes > 1:
-            with cluster.step('failover'):
-                cluster.kill(1)
-                cluster.await_mirrors(2, 1)
-            with cluster.step('restart and resync'):
-                cluster.start_stopped()
-                cluster.await_mirrors(2, 2)
+            with cluster.publishing(arguments.meanwhile, arguments.size):
+                with cluster.step('failover'):
+                    cluster.kill(1)
+                    cluster.await_mirrors(2, 1, growing=arguments.meanwhile > 0)
+                with cluster.step('restart and resync'):
+                    cluster.start_stopped()
+                    cluster.await_mirrors(2, 2, growing=arguments.meanwhile > 0)
         with cluster.step('drain'):
             cluster.consume(min(2, arguments.nodes), clients, window)
 

@@ -13,11 +13,11 @@ class Backlogs(Replicated):
         super().__init__(arguments, size)
         self.queues, self.total = queues, queues * each
 
-    def perf(self, number, flags):
+    def perf(self, number, flags, count=None):
         done = subprocess.run(
             [os.path.join(os.path.dirname(self.binary), 'ringtail-perf'), '--json', '--uri',
              '%s:%d' % (self.addresses[number], self.port), '--queues', str(self.queues),
-             '--count', str(self.total), *flags.split()],
+             '--count', str(count or self.total), *flags.split()],
             capture_output=True, text=True, timeout=100 * self.slow, check=False)
         if done.returncode != 0:
             raise Wrong('ringtail-perf has failed: ' + done.stdout + done.stderr[-1000:])
@@ -28,12 +28,14 @@ class Backlogs(Replicated):
                          '--size %d --producers %d --confirm %d %s'
                          % (size, producers, window, '--persistent' if persistent else ''))
 
-    def await_mirrors(self, number, count):
+    def await_mirrors(self, number, count, growing=False):
         """Every queue has so many mirrors in sync, and no message is missing."""
         def in_sync():
             rows = self.rows(number, 'name', 'messages', 'synchronised_slave_nodes').values()
             rows = [row for row in rows if row[0].isdigit() and row[1].count('@') == count]
-            return len(rows) == self.queues and sum(int(row[0]) for row in rows) == self.total
+            found = sum(int(row[0]) for row in rows)
+            return len(rows) == self.queues and (found == self.total
+                                                 or growing and found > self.total)
         self.await_that('all queues have %d mirrors in sync' % count, in_sync, 60)
 
     def consume(self, number, consumers, prefetch):

@@ -13,12 +13,7 @@ from replicated import expect
 class SmallNodes(Backlogs):
     def start(self, number, *flags, together=True):
         super().start(number, '--memory-high-watermark', '64MiB', *flags, together=together)
-
-    def start_stopped(self):
-        """The limit is lowered afterwards: a start that lacks descriptors ends."""
-        super().start_stopped()
-        for process in self.processes.values():
-            resource.prlimit(process.pid, resource.RLIMIT_NOFILE, (800, 800))
+        resource.prlimit(self.processes[number].pid, resource.RLIMIT_NOFILE, (800, 800))
 
 
 def many_backlogs_stay_within_the_budget(arguments):

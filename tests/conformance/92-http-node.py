@@ -133,6 +133,8 @@ def a_node_says_how_it_is_set_up():
     settings = admin.ok('GET', path + '/environment')['rabbit']
     assert settings['heartbeat'] == 60 and settings['tcp_listeners'], settings
     assert not [key for key in settings if 'pass' in key], settings
+    equal(settings['queue_memory_budget'], min(64 << 20, settings['vm_memory_high_watermark'] // 4),
+          'the memory budget')
     for level in ('debug', 'info'):
         equal(admin('PUT', path + '/log-level', {'level': level}).status, 204, level)
     for wrong in ({}, {'level': 'loud'}, {'level': 3}):

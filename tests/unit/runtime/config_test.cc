@@ -285,6 +285,10 @@ TEST_CASE("the paging ratio is a part of the watermark") {
   CHECK(config_of({}).paging_ratio == 0.5);
   CHECK(file_config("vm_memory_high_watermark_paging_ratio = 0.75").paging_ratio == 0.75);
   CHECK(file_config("memory_high_watermark_paging_ratio = 1").paging_ratio == 1);
+  CHECK(file_config("vm_memory_high_watermark_paging_ratio = 1").warnings.empty());
+  const Config percent = file_config("vm_memory_high_watermark_paging_ratio = 50");
+  REQUIRE(percent.warnings.size() == 1);
+  CHECK(percent.warnings[0].find("50 is above 1") != std::string::npos);
 }
 
 TEST_CASE("a file: comments, quotes, spaces, line ends") {
