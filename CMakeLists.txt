@@ -59,20 +59,24 @@ endforeach()
 
 include(tools/dependencies.cmake)
 
-# One translation unit for each directory. The two largest are divided, so that no unit takes
-# much longer than the others.
+# One translation unit for each directory. Small ones share a unit, so that none takes much longer
+# than the others.
 function(ringtail_unity_groups target)
   set_target_properties(${target} PROPERTIES UNITY_BUILD_MODE GROUP)
   get_target_property(sources ${target} SOURCES)
   foreach(source ${sources})
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${source})
-    if(path MATCHES "^broker/(channel|confirms|connection|unacked)")
-      set(group channels)
-    elseif(path MATCHES "^broker/(app|boot|config_check|definitions|json_table|pending_import)")
+    if(path MATCHES "^broker/(protocol|session)/")
+      set(group sessions)
+    elseif(path MATCHES "^broker/(auth|message|queue_client|shard|topology)/")
+      set(group services)
+    elseif(path MATCHES "^broker/(definitions/|[a-z_]+\\.cc)")
       set(group startup)
-    elseif(path MATCHES "^broker/http/(routes_|queue_rows)" AND NOT path MATCHES "routes_queues")
-      # Names in routes_queues.cc clash with routes_exchanges.cc, in queue_rows.cc with metrics.
-      set(group http_routes)
+    elseif(path MATCHES "^broker/http/(metrics/|routes/queues)")
+      # Names in routes/queues.cc clash with routes/exchanges.cc, in queue_rows.cc with metrics.
+      set(group http)
+    elseif(path MATCHES "^broker/http/queue_rows")
+      set(group routes)
     else()
       cmake_path(GET source PARENT_PATH directory)
       cmake_path(GET directory FILENAME group)
@@ -85,7 +89,7 @@ endfunction()
 # wait for the headers only.
 set(generated)
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/generated)
-foreach(proto broker/letters cluster/control cluster/metadata/commands cluster/metadata/records
+foreach(proto broker/shard/letters cluster/control cluster/metadata/commands cluster/metadata/records
               cluster/raft/raft gm/letters queue/letters queue/mirror/letters)
   set(out ${CMAKE_BINARY_DIR}/generated/${proto}.pb)
   add_custom_command(
@@ -126,12 +130,14 @@ if(use_mimalloc)
   target_link_libraries(rt_runtime PUBLIC mimalloc)
 endif()
 ringtail_layer(rt_simulator DIRS broker/runtime/sim USES rt_runtime)
-ringtail_layer(rt_amqp DIRS broker/amqp USES rt_runtime)
+ringtail_layer(rt_amqp DIRS broker/codec/amqp091 USES rt_runtime)
 ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
 ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_queue DIRS queue queue/mirror queue/store USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
-ringtail_layer(rt_broker DIRS broker broker/routing broker/http
+ringtail_layer(rt_broker DIRS broker broker/auth broker/definitions broker/http broker/http/metrics
+                    broker/http/routes broker/message broker/protocol/amqp091 broker/queue_client
+                    broker/routing broker/session broker/shard broker/topology
                USES rt_amqp rt_queue rt_cluster rt_runtime PkgConfig::PROMETHEUS
                     nlohmann_json::nlohmann_json)
 

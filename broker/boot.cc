@@ -2,11 +2,11 @@
 
 #include <utility>
 
-#include "broker/cluster_name.h"
-#include "broker/json_table.h"
-#include "broker/passwords.h"
+#include "broker/auth/passwords.h"
+#include "broker/definitions/vhost_defaults.h"
+#include "broker/message/json_table.h"
 #include "broker/runtime/log.h"
-#include "broker/vhost_defaults.h"
+#include "broker/topology/cluster_name.h"
 
 namespace ringtail::broker {
 

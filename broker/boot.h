@@ -8,9 +8,9 @@
 #include <memory>
 #include <string>
 
-#include "broker/broker_shard.h"
-#include "broker/definitions_loader.h"
+#include "broker/definitions/definitions_loader.h"
 #include "broker/runtime/status.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker {
 

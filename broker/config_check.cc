@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "broker/control_options.h"
-#include "broker/definitions_loader.h"
+#include "broker/definitions/definitions_loader.h"
+#include "broker/definitions/vhost_defaults.h"
 #include "broker/runtime/tls/tls_context.h"
-#include "broker/vhost_defaults.h"
 
 namespace ringtail::broker {
 

@@ -2,16 +2,16 @@
 
 #include <cstdlib>
 
-#include "broker/base64.h"
-#include "broker/channel.h"
-#include "broker/connection_info.h"
+#include "broker/auth/passwords.h"
 #include "broker/control_options.h"
 #include "broker/http/limits.h"
-#include "broker/letters_codec.h"
-#include "broker/passwords.h"
+#include "broker/protocol/amqp091/channel.h"
+#include "broker/runtime/base64.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/process.h"
 #include "broker/runtime/uv/uv_side_env.h"
+#include "broker/session/connection_info.h"
+#include "broker/shard/letters_codec.h"
 #include "cluster/join_check.h"
 #include "queue/letters_codec.h"
 

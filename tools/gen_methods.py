@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes broker/amqp/methods.h and methods.cc from the table of methods below.
+"""Writes broker/codec/amqp091/methods.h and methods.cc from the table of methods below.
 
   gen_methods.py            write both files
   gen_methods.py --check    say whether they are current (exit 1 when not)
@@ -369,7 +369,7 @@ def header(methods):
         "#include <span>",
         "#include <string_view>",
         "",
-        '#include "broker/amqp/wire.h"',
+        '#include "broker/codec/amqp091/wire.h"',
         "",
         "namespace ringtail::amqp {",
         "",
@@ -419,13 +419,13 @@ def header(methods):
 def source(methods):
     out = [
         NOTICE,
-        '#include "broker/amqp/methods.h"',
+        '#include "broker/codec/amqp091/methods.h"',
         "",
         "#include <algorithm>",
         "#include <iterator>",
         "",
-        '#include "broker/amqp/field_table.h"',
-        '#include "broker/amqp/utf8.h"',
+        '#include "broker/codec/amqp091/field_table.h"',
+        '#include "broker/codec/amqp091/utf8.h"',
         '#include "broker/runtime/bytes.h"',
         "",
         "namespace ringtail::amqp {",
@@ -518,8 +518,8 @@ def main():
         return compare(methods, options.against)
     root = pathlib.Path(__file__).resolve().parent.parent
     stale = 0
-    for path, lines in (("broker/amqp/methods.h", header(methods)),
-                        ("broker/amqp/methods.cc", one_line_functions(source(methods)))):
+    for path, lines in (("broker/codec/amqp091/methods.h", header(methods)),
+                        ("broker/codec/amqp091/methods.cc", one_line_functions(source(methods)))):
         text = "\n".join(lines) + "\n"
         target = root / path
         if target.exists() and target.read_text() == text:

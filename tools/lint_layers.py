@@ -12,13 +12,17 @@ import sys
 from lint_common import (CPP_SUFFIXES, Report, line_of, read, repo_files, repo_root,
                          strip_comments, strip_comments_and_strings)
 
+# The folders of broker/, from the top. Each may include those behind it.
+BROKER_FOLDERS = ["http", "definitions", "shard", "protocol/amqp091", "session", "topology",
+                  "routing", "queue_client", "auth", "message"]
+
 # Longest prefix first: the layer of a file.
 LAYERS = [
     ("broker/runtime/uv/", "runtime/uv"),
     ("broker/runtime/sim/", "runtime/sim"),
     ("broker/runtime/", "runtime"),
-    ("broker/amqp/", "amqp"),
-    ("broker/http/", "broker"),
+    ("broker/codec/amqp091/", "amqp"),
+    *((f"broker/{folder}/", folder) for folder in BROKER_FOLDERS),
     ("broker/", "broker"),
     ("gm/", "gm"),
     ("cluster/", "cluster"),
@@ -41,14 +45,16 @@ MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],
     "runtime/sim": ["broker/runtime/", "broker/runtime/sim/"],
-    "amqp": ["broker/runtime/", "broker/amqp/"],
+    "amqp": ["broker/runtime/", "broker/codec/amqp091/"],
     "gm": ["broker/runtime/", "gm/"],
     "cluster": ["broker/runtime/", "cluster/", "gm/directory.h"],
     "queue": ["broker/runtime/", "gm/", "queue/"] + METADATA_READING,
-    "broker": ["broker/runtime/", "broker/amqp/", "broker/", "cluster/",
-               "gm/directory.h"] + QUEUE_FOR_BROKER,
-    "tools/perf": ["broker/runtime/", "broker/amqp/", "tools/perf/"],
-    "tools/ctl": ["broker/runtime/", "broker/amqp/", "tools/ctl/", "queue/store/"],
+    **{layer: ["broker/runtime/", "broker/codec/amqp091/", "cluster/", "gm/directory.h",
+               "broker/" if layer == "broker" else f"broker/{layer}/", *QUEUE_FOR_BROKER,
+               *(f"broker/{below}/" for below in BROKER_FOLDERS[rank:])]
+       for rank, layer in enumerate(["broker", *BROKER_FOLDERS])},
+    "tools/perf": ["broker/runtime/", "broker/codec/amqp091/", "tools/perf/"],
+    "tools/ctl": ["broker/runtime/", "broker/codec/amqp091/", "tools/ctl/", "queue/store/"],
 }
 # Single files that may include more, each with its reason.
 EXTRA = {
@@ -67,6 +73,9 @@ EXTRA = {
 
 ROOT_FOLDERS = ("broker/", "gm/", "cluster/", "queue/", "tools/", "tests/")
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"\n]+)[>"]', re.MULTILINE)
+
+FAILOVER_WORDS = re.compile(r"\b(epoch|NodeId|QueueLink|QueueClient)\b")
+FRAME_HEADERS = re.compile(r"broker/codec/\w+/(frame_reader|frame_writer|methods)\.h\Z")
 
 # --- L1 ---
 L1_HEADERS = re.compile(
@@ -126,6 +135,8 @@ L1_EXEMPT = {
 
 def layer_of(path):
     for prefix, layer in LAYERS:
+        if layer == "broker" and path.count("/") > 1:
+            continue  # a new folder needs a row of its own
         if path.startswith(prefix):
             return layer
     return None
@@ -180,6 +191,20 @@ def check_tls(path, text, report):
             report.add(path, line_of(text, match.start(1)), f"<{match[2]}> only in {TLS_FOLDER}")
 
 
+def check_protocol_neutral(path, text, report):
+    """Protocols do not see failover, and the layers below them do not see frames."""
+    if path.startswith("broker/protocol/"):
+        code = strip_comments_and_strings(text)
+        for match in FAILOVER_WORDS.finditer(code):
+            report.add(path, line_of(code, match.start()),
+                       f"{match[0]}: protocols leave queues and nodes to broker/session/")
+    elif layer_of(path) in BROKER_FOLDERS:
+        for match in INCLUDE.finditer(strip_comments(text)):
+            if FRAME_HEADERS.match(match[2]):
+                report.add(path, line_of(text, match.start(1)),
+                           f"{match[2]} only in broker/protocol/")
+
+
 def check(root):
     report = Report()
     for path in repo_files(root):
@@ -190,6 +215,7 @@ def check(root):
             continue
         text = read(root, path)
         check_includes(root, path, text, report)
+        check_protocol_neutral(path, text, report)
         check_l1(path, text, report)
         check_tls(path, text, report)
     return report

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "broker/http/message.h"
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 
 namespace ringtail::broker::http {
 

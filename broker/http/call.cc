@@ -2,13 +2,13 @@
 
 #include <algorithm>
 
-#include "broker/amqp/errors.h"
-#include "broker/broker_shard.h"
-#include "broker/gzip.h"
+#include "broker/codec/amqp091/errors.h"
 #include "broker/http/audit.h"
 #include "broker/http/limits.h"
 #include "broker/http/listing.h"
 #include "broker/http/pace.h"
+#include "broker/runtime/gzip.h"
+#include "broker/shard/broker_shard.h"
 #include "cluster/metadata/commands_codec.h"
 
 namespace ringtail::broker::http {

@@ -12,11 +12,11 @@
 #include <utility>
 #include <vector>
 
-#include "broker/amqp/reply_codes.h"
+#include "broker/codec/amqp091/reply_codes.h"
 #include "broker/http/gateway.h"
 #include "broker/http/message.h"
 #include "broker/http/node_facts.h"
-#include "broker/queue_calls.h"
+#include "broker/queue_client/queue_calls.h"
 #include "cluster/metadata/commands.h"
 #include "cluster/metadata/view.h"
 

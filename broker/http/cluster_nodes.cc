@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/broker_shard.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 

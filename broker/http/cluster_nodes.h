@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "broker/http/call.h"
-#include "broker/json_table.h"
-#include "broker/peers.h"
+#include "broker/message/json_table.h"
+#include "broker/queue_client/peers.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker::http {

@@ -5,11 +5,11 @@
 #include <algorithm>
 #include <iterator>
 
-#include "broker/broker_shard.h"
-#include "broker/channel.h"
-#include "broker/connection.h"
 #include "broker/http/pace.h"
 #include "broker/http/shapes.h"
+#include "broker/protocol/amqp091/channel.h"
+#include "broker/protocol/amqp091/connection.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 

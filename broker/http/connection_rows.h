@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "broker/connection_info.h"
 #include "broker/http/call.h"
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
+#include "broker/session/connection_info.h"
 
 namespace ringtail::broker {
 class Connection;

@@ -5,8 +5,8 @@
 #include <optional>
 #include <string>
 
-#include "broker/declarations.h"
 #include "broker/http/call.h"
+#include "broker/topology/declarations.h"
 
 namespace ringtail::broker::http {
 

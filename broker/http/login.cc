@@ -8,8 +8,8 @@
 #include <array>
 #include <iterator>
 
-#include "broker/base64.h"
-#include "broker/passwords.h"
+#include "broker/auth/passwords.h"
+#include "broker/runtime/base64.h"
 #include "broker/runtime/check.h"
 
 namespace ringtail::broker::http {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/amqp/utf8.h"
+#include "broker/codec/amqp091/utf8.h"
 
 namespace ringtail::broker::http {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 
 namespace ringtail::broker::http {
 

@@ -3,7 +3,7 @@
 #include <array>
 #include <limits>
 
-#include "broker/amqp/content_header.h"
+#include "broker/codec/amqp091/content_header.h"
 #include "broker/runtime/limits.h"
 
 namespace ringtail::broker::http {

@@ -6,7 +6,7 @@
 #include <span>
 #include <string>
 
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 
 namespace ringtail::broker::http {
 

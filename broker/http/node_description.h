@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/http/call.h"
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 
 namespace ringtail::broker::http {
 

@@ -1,8 +1,8 @@
 #include "broker/http/peer_desk.h"
 
-#include "broker/broker_shard.h"
 #include "broker/http/limits.h"
 #include "broker/http/pace.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 

@@ -8,7 +8,7 @@
 
 #include "broker/http/gateway.h"
 #include "broker/http/router.h"
-#include "broker/peer_calls.h"
+#include "broker/shard/peer_calls.h"
 
 namespace ringtail::broker::http {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <set>
 
-#include "broker/broker_shard.h"
 #include "broker/http/queue_rows.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 

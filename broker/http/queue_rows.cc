@@ -4,10 +4,10 @@
 #include <iterator>
 #include <tuple>
 
-#include "broker/broker_shard.h"
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/pace.h"
 #include "broker/http/shapes.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 

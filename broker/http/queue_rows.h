@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "broker/http/call.h"
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 #include "queue/queue_process.h"
 
 namespace ringtail::broker::http {

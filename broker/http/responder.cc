@@ -7,9 +7,9 @@
 #include <exception>
 #include <utility>
 
-#include "broker/gzip.h"
 #include "broker/http/cors.h"
 #include "broker/http/multipart.h"
+#include "broker/runtime/gzip.h"
 
 namespace ringtail::broker::http {
 

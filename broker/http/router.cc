@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <exception>
 
-#include "broker/amqp/utf8.h"
-#include "broker/gzip.h"
+#include "broker/auth/passwords.h"
+#include "broker/codec/amqp091/utf8.h"
 #include "broker/http/app_control.h"
 #include "broker/http/audit.h"
-#include "broker/passwords.h"
+#include "broker/runtime/gzip.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log.h"
 

@@ -10,7 +10,7 @@
 #include "broker/http/limits.h"
 #include "broker/http/login.h"
 #include "broker/http/message.h"
-#include "broker/peer_calls.h"
+#include "broker/shard/peer_calls.h"
 
 namespace ringtail::broker::http {
 

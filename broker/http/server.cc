@@ -11,7 +11,7 @@
 #include "broker/http/listen_socket.h"
 #include "broker/http/peer_desk.h"
 #include "broker/http/responder.h"
-#include "broker/http/routes.h"
+#include "broker/http/routes/routes.h"
 #include "broker/runtime/any_port.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/signals_blocked.h"

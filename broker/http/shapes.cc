@@ -7,9 +7,9 @@
 #include <array>
 #include <cmath>
 
-#include "broker/base64.h"
+#include "broker/definitions/record_json.h"
 #include "broker/http/message.h"
-#include "broker/record_json.h"
+#include "broker/runtime/base64.h"
 #include "broker/runtime/check.h"
 #include "queue/message_counts.h"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker::http {

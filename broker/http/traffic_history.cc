@@ -5,7 +5,6 @@
 #include <csignal>
 #include <system_error>
 
-#include "broker/broker_shard.h"
 #include "broker/http/cluster_listing.h"
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/pace.h"
@@ -13,6 +12,7 @@
 #include "broker/http/shapes.h"
 #include "broker/runtime/parse_number.h"
 #include "broker/runtime/rates.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 

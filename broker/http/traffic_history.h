@@ -14,7 +14,7 @@
 
 #include "broker/http/call.h"
 #include "broker/http/queue_rows.h"
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 #include "queue/message_counts.h"
 
 namespace ringtail::broker::http {

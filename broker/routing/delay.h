@@ -6,7 +6,7 @@
 #include <span>
 #include <string_view>
 
-#include "broker/amqp/content_header.h"
+#include "broker/codec/amqp091/content_header.h"
 
 namespace ringtail::broker {
 

@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 
 namespace ringtail::broker {
 

@@ -9,8 +9,8 @@
 #include <algorithm>
 #include <unordered_map>
 
-#include "broker/amqp/content_header.h"
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/erlang_text.h"
 #include "broker/routing/exchange.h"
 #include "broker/routing/header_value.h"

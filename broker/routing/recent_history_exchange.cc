@@ -1,7 +1,7 @@
 // Recent history (RabbitMQ's plug-in): a fanout that remembers its last messages for what is bound
 // to it later (recent_history.h keeps them).
-#include "broker/amqp/content_header.h"
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/erlang_text.h"
 #include "broker/routing/exchange.h"
 #include "broker/routing/recent_history_rules.h"

@@ -3,7 +3,7 @@
 #include <unordered_map>
 #include <utility>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/exchange.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"

@@ -11,8 +11,8 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/queue_client/traffic.h"
 #include "broker/routing/delay.h"
-#include "broker/traffic.h"
 #include "cluster/metadata/view.h"
 
 namespace ringtail::broker {

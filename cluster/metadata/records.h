@@ -1,6 +1,6 @@
 // What the cluster knows: virtual hosts, users and what they may do, policies, parameters,
 // exchanges, queues and bindings. Argument tables are opaque here: the bytes of a field table's
-// entries (broker/amqp/field_table.h reads them).
+// entries (broker/codec/amqp091/field_table.h reads them).
 #pragma once
 
 #include <algorithm>
@@ -69,7 +69,7 @@ struct VhostRecord {
   std::vector<std::string> tags = {};
   std::string default_queue_type = {};  // "classic", "quorum"; empty: not set
   VhostLimits limits = {};
-  bool tracing = false;  // broker/tracer.h
+  bool tracing = false;  // broker/session/tracer.h
 };
 
 enum class PasswordHashing : std::uint8_t { kSha256, kSha512, kMd5 };

@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/amqp/content_header.h"
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/route_table.h"
 #include "broker/runtime/bytes.h"
 #include "cluster/metadata/store.h"

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/amqp/content_header.h"
+#include "broker/codec/amqp091/content_header.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
 

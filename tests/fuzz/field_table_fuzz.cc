@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
 

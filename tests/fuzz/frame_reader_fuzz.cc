@@ -5,7 +5,7 @@
 #include <span>
 #include <vector>
 
-#include "broker/amqp/frame_reader.h"
+#include "broker/codec/amqp091/frame_reader.h"
 #include "broker/runtime/check.h"
 
 namespace {

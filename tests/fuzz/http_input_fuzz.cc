@@ -8,7 +8,7 @@
 
 #include "broker/http/multipart.h"
 #include "broker/http/request_reader.h"
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 #include "broker/runtime/check.h"
 
 namespace {

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes the seeds of the fuzz targets of broker/amqp and of letters into corpus/<target>/, the
+"""Writes the seeds of the fuzz targets of broker/codec and of letters into corpus/<target>/, the
 same each time.
 
 Files that are there already under other names (inputs that once failed) stay.

@@ -8,8 +8,8 @@
 #include <type_traits>
 #include <vector>
 
-#include "broker/amqp/field_table.h"
-#include "broker/amqp/frame_writer.h"
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/codec/amqp091/frame_writer.h"
 #include "broker/runtime/check.h"
 
 namespace {

@@ -48,14 +48,14 @@ class Layers(LintCase):
         self.accepts(lint_layers, {target: header(), path: f'#include "{target}"\n'})
 
     def test_each_row_of_the_table(self):
-        self.refuses_include("broker/runtime/a.cc", "broker/amqp/b.h")
+        self.refuses_include("broker/runtime/a.cc", "broker/codec/amqp091/b.h")
         self.refuses_include("broker/runtime/a.cc", "queue/b.h")
-        self.refuses_include("broker/amqp/a.cc", "broker/connection.h")
+        self.refuses_include("broker/codec/amqp091/a.cc", "broker/protocol/amqp091/connection.h")
         self.refuses_include("gm/a.cc", "cluster/b.h")
         self.refuses_include("gm/a.cc", "queue/b.h")
         self.refuses_include("cluster/a.cc", "gm/member.h")
         self.refuses_include("cluster/a.cc", "queue/b.h")
-        self.refuses_include("queue/a.cc", "broker/amqp/b.h")
+        self.refuses_include("queue/a.cc", "broker/codec/amqp091/b.h")
         self.refuses_include("queue/a.cc", "cluster/metadata/store.h")
         self.refuses_include("broker/a.cc", "gm/member.h")
         self.refuses_include("broker/a.cc", "queue/paged_queue.h")
@@ -63,7 +63,7 @@ class Layers(LintCase):
         self.refuses_include("tools/ctl/a.cc", "cluster/b.h")
 
     def test_what_the_table_allows(self):
-        self.accepts_include("broker/amqp/a.cc", "broker/runtime/bytes.h")
+        self.accepts_include("broker/codec/amqp091/a.cc", "broker/runtime/bytes.h")
         self.accepts_include("gm/a.cc", "broker/runtime/bytes.h")
         self.accepts_include("cluster/a.cc", "gm/directory.h")
         self.accepts_include("queue/a.cc", "cluster/metadata/view.h")
@@ -73,13 +73,27 @@ class Layers(LintCase):
         self.accepts_include("tests/unit/queue/a_test.cc", "queue/paged_queue.h")
         self.accepts_include("tools/dump/a.cc", "queue/store/journal.h")
 
+    def test_folders_of_the_broker_include_only_those_below(self):
+        self.accepts_include("broker/protocol/amqp091/a.cc", "broker/session/b.h")
+        self.accepts_include("broker/session/a.cc", "broker/queue_client/b.h")
+        self.refuses_include("broker/session/a.cc", "broker/protocol/amqp091/b.h")
+        self.refuses_include("broker/topology/a.cc", "broker/shard/b.h")
+        self.refuses_include("broker/http/a.cc", "broker/b.h")
+        self.refuses(lint_layers, {"broker/protocol/other/a.cc": "\n"}, "belongs to no layer")
+
+    def test_protocols_see_no_failover_and_sessions_no_frames(self):
+        self.refuses(lint_layers, {"broker/protocol/amqp091/a.cc": "int a = link.epoch;\n"},
+                     "epoch: protocols leave")
+        self.refuses_include("broker/session/a.cc", "broker/codec/amqp091/frame_writer.h")
+        self.accepts_include("broker/session/a.cc", "broker/codec/amqp091/field_table.h")
+
     def test_angle_brackets_do_not_hide_an_include(self):
         self.refuses(lint_layers, {"queue/b.h": header(), "gm/a.cc": "#include <queue/b.h>\n"},
                      "gm/a.cc:1: gm may not include queue/b.h")
 
     def test_the_real_world_is_a_layer_of_its_own(self):
         self.refuses_include("broker/runtime/a.cc", "broker/runtime/uv/uv_env.h")
-        self.refuses_include("broker/channel.cc", "broker/runtime/uv/uv_env.h")
+        self.refuses_include("broker/protocol/amqp091/channel.cc", "broker/runtime/uv/uv_env.h")
         self.refuses_include("broker/runtime/uv/a.cc", "broker/runtime/sim/sim_env.h")
         self.accepts_include("broker/app.cc", "broker/runtime/uv/uv_env.h")
 

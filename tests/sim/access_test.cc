@@ -3,10 +3,10 @@
 
 #include <string>
 
-#include "broker/amqp/field_table.h"
-#include "broker/channel.h"
-#include "broker/connection.h"
-#include "broker/passwords.h"
+#include "broker/auth/passwords.h"
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/protocol/amqp091/channel.h"
+#include "broker/protocol/amqp091/connection.h"
 #include "tests/sim/sim_broker.h"
 
 namespace access_test {

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "broker/amqp/content_header.h"
+#include "broker/codec/amqp091/content_header.h"
 #include "cluster/metadata/commands.h"
 #include "tests/sim/sim_broker.h"
 

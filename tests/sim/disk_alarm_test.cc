@@ -1,4 +1,4 @@
-// The disk alarm of a node whose disk fills and empties (broker/disk_monitor.h).
+// The disk alarm of a node whose disk fills and empties (broker/shard/disk_monitor.h).
 #include <doctest/doctest.h>
 
 #include <string>

@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <iterator>
 
-#include "broker/amqp/content_header.h"
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "tests/sim/life_client.h"
 
 namespace ringtail::sim {

@@ -5,8 +5,8 @@
 #include <set>
 #include <string>
 
-#include "broker/channel.h"
-#include "broker/connection.h"
+#include "broker/protocol/amqp091/channel.h"
+#include "broker/protocol/amqp091/connection.h"
 #include "tests/sim/puppet_masters.h"
 
 namespace mirrored_channel_test {

@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "queue/letters.h"
 #include "tests/sim/sim_broker.h"
 

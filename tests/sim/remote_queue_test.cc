@@ -5,8 +5,8 @@
 #include <set>
 #include <string>
 
-#include "broker/amqp/content_header.h"
-#include "broker/dead_letters.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/routing/dead_letters.h"
 #include "tests/sim/sim_peers.h"
 
 namespace remote_queue_test {

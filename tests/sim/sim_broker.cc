@@ -5,12 +5,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/amqp/content_header.h"
-#include "broker/amqp/field_table.h"
-#include "broker/channel.h"
-#include "broker/connection.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/control_options.h"
-#include "broker/letters_codec.h"
+#include "broker/protocol/amqp091/channel.h"
+#include "broker/protocol/amqp091/connection.h"
+#include "broker/shard/letters_codec.h"
 #include "queue/letters_codec.h"
 
 namespace ringtail::sim {

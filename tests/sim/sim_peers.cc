@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/letters_codec.h"
+#include "broker/shard/letters_codec.h"
 #include "queue/letters_codec.h"
 
 namespace ringtail::sim {

@@ -9,9 +9,9 @@
 #include <type_traits>
 #include <variant>
 
-#include "broker/amqp/content_header.h"
-#include "broker/amqp/field_table.h"
-#include "broker/amqp/utf8.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/codec/amqp091/utf8.h"
 #include "broker/runtime/bytes.h"
 
 namespace ringtail::ctl {

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/status.h"
 #include "tools/perf/options.h"
 
@@ -19,7 +19,7 @@ amqp::FieldValue parse_argument(std::string_view value);
 // Names are at most 255 bytes.
 runtime::Status check_arguments(const ArgumentList& arguments);
 
-// The entries of the table, for the methods of broker/amqp/methods.h.
+// The entries of the table, for the methods of broker/codec/amqp091/methods.h.
 std::string encode_arguments(const ArgumentList& arguments);
 
 }  // namespace ringtail::perf

@@ -13,7 +13,7 @@
 #include <cstring>
 #include <span>
 
-#include "broker/amqp/wire.h"
+#include "broker/codec/amqp091/wire.h"
 
 namespace ringtail::perf {
 

@@ -1,4 +1,4 @@
-#include "broker/amqp/content_header.h"
+#include "broker/codec/amqp091/content_header.h"
 
 #include "tests/unit/amqp/wire_tools.h"
 

@@ -1,7 +1,7 @@
 // Texts as RabbitMQ 3.10.8 gives them (rabbit_misc:assert_args_equivalence/4, called directly).
 #include <array>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "tests/unit/amqp/wire_tools.h"
 
 namespace equivalence_test {

@@ -1,6 +1,6 @@
-#include "broker/amqp/errors.h"
+#include "broker/codec/amqp091/errors.h"
 
-#include "broker/amqp/utf8.h"
+#include "broker/codec/amqp091/utf8.h"
 #include "tests/unit/amqp/wire_tools.h"
 
 namespace errors_test {

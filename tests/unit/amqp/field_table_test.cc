@@ -1,4 +1,4 @@
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 
 #include <limits>
 

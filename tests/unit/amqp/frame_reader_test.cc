@@ -1,4 +1,4 @@
-#include "broker/amqp/frame_reader.h"
+#include "broker/codec/amqp091/frame_reader.h"
 
 #include "tests/unit/amqp/wire_tools.h"
 

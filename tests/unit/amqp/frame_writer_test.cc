@@ -1,4 +1,4 @@
-#include "broker/amqp/frame_writer.h"
+#include "broker/codec/amqp091/frame_writer.h"
 
 #include <algorithm>
 

@@ -1,9 +1,9 @@
-#include "broker/amqp/methods.h"
+#include "broker/codec/amqp091/methods.h"
 
 #include <deque>
 #include <type_traits>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "tests/unit/amqp/wire_tools.h"
 
 namespace methods_test {

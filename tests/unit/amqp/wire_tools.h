@@ -1,4 +1,4 @@
-// Shared by the tests of broker/amqp: bytes from text, output gathered, input cut into frames.
+// Shared by the tests of broker/codec: bytes from text, output gathered, input cut into frames.
 #pragma once
 
 #include <doctest/doctest.h>
@@ -12,7 +12,7 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/amqp/frame_reader.h"
+#include "broker/codec/amqp091/frame_reader.h"
 #include "broker/runtime/bytes.h"
 
 namespace ringtail::amqp {

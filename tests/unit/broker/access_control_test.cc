@@ -1,4 +1,4 @@
-#include "broker/access_control.h"
+#include "broker/auth/access_control.h"
 
 #include <doctest/doctest.h>
 

@@ -1,11 +1,11 @@
-#include "broker/auth.h"
+#include "broker/auth/auth.h"
 
 #include <doctest/doctest.h>
 
 #include <string>
 
-#include "broker/amqp/field_table.h"
-#include "broker/passwords.h"
+#include "broker/auth/passwords.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "cluster/metadata/store.h"
 
 namespace auth_test {

@@ -1,4 +1,4 @@
-#include "broker/awaited_answers.h"
+#include "broker/queue_client/awaited_answers.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/confirms.h"
+#include "broker/session/confirms.h"
 
 #include <doctest/doctest.h>
 

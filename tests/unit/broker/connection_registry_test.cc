@@ -1,4 +1,4 @@
-#include "broker/connection_registry.h"
+#include "broker/session/connection_registry.h"
 
 #include <doctest/doctest.h>
 

@@ -1,8 +1,8 @@
-#include "broker/dead_letters.h"
+#include "broker/routing/dead_letters.h"
 
-#include "broker/amqp/field_table.h"
-#include "broker/delayed_messages.h"
-#include "broker/queue_publisher.h"
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/queue_client/queue_publisher.h"
+#include "broker/routing/delayed_messages.h"
 #include "broker/runtime/memory_gauge.h"
 #include "tests/unit/broker/shards_fixture.h"
 

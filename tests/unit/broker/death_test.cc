@@ -1,4 +1,4 @@
-#include "broker/death.h"
+#include "broker/message/death.h"
 
 #include <doctest/doctest.h>
 

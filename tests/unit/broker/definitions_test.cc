@@ -1,4 +1,4 @@
-#include "broker/definitions.h"
+#include "broker/definitions/definitions.h"
 
 #include <doctest/doctest.h>
 
@@ -9,8 +9,8 @@
 #include <variant>
 #include <vector>
 
-#include "broker/base64.h"
-#include "broker/definitions_checks.h"
+#include "broker/definitions/definitions_checks.h"
+#include "broker/runtime/base64.h"
 #include "cluster/metadata/store.h"
 
 namespace ringtail::broker::definitions_test {

@@ -1,4 +1,4 @@
-#include "broker/gzip.h"
+#include "broker/runtime/gzip.h"
 
 #include <doctest/doctest.h>
 

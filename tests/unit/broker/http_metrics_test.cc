@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "broker/http/metrics_families.h"
+#include "broker/http/metrics/families.h"
 #include "broker/http/traffic_history.h"
 
 namespace ringtail::broker::http::http_metrics_test {

@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
-#include "broker/base64.h"
 #include "broker/http/router.h"
-#include "broker/http/routes.h"
+#include "broker/http/routes/routes.h"
+#include "broker/runtime/base64.h"
 
 namespace http_router_test {
 

@@ -1,10 +1,10 @@
-#include "broker/json_table.h"
+#include "broker/message/json_table.h"
 
 #include <doctest/doctest.h>
 
 #include <string>
 
-#include "broker/base64.h"
+#include "broker/runtime/base64.h"
 
 namespace ringtail::broker::json_table_test {
 

@@ -1,12 +1,12 @@
 // The broker's letters that cross to another node: direct replies.
-#include "broker/letters_codec.h"
+#include "broker/shard/letters_codec.h"
 
 #include <doctest/doctest.h>
 
 #include <string>
 
-#include "broker/direct_reply.h"
-#include "broker/peer_calls.h"
+#include "broker/session/direct_reply.h"
+#include "broker/shard/peer_calls.h"
 #include "queue/message.h"
 
 namespace ringtail::broker::letters_codec_test {

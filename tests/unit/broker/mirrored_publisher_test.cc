@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "broker/queue_calls.h"
-#include "broker/queue_publisher.h"
+#include "broker/queue_client/queue_calls.h"
+#include "broker/queue_client/queue_publisher.h"
 #include "tests/unit/broker/shards_fixture.h"
 
 namespace ringtail::broker::mirrored_publisher_test {

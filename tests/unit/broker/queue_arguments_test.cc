@@ -1,5 +1,5 @@
 // The texts were recorded from RabbitMQ 3.10.8.
-#include "broker/queue_arguments.h"
+#include "broker/topology/queue_arguments.h"
 
 #include <doctest/doctest.h>
 
@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
 
 namespace queue_arguments_test {

@@ -1,6 +1,6 @@
-#include "broker/recent_history.h"
+#include "broker/routing/recent_history.h"
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/memory_gauge.h"
 #include "tests/unit/broker/shards_fixture.h"

@@ -3,8 +3,8 @@
 
 #include <limits>
 
-#include "broker/amqp/content_header.h"
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
 #include "tests/unit/broker/routing_fixture.h"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "tests/unit/broker/routing_fixture.h"
 
 namespace routing_table_test {

@@ -5,8 +5,8 @@
 #include <map>
 #include <set>
 
-#include "broker/amqp/content_header.h"
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/hash_ring.h"
 #include "broker/routing/stable_hash.h"
 #include "broker/runtime/bytes.h"

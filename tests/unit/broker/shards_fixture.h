@@ -11,9 +11,9 @@
 #include <utility>
 #include <vector>
 
-#include "broker/amqp/content_header.h"
-#include "broker/dead_letters.h"
-#include "broker/recent_history.h"
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/routing/dead_letters.h"
+#include "broker/routing/recent_history.h"
 #include "broker/routing/route_table.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/mailbox.h"

@@ -1,4 +1,4 @@
-#include "broker/unacked.h"
+#include "broker/session/unacked.h"
 
 #include <doctest/doctest.h>
 
@@ -7,7 +7,7 @@
 #include <memory>
 #include <vector>
 
-#include "broker/queue_link.h"
+#include "broker/queue_client/queue_link.h"
 #include "broker/runtime/sim/sim_world.h"
 
 namespace unacked_test {

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/amqp/content_header.h"
+#include "broker/codec/amqp091/content_header.h"
 #include "cluster/identity.h"
 #include "cluster/metadata/commands_codec.h"
 #include "cluster/raft/log_loader.h"

@@ -12,9 +12,9 @@
 #include <utility>
 #include <vector>
 
-#include "broker/amqp/frame_reader.h"
-#include "broker/amqp/frame_writer.h"
-#include "broker/amqp/methods.h"
+#include "broker/codec/amqp091/frame_reader.h"
+#include "broker/codec/amqp091/frame_writer.h"
+#include "broker/codec/amqp091/methods.h"
 #include "broker/runtime/env.h"
 #include "broker/runtime/limits.h"
 

@@ -6,7 +6,7 @@
 #include <span>
 #include <vector>
 
-#include "broker/amqp/field_table.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "tools/perf/arguments.h"
 
 namespace stamp_test {

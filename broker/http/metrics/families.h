@@ -1,0 +1,28 @@
+// The families of metrics: names, labels and groups are those of RabbitMQ's rabbitmq_prometheus,
+// so that its dashboards and alerts work; what only this broker has begins with "ringtail_".
+#pragma once
+
+#include <vector>
+
+#include "broker/http/call.h"
+#include "broker/http/metrics/sample.h"
+#include "broker/http/metrics/text.h"
+
+namespace ringtail::broker::http {
+
+// --- objects.cc: a sample for each object, or their sum ---
+void write_queues(MetricsText& text, const Traffic& traffic,
+                  const std::vector<QueueSample>& queues);
+void write_connections(MetricsText& text, const Traffic& traffic,
+                       const std::vector<ConnectionSample>& connections);
+
+// --- node.cc: the node as a whole ---
+// In every answer: which node this is.
+void write_identity(MetricsText& text, Call& call);
+void write_node(MetricsText& text, Call& call, const NodeSample& node, std::size_t queues);
+// What clients do, by protocol and by type of queue.
+void write_global(MetricsText& text, const NodeSample& node);
+// Only where they are asked for: they are the same on every node of the cluster.
+void write_cluster(MetricsText& text, Call& call);
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,112 @@
+#include "broker/http/metrics/sample.h"
+
+#include <algorithm>
+
+#include "broker/http/cluster_nodes.h"
+#include "broker/http/connection_rows.h"
+#include "broker/protocol/amqp091/channel.h"
+#include "broker/protocol/amqp091/connection.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/shard/disk_monitor.h"
+#include "cluster/metadata/quorum_group.h"
+
+namespace ringtail::broker::http {
+
+using cluster::metadata::MirrorMode;
+using cluster::metadata::Mirrors;
+using cluster::metadata::QueueMember;
+
+namespace {
+
+template <std::size_t Size>
+void add_all(std::array<std::uint64_t, Size>& to, const std::array<std::uint64_t, Size>& more) {
+  for (std::size_t i = 0; i < Size; ++i) to[i] += more[i];
+}
+
+std::uint64_t copies_wanted(const Mirrors& wish, std::uint64_t nodes) {
+  switch (wish.mode) {
+    case MirrorMode::kAll:
+      return nodes;
+    case MirrorMode::kExactly:
+      return std::min(wish.count, nodes);
+    case MirrorMode::kNodes:
+      return wish.nodes.size();
+    case MirrorMode::kMajority:
+      return nodes / 2 + 1;
+  }
+  return nodes;
+}
+
+void count_copies(QueueSample& sample, std::uint64_t nodes) {
+  const cluster::metadata::QueueRecord& queue = *sample.row.record;
+  if (queue.view == nullptr) return;
+  const auto wish = cluster::metadata::wanted_mirrors(queue.options, queue.policy.get());
+  for (const QueueMember& member : queue.view->members) {
+    if (member.ended) continue;
+    ++sample.copies;
+    if (member.in_sync) ++sample.in_sync;
+  }
+  sample.wanted = wish ? copies_wanted(*wish, nodes) : 1;
+  sample.minimum = wanted_in_sync(queue.options, queue.policy.get());
+  if (queue.view->group_size == 0) return;
+  sample.wanted = replicas_of(*queue.view, nodes);
+  sample.minimum = std::max<std::uint64_t>(sample.minimum, queue.view->quorum);
+}
+
+}  // namespace
+
+NodeSample sample_node(Call& call) {
+  NodeSample sample;
+  sample.disk_failed = call.facts().disk_failed != nullptr && *call.facts().disk_failed;
+  for (const TroubledQueue& one : troubled_queues(call))
+    ++sample.troubled[static_cast<std::size_t>(one.trouble)];
+  call.on_every_shard([&](BrokerShard& shard) {
+    sample.traffic.add(shard.traffic());
+    const queue::QueueRegistry& queues = shard.queues();
+    for (std::size_t type = 0; type < sample.deaths.size(); ++type) {
+      const queue::DeathCounts& deaths = queues.deaths()[type];
+      add_all(sample.deaths[type].dropped, deaths.dropped);
+      add_all(sample.deaths[type].dead_lettered, deaths.dead_lettered);
+      sample.deaths[type].arrived += deaths.arrived;
+    }
+    sample.promotions.all += queues.promotions().all;
+    sample.promotions.lossy += queues.promotions().lossy;
+    sample.damage_found += shard.stores().damage_found();
+    sample.scrubbed_bytes += shard.stores().scrub_statistics().bytes;
+    sample.feature_level = shard.view().feature_level();
+    sample.octets_kept_aside += queues.octets_kept_aside();
+    const queue::store::JournalStatistics journal = shard.stores().journal().statistics();
+    sample.journal.octets += journal.octets;
+    sample.journal.batches += journal.batches;
+    sample.journal.write_times.add(journal.write_times);
+    sample.cut_off = sample.cut_off || shard.cut_off();
+    sample.memory_alarm = sample.memory_alarm || shard.memory_alarm();
+    sample.disk_alarm = sample.disk_alarm || shard.disk_alarm();
+    sample.memory_limit = shard.memory_limit();
+    if (shard.disk_monitor() != nullptr) sample.disk_limit = shard.disk_monitor()->limit();
+  });
+  return sample;
+}
+
+std::vector<QueueSample> sample_queues(Call& call) {
+  std::vector<QueueSample> samples;
+  for_each_queue_row(call, [&](QueueRow row) { samples.push_back({std::move(row)}); });
+  const std::uint64_t nodes = ClusterNodes(call).all().size();
+  for (QueueSample& sample : samples) count_copies(sample, nodes);
+  return samples;
+}
+
+std::vector<ConnectionSample> sample_connections(Call& call, bool names) {
+  std::vector<ConnectionSample> samples;
+  for_each_connection(call, [&](Connection& connection) {
+    if (!connection.is_open()) return;
+    ConnectionSample& sample = samples.emplace_back();
+    if (names) sample.name = connection.name();
+    if (names) sample.vhost = connection.vhost();
+    sample.figures = connection.figures();
+    sample.channels = connection.channel_figures();
+  });
+  return samples;
+}
+
+}  // namespace ringtail::broker::http

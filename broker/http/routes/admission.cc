@@ -1,0 +1,97 @@
+// Whether a node takes new clients, and who has tried to log in.
+#include "broker/http/cluster_nodes.h"
+#include "broker/http/router.h"
+#include "broker/http/routes/routes.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/shard/listener.h"
+
+namespace ringtail::broker::http {
+
+namespace {
+
+Response suspend_listeners(Call& call) {
+  call.on_shard(runtime::ShardId{0}, [](BrokerShard& shard) {
+    if (shard.listener() != nullptr) shard.listener()->suspend();
+  });
+  return no_content();
+}
+
+Response resume_listeners(Call& call) {
+  runtime::Status status;
+  call.on_shard(runtime::ShardId{0}, [&status](BrokerShard& shard) {
+    if (shard.listener() != nullptr) status = shard.listener()->resume();
+  });
+  return status.ok() ? no_content() : bad_request(status.text());
+}
+
+// The answer of the node that the path names, if that is not this one.
+std::optional<Response> answer_of_named_node(Call& call) {
+  const std::string& name = call.part(0);
+  if (name == call.config().node_name) return std::nullopt;
+  if (ClusterNodes(call).named(name) == nullptr) return not_found();
+  const auto share = call.ask_node(name);
+  if (!share) return failure(503, "node", "node " + name + " does not answer");
+  return share->json.is_null() ? no_content() : json_response(share->json, share->status);
+}
+
+Json attempts_json(Json row, const LoginAttempts::Counts& counts) {
+  row["protocol"] = "amqp091";
+  row["auth_attempts"] = counts.succeeded + counts.failed;
+  row["auth_attempts_failed"] = counts.failed;
+  row["auth_attempts_succeeded"] = counts.succeeded;
+  return row;
+}
+
+Response get_attempts(Call& call) {
+  if (auto answer = answer_of_named_node(call)) return *answer;
+  LoginAttempts::Counts total;
+  call.on_every_shard([&total](BrokerShard& shard) { total.add(shard.login_attempts().total); });
+  Json rows = Json::array();
+  if (total.succeeded + total.failed > 0) rows.push_back(attempts_json({}, total));
+  return json_response(rows);
+}
+
+Response get_attempts_by_source(Call& call) {
+  if (auto answer = answer_of_named_node(call)) return *answer;
+  std::map<LoginAttempts::Source, LoginAttempts::Counts> sources;
+  call.on_every_shard([&sources](BrokerShard& shard) {
+    for (const auto& [source, counts] : shard.login_attempts().sources) sources[source].add(counts);
+  });
+  Json rows = Json::array();
+  for (const auto& [source, counts] : sources) {
+    rows.push_back(
+        attempts_json({{"remote_address", source.first}, {"username", source.second}}, counts));
+  }
+  return json_response(rows);
+}
+
+Response reset_attempts(Call& call) {
+  if (auto answer = answer_of_named_node(call)) return *answer;
+  call.on_every_shard([](BrokerShard& shard) {
+    shard.login_attempts().total = {};
+    shard.login_attempts().sources.clear();
+  });
+  return no_content();
+}
+
+Response track_sources(Call& call) {
+  const bool on = call.request().method == "PUT";
+  call.on_every_shard([on](BrokerShard& shard) { shard.login_attempts().tracks_sources = on; });
+  return no_content();
+}
+
+}  // namespace
+
+void add_admission_routes(Router& router) {
+  constexpr Access kAdmin = Access::kAdministrator;
+  router.add({"POST", "/api/app/listeners/suspend", kAdmin, suspend_listeners});
+  router.add({"POST", "/api/app/listeners/resume", kAdmin, resume_listeners});
+  router.add({"GET", "/api/auth/attempts/*", Access::kMonitoring, get_attempts});
+  router.add({"GET", "/api/auth/attempts/*/source", Access::kMonitoring, get_attempts_by_source});
+  router.add({"DELETE", "/api/auth/attempts/*", kAdmin, reset_attempts});
+  router.add({"DELETE", "/api/auth/attempts/*/source", kAdmin, reset_attempts});
+  router.add({"PUT", "/api/app/login-sources", kAdmin, track_sources});
+  router.add({"DELETE", "/api/app/login-sources", kAdmin, track_sources});
+}
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,160 @@
+// Stopping and starting what serves, and what can be done in between; taking the node out of
+// service, and back: ours, for ringtailctl's stop_app, start_app, reset, join_cluster, drain and
+// revive.
+#include <openssl/crypto.h>
+
+#include "broker/http/app_control.h"
+#include "broker/http/body.h"
+#include "broker/http/router.h"
+#include "broker/http/routes/routes.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/shard/listener.h"
+
+namespace ringtail::broker::http {
+
+namespace {
+
+using cluster::metadata::NodeRecord;
+using cluster::metadata::NodeUse;
+using cluster::metadata::QueueRecord;
+using cluster::metadata::UseNode;
+using runtime::Status;
+
+const char* name_of(AppControl::State state) {
+  switch (state) {
+    case AppControl::State::kStarting:
+      return "starting";
+    case AppControl::State::kRunning:
+      return "running";
+    case AppControl::State::kStopping:
+      return "stopping";
+    case AppControl::State::kStopped:
+      return "stopped";
+  }
+  return "";
+}
+
+Response failed(const Status& status) {
+  return failure(status.code() == runtime::Code::kInvalid ? 400 : 503, "app", status.text());
+}
+
+Response show(Call& call) {
+  AppControl& app = *call.facts().app;
+  return json_response({{"node", call.config().node_name},
+                        {"state", name_of(app.state())},
+                        {"last_error", app.last_error()},
+                        {"crypto_lib_version", OpenSSL_version(OPENSSL_VERSION)},
+                        {"awaited", app.awaited()}});
+}
+
+Response stop_starting(Call& call) {
+  const Status status = call.facts().app->stop_starting();
+  return status.ok() ? json_response({{"state", "stopping"}}, 202) : failed(status);
+}
+
+Response stop(Call& call) {
+  // Who the administrators are is known from before.
+  if (call.gateway().shards() == 0) return stop_starting(call);
+  AppControl::Users administrators;
+  AppControl::Members members;
+  const bool read = call.read([&](const cluster::metadata::View& view) {
+    view.for_each_node([&members](const auto& node) { members.push_back(node->name); });
+    view.for_each_user([&administrators](const auto& user) {
+      for (const std::string& tag : user->tags) {
+        if (tag == "administrator") administrators.push_back(user);
+      }
+    });
+  });
+  if (!read) return failure(400, "app", "it does not run");
+  const Status status = call.facts().app->stop(std::move(administrators), std::move(members));
+  return status.ok() ? json_response({{"state", "stopping"}}, 202) : failed(status);
+}
+
+Response start(Call& call) {
+  const Status status = call.facts().app->start();
+  return status.ok() ? json_response({{"state", "starting"}}, 202) : failed(status);
+}
+
+Response quit(Call& call) {
+  const Status status = call.facts().app->quit();
+  return status.ok() ? json_response({{"state", "stopping"}}, 202) : failed(status);
+}
+
+Response reset_with(Call& call, bool force) {
+  const Status status = call.facts().app->reset(force);
+  return status.ok() ? no_content() : failed(status);
+}
+
+Response reset(Call& call) { return reset_with(call, false); }
+Response force_reset(Call& call) { return reset_with(call, true); }
+
+Response force_boot(Call& call) {
+  const Status status = call.facts().app->force_boot();
+  return status.ok() ? no_content() : failed(status);
+}
+
+Response join(Call& call) {
+  Body body(call.request());
+  body.require({"member"});
+  const std::string member = body.text("member", "");
+  if (!body.ok()) return body.fault();
+  bool already = false;
+  const Status status = call.facts().app->join(member, already);
+  return status.ok() ? json_response({{"already_member", already}}) : failed(status);
+}
+
+// --- maintenance -------------------------------------------------------------------------------
+
+// Of the mirrored queues that the node leads: those that nobody else could lead.
+std::size_t still_led(Call& call) {
+  std::size_t count = 0;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    shard.view().for_each_queue([&](const std::shared_ptr<const QueueRecord>& record) {
+      const bool led = record->view != nullptr && !record->view->vacant();
+      if (led && record->home == shard.shard().node()) ++count;
+    });
+  });
+  return count;
+}
+
+Response use_node(Call& call, NodeUse use) {
+  std::shared_ptr<const NodeRecord> own;
+  call.on_shard(runtime::ShardId{0},
+                [&](BrokerShard& shard) { own = shard.view().node(shard.shard().node()); });
+  if (own == nullptr) return failure(503, "app", "the node is in no cluster at present");
+  call.propose(UseNode{own->id, own->life, use});
+  return json_response({{"node", own->name},
+                        {"drained", use == NodeUse::kDrained},
+                        {"queues_led", still_led(call)}});
+}
+
+Response drain(Call& call) { return use_node(call, NodeUse::kDrained); }
+
+// Its port may have been taken meanwhile.
+Response revive(Call& call) {
+  const Response response = use_node(call, NodeUse::kOpen);
+  Status listening;
+  call.on_shard(runtime::ShardId{0}, [&listening](BrokerShard& shard) {
+    if (shard.listener() != nullptr) listening = shard.listener()->resume();
+  });
+  return listening.ok() ? response : failed(listening);
+}
+
+}  // namespace
+
+void add_app_routes(Router& router) {
+  router.add({"GET", "/api/app", Access::kManagement, show});
+  router.add({"POST", "/api/app/stop", Access::kAdministrator, stop});
+  router.add({"POST", "/api/app/start", Access::kAdministrator, start});
+  router.add({"POST", "/api/app/quit", Access::kAdministrator, quit});
+  router.add({"POST", "/api/app/reset", Access::kAdministrator, reset});
+  router.add({"POST", "/api/app/force-reset", Access::kAdministrator, force_reset});
+  router.add({"POST", "/api/app/force-boot", Access::kAdministrator, force_boot});
+  router.add({"POST", "/api/app/join", Access::kAdministrator, join});
+  router.add({"POST", "/api/app/drain", Access::kAdministrator, drain});
+  router.add({"POST", "/api/app/revive", Access::kAdministrator, revive});
+  add_log_routes(router);
+  add_process_routes(router);
+}
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,311 @@
+// Health checks, for load balancers, probes and monitoring.
+#include <algorithm>
+#include <charconv>
+
+#include "broker/http/cluster_nodes.h"
+#include "broker/http/declaring.h"
+#include "broker/http/listing.h"
+#include "broker/http/queue_health.h"
+#include "broker/http/queue_rows.h"
+#include "broker/http/router.h"
+#include "broker/http/routes/routes.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/shard/listener.h"
+
+namespace ringtail::broker::http {
+
+using cluster::metadata::QueueRecord;
+using cluster::metadata::View;
+
+namespace {
+
+Response ok(Json also = Json::object()) {
+  also["status"] = "ok";
+  return json_response(also);
+}
+
+Response unhealthy(const char* reason, Json also) {
+  also["status"] = "failed";
+  also["reason"] = reason;
+  return json_response(also, 503);
+}
+
+// What some shard knows of.
+Shortage own_shortage(Call& call) {
+  Shortage shortage;
+  call.on_every_shard([&](BrokerShard& shard) {
+    shortage.memory = shortage.memory || shard.memory_alarm();
+    shortage.disk = shortage.disk || shard.disk_alarm();
+  });
+  return shortage;
+}
+
+void put_alarms(Json& list, const std::string& node, const Shortage& shortage) {
+  if (shortage.memory) list.push_back({{"node", node}, {"resource", "memory"}});
+  if (shortage.disk) list.push_back({{"node", node}, {"resource", "disk"}});
+}
+
+std::optional<Response> failed_disk(Call& call) {
+  if (call.facts().disk_failed == nullptr || !*call.facts().disk_failed) return std::nullopt;
+  const Json alarm = {{"node", call.config().node_name}, {"resource", "disk"}};
+  return unhealthy("The disk of the data directory hangs or fails",
+                   {{"alarms", Json::array({alarm})}});
+}
+
+// Only its own node knows that an unmirrored queue is damaged.
+Response queue_health(Call& call) {
+  Json queues = Json::array();
+  for (const TroubledQueue& one : troubled_queues(call)) {
+    if (call.for_peer() && one.trouble != QueueTrouble::kDamaged) continue;
+    queues.push_back({{"name", one.record->name},
+                      {"virtual_host", one.record->vhost},
+                      {"trouble", name_of(one.trouble)}});
+  }
+  // A failing status would count as no answer.
+  if (call.for_peer()) return json_response({{"queues", queues}});
+  for (const Call::Share& share : call.ask_others()) {
+    if (!share.json.contains("queues")) continue;
+    for (const Json& one : share.json["queues"]) queues.push_back(one);
+  }
+  if (queues.empty()) return ok();
+  return unhealthy("There are queues that are down, damaged or under repair", {{"queues", queues}});
+}
+
+Response local_alarms(Call& call) {
+  if (auto failed = failed_disk(call)) return *failed;
+  Json list = Json::array();
+  put_alarms(list, call.config().node_name, own_shortage(call));
+  if (list.empty()) return ok();
+  return unhealthy("There are alarms in effect on the node", {{"alarms", list}});
+}
+
+// Nodes tell each other of theirs, so that nobody need be asked.
+Response alarms(Call& call) {
+  if (auto failed = failed_disk(call)) return *failed;
+  Json list = Json::array();
+  const ClusterNodes nodes(call);
+  for (const ClusterNode& node : nodes.all()) {
+    put_alarms(list, node.name, node.own ? own_shortage(call) : node.shortage);
+  }
+  if (list.empty()) return ok();
+  return unhealthy("There are alarms in effect in the cluster", {{"alarms", list}});
+}
+
+// A vhost that exists runs; that a shard answers shows that the node does.
+Response virtual_hosts(Call& call) {
+  call.on_every_shard([](BrokerShard&) {});
+  return ok();
+}
+
+// The ports of AMQP are closed while the node is drained or they are suspended.
+bool takes_clients(Call& call) {
+  bool closed = false;
+  call.on_shard(runtime::ShardId{0}, [&closed](BrokerShard& shard) {
+    closed = shard.listener() != nullptr && shard.listener()->listening().empty();
+  });
+  return !closed;
+}
+
+std::vector<ListenerFact> open_listeners(Call& call) {
+  std::vector<ListenerFact> listeners = call.facts().listeners;
+  if (takes_clients(call)) return listeners;
+  std::erase_if(listeners, [](const auto& one) { return one.protocol.starts_with("amqp"); });
+  return listeners;
+}
+
+Response port_listener(Call& call) {
+  const std::string& text = call.part(0);
+  std::uint16_t port = 0;
+  const char* const end = text.data() + text.size();
+  const auto [at, error] = std::from_chars(text.data(), end, port);
+  if (error != std::errc() || at != end || text.empty()) return bad_request("Invalid port");
+  Json ports = Json::array();
+  for (const ListenerFact& listener : open_listeners(call)) {
+    if (listener.port == port) return ok({{"port", port}});
+    if (std::find(ports.begin(), ports.end(), Json(listener.port)) == ports.end()) {
+      ports.push_back(listener.port);
+    }
+  }
+  return unhealthy("No active listener", {{"missing", port}, {"ports", ports}});
+}
+
+std::string plain_protocol(const std::string& name) {
+  for (const char* alias : {"amqp091", "amqp0.9.1", "amqp0-9-1", "amqp10", "amqp1.0", "amqp1-0"}) {
+    if (name == alias) return "amqp";
+  }
+  if (name == "amqps") return "amqp/ssl";
+  return name == "http/management" ? "http" : name;
+}
+
+Response protocol_listener(Call& call) {
+  const std::string protocol = plain_protocol(call.part(0));
+  Json protocols = Json::array();
+  for (const ListenerFact& listener : open_listeners(call)) {
+    if (listener.protocol == protocol) return ok({{"protocol", protocol}});
+    if (std::find(protocols.begin(), protocols.end(), Json(listener.protocol)) == protocols.end()) {
+      protocols.push_back(listener.protocol);
+    }
+  }
+  return unhealthy("No active listener", {{"missing", call.part(0)}, {"protocols", protocols}});
+}
+
+// Without this node nobody who runs would have all of it.
+bool is_critical(const QueueRecord& queue, const ClusterNodes& nodes) {
+  for (const cluster::metadata::QueueMember& member : queue.view->members) {
+    if (!member.in_sync || member.ended) continue;
+    const ClusterNode* const node = nodes.find(member.node);
+    if (node != nullptr && node->running && !node->own) return false;
+  }
+  return true;
+}
+
+// Without this node's replica a quorum queue could confirm nothing.
+bool holds_majority(const cluster::metadata::QueueView& view, runtime::NodeId node) {
+  const auto counts = [](const auto& member) { return member.in_sync && !member.ended; };
+  const auto* own = view.member_on(node);
+  return own != nullptr && counts(*own) &&
+         std::count_if(view.members.begin(), view.members.end(), counts) <= view.quorum;
+}
+
+Json critical_queues(Call& call, const ClusterNodes& nodes, bool quorum) {
+  Json queues = Json::array();
+  for (const auto& record : queue_records(call, "")) {
+    if (record->view == nullptr || record->view->vacant()) continue;
+    if ((record->options.type == cluster::metadata::QueueType::kQuorum) != quorum) continue;
+    const bool last = record->home == nodes.own().id && is_critical(*record, nodes);
+    if (!last && !holds_majority(*record->view, nodes.own().id)) continue;
+    queues.push_back(
+        {{"readable_name", "queue '" + record->name + "' in vhost '" + record->vhost + "'"},
+         {"name", record->name},
+         {"virtual_host", record->vhost},
+         {"type", quorum ? "quorum" : "classic"}});
+  }
+  return queues;
+}
+
+Response critical(Call& call, bool quorum, const char* reason) {
+  const ClusterNodes nodes(call);
+  if (nodes.alone()) return ok({{"reason", "single node cluster"}});
+  // A node that stops in order takes its vote with it; one that was lost keeps it.
+  if (quorum && !nodes.majority_without_own()) {
+    return unhealthy("The cluster would lose its majority if the target node is shut down",
+                     {{"queues", Json::array()}});
+  }
+  Json queues = critical_queues(call, nodes, quorum);
+  return queues.empty() ? ok() : unhealthy(reason, {{"queues", std::move(queues)}});
+}
+
+Response mirror_sync_critical(Call& call) {
+  return critical(call, false,
+                  "There are classic mirrored queues without online synchronised mirrors");
+}
+
+Response quorum_critical(Call& call) {
+  return critical(call, true,
+                  "There are quorum queues that would lose their quorum if the target node is shut "
+                  "down");
+}
+
+Response in_service(Call& call) {
+  if (!ClusterNodes(call).own().drained) return ok();
+  return unhealthy("The node is drained for maintenance", Json::object());
+}
+
+Response below_connection_limit(Call& call) {
+  std::uint64_t connections = 0;
+  call.on_shard(runtime::ShardId{0},
+                [&](BrokerShard& shard) { connections = shard.registry()->connections(); });
+  const std::uint64_t limit = call.config().connection_max;
+  if (limit == 0 || connections < limit) return ok();
+  return unhealthy("The node has as many connections as connection_max allows",
+                   {{"limit", limit}, {"connections", connections}});
+}
+
+Response ready_for_clients(Call& call) {
+  if (auto failed = failed_disk(call)) return *failed;
+  if (Response service = in_service(call); service.status != 200) return service;
+  if (!takes_clients(call)) return unhealthy("No listener for AMQP is open", Json::object());
+  bool cut_off = false;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { cut_off = shard.cut_off(); });
+  if (cut_off) return unhealthy("The node reaches no majority of its cluster", Json::object());
+  return below_connection_limit(call);
+}
+
+// As the user: what he may not do fails, as it does in RabbitMQ. The queue stays for the next time.
+Refusal refuse_trial(const Declarer& who, QueueRecord& queue) {
+  using amqp::Permission;
+  if (auto refusal = refuse_queue(who, queue)) return refusal;
+  if (auto refusal = refuse_permission(who, Permission::kWrite, "exchange", "")) return refusal;
+  return refuse_permission(who, Permission::kRead, "queue", queue.name);
+}
+
+// A queue is declared, a message is published to it and taken from it.
+Response aliveness(Call& call) {
+  QueueRecord wanted;
+  wanted.vhost = call.part(0);
+  wanted.name = "aliveness-test";
+  const auto refused = refusal_of(call, wanted.vhost,
+                                  [&](const Declarer& who) { return refuse_trial(who, wanted); });
+  if (refused) return *refused;
+  const auto result =
+      call.propose(cluster::metadata::DeclareQueue{wanted, runtime::ShardId{0}, false});
+  if (result.queue == nullptr) return unhealthy("the queue was not declared", Json::object());
+  const QueueAnswer answer =
+      call.ask_queue(*result.queue, QueueQuestion{.what = QueueQuestion::What::kTry});
+  if (answer.answer != queue::Answer::kOk) {
+    return unhealthy("the queue did not answer", Json::object());
+  }
+  if (answer.messages == 0) {
+    return unhealthy("a message published to the queue did not come out of it", Json::object());
+  }
+  return ok();
+}
+
+Response legacy_node(Call& call) {
+  const std::string& own = call.config().node_name;
+  if (call.request().segments.size() > 3 && call.part(0) != own) {
+    const ClusterNodes nodes(call);
+    const ClusterNode* const other = nodes.named(call.part(0));
+    if (other == nullptr) return not_found();
+    if (other->running) {
+      if (const auto share = call.ask_node(other->name)) {
+        return json_response(share->json, share->status);
+      }
+    }
+    return json_response({{"status", "failed"}, {"reason", "nodedown"}});
+  }
+  const Shortage shortage = own_shortage(call);
+  if (!shortage.any()) return ok();
+  const std::string list = shortage.memory && shortage.disk ? "memory,disk"
+                           : shortage.memory                ? "memory"
+                                                            : "disk";
+  return json_response(
+      {{"status", "failed"}, {"reason", "resource alarm(s) in effect:[" + list + "]"}});
+}
+
+}  // namespace
+
+void add_health_routes(Router& router) {
+  constexpr Access kAny = Access::kManagement;
+  router.add({"GET", "/api/health/checks/alarms", kAny, alarms});
+  router.add({"GET", "/api/health/checks/local-alarms", kAny, local_alarms});
+  router.add({"GET", "/api/health/checks/queues", Access::kMonitoring, queue_health});
+  router.add({"GET", "/api/health/checks/virtual-hosts", kAny, virtual_hosts});
+  router.add({"GET", "/api/health/checks/port-listener/*", kAny, port_listener});
+  router.add({"GET", "/api/health/checks/protocol-listener/*", kAny, protocol_listener});
+  router.add(
+      {"GET", "/api/health/checks/node-is-mirror-sync-critical", kAny, mirror_sync_critical});
+  router.add({"GET", "/api/health/checks/node-is-quorum-critical", kAny, quorum_critical});
+  router.add({"GET", "/api/health/checks/is-in-service", kAny, in_service});
+  router.add(
+      {"GET", "/api/health/checks/below-node-connection-limit", kAny, below_connection_limit});
+  router.add({"GET", "/api/health/checks/ready-to-serve-clients", kAny, ready_for_clients});
+  router.add({"GET", "/api/health/checks/metadata-store/initialized", kAny, virtual_hosts});
+  router.add(
+      {"GET", "/api/health/checks/metadata-store/initialized/with-data", kAny, virtual_hosts});
+  router.add({"GET", "/api/aliveness-test/*", Access::kVhost, aliveness});
+  router.add({"GET", "/api/healthchecks/node", kAny, legacy_node});
+  router.add({"GET", "/api/healthchecks/node/*", kAny, legacy_node});
+}
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,120 @@
+// Appends exported messages to a queue, with their exchange, routing key and properties.
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/http/body.h"
+#include "broker/http/call.h"
+#include "broker/http/message_properties.h"
+#include "broker/http/router.h"
+#include "broker/http/routes/routes.h"
+#include "broker/message/expiration.h"
+#include "broker/runtime/base64.h"
+#include "broker/shard/broker_shard.h"
+
+namespace ringtail::broker::http {
+
+namespace {
+
+constexpr std::size_t kImportBatchMax = 1000;
+
+runtime::Status import_fault(std::string text) {
+  return {runtime::Code::kInvalid, std::move(text)};
+}
+
+runtime::Result<std::string> import_text(const Json& object, const std::string& name) {
+  const auto found = object.find(name);
+  if (found == object.end() || !found->is_string()) return import_fault(name + " must be a string");
+  return found->get<std::string>();
+}
+
+// The encoded form keeps the types of headers, which JSON does not.
+runtime::Result<std::string> import_properties(const Json& object) {
+  if (const auto raw = import_text(object, "properties_base64"); raw.ok()) {
+    if (auto decoded = base64_decode(raw.value())) return *std::move(decoded);
+    return import_fault("properties_base64 is not base64");
+  }
+  Json fault;
+  auto properties = properties_of_json(object.value("properties", Json::object()), fault);
+  if (properties) return *std::move(properties);
+  return import_fault("properties: " + json_text(fault));
+}
+
+runtime::Status import_traits(const std::string& properties, queue::Message::Traits& traits) {
+  const auto decoded = amqp::BasicProperties::decode(runtime::as_bytes(properties));
+  if (!decoded) return import_fault("the properties are malformed");
+  traits.persistent = decoded->delivery_mode == 2;
+  traits.has_priority = decoded->priority.has_value();
+  traits.priority = decoded->priority.value_or(0);
+  if (!decoded->expiration) return {};
+  const std::string fault = read_expiration(*decoded->expiration, traits.expiration_ms);
+  return fault.empty() ? runtime::Status() : import_fault("expiration: " + fault);
+}
+
+runtime::Result<queue::MessageRef> import_message(const Json& object, std::uint64_t size_max) {
+  std::string route;
+  for (const std::string name : {"exchange", "routing_key"}) {
+    const auto part = import_text(object, name);
+    RT_TRY(part.status());
+    if (part.value().size() > runtime::kShortStringMax)
+      return import_fault(name + " is longer than 255 bytes");
+    route += static_cast<char>(part.value().size()) + part.value();
+  }
+  const auto payload = import_text(object, "payload");
+  const auto encoding = import_text(object, "payload_encoding");
+  const auto properties = import_properties(object);
+  for (const auto* part : {&payload, &encoding, &properties}) RT_TRY(part->status());
+  if (encoding.value() != "string" && encoding.value() != "base64") {
+    return import_fault("payload_encoding '" + encoding.value() + "' is neither string nor base64");
+  }
+  const std::optional<std::string> body =
+      encoding.value() == "base64" ? base64_decode(payload.value()) : payload.value();
+  if (!body) return import_fault("payload is not base64");
+  if (body->size() > size_max) return import_fault("payload is larger than max_message_size");
+  queue::Message::Traits traits;
+  RT_TRY(import_traits(properties.value(), traits));
+  queue::MessageRef message(queue::Message::create(
+      runtime::as_bytes(route), runtime::as_bytes(properties.value()), body->size(), traits));
+  if (!body->empty()) message->append_body(runtime::as_bytes(*body));
+  return message;
+}
+
+Response import_messages(Call& call) {
+  Body body(call.request());
+  body.require({"messages"});
+  if (!body.ok()) return body.fault();
+  const Json* const list = body.find("messages");
+  if (list == nullptr || !list->is_array() || list->empty() || list->size() > kImportBatchMax) {
+    return bad_request("messages must be a list of 1 to " + std::to_string(kImportBatchMax));
+  }
+  Call::QueuePtr record;
+  bool blocked = false;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    record = shard.view().queue(call.part(0), call.part(1));
+    blocked = shard.alarm();
+  });
+  if (record == nullptr) return not_found();
+  if (record->delays || record->exclusive())
+    return bad_request("the queue is exclusive or internal");
+  if (blocked) return failure(503, "service_unavailable", "publishers are blocked by an alarm");
+  QueueQuestion question{.what = QueueQuestion::What::kPublish};
+  for (const Json& one : *list) {
+    auto message = import_message(one, call.config().max_message_size);
+    if (!message.ok()) {
+      return json_response({{"error", "bad_request"},
+                            {"reason", message.status().text()},
+                            {"index", question.messages.size()}},
+                           400);
+    }
+    question.messages.push_back(std::move(message).value());
+  }
+  const QueueAnswer answer = call.ask_queue(*record, question);
+  if (answer.answer != queue::Answer::kOk)
+    return failure(503, "service_unavailable", "the queue is down");
+  return json_response({{"imported", answer.messages}});
+}
+
+}  // namespace
+
+void add_import_routes(Router& router) {
+  router.add({"POST", "/api/queues/*/*/import", Access::kAdministrator, import_messages});
+}
+
+}  // namespace ringtail::broker::http

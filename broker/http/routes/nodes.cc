@@ -1,0 +1,275 @@
+// The nodes of the cluster: each tells its own figures; of one that does not there is what the
+// metadata knows.
+#include <algorithm>
+#include <map>
+#include <set>
+
+#include "broker/http/cluster_nodes.h"
+#include "broker/http/connection_rows.h"
+#include "broker/http/listing.h"
+#include "broker/http/machine_facts.h"
+#include "broker/http/metrics/sample.h"
+#include "broker/http/node_description.h"
+#include "broker/http/queue_rows.h"
+#include "broker/http/router.h"
+#include "broker/http/routes/routes.h"
+#include "broker/http/shapes.h"
+#include "broker/http/traffic_history.h"
+#include "broker/http/versions.h"
+#include "broker/runtime/log_output.h"
+#include "broker/runtime/plugins.h"
+#include "broker/runtime/version.h"
+#include "broker/shard/broker_shard.h"
+
+namespace ringtail::broker::http {
+
+using cluster::metadata::ForgetNode;
+using cluster::metadata::Outcome;
+
+namespace {
+
+Json mechanisms_json(Call& call) {
+  Json mechanisms = Json::array();
+  for (const std::string& name : call.config().auth_mechanisms) {
+    mechanisms.push_back(
+        {{"name", name}, {"description", "SASL " + name + " mechanism"}, {"enabled", true}});
+  }
+  return mechanisms;
+}
+
+void put_limits(Json& json, const NodeSample& node) {
+  json["cut_off"] = node.cut_off;
+  json["mem_limit"] = node.memory_limit;
+  json["mem_alarm"] = node.memory_alarm;
+  json["disk_free_limit"] = node.disk_limit;
+  json["disk_free_alarm"] = node.disk_alarm;
+}
+
+// Milliseconds of a journal's write with its sync, since the node began.
+void put_sync_time(Json& json, const queue::store::JournalStatistics& journal) {
+  const auto writes = static_cast<double>(std::max<std::uint64_t>(journal.batches, 1));
+  json["io_sync_avg_time"] = static_cast<double>(journal.write_times.sum) / 1000 / writes;
+  json["io_sync_avg_time_details"] = {{"rate", 0.0}};
+}
+
+void put_machine(Json& json, Call& call) {
+  const MachineFacts machine = machine_facts(call.config().data_dir);
+  const std::uint64_t started = call.facts().started_ms;
+  json["os_pid"] = std::to_string(machine.process);
+  json["uptime"] = machine.now_ms > started ? machine.now_ms - started : 0;
+  json["processors"] = machine.processors;
+  json["mem_calculation_strategy"] = "rss";
+  json["fd_total"] = machine.files_limit;
+  json["sockets_total"] = machine.files_limit;
+  json["proc_total"] = 1048576;
+  json["run_queue"] = 0;
+  put_count(json, "mem_used", machine.memory);
+  put_count(json, "disk_free", machine.disk_free);
+  put_count(json, "fd_used", machine.files_used);
+  put_count(json, "proc_used", call.gateway().shards());
+}
+
+// While a majority is there, who is not reached is declared down before long, and is no partition.
+Json partitions_json(const ClusterNodes& nodes) {
+  Json names = Json::array();
+  for (const ClusterNode& node : nodes.all()) {
+    if (node.unreached) names.push_back(node.name);
+  }
+  return names;
+}
+
+Json plugins_json() {
+  Json names = Json::array();
+  for (const runtime::BuiltInPlugin& plugin : runtime::kBuiltInPlugins)
+    names.push_back(plugin.name);
+  return names;
+}
+
+Json own_node_json(Call& call, const ClusterNodes& nodes, bool drained) {
+  std::uint64_t connections = 0;
+  for_each_connection(call, [&](Connection&) { ++connections; });
+  Json json = {{"name", call.config().node_name},
+               {"type", "disc"},
+               {"running", true},
+               {"being_drained", drained},
+               {"partitions", partitions_json(nodes)},
+               {"rates_mode", "basic"},
+               {"net_ticktime", 60},
+               {"exchange_types", exchange_types()},
+               {"auth_mechanisms", mechanisms_json(call)},
+               {"contexts", contexts_json(call)},
+               {"log_files", runtime::log_locations()},
+               {"config_files", call.config().config_file.empty()
+                                    ? Json::array()
+                                    : Json::array({call.config().config_file})},
+               {"db_dir", call.config().data_dir},
+               {"enabled_plugins", plugins_json()},
+               {"ra_open_file_metrics", Json::object()},
+               {"cluster_links", Json::array()},
+               {"metrics_gc_queue_length", Json::object()}};
+  json["product_name"] = runtime::kProductName;
+  json["product_version"] = runtime::kVersion;
+  json["applications"] = Json::array();
+  json["applications"].push_back({{"name", "rabbit"},
+                                  {"description", std::string(runtime::kProductName)},
+                                  {"version", kRabbitVersion}});
+  put_machine(json, call);
+  const NodeSample node = sample_node(call);
+  put_limits(json, node);
+  put_sync_time(json, node.journal);
+  put_node_history(json, call);
+  put_count(json, "sockets_used", connections);
+  return json;
+}
+
+// What RabbitMQ shows of a node whose statistics it does not have.
+Json silent_node_json(const ClusterNode& node) {
+  return {{"name", node.name},           {"type", "disc"},
+          {"running", node.running},     {"being_drained", node.drained},
+          {"partitions", Json::array()}, {"cluster_links", Json::array()}};
+}
+
+Response list_nodes(Call& call) {
+  const ClusterNodes nodes(call);
+  if (call.for_peer()) return json_response(own_node_json(call, nodes, nodes.own().drained));
+  std::map<std::string, Json> told;
+  for (Call::Share& share : call.ask_others()) told[share.node] = std::move(share.json);
+  std::vector<Json> rows;
+  for (const ClusterNode& node : nodes.all()) {
+    if (node.own) {
+      rows.push_back(own_node_json(call, nodes, node.drained));
+    } else {
+      Json& share = told[node.name];
+      rows.push_back(share.is_object() ? std::move(share) : silent_node_json(node));
+    }
+  }
+  return list_response(call.request(), rows);
+}
+
+Response get_node(Call& call) {
+  const ClusterNodes nodes(call);
+  const ClusterNode* const node = nodes.named(call.part(0));
+  if (node == nullptr) return not_found();
+  if (node->own) return object_response(call.request(), own_node_json(call, nodes, node->drained));
+  auto share = call.ask_node(node->name);
+  const bool told = share && share->json.is_object();
+  return object_response(call.request(), told ? std::move(share->json) : silent_node_json(*node));
+}
+
+Response report_deleted_queues(Call& call, const std::string& node,
+                               const std::vector<Call::QueuePtr>& before) {
+  std::set<runtime::Qid> left;
+  for (const auto& queue : queue_records(call, "")) left.insert(queue->qid);
+  std::string names;
+  for (const auto& queue : before) {
+    if (call.failed() || !queue->durable || left.contains(queue->qid)) continue;
+    const std::string name = amqp::queue_text(queue->vhost, queue->name);
+    runtime::log(runtime::LogLevel::kWarning, "cluster",
+                 "{} was deleted with its messages: its only replica was on {}", name, node);
+    names += (names.empty() ? "" : ", ") + name;
+  }
+  Response response = no_content();
+  if (!names.empty()) add_warning(response, "deleted with the node: " + names);
+  return response;
+}
+
+// The metadata has the last word on who runs: a node that is only not reached from here may serve
+// others.
+Response forget_node(Call& call) {
+  const ClusterNodes nodes(call);
+  const std::string& name = call.part(0);
+  const ClusterNode* const node = nodes.named(name);
+  if (node == nullptr) return not_found();
+  if (node->own) {
+    return bad_request("node " + name +
+                       " is the one that was asked: ask another one, once it has "
+                       "stopped");
+  }
+  const std::vector<Call::QueuePtr> before = queue_records(call, "");
+  switch (call.propose(ForgetNode{node->id}).outcome) {
+    case Outcome::kNoNode:
+      return not_found();
+    case Outcome::kNodeUp:
+      return bad_request("node " + name + " is running: stop it first");
+    default:
+      return report_deleted_queues(call, name, before);
+  }
+}
+
+Response get_node_memory(Call& call) {
+  if (call.part(0) != call.config().node_name) {
+    if (ClusterNodes(call).named(call.part(0)) == nullptr) return not_found();
+    auto share = call.ask_node(call.part(0));
+    if (share && share->json.is_object()) {
+      return object_response(call.request(), std::move(share->json));
+    }
+    return object_response(call.request(), {{"memory", "not_available"}});
+  }
+  const std::uint64_t memory = machine_facts(call.config().data_dir).memory;
+  const std::uint64_t counted = [&] {
+    std::uint64_t bytes = 0;
+    for_each_queue_row(call, [&](const QueueRow& row) { bytes += bytes_in_memory(row.stats); });
+    return bytes;
+  }();
+  return object_response(
+      call.request(),
+      {{"memory",
+        {{"connection_readers", 0},
+         {"connection_writers", 0},
+         {"connection_channels", 0},
+         {"connection_other", 0},
+         {"queue_procs", counted},
+         {"queue_slave_procs", 0},
+         {"quorum_queue_procs", 0},
+         {"quorum_queue_dlx_procs", 0},
+         {"quorum_ets", 0},
+         {"stream_queue_procs", 0},
+         {"stream_queue_replica_reader_procs", 0},
+         {"stream_queue_coordinator_procs", 0},
+         {"plugins", 0},
+         {"other_proc", memory > counted ? memory - counted : 0},
+         {"metrics", 0},
+         {"mgmt_db", 0},
+         {"mnesia", 0},
+         {"other_ets", 0},
+         {"binary", 0},
+         {"msg_index", 0},
+         {"code", 0},
+         {"atom", 0},
+         {"other_system", 0},
+         {"allocated_unused", 0},
+         {"reserved_unallocated", 0},
+         {"strategy", "rss"},
+         {"total", {{"rss", memory}, {"allocated", memory}, {"erlang", memory}}}}}});
+}
+
+Response reset_own_samples(Call& call) {
+  if (call.facts().history != nullptr) call.facts().history->reset();
+  return no_content();
+}
+
+Response reset_all_samples(Call& call) {
+  call.ask_others();
+  return reset_own_samples(call);
+}
+
+Response reset_samples_of_node(Call& call) {
+  const std::string& name = call.part(0);
+  if (name == call.config().node_name) return reset_own_samples(call);
+  if (ClusterNodes(call).named(name) == nullptr) return not_found();
+  if (call.ask_node(name)) return no_content();
+  return failure(503, "service_unavailable", "node " + name + " does not answer");
+}
+
+}  // namespace
+
+void add_node_routes(Router& router) {
+  router.add({"GET", "/api/nodes", Access::kMonitoring, list_nodes});
+  router.add({"GET", "/api/nodes/*", Access::kMonitoring, get_node});
+  router.add({"DELETE", "/api/nodes/*", Access::kAdministrator, forget_node});
+  router.add({"GET", "/api/nodes/*/memory", Access::kMonitoring, get_node_memory});
+  router.add({"DELETE", "/api/reset", Access::kAdministrator, reset_all_samples});
+  router.add({"DELETE", "/api/reset/*", Access::kAdministrator, reset_samples_of_node});
+}
+
+}  // namespace ringtail::broker::http

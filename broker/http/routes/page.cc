@@ -1,0 +1,93 @@
+// The page for browsers: files that `make` has put beside the program, `make install` into
+// share/ringtail.
+// Everybody gets them; what they show they ask of the API, with a login.
+#include <filesystem>
+#include <fstream>
+#include <sstream>
+
+#include "broker/http/router.h"
+#include "broker/http/routes/routes.h"
+
+namespace ringtail::broker::http {
+
+namespace {
+
+constexpr const char* kIndex = "index.html";
+constexpr std::string_view kNoPage =
+    "The page for browsers was not built with this node: 'make' builds it where npm is installed\n"
+    "and reaches its registry. The HTTP API is at /api, and ringtailctl does what the page does.\n";
+
+// Nothing but what is built with the page is loaded or run, whatever a name or a message says.
+constexpr const char* kPolicy =
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+
+std::filesystem::path folder() {
+  std::error_code error;
+  const auto programs = std::filesystem::read_symlink("/proc/self/exe", error).parent_path();
+  const auto beside = programs / "share" / "page";
+  if (std::filesystem::exists(beside / kIndex, error)) return beside;
+  return programs.parent_path() / "share" / "ringtail" / "page";
+}
+
+const char* type_of(const std::filesystem::path& file) {
+  const std::string suffix = file.extension();
+  if (suffix == ".js") return "text/javascript; charset=utf-8";
+  if (suffix == ".css") return "text/css; charset=utf-8";
+  if (suffix == ".svg") return "image/svg+xml";
+  return "text/html; charset=utf-8";
+}
+
+// A name may have been "..%2F..".
+bool is_plain(const std::string& name) {
+  return !name.starts_with('.') && name.find('/') == std::string::npos &&
+         name.find('\0') == std::string::npos;
+}
+
+std::optional<Response> file_response(const std::string& name) {
+  if (!is_plain(name)) return std::nullopt;
+  const std::filesystem::path path = folder() / name;
+  std::ifstream file(path, std::ios::binary);
+  std::ostringstream text;
+  if (!file || !(text << file.rdbuf())) return std::nullopt;
+  Response response;
+  response.body = std::move(text).str();
+  response.content_type = type_of(path);
+  response.headers = {{"Content-Security-Policy", kPolicy},
+                      {"X-Content-Type-Options", "nosniff"},
+                      {"Referrer-Policy", "no-referrer"}};
+  return response;
+}
+
+Response index(Call& call) {
+  // The page names its parts, and the API, from where it lies.
+  if (call.request().path.empty()) {
+    Response moved;
+    moved.status = 301;
+    moved.headers.emplace_back("Location", call.config().http.path_prefix + "/");
+    return moved;
+  }
+  if (auto page = file_response(kIndex)) return *std::move(page);
+  Response response;
+  response.status = 404;
+  response.content_type = "text/plain; charset=utf-8";
+  response.body = kNoPage;
+  return response;
+}
+
+Response part(Call& call) {
+  auto file = file_response(call.part(0));
+  if (!file) return not_found();
+  // Another content has another name.
+  file->headers.emplace_back("Cache-Control", "public, max-age=31536000, immutable");
+  return *std::move(file);
+}
+
+}  // namespace
+
+void add_page_routes(Router& router) {
+  router.add({"GET", "/", Access::kEverybody, index});
+  router.add({"GET", "/page/*", Access::kEverybody, part});
+}
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,192 @@
+#include "broker/queue_client/departures.h"
+
+#include <algorithm>
+
+namespace ringtail::broker {
+
+using cluster::metadata::QueueRecord;
+using runtime::ActorId;
+using runtime::NodeId;
+using runtime::Qid;
+
+namespace {
+
+bool has_master(const std::shared_ptr<const QueueRecord>& record) {
+  return record != nullptr && (record->view == nullptr || !record->view->vacant());
+}
+
+}  // namespace
+
+Departures::Departures(runtime::Shard& shard, const cluster::metadata::View& view,
+                       const Peers& peers)
+    : shard_(shard), view_(view), peers_(peers) {}
+
+Departures::~Departures() {
+  for (const auto& [id, channel] : channels_) shard_.remove(id);
+}
+
+void Departures::take(const runtime::Address& address, const std::vector<QueueLink*>& lines,
+                      const runtime::Address* notify, queue::RequestId request) {
+  auto& channel = channels_[address.actor];
+  channel = std::make_unique<Departed>(*this, address.actor);
+  shard_.add(address.actor, *channel);
+  channel->lines = lines.size();
+  for (QueueLink* link : lines) {
+    const Key key{link->record->qid, address.actor};
+    Line& line = lines_[key];
+    line.record = link->record;
+    line.kept = std::move(link->kept);
+    line.kept_from = link->kept_from;
+    line.wants_notice = notify != nullptr && !link->idle();
+    if (line.wants_notice) line.notify = *notify;
+    line.request = request;
+    line.waits = link->waiting();
+    if (!line.waits) say_gone(key, line);
+  }
+  // What its channel was told of and has not looked at.
+  for (QueueLink* link : lines) {
+    follow({link->record->qid, address.actor}, current(*link->record));
+  }
+}
+
+// --- what queues say ----------------------------------------------------------------------------
+
+void Departures::receive(ActorId channel, runtime::Letter& letter) {
+  if (letter.kind != queue::kSettled && letter.kind != queue::kChannelForgotten) return;
+  const Key key{static_cast<const queue::QueueLetter&>(letter).qid, channel};
+  const auto line = lines_.find(key);
+  if (line == lines_.end()) return;
+  if (letter.kind == queue::kSettled) {
+    settled(line->second, runtime::letter_cast<queue::Settled>(letter).up_to);
+  } else if (runtime::letter_cast<queue::ChannelForgotten>(letter).epoch == line->second.epoch) {
+    forgotten(key, line->second);
+  }
+}
+
+// All is committed. Who has kept something has the queue forget its numbers now, and not before: it
+// might have had to send it again.
+void Departures::forgotten(const Key& key, Line& line) {
+  if (!line.may_repeat) return done(key);
+  line.kept.clear();
+  give_notice(key, line);
+  say_gone(key, line);
+}
+
+void Departures::settled(Line& line, std::uint64_t up_to) {
+  for (; !line.kept.empty() && line.kept_from <= up_to; ++line.kept_from) line.kept.pop_front();
+}
+
+// --- news ---------------------------------------------------------------------------------------
+
+void Departures::queue_changed(const QueueRecord& record) {
+  for (const Key& key : keys_of(record.qid)) follow(key, current(record));
+}
+
+void Departures::queue_removed(Qid qid) {
+  for (const Key& key : keys_of(qid)) done(key);
+}
+
+void Departures::peer_changed(NodeId peer, bool up) {
+  for (const Key& key : keys_at(peer)) {
+    Line& line = lines_.at(key);
+    if (up) {
+      if (line.waits) send(key, line);
+    } else if (line.record->view == nullptr) {
+      done(key);
+    } else {
+      line.waits = true;
+    }
+  }
+}
+
+void Departures::peer_unreached(NodeId peer) {
+  for (const Key& key : keys_at(peer)) done(key);
+}
+
+// --- lines --------------------------------------------------------------------------------------
+
+void Departures::follow(const Key& key, std::shared_ptr<const QueueRecord> now) {
+  if (!has_master(now)) return done(key);
+  Line& line = lines_.at(key);
+  const auto former = std::exchange(line.record, std::move(now));
+  if (line.record->epoch() == former->epoch()) return;
+  // A queue without mirrors would not recognise them either.
+  if (former->view == nullptr || may_have_forgotten_publishes(*former, *line.record))
+    line.kept.clear();
+  // The same master, which may have been the only copy before, or may be it now.
+  const bool stays = line.record->address() == former->address() &&
+                     (former->view == nullptr || line.record->view == nullptr);
+  if (stays && !line.waits) return say_gone(key, line);
+  line.waits = true;
+  if (peers_.is_up(line.record->home)) {
+    send(key, line);
+  } else if (line.record->view == nullptr || peers_.is_unreached(line.record->home)) {
+    done(key);
+  }
+}
+
+void Departures::send(const Key& key, Line& line) {
+  line.waits = false;
+  if (!line.kept.empty()) {
+    auto publish = std::make_unique<queue::Publish>(key.first);
+    publish->epoch = line.record->epoch();
+    publish->first_number = line.kept_from;
+    publish->messages.assign(line.kept.begin(), line.kept.end());
+    shard_.post(address_of(key.second), line.record->address(), std::move(publish));
+  }
+  say_gone(key, line);
+}
+
+void Departures::say_gone(const Key& key, Line& line) {
+  line.epoch = line.record->epoch();
+  line.may_repeat = !line.kept.empty();
+  auto gone = std::make_unique<queue::ChannelGone>(key.first);
+  gone->epoch = line.epoch;
+  gone->may_repeat = line.may_repeat;
+  gone->wants_notice = true;
+  gone->notify = address_of(key.second);
+  shard_.post(address_of(key.second), line.record->address(), std::move(gone));
+}
+
+void Departures::give_notice(const Key& key, Line& line) {
+  if (!std::exchange(line.wants_notice, false)) return;
+  auto notice = std::make_unique<queue::ChannelForgotten>(key.first);
+  notice->request = line.request;
+  shard_.post(address_of(key.second), line.notify, std::move(notice));
+}
+
+void Departures::done(const Key& key) {
+  const auto at = lines_.find(key);
+  give_notice(key, at->second);
+  lines_.erase(at);
+  const auto channel = channels_.find(key.second);
+  if (--channel->second->lines > 0) return;
+  shard_.remove(key.second);
+  buried_.push_back(std::move(channel->second));
+  channels_.erase(channel);
+  shard_.flush_batches_at_turn_end(*this);
+}
+
+std::shared_ptr<const QueueRecord> Departures::current(const QueueRecord& record) const {
+  auto found = view_.queue(record.vhost, record.name);
+  return found != nullptr && found->qid == record.qid ? std::move(found) : nullptr;
+}
+
+std::vector<Departures::Key> Departures::keys_of(Qid qid) const {
+  std::vector<Key> keys;
+  for (auto at = lines_.lower_bound({qid, {}}); at != lines_.end() && at->first.first == qid;
+       ++at) {
+    keys.push_back(at->first);
+  }
+  return keys;
+}
+
+std::vector<Departures::Key> Departures::keys_at(NodeId peer) const {
+  std::vector<Key> keys;
+  for (const auto& [key, line] : lines_) {
+    if (line.record->home == peer) keys.push_back(key);
+  }
+  return keys;
+}
+
+}  // namespace ringtail::broker

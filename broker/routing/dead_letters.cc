@@ -1,0 +1,184 @@
+#include "broker/routing/dead_letters.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/message/death.h"
+#include "broker/routing/delayed_messages.h"
+#include "broker/runtime/limits.h"
+#include "broker/runtime/log.h"
+
+namespace ringtail::broker {
+
+using cluster::metadata::QueueOptions;
+using cluster::metadata::QueueRecord;
+using queue::DeathReason;
+
+namespace {
+
+constexpr std::string_view kCc = "CC";
+
+void append_keys(std::span<const std::uint8_t> array, std::vector<std::string>& keys) {
+  amqp::ArrayWalk walk(array);
+  amqp::ValueView item;
+  while (walk.next(item)) {
+    if (const auto key = item.as_text()) keys.emplace_back(*key);
+  }
+}
+
+void append_keys(const amqp::FieldValue* array, std::vector<std::string>& keys) {
+  if (array == nullptr || array->as_array() == nullptr) return;
+  for (const amqp::FieldValue& item : array->as_array()->items()) {
+    if (const auto key = item.as_text()) keys.emplace_back(*key);
+  }
+}
+
+// Exchange and routing key as two short strings. A dead letter routing key may be longer than a
+// short string can be; receivers see its beginning.
+std::string route_of(std::string_view exchange, std::string_view routing_key) {
+  std::string route;
+  for (std::string_view text : {exchange, routing_key}) {
+    text = text.substr(0, runtime::kShortStringMax);
+    route += static_cast<char>(text.size());
+    route += text;
+  }
+  return route;
+}
+
+}  // namespace
+
+DeadLetters::DeadLetters(runtime::Shard& shard, cluster::metadata::View& view,
+                         const RouteTable& routes, RecentHistory& history, Traffic& traffic)
+    : shard_(shard), routes_(routes), history_(history), traffic_(traffic) {
+  view.add_observer(*this);
+}
+
+void DeadLetters::route(const std::shared_ptr<const QueueRecord>& queue,
+                        const QueueOptions& options, DeathReason reason, const queue::Message& dead,
+                        queue::DeadLetter& letter) {
+  const Exchange* exchange = routes_.find(queue->vhost, *options.dead_letter_exchange);
+  if (exchange == nullptr) {
+    ++traffic_.dead_letters_unroutable;
+    if (told_no_exchange_.insert(queue->qid).second) {
+      runtime::log(runtime::LogLevel::kWarning, "queue",
+                   "queue '{}' in vhost '{}': dead letters are dropped, there is no exchange '{}'",
+                   queue->name, queue->vhost, *options.dead_letter_exchange);
+    }
+    return;
+  }
+  if (queue->delays) return let_go(*exchange, dead, letter);
+  const Letter prepared = prepare(*queue, options, exchange, reason, dead);
+  find_targets(*exchange, prepared, letter.targets);
+  if (reason != DeathReason::kRejected) drop_circles(*queue, prepared.headers, letter.targets);
+  if (letter.targets.empty()) ++traffic_.dead_letters_unroutable;
+  if (letter.targets.empty() && remembering_.empty()) return;
+  letter.message = make(options, prepared, dead);
+  if (!remembering_.empty()) history_.remember(remembering_, letter.message);
+}
+
+queue::MessageRef DeadLetters::make_again(const QueueRecord& queue, const QueueOptions& options,
+                                          DeathReason reason, const queue::Message& dead) {
+  if (queue.delays) return after_waiting(dead);
+  const Exchange* const exchange = options.dead_letter_exchange
+                                       ? routes_.find(queue.vhost, *options.dead_letter_exchange)
+                                       : nullptr;
+  return make(options, prepare(queue, options, exchange, reason, dead), dead);
+}
+
+// Nobody is there to hear it where the message reaches nothing.
+void DeadLetters::let_go(const Exchange& exchange, const queue::Message& due,
+                         queue::DeadLetter& letter) {
+  letter.message = after_waiting(due);
+  Letter prepared;
+  prepared.routing_key = due.routing_key();
+  prepared.properties = runtime::as_text(letter.message->properties());
+  const auto headers = amqp::PropertiesView(letter.message->properties()).headers();
+  const auto copies = headers ? amqp::find_in_table(*headers, kCc) : std::nullopt;
+  const auto further = copies ? copies->as_array() : std::nullopt;
+  if (further) append_keys(*further, prepared.further_keys);
+  append_keys(due.blind_keys(), prepared.further_keys);
+  find_targets(exchange, prepared, letter.targets);
+  if (letter.targets.empty()) ++traffic_.dropped;
+  if (!remembering_.empty()) history_.remember(remembering_, letter.message);
+}
+
+DeadLetters::Letter DeadLetters::prepare(const QueueRecord& queue, const QueueOptions& options,
+                                         const Exchange* exchange, DeathReason reason,
+                                         const queue::Message& dead) const {
+  auto properties =
+      amqp::BasicProperties::decode(dead.properties()).value_or(amqp::BasicProperties());
+  record_death({.reason = reason,
+                .queue = queue.name,
+                .exchange = dead.exchange(),
+                .routing_key = dead.routing_key(),
+                .seconds = shard_.env().clock().wall_ms() / 1000},
+               properties);
+  Letter letter;
+  if (options.dead_letter_routing_key) {
+    properties.headers->erase(kCc);
+    letter.routing_key = *options.dead_letter_routing_key;
+  } else {
+    append_keys(properties.headers->find(kCc), letter.further_keys);
+    letter.blind_keys = dead.blind_keys();
+    append_keys(letter.blind_keys, letter.further_keys);
+    letter.routing_key = dead.routing_key();
+  }
+  letter.properties = properties.encode();
+  if (exchange != nullptr && RouteTable::record(*exchange).delays()) {
+    letter.delay_ms = delay_of(runtime::as_bytes(letter.properties)).ms;
+  }
+  letter.headers = std::move(*properties.headers);
+  return letter;
+}
+
+queue::MessageRef DeadLetters::make(const QueueOptions& options, const Letter& letter,
+                                    const queue::Message& dead) {
+  queue::Message::Traits traits = dead.traits();
+  traits.expiration_ms = queue::kNoExpiration;
+  if (letter.delay_ms != 0) traits = traits_of_waiting(traits, letter.delay_ms);
+  // The queue may have lost its exchange since the letter was routed.
+  const std::string_view exchange =
+      options.dead_letter_exchange ? std::string_view(*options.dead_letter_exchange) : "";
+  const std::string where = route_of(exchange, letter.routing_key);
+  return queue::MessageRef(queue::Message::create_around(dead, runtime::as_bytes(where),
+                                                         runtime::as_bytes(letter.properties),
+                                                         traits, letter.blind_keys));
+}
+
+void DeadLetters::find_targets(const Exchange& exchange, const Letter& letter, Targets& targets) {
+  remembering_.clear();
+  const std::vector<std::string_view> keys(letter.further_keys.begin(), letter.further_keys.end());
+  Delay delay;
+  routes_.route(exchange,
+                {.routing_key = letter.routing_key,
+                 .properties = runtime::as_bytes(letter.properties),
+                 .further_keys = keys,
+                 .chance = shard_.env().rng().next()},
+                targets, &remembering_, letter.delay_ms != 0 ? &delay : nullptr);
+}
+
+void DeadLetters::drop_circles(const QueueRecord& queue, const amqp::FieldTable& headers,
+                               Targets& targets) {
+  const auto dropped = std::erase_if(
+      targets, [&headers](const QueueRecord* target) { return goes_round(headers, target->name); });
+  if (dropped == 0 || !told_circle_.insert(queue.qid).second) return;
+  runtime::log(
+      runtime::LogLevel::kWarning, "queue",
+      "queue '{}' in vhost '{}': a message was dropped, dead lettering leads it round in a "
+      "circle; this is not reported again",
+      queue.name, queue.vhost);
+}
+
+void DeadLetters::queue_removed(const QueueRecord& record) {
+  told_no_exchange_.erase(record.qid);
+  told_circle_.erase(record.qid);
+}
+
+std::uint64_t DeadLetters::timestamp_of(const queue::Message& message) const {
+  return amqp::PropertiesView(message.properties()).timestamp().value_or(0);
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,91 @@
+#include "broker/shard/disk_monitor.h"
+
+#include <algorithm>
+
+#include "broker/runtime/log.h"
+#include "broker/shard/broker_shard.h"
+
+namespace ringtail::broker {
+
+using runtime::log;
+using runtime::LogLevel;
+
+DiskMonitor::DiskMonitor(BrokerShard& broker_shard, std::uint16_t shards)
+    : broker_shard_(broker_shard),
+      shards_(shards),
+      limit_(broker_shard.config().disk_free_limit),
+      timer_(broker_shard.shard().env().timers().make([this] { check(); })) {
+  broker_shard_.set_disk_monitor(this);
+  checked(broker_shard_.shard().env().disk().free_bytes(broker_shard_.config().data_dir));
+}
+
+DiskMonitor::~DiskMonitor() { broker_shard_.set_disk_monitor(nullptr); }
+
+void DiskMonitor::set_limit(std::uint64_t limit) {
+  limit_ = limit;
+  log(LogLevel::kInfo, "disk", "disk_free_limit is {} bytes now", limit);
+  if (free_) judge(*free_);
+  check();
+}
+
+void DiskMonitor::check() {
+  if (!calls_.none()) return;
+  const auto free = runtime::make_lane_state<runtime::Result<std::uint64_t>>(std::uint64_t{0});
+  calls_.run(
+      broker_shard_.shard().env().disk(), {"free space", true}, alive_,
+      [free, folder = broker_shard_.config().data_dir](runtime::Disk& disk) {
+        *free = disk.free_bytes(folder);
+        return runtime::Status();
+      },
+      [this, free](const runtime::Status&) { checked(*free); });
+}
+
+void DiskMonitor::checked(const runtime::Result<std::uint64_t>& free) {
+  if (free.ok()) {
+    blind_ = false;
+    free_ = free.value();
+    judge(free.value());
+    timer_->start(next_check_ms(free.value()));
+    return;
+  }
+  if (!blind_) {
+    log(LogLevel::kWarning, "disk", "{}; the disk alarm stays {}", free.status().text(),
+        alarm_ ? "on" : "off");
+  }
+  blind_ = true;
+  timer_->start(runtime::kDiskCheckMs);
+}
+
+void DiskMonitor::judge(std::uint64_t free) {
+  const bool alarm = free < limit_;
+  if (alarm == alarm_) return;
+  alarm_ = alarm;
+  if (alarm) {
+    log(LogLevel::kWarning, "disk",
+        "free space is low: {} bytes, the limit is {}; publishers are blocked", free, limit_);
+  } else {
+    log(LogLevel::kInfo, "disk", "free space: {} bytes, the limit is {}; publishers go on", free,
+        limit_);
+  }
+  tell_shards();
+}
+
+void DiskMonitor::tell_shards() {
+  runtime::Shard& here = broker_shard_.shard();
+  for (std::uint16_t shard = 0; shard < shards_; ++shard) {
+    auto letter = std::make_unique<DiskAlarm>();
+    letter->on = alarm_;
+    here.post(BrokerShard::address_of(here.node(), here.id()),
+              BrokerShard::address_of(here.node(), runtime::ShardId{shard}), std::move(letter));
+  }
+}
+
+// In the time that a fast disk takes for what is left above the limit. While the alarm is on, not
+// more often than ever, so that it does not flutter.
+std::uint64_t DiskMonitor::next_check_ms(std::uint64_t free) const {
+  if (alarm_) return runtime::kDiskCheckMs;
+  return std::clamp((free - limit_) / runtime::kDiskFillBytesPerMs, runtime::kDiskCheckNearMs,
+                    runtime::kDiskCheckMs);
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,143 @@
+#include "broker/shard/letters_codec.h"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "broker/runtime/letter_header.h"
+#include "broker/session/direct_reply.h"
+#include "broker/shard/letters.pb.h"
+#include "broker/shard/peer_calls.h"
+#include "queue/letters_codec.h"
+
+namespace ringtail::broker {
+
+using runtime::EncodedLetter;
+using runtime::Letter;
+using runtime::LetterPtr;
+using runtime::Octets;
+using runtime::Result;
+
+namespace {
+
+runtime::Status corrupt(const char* why) {
+  return {runtime::Code::kCorrupt, std::string("a letter between brokers: ") + why};
+}
+
+void encode_reply(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const DirectReply&>(letter);
+  wire::DirectReply header;
+  header.set_name(own.name);
+  queue::encode_message(*own.message, *header.mutable_head(), out.body);
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_reply(std::string_view bytes, Octets body) {
+  wire::DirectReply header;
+  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  auto message = queue::decode_message(header.head(), body);
+  if (!message.ok()) return message.status();
+  auto letter = std::make_unique<DirectReply>();
+  letter->name = header.name();
+  letter->message = std::move(message).value();
+  return LetterPtr(std::move(letter));
+}
+
+void encode_probe(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const ProbeReply&>(letter);
+  wire::ProbeReply header;
+  header.set_request(own.request);
+  header.set_name(own.name);
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_probe(std::string_view bytes, Octets body) {
+  wire::ProbeReply header;
+  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  if (!body.empty()) return corrupt("octets behind the header");
+  auto letter = std::make_unique<ProbeReply>();
+  letter->request = header.request();
+  letter->name = header.name();
+  return LetterPtr(std::move(letter));
+}
+
+void encode_probed(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const ReplyProbed&>(letter);
+  wire::ReplyProbed header;
+  header.set_request(own.request);
+  header.set_exists(own.exists);
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_probed(std::string_view bytes, Octets body) {
+  wire::ReplyProbed header;
+  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  if (!body.empty()) return corrupt("octets behind the header");
+  auto letter = std::make_unique<ReplyProbed>();
+  letter->request = header.request();
+  letter->exists = header.exists();
+  return LetterPtr(std::move(letter));
+}
+
+void encode_alarm(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const PeerAlarm&>(letter);
+  wire::PeerAlarm header;
+  header.set_memory(own.shortage.memory);
+  header.set_disk(own.shortage.disk);
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_alarm(std::string_view bytes, Octets body) {
+  wire::PeerAlarm header;
+  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  if (!body.empty()) return corrupt("octets behind the header");
+  return LetterPtr(std::make_unique<PeerAlarm>(Shortage{header.memory(), header.disk()}));
+}
+
+void encode_question(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const PeerQuestion&>(letter);
+  wire::PeerQuestion header;
+  header.set_number(own.number);
+  header.set_user(own.request.user);
+  header.set_local_operator(own.request.local_operator);
+  header.set_method(own.request.method);
+  header.set_target(own.request.target);
+  for (const auto& [name, value] : own.request.headers) (*header.mutable_headers())[name] = value;
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_question(std::string_view bytes, Octets body) {
+  wire::PeerQuestion header;
+  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  if (!body.empty()) return corrupt("octets behind the header");
+  auto letter = std::make_unique<PeerQuestion>();
+  letter->number = header.number();
+  letter->request = {header.user(), header.method(), header.target(), {}, header.local_operator()};
+  for (const auto& [name, value] : header.headers()) letter->request.headers[name] = value;
+  return LetterPtr(std::move(letter));
+}
+
+void encode_answer(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const PeerAnswer&>(letter);
+  wire::PeerAnswer header;
+  header.set_number(own.number);
+  header.set_status(own.reply.status);
+  runtime::write_header(header, out);
+  out.body.append(runtime::Bytes::copy(runtime::as_bytes(own.reply.body)));
+}
+Result<LetterPtr> decode_answer(std::string_view bytes, Octets body) {
+  wire::PeerAnswer header;
+  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  auto letter = std::make_unique<PeerAnswer>();
+  letter->number = header.number();
+  letter->reply = {header.status(), std::string(runtime::as_text(body))};
+  return LetterPtr(std::move(letter));
+}
+
+}  // namespace
+
+void add_codecs(runtime::LetterCodecs& codecs) {
+  codecs.add(kDirectReply, {&encode_reply, &decode_reply});
+  codecs.add(kProbeReply, {&encode_probe, &decode_probe});
+  codecs.add(kReplyProbed, {&encode_probed, &decode_probed});
+  codecs.add(kPeerAlarm, {&encode_alarm, &decode_alarm});
+  codecs.add(kPeerQuestion, {&encode_question, &decode_question});
+  codecs.add(kPeerAnswer, {&encode_answer, &decode_answer});
+}
+
+}  // namespace ringtail::broker
