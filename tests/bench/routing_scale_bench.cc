@@ -1,6 +1,6 @@
 // Whether routing, declaring and binding stay as cheap with a million bindings as with a thousand:
 // a topic exchange with N bindings to N/10 queues, through the metadata store and the route table,
-// on one core. Prints a table; with a file's name also draws it (docs/routing-scale.svg):
+// on one core. Prints a table; with a file's name also draws it (docs/images/routing-scale.svg):
 //   cmake --build <dir> --target routing_scale_bench && <dir>/routing_scale_bench [chart.svg]
 // Processor time, so that a busy machine disturbs less.
 #include <malloc.h>

@@ -2,7 +2,7 @@
 
 `where`: the line, with as much around it as makes it unique; between « and » stands what is
 broken: an expression, which becomes `instead`, or a statement, which is left out (None). `tests`:
-options of doctest, the narrowest that catch it. Rules: see docs/TESTING.md, "Rules and mutants".
+options of doctest, the narrowest that catch it. Rules: see docs/internals/TESTING.md, "Rules and mutants".
 """
 
 from collections import namedtuple
