@@ -24,7 +24,8 @@ import yaml
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = "build"
-BOOKS = ("OPERATING", "FROM-RABBITMQ", "CONFIGURATION", "monitoring/README")
+BOOKS = ("INSTALLING", "CLUSTERING", "MIRRORING", "OPERATING", "UPGRADING", "RECOVERY", "ROUTING",
+         "FROM-RABBITMQ", "CONFIGURATION", "monitoring/README")
 
 
 def run(*command, **options):
@@ -76,7 +77,7 @@ class Package(unittest.TestCase):
     def test_holds_what_operators_need(self):
         for path in ("usr/bin/ringtail", "usr/bin/ringtailctl", "usr/bin/ringtail-perf",
                      "usr/bin/ringtail-dump", "etc/ringtail/ringtail.conf",
-                     "usr/share/doc/ringtail/OPERATING.md",
+                     *(f"usr/share/doc/ringtail/{book}.md" for book in BOOKS),
                      "usr/share/doc/ringtail/monitoring/alerts.yml"):
             self.assertTrue(os.path.isfile(os.path.join(self.root, path)), path)
         for program in os.listdir(os.path.join(self.root, "usr/bin")):
@@ -178,7 +179,8 @@ class Kubernetes(unittest.TestCase):
     def test_the_secret_is_made_as_the_book_says(self):
         keys = {one["valueFrom"]["secretKeyRef"]["key"] for one in self.container["env"]
                 if "secretKeyRef" in one.get("valueFrom", {})}
-        self.assertEqual(keys, set(re.findall(r"--from-literal=(\w+)=", read("docs/OPERATING.md"))))
+        documented = re.findall(r"--from-literal=(\w+)=", read("docs/INSTALLING.md"))
+        self.assertEqual(keys, set(documented))
 
 
 @unittest.skipUnless(shutil.which("promtool"), "no promtool")
@@ -208,7 +210,7 @@ class Books(unittest.TestCase):
             named |= set(re.findall(r"ringtailctl(?: --?[a-z]+(?: \$\w+)?)* ([a-z]+(?:_[a-z]+)*)\b",
                                     read(f"docs/{book}.md")))
         self.assertGreater(len(named), 20)
-        self.assertLessEqual(named - {"asks"}, known)
+        self.assertLessEqual(named, known)
 
     def test_links_lead_somewhere(self):
         for path in [os.path.join(ROOT, "README.md"),
