@@ -5,7 +5,6 @@
 #include "broker/auth/passwords.h"
 #include "broker/control_options.h"
 #include "broker/http/limits.h"
-#include "broker/protocol/amqp091/channel.h"
 #include "broker/runtime/base64.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/process.h"
@@ -161,9 +160,8 @@ void Node::make_shards() {
         options.disk_changed = [this](bool failed) { disk_failed_ = failed; };
         options.cut_off = [this, &shard](bool cut_off) {
           for (std::uint16_t i = 0; i < shard_count_; ++i) {
-            shard.post(BrokerShard::address_of(shard.node(), shard.id()),
-                       BrokerShard::address_of(shard.node(), ShardId{i}),
-                       std::make_unique<CutOff>(cut_off));
+            shard.post(broker_address(shard.node(), shard.id()),
+                       broker_address(shard.node(), ShardId{i}), std::make_unique<CutOff>(cut_off));
           }
         };
         control_ = std::make_unique<cluster::ControlPlane>(shard, std::move(options));
@@ -299,8 +297,8 @@ void Node::shut_down(std::function<void()> done) {
     listener_.reset();
     per_shard_[0].broker_shard->set_shut_down_done(done);
     for (std::uint16_t i = 0; i < shard_count_; ++i) {
-      shard.post(BrokerShard::address_of(shard.node(), shard.id()),
-                 BrokerShard::address_of(shard.node(), ShardId{i}), std::make_unique<ShutDown>());
+      shard.post(broker_address(shard.node(), shard.id()), broker_address(shard.node(), ShardId{i}),
+                 std::make_unique<ShutDown>());
     }
   });
 }

@@ -126,4 +126,12 @@ std::string_view Message::routing_key() const {
   return whole.empty() ? std::string_view() : short_string(whole.subspan(1U + whole[0]));
 }
 
+std::string Message::copy_body() const {
+  if (body_is_inline()) return std::string(runtime::as_text(inline_body()));
+  std::string body;
+  body.reserve(static_cast<std::size_t>(body_size_));
+  for (const runtime::Bytes& piece : large_body_.pieces()) body += runtime::as_text(piece.span());
+  return body;
+}
+
 }  // namespace ringtail::queue

@@ -15,6 +15,7 @@
 #include <cstdint>
 #include <limits>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -77,6 +78,8 @@ class Message {
   }
   // Only when not body_is_inline().
   const runtime::BytesChain& large_body() const { return large_body_; }
+  // The whole body in one piece, for tools and the HTTP API.
+  std::string copy_body() const;
 
   // Bytes it holds in memory, its own bookkeeping included: what windows and limits count.
   std::size_t footprint() const {

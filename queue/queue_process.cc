@@ -7,14 +7,9 @@
 
 namespace ringtail::queue {
 
-using runtime::Address;
 using runtime::LetterPtr;
 
 namespace {
-
-// Deliveries that a new letter makes room for at once, at most: a channel that got many in the last
-// turn may get few in this one.
-constexpr std::size_t kBatchReserveMax = 1024;
 
 // An answer to a request, with the request's number.
 template <typename AnswerLetter, typename Request>
@@ -112,7 +107,7 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
 // --- publishing and delivering ----------------------------------------------------------------
 
 void QueueProcess::on_publish(Publish& letter) {
-  ChannelLink& link = link_of(letter.from);
+  ChannelLink& link = links_.find_or_add(letter.from);
   const std::uint64_t from = letter.first_number;
   const std::uint64_t up_to = from + letter.messages.size() - 1;
   if (going_ || (letter.source != Qid{} && drop_repeats(letter)) ||
@@ -182,13 +177,8 @@ void QueueProcess::deliver(Consumer& consumer, Entry entry, Terms terms, bool ke
   ChannelLink& link = consumer.link();
   consumers_.sent(consumer, entry.message()->footprint());
   count_delivery(consumer.no_ack() ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver, entry);
-  note_furthest(receiver(consumer), entry.position());
-  if (link.deliver == nullptr) {
-    link.deliver = std::make_unique<Deliver>(qid_);
-    link.deliver->deliveries.reserve(std::min(link.last_batch, kBatchReserveMax));
-    mark_unflushed(link);
-  }
-  Delivery& delivery = link.deliver->deliveries.emplace_back();
+  order_.sent_to(consumer, entry.position());
+  Delivery& delivery = links_.add_delivery(link);
   delivery.consumer = consumer.id();
   delivery.redelivered = entry.redelivered();
   if (terms.returns() != 0) delivery.delivery_count = delivery_count(terms);
@@ -264,7 +254,7 @@ void QueueProcess::give(const WaitingGet& get) {
     // What has expired behind it is not left.
     if (state_.ready_expiring() != 0) expire_head();
     count_delivery(get.no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet, entry);
-    note_furthest(kGetter, entry.position());
+    order_.sent_to_get(entry.position());
     result->redelivered = entry.redelivered();
     result->delivery_count = delivery_count(terms);
     result->message = entry.message();
@@ -273,17 +263,17 @@ void QueueProcess::give(const WaitingGet& get) {
     if (get.no_ack) {
       gone(entry, terms);
     } else {
-      result->token = unacked_.hold(std::move(entry), terms, link_of(get.from), nullptr);
+      result->token = unacked_.hold(std::move(entry), terms, links_.find_or_add(get.from), nullptr);
     }
   } else {
     ++counts_[MessageEvent::kGetEmpty];
   }
   if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // to read ahead, or page out
-  answer(get.from, std::move(result));
+  links_.reply(get.from, std::move(result));
 }
 
 void QueueProcess::on_ack(const Ack& letter) {
-  ChannelLink* link = find_link(letter.from);
+  ChannelLink* link = links_.find(letter.from);
   if (link == nullptr) return;
   for (const DeliveryToken token : letter.tokens) {
     Unacked::Held held = unacked_.release(token, *link);
@@ -300,7 +290,7 @@ void QueueProcess::on_ack(const Ack& letter) {
 }
 
 void QueueProcess::on_requeue(const Requeue& letter) {
-  ChannelLink* link = find_link(letter.from);
+  ChannelLink* link = links_.find(letter.from);
   if (link == nullptr) return;
   for (const DeliveryToken token : letter.tokens) {
     Unacked::Held held = unacked_.release(token, *link);
@@ -311,7 +301,7 @@ void QueueProcess::on_requeue(const Requeue& letter) {
       // It never reached the client, so that it was no delivery.
       --counts_[MessageEvent::kDeliver];
       if (held.entry.redelivered()) --counts_[MessageEvent::kRedeliver];
-      const bool mark = overtaken(*link, held.entry.position());
+      const bool mark = order_.overtaken(*link, held.entry.position());
       state_.put_back(std::move(held.entry), held.terms, mark);
     }
     settle(held.consumer);
@@ -359,9 +349,9 @@ void QueueProcess::on_consume(const Consume& letter) {
   }
   reply->consumer_timeout_ms = consumer_timeout();
   const bool admitted = reply->answer == Answer::kOk;
-  answer(letter.from, std::move(reply));
+  links_.reply(letter.from, std::move(reply));
   if (!admitted) return;
-  ChannelLink& link = link_of(letter.from);
+  ChannelLink& link = links_.find_or_add(letter.from);
   const auto [at, added] =
       link.consumers.emplace(letter.consumer, std::make_unique<Consumer>(link, letter));
   if (!added) {
@@ -376,7 +366,7 @@ void QueueProcess::on_consume(const Consume& letter) {
 void QueueProcess::on_cancel(const Cancel& letter) {
   auto reply = reply_to<CancelOk>(letter);
   reply->consumer = letter.consumer;
-  if (ChannelLink* link = find_link(letter.from)) {
+  if (ChannelLink* link = links_.find(letter.from)) {
     const auto at = link->consumers.find(letter.consumer);
     if (at != link->consumers.end() && !at->second->cancelled()) {
       consumers_.remove(*at->second);
@@ -388,20 +378,20 @@ void QueueProcess::on_cancel(const Cancel& letter) {
     // After cancel-ok of its last consumer an auto-delete queue is gone for everybody.
     removals_.owe(qid_, letter.from, std::move(reply));
   } else {
-    answer(letter.from, std::move(reply));
+    links_.reply(letter.from, std::move(reply));
   }
   dispatch();  // another one may be the single active consumer now
 }
 
 void QueueProcess::on_credit(const Credit& letter) {
-  ChannelLink* link = find_link(letter.from);
+  ChannelLink* link = links_.find(letter.from);
   if (link == nullptr) return;
   const auto at = link->consumers.find(letter.consumer);
   if (at == link->consumers.end() || at->second->cancelled()) return;
   if (consumers_.credit(*at->second, letter)) {
     auto resumed = std::make_unique<Resumed>(qid_);
     resumed->consumer = letter.consumer;
-    answer(letter.from, std::move(resumed));
+    links_.reply(letter.from, std::move(resumed));
   }
   dispatch();
 }
@@ -409,7 +399,7 @@ void QueueProcess::on_credit(const Credit& letter) {
 void QueueProcess::on_channel_gone(const ChannelGone& letter) {
   if (letter.source != Qid{}) forget_source(letter.source);
   std::erase_if(waiting_gets_, [&](const WaitingGet& get) { return get.from == letter.from; });
-  if (ChannelLink* link = find_link(letter.from)) forget({&link, 1});
+  if (ChannelLink* link = links_.find(letter.from)) forget({&link, 1});
   if (!letter.wants_notice) return;
   shard_.post(address_, letter.notify, std::make_unique<ChannelForgotten>(letter));
 }
@@ -417,16 +407,8 @@ void QueueProcess::on_channel_gone(const ChannelGone& letter) {
 void QueueProcess::peer_down(runtime::NodeId peer) {
   std::erase_if(early_, [&](const LetterPtr& letter) { return letter->from.node == peer; });
   std::erase_if(waiting_gets_, [&](const WaitingGet& get) { return get.from.node == peer; });
-  // The node's next life uses its addresses again: nothing may be sent to them.
-  if (backing_ != nullptr) {
-    std::erase_if(backing_->unkept,
-                  [&](const Backing::Unkept& one) { return one.channel.node == peer; });
-  }
-  std::vector<ChannelLink*> going;
-  for (auto at = links_.lower_bound({peer, {}, {}}); at != links_.end(); ++at) {
-    if (at->first.node != peer) break;
-    going.push_back(&at->second);
-  }
+  if (backing_ != nullptr) backing_->confirms.drop_node(peer);
+  const std::vector<ChannelLink*> going = links_.of_node(peer);
   if (!going.empty()) forget(going);
 }
 
@@ -446,9 +428,7 @@ void QueueProcess::forget(std::span<ChannelLink* const> going) {
       if (!held.entry) break;
       take_back(held);
     }
-    if (link->is_linked()) unflushed_.erase(unflushed_.iterator_to(*link));
-    if (last_link_ == link) last_link_ = nullptr;
-    links_.erase(Address(link->address));
+    links_.erase(*link);
   }
   if (had_consumers) consumer_left();
   settled();
@@ -475,7 +455,7 @@ void QueueProcess::on_purge(const Purge& letter) {
     if (ring_ != nullptr) purge_ring();
     if (store_ != nullptr) purge_store();
   }
-  answer(letter.from, std::move(reply));
+  links_.reply(letter.from, std::move(reply));
 }
 
 QueueStats QueueProcess::stats() const {
@@ -557,7 +537,7 @@ void QueueProcess::on_inspect(const Inspect& letter) {
     reply->messages_paged_out = now.messages_paged_out;
     reply->head_timestamp = now.head_timestamp;
   }
-  answer(letter.from, std::move(reply));
+  links_.reply(letter.from, std::move(reply));
 }
 
 void QueueProcess::on_delete(const Delete& letter) {
@@ -576,7 +556,7 @@ void QueueProcess::on_delete(const Delete& letter) {
   if (going_) {
     removals_.owe(qid_, letter.from, std::move(reply));
   } else {
-    answer(letter.from, std::move(reply));
+    links_.reply(letter.from, std::move(reply));
   }
 }
 
@@ -604,12 +584,12 @@ void QueueProcess::removed() {
   released_.reset();
   if (store_ != nullptr) {
     store_->erase();
-    settle_all();
+    backing_->confirms.settle_all(links_);
   } else if (keeps_) {
     stores_->remove_directory(stores_->directory_of(record_->vhost, record_->name, true));
   }
   for (auto& [address, link] : links_) {
-    flush(link);
+    links_.flush(link);
     for (auto& [id, consumer] : link.consumers) {
       if (consumer->cancelled()) continue;
       auto cancelled = std::make_unique<Cancelled>(qid_);
@@ -639,66 +619,15 @@ std::vector<EntryFifo> QueueProcess::empty_out() {
     }
   }
   all.push_back(std::move(handed_out));
-  unflushed_.clear();
-  last_link_ = nullptr;
   links_.clear();
   return all;
-}
-
-// --- answers ----------------------------------------------------------------------------------
-
-ChannelLink* QueueProcess::find_link(const Address& channel) {
-  if (last_link_ != nullptr && last_link_->address == channel) return last_link_;
-  const auto at = links_.find(channel);
-  if (at == links_.end()) return nullptr;
-  last_link_ = &at->second;
-  return last_link_;
-}
-
-ChannelLink& QueueProcess::link_of(const Address& channel) {
-  if (ChannelLink* link = find_link(channel)) return *link;
-  last_link_ = &links_.try_emplace(channel, channel, ++last_serial_).first->second;
-  return *last_link_;
-}
-
-void QueueProcess::mark_unflushed(ChannelLink& link) {
-  if (link.is_linked()) return;
-  unflushed_.push_back(link);
-  shard_.flush_batches_at_turn_end(*this);
-}
-
-void QueueProcess::flush(ChannelLink& link) {
-  if (link.is_linked()) unflushed_.erase(unflushed_.iterator_to(link));
-  if (link.settled_due) {
-    link.settled_due = false;
-    auto settled = std::make_unique<Settled>(qid_);
-    settled->up_to = link.settled;
-    if (link.rejected.empty() || link.rejected.back() <= link.settled) {
-      settled->rejected = std::exchange(link.rejected, {});
-    } else {
-      // Some were refused while others before them are not kept yet.
-      const auto later = std::upper_bound(link.rejected.begin(), link.rejected.end(), link.settled);
-      settled->rejected.assign(link.rejected.begin(), later);
-      link.rejected.erase(link.rejected.begin(), later);
-    }
-    shard_.post(address_, link.address, std::move(settled));
-  }
-  if (link.deliver != nullptr) {
-    link.last_batch = link.deliver->deliveries.size();
-    shard_.post(address_, link.address, std::move(link.deliver));
-  }
-}
-
-void QueueProcess::answer(const Address& to, LetterPtr letter) {
-  if (ChannelLink* link = find_link(to)) flush(*link);
-  shard_.post(address_, to, std::move(letter));
 }
 
 void QueueProcess::turn_end() noexcept {
   if (rules_ != nullptr) continue_dropping();
   if (store_ != nullptr) store_->end_turn();
   if (stores_ != nullptr) look_at_backlog();
-  while (!unflushed_.empty()) flush(unflushed_.front());
+  links_.flush_all();
   unacked_.trim();
 }
 

@@ -3,8 +3,7 @@
 //
 // Between two letters either nothing is ready or nobody can take it: every handler that makes a
 // message or room for one ends with dispatch(). Answers to requests leave at once; deliveries and
-// Settled are gathered for each channel and leave when the turn's letters have been handled, or
-// before the next answer to that channel, so that a channel hears everything in its order.
+// Settled are batched (channel_links.h).
 //
 // A queue without options and without messages that expire is plain: it has no Rules, and none of
 // what they ask for costs it anything.
@@ -13,8 +12,6 @@
 // when its backlog has to leave memory. What is persistent is settled when it is kept.
 #pragma once
 
-#include <algorithm>
-#include <boost/intrusive/list.hpp>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -30,13 +27,16 @@
 #include "broker/runtime/rates.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/records.h"
-#include "queue/channel_link.h"
+#include "queue/channel_links.h"
 #include "queue/consumers.h"
+#include "queue/delivery_order.h"
 #include "queue/discard.h"
 #include "queue/letters.h"
 #include "queue/mirror/contents.h"
 #include "queue/mirror/master_ring.h"
 #include "queue/outbox.h"
+#include "queue/pager.h"
+#include "queue/pending_confirms.h"
 #include "queue/queue_state.h"
 #include "queue/released_bodies.h"
 #include "queue/removals.h"
@@ -145,12 +145,10 @@ class QueueProcess final : public runtime::Actor,
   bool would_refuse(const Message& message, std::uint64_t held, std::uint64_t held_bytes);
   // The channel's publish of that number is refused; the message may go to the dead letters.
   void refuse_publish(const runtime::Address& channel, std::uint64_t number, MessageRef message);
-  // Settles publishes that were enqueued as refused.
-  void refuse_taken(const runtime::Address& channel, std::uint64_t first, std::uint64_t up_to);
+  // For the master to settle and reject what it has taken.
+  ChannelLinks& links() { return links_; }
   // When the message expires if it comes now.
   Terms terms_now(const Message& message);
-  // Something of the channel is on its way to the queue: it is to hear when it is settled.
-  void expect_from(const runtime::Address& channel);
   // What was published has been committed; terms.size() == 0: nothing of it expires.
   void publish_committed(std::vector<MessageRef>& messages, std::span<const Terms> terms);
   // When what was published since the last call is on the disk; 0: nothing of it goes there.
@@ -172,9 +170,7 @@ class QueueProcess final : public runtime::Actor,
   void outbox_is_noted(std::uint64_t first);
   // What has been committed of them.
   void store_outbox(const OutboxRun& run);
-  // The channel's publishes up to `up_to` are settled.
-  void settle(const runtime::Address& channel, std::uint64_t up_to);
-  // The same when the disk has so much.
+  // Settles the channel's publishes up to `up_to` when the disk has so much.
   void settle_when_kept(const runtime::Address& channel, std::uint64_t up_to,
                         store::JournalPosition position);
   // The ring's answer to MasterRing::may_deliver() is another one now.
@@ -333,8 +329,6 @@ class QueueProcess final : public runtime::Actor,
   // The letter's publishes are settled, now or when they are kept.
   void settle_publishes(ChannelLink& link, std::uint64_t from, std::uint64_t up_to);
   void settle_kept();
-  void settle_all();
-  void refuse_unkept();
   bool is_unreadable() const { return backing_ != nullptr && backing_->unreadable; }
   bool refuses_for_damage(const Publish& letter, ChannelLink& link);
   store::QueueStore& make_store();
@@ -354,14 +348,11 @@ class QueueProcess final : public runtime::Actor,
   void purge_store();
   void look_at_backlog();
   void memory_wanted() noexcept override { shard_.flush_batches_at_turn_end(*this); }
-  std::uint64_t budgeted_bytes() const;
   // Whether anything waits for the next message, or has to look at it.
   bool needs_next() const;
   void page(std::uint64_t allowance);
-  void page_lane(std::uint8_t lane, HeadLimit keep, bool over_allowance);
-  void release_bodies(std::uint64_t allowance);
-  ReleasedBodies& released_bodies();
-  std::uint64_t mean_ready_size() const;
+  void make_released_bodies();
+  void make_backing();
   void visit_above(std::uint64_t above, const Visit& visit) const override;
   // Those that nobody can get now: they are handed out, or on their way to other queues.
   void visit_busy(const std::function<void(const Entry&, Terms)>& visit) const;
@@ -396,15 +387,8 @@ class QueueProcess final : public runtime::Actor,
   void make_unreadable(const runtime::Status& why);
   void end_use();
 
-  // What is kept of a channel: null when there is nothing, or made now.
-  ChannelLink* find_link(const runtime::Address& channel);
-  ChannelLink& link_of(const runtime::Address& channel);
   // The channels, none twice, have ended.
   void forget(std::span<ChannelLink* const> going);
-  void mark_unflushed(ChannelLink& link);
-  void flush(ChannelLink& link);
-  // Posts an answer behind everything that was gathered for the channel.
-  void answer(const runtime::Address& to, runtime::LetterPtr letter);
   // Takes out all messages, ready and handed out, and all consumers.
   std::vector<EntryFifo> empty_out();
 
@@ -421,31 +405,6 @@ class QueueProcess final : public runtime::Actor,
   bool awaits_consumers_ = false;
   runtime::OwnedBy owner_;
 
-  // Who sees a line of deliveries in which order counts: the consumers of a channel that
-  // acknowledge (what one of them sends back, all do), those that do not, and all that is got.
-  using Receiver = std::uint64_t;
-  static Receiver receiver(const Consumer& consumer) {
-    return consumer.link().serial << 1 | (consumer.no_ack() ? 1U : 0U);
-  }
-  static constexpr Receiver kGetter = 0;
-  // Whether another receiver was sent a message behind `position`.
-  bool overtaken(const ChannelLink& link, Position position) const {
-    return position < (furthest_receiver_ == link.serial << 1 ? furthest_of_others_ : furthest_);
-  }
-  void note_furthest(Receiver who, Position position) {
-    if (position <= furthest_) {
-      if (who != furthest_receiver_) {
-        furthest_of_others_ = std::max(furthest_of_others_, position);
-      }
-      return;
-    }
-    if (who != furthest_receiver_) {
-      furthest_of_others_ = furthest_;
-      furthest_receiver_ = who;
-    }
-    furthest_ = position;
-  }
-
   std::unique_ptr<Rules> rules_;  // none: a plain queue
   bool plain_ = true;   // messages need not be looked at when they come, unless they expire
   bool keeps_ = false;  // persistent messages are kept on the disk
@@ -457,39 +416,22 @@ class QueueProcess final : public runtime::Actor,
   QueueCounts counts_;  // since the queue began
   runtime::Rates<kQueueEvents + 2> rates_;
 
-  // The last position ever delivered, to whom, and the last one delivered to anybody else.
-  Position furthest_ = 0;
-  Receiver furthest_receiver_ = kGetter;
-  Position furthest_of_others_ = 0;
+  DeliveryOrder order_;
   std::uint64_t delivered_before_ = 0;   // by a former master or run, at most up to this number
   std::uint64_t redelivered_up_to_ = 0;  // delivered_elsewhere()
 
-  std::uint64_t last_serial_ = 0;
-  std::map<runtime::Address, ChannelLink> links_;
-  ChannelLink* last_link_ = nullptr;  // the one used last: most letters come in runs
-  boost::intrusive::list<ChannelLink, boost::intrusive::constant_time_size<false>> unflushed_;
+  ChannelLinks links_{shard_, address_, *this};
   std::vector<WaitingGet> waiting_gets_;
 
   // What exists only together with a store.
   struct Backing {
-    // Publishes that are settled when the journal has kept so much and so many are in segments.
-    struct Unkept {
-      store::JournalPosition position;
-      std::uint64_t written;
-      runtime::Address channel;
-      std::uint64_t from;  // publishes of that channel
-      std::uint64_t up_to;
-    };
-    std::deque<Unkept> unkept;
+    Pager pager;
+    PendingConfirms confirms = {};
     // Runs of the outbox that the journal has not kept: until when, and the first number.
-    std::deque<std::pair<store::JournalPosition, std::uint64_t>> outbox_runs;
+    std::deque<std::pair<store::JournalPosition, std::uint64_t>> outbox_runs = {};
     bool has_backlog = false;  // that is not in memory
-    // At the last release of bodies: what was written, and what could not be released.
-    std::uint64_t released_up_to = 0;
-    std::uint64_t unreleased_bytes = 0;
-    bool head_evicted = false;  // so it is read again only when it is needed
     bool idle = false;          // a restart found nothing
-    runtime::Status damage;
+    runtime::Status damage = {};
     bool unreadable = false;  // so that it is of no use
   };
   std::unique_ptr<Backing> backing_;

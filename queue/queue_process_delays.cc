@@ -72,7 +72,7 @@ void QueueProcess::page_by_time(HeadLimit keep) {
   const bool long_head = state_.is_long(keep);
   // Publishes may wait until it is written: those do by the mean of all (settle_publishes()).
   if (long_head || state_.has_tail()) {
-    store_->write_tail(std::max(mean_ready_size(), state_.mean_above(store_->written())),
+    store_->write_tail(std::max(mean_ready_size(state_), state_.mean_above(store_->written())),
                        keep.bytes);
   }
   if (long_head) {

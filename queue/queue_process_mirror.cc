@@ -23,7 +23,7 @@ void QueueProcess::set_ring(MasterRing* ring) {
 // Of several lanes the numbers say little.
 std::uint64_t QueueProcess::delivered_up_to() const {
   if (state_.lanes() > 1) return state_.next_number() - 1;
-  return std::max(delivered_before_, store::number_of(furthest_));
+  return std::max(delivered_before_, store::number_of(order_.furthest()));
 }
 
 void QueueProcess::delivered_elsewhere(std::uint64_t number) {
@@ -78,7 +78,7 @@ void QueueProcess::take_over_store(std::uint64_t delivered,
   store_->set_owner(owner);
   store_->delivered_elsewhere(delivered, state_.lanes());
   for (const std::uint8_t lane : paged) store_->paged_from(store::position_at(lane, 1));
-  if (backing_ == nullptr) backing_ = std::make_unique<Backing>();
+  make_backing();
   if (!store_->failure().ok()) note_damage(store_->failure());
 }
 
@@ -160,7 +160,7 @@ bool QueueProcess::would_refuse(const Message& message, std::uint64_t held,
 
 void QueueProcess::refuse_publish(const Address& channel, std::uint64_t number,
                                   MessageRef message) {
-  ChannelLink& link = link_of(channel);
+  ChannelLink& link = links_.find_or_add(channel);
   link.rejected.push_back(number);
   if (message && rules_ != nullptr &&
       rules_->options.overflow == cluster::metadata::Overflow::kRejectPublishDlx) {
@@ -168,25 +168,11 @@ void QueueProcess::refuse_publish(const Address& channel, std::uint64_t number,
   }
 }
 
-void QueueProcess::refuse_taken(const Address& channel, std::uint64_t first, std::uint64_t up_to) {
-  ChannelLink* link = find_link(channel);
-  if (link == nullptr) return;
-  std::vector<std::uint64_t>& rejected = link->rejected;
-  for (std::uint64_t number = std::max(link->settled + 1, first); number <= up_to; ++number) {
-    rejected.push_back(number);
-  }
-  std::sort(rejected.begin(), rejected.end());
-  rejected.erase(std::unique(rejected.begin(), rejected.end()), rejected.end());
-  settle(channel, up_to);
-}
-
 Terms QueueProcess::terms_now(const Message& message) {
   if (rules_ == nullptr && message.traits().expiration_ms == kNoExpiration) return {};
   rules();
   return terms_of(message);
 }
-
-void QueueProcess::expect_from(const Address& channel) { link_of(channel); }
 
 void QueueProcess::publish_committed(std::vector<MessageRef>& messages,
                                      std::span<const Terms> terms) {
@@ -218,22 +204,14 @@ store::JournalPosition QueueProcess::take_published() {
   return position;
 }
 
-void QueueProcess::settle(const Address& channel, std::uint64_t up_to) {
-  ChannelLink* link = find_link(channel);
-  if (link == nullptr) return;
-  link->settled = std::max(link->settled, up_to);  // or it asks again
-  link->settled_due = true;
-  mark_unflushed(*link);
-}
-
 void QueueProcess::settle_when_kept(const Address& channel, std::uint64_t up_to,
                                     store::JournalPosition position) {
-  const ChannelLink* link = find_link(channel);
-  if (store_ == nullptr || link == nullptr) return settle(channel, up_to);
+  const ChannelLink* link = links_.find(channel);
+  if (store_ == nullptr || link == nullptr) return links_.settle(channel, up_to);
   // Nor before what the channel has published since.
-  if (!backing_->unkept.empty()) position = std::max(position, backing_->unkept.back().position);
-  if (position == 0) return settle(channel, up_to);
-  backing_->unkept.push_back({position, 0, channel, link->settled + 1, up_to});
+  position = std::max(position, backing_->confirms.last_position());
+  if (position == 0) return links_.settle(channel, up_to);
+  backing_->confirms.add({position, 0, channel, link->settled + 1, up_to});
   store_->await();
 }
 

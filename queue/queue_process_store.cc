@@ -12,8 +12,6 @@ namespace ringtail::queue {
 using runtime::Status;
 using store::QueueStore;
 
-using store::kMessageOverhead;
-
 // --- keeping ------------------------------------------------------------------------------------
 
 QueueStore& QueueProcess::make_store() {
@@ -29,8 +27,13 @@ QueueStore& QueueProcess::make_store(Qid stored) {
     record.qid = stored;
     store_ = std::make_unique<QueueStore>(*stores_, record, owner);
   }
-  if (backing_ == nullptr) backing_ = std::make_unique<Backing>();
+  make_backing();
   return *store_;
+}
+
+void QueueProcess::make_backing() {
+  backing_ = std::make_unique<Backing>(
+      Backing{.pager = Pager(stores_->options(), *store_, state_, unacked_, discard_)});
 }
 
 void QueueProcess::keep(const Message& message, std::uint8_t priority, Terms terms,
@@ -59,11 +62,11 @@ std::size_t QueueProcess::publish_kept(std::vector<MessageRef>& messages) {
 }
 
 void QueueProcess::settle_publishes(ChannelLink& link, std::uint64_t from, std::uint64_t up_to) {
-  mark_unflushed(link);
+  links_.mark_unflushed(link);
   if (store_ != nullptr) {
     store_->end_publish();
     store::JournalPosition position = store_->take_published();
-    std::deque<Backing::Unkept>& unkept = backing_->unkept;
+    PendingConfirms& pending = backing_->confirms;
     std::uint64_t written = 0;
     if (backing_->has_backlog && state_.ready() > 0) {
       const store::StoreOptions& options = stores_->options();
@@ -71,13 +74,13 @@ void QueueProcess::settle_publishes(ChannelLink& link, std::uint64_t from, std::
           options.unwritten_bytes,
           std::max<std::uint64_t>(2 * options.write_bytes, stores_->memory().allowance(*this)));
       const std::uint64_t ahead =
-          std::clamp<std::uint64_t>(bytes / mean_ready_size(), 1, options.unwritten_messages);
+          std::clamp<std::uint64_t>(bytes / mean_ready_size(state_), 1, options.unwritten_messages);
       if (last_number() > ahead) written = last_number() - ahead;
       if (written <= store_->written()) written = 0;
     }
-    if (position != 0 || written != 0 || !unkept.empty()) {
-      if (position == 0 && !unkept.empty()) position = unkept.back().position;
-      unkept.push_back({position, written, link.address, from, up_to});
+    if (position != 0 || written != 0 || !pending.empty()) {
+      if (position == 0) position = pending.last_position();
+      pending.add({position, written, link.address, from, up_to});
       if (position != 0) store_->await();
       return;
     }
@@ -87,37 +90,9 @@ void QueueProcess::settle_publishes(ChannelLink& link, std::uint64_t from, std::
 }
 
 void QueueProcess::settle_kept() {
-  const store::JournalPosition kept = store_->kept();
-  std::deque<Backing::Unkept>& unkept = backing_->unkept;
   // A backlog that consumers have taken meanwhile is never written, and nobody waits for that.
   const std::uint64_t written = state_.has_tail() ? store_->written() : last_number();
-  while (!unkept.empty() && unkept.front().position <= kept && unkept.front().written <= written) {
-    const Backing::Unkept& first = unkept.front();
-    if (ChannelLink* link = find_link(first.channel)) {
-      link->settled = first.up_to;
-      link->settled_due = true;
-      mark_unflushed(*link);
-    }
-    unkept.pop_front();
-  }
-  if (!unkept.empty() && unkept.front().position > kept) store_->await();
-}
-
-// The queue is gone: nobody waits any more.
-void QueueProcess::settle_all() {
-  for (const Backing::Unkept& one : std::exchange(backing_->unkept, {})) {
-    if (ChannelLink* link = find_link(one.channel)) {
-      link->settled = one.up_to;
-      link->settled_due = true;
-    }
-  }
-}
-
-// None of what waits will be kept: whoever published it hears that.
-void QueueProcess::refuse_unkept() {
-  for (const Backing::Unkept& one : std::exchange(backing_->unkept, {})) {
-    refuse_taken(one.channel, one.from, one.up_to);
-  }
+  if (backing_->confirms.settle(links_, store_->kept(), written)) store_->await();
 }
 
 bool QueueProcess::refuses_for_damage(const Publish& letter, ChannelLink& link) {
@@ -203,7 +178,7 @@ void QueueProcess::store_loaded(std::uint8_t lane,
 void QueueProcess::store_failed(const Status& why) noexcept {
   if (why.code() == runtime::Code::kCorrupt) return make_unreadable(why);
   note_damage(why);
-  refuse_unkept();
+  backing_->confirms.reject_all(links_);
   outbox_kept(true);
   if (ring_ != nullptr) ring_->disk_kept();
   dispatch();
@@ -226,7 +201,7 @@ void QueueProcess::make_unreadable(const Status& why) {
   }
   note_damage(why);
   backing_->unreadable = true;
-  refuse_unkept();
+  backing_->confirms.reject_all(links_);
   end_use();
   if (!held_) receive_early();
 }
@@ -235,7 +210,7 @@ void QueueProcess::make_unreadable(const Status& why) {
 void QueueProcess::end_use() {
   refuse_gets();
   for (auto& [address, link] : links_) {
-    flush(link);
+    links_.flush(link);
     for (auto at = link.consumers.begin(); at != link.consumers.end();) {
       Consumer& consumer = *at->second;
       const bool cancelled = consumer.cancelled();
@@ -262,27 +237,19 @@ void QueueProcess::look_at_backlog() {
     return;
   }
   store::MemoryBudget& memory = stores_->memory();
-  memory.report(*this, budgeted_bytes(), store_ != nullptr);
+  const auto bytes = [this] { return budgeted_bytes(state_, unacked_, store_.get()); };
+  memory.report(*this, bytes(), store_ != nullptr);
   if (store_ == nullptr) {
-    if (!memory.memory_is_short() || going_ || budgeted_bytes() <= memory.allowance(*this)) return;
+    if (!memory.memory_is_short() || going_ || bytes() <= memory.allowance(*this)) return;
     make_store();
   }
   if (store_->failure().ok()) {
     page(memory.allowance(*this));
-    memory.report(*this, budgeted_bytes(), true);
+    memory.report(*this, bytes(), true);
   }
   if (std::exchange(backing_->has_backlog, state_.has_tail()) && !backing_->has_backlog) {
     settle_kept();
   }
-}
-
-std::uint64_t QueueProcess::budgeted_bytes() const {
-  return state_.waiting_bytes() + state_.releasable_bytes() + unacked_.releasable_bytes() +
-         (store_ == nullptr ? 0 : store_->loading_bytes());
-}
-
-std::uint64_t QueueProcess::mean_ready_size() const {
-  return state_.ready_bytes() / std::max<std::size_t>(state_.ready(), 1) + kMessageOverhead;
 }
 
 bool QueueProcess::needs_next() const {
@@ -290,92 +257,23 @@ bool QueueProcess::needs_next() const {
          (rules_ != nullptr && over_limit());
 }
 
-// A quarter of the allowance is for the head. The rest is for the tail while it is being written,
-// and for what is handed out.
 void QueueProcess::page(std::uint64_t allowance) {
-  const store::StoreOptions& options = stores_->options();
-  HeadLimit keep{options.head_messages_max,
-                 std::min<std::uint64_t>(allowance / 4, options.head_bytes_max)};
+  Pager& pager = backing_->pager;
+  const HeadLimit keep = pager.head_limit(allowance);
   if (state_.by_time()) return page_by_time(keep);
-  release_bodies(allowance);
+  const bool needed = needs_next();
+  const Position about_to_leave = needed && released_ != nullptr ? released_->read_up_to() : 0;
+  if (pager.release_bodies(allowance, about_to_leave)) make_released_bodies();
   if (released_ != nullptr) {
-    released_->read_next(std::min<std::uint64_t>(keep.bytes, options.write_bytes), needs_next());
+    released_->read_next(std::min<std::uint64_t>(keep.bytes, stores_->options().write_bytes), needed);
   }
-  if (state_.ready() == 0) return;
-  std::size_t lanes_in_use = 0;
-  for (std::size_t at = 0; at < state_.lanes(); ++at) {
-    const auto lane = static_cast<std::uint8_t>(at);
-    if (state_.head_size(lane) > 0 || state_.paged(lane) > 0) ++lanes_in_use;
-  }
-  keep.bytes /= std::max<std::size_t>(lanes_in_use, 1);
-  const bool over_allowance = budgeted_bytes() > allowance;
-  for (std::size_t lane = 0; lane < state_.lanes(); ++lane) {
-    page_lane(static_cast<std::uint8_t>(lane), keep, over_allowance);
+  if (pager.page({allowance, needs_next(), backing_->confirms.last_written(), outbox_.get()})) {
+    shard_.flush_batches_at_turn_end(*this);
   }
 }
 
-void QueueProcess::page_lane(std::uint8_t lane, HeadLimit keep, bool over_allowance) {
-  const store::StoreOptions& options = stores_->options();
-  if (state_.paged(lane) == 0 && state_.tail_size(lane) == 0) {
-    const bool is_long = state_.head_size(lane) > 2 * keep.messages ||
-                         state_.head_bytes(lane) > 2 * options.head_bytes_max;
-    if (!over_allowance && !is_long) return;
-    state_.begin_tail(lane, keep);
-  }
-  if (state_.tail_size(lane) > 0) {
-    const bool awaited = !backing_->unkept.empty() && backing_->unkept.back().written > written();
-    store_->write_tail(mean_ready_size(), over_allowance || awaited ? 0 : 2 * keep.bytes);
-    const bool first = state_.paged(lane) == 0;
-    EntryFifo out = state_.page_out(lane, written(), options.paged_out_messages);
-    if (first && !out.empty()) store_->paged_from(out.front().position());
-    if (out.size() == options.paged_out_messages) shard_.flush_batches_at_turn_end(*this);
-    discard_.add(std::move(out));
-  }
-  const bool needed = needs_next() || (outbox_ != nullptr && outbox_->awaits(lane));
-  // The allowance has shrunk, or even the first message is too large for it.
-  const HeadLimit head = needed ? state_.with_first(lane, keep) : keep;
-  if (over_allowance && state_.head_bytes(lane) > 2 * head.bytes) {
-    if (state_.head_end(lane) > written()) return store_->write_some();
-    EntryFifo out = state_.page_out_head(lane, head);
-    store_->paged_from(out.front().position());
-    backing_->head_evicted = true;
-    return discard_.add(std::move(out));
-  }
-  if (state_.paged(lane) == 0 || store_->loading(lane)) return;
-  const bool low =
-      state_.head_size(lane) <= keep.messages / 2 && state_.head_bytes(lane) <= keep.bytes / 2;
-  const bool read_ahead = !backing_->head_evicted && mean_ready_size() <= keep.bytes;
-  if ((low && (needed || read_ahead)) ||
-      (outbox_ != nullptr && outbox_->awaits(lane))) {  // a former run's
-    constexpr std::uint64_t kLoadBytesMin = 4096;
-    store_->load(
-        lane, std::min<std::uint64_t>(options.load_bytes, std::max(keep.bytes / 2, kLoadBytesMin)),
-        state_.paged(lane));
-  }
-}
-
-// Of messages that are unacknowledged or requeued, when they take more than half of the allowance.
-void QueueProcess::release_bodies(std::uint64_t allowance) {
-  const auto releasable = [this] {
-    return state_.releasable_bytes() + unacked_.releasable_bytes();
-  };
-  Backing& backing = *backing_;
-  backing.unreleased_bytes = std::min(backing.unreleased_bytes, releasable());
-  if (releasable() <= allowance / 2) return;
-  // Each release looks at all of them.
-  if (written() > backing.released_up_to ||
-      releasable() > backing.unreleased_bytes + allowance / 4) {
-    const Position about_to_leave = released_bodies().read_up_to();
-    unacked_.release_bodies(written());
-    state_.release_bodies(needs_next() ? about_to_leave : 0, written());
-    backing.released_up_to = written();
-    backing.unreleased_bytes = releasable();
-  }
-  if (releasable() > allowance / 2 && written() < last_number()) store_->write_some();
-}
-
-ReleasedBodies& QueueProcess::released_bodies() {
-  if (released_ != nullptr) return *released_;
+void QueueProcess::make_released_bodies() {
+  if (released_ != nullptr) return;
   ReleasedBodies::Owner owner;
   owner.dead_letter = [this](ReleasedBodies::Dying one) {
     dead_letter(one.reason, std::move(one.entry), one.terms);
@@ -384,7 +282,6 @@ ReleasedBodies& QueueProcess::released_bodies() {
     status.ok() ? may_go_on() : make_unreadable(status);
   };
   released_ = std::make_unique<ReleasedBodies>(*store_, state_, std::move(owner));
-  return *released_;
 }
 
 void QueueProcess::visit_above(std::uint64_t above, const Visit& visit) const {

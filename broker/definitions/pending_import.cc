@@ -28,7 +28,7 @@ constexpr std::size_t kImportLinesLogged = 1000;
 // The operator's permissions are not checked.
 Declarer importer_in(BrokerShard& shard, const std::string& vhost) {
   static const std::string kNoUser;
-  return {shard, kNoUser, vhost, true};
+  return {shard.services(), kNoUser, vhost, true};
 }
 
 // Some checks count what exists, so they must see each earlier command applied.

@@ -13,6 +13,8 @@
 
 namespace ringtail::broker {
 
+class BrokerShard;
+
 // For reading definitions on a node with this configuration, which must outlive the result.
 ImportOptions import_options(const runtime::Config& config);
 

@@ -237,7 +237,7 @@ std::vector<Call::Share> Call::ask_nodes(const std::string& only, const Query& m
         shard.view().for_each_node([&](const auto& node) {
           const bool wanted = asked->only.empty() || asked->only == node->name;
           if (!wanted || node->id == shard.shard().node()) return;
-          if (!node->up || !shard.node_is_up(node->id)) return;
+          if (!node->up || !shard.peers().is_up(node->id)) return;
           asked->nodes.push_back(node->id);
           asked->names.push_back(node->name);
         });

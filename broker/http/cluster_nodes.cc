@@ -18,10 +18,10 @@ ClusterNodes::ClusterNodes(Call& call) {
     shard.view().for_each_node([&](const std::shared_ptr<const NodeRecord>& record) {
       if (record->id == self) drained = record->use == NodeUse::kDrained;
       if (record->id == self) return;
-      const bool running = record->up && shard.node_is_up(record->id);
+      const bool running = record->up && shard.peers().is_up(record->id);
       nodes_.push_back({record->id, record->name, false, running, record->use == NodeUse::kDrained,
-                        record->up || !record->stopped, shard.node_is_unreached(record->id),
-                        shard.shortage_of(record->id)});
+                        record->up || !record->stopped, shard.peers().is_unreached(record->id),
+                        shard.peers().shortage_of(record->id)});
     });
   });
   // It answers, whatever the others say of it.

@@ -7,8 +7,7 @@
 
 #include "broker/http/pace.h"
 #include "broker/http/shapes.h"
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
+#include "broker/session/client_connection.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
@@ -36,14 +35,15 @@ Json connection_details(const ConnectionInfo& info) {
 
 }  // namespace
 
-void for_each_connection(Call& call, const std::function<void(Connection&)>& visit) {
+void for_each_connection(Call& call, const std::function<void(ClientConnection&)>& visit) {
   for (std::uint16_t shard = 0; shard < call.gateway().shards(); ++shard) {
     Pace pace(kFiguresCost);
     std::uint64_t at = 0;
     do {
       const std::size_t portion = pace.portion();
-      call.on_shard(runtime::ShardId{shard},
-                    [&](BrokerShard& there) { at = there.visit_connections(at, portion, visit); });
+      call.on_shard(runtime::ShardId{shard}, [&](BrokerShard& there) {
+        at = there.connections().visit_some(at, portion, visit);
+      });
     } while (at != 0 && !call.failed());
   }
 }
@@ -51,7 +51,7 @@ void for_each_connection(Call& call, const std::function<void(Connection&)>& vis
 std::deque<ConnectionRow> all_connection_rows(
     Call& call, bool with_channels, const std::function<bool(const ConnectionInfo&)>& wanted) {
   std::deque<ConnectionRow> rows;  // grows without moving what it has
-  for_each_connection(call, [&](Connection& connection) {
+  for_each_connection(call, [&](ClientConnection& connection) {
     // RabbitMQ shows a connection once it has a user and a vhost.
     if (connection.vhost().empty()) return;
     ConnectionRow row{connection.info(), {}};

@@ -11,7 +11,7 @@
 #include "broker/session/connection_info.h"
 
 namespace ringtail::broker {
-class Connection;
+class ClientConnection;
 }
 
 namespace ringtail::broker::http {
@@ -30,7 +30,7 @@ std::vector<ConnectionRow> connection_rows(
 std::deque<ConnectionRow> all_connection_rows(
     Call& call, bool with_channels, const std::function<bool(const ConnectionInfo&)>& wanted);
 // Every connection of this node, on its shard's thread, a few in each trip. `visit` ends none.
-void for_each_connection(Call& call, const std::function<void(Connection&)>& visit);
+void for_each_connection(Call& call, const std::function<void(ClientConnection&)>& visit);
 
 Json connection_json(Call& call, const ConnectionInfo& info);
 Json channel_json(Call& call, const ConnectionInfo& connection, const ChannelInfo& channel);

@@ -15,7 +15,7 @@ template <typename Check>
 std::optional<Response> refusal_of(Call& call, const std::string& vhost, Check check) {
   Refusal refusal;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
-    refusal = check(Declarer{shard, call.user().name, vhost, call.is_local_operator()});
+    refusal = check(Declarer{shard.services(), call.user().name, vhost, call.is_local_operator()});
   });
   if (!refusal) return std::nullopt;
   return amqp_failure(*refusal);

@@ -70,7 +70,7 @@ void Frontend::stop() {
   services_.loop->post([this] {
     draining_ = true;
     services_.loop->stop_listening();
-    for (ClientConnection& connection : connections_) connection.wind_down();
+    for (HttpConnection& connection : connections_) connection.wind_down();
     if (connections_.empty()) services_.loop->release();
   });
 }
@@ -117,8 +117,8 @@ void Frontend::serve(int socket, const Endpoint& endpoint) {
 
 // False: no such connection waits for its client.
 bool Frontend::abort_least_active(bool with_large_answer) {
-  ClientConnection* chosen = nullptr;
-  for (ClientConnection& connection : connections_) {
+  HttpConnection* chosen = nullptr;
+  for (HttpConnection& connection : connections_) {
     if (!connection.waits_for_client()) continue;
     if (with_large_answer && !connection.holds_large_answer()) continue;
     if (chosen == nullptr || connection.last_active() < chosen->last_active()) chosen = &connection;

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "broker/http/certificate.h"
-#include "broker/http/client_connection.h"
+#include "broker/http/http_connection.h"
 
 namespace ringtail::broker::http {
 
@@ -38,7 +38,7 @@ class Frontend {
   bool abort_least_active(bool with_large_answer);
 
   ConnectionServices services_;
-  std::list<ClientConnection> connections_;
+  std::list<HttpConnection> connections_;
   bool draining_ = false;  // the loop has seen stop()
   std::thread io_thread_;
   std::vector<std::thread> worker_threads_;

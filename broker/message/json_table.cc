@@ -10,8 +10,7 @@
 #include <variant>
 #include <vector>
 
-#include "broker/codec/amqp091/utf8.h"
-#include "broker/runtime/base64.h"
+#include "broker/codec/amqp091/table_json.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/limits.h"
 
@@ -155,16 +154,6 @@ Result<FieldTable> members_of_json(const Json& json, std::string_view place) {
   return table;
 }
 
-Json text_or_base64(const std::string& bytes) {
-  return amqp::valid_utf8(bytes) ? Json(bytes) : Json(base64_encode(bytes));
-}
-
-Json decimal_json(const amqp::Decimal& decimal) {
-  double value = decimal.value;
-  for (unsigned i = 0; i < decimal.scale; ++i) value /= 10;
-  return value;
-}
-
 Result<Json> parse_measured(std::string_view text, const Json::parser_callback_t& callback) {
   try {
     return Json::parse(text, callback);
@@ -244,38 +233,11 @@ Result<FieldTable> table_of_json(const Json& object) {
 }
 
 Json json_of_value(const FieldValue& value) {
-  return std::visit(
-      [](const auto& held) -> Json {
-        using Held = std::decay_t<decltype(held)>;
-        if constexpr (std::is_same_v<Held, amqp::Void>) {
-          return "undefined";  // as RabbitMQ writes it
-        } else if constexpr (std::is_same_v<Held, std::string>) {
-          return text_or_base64(held);
-        } else if constexpr (std::is_same_v<Held, amqp::Binary>) {
-          return text_or_base64(held.bytes);
-        } else if constexpr (std::is_same_v<Held, amqp::Decimal>) {
-          return decimal_json(held);
-        } else if constexpr (std::is_same_v<Held, amqp::Timestamp>) {
-          return held.seconds;
-        } else if constexpr (std::is_same_v<Held, FieldTable>) {
-          return json_of_table(held);
-        } else if constexpr (std::is_same_v<Held, FieldArray>) {
-          Json items = Json::array();
-          for (const FieldValue& item : held.items()) items.push_back(json_of_value(item));
-          return items;
-        } else {
-          return held;
-        }
-      },
-      value.variant());
+  return amqp::value_to_json<Json>(value, amqp::FieldNames::kAsTheyAre);
 }
 
 Json json_of_table(const FieldTable& table) {
-  Json object = Json::object();
-  for (const FieldEntry& entry : table.entries()) {
-    object.emplace(entry.name, json_of_value(entry.value));  // the first of a name counts
-  }
-  return object;
+  return amqp::table_to_json<Json>(table, amqp::FieldNames::kAsTheyAre);
 }
 
 Result<std::string> arguments_of_json(const Json& object) {

@@ -29,9 +29,9 @@ class AwaitedAnswers {
     std::function<void()> instead;  // runs in its turn; no answer is awaited
     runtime::LetterPtr answer;      // came before its turn
     runtime::NodeId node;           // who answers
-    // The queue that was asked, if it was one; and whether that was to cancel a consumer.
+    // The queue that was asked, if it was one.
     std::shared_ptr<const cluster::metadata::QueueRecord> queue;
-    bool cancels = false;
+    runtime::LetterPtr fallback;  // the answer if that node fails; null: that is an error
     // Of a mirrored queue: what is asked of its next master if this one goes, and how.
     runtime::LetterPtr again;
     Copy copy = nullptr;
@@ -40,7 +40,7 @@ class AwaitedAnswers {
 
   bool empty() const { return entries_.empty(); }
   std::size_t size() const { return entries_.size(); }
-  const Entry& front() const { return entries_.front(); }
+  Entry& front() { return entries_.front(); }
 
   // Behind all that is awaited; from within `done` of another one: in its place. `node` answers.
   Entry& add(std::uint64_t request, runtime::NodeId node, OnAnswer done);

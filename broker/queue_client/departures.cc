@@ -36,7 +36,6 @@ void Departures::take(const runtime::Address& address, const std::vector<QueueLi
     Line& line = lines_[key];
     line.record = link->record;
     line.kept = std::move(link->kept);
-    line.kept_from = link->kept_from;
     line.wants_notice = notify != nullptr && !link->idle();
     if (line.wants_notice) line.notify = *notify;
     line.request = request;
@@ -57,7 +56,7 @@ void Departures::receive(ActorId channel, runtime::Letter& letter) {
   const auto line = lines_.find(key);
   if (line == lines_.end()) return;
   if (letter.kind == queue::kSettled) {
-    settled(line->second, runtime::letter_cast<queue::Settled>(letter).up_to);
+    line->second.kept.release(runtime::letter_cast<queue::Settled>(letter).up_to);
   } else if (runtime::letter_cast<queue::ChannelForgotten>(letter).epoch == line->second.epoch) {
     forgotten(key, line->second);
   }
@@ -70,10 +69,6 @@ void Departures::forgotten(const Key& key, Line& line) {
   line.kept.clear();
   give_notice(key, line);
   say_gone(key, line);
-}
-
-void Departures::settled(Line& line, std::uint64_t up_to) {
-  for (; !line.kept.empty() && line.kept_from <= up_to; ++line.kept_from) line.kept.pop_front();
 }
 
 // --- news ---------------------------------------------------------------------------------------
@@ -127,13 +122,8 @@ void Departures::follow(const Key& key, std::shared_ptr<const QueueRecord> now) 
 
 void Departures::send(const Key& key, Line& line) {
   line.waits = false;
-  if (!line.kept.empty()) {
-    auto publish = std::make_unique<queue::Publish>(key.first);
-    publish->epoch = line.record->epoch();
-    publish->first_number = line.kept_from;
-    publish->messages.assign(line.kept.begin(), line.kept.end());
-    shard_.post(address_of(key.second), line.record->address(), std::move(publish));
-  }
+  line.kept.resend(shard_, address_of(key.second), line.record->address(), key.first,
+                   line.record->epoch());
   say_gone(key, line);
 }
 

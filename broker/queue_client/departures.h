@@ -7,7 +7,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <map>
 #include <memory>
 #include <utility>
@@ -57,8 +56,7 @@ class Departures final : private runtime::TurnTask {
     std::uint64_t epoch = 0;  // of the last ChannelGone, and what that said
     bool may_repeat = false;
     bool waits = false;  // for its master's node, or another master
-    std::deque<queue::MessageRef> kept;
-    std::uint64_t kept_from = 0;
+    ResendBuffer kept;
     bool wants_notice = false;
     runtime::Address notify;
     queue::RequestId request = 0;
@@ -67,7 +65,6 @@ class Departures final : private runtime::TurnTask {
   using Lines = std::map<Key, Line>;
 
   void receive(runtime::ActorId channel, runtime::Letter& letter);
-  void settled(Line& line, std::uint64_t up_to);
   void forgotten(const Key& key, Line& line);
   // `now`: the queue's record as it is; null: it is gone.
   void follow(const Key& key, std::shared_ptr<const cluster::metadata::QueueRecord> now);

@@ -1,6 +1,7 @@
-// The kinds of the broker's letters.
+// The kinds of the broker's letters, and the actor that receives most of them.
 #pragma once
 
+#include "broker/runtime/ids.h"
 #include "broker/runtime/letter.h"
 
 namespace ringtail::broker {
@@ -30,5 +31,13 @@ enum BrokerLetterKind : runtime::LetterKind {
   kPeerQuestion,  // peer_calls.h
   kPeerAnswer,
 };
+
+// Beside the metadata service's well-known id; invented ids have the highest bit, qids are small.
+inline constexpr runtime::ActorId kBrokerShardActor{(1ULL << 62) + 0x100};
+
+// The address of a shard's BrokerShard.
+inline runtime::Address broker_address(runtime::NodeId node, runtime::ShardId shard) {
+  return {node, shard, kBrokerShardActor};
+}
 
 }  // namespace ringtail::broker

@@ -69,6 +69,10 @@ class Peers {
     }
     return all;
   }
+  // This node has no lease, and no majority to get one from. Its mirrored queues are served
+  // elsewhere, if anywhere.
+  bool is_cut_off() const { return cut_off_; }
+  void set_cut_off(bool cut_off) { cut_off_ = cut_off; }
   // A node without a name is none of the cluster.
   bool knows(runtime::NodeId node) const { return names_.contains(node); }
   void set_name(runtime::NodeId node, std::string name) { names_[node] = std::move(name); }
@@ -79,6 +83,7 @@ class Peers {
   }
 
  private:
+  bool cut_off_ = false;
   std::set<runtime::NodeId> up_;
   std::set<runtime::NodeId> congested_;
   std::set<runtime::NodeId> unreached_;

@@ -1,7 +1,7 @@
 // A channel's line to one queue: where it is, what is gathered for it in this turn, and how much of
-// what was published to it is not yet settled. Lives in its channel; made on first use. When the
-// queue's node goes the line is lost: nothing travels on it any more, and it stays only as long as
-// the client has deliveries that came on it. What follows has a new line.
+// what was published to it is not yet settled. Lives in its QueueClient; made on first use. When
+// the queue's node goes the line is lost: nothing travels on it any more, and it stays only as long
+// as the client has deliveries that came on it. What follows has a new line.
 //
 // The line to a mirrored queue goes to its present master. Another master (a new epoch) is another
 // line, which takes over what was published and not settled; the former one is lost. Between the
@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 
+#include "broker/queue_client/resend_buffer.h"
 #include "broker/runtime/credit.h"
 #include "broker/runtime/ids.h"
 #include "broker/runtime/limits.h"
@@ -69,9 +70,7 @@ struct QueueLink {
   // confirms once confirms for ever, so there is no gap.
   std::deque<std::uint64_t> confirm_sequences;
   std::uint64_t confirm_from = 0;
-  // To a mirrored queue: the posted publishes that are not settled, from number `kept_from` on.
-  std::deque<queue::MessageRef> kept;
-  std::uint64_t kept_from = 0;
+  ResendBuffer kept;  // to a mirrored queue
   bool full = false;  // counted as full at the connection
   // Nobody is reached who could answer for the queue: what is published to it is refused.
   bool down = false;
@@ -114,11 +113,6 @@ struct QueueLink {
     last_batch = publishes->messages.size();
     marks.push_back({next_number - 1, bytes.position()});
   }
-  // So that the messages of the batch can be sent again.
-  void keep_batch() {
-    if (kept.empty()) kept_from = publishes->first_number;
-    kept.insert(kept.end(), publishes->messages.begin(), publishes->messages.end());
-  }
   // All up to this number is settled; the confirms are somebody else's.
   void settle(std::uint64_t up_to) {
     while (!marks.empty() && marks.front().number <= up_to) {
@@ -126,7 +120,7 @@ struct QueueLink {
       marks.pop_front();
     }
     messages.settled(up_to);
-    for (; !kept.empty() && kept_from <= up_to; ++kept_from) kept.pop_front();
+    kept.release(up_to);
   }
   // What was published on `former` and is not settled is this line's. Numbers go on.
   void take_publishes(QueueLink& former) {
@@ -138,7 +132,6 @@ struct QueueLink {
     confirm_sequences = std::move(former.confirm_sequences);
     confirm_from = former.confirm_from;
     kept = std::move(former.kept);
-    kept_from = former.kept_from;
     full = std::exchange(former.full, false);
   }
 };

@@ -58,13 +58,13 @@ void QueuePublisher::follow(Line& line, const cluster::metadata::QueueRecord& qu
   line.waits_for_epoch = false;
   line.waits_for_node = line.epoch != 0 && down_.contains(queue.home);
   if (line.vacant || line.waits_for_node) return;
-  send_kept(queue.qid, line);
+  line.kept.resend(shard_, address_, line.address, queue.qid, line.epoch);
   if (line.epoch == 0) line.kept.clear();
 }
 
 // Up to this number nothing is owed any more.
 void QueuePublisher::give_up(Line& line, std::uint64_t up_to) {
-  for (; !line.kept.empty() && line.kept_from <= up_to; ++line.kept_from) line.kept.pop_front();
+  line.kept.release(up_to);
   if (up_to == line.published) line.publishes.reset();
   if (up_to <= line.settled) return;
   unsettled_ -= up_to - line.settled;
@@ -74,19 +74,8 @@ void QueuePublisher::give_up(Line& line, std::uint64_t up_to) {
 // So that what is gathered can be sent again.
 void QueuePublisher::keep(Line& line) {
   if (line.publishes == nullptr) return;
-  auto& messages = line.publishes->messages;
-  if (line.kept.empty()) line.kept_from = line.publishes->first_number;
-  line.kept.insert(line.kept.end(), messages.begin(), messages.end());
+  line.kept.add(*line.publishes);
   line.publishes.reset();
-}
-
-void QueuePublisher::send_kept(Qid qid, const Line& line) {
-  if (line.kept.empty()) return;
-  auto letter = std::make_unique<queue::Publish>(qid);
-  letter->epoch = line.epoch;
-  letter->first_number = line.kept_from;
-  letter->messages.assign(line.kept.begin(), line.kept.end());
-  shard_.post(address_, line.address, std::move(letter));
 }
 
 // --- the ends of queues and nodes ---------------------------------------------------------------
@@ -106,7 +95,7 @@ void QueuePublisher::peer_changed(runtime::NodeId peer, bool up) {
       if (!line.waits_for_node || line.address.node != peer) continue;
       line.waits_for_node = false;
       keep(line);
-      send_kept(qid, line);
+      line.kept.resend(shard_, address_, line.address, qid, line.epoch);
     }
     return;
   }
@@ -136,8 +125,7 @@ void QueuePublisher::receive(runtime::LetterPtr letter) noexcept {
   const std::uint64_t up_to = std::min(settled.up_to, found->second.published);
   unsettled_ -= up_to - found->second.settled;
   found->second.settled = up_to;
-  Line& line = found->second;
-  for (; !line.kept.empty() && line.kept_from <= up_to; ++line.kept_from) line.kept.pop_front();
+  found->second.kept.release(up_to);
   look_at_waiters();
 }
 
@@ -169,19 +157,10 @@ void QueuePublisher::turn_end() noexcept {
     const auto found = lines_.find(qid);
     if (found == lines_.end() || found->second.publishes == nullptr) continue;
     Line& line = found->second;
-    if (line.epoch == 0) {
-      shard_.post(address_, line.address, std::move(line.publishes));
-      continue;
-    }
-    const std::size_t before = line.kept.size();
-    auto letter = std::make_unique<queue::Publish>(qid);
-    letter->epoch = line.epoch;
-    letter->first_number = line.publishes->first_number;
-    keep(line);
-    if (line.waiting()) continue;
-    letter->messages.assign(line.kept.begin() + static_cast<std::ptrdiff_t>(before),
-                            line.kept.end());
-    shard_.post(address_, line.address, std::move(letter));
+    std::unique_ptr<queue::Publish> batch = std::move(line.publishes);
+    batch->epoch = line.epoch;
+    if (line.epoch != 0) line.kept.add(*batch);
+    if (line.epoch == 0 || !line.waiting()) shard_.post(address_, line.address, std::move(batch));
   }
   dirty_.clear();
 }

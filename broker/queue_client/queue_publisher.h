@@ -10,7 +10,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <set>
@@ -18,6 +17,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/queue_client/resend_buffer.h"
 #include "broker/runtime/letter.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/records.h"
@@ -60,12 +60,11 @@ class QueuePublisher final : public runtime::Actor, private runtime::TurnTask {
     std::uint64_t settled = 0;                  // up to here
     std::unique_ptr<queue::Publish> publishes;  // this turn's
     // --- to a mirrored queue ---
-    std::uint64_t epoch = 0;             // of the master at `address`; 0: the queue is not mirrored
-    bool vacant = false;                 // there is no master: what is published is lost
-    bool waits_for_node = false;         // nothing reaches the master yet
-    bool waits_for_epoch = false;        // it is gone
-    std::deque<queue::MessageRef> kept;  // the posted ones that are not settled, in their order ...
-    std::uint64_t kept_from = 0;         // ... from this number on
+    std::uint64_t epoch = 0;       // of the master at `address`; 0: the queue is not mirrored
+    bool vacant = false;           // there is no master: what is published is lost
+    bool waits_for_node = false;   // nothing reaches the master yet
+    bool waits_for_epoch = false;  // it is gone
+    ResendBuffer kept;
     bool waiting() const { return waits_for_node || waits_for_epoch; }
   };
 
@@ -80,7 +79,6 @@ class QueuePublisher final : public runtime::Actor, private runtime::TurnTask {
   void follow(Line& line, const cluster::metadata::QueueRecord& queue);
   void give_up(Line& line, std::uint64_t up_to);
   void keep(Line& line);
-  void send_kept(runtime::Qid qid, const Line& line);
 
   runtime::Shard& shard_;
   const runtime::Address address_;

@@ -1,5 +1,5 @@
 // What listings show of a connection and of its channels: copies, taken on the connection's shard
-// (Connection::info(), Connection::channel_infos()), that may travel to any thread afterwards.
+// (ClientConnection::info() and channel_infos()), that may travel to any thread afterwards.
 #pragma once
 
 #include <cstddef>

@@ -4,6 +4,8 @@
 
 #include <charconv>
 
+#include "broker/topology/generated_name.h"
+
 namespace ringtail::broker {
 
 namespace {
@@ -32,10 +34,9 @@ std::optional<ReplyPlace> place_of_reply_name(std::string_view name) {
   return ReplyPlace{runtime::NodeId{node}, runtime::ShardId{shard}};
 }
 
-std::string make_reply_name(BrokerShard& broker_shard) {
-  const runtime::Shard& shard = broker_shard.shard();
-  return broker_shard.generate_name(
-      fmt::format("{}.{:08x}.{:04x}.", kReplyTo, shard.node().value, shard.id().value));
+std::string make_reply_name(runtime::Shard& shard) {
+  return generate_name(shard.env().rng(), fmt::format("{}.{:08x}.{:04x}.", kReplyTo,
+                                                      shard.node().value, shard.id().value));
 }
 
 }  // namespace ringtail::broker

@@ -4,7 +4,7 @@
 // when the asker is gone.
 //
 // The name is "amq.rabbitmq.reply-to.", the asker's node in eight hexadecimal digits, a dot, its
-// shard in four, a dot, and text that cannot be guessed. The BrokerShard of that shard knows which
+// shard in four, a dot, and text that cannot be guessed. The ReplyRouter of that shard knows which
 // channel it stands for. Clients may make names up: what they lead to need not exist.
 #pragma once
 
@@ -13,7 +13,8 @@
 #include <string>
 #include <string_view>
 
-#include "broker/shard/broker_shard.h"
+#include "broker/queue_client/letter_kinds.h"
+#include "broker/runtime/shard.h"
 #include "queue/message.h"
 
 namespace ringtail::broker {
@@ -30,7 +31,7 @@ struct ReplyPlace {
 std::optional<ReplyPlace> place_of_reply_name(std::string_view name);
 
 // A name for a consumer of replies on this shard.
-std::string make_reply_name(BrokerShard& broker_shard);
+std::string make_reply_name(runtime::Shard& shard);
 
 // An answer on its way: to the asker's BrokerShard, then to its channel.
 struct DirectReply : runtime::Letter {

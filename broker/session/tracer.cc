@@ -5,10 +5,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/utf8.h"
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
 #include "broker/runtime/log.h"
-#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker {
 
@@ -79,17 +76,17 @@ bool is_trace_copy(const queue::Message& message) {
 
 }  // namespace
 
-Tracer::Tracer(BrokerShard& owner, runtime::Shard& shard, cluster::metadata::View& view)
-    : owner_(owner), publisher_(shard) {
-  view.add_observer(*this);
+Tracer::Tracer(const TopologyServices& services, const Alarms& alarms)
+    : services_(services), alarms_(alarms), publisher_(services.shard) {
+  services.metadata.store().add_observer(*this);
 }
 
 bool Tracer::traces(const std::string& vhost) {
   if (std::exchange(vhosts_changed_, false)) {
     may_trace_ = false;
-    owner_.view().for_each_vhost([this](const auto& record) { may_trace_ |= record->tracing; });
+    services_.view.for_each_vhost([this](const auto& record) { may_trace_ |= record->tracing; });
   }
-  const auto record = owner_.view().vhost(vhost);
+  const auto record = services_.view.vhost(vhost);
   return record != nullptr && record->tracing;
 }
 
@@ -111,25 +108,26 @@ void Tracer::delivered(const Place& place, const queue::Message& message, std::s
 
 void Tracer::copy(const Place& place, const queue::Message& message, std::string_view key,
                   amqp::FieldTable headers) {
-  const Exchange* exchange = owner_.routes().find(place.connection.vhost(), kTraceExchange);
+  const Exchange* exchange = services_.routes.find(place.vhost, kTraceExchange);
   if (exchange == nullptr || !has_room()) return;
   const auto own =
       amqp::BasicProperties::decode(message.properties()).value_or(amqp::BasicProperties());
   headers.set("exchange_name", message.exchange())
       .set("routing_keys", traced_keys(message, own))
       .set("properties", traced_properties(own))
-      .set("node", owner_.config().node_name)
-      .set("vhost", place.connection.vhost())
-      .set("connection", place.connection.name())
+      .set("node", services_.config.node_name)
+      .set("vhost", place.vhost)
+      .set("connection", place.connection)
       .set("channel", std::int32_t{place.channel})
-      .set("user", place.connection.user());
+      .set("user", place.user);
   const std::string properties = properties_of_copy(std::move(headers));
   key = amqp::utf8_prefix(key, runtime::kShortStringMax);
   std::vector<const cluster::metadata::QueueRecord*> targets;
-  owner_.routes().route(
-      *exchange,
-      {.routing_key = key, .properties = runtime::as_bytes(properties), .chance = owner_.chance()},
-      targets);
+  services_.routes.route(*exchange,
+                         {.routing_key = key,
+                          .properties = runtime::as_bytes(properties),
+                          .chance = services_.chance.next()},
+                         targets);
   if (targets.empty()) return;
   const std::string route = fmt::format("{}{}{}{}", static_cast<char>(kTraceExchange.size()),
                                         kTraceExchange, static_cast<char>(key.size()), key);
@@ -142,14 +140,14 @@ void Tracer::copy(const Place& place, const queue::Message& message, std::string
 
 // Under an alarm, consumers have to free memory and disk: copies of their messages would undo that.
 bool Tracer::has_room() {
-  if (!owner_.alarm() && under_way_bytes_ < kTraceBytesMax) return true;
+  if (!alarms_.any() && under_way_bytes_ < kTraceBytesMax) return true;
   ++left_out_;
-  const std::uint64_t now_ms = owner_.shard().env().clock().monotonic_ms();
+  const std::uint64_t now_ms = services_.shard.env().clock().monotonic_ms();
   if (now_ms < next_warning_ms_) return false;
   next_warning_ms_ = now_ms + kTraceWarningMs;
   runtime::log(
       runtime::LogLevel::kWarning, "trace", "messages are not traced ({} so far): {}", left_out_,
-      owner_.alarm() ? owner_.alarm_reason() : "the queues of amq.rabbitmq.trace do not keep up");
+      alarms_.any() ? alarms_.reason() : "the queues of amq.rabbitmq.trace do not keep up");
   return false;
 }
 

@@ -15,23 +15,24 @@
 
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/queue_client/queue_publisher.h"
+#include "broker/session/alarms.h"
+#include "broker/topology/services.h"
 #include "cluster/metadata/view.h"
 #include "queue/message.h"
 
 namespace ringtail::broker {
 
-class BrokerShard;
-class Connection;
-
 class Tracer final : public cluster::metadata::Observer {
  public:
   // The channel that a message passes.
   struct Place {
-    const Connection& connection;
+    const std::string& vhost;
+    const std::string& user;
+    std::string connection;  // its name
     std::uint16_t channel;
   };
 
-  Tracer(BrokerShard& owner, runtime::Shard& shard, cluster::metadata::View& view);
+  Tracer(const TopologyServices& services, const Alarms& alarms);
 
   // False: no vhost is traced. All that a message pays for tracing then.
   bool may_trace() const { return may_trace_; }
@@ -57,7 +58,8 @@ class Tracer final : public cluster::metadata::Observer {
   bool has_room();
   void await_settling();
 
-  BrokerShard& owner_;
+  const TopologyServices services_;
+  const Alarms& alarms_;
   QueuePublisher publisher_;
   bool may_trace_ = true;
   bool vhosts_changed_ = true;  // since `may_trace_` was found out

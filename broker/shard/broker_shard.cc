@@ -2,14 +2,14 @@
 
 #include <fmt/format.h>
 
-#include <array>
+#include <algorithm>
 
 #include "broker/protocol/amqp091/channel.h"
 #include "broker/protocol/amqp091/connection.h"
 #include "broker/runtime/allocator.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/proxy_stream.h"
-#include "broker/session/direct_reply.h"
+#include "broker/shard/listener.h"
 #include "broker/shard/memory_monitor.h"
 #include "broker/topology/placement.h"
 
@@ -20,27 +20,10 @@ using cluster::metadata::CommandResult;
 using cluster::metadata::DeleteQueue;
 using cluster::metadata::Proposed;
 using cluster::metadata::QueueRecord;
-using runtime::Address;
+using runtime::NodeId;
 using runtime::ShardId;
 
 namespace {
-
-// Beside the metadata service's well-known id; invented ids have the highest bit, qids are small.
-constexpr runtime::ActorId kBrokerShardActor{(1ULL << 62) + 0x100};
-
-// A connection's id is its shard's number above its number there.
-constexpr int kConnectionShardShift = 48;
-
-// Base 64 for URLs (RFC 4648, section 5) of 16 random bytes, without padding: 22 characters.
-std::string random_text(runtime::Rng& rng) {
-  static constexpr char kAlphabet[] =
-      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-  std::array<std::uint8_t, 22> bytes;
-  rng.fill_secure(bytes);
-  std::string text;
-  for (const std::uint8_t byte : bytes) text += kAlphabet[byte & 63];
-  return text;
-}
 
 // Paging must free memory well before the watermark blocks publishers.
 std::uint64_t memory_budget(const runtime::Config& config, std::uint64_t watermark) {
@@ -68,10 +51,6 @@ queue::store::StoreOptions configured(queue::store::StoreOptions options,
   return options;
 }
 
-}  // namespace
-
-namespace {
-
 cluster::metadata::ChangeView view_command(const QueueRecord& record,
                                            const gm::ViewChange& change) {
   cluster::metadata::ChangeView command;
@@ -94,11 +73,12 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
                          const cluster::Lease* lease, const queue::store::StoreOptions& sizes)
     : shard_(shard),
       config_(config),
+      shards_(shards),
       metadata_(shard, ShardId{shards}),
-      store_(metadata_.store()),
       routes_(metadata_.store()),
       access_(metadata_.store()),
       recent_history_(shard, metadata_.store(), routes_, shards),
+      alarms_(shard, shards, peers_, config.memory_high_watermark, [this] { alarm_changed(); }),
       dead_letters_(shard, metadata_.store(), routes_, recent_history_, traffic_),
       stores_(shard, config.data_dir, configured(sizes, config, shards)),
       queues_(
@@ -116,14 +96,17 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
               ? std::function<bool()>()
               : [&clock = shard.env().clock(), lease] { return lease->valid(clock.boot_ms()); }),
       recovery_(shard, shards, metadata_.store(), queues_, stores_),
-      queue_calls_(shard),
-      peer_calls_(shard, peers_),
-      departures_(shard, metadata_.store(), peers_),
-      chance_(shard.env().rng().next()),
-      memory_limit_(config.memory_high_watermark),
       tls_handshakes_(shard.env(), config.tls.handshake_timeout_ms, runtime::kTlsHandshakesMax),
-      shards_(shards) {
-  set_memory_limits(stores_.memory(), config_, memory_limit_);
+      services_{topology_services(),
+                {shard, metadata_.store(), peers_, links_, departures_, traffic_},
+                alarms_,
+                body_turns_,
+                connections_,
+                login_attempts_,
+                replies_,
+                tracer_,
+                vhost_traffic_} {
+  set_memory_limits(stores_.memory(), config_, alarms_.memory_limit());
   shard_.add(kBrokerShardActor, *this);
   peers_.set_name(shard_.node(), config.node_name);
   metadata_.store().add_observer(*this);
@@ -132,15 +115,16 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   }
 }
 
-BrokerShard::~BrokerShard() {
-  connections_.clear();
-  ended_.clear();
-  registry_.reset();
-  shard_.remove(kBrokerShardActor);
+BrokerShard::~BrokerShard() { shard_.remove(kBrokerShardActor); }
+
+TopologyServices BrokerShard::topology_services() {
+  return {shard_,  config_,         metadata_.store(), metadata_, access_,
+          routes_, recent_history_, chance_,           traffic_};
 }
 
-Address BrokerShard::address_of(runtime::NodeId node, ShardId shard) {
-  return {node, shard, kBrokerShardActor};
+void BrokerShard::post_to(ShardId shard, runtime::LetterPtr letter) {
+  shard_.post(broker_address(shard_.node(), shard_.id()), broker_address(shard_.node(), shard),
+              std::move(letter));
 }
 
 void BrokerShard::propose(Command command, std::function<void(const CommandResult&)> done,
@@ -150,85 +134,35 @@ void BrokerShard::propose(Command command, std::function<void(const CommandResul
   if (auto* declared = std::get_if<cluster::metadata::DeclareQueue>(&command)) {
     ++traffic_.queues_declared;
     const bool spread = declared->fewest_queues;
-    *declared = placed(*this, std::move(declared->record));
+    *declared = placed(services_, std::move(declared->record));
     declared->fewest_queues |= spread;
   }
   letter->command = std::move(command);
   letter->patient = patient;
   proposals_[letter->request] = std::move(done);
-  shard_.post(address_of(shard_.node(), shard_.id()), metadata_.owner(), std::move(letter));
+  shard_.post(broker_address(shard_.node(), shard_.id()), metadata_.owner(), std::move(letter));
 }
 
-std::uint64_t BrokerShard::next_connection_id() {
-  return (std::uint64_t{shard_.id().value} << kConnectionShardShift) | next_connection_++;
+void BrokerShard::hand_over(std::function<void()> done) {
+  hand_over_.start(
+      shard_, view(),
+      [this](Command command, std::function<void()> agreed) {
+        propose(std::move(command), [agreed = std::move(agreed)](const auto&) { agreed(); });
+      },
+      std::move(done));
 }
 
-// --- connections ---------------------------------------------------------------------------------
-
-void BrokerShard::channels_changed(Connection& connection) {
-  channels_changed_.push_back(connection.id());
-  shard_.flush_batches_at_turn_end(channel_count_task_);
-}
-
-void BrokerShard::report_channels() {
-  auto letter = std::make_unique<ChannelCounts>();
-  letter->counts.reserve(channels_changed_.size());
-  for (const std::uint64_t id : channels_changed_) {
-    if (Connection* changed = connection(id)) {
-      letter->counts.push_back({id, changed->report_channel_count()});
-    }
-  }
-  channels_changed_.clear();
-  shard_.post(address_of(shard_.node(), shard_.id()), ConnectionRegistry::address(shard_.node()),
-              std::move(letter));
-}
-
-bool BrokerShard::hold_refusal() {
-  if (refusals_held_ >= runtime::kRefusalsHeldMax) return false;
-  ++refusals_held_;
-  return true;
-}
-
-void BrokerShard::close_connections(const std::function<bool(const Connection&)>& which,
-                                    const std::string& text) {
-  for (auto& [id, connection] : connections_) {
-    if (which(*connection)) connection->close_forced(text);
-  }
-}
+// --- changes of the metadata --------------------------------------------------------------------
 
 void BrokerShard::vhost_removed(const cluster::metadata::VhostRecord& record) {
-  close_connections([&](const Connection& one) { return one.vhost() == record.name; },
-                    fmt::format("vhost '{}' is deleted", record.name));
+  connections_.close_if([&](const ClientConnection& one) { return one.vhost() == record.name; },
+                        fmt::format("vhost '{}' is deleted", record.name));
   vhost_traffic_.erase(record.name);
 }
 
 void BrokerShard::user_removed(const cluster::metadata::UserRecord& record) {
-  close_connections([&](const Connection& one) { return one.user() == record.name; },
-                    fmt::format("user '{}' is deleted", record.name));
-}
-
-std::uint64_t BrokerShard::visit_connections(std::uint64_t after, std::size_t limit,
-                                             const std::function<void(Connection&)>& visit) {
-  auto next = connections_.upper_bound(after);
-  std::uint64_t last = 0;
-  for (; limit > 0 && next != connections_.end(); --limit, ++next) {
-    visit(*next->second);
-    last = next->first;
-  }
-  return next == connections_.end() ? 0 : last;
-}
-
-Connection* BrokerShard::connection(std::uint64_t id) {
-  const auto found = connections_.find(id);
-  return found == connections_.end() ? nullptr : found->second.get();
-}
-
-// --- exclusive queues
-// -----------------------------------------------------------------------------
-
-Connection* BrokerShard::exclusive_owner(const QueueRecord& record) {
-  const auto found = connections_.find(record.exclusive_owner);
-  return found == connections_.end() ? nullptr : found->second.get();
+  connections_.close_if([&](const ClientConnection& one) { return one.user() == record.name; },
+                        fmt::format("user '{}' is deleted", record.name));
 }
 
 bool BrokerShard::is_here(const QueueRecord& record) const {
@@ -239,25 +173,123 @@ bool BrokerShard::is_here(const QueueRecord& record) const {
 void BrokerShard::queue_added(const std::shared_ptr<const QueueRecord>& record) {
   if (is_here(*record) && !stores_.starting()) ++traffic_.queues_created;
   if (!record->exclusive() || record->home != shard_.node() ||
-      record->exclusive_owner >> kConnectionShardShift != shard_.id().value) {
+      !connections_.is_local_id(record->exclusive_owner)) {
     return;
   }
-  Connection* owner = exclusive_owner(*record);
+  ClientConnection* owner = connections_.find(record->exclusive_owner);
   if (owner != nullptr && owner->own_queue(record)) return;
   propose(
       DeleteQueue{record->vhost, record->name, record->qid}, [](const CommandResult&) {}, true);
 }
 
-void BrokerShard::queue_removed(const QueueRecord& record) {
-  if (is_here(record)) ++traffic_.queues_deleted;
-  queue_gone(record);
-  if (!record.exclusive() || record.home != shard_.node()) return;
-  if (Connection* owner = exclusive_owner(record)) owner->disown_queue(record.qid);
+void BrokerShard::queue_changed(const std::shared_ptr<const QueueRecord>& record) {
+  links_.for_each(record->qid, [&](QueueClient& client) { client.queue_changed(record->qid); });
+  departures_.queue_changed(*record);
+  queue_calls_.queue_changed(*record);
 }
 
-std::string BrokerShard::generate_name(std::string_view prefix) {
-  return std::string(prefix) + random_text(shard_.env().rng());
+void BrokerShard::queue_removed(const QueueRecord& record) {
+  if (is_here(record)) ++traffic_.queues_deleted;
+  links_.for_each(record.qid, [&](QueueClient& client) { client.queue_removed(record.qid); });
+  departures_.queue_removed(record.qid);
+  queue_calls_.queue_removed(record.qid);
+  if (!record.exclusive() || record.home != shard_.node()) return;
+  if (auto* owner = connections_.find(record.exclusive_owner)) owner->disown_queue(record.qid);
 }
+
+void BrokerShard::node_changed(const std::shared_ptr<const cluster::metadata::NodeRecord>& record) {
+  // Of one that went before this node began nobody says so any more.
+  if (!peers_.knows(record->id) && !peers_.is_up(record->id)) peer_changed(record->id, false);
+  peers_.set_name(record->id, record->name);
+  if (record->id == shard_.node()) use_changed(record->use);
+}
+
+// Of a node that stops the clients hear it in their turn.
+void BrokerShard::use_changed(cluster::metadata::NodeUse use) {
+  if (use == cluster::metadata::NodeUse::kStops) return;
+  const bool drained = use == cluster::metadata::NodeUse::kDrained;
+  if (drained == connections_.drained()) return;
+  drained ? connections_.drain() : connections_.revive();
+  if (listener_ != nullptr) listener_->drain_changed();
+}
+
+void BrokerShard::node_removed(const cluster::metadata::NodeRecord& record) {
+  peers_.forget(record.id);
+}
+
+// --- other nodes --------------------------------------------------------------------------------
+
+// By letter: what has come from the node lies in the shard's line in front of it. Handled after
+// the end, a publish would make a place for a channel that never says goodbye.
+void BrokerShard::peer_down(NodeId node) {
+  post_to(shard_.id(), std::make_unique<PeerChanged>(kPeerDown, node));
+}
+
+void BrokerShard::peer_up(NodeId node) {
+  post_to(shard_.id(), std::make_unique<PeerChanged>(kPeerUp, node));
+}
+
+// By letter: it is said in the middle of whatever fills the link.
+void BrokerShard::peer_congested(NodeId node, bool congested) noexcept {
+  post_to(shard_.id(),
+          std::make_unique<PeerChanged>(congested ? kPeerCongested : kPeerRelieved, node));
+}
+
+void BrokerShard::peer_reached(NodeId node, bool reached) noexcept {
+  post_to(shard_.id(),
+          std::make_unique<PeerChanged>(reached ? kPeerReached : kPeerUnreached, node));
+}
+
+// Its consumers here, and what it has of ours, stay; what waits for it does so no longer.
+void BrokerShard::reach_changed(NodeId node, bool reached) {
+  if (node == shard_.node() || !peers_.set_reached(node, reached)) return;
+  queue_calls_.peer_reached(node, reached);
+  if (!reached) {
+    departures_.peer_unreached(node);
+    peer_calls_.peer_gone(node);
+  }
+  connections_.for_each([&](ClientConnection& one) { one.peer_reached(node, reached); });
+}
+
+// Who publishes to that node's queues is not read until there is room again.
+void BrokerShard::congestion_changed(NodeId node, bool congested) {
+  peers_.set_congested(node, congested);
+  connections_.for_each([&](ClientConnection& one) { one.peer_congested(node, congested); });
+}
+
+void BrokerShard::peer_changed(NodeId node, bool up) {
+  if (node == shard_.node()) return;
+  peers_.set_up(node, up);
+  alarms_.peer_changed(node, up);
+  recent_history_.peer_changed(node, up);
+  tracer_.peer_changed(node, up);
+  queue_calls_.peer_changed(node, up);
+  departures_.peer_changed(node, up);
+  if (up) {
+    queues_.peer_up(node);
+  } else {
+    peer_calls_.peer_gone(node);
+    queues_.peer_down(node);
+  }
+  connections_.for_each([&](ClientConnection& one) { one.peer_changed(node, up); });
+}
+
+// Connections that use a mirrored queue are closed, so that their clients try another node.
+void BrokerShard::cut_off_changed(bool cut_off) {
+  peers_.set_cut_off(cut_off);
+  if (cut_off) connections_.for_each([](ClientConnection& one) { one.node_cut_off(); });
+}
+
+// By letter: the session is in the middle of something.
+void BrokerShard::link_added() {
+  if (peers_.is_cut_off()) post_to(shard_.id(), std::make_unique<CutOff>(std::nullopt));
+}
+
+void BrokerShard::alarm_changed() {
+  connections_.for_each([](ClientConnection& one) { one.alarm_changed(); });
+}
+
+// --- letters ------------------------------------------------------------------------------------
 
 void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
   switch (letter->kind) {
@@ -271,25 +303,21 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
       if (count_ended_) count_ended_(letter->from.shard);
       break;
     case kMemoryAlarm:
-      memory_alarm_ = runtime::letter_cast<MemoryAlarm>(*letter).on;
-      memory_limit_ = runtime::letter_cast<MemoryAlarm>(*letter).limit;
-      set_memory_limits(stores_.memory(), config_, memory_limit_);
-      return alarm_changed();
+      set_memory_limits(stores_.memory(), config_,
+                        runtime::letter_cast<MemoryAlarm>(*letter).limit);
+      return alarms_.handle(runtime::letter_cast<MemoryAlarm>(*letter));
     case kDiskAlarm:
-      disk_alarm_ = runtime::letter_cast<DiskAlarm>(*letter).on;
-      alarm_changed();
-      break;
+      return alarms_.handle(runtime::letter_cast<DiskAlarm>(*letter));
     case kPeerAlarm:
-      peer_alarm(runtime::letter_cast<PeerAlarm>(*letter));
-      break;
+      return alarms_.handle(runtime::letter_cast<PeerAlarm>(*letter));
     case kPeerQuestion:
       peer_calls_.asked(runtime::letter_cast<PeerQuestion>(*letter));
       break;
     case kDirectReply:
-      pass_reply(std::move(letter));
+      replies_.forward(std::move(letter));
       break;
     case kProbeReply:
-      answer_probe(std::move(letter));
+      replies_.answer(std::move(letter));
       break;
     case kPeerDown:
     case kPeerUp:
@@ -305,7 +333,7 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
                          letter->kind == kPeerCongested);
       break;
     case kCutOff:
-      cut_off_changed(runtime::letter_cast<CutOff>(*letter).cut_off.value_or(cut_off_));
+      cut_off_changed(runtime::letter_cast<CutOff>(*letter).cut_off.value_or(peers_.is_cut_off()));
       break;
     case kCheckMemory:
       if (memory_monitor_ != nullptr) memory_monitor_->raised_by(letter->from.shard);
@@ -330,43 +358,14 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
   }
 }
 
-void BrokerShard::raise_memory_alarm() {
-  memory_alarm_ = true;
-  shard_.post(address_of(shard_.node(), shard_.id()), address_of(shard_.node(), ShardId{0}),
-              std::make_unique<CheckMemory>());
-}
-
-void BrokerShard::pass_reply(runtime::LetterPtr letter) {
-  const auto found = reply_consumers_.find(runtime::letter_cast<DirectReply>(*letter).name);
-  if (found == reply_consumers_.end()) return;  // the asker is gone
-  shard_.post(address_of(shard_.node(), shard_.id()), found->second, std::move(letter));
-}
-
-// Another node asks shard 0, which knows whether the shard that the name leads to is there.
-void BrokerShard::answer_probe(runtime::LetterPtr letter) {
-  const auto& probe = runtime::letter_cast<ProbeReply>(*letter);
-  const auto place = place_of_reply_name(probe.name);
-  if (place && place->shard != shard_.id() && place->shard.value < shards_) {
-    const Address from = letter->from;
-    shard_.post(from, address_of(shard_.node(), place->shard), std::move(letter));
-    return;
-  }
-  auto answer = std::make_unique<ReplyProbed>();
-  answer->request = probe.request;
-  answer->exists = reply_consumers_.contains(probe.name);
-  shard_.post(address_of(shard_.node(), shard_.id()), probe.from, std::move(answer));
-}
-
 void BrokerShard::adopt(Adopt& letter) {
   auto stream = shard_.env().net().adopt(std::move(letter.socket));
-  if (!stream || shutting_down_ || drained_) {
+  if (!stream || !connections_.accepts_clients()) {
     if (!stream) {
       runtime::log(runtime::LogLevel::kError, "listener", "cannot take a connection: {}",
                    stream.status().text());
     }
-    shard_.post(address_of(shard_.node(), shard_.id()), address_of(shard_.node(), ShardId{0}),
-                std::make_unique<ConnectionEnded>());
-    return;
+    return connections_.report_socket_closed();
   }
   if (config_.proxy_protocol) {
     stream.value() = std::make_unique<runtime::ProxyStream>(std::move(stream.value()));
@@ -376,57 +375,24 @@ void BrokerShard::adopt(Adopt& letter) {
         std::make_unique<runtime::TlsStream>(std::move(stream.value()), tls_context_,
                                              tls_handshakes_, runtime::TlsStream::Side::kServer);
   }
-  add(std::move(stream).value()).start();
-}
-
-Connection& BrokerShard::add(std::unique_ptr<runtime::Stream> stream) {
-  auto connection = std::make_unique<Connection>(*this, std::move(stream));
-  Connection& added = *connection;
-  connections_.emplace(added.id(), std::move(connection));
-  return added;
-}
-
-bool BrokerShard::add_inner(std::unique_ptr<runtime::Stream> stream, const std::string& user) {
-  if (shutting_down_ || drained_) return false;
-  add(std::move(stream)).start_as(user);
-  return true;
-}
-
-void BrokerShard::connection_ended(Connection& connection) {
-  const auto found = connections_.find(connection.id());
-  if (found == connections_.end()) return;
-  connection.report_traffic();
-  ended_.push_back(std::move(found->second));
-  connections_.erase(found);
-  shard_.flush_batches_at_turn_end(bury_task_);
-  if (connection.is_inner()) return;
-  shard_.post(address_of(shard_.node(), shard_.id()), address_of(shard_.node(), ShardId{0}),
-              std::make_unique<ConnectionEnded>());
-}
-
-void BrokerShard::bury() {
-  ended_.clear();
-  report_shut_down_if_done();
+  connections_.add(std::make_unique<Connection>(services_, std::move(stream).value())).start();
 }
 
 void BrokerShard::shut_down() {
-  shutting_down_ = true;
-  for (auto& [id, connection] : connections_) connection->shut_down();
+  connections_.shut_down();
   shut_down_timer_ = shard_.env().timers().make([this] {
     runtime::log(runtime::LogLevel::kWarning, "node", "{} connections did not close in time",
                  connections_.size());
-    shard_.post(address_of(shard_.node(), shard_.id()), address_of(shard_.node(), ShardId{0}),
-                std::make_unique<ShutDownDone>());
+    post_to(ShardId{0}, std::make_unique<ShutDownDone>());
   });
   shut_down_timer_->start(runtime::kShutDownTimeoutMs);
   report_shut_down_if_done();
 }
 
 void BrokerShard::report_shut_down_if_done() {
-  if (!shutting_down_ || !connections_.empty() || shut_down_timer_ == nullptr) return;
+  if (connections_.size() > 0 || shut_down_timer_ == nullptr) return;
   shut_down_timer_.reset();
-  shard_.post(address_of(shard_.node(), shard_.id()), address_of(shard_.node(), ShardId{0}),
-              std::make_unique<ShutDownDone>());
+  post_to(ShardId{0}, std::make_unique<ShutDownDone>());
 }
 
 }  // namespace ringtail::broker

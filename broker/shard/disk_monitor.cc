@@ -75,8 +75,8 @@ void DiskMonitor::tell_shards() {
   for (std::uint16_t shard = 0; shard < shards_; ++shard) {
     auto letter = std::make_unique<DiskAlarm>();
     letter->on = alarm_;
-    here.post(BrokerShard::address_of(here.node(), here.id()),
-              BrokerShard::address_of(here.node(), runtime::ShardId{shard}), std::move(letter));
+    here.post(broker_address(here.node(), here.id()),
+              broker_address(here.node(), runtime::ShardId{shard}), std::move(letter));
   }
 }
 

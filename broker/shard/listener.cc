@@ -26,14 +26,15 @@ Listener::~Listener() {
 
 void Listener::suspend() {
   log(LogLevel::kInfo, "listener", "the node accepts no clients: {}",
-      broker_shard_.drained() ? "it is drained" : "its listeners are suspended");
+      broker_shard_.connections().drained() ? "it is drained" : "its listeners are suspended");
   former_port_ = first_port();
   listeners_.clear();
   protocols_.clear();
 }
 
 Status Listener::resume() {
-  if (broker_shard_.drained()) return {runtime::Code::kInvalid, "the node is drained: revive it"};
+  if (broker_shard_.connections().drained())
+    return {runtime::Code::kInvalid, "the node is drained: revive it"};
   if (!listeners_.empty()) return {};
   const Status status = open_all();
   if (!status.ok()) suspend();
@@ -41,7 +42,7 @@ Status Listener::resume() {
 }
 
 void Listener::drain_changed() {
-  if (broker_shard_.drained()) return suspend();
+  if (broker_shard_.connections().drained()) return suspend();
   const Status status = resume();
   if (!status.ok()) log(LogLevel::kError, "listener", "cannot listen again: {}", status.text());
 }
@@ -160,8 +161,8 @@ void Listener::accepted(std::unique_ptr<runtime::AcceptedSocket> socket, bool tl
   letter->socket = std::move(socket);
   letter->tls = tls;
   runtime::Shard& here = broker_shard_.shard();
-  here.post(BrokerShard::address_of(here.node(), here.id()),
-            BrokerShard::address_of(here.node(), shard), std::move(letter));
+  here.post(broker_address(here.node(), here.id()), broker_address(here.node(), shard),
+            std::move(letter));
 }
 
 // --- the certificate ----------------------------------------------------------------------------
@@ -174,8 +175,8 @@ Status Listener::use_certificate(const runtime::TlsFiles& files) {
   // Letters keep their order: a shard has it before the first connection.
   runtime::Shard& here = broker_shard_.shard();
   for (std::size_t i = 0; i < connections_.size(); ++i) {
-    here.post(BrokerShard::address_of(here.node(), here.id()),
-              BrokerShard::address_of(here.node(), ShardId{static_cast<std::uint16_t>(i)}),
+    here.post(broker_address(here.node(), here.id()),
+              broker_address(here.node(), ShardId{static_cast<std::uint16_t>(i)}),
               std::make_unique<UseCertificate>(context.value()));
   }
   return {};

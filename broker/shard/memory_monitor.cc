@@ -44,8 +44,8 @@ void MemoryMonitor::raised_by(runtime::ShardId shard) {
   auto letter = std::make_unique<MemoryAlarm>();
   letter->limit = limit_;
   runtime::Shard& here = broker_shard_.shard();
-  here.post(BrokerShard::address_of(here.node(), here.id()),
-            BrokerShard::address_of(here.node(), shard), std::move(letter));
+  here.post(broker_address(here.node(), here.id()), broker_address(here.node(), shard),
+            std::move(letter));
 }
 
 void MemoryMonitor::set_limit(std::uint64_t limit, double fraction) {
@@ -114,8 +114,8 @@ void MemoryMonitor::trim_next() {
     return;
   }
   runtime::Shard& here = broker_shard_.shard();
-  here.post(BrokerShard::address_of(here.node(), here.id()),
-            BrokerShard::address_of(here.node(), runtime::ShardId{next_to_trim_++}),
+  here.post(broker_address(here.node(), here.id()),
+            broker_address(here.node(), runtime::ShardId{next_to_trim_++}),
             std::make_unique<TrimMemory>());
 }
 
@@ -132,8 +132,8 @@ template <typename MakeLetter>
 void MemoryMonitor::post_to_all(MakeLetter make_letter) {
   runtime::Shard& here = broker_shard_.shard();
   for (std::uint16_t shard = 0; shard < shards_; ++shard) {
-    here.post(BrokerShard::address_of(here.node(), here.id()),
-              BrokerShard::address_of(here.node(), runtime::ShardId{shard}), make_letter());
+    here.post(broker_address(here.node(), here.id()),
+              broker_address(here.node(), runtime::ShardId{shard}), make_letter());
   }
 }
 

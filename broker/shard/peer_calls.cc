@@ -20,7 +20,7 @@ void PeerCalls::ask(runtime::NodeId node, const PeerRequest& request, Done done)
   auto letter = std::make_unique<PeerQuestion>();
   letter->number = number;
   letter->request = request;
-  shard_.post(address_, BrokerShard::address_of(node, runtime::ShardId{0}), std::move(letter));
+  shard_.post(address_, broker_address(node, runtime::ShardId{0}), std::move(letter));
 }
 
 void PeerCalls::asked(PeerQuestion& question) {

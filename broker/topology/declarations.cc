@@ -6,10 +6,10 @@
 #include <array>
 
 #include "broker/codec/amqp091/field_table.h"
-#include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
 #include "broker/topology/mirror_arguments.h"
 #include "broker/topology/queue_arguments.h"
+#include "broker/topology/services.h"
 
 namespace ringtail::broker {
 
@@ -51,13 +51,13 @@ Refusal refuse_named_exchange(const Declarer& who, const std::string& arguments,
 // The metadata holds to the vhost's limit; asked here first because RabbitMQ asks before it looks
 // at the arguments.
 Refusal refuse_one_more_queue(const Declarer& who, const std::string& name) {
-  const auto& view = who.shard.view();
+  const auto& view = who.services.view;
   const auto vhost = view.vhost(who.vhost);
   if (vhost != nullptr && vhost->limits.max_queues &&
       view.queue_count(who.vhost) >= *vhost->limits.max_queues) {
     return amqp::queue_limit_reached(who.vhost, name, *vhost->limits.max_queues);
   }
-  const std::uint64_t limit = who.shard.config().cluster_queue_limit;
+  const std::uint64_t limit = who.services.config.cluster_queue_limit;
   if (limit == 0) return std::nullopt;
   std::uint64_t queues = 0;
   view.for_each_vhost([&](const auto& record) { queues += view.queue_count(record->name); });
@@ -71,7 +71,7 @@ Refusal refuse_permission(const Declarer& who, Permission permission, std::strin
                           std::string_view name) {
   if (who.may_all) return std::nullopt;
   const std::string_view asked = kind == "exchange" ? AccessControl::shown_exchange(name) : name;
-  if (who.shard.access().allows(who.user, who.vhost, permission, asked)) return std::nullopt;
+  if (who.services.access.allows(who.user, who.vhost, permission, asked)) return std::nullopt;
   return amqp::access_refused(kind, who.vhost, name, who.user);
 }
 
@@ -83,7 +83,7 @@ Refusal refuse_exchange(const Declarer& who, const ExchangeRecord& wanted) {
   if (auto refusal = refuse_permission(who, Permission::kConfigure, "exchange", wanted.name)) {
     return refusal;
   }
-  if (const auto current = who.shard.view().exchange(who.vhost, wanted.name)) {
+  if (const auto current = who.services.view.exchange(who.vhost, wanted.name)) {
     return refuse_other_exchange(*current, wanted);
   }
   if (reserved(wanted.name)) return amqp::reserved_name("exchange", wanted.name);
@@ -139,11 +139,11 @@ Refusal refuse_queue(const Declarer& who, QueueRecord& wanted) {
   if (auto refusal = refuse_permission(who, Permission::kConfigure, "queue", wanted.name)) {
     return refusal;
   }
-  const auto& view = who.shard.view();
+  const auto& view = who.services.view;
   const auto current = view.queue(who.vhost, wanted.name);
   settle_queue_type(view.vhost(who.vhost).get(), current.get(), wanted,
-                    who.shard.config().default_queue_type);
-  return current != nullptr ? refuse_other_queue(who.shard.config(), *current, wanted)
+                    who.services.config.default_queue_type);
+  return current != nullptr ? refuse_other_queue(who.services.config, *current, wanted)
                             : refuse_new_queue(who, wanted);
 }
 
@@ -159,7 +159,7 @@ const std::string* first_node(const QueueRecord& wanted) {
 bool first_node_is_up(const Declarer& who, const QueueRecord& wanted) {
   const std::string* const first = first_node(wanted);
   if (first == nullptr) return true;
-  const auto node = who.shard.view().node_named(*first);
+  const auto node = who.services.view.node_named(*first);
   return node != nullptr && node->up;
 }
 
@@ -171,7 +171,7 @@ Refusal refuse_new_queue(const Declarer& who, QueueRecord& wanted) {
           refuse_named_exchange(who, wanted.arguments, kDeadLetterExchange, "queue", wanted.name)) {
     return refusal;
   }
-  const runtime::Config& config = who.shard.config();
+  const runtime::Config& config = who.services.config;
   amqp::AmqpError error;
   if (decode_queue_arguments(runtime::as_bytes(wanted.arguments),
                              {.vhost = wanted.vhost,
@@ -249,17 +249,17 @@ Refusal refuse_binding(const Declarer& who, const BindingRecord& record, bool un
     return amqp::default_exchange_refused();
   }
   if (!to_exchange) {
-    const auto queue = who.shard.view().queue(record.vhost, record.destination);
+    const auto queue = who.services.view.queue(record.vhost, record.destination);
     auto refusal = queue == nullptr ? std::nullopt : refuse_delay_queue(*queue);
     if (refusal) return refusal;
   }
   if (auto refusal = refuse_permission(who, Permission::kRead, "exchange", record.source)) {
     return refusal;
   }
-  const Exchange* source = who.shard.routes().find(record.vhost, record.source);
+  const Exchange* source = who.services.routes.find(record.vhost, record.source);
   if (!who.may_all && source != nullptr && RouteTable::record(*source).type == "topic") {
     const NamePattern* pattern =
-        who.shard.access().topic_pattern(who.user, who.vhost, record.source, Permission::kRead);
+        who.services.access.topic_pattern(who.user, who.vhost, record.source, Permission::kRead);
     if (pattern != nullptr && !pattern->matches(record.routing_key)) {
       return amqp::topic_access_refused(record.routing_key, who.vhost, record.source, who.user);
     }

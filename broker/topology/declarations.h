@@ -14,13 +14,13 @@
 
 namespace ringtail::broker {
 
-class BrokerShard;
+struct TopologyServices;
 
 using Refusal = std::optional<amqp::AmqpError>;
 
 // Who wishes it. Borrowed for the call.
 struct Declarer {
-  BrokerShard& shard;
+  const TopologyServices& services;
   const std::string& user;
   const std::string& vhost;
   bool may_all = false;  // no user, but the operator of the machine: permissions are not asked

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "broker/codec/amqp091/field_table.h"
-#include "broker/shard/broker_shard.h"
+#include "broker/topology/services.h"
 
 namespace ringtail::broker {
 
@@ -17,29 +17,30 @@ using cluster::metadata::QueueRecord;
 
 namespace {
 
-std::string locator_of(const BrokerShard& shard, const QueueRecord& record) {
+std::string locator_of(const TopologyServices& services, const QueueRecord& record) {
   const auto argument =
       amqp::find_in_table(runtime::as_bytes(record.arguments), "x-queue-master-locator");
   if (argument) return std::string(argument->as_text().value_or(""));
   // x-ha-policy is older than any locator: the master is where the client is.
   if (record.options.mirrors) return "client-local";
-  const auto policy = shard.view().effective_policy(record);
+  const auto policy = services.view.effective_policy(record);
   if (policy != nullptr) {
     const auto found = policy->definition.find("queue-master-locator");
     if (found != policy->definition.end()) {
       if (const auto* text = std::get_if<std::string>(&found->second)) return *text;
     }
   }
-  return shard.config().queue_master_locator;
+  return services.config.queue_master_locator;
 }
 
 // The nodes that are up and open; where mirrors are wanted on some and any of those is up, those.
-std::vector<runtime::NodeId> candidates(const BrokerShard& shard, const QueueRecord& record) {
+std::vector<runtime::NodeId> candidates(const TopologyServices& services,
+                                        const QueueRecord& record) {
   const auto wish = cluster::metadata::wanted_mirrors(record.options,
-                                                      shard.view().effective_policy(record).get());
+                                                      services.view.effective_policy(record).get());
   std::vector<runtime::NodeId> up;
   std::vector<runtime::NodeId> listed;
-  shard.view().for_each_node([&](const std::shared_ptr<const NodeRecord>& node) {
+  services.view.for_each_node([&](const std::shared_ptr<const NodeRecord>& node) {
     if (!node->up || node->use != cluster::metadata::NodeUse::kOpen) return;
     up.push_back(node->id);
     if (wish &&
@@ -52,16 +53,16 @@ std::vector<runtime::NodeId> candidates(const BrokerShard& shard, const QueueRec
 
 }  // namespace
 
-DeclareQueue placed(BrokerShard& shard, QueueRecord record) {
-  DeclareQueue command{std::move(record), shard.shard().id(), false};
-  if (command.record.home == runtime::NodeId{}) command.record.home = shard.shard().node();
+DeclareQueue placed(const TopologyServices& services, QueueRecord record) {
+  DeclareQueue command{std::move(record), services.shard.id(), false};
+  if (command.record.home == runtime::NodeId{}) command.record.home = services.shard.node();
   if (command.record.exclusive()) return command;
-  const std::string locator = locator_of(shard, command.record);
+  const std::string locator = locator_of(services, command.record);
   if (locator == "min-masters" || locator == "balanced") {
     command.fewest_queues = true;
   } else if (locator == "random") {
-    const std::vector<runtime::NodeId> up = candidates(shard, command.record);
-    if (!up.empty()) command.record.home = up[shard.chance() % up.size()];
+    const std::vector<runtime::NodeId> up = candidates(services, command.record);
+    if (!up.empty()) command.record.home = up[services.chance.next() % up.size()];
   }
   return command;
 }

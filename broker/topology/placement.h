@@ -7,11 +7,12 @@
 
 namespace ringtail::broker {
 
-class BrokerShard;
+struct TopologyServices;
 
 // The declaration of a queue by a client of this shard, or (HTTP, definitions) of this node. An
 // exclusive queue lives with its connection, whatever the locator says. A record that has a home
 // is placed as if its client were there.
-cluster::metadata::DeclareQueue placed(BrokerShard& shard, cluster::metadata::QueueRecord record);
+cluster::metadata::DeclareQueue placed(const TopologyServices& services,
+                                       cluster::metadata::QueueRecord record);
 
 }  // namespace ringtail::broker

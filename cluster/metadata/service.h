@@ -91,6 +91,7 @@ class Service : public runtime::Actor {
   ~Service() override;
 
   Store& store() { return store_; }
+  const Store& store() const { return store_; }
   // False: some node that holds a lease may not know this queue yet (AwaitInForce).
   bool in_force(Qid qid) const { return qid < in_force_below_; }
   // Where proposals are sent.

@@ -139,9 +139,9 @@ std::unique_ptr<QueueProcess> Master::release() {
 
 std::vector<LetterPtr> Master::removed() {
   std::vector<LetterPtr> behind;
-  for (const Settling& one : settling_) process_->settle(one.channel, one.up_to);
+  for (const Settling& one : settling_) process_->links().settle(one.channel, one.up_to);
   for (PublishesUnderWay::Batch& one : under_way_.batches()) {
-    process_->settle(one.channel, one.up_to);
+    process_->links().settle(one.channel, one.up_to);
     std::move(one.behind.begin(), one.behind.end(), std::back_inserter(behind));
   }
   process_->removed();

@@ -105,7 +105,7 @@ std::size_t Master::take_repeats(const Publish& letter, const Producers::State& 
   if (letter.first_number > known.taken) return 0;
   const auto repeats = static_cast<std::size_t>(
       std::min<std::uint64_t>(letter.messages.size(), known.taken - letter.first_number + 1));
-  process_->expect_from(letter.from);
+  process_->links().find_or_add(letter.from);
   const std::uint64_t up_to = letter.first_number + repeats - 1;
   for (const std::uint64_t number : known.refused) {
     if (number >= letter.first_number && number <= up_to) {
@@ -119,7 +119,7 @@ std::size_t Master::take_repeats(const Publish& letter, const Producers::State& 
 }
 
 void Master::take_new(Publish& letter, const Producer& producer, std::size_t skip) {
-  process_->expect_from(letter.from);
+  process_->links().find_or_add(letter.from);
   Published change;
   change.producer = producer;
   change.first = letter.first_number + skip;
@@ -208,7 +208,7 @@ void Master::settle() {
       process_->settle_when_kept(first.channel, first.up_to, copy_.applied.awaited());
     } else {
       if (first.kept && first.entry > copy_.member->kept()) return;
-      process_->settle(first.channel, first.up_to);
+      process_->links().settle(first.channel, first.up_to);
     }
     settling_.pop_front();
   }
@@ -217,7 +217,7 @@ void Master::settle() {
 // MR18. The messages stay in the queue, but their publisher must not rely on that.
 void Master::refuse_below_minimum(const Settling& publishes) {
   if (publishes.dead_letters) return deferred_.push_back(publishes);
-  process_->refuse_taken(publishes.channel, publishes.first, publishes.up_to);
+  process_->links().reject(publishes.channel, publishes.first, publishes.up_to);
 }
 
 // MR13. Another master goes on with them, and this one's disk is not the only one that knows, where

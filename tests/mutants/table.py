@@ -15,6 +15,7 @@ STANDING, COMMIT = 'gm/standing.cc', 'gm/commit.cc'
 MIRRORED = 'queue/mirror/mirrored_queue.cc'
 MASTER, PUBLISH = 'queue/mirror/master.cc', 'queue/mirror/master_publish.cc'
 JOIN, HEIRS = 'queue/mirror/joining.cc', 'queue/mirror/candidacy.cc'
+CLIENT = 'broker/queue_client/queue_client.cc'
 VIEWS = 'cluster/metadata/store_views.cc'
 ENGINE, SENDER = 'cluster/raft/raft_engine.cc', 'cluster/raft/entry_sender.cc'
 
@@ -223,11 +224,25 @@ MUTANTS = [
            'if («hello.identity.cluster != own.cluster») {', 'false', CLUSTER,
            of('peer_handshake')),
     # --- the channel ---
-    Mutant('not-sent-again', '4a.6', 'broker/protocol/amqp091/channel_mirrors.cc',
-           'if (link->down || link->waiting()) continue;\n    «send_kept(*link);»', None, SIM,
-           of('mirrored_channel')),
-    Mutant('not-subscribed-again', 'MR6', 'broker/protocol/amqp091/channel_mirrors.cc',
-           '  «subscribe_again();»\n  ask_again();', None, SIM, of('mirrored_channel')),
+    Mutant('not-sent-again', '4a.6', CLIENT,
+           '«link->kept.resend(services_.shard, address_, link->address, link->record->qid, '
+           'link->epoch);»', None, SIM, of('session_failover')),
+    Mutant('not-subscribed-again', 'MR6', CLIENT,
+           '«owner_.resubscribe();»', None, SIM, of('session_failover')),
+    Mutant('request-not-repeated', 'MR6', CLIENT, '  «resend_requests();»\n}', None, SIM,
+           of('session_failover')),
+    Mutant('never-cancelled', 'MR6', 'broker/session/subscriptions.cc',
+           'return «consumer.accepts_cancel» &&', 'false', SIM, of('session_failover')),
+    Mutant('prefetch-not-freed', 'MR6', CLIENT, '«owner_.on_link_retired(*link);»', None, SIM,
+           of('session_failover')),
+    Mutant('lost-publish-not-rejected', 'MR3', CLIENT,
+           'if («link.messages.outstanding() > 0») owner_', 'false', SIM, of('session_failover')),
+    Mutant('commit-does-not-wait', 'MR2', 'broker/session/session.cc',
+           '«queues_.has_unsettled_publishes()»', 'false', SIM, of('session_failover')),
+    Mutant('closed-session-forgotten', 'MR3', 'broker/queue_client/departures.cc',
+           '«line.kept = std::move(link->kept);»', None, SIM, of('session_failover')),
+    Mutant('silent-consumer-loss', 'MR6', CLIENT, 'if («unnotified != nullptr») return', 'false',
+           SIM, of('session_failover')),
     # --- disk faults and convergence ---
     Mutant('stale-index-trusted', 'MR14', 'queue/store/queue_store_restore.cc',
            'if («covered_ < journaled.checkpoint.covered»)',
@@ -293,7 +308,7 @@ MUTANTS = [
            'if («other == nullptr» ||',
            'true', SIM, of('convergence_')),
     Mutant('reminder-cuts-off', 'CL11', 'broker/shard/broker_shard.cc',
-           '.value_or(«cut_off_»)',
+           '.value_or(«peers_.is_cut_off()»)',
            'true', SIM, of('convergence_')),
     Mutant('unknown-leader-is-dropped', 'CL20', 'cluster/control_members.cc',
            '«wanted.insert(raft_.leader());»', None, SIM, of('cl20_')),
@@ -303,7 +318,7 @@ MUTANTS = [
            '«process_.delivered_elsewhere(number);»', None, SIM, of('mr17_')),
     Mutant('short-log-elects-itself', 'CL20', 'cluster/control_plane.cc',
            'if («!options.identity.shares_vote» ||', 'true', SIM, of('cl20_')),
-    Mutant('resent-to-restarted-master', 'MR3', 'broker/protocol/amqp091/channel_mirrors.cc',
+    Mutant('resent-to-restarted-master', 'MR3', CLIENT,
            'if («may_have_forgotten_publishes(*link.record, *current)»)', 'false',
            SIM, of('mr16_')),
     Mutant('votes-before-the-disk', 'CL19', 'cluster/raft/raft_log_store.cc',

@@ -5,8 +5,7 @@
 
 #include "broker/auth/passwords.h"
 #include "broker/codec/amqp091/field_table.h"
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
+#include "broker/session/client_connection.h"
 #include "tests/sim/sim_broker.h"
 
 namespace access_test {
@@ -474,10 +473,10 @@ TEST_CASE("an operator ends a connection, others go on") {
   REQUIRE(sim.opened(other));
   std::uint64_t first = 0;
   sim.node.run_on_shard(0, [&] {
-    sim.node.shard(0).visit_connections(0, SIZE_MAX, [&](broker::Connection& connection) {
+    sim.node.shard(0).connections().visit_some(0, SIZE_MAX, [&](broker::ClientConnection& connection) {
       if (first == 0) first = connection.id();
     });
-    const broker::ConnectionInfo info = sim.node.shard(0).connection(first)->info();
+    const broker::ConnectionInfo info = sim.node.shard(0).connections().find(first)->info();
     CHECK(info.user == "guest");
     CHECK(info.vhost == "/");
     CHECK(std::string(info.state) == "running");
@@ -486,10 +485,10 @@ TEST_CASE("an operator ends a connection, others go on") {
     CHECK(info.recv_octets > 0);
     CHECK(info.send_octets > 0);
     CHECK(info.name.find(" -> 127.0.0.1:5672") != std::string::npos);
-    const auto channels = sim.node.shard(0).connection(first)->channel_infos();
+    const auto channels = sim.node.shard(0).connections().find(first)->channel_infos();
     REQUIRE(channels.size() == 1);
     CHECK(channels[0].number == 7);
-    sim.node.shard(0).connection(first)->close_forced("Closed via management plugin");
+    sim.node.shard(0).connections().find(first)->close_forced("Closed via management plugin");
   });
   REQUIRE(sim.world.run_until([&] {
     one.poll();

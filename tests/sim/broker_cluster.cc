@@ -264,9 +264,9 @@ std::string BrokerCluster::why_not_one() {
     if (!one->ready()) return who + " is not ready";
     if (!one->control().holds_lease()) return who + " has no lease";
     for (std::size_t shard = 0; shard < one->shards(); ++shard) {
-      if (one->shard(shard).cut_off()) return who + " believes that it is cut off";
+      if (one->shard(shard).peers().is_cut_off()) return who + " believes that it is cut off";
       for (std::uint32_t other = 1; other <= size(); ++other) {
-        if (node(other) != nullptr && one->shard(shard).node_is_up(node(other)->id())) continue;
+        if (node(other) != nullptr && one->shard(shard).peers().is_up(node(other)->id())) continue;
         return who + " does not reach " + name_of(other);
       }
       cluster::metadata::SavedState saved = one->shard(shard).view().save();

@@ -39,11 +39,11 @@ TEST_CASE("a client that arrives as the lease returns does not leave its shard c
     clients.reserve(node.shards());
     for (std::size_t shard = 0; shard < node.shards(); ++shard) clients.push_back(world.connect(1));
     for (const std::uint32_t other : {2U, 3U}) world.brokers.freeze(other);
-    REQUIRE(world.await([&] { return node.shard(0).cut_off(); }));
+    REQUIRE(world.await([&] { return node.shard(0).peers().is_cut_off(); }));
     world.brokers.come_back();
     REQUIRE(world.brokers.world.run_until([&] { return node.control().holds_lease(); }));
     // The shards are slow to wake, and then find the news and a publish waiting together.
-    raced += node.shard(0).cut_off() ? 1 : 0;
+    raced += node.shard(0).peers().is_cut_off() ? 1 : 0;
     for (std::size_t shard = 0; shard < node.shards(); ++shard) node.pause_shard(shard);
     for (const auto& client : clients) client->publish(1, "", "q", "1");
     world.pass(300);

@@ -30,7 +30,7 @@ struct Scenario {
   bool all_alarmed(bool on) {
     bool all = true;
     for (std::size_t at = 0; at < node.shards(); ++at) {
-      all = all && node.shard(at).disk_alarm() == on;
+      all = all && node.shard(at).alarms().disk() == on;
     }
     return all;
   }
@@ -121,7 +121,7 @@ TEST_CASE("with both alarms a connection goes on when neither is left") {
   };
   const auto all_short_of_memory = [&](bool on) {
     return sim.world.run_until([&] {
-      return sim.node.shard(0).memory_alarm() == on && sim.node.shard(1).memory_alarm() == on;
+      return sim.node.shard(0).alarms().memory() == on && sim.node.shard(1).alarms().memory() == on;
     });
   };
   set_memory(1);

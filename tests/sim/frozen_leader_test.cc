@@ -25,7 +25,7 @@ TEST_CASE("a leader that stands still cuts nobody else off") {
     const auto somebody_is_cut_off = [&] {
       bool found = false;
       each([&](BrokerNode& node) {
-        found = found || (node.id() != leader && node.shard(0).cut_off());
+        found = found || (node.id() != leader && node.shard(0).peers().is_cut_off());
       });
       return found;
     };

@@ -5,8 +5,7 @@
 #include <set>
 #include <string>
 
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
+#include "broker/session/client_connection.h"
 #include "tests/sim/puppet_masters.h"
 
 namespace mirrored_channel_test {
@@ -662,8 +661,8 @@ TEST_CASE("a channel that ends in the turn of the news is owed the same") {
   const auto life = sim.shard().view().node(kOne)->life;
   sim.node.run_on_shard(0, [&] {
     sim.shard().metadata().store().apply(cluster::metadata::NodeDown{.node = kOne, .life = life});
-    sim.shard().visit_connections(0, SIZE_MAX,
-                                  [](broker::Connection& one) { one.close_forced("enough"); });
+    sim.shard().connections().visit_some(0, SIZE_MAX,
+                                  [](broker::ClientConnection& one) { one.close_forced("enough"); });
   });
   sim.settle();
   sim.take<ChannelGone>(kOne, queue::kChannelGone);

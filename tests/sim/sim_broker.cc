@@ -8,8 +8,7 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/control_options.h"
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
+#include "broker/session/client_connection.h"
 #include "broker/shard/letters_codec.h"
 #include "queue/letters_codec.h"
 
@@ -88,8 +87,8 @@ void BrokerNode::begin() {
     options.lease = &lease_;
     options.cut_off = [this, &control](bool cut_off) {
       for (std::uint16_t i = 0; i < shards(); ++i) {
-        control.post(broker::BrokerShard::address_of(control.node(), control.id()),
-                     broker::BrokerShard::address_of(control.node(), runtime::ShardId{i}),
+        control.post(broker::broker_address(control.node(), control.id()),
+                     broker::broker_address(control.node(), runtime::ShardId{i}),
                      std::make_unique<broker::CutOff>(cut_off));
       }
     };
@@ -151,8 +150,8 @@ void BrokerNode::shut_down() {
     });
     runtime::Shard& here = node_.shard(0);
     for (std::uint16_t i = 0; i < shards(); ++i) {
-      here.post(broker::BrokerShard::address_of(here.node(), here.id()),
-                broker::BrokerShard::address_of(here.node(), ShardId{i}),
+      here.post(broker::broker_address(here.node(), here.id()),
+                broker::broker_address(here.node(), ShardId{i}),
                 std::make_unique<broker::ShutDown>());
     }
   });

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "broker/runtime/local_socket.h"
+#include "broker/runtime/base64.h"
 #include "tools/ctl/http_client.h"
-#include "tools/ctl/message_json.h"
 #include "tools/ctl/named_node.h"
 
 namespace ringtail::ctl {
@@ -150,7 +150,7 @@ class HttpApi final : public Api {
     HttpClient::Message out{request.method, url_.prefix + "/api/" + request.path, request.headers};
     if (request.login || !local()) {
       const auto& [user, password] = request.login.value_or(std::pair(url_.user, url_.password));
-      out.headers.emplace("Authorization", "Basic " + base64(user + ":" + password));
+      out.headers.emplace("Authorization", "Basic " + broker::base64_encode(user + ":" + password));
     }
     if (request.body) {
       out.body = *request.body;

@@ -12,6 +12,4 @@ namespace ringtail::ctl {
 // management API does; those that cannot be decoded stand as base64 in "raw".
 Json json_of_message(const queue::store::StoredMessage& stored);
 
-std::string base64(std::string_view bytes);
-
 }  // namespace ringtail::ctl

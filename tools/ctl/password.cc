@@ -5,6 +5,7 @@
 
 #include <array>
 
+#include "broker/runtime/base64.h"
 #include "broker/runtime/check.h"
 
 namespace ringtail::ctl {
@@ -23,12 +24,7 @@ std::string hashed_password(std::string_view password, std::string_view salt) {
            "SHA-256 is always there");
   std::string bytes(salt);
   bytes.append(reinterpret_cast<const char*>(digest.data()), size);
-  std::string text((bytes.size() + 2) / 3 * 4 + 1, '\0');
-  const int length = EVP_EncodeBlock(reinterpret_cast<unsigned char*>(text.data()),
-                                     reinterpret_cast<const unsigned char*>(bytes.data()),
-                                     static_cast<int>(bytes.size()));
-  text.resize(static_cast<std::size_t>(length));
-  return text;
+  return broker::base64_encode(bytes);
 }
 
 std::string random_salt() {

@@ -4,8 +4,7 @@
 
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/connection_rows.h"
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
+#include "broker/session/client_connection.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_monitor.h"
 #include "cluster/metadata/quorum_group.h"
@@ -79,10 +78,10 @@ NodeSample sample_node(Call& call) {
     sample.journal.octets += journal.octets;
     sample.journal.batches += journal.batches;
     sample.journal.write_times.add(journal.write_times);
-    sample.cut_off = sample.cut_off || shard.cut_off();
-    sample.memory_alarm = sample.memory_alarm || shard.memory_alarm();
-    sample.disk_alarm = sample.disk_alarm || shard.disk_alarm();
-    sample.memory_limit = shard.memory_limit();
+    sample.cut_off = sample.cut_off || shard.peers().is_cut_off();
+    sample.memory_alarm = sample.memory_alarm || shard.alarms().memory();
+    sample.disk_alarm = sample.disk_alarm || shard.alarms().disk();
+    sample.memory_limit = shard.alarms().memory_limit();
     if (shard.disk_monitor() != nullptr) sample.disk_limit = shard.disk_monitor()->limit();
   });
   return sample;
@@ -98,7 +97,7 @@ std::vector<QueueSample> sample_queues(Call& call) {
 
 std::vector<ConnectionSample> sample_connections(Call& call, bool names) {
   std::vector<ConnectionSample> samples;
-  for_each_connection(call, [&](Connection& connection) {
+  for_each_connection(call, [&](ClientConnection& connection) {
     if (!connection.is_open()) return;
     ConnectionSample& sample = samples.emplace_back();
     if (names) sample.name = connection.name();

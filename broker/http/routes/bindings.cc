@@ -98,7 +98,7 @@ Response post_binding(Call& call) {
     if (auto refusal = refuse_binding(who, record, false)) return refusal;
     if (record.kind == DestinationKind::kExchange) return std::nullopt;
     // A queue of somebody's connection alone is for no one else.
-    const auto queue = who.shard.view().queue(record.vhost, record.destination);
+    const auto queue = who.services.view.queue(record.vhost, record.destination);
     if (queue == nullptr || !queue->exclusive()) return std::nullopt;
     return amqp::resource_locked(record.vhost, record.destination);
   });

@@ -6,8 +6,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/shapes.h"
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
+#include "broker/session/client_connection.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
@@ -69,7 +68,7 @@ void close_all(Call& call, const std::vector<ConnectionRow>& rows) {
   const std::string reason = reason_of(call);
   call.on_every_shard([&](BrokerShard& shard) {
     for (const ConnectionRow& row : rows) {
-      if (Connection* connection = shard.connection(row.info.id)) {
+      if (ClientConnection* connection = shard.connections().find(row.info.id)) {
         connection->close_forced(reason);
       }
     }

@@ -34,8 +34,8 @@ Response unhealthy(const char* reason, Json also) {
 Shortage own_shortage(Call& call) {
   Shortage shortage;
   call.on_every_shard([&](BrokerShard& shard) {
-    shortage.memory = shortage.memory || shard.memory_alarm();
-    shortage.disk = shortage.disk || shard.disk_alarm();
+    shortage.memory = shortage.memory || shard.alarms().memory();
+    shortage.disk = shortage.disk || shard.alarms().disk();
   });
   return shortage;
 }
@@ -226,7 +226,8 @@ Response ready_for_clients(Call& call) {
   if (Response service = in_service(call); service.status != 200) return service;
   if (!takes_clients(call)) return unhealthy("No listener for AMQP is open", Json::object());
   bool cut_off = false;
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { cut_off = shard.cut_off(); });
+  call.on_shard(runtime::ShardId{0},
+                [&](BrokerShard& shard) { cut_off = shard.peers().is_cut_off(); });
   if (cut_off) return unhealthy("The node reaches no majority of its cluster", Json::object());
   return below_connection_limit(call);
 }

@@ -88,7 +88,7 @@ Response import_messages(Call& call) {
   bool blocked = false;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     record = shard.view().queue(call.part(0), call.part(1));
-    blocked = shard.alarm();
+    blocked = shard.alarms().any();
   });
   if (record == nullptr) return not_found();
   if (record->delays || record->exclusive())

@@ -1,5 +1,5 @@
-// Publishing and getting messages: for people and tests. Each request is an AMQP client for a
-// moment.
+// Publishing and getting messages: for people and tests. Each request has a session of its own, so
+// it is routed, limited, confirmed and refused like any client's.
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -11,80 +11,95 @@
 #include "broker/http/message_properties.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/message/delivery_count.h"
 #include "broker/runtime/base64.h"
-#include "broker/shard/inner_client.h"
+#include "broker/session/local_client.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/topology/channel_names.h"
 
 namespace ringtail::broker::http {
 
 namespace {
 
+// What is not confirmed by then may be later.
+constexpr std::uint64_t kSessionTimeoutMs = 8000;
+
 // What the client was refused, as RabbitMQ's management says it: of a publish everything is a bad
 // request.
 Response refused(const amqp::AmqpError& refusal, bool publishing) {
   const auto is = [&](amqp::ReplyCode code) { return refusal.code == code; };
+  const std::string text = amqp::reply_text(refusal);
   if (is(amqp::ReplyCode::kConnectionForced) || is(amqp::ReplyCode::kInternalError)) {
-    return failure(503, "service_unavailable", refusal.text);
+    return failure(503, "service_unavailable", text);
   }
-  if (!publishing && is(amqp::ReplyCode::kNotFound)) return failure(404, "not_found", refusal.text);
-  if (!publishing && is(amqp::ReplyCode::kAccessRefused)) return not_authorised(refusal.text);
-  return bad_request(std::to_string(static_cast<int>(refusal.code)) + " " + refusal.text);
+  if (!publishing && is(amqp::ReplyCode::kNotFound)) return failure(404, "not_found", text);
+  if (!publishing && is(amqp::ReplyCode::kAccessRefused)) return not_authorised(text);
+  return bad_request(std::to_string(static_cast<int>(refusal.code)) + " " + text);
 }
 
-template <typename Client>
-Response run(Call& call, const Client& client) {
+using Respond = std::function<void(Response)>;
+
+// Makes a `Client` for `request` on a shard, and waits for its response.
+template <typename Client, typename Request>
+Response run(Call& call, Request request) {
   if (call.is_local_operator()) return not_authorised("Messages are a user's: log in as one");
-  const InnerClient::Who who{call.user().name, call.part(0), call.request().peer};
+  const LocalClient::Login login{call.user().name, call.part(0), call.request().peer};
+  // After a timeout the shard may still use both.
+  const auto wanted = std::make_shared<Request>(std::move(request));
+  const auto response = std::make_shared<Response>();
   const runtime::Status status = call.gateway().on_shard_later(
-      runtime::ShardId{0}, [client, who](BrokerShard& shard, std::function<void()> done) {
-        InnerClient::start(client, shard, who, std::move(done));
+      runtime::ShardId{0}, [=](BrokerShard& shard, const std::function<void()>& done) {
+        const Respond respond = [response, done](Response made) {
+          *response = std::move(made);
+          done();
+        };
+        if (!shard.connections().accepts_clients()) {
+          return respond(
+              refused(amqp::connection_forced("the node takes no clients at present"), false));
+        }
+        shard.connections()
+            .add(std::make_unique<Client>(shard.services(), login, std::move(*wanted), respond))
+            .start(kSessionTimeoutMs);
       });
   if (!status.ok()) return failure(503, "service_unavailable", status.text());
-  if (client->refusal()) return refused(*client->refusal(), client->kPublishes);
-  return client->response();
+  return std::move(*response);
 }
 
 // --- publish ---
 
-class Publishing final : public InnerClient {
+struct Publication {
+  std::string exchange;
+  std::string key;
+  std::string properties;
+  std::string payload;
+};
+
+class Publishing final : public LocalClient {
  public:
-  static constexpr bool kPublishes = true;
-
-  Publishing(std::string exchange, std::string key, std::string properties, std::string payload)
-      : exchange_(std::move(exchange)),
-        key_(std::move(key)),
-        properties_(std::move(properties)),
-        payload_(std::move(payload)) {}
-
-  Response response() const {
-    if (rejected_) {
-      return bad_request("rejected Unable to publish message. Check queue limits.");
-    }
-    return json_response({{"routed", !returned_}});
-  }
+  Publishing(const SessionServices& services, const Login& login, Publication message,
+             Respond respond)
+      : LocalClient(services, login), message_(std::move(message)), respond_(std::move(respond)) {}
 
  private:
-  void begin() override {
-    send(amqp::ConfirmSelect{});
-    amqp::BasicPublish publish;
-    publish.exchange = exchange_;
-    publish.routing_key = key_;
-    publish.mandatory = true;
-    send(publish);
-    send_content(properties_, payload_);
+  void on_open() override {
+    session().enable_confirms();
+    publish(message_.exchange, message_.key, message_.properties, message_.payload, true);
   }
-  // A message that comes back is confirmed afterwards.
-  void received(const Received& method) override {
-    if (method.is<amqp::BasicReturn>()) returned_ = true;
-    if (method.is<amqp::BasicNack>()) rejected_ = true;
-    if (rejected_ || method.is<amqp::BasicAck>()) finish();
+  void on_unroutable(const queue::Message&) override { returned_ = true; }
+  void on_confirm(PublishId, bool, bool accepted) override {
+    accepted_ = accepted;
+    finish();
+  }
+  void on_finished(const Refusal& error) override {
+    if (error) return respond_(refused(*error, true));
+    respond_(accepted_ ? json_response({{"routed", !returned_}})
+                       : bad_request("rejected Unable to publish message. Check queue limits."));
   }
 
-  const std::string exchange_;
-  const std::string key_;
-  const std::string properties_;
-  const std::string payload_;
+  const Publication message_;
+  const Respond respond_;
   bool returned_ = false;
-  bool rejected_ = false;
+  bool accepted_ = false;
 };
 
 Response publish(Call& call) {
@@ -98,7 +113,7 @@ Response publish(Call& call) {
   if (!body.ok()) return body.fault();
   const std::string exchange = exchange_name(call.part(1));
   bool blocked = false;
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { blocked = shard.alarm(); });
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { blocked = shard.alarms().any(); });
   if (blocked) return failure(503, "service_unavailable", "publishers are blocked by an alarm");
   if (encoding == "base64") {
     auto decoded = base64_decode(payload);
@@ -112,7 +127,7 @@ Response publish(Call& call) {
   Json fault;
   const auto properties = properties_of_json(given == nullptr ? Json::object() : *given, fault);
   if (!properties) return bad_request(fault);
-  return run(call, std::make_shared<Publishing>(exchange, key, *properties, std::move(payload)));
+  return run<Publishing>(call, Publication{exchange, key, *properties, std::move(payload)});
 }
 
 // --- get ---
@@ -126,59 +141,57 @@ struct Wish {
   std::size_t truncate = std::string::npos;
 };
 
-class Getting final : public InnerClient {
+class Getting final : public LocalClient {
  public:
-  static constexpr bool kPublishes = false;
-
-  explicit Getting(Wish wish) : wish_(std::move(wish)) {}
-
-  Response response() const { return json_response(messages_); }
+  Getting(const SessionServices& services, const Login& login, Wish wish, Respond respond)
+      : LocalClient(services, login), wish_(std::move(wish)), respond_(std::move(respond)) {}
 
  private:
-  void begin() override { ask(); }
+  void on_open() override { ask(); }
 
   void ask() {
     if (std::cmp_greater_equal(messages_.size(), wish_.count) || bytes_ > kGotBytesMax) {
       return settle();
     }
-    send(amqp::BasicGet{.queue = wish_.queue});
+    session().get(wish_.queue, false, [this](const queue::GetResult& got, DeliveryId) {
+      if (!got.message) return settle();
+      take(got);
+      ask();
+    });
   }
 
-  void received(const Received& method) override {
-    if (method.is<amqp::BasicGetEmpty>()) return settle();
-    if (!method.is<amqp::BasicGetOk>()) return;
-    take(method.as<amqp::BasicGetOk>(), method);
-    ask();
-  }
-
-  void take(const amqp::BasicGetOk& got, const Received& method) {
-    last_tag_ = got.delivery_tag;
-    bytes_ += method.body.size();
-    const std::string payload = method.body.substr(0, wish_.truncate);
+  void take(const queue::GetResult& got) {
+    const queue::Message& message = *got.message;
+    bytes_ += message.body_size();
+    const std::string properties =
+        got.delivery_count == 0 ? std::string(runtime::as_text(message.properties()))
+                                : with_delivery_count(message.properties(), got.delivery_count);
+    const std::string payload = message.copy_body().substr(0, wish_.truncate);
     const bool text = !wish_.base64 && amqp::valid_utf8(payload);
-    messages_.push_back({{"payload_bytes", method.body.size()},
+    messages_.push_back({{"payload_bytes", message.body_size()},
                          {"redelivered", got.redelivered},
-                         {"exchange", got.exchange},
-                         {"routing_key", got.routing_key},
-                         {"message_count", got.message_count},
-                         {"properties", json_of_properties(runtime::as_bytes(method.properties))},
+                         {"exchange", message.exchange()},
+                         {"routing_key", message.routing_key()},
+                         {"message_count", got.messages_ready},
+                         {"properties", json_of_properties(runtime::as_bytes(properties))},
                          {"payload", text ? payload : base64_encode(payload)},
                          {"payload_encoding", text ? "string" : "base64"}});
   }
 
   void settle() {
-    if (last_tag_ != 0 && (wish_.requeue || wish_.reject)) {
-      send(amqp::BasicNack{.delivery_tag = last_tag_, .multiple = true, .requeue = wish_.requeue});
-    } else if (last_tag_ != 0) {
-      send(amqp::BasicAck{.delivery_tag = last_tag_, .multiple = true});
-    }
+    const Settlement taken = wish_.reject ? Settlement::kReject : Settlement::kAccept;
+    session().settle(0, true, wish_.requeue ? Settlement::kRequeue : taken);
     finish();
   }
 
+  void on_finished(const Refusal& error) override {
+    respond_(error ? refused(*error, false) : json_response(messages_));
+  }
+
   const Wish wish_;
+  const Respond respond_;
   Json messages_ = Json::array();
   std::size_t bytes_ = 0;
-  std::uint64_t last_tag_ = 0;
 };
 
 // Clients of old say `requeue` in the place of `ackmode`.
@@ -199,7 +212,7 @@ Response get(Call& call) {
   if (!body.has("requeue")) body.require({"ackmode"});
   body.require({"count", "encoding"});
   Wish wish;
-  wish.queue = call.part(1);
+  wish.queue = clean_name(call.part(1));
   wish.count = body.integer("count", 1);
   const std::string encoding = body.text("encoding", "");
   wish.base64 = encoding == "base64";
@@ -211,7 +224,7 @@ Response get(Call& call) {
   if (encoding != "auto" && encoding != "base64") {
     return bad_request("Unsupported encoding. Please use auto or base64.");
   }
-  return run(call, std::make_shared<Getting>(std::move(wish)));
+  return run<Getting>(call, std::move(wish));
 }
 
 }  // namespace

@@ -75,7 +75,7 @@ Response get_memory_high_watermark(Call& call) {
     if (monitor != nullptr && monitor->fraction() > 0) {
       setting["relative"] = monitor->fraction();
     } else {
-      setting["absolute"] = shard.memory_limit();
+      setting["absolute"] = shard.alarms().memory_limit();
     }
   });
   return json_response(setting);

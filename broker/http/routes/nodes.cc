@@ -87,7 +87,7 @@ Json plugins_json() {
 
 Json own_node_json(Call& call, const ClusterNodes& nodes, bool drained) {
   std::uint64_t connections = 0;
-  for_each_connection(call, [&](Connection&) { ++connections; });
+  for_each_connection(call, [&](ClientConnection&) { ++connections; });
   Json json = {{"name", call.config().node_name},
                {"type", "disc"},
                {"running", true},

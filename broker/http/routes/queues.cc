@@ -17,7 +17,6 @@
 #include "broker/http/routes/routes.h"
 #include "broker/http/shapes.h"
 #include "broker/http/traffic_history.h"
-#include "broker/protocol/amqp091/channel.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
 
@@ -283,7 +282,7 @@ void put_owner(Call& call, const QueueRecord& queue, Json& json) {
   if (!queue.exclusive()) return;
   call.on_every_shard([&](BrokerShard& shard) {
     if (queue.home != shard.shard().node()) return;
-    Connection* owner = shard.connection(queue.exclusive_owner);
+    ClientConnection* owner = shard.connections().find(queue.exclusive_owner);
     if (owner == nullptr) return;
     const ConnectionInfo info = owner->info();
     json["owner_pid_details"] = {
@@ -427,8 +426,8 @@ Response home_down(Call& call, const QueueRecord& queue) {
   std::string node;
   bool cut_off = false;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
-    node = shard.node_name(queue.home);
-    cut_off = shard.cut_off();
+    node = shard.peers().name(queue.home);
+    cut_off = shard.peers().is_cut_off();
   });
   return amqp_failure(amqp::not_found_home_node_down(queue.vhost, queue.name, node, cut_off));
 }

@@ -11,8 +11,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/shapes.h"
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
+#include "broker/session/client_connection.h"
 
 namespace ringtail::broker::http {
 
@@ -90,7 +89,7 @@ Json vhost_figures(Call& call, const std::vector<VhostPtr>& vhosts) {
   const auto add = [](auto& sums, const auto& more) {
     for (std::size_t i = 0; i < sums.size(); ++i) sums[i] += more[i];
   };
-  for_each_connection(call, [&](Connection& connection) {
+  for_each_connection(call, [&](ClientConnection& connection) {
     add(shares[connection.vhost()].rates, connection.report_traffic());
   });
   call.on_every_shard([&](BrokerShard& shard) {

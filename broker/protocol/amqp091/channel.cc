@@ -1,22 +1,44 @@
 #include "broker/protocol/amqp091/channel.h"
 
+#include <algorithm>
 #include <cstring>
+#include <utility>
 
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/codec/amqp091/frame_writer.h"
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/codec/amqp091/wire.h"
-#include "broker/session/connection_registry.h"
+#include "broker/message/delivery_count.h"
 #include "broker/session/direct_reply.h"
+#include "broker/topology/generated_name.h"
 
 namespace ringtail::broker {
 
 using amqp::kMethodKey;
-using cluster::metadata::CommandResult;
-using cluster::metadata::QueueRecord;
 
 namespace {
 
 // A kept frame: type, whether it is the last part, payload size, payload.
 constexpr std::size_t kKeptHeader = 6;
+
+amqp::Content content_of(const queue::Message& message) {
+  if (message.body_is_inline()) {
+    return {.properties = message.properties(), .body = message.inline_body()};
+  }
+  return {.properties = message.properties(), .body = {}, .chain = &message.large_body()};
+}
+
+// Calls `write` with the content of a delivery.
+template <typename Write>
+void with_content(const queue::Message& message, std::uint16_t delivery_count, const Write& write) {
+  if (delivery_count == 0) [[likely]]
+    return write(content_of(message));
+  amqp::Content content = content_of(message);
+  const std::string counted = with_delivery_count(content.properties, delivery_count);
+  content.properties = runtime::as_bytes(counted);
+  write(content);
+}
 
 }  // namespace
 
@@ -27,79 +49,18 @@ static_assert(sizeof(Channel) <= 1536);
 #endif
 
 Channel::Channel(Connection& connection, std::uint16_t number)
-    : connection_(connection),
-      broker_shard_(connection.broker_shard()),
-      shard_(connection.shard()),
-      number_(number),
-      address_(shard_.add(*this)) {}
+    : connection_(connection), session_(connection, *this, number) {}
 
-Channel::~Channel() { end(); }
-
-Channel::Notices Channel::end_with(const runtime::Address* notify, queue::RequestId request) {
-  if (ended_) return {};
-  changed_.clear();  // who goes on for it looks for itself
-  flush_batches();
-  stop_replies();
-  ack_timer_.reset();
-  ended_ = true;
-  if (traffic_ != nullptr && traffic_->counts[queue::MessageEvent::kPublish] > 0) {
-    --broker_shard_.traffic().publishers;
-  }
-  Notices notices;
-  std::vector<QueueLink*> leaving;
-  for (auto& [qid, link] : links_) {
-    broker_shard_.line_ended(qid, address_.actor);
-    if (link->full) connection_.count_full_link(-1);
-    if (link->down) continue;
-    if (link->mirrored()) {
-      if (notify != nullptr && !link->idle()) ++notices.awaited;
-      leaving.push_back(link.get());
-      continue;
-    }
-    auto gone = std::make_unique<queue::ChannelGone>(qid);
-    if (notify != nullptr && !link->idle()) {
-      gone->wants_notice = true;
-      gone->notify = *notify;
-      gone->request = request;
-      ++notices.awaited;
-      const runtime::NodeId home = link->address.node;
-      if (home != shard_.node()) notices.remote.push_back(home);
-    }
-    shard_.post(address_, link->address, std::move(gone));
-  }
-  connection_.count_pending(-static_cast<std::ptrdiff_t>(kept_frames_.size() - kept_at_));
-  connection_.count_consumers(-static_cast<int>(consumers_.size()));
-  kept_frames_.clear();
-  awaited_.clear();
-  shard_.remove(address_.actor);
-  if (!leaving.empty()) broker_shard_.departures().take(address_, leaving, notify, request);
-  return notices;
-}
-
-void Channel::open(bool ask, std::uint32_t channels) {
-  if (!ask) {
-    reply(amqp::ChannelOpenOk{});
-    return;
-  }
-  auto letter = std::make_unique<AdmitChannel>();
-  letter->request = next_request_++;
-  letter->connection = connection_.id();
-  letter->channels = channels;
-  awaited_.add(letter->request, shard_.node(), [this](runtime::Letter& answer) {
-    const auto& verdict = runtime::letter_cast<ChannelAdmitted>(answer);
-    if (verdict.admission == Admission::kYes) {
-      reply(amqp::ChannelOpenOk{});
-    } else if (verdict.admission == Admission::kUserFull) {
-      connection_.fail(amqp::user_channel_limit(connection_.user(), verdict.limit));
-    }
+void Channel::open() {
+  session_.open([this](const Refusal& refusal) {
+    refusal ? connection_.fail(*refusal) : reply(amqp::ChannelOpenOk{});
   });
-  shard_.post(address_, ConnectionRegistry::address(shard_.node()), std::move(letter));
 }
 
 // --- frames -------------------------------------------------------------------------------------
 
 void Channel::handle_frame(const amqp::Frame& frame) {
-  if (!awaits() && kept_frames_.empty() && !connection_.output_overflows()) [[likely]] {
+  if (!session_.busy() && kept_frames_.empty() && !connection_.transport().overflows()) [[likely]] {
     handle_now(frame);
   } else {
     handle_or_keep(frame);
@@ -109,7 +70,7 @@ void Channel::handle_frame(const amqp::Frame& frame) {
 // Apart, so that other frames do not pay for it.
 [[gnu::noinline]] void Channel::handle_or_keep(const amqp::Frame& frame) {
   if (kept_frames_.empty() && may_handle(frame)) return handle_behind(frame);
-  if (connection_.output_overflows()) connection_.frames_kept_by_overflow();
+  if (connection_.transport().overflows()) connection_.frames_kept_by_overflow();
   keep(frame);
 }
 
@@ -154,11 +115,11 @@ void Channel::handle_kept() {
   std::vector<std::uint8_t> kept = std::exchange(kept_frames_, {});
   const std::size_t begin = std::exchange(kept_at_, 0);
   std::size_t at = begin;
-  while (at < kept.size() && !ended_) {
+  while (at < kept.size() && !session_.closed()) {
     const std::uint8_t* header = kept.data() + at;
     const std::uint32_t size = amqp::load_u32(header + 2);
     amqp::Frame frame{static_cast<amqp::FrameType>(header[0]),
-                      number_,
+                      number(),
                       {header + kKeptHeader, size},
                       size,
                       header[1] != 0};
@@ -166,19 +127,49 @@ void Channel::handle_kept() {
     at += kKeptHeader + size;
     handle_behind(frame);
   }
-  if (ended_) {
+  if (session_.closed()) {
     at = kept.size();
   } else if (at < kept.size()) {
     kept_frames_ = std::move(kept);
     kept_at_ = at;
-    if (connection_.output_overflows()) connection_.frames_kept_by_overflow();
+    if (connection_.transport().overflows()) connection_.frames_kept_by_overflow();
   }
   connection_.count_pending(-static_cast<std::ptrdiff_t>(at - begin));
 }
 
+void Channel::discard_kept() {
+  const std::size_t size = kept_frames_.size() - std::exchange(kept_at_, 0);
+  kept_frames_.clear();
+  connection_.count_pending(-static_cast<std::ptrdiff_t>(size));
+}
+
+void Channel::on_reply_handled() {
+  if (!kept_frames_.empty()) handle_kept();
+}
+
+bool Channel::may_handle(const amqp::Frame& frame) const {
+  if (connection_.transport().overflows()) return false;
+  if (!session_.busy()) return true;
+  if (broken_ || session_.pending_requests() >= runtime::kPipelinedMethods) return false;
+  if (frame.type != amqp::FrameType::kMethod || expect_ != Expect::kMethod) return false;
+  if (frame.payload.size() < 4) return false;
+  // method_class_ and method_id_ are those of what is awaited: nothing else came in between.
+  const std::uint32_t key = amqp::load_u32(frame.payload.data());
+  return key == (std::uint32_t{method_class_} << 16 | method_id_) &&
+         TopologyMethods::may_pipeline(key, frame.payload.subspan(4));
+}
+
+void Channel::handle_behind(const amqp::Frame& frame) {
+  behind_ = session_.busy();
+  handle_now(frame);
+  behind_ = false;
+}
+
+// --- methods ------------------------------------------------------------------------------------
+
 void Channel::handle_method(std::span<const std::uint8_t> payload) {
   if (payload.size() < 4) {
-    fail_hard(amqp::ReplyCode::kFrameError, "method frame without class and method");
+    fail(amqp::frame_error("method frame without class and method"));
     return;
   }
   const std::uint32_t key = amqp::load_u32(payload.data());
@@ -187,12 +178,11 @@ void Channel::handle_method(std::span<const std::uint8_t> payload) {
   dispatch(key, payload.subspan(4));
 }
 
-template <typename Method>
-void Channel::decode(std::span<const std::uint8_t> arguments,
-                     void (Channel::*handler)(const Method&)) {
+template <typename Method, typename Handler>
+void Channel::decode(Handler& handler, std::span<const std::uint8_t> arguments) {
   Method method;
   if (method.decode(arguments)) [[likely]] {
-    (this->*handler)(method);
+    handler.handle(method);
   } else {
     bool utf8 = true;
     Method::visit_fields(method, [&utf8](const char*, const auto& field) {
@@ -204,119 +194,53 @@ void Channel::decode(std::span<const std::uint8_t> arguments,
   }
 }
 
+// Returns whether `key` is that of one of the methods.
+template <typename... Methods, typename Handler>
+[[gnu::noinline]] bool Channel::dispatch_to(Handler& handler, std::uint32_t key,
+                                            std::span<const std::uint8_t> arguments) {
+  return ((key == kMethodKey<Methods> && (decode<Methods>(handler, arguments), true)) || ...);
+}
+
 void Channel::dispatch(std::uint32_t key, std::span<const std::uint8_t> arguments) {
   switch (key) {
     case kMethodKey<amqp::BasicPublish>:
-      return decode<amqp::BasicPublish>(arguments, &Channel::handle_publish);
+      return decode<amqp::BasicPublish>(*this, arguments);
     case kMethodKey<amqp::BasicAck>:
-      return decode<amqp::BasicAck>(arguments, &Channel::ack);
+      return decode<amqp::BasicAck>(*this, arguments);
     case kMethodKey<amqp::ChannelOpen>:
       return fail(amqp::second_channel_open());
-    case kMethodKey<amqp::ChannelFlow>:
-      return decode<amqp::ChannelFlow>(arguments, &Channel::flow);
-    case kMethodKey<amqp::ChannelClose>:
-      return decode<amqp::ChannelClose>(arguments, &Channel::close);
     case kMethodKey<amqp::AccessRequest>:
       return reply(amqp::AccessRequestOk{.ticket = 1});
-    case kMethodKey<amqp::ConfirmSelect>:
-      return decode<amqp::ConfirmSelect>(arguments, &Channel::confirm_select);
-    case kMethodKey<amqp::TxSelect>:
-      return decode<amqp::TxSelect>(arguments, &Channel::tx_select);
-    case kMethodKey<amqp::TxCommit>:
-      return decode<amqp::TxCommit>(arguments, &Channel::tx_commit);
-    case kMethodKey<amqp::TxRollback>:
-      return decode<amqp::TxRollback>(arguments, &Channel::tx_rollback);
     default:
       break;
   }
-  if (dispatch_basic(key, arguments) || dispatch_exchange_or_queue(key, arguments)) return;
-  fail(amqp::unimplemented_method());
+  if (dispatch_to<amqp::BasicGet, amqp::BasicNack, amqp::BasicReject, amqp::BasicQos,
+                  amqp::BasicConsume, amqp::BasicCancel, amqp::BasicRecover,
+                  amqp::BasicRecoverAsync, amqp::TxCommit, amqp::TxRollback, amqp::TxSelect,
+                  amqp::ConfirmSelect, amqp::ChannelFlow, amqp::ChannelClose>(*this, key,
+                                                                              arguments)) {
+    return;
+  }
+  session_.subscriptions().declaration_seen();
+  if (!dispatch_to<amqp::ExchangeDeclare, amqp::ExchangeDelete, amqp::ExchangeBind,
+                   amqp::ExchangeUnbind, amqp::QueueDeclare, amqp::QueueBind, amqp::QueueUnbind,
+                   amqp::QueuePurge, amqp::QueueDelete>(topology_, key, arguments)) {
+    fail(amqp::unimplemented_method());
+  }
 }
 
 void Channel::malformed(const char* method, bool utf8) {
-  if (!utf8) {
-    method_class_ = 0;
-    method_id_ = 0;
-    fail(amqp::frame_error("Malformed UTF-8 in shortstr"));
-    return;
-  }
-  fail_hard(amqp::ReplyCode::kFrameError, fmt::format("malformed arguments of {}", method));
-}
-
-bool Channel::dispatch_basic(std::uint32_t key, std::span<const std::uint8_t> arguments) {
-  switch (key) {
-    case kMethodKey<amqp::BasicQos>:
-      decode<amqp::BasicQos>(arguments, &Channel::qos);
-      return true;
-    case kMethodKey<amqp::BasicConsume>:
-      decode<amqp::BasicConsume>(arguments, &Channel::consume);
-      return true;
-    case kMethodKey<amqp::BasicCancel>:
-      decode<amqp::BasicCancel>(arguments, &Channel::cancel);
-      return true;
-    case kMethodKey<amqp::BasicGet>:
-      decode<amqp::BasicGet>(arguments, &Channel::get);
-      return true;
-    case kMethodKey<amqp::BasicNack>:
-      decode<amqp::BasicNack>(arguments, &Channel::nack);
-      return true;
-    case kMethodKey<amqp::BasicReject>:
-      decode<amqp::BasicReject>(arguments, &Channel::reject);
-      return true;
-    case kMethodKey<amqp::BasicRecover>:
-      decode<amqp::BasicRecover>(arguments, &Channel::recover);
-      return true;
-    case kMethodKey<amqp::BasicRecoverAsync>:
-      decode<amqp::BasicRecoverAsync>(arguments, &Channel::recover_async);
-      return true;
-    default:
-      return false;
-  }
-}
-
-bool Channel::dispatch_exchange_or_queue(std::uint32_t key,
-                                         std::span<const std::uint8_t> arguments) {
-  prefetch_.declaration_seen();
-  switch (key) {
-    case kMethodKey<amqp::ExchangeDeclare>:
-      decode<amqp::ExchangeDeclare>(arguments, &Channel::exchange_declare);
-      return true;
-    case kMethodKey<amqp::ExchangeDelete>:
-      decode<amqp::ExchangeDelete>(arguments, &Channel::exchange_delete);
-      return true;
-    case kMethodKey<amqp::ExchangeBind>:
-      decode<amqp::ExchangeBind>(arguments, &Channel::exchange_bind);
-      return true;
-    case kMethodKey<amqp::ExchangeUnbind>:
-      decode<amqp::ExchangeUnbind>(arguments, &Channel::exchange_unbind);
-      return true;
-    case kMethodKey<amqp::QueueDeclare>:
-      decode<amqp::QueueDeclare>(arguments, &Channel::queue_declare);
-      return true;
-    case kMethodKey<amqp::QueueBind>:
-      decode<amqp::QueueBind>(arguments, &Channel::queue_bind);
-      return true;
-    case kMethodKey<amqp::QueueUnbind>:
-      decode<amqp::QueueUnbind>(arguments, &Channel::queue_unbind);
-      return true;
-    case kMethodKey<amqp::QueuePurge>:
-      decode<amqp::QueuePurge>(arguments, &Channel::queue_purge);
-      return true;
-    case kMethodKey<amqp::QueueDelete>:
-      decode<amqp::QueueDelete>(arguments, &Channel::queue_delete);
-      return true;
-    default:
-      return false;
-  }
+  if (!utf8) return fail_unprompted(amqp::frame_error("Malformed UTF-8 in shortstr"));
+  fail(amqp::frame_error(fmt::format("malformed arguments of {}", method)));
 }
 
 // --- errors and the channel's own methods -------------------------------------------------------
 
 void Channel::fail(amqp::AmqpError error) {
-  if (ended_) return;
+  if (session_.closed()) return;
   if (std::exchange(behind_, false)) {
     broken_ = true;
-    awaited_.add_turn([this, error = std::move(error)] { fail(error); });
+    session_.after_pending([this, error = std::move(error)] { fail(error); });
     return;
   }
   error.class_id = method_class_;
@@ -324,9 +248,17 @@ void Channel::fail(amqp::AmqpError error) {
   connection_.channel_failed(*this, error);
 }
 
-void Channel::fail_hard(amqp::ReplyCode code, std::string text) { fail({code, std::move(text)}); }
+void Channel::fail_unprompted(amqp::AmqpError error) {
+  method_class_ = 0;
+  method_id_ = 0;
+  fail(std::move(error));
+}
 
-void Channel::flow(const amqp::ChannelFlow& method) {
+void Channel::on_error(amqp::AmqpError error, ErrorCause cause) {
+  cause == ErrorCause::kRequest ? fail(std::move(error)) : fail_unprompted(std::move(error));
+}
+
+void Channel::handle(const amqp::ChannelFlow& method) {
   if (!method.active) {
     fail(amqp::not_implemented("active=false"));
     return;
@@ -334,146 +266,235 @@ void Channel::flow(const amqp::ChannelFlow& method) {
   reply(amqp::ChannelFlowOk{.active = true});
 }
 
-void Channel::close(const amqp::ChannelClose&) { connection_.channel_closed(*this); }
+void Channel::handle(const amqp::ChannelClose&) { connection_.channel_closed(*this); }
 
-// --- letters ------------------------------------------------------------------------------------
+// --- confirms and transactions ------------------------------------------------------------------
 
-void Channel::receive(runtime::LetterPtr letter) noexcept {
-  if (ended_) return;
-  using runtime::letter_cast;
-  if (lost_ != nullptr && of_left_line(*letter)) [[unlikely]]
+void Channel::handle(const amqp::ConfirmSelect& method) {
+  if (!session_.enable_confirms()) return fail(amqp::cannot_switch_tx_to_confirm());
+  if (!method.nowait) reply(amqp::ConfirmSelectOk{});
+}
+
+void Channel::on_confirm(PublishId id, bool multiple, bool accepted) {
+  if (accepted) return reply(amqp::BasicAck{.delivery_tag = id, .multiple = multiple});
+  reply(amqp::BasicNack{.delivery_tag = id, .multiple = multiple, .requeue = false});
+}
+
+void Channel::handle(const amqp::TxSelect&) {
+  if (!session_.enable_transactions()) return fail(amqp::cannot_switch_confirm_to_tx());
+  reply(amqp::TxSelectOk{});
+}
+
+void Channel::handle(const amqp::TxCommit&) {
+  session_.commit([this] { reply(amqp::TxCommitOk{}); });
+}
+
+void Channel::handle(const amqp::TxRollback&) {
+  session_.roll_back([this] { reply(amqp::TxRollbackOk{}); });
+}
+
+// --- publishing: method, header, body -----------------------------------------------------------
+
+void Channel::handle(const amqp::BasicPublish& method) {
+  if (method.immediate) {
+    fail(amqp::not_implemented("immediate=true"));
     return;
-  switch (letter->kind) {
-    case queue::kDeliver:
-      return deliver(letter_cast<queue::Deliver>(*letter));
-    case queue::kSettled:
-      return settled(letter_cast<queue::Settled>(*letter));
-    case queue::kCancelled:
-      return cancelled(letter_cast<queue::Cancelled>(*letter));
-    case queue::kResumed:
-      return resumed(letter_cast<queue::Resumed>(*letter));
-    case kDirectReply:
-      return deliver_reply(*letter_cast<DirectReply>(*letter).message);
-    case kReplyProbed:
-      return answered<ReplyProbed>(std::move(letter));
-    case queue::kConsumeOk:
-      return consume_ok(std::move(letter));
-    case queue::kCancelOk:
-      return answered<queue::CancelOk>(std::move(letter));
-    case queue::kGetResult:
-      return answered<queue::GetResult>(std::move(letter));
-    case queue::kPurged:
-      return answered<queue::Purged>(std::move(letter));
-    case queue::kInspected:
-      return answered<queue::Inspected>(std::move(letter));
-    case queue::kDeleteResult:
-      return answered<queue::DeleteResult>(std::move(letter));
-    case kChannelAdmitted:
-      return answered<ChannelAdmitted>(std::move(letter));
-    case kHistoryDelivered:
-      return answered<HistoryDelivered>(std::move(letter));
-    case cluster::metadata::kProposed:
-      return answered<cluster::metadata::Proposed>(std::move(letter));
-    default:
-      RT_CHECK(false, "a letter that a channel does not know");
+  }
+  if (connection_.services().alarms.any()) connection_.publish_under_alarm();
+  incoming_.mandatory = method.mandatory;
+  incoming_.route_size = static_cast<std::uint16_t>(method.route.size());
+  std::memcpy(incoming_.route.data(), method.route.data(), method.route.size());
+  expect_ = Expect::kHeader;
+}
+
+void Channel::handle_header(const amqp::Frame& frame) {
+  if (expect_ != Expect::kHeader) return unexpected_content_frame();
+  amqp::ContentHeader header;
+  if (!header.parse(frame.payload)) {
+    if (frame.payload.size() >= amqp::ContentHeader::kFixedSize + 2) {
+      return unexpected_content_frame();  // a weight: no content header of ours
+    }
+    return fail_unprompted(amqp::frame_error("content header is too short"));
+  }
+  if (header.class_id != amqp::BasicPublish::kClassId) {
+    return fail(amqp::unexpected_frame(fmt::format(
+        "expected content header for class 60, got one for class {} instead", header.class_id)));
+  }
+  incoming_.message = session_.begin_publish({{incoming_.route.data(), incoming_.route_size}},
+                                             header.properties, header.body_size);
+  if (!incoming_.message) return;
+  if (header.body_size == 0) {
+    publish_complete();
+  } else {
+    expect_ = Expect::kBody;
   }
 }
 
-// --- lines to queues ----------------------------------------------------------------------------
-
-QueueLink& Channel::link_to(const std::shared_ptr<const QueueRecord>& record) {
-  const auto found = links_.find(record->qid);
-  if (found != links_.end()) return *found->second;
-  return new_link(record);
+// What came is not what the publish in progress, or its absence, calls for.
+void Channel::unexpected_content_frame() {
+  switch (expect_) {
+    case Expect::kMethod:
+      return fail_unprompted(
+          amqp::unexpected_frame("expected method frame, got non method frame instead"));
+    case Expect::kHeader:
+      return fail(amqp::unexpected_frame(
+          "expected content header for class 60, got non content header frame instead"));
+    case Expect::kBody:
+      return fail(
+          amqp::unexpected_frame("expected content body, got non content body frame instead"));
+  }
 }
 
-QueueLink& Channel::new_link(const std::shared_ptr<const QueueRecord>& record) {
-  if (links_.size() >= sweep_links_at_) shard_.flush_batches_at_turn_end(batch_task_);
-  auto& link = links_[record->qid];
-  // What is known of a queue may have changed while something was awaited.
-  const auto current = current_record(*record);
-  link = std::make_unique<QueueLink>(current != nullptr ? current : record);
-  place(*link);
-  broker_shard_.line_made(record->qid, address_.actor, *this);
-  return *link;
+void Channel::handle_body(const amqp::Frame& frame) {
+  if (expect_ != Expect::kBody) {
+    unexpected_content_frame();
+    return;
+  }
+  if (frame.payload.size() > incoming_.message->body_missing()) {
+    fail(amqp::frame_error(fmt::format("content body is longer than the {} bytes of its header",
+                                       incoming_.message->body_size())));
+    return;
+  }
+  incoming_.message->append_body(frame.payload);
+  if (incoming_.message->body_complete()) {
+    connection_.services().body_turns.finished(connection_);
+    publish_complete();
+  } else if (connection_.services().alarms.any()) {
+    connection_.body_under_alarm();
+  }
 }
 
-// A channel that answers requests publishes to a new queue for each client: lines to queues that
-// are gone would pile up.
-void Channel::sweep_links() {
-  targets_.clear();
-  cached_version_ = 0;
-  std::erase_if(links_, [this](const auto& entry) {
-    const QueueLink& link = *entry.second;
-    if (!link.idle() || current_record(*link.record) != nullptr) return false;
-    broker_shard_.line_ended(entry.first, address_.actor);
-    return true;
+void Channel::publish_complete() {
+  expect_ = Expect::kMethod;
+  const queue::MessageRef message = std::move(incoming_.message);
+  session_.publish(message, incoming_.mandatory);
+}
+
+void Channel::on_unroutable(const queue::Message& message) {
+  constexpr amqp::ReplyCode kCode = amqp::ReplyCode::kNoRoute;
+  amqp::write_return(connection_.out(), {.channel = number(),
+                                         .reply_code = static_cast<std::uint16_t>(kCode),
+                                         .frame_max = connection_.frame_max(),
+                                         .reply_text = amqp::reply_code_name(kCode),
+                                         .route = message.route(),
+                                         .content = content_of(message)});
+  connection_.output_added();
+}
+
+// --- consuming ----------------------------------------------------------------------------------
+
+void Channel::handle(const amqp::BasicQos& method) {
+  if (method.prefetch_size != 0) {
+    return fail(amqp::prefetch_size_not_implemented(method.prefetch_size));
+  }
+  if (method.global) {
+    session_.subscriptions().set_session_prefetch(method.prefetch_count);
+  } else {
+    session_.subscriptions().set_consumer_prefetch(method.prefetch_count,
+                                                   connection_.client_expects_spec_qos());
+  }
+  reply(amqp::BasicQosOk{});
+}
+
+void Channel::handle(const amqp::BasicConsume& method) {
+  const SessionServices& services = connection_.services();
+  const std::string tag = method.consumer_tag.empty()
+                              ? generate_name(services.shard.env().rng(), "amq.ctag-")
+                              : std::string(method.consumer_tag);
+  if (session_.has_consumer(tag)) return fail(amqp::consumer_tag_in_use(tag));
+  const std::uint32_t most = services.config.consumer_max_per_channel;
+  if (most != 0 && session_.subscriptions().size() >= most && method.queue != kReplyTo) {
+    return fail(amqp::too_many_consumers(most));
+  }
+  const auto queue = topology_.queue_name(method.queue);
+  if (!queue) return;
+  const auto on_failover = amqp::find_in_table(method.arguments, "x-cancel-on-ha-failover");
+  session_.subscribe(*queue,
+                     {.tag = tag,
+                      .no_ack = method.no_ack,
+                      .exclusive = method.exclusive,
+                      .accepts_cancel = connection_.client_can_hear_cancel(),
+                      .cancel_on_failover = on_failover ? on_failover->as_bool() : std::nullopt,
+                      .arguments = std::string(runtime::as_text(method.arguments))},
+                     [this, tag, no_wait = method.nowait] {
+                       if (!no_wait) reply(amqp::BasicConsumeOk{.consumer_tag = tag});
+                     });
+}
+
+void Channel::handle(const amqp::BasicCancel& method) {
+  const std::string tag(method.consumer_tag);
+  session_.cancel(tag, [this, tag, no_wait = method.nowait] {
+    if (!no_wait) reply(amqp::BasicCancelOk{.consumer_tag = tag});
   });
-  sweep_links_at_ = 2 * links_.size() + 64;
 }
 
-void Channel::touch(QueueLink& link) {
-  if (link.dirty) return;
-  link.dirty = true;
-  dirty_links_.push_back(&link);
-  shard_.flush_batches_at_turn_end(batch_task_);
+void Channel::on_consumer_cancelled(std::string_view consumer_tag) {
+  reply(amqp::BasicCancel{.consumer_tag = consumer_tag, .nowait = true});
 }
 
-void Channel::flush_batches() {
-  if (ended_) return;
-  if (!changed_.empty()) [[unlikely]] {
-    follow_masters();
-    if (ended_) return;
+void Channel::on_deliveries(std::string_view consumer_tag,
+                            std::span<const queue::Delivery> deliveries, DeliveryId first) {
+  for (const queue::Delivery& delivery : deliveries) {
+    with_content(*delivery.message, delivery.delivery_count, [&](const amqp::Content& content) {
+      amqp::write_deliver(connection_.out(), {.channel = number(),
+                                              .redelivered = delivery.redelivered,
+                                              .frame_max = connection_.frame_max(),
+                                              .delivery_tag = first++,
+                                              .consumer_tag = consumer_tag,
+                                              .route = delivery.message->route(),
+                                              .content = content});
+    });
   }
-  for (QueueLink* link : dirty_links_) {
-    flush(*link);
-    link->dirty = false;
-  }
-  dirty_links_.clear();
-  if (confirms_.has_news()) report_confirms();
-  if (prefetch_changed_) share_global_prefetch();
-  if (links_.size() >= sweep_links_at_) sweep_links();
+  connection_.output_added();
 }
 
-// What was gathered goes in an order that cannot be told from the order in which it came: acks and
-// what goes back free places, publishes take new ones at the end.
-void Channel::flush(QueueLink& link) {
-  if (link.waiting()) [[unlikely]]
-    return hold(link);
-  const auto post = [&](auto& batch) {
-    if (!batch) return;
-    batch->epoch = link.epoch;
-    shard_.post(address_, link.address, std::move(batch));
-  };
-  if (link.acks) count(link, queue::MessageEvent::kAck, link.acks->tokens.size());
-  post(link.bounces);
-  post(link.acks);
-  post(link.rejects);
-  post(link.requeues);
-  if (!link.publishes) return;
-  link.mark_batch();
-  if (link.mirrored()) link.keep_batch();
-  post(link.publishes);
-  if (!link.full && !link.open()) {
-    link.full = true;
-    connection_.count_full_link(1);
-  }
+void Channel::handle(const amqp::BasicGet& method) {
+  const auto queue = topology_.queue_name(method.queue);
+  if (!queue) return;
+  session_.get(*queue, method.no_ack, [this](const queue::GetResult& result, DeliveryId id) {
+    result.message ? write_got(result, id) : reply(amqp::BasicGetEmpty{});
+  });
 }
 
-// Nothing can be sent: publishes are kept, and what was said of deliveries concerns nobody.
-void Channel::hold(QueueLink& link) {
-  link.bounces.reset();
-  link.acks.reset();
-  link.rejects.reset();
-  link.requeues.reset();
-  if (!link.publishes) return;
-  link.mark_batch();
-  link.keep_batch();
-  link.publishes.reset();
-  if (!link.full && !link.open()) {
-    link.full = true;
-    connection_.count_full_link(1);
-  }
+void Channel::write_got(const queue::GetResult& result, DeliveryId id) {
+  const auto ready = std::min<std::uint64_t>(result.messages_ready, UINT32_MAX);
+  with_content(*result.message, result.delivery_count, [&](const amqp::Content& content) {
+    amqp::write_get_ok(connection_.out(), {.channel = number(),
+                                           .redelivered = result.redelivered,
+                                           .frame_max = connection_.frame_max(),
+                                           .delivery_tag = id,
+                                           .message_count = static_cast<std::uint32_t>(ready),
+                                           .route = result.message->route(),
+                                           .content = content});
+  });
+  connection_.output_added();
+}
+
+// --- ack, nack, reject, recover -----------------------------------------------------------------
+
+void Channel::handle(const amqp::BasicAck& method) {
+  session_.settle(method.delivery_tag, method.multiple, Settlement::kAccept);
+}
+
+void Channel::handle(const amqp::BasicNack& method) {
+  session_.settle(method.delivery_tag, method.multiple,
+                  method.requeue ? Settlement::kRequeue : Settlement::kReject);
+}
+
+void Channel::handle(const amqp::BasicReject& method) {
+  session_.settle(method.delivery_tag, false,
+                  method.requeue ? Settlement::kRequeue : Settlement::kReject);
+}
+
+void Channel::handle(const amqp::BasicRecover& method) {
+  if (requeue_all(method.requeue)) reply(amqp::BasicRecoverOk{});
+}
+
+void Channel::handle(const amqp::BasicRecoverAsync& method) { requeue_all(method.requeue); }
+
+bool Channel::requeue_all(bool requeue) {
+  requeue ? session_.requeue_all() : fail(amqp::not_implemented("requeue=false"));
+  return requeue;
 }
 
 }  // namespace ringtail::broker

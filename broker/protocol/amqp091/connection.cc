@@ -3,11 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/auth/auth.h"
 #include "broker/codec/amqp091/errors.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/protocol/amqp091/channel.h"
 #include "broker/runtime/copy_bytes.h"
 #include "broker/runtime/log.h"
-#include "broker/session/connection_registry.h"
 
 namespace ringtail::broker {
 
@@ -33,85 +34,82 @@ bool is_publish(const amqp::Frame& frame) {
 
 }  // namespace
 
-Connection::Connection(BrokerShard& broker_shard, std::unique_ptr<runtime::Stream> stream)
-    : broker_shard_(broker_shard),
-      shard_(broker_shard.shard()),
-      stream_(std::move(stream)),
-      address_(shard_.add(*this)),
-      id_(broker_shard.next_connection_id()),
-      connected_at_ms_(shard_.env().clock().wall_ms()),
-      frame_max_(broker_shard.config().frame_max),
-      channel_max_(broker_shard.config().channel_max) {}
+Connection::Connection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream)
+    : ClientConnection(services, &socket_),
+      shard_(services.shard),
+      socket_(std::move(stream), services.traffic),
+      frame_max_(services.config.frame_max),
+      channel_max_(services.config.channel_max) {}
 
-Connection::~Connection() {
-  for (auto& [number, slot] : channels_) {
-    if (slot.channel) slot.channel->end();
-  }
-  if (!ended_) shard_.remove(address_.actor);
-}
+Connection::~Connection() = default;
 
 void Connection::start() {
   timer_ = shard_.env().timers().make([this] { (this->*timer_fired_)(); });
-  set_timer(broker_shard_.config().handshake_timeout_ms, 0, &Connection::handshake_timed_out);
-  stream_->start(*this);
-}
-
-void Connection::start_as(const std::string& user) {
-  user_ = user;
-  inner_ = true;
-  reader_.set_payload_max(frame_max_);
-  transition(ConnectionState::kAwaitOpen);
-  start();
+  set_timer(services().config.handshake_timeout_ms, 0, &Connection::handshake_timed_out);
+  socket_.stream().start(*this);
 }
 
 void Connection::transition(ConnectionState to) {
   if (state_ == to) return;
   RT_CHECK(may_move(state_, to), "illegal move of a connection");
-  if (state_ == ConnectionState::kOpen) ++broker_shard_.traffic().connections_closed;
-  if (std::exchange(refusal_held_, false)) broker_shard_.refusal_over();
+  if (std::exchange(refusal_held_, false)) services().connections.release_refusal();
   state_ = to;
-  if (to >= ConnectionState::kClosing) leave_registry();
+  if (to >= ConnectionState::kClosing) begin_close();
 }
 
-// --- for the connection registry ----------------------------------------------------------------
+// --- for listings and the log -------------------------------------------------------------------
 
-// However a connection ends, its place is free from then on, not when the last byte is written.
-void Connection::leave_registry() {
-  if (!std::exchange(registered_, false)) return;
-  auto letter = std::make_unique<Leave>();
-  letter->connection = id_;
-  shard_.post(address_, ConnectionRegistry::address(shard_.node()), std::move(letter));
+const char* Connection::state_name() const {
+  switch (state_) {
+    case ConnectionState::kAwaitHeader:
+    case ConnectionState::kAwaitStartOk:
+    case ConnectionState::kRefusing:
+      return "starting";
+    case ConnectionState::kAwaitTuneOk:
+      return "tuning";
+    case ConnectionState::kAwaitOpen:
+    case ConnectionState::kAwaitAdmission:
+      return "opening";
+    case ConnectionState::kOpen:
+      if (blocked_by_alarm_) return "blocked";
+      if (services().alarms.any()) return "blocking";
+      return is_throttled() ? "flow" : "running";
+    case ConnectionState::kClosing:
+    case ConnectionState::kDraining:
+      return "closing";
+    case ConnectionState::kClosed:
+      return "closed";
+  }
+  return "closed";
 }
 
-void Connection::count_channels(int change) {
-  Traffic& traffic = broker_shard_.traffic();
-  ++(change > 0 ? traffic.channels_opened : traffic.channels_closed);
-  live_channels_ = static_cast<std::uint32_t>(static_cast<int>(live_channels_) + change);
-  if (!registered_ || std::exchange(channels_dirty_, true)) return;
-  broker_shard_.channels_changed(*this);
+void Connection::describe(ConnectionInfo& info) const {
+  info.state = state_name();
+  info.frame_max = frame_max_;
+  info.channel_max = channel_max_;
+  info.timeout_s = heartbeat_s_;
+  info.auth_mechanism = auth_mechanism_;
+  info.client_properties = client_properties_;
+  const auto given = amqp::find_in_table(runtime::as_bytes(client_properties_), "connection_name");
+  if (given && given->as_text()) info.user_provided_name = *given->as_text();
 }
 
-std::uint32_t Connection::report_channel_count() {
-  channels_dirty_ = false;
-  return live_channels_;
+std::string Connection::identity_note() const {
+  if (user().empty()) return {};
+  std::string label = fmt::format(" (user '{}'", user());
+  if (!vhost().empty()) label += fmt::format(", vhost '{}'", vhost());
+  const auto name = amqp::find_in_table(runtime::as_bytes(client_properties_), "connection_name");
+  if (name && name->as_text()) label += fmt::format(", name '{}'", for_log(*name->as_text()));
+  return label + ')';
 }
 
 // --- input --------------------------------------------------------------------------------------
 
-// They are about to change.
-void Connection::note_octets() {
-  if (octet_rates_.due(now_ms_)) octet_rates_.note(now_ms_, {recv_octets_, send_octets_});
-}
-
 void Connection::on_read(std::span<std::uint8_t> data) noexcept {
-  look_at_clock();
+  read_clock();
   received_since_tick_ = true;
-  note_octets();
-  recv_octets_ += data.size();
-  ++recv_count_;
-  broker_shard_.traffic().octets_received += data.size();
-  ++broker_shard_.traffic().reads;
-  broker_shard_.look_at_memory();
+  socket_.on_read(data.size(), now_ms());
+  services().alarms.check_memory();
   if (leftover_.size() > runtime::kReadHeadroom) {
     // A method or header frame larger than the headroom (frame_max above the default).
     std::vector<std::uint8_t> gathered = std::move(leftover_);
@@ -132,8 +130,7 @@ void Connection::on_read(std::span<std::uint8_t> data) noexcept {
 
 void Connection::parse(std::span<const std::uint8_t> input) {
   if (state_ == ConnectionState::kAwaitHeader && !take_protocol_header(input)) return;
-  // The API checks the alarms before it publishes, and cannot wait for them.
-  const bool alarm = broker_shard_.alarm() && !inner_;
+  const bool alarm = services().alarms.any();
   amqp::Frame frame;
   while (state_ < ConnectionState::kRefusing && state_ != ConnectionState::kAwaitAdmission) {
     const std::span<const std::uint8_t> unread = input;
@@ -164,11 +161,11 @@ bool Connection::take_protocol_header(std::span<const std::uint8_t>& input) {
   if (std::memcmp(input.data(), kProtocolHeader, seen) != 0 &&
       std::memcmp(input.data(), kOlderProtocolHeader, seen) != 0) {
     // 4.2.2: anything else is answered with the header we speak, and the end.
-    log(LogLevel::kError, "connection", "{}: no AMQP 0-9-1 protocol header{}", stream_->peer_name(),
-        input.front() == kTlsHandshakeRecord && stream_->tls() == nullptr
+    log(LogLevel::kError, "connection", "{}: no AMQP 0-9-1 protocol header{}", peer_name(),
+        input.front() == kTlsHandshakeRecord && socket_.stream().tls() == nullptr
             ? ", but the beginning of TLS on the port without it"
             : "");
-    out_.append_copy(kProtocolHeader, sizeof kProtocolHeader);
+    out().append_copy(kProtocolHeader, sizeof kProtocolHeader);
     write_output();
     close_stream();
     return false;
@@ -251,12 +248,9 @@ void Connection::open_channel(const amqp::Frame& frame) {
     fail(amqp::too_many_channels(channels_.size(), channel_max_));
     return;
   }
-  const auto user = broker_shard_.view().user(user_);
-  const bool limited = user != nullptr && user->limits.max_channels.has_value();
   auto& slot = channels_[frame.channel];
   slot.channel = std::make_unique<Channel>(*this, frame.channel);
-  count_channels(1);
-  slot.channel->open(limited, live_channels_);
+  slot.channel->open();
 }
 
 // We have sent channel.close: everything is ignored but the handshake's own two methods.
@@ -271,7 +265,7 @@ void Connection::handle_closing_channel(std::map<std::uint16_t, Slot>::iterator 
       // A client that does not wait for close-ok does not wait for what it stands for.
       const std::uint64_t farewell = slot->second.farewell;
       if (farewell == 0) break;
-      farewells_.erase(farewell);
+      stop_waiting(farewell);
       close_channel_ok(frame.channel);
       open_channel(frame);
       break;
@@ -320,20 +314,9 @@ void Connection::update_reading() {
   const bool waits =
       state_ == ConnectionState::kAwaitAdmission || state_ == ConnectionState::kRefusing;
   const bool stop = waits || (state_ == ConnectionState::kOpen &&
-                              (full_links_ > 0 || pending_frames_ > runtime::kPendingFramesMax ||
-                               blocked_by_alarm_ || output_overflows()));
-  if (stop == !reading_ || stream_closed_) return;
-  reading_ = !stop;
-  if (stop) {
-    stream_->pause_reading();
-  } else {
-    stream_->resume_reading();
-  }
-}
-
-void Connection::count_full_link(int change) {
-  full_links_ += change;
-  update_reading();
+                              (is_throttled() || pending_frames_ > runtime::kPendingFramesMax ||
+                               blocked_by_alarm_ || socket_.overflows()));
+  socket_.set_reading(!stop);
 }
 
 void Connection::count_pending(std::ptrdiff_t change) {
@@ -345,14 +328,14 @@ void Connection::publish_under_alarm() {
   if (blocked_by_alarm_) return;
   blocked_by_alarm_ = true;
   if (client_.connection_blocked && !told_blocked_) {
-    send(0, amqp::ConnectionBlocked{.reason = broker_shard_.alarm_reason()});
+    send(0, amqp::ConnectionBlocked{.reason = services().alarms.reason()});
     told_blocked_ = true;
   }
   update_reading();
 }
 
 void Connection::body_under_alarm() {
-  if (!broker_shard_.memory_alarm() || !broker_shard_.body_turns().may_continue(*this)) {
+  if (!services().alarms.memory() || !services().body_turns.may_continue(*this)) {
     publish_under_alarm();
   }
 }
@@ -360,19 +343,19 @@ void Connection::body_under_alarm() {
 // It is still blocked as far as its client knows: its next publish waits.
 void Connection::body_turn_came() noexcept {
   if (!std::exchange(blocked_by_alarm_, false)) return;
-  look_at_clock();
+  read_clock();
   if (state_ == ConnectionState::kOpen) parse(std::exchange(leftover_, {}));
   update_reading();
 }
 
 void Connection::alarm_changed() {
-  if (broker_shard_.alarm() || !(blocked_by_alarm_ || told_blocked_)) return;
+  if (services().alarms.any() || !(blocked_by_alarm_ || told_blocked_)) return;
   blocked_by_alarm_ = false;
   if (told_blocked_ && state_ == ConnectionState::kOpen) {
     send(0, amqp::ConnectionUnblocked{});
     told_blocked_ = false;
   }
-  look_at_clock();
+  read_clock();
   if (state_ == ConnectionState::kOpen) parse(std::exchange(leftover_, {}));
   update_reading();
 }
@@ -380,40 +363,19 @@ void Connection::alarm_changed() {
 // --- output -----------------------------------------------------------------------------------
 
 void Connection::write_output() {
-  if (stream_closed_) {
-    out_.clear();
-    return;
-  }
-  if (writing_ == 0 && !out_.empty()) {
-    const std::size_t size = out_.size();
-    sent_since_tick_ = true;
-    note_octets();
-    send_octets_ += size;
-    ++send_count_;
-    broker_shard_.traffic().octets_sent += size;
-    ++broker_shard_.traffic().writes;
-    writing_ = stream_->write(out_) ? 0 : size;
-  }
-  output_written();
+  if (socket_.write(now_ms())) sent_since_tick_ = true;
+  if (!socket_.closed()) output_written();
 }
 
 void Connection::on_written() noexcept {
-  writing_ = 0;
+  socket_.on_written();
   written_since_tick_ = true;
   write_output();
 }
 
 void Connection::output_written() {
-  if (!credit_channels_.empty() && output_has_room()) {
-    std::vector<Channel*> due;
-    due.swap(credit_channels_);
-    for (Channel* channel : due) channel->output_written();
-    if (credit_channels_.empty()) {
-      due.clear();
-      credit_channels_.swap(due);
-    }
-  }
-  if (overflowed_ && !output_overflows()) {
+  grant_credit();
+  if (overflowed_ && !socket_.overflows()) {
     overflowed_ = false;
     std::vector<Channel*> channels;  // one that ends below leaves the map, but not yet the world
     for (auto& [number, slot] : channels_) {
@@ -425,12 +387,6 @@ void Connection::output_written() {
   end_if_done();
 }
 
-std::uint64_t Connection::window_per_consumer(bool remote) const {
-  const auto consumers = static_cast<std::uint64_t>(std::max(consumers_, 1));
-  return std::clamp(runtime::kConnectionWindowBytes / consumers, runtime::kDeliverWindowFloorBytes,
-                    remote ? runtime::kRemoteDeliverWindowBytes : runtime::kDeliverWindowBytes);
-}
-
 // --- time -------------------------------------------------------------------------------------
 
 void Connection::set_timer(std::uint64_t delay_ms, std::uint64_t repeat_ms,
@@ -440,8 +396,8 @@ void Connection::set_timer(std::uint64_t delay_ms, std::uint64_t repeat_ms,
 }
 
 void Connection::handshake_timed_out() {
-  log(LogLevel::kWarning, "connection", "{}: handshake not done within {} ms", stream_->peer_name(),
-      broker_shard_.config().handshake_timeout_ms);
+  log(LogLevel::kWarning, "connection", "{}: handshake not done within {} ms", peer_name(),
+      services().config.handshake_timeout_ms);
   close_stream();
 }
 
@@ -449,18 +405,19 @@ void Connection::handshake_timed_out() {
 // peer that was silent for two intervals is gone. While we do not read, its silence is ours, unless
 // we stopped because it takes nothing.
 void Connection::heartbeat_tick() {
-  if (!sent_since_tick_ && writing_ == 0) {
-    amqp::write_heartbeat(out_);
+  if (!sent_since_tick_ && !socket_.writing()) {
+    amqp::write_heartbeat(out());
     output_added();
   }
   sent_since_tick_ = false;
-  const bool alive = received_since_tick_ || (output_overflows() ? written_since_tick_ : !reading_);
+  const bool alive =
+      received_since_tick_ || (socket_.overflows() ? written_since_tick_ : !socket_.reading());
   silent_ticks_ = alive ? 0 : silent_ticks_ + 1;
   received_since_tick_ = false;
   written_since_tick_ = false;
   if (silent_ticks_ < 4) return;
   log(LogLevel::kError, "connection", "{}: missed heartbeats from client, timeout: {}s{}",
-      stream_->peer_name(), heartbeat_s_, identity_note());
+      peer_name(), heartbeat_s_, identity_note());
   close_stream();
 }
 

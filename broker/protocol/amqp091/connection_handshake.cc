@@ -11,7 +11,6 @@
 #include "broker/protocol/amqp091/connection.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/version.h"
-#include "broker/session/connection_registry.h"
 #include "broker/topology/cluster_name.h"
 
 namespace ringtail::broker {
@@ -68,12 +67,12 @@ bool capability(std::span<const std::uint8_t> properties, std::string_view name)
 }  // namespace
 
 void Connection::send_start() {
-  std::string cluster = cluster_name(broker_shard_.view(), broker_shard_.config());
+  std::string cluster = cluster_name(services().view, services().config);
   // An operator may give it any length; the frame has to fit into what every client takes.
   if (cluster.size() > kClusterNameShownMax) cluster.resize(kClusterNameShownMax);
-  const std::string properties = server_properties(broker_shard_.config(), std::move(cluster));
+  const std::string properties = server_properties(services().config, std::move(cluster));
   const std::string mechanisms =
-      offered_mechanisms(broker_shard_.config(), stream_->tls() != nullptr);
+      offered_mechanisms(services().config, socket_.stream().tls() != nullptr);
   send(0, amqp::ConnectionStart{.version_major = 0,
                                 .version_minor = 9,
                                 .server_properties = runtime::as_bytes(properties),
@@ -183,41 +182,40 @@ void Connection::read_client_properties(std::span<const std::uint8_t> table) {
   client_.authentication_failure_close = capability(table, "authentication_failure_close");
   client_.consumer_cancel_notify = capability(table, "consumer_cancel_notify");
   client_.connection_blocked = capability(table, "connection.blocked");
-  client_.spec_qos = expects_spec_qos(broker_shard_.config(), table);
+  client_.spec_qos = expects_spec_qos(services().config, table);
 }
 
 void Connection::handle_start_ok(const amqp::ConnectionStartOk& method) {
   read_client_properties(method.client_properties);
-  const LoginResult result = login(broker_shard_.config(), broker_shard_.view(),
+  const LoginResult result = login(services().config, services().view,
                                    {.mechanism = method.mechanism,
                                     .response = method.response,
-                                    .tls = stream_->tls(),
-                                    .peer_is_loopback = stream_->peer_is_loopback()});
-  Traffic& traffic = broker_shard_.traffic();
+                                    .tls = socket_.stream().tls(),
+                                    .peer_is_loopback = socket_.stream().peer_is_loopback()});
+  Traffic& traffic = services().traffic;
   const bool accepted = result.verdict == LoginResult::Verdict::kAccepted;
   ++(accepted ? traffic.logins_accepted : traffic.logins_refused);
-  broker_shard_.login_attempts().count(split_host_port(stream_->peer_name()).host, result.user,
-                                       accepted);
+  services().login_attempts.count(split_host_port(peer_name()).host, result.user, accepted);
   switch (result.verdict) {
     case LoginResult::Verdict::kAccepted:
       break;
     case LoginResult::Verdict::kUnknownMechanism:
-      log(LogLevel::kError, "connection", "{}: unknown authentication mechanism '{}'",
-          stream_->peer_name(), for_log(method.mechanism));
+      log(LogLevel::kError, "connection", "{}: unknown authentication mechanism '{}'", peer_name(),
+          for_log(method.mechanism));
       refuse_silently();
       return;
     case LoginResult::Verdict::kMalformed:
     case LoginResult::Verdict::kRefused:
-      log(LogLevel::kError, "connection", "{}: login of user '{}' refused: {}",
-          stream_->peer_name(), for_log(result.user), result.reason);
+      log(LogLevel::kError, "connection", "{}: login of user '{}' refused: {}", peer_name(),
+          for_log(result.user), result.reason);
       refuse_login(std::string(method.mechanism));
       return;
   }
-  user_ = result.user;
+  set_user(result.user);
   auth_mechanism_ = method.mechanism;
   client_properties_ = runtime::as_text(method.client_properties);
   transition(ConnectionState::kAwaitTuneOk);
-  const runtime::Config& config = broker_shard_.config();
+  const runtime::Config& config = services().config;
   send(0, amqp::ConnectionTune{.channel_max = config.channel_max,
                                .frame_max = config.frame_max,
                                .heartbeat = config.heartbeat_s});
@@ -238,7 +236,7 @@ void Connection::refuse_silently() { refuse(runtime::kRefusalPauseMs, &Connectio
 void Connection::refuse(std::uint64_t pause_ms, void (Connection::*then)()) {
   transition(ConnectionState::kRefusing);
   std::vector<std::uint8_t>().swap(leftover_);
-  refusal_held_ = broker_shard_.hold_refusal();
+  refusal_held_ = services().connections.hold_refusal();
   update_reading();
   set_timer(refusal_held_ ? pause_ms : 0, 0, then);
 }
@@ -267,7 +265,7 @@ bool Connection::check_tuned(std::uint32_t wanted, std::uint32_t minimum, std::u
 }
 
 void Connection::handle_tune_ok(const amqp::ConnectionTuneOk& method) {
-  const runtime::Config& config = broker_shard_.config();
+  const runtime::Config& config = services().config;
   if (!check_tuned(method.frame_max, runtime::kFrameMinSize, config.frame_max, "frame_max") ||
       !check_tuned(method.channel_max, 0, config.channel_max, "channel_max")) {
     return;
@@ -281,57 +279,26 @@ void Connection::handle_tune_ok(const amqp::ConnectionTuneOk& method) {
   transition(ConnectionState::kAwaitOpen);
 }
 
-// Where limits are counted (connection_registry.h) is asked first, as in RabbitMQ, and what the
-// user may do afterwards. Until the answer nothing is read: a client may well have sent more.
+// Until the answer nothing is read: a client may well have sent more.
 void Connection::handle_open(const amqp::ConnectionOpen& method) {
-  vhost_ = method.virtual_host;
-  if (!broker_shard_.view().has_vhost(vhost_)) {
-    fail_open(amqp::vhost_not_found(vhost_));
-    return;
-  }
   transition(ConnectionState::kAwaitAdmission);
-  registered_ = true;
-  auto letter = std::make_unique<Admit>();
-  letter->connection = id_;
-  letter->user = user_;
-  letter->vhost = vhost_;
-  shard_.post(address_, ConnectionRegistry::address(shard_.node()), std::move(letter));
+  request_admission(std::string(method.virtual_host));
   update_reading();
 }
 
-void Connection::fail_open(amqp::AmqpError error) {
-  error.class_id = amqp::ConnectionOpen::kClassId;
-  error.method_id = amqp::ConnectionOpen::kMethodId;
-  fail(error);
-}
-
-void Connection::admitted(const Admitted& answer) {
-  if (state_ != ConnectionState::kAwaitAdmission) return;  // it has ended meanwhile
-  switch (answer.admission) {
-    case Admission::kYes:
-      if (!broker_shard_.access().may_enter(user_, vhost_)) {
-        return fail_open(amqp::vhost_access_refused(vhost_, user_));
-      }
-      return opened();
-    case Admission::kNodeFull:
-      return fail_open(amqp::node_connection_limit(answer.limit));
-    case Admission::kVhostFull:
-      return fail_open(amqp::vhost_connection_limit(vhost_, user_, answer.limit));
-    case Admission::kUserFull:
-      return fail_open(amqp::user_connection_limit(user_, answer.limit));
-    case Admission::kNoVhost:
-      return fail_open(amqp::vhost_not_found(vhost_));
-    case Admission::kNoUser:
-      return fail_open(amqp::vhost_access_refused(vhost_, user_));
-  }
+void Connection::on_admission(Refusal refusal) {
+  if (!refusal) return opened();
+  refusal->class_id = amqp::ConnectionOpen::kClassId;
+  refusal->method_id = amqp::ConnectionOpen::kMethodId;
+  fail(*refusal);
 }
 
 void Connection::opened() {
   transition(ConnectionState::kOpen);
-  ++broker_shard_.traffic().connections_opened;
-  if (!inner_ && runtime::log_enabled(LogLevel::kInfo)) {
-    log(LogLevel::kInfo, "connection", "{}: logged in with {}{}", stream_->peer_name(),
-        auth_mechanism_, identity_note());
+  mark_open();
+  if (runtime::log_enabled(LogLevel::kInfo)) {
+    log(LogLevel::kInfo, "connection", "{}: logged in with {}{}", peer_name(), auth_mechanism_,
+        identity_note());
   }
   send(0, amqp::ConnectionOpenOk{});
   if (heartbeat_s_ == 0) {

@@ -23,7 +23,7 @@ constexpr bool may_move(ConnectionState from, ConnectionState to) {
   if (to == S::kClosed) return true;
   switch (from) {
     case S::kAwaitHeader:
-      return to == S::kAwaitStartOk || to == S::kAwaitOpen || to == S::kClosing;
+      return to == S::kAwaitStartOk || to == S::kClosing;
     case S::kAwaitStartOk:
       return to == S::kAwaitTuneOk || to == S::kRefusing || to == S::kClosing;
     case S::kAwaitTuneOk:

@@ -35,12 +35,12 @@ struct ClientAddress {
 
 // Lives on its loop's thread. From start() until `ended` is called it always has exactly one
 // operation pending, on the stream or on a worker. A worker has the request to itself meanwhile.
-class ClientConnection {
+class HttpConnection {
  public:
   using Clock = std::chrono::steady_clock;
 
-  ClientConnection(ConnectionServices& services, std::unique_ptr<ClientStream> stream,
-                   ClientAddress address);
+  HttpConnection(ConnectionServices& services, std::unique_ptr<ClientStream> stream,
+                 ClientAddress address);
 
   // `ended` may destroy the connection, and is never called inside one of these functions.
   void start(std::function<void()> ended);
@@ -55,7 +55,7 @@ class ClientConnection {
 
  private:
   enum class State : std::uint8_t { kIdle, kHead, kWorking, kBody, kAnswer, kLingering, kAborted };
-  using Step = void (ClientConnection::*)();
+  using Step = void (HttpConnection::*)();
   static constexpr std::size_t kReadBytes = std::size_t{16} * 1024;
 
   void transition(State to);

@@ -1,4 +1,4 @@
-#include "broker/http/client_connection.h"
+#include "broker/http/http_connection.h"
 
 #include <algorithm>
 #include <utility>
@@ -21,32 +21,32 @@ Response too_many_uploads() {
 
 }  // namespace
 
-ClientConnection::ClientConnection(ConnectionServices& services,
-                                   std::unique_ptr<ClientStream> stream, ClientAddress address)
+HttpConnection::HttpConnection(ConnectionServices& services, std::unique_ptr<ClientStream> stream,
+                               ClientAddress address)
     : services_(services), stream_(std::move(stream)), address_(std::move(address)) {}
 
-void ClientConnection::start(std::function<void()> ended) {
+void HttpConnection::start(std::function<void()> ended) {
   ended_ = std::move(ended);
   last_active_ = Clock::now();
   deadline_ = last_active_ + std::chrono::milliseconds(kIdleTimeoutMs);
-  receive(&ClientConnection::read_head);
+  receive(&HttpConnection::read_head);
 }
 
-void ClientConnection::abort() {
+void HttpConnection::abort() {
   transition(State::kAborted);
   stream_->close();
   // The buffers themselves are freed when the pending operation has failed, in this turn.
   services_.answers.resize(answer_bytes_, 0);
 }
 
-void ClientConnection::wind_down() {
+void HttpConnection::wind_down() {
   if (!waits_for_client()) return;
   if (state_ != State::kBody && state_ != State::kAnswer) return abort();
   deadline_ = std::min(deadline_, Clock::now() + std::chrono::milliseconds(kLingerTotalMs));
   arm_timeout();
 }
 
-void ClientConnection::transition(State to) {
+void HttpConnection::transition(State to) {
   bool legal = false;
   int timeout_ms = 0;
   switch (to) {
@@ -84,7 +84,7 @@ void ClientConnection::transition(State to) {
   deadline_ = last_active_ + std::chrono::milliseconds(timeout_ms);
 }
 
-void ClientConnection::arm_timeout() {
+void HttpConnection::arm_timeout() {
   const int pause_ms = services_.stopping || state_ == State::kLingering ? kLingerMs
                        : state_ == State::kIdle                          ? kIdleTimeoutMs
                                                                          : kSilenceTimeoutMs;
@@ -93,7 +93,7 @@ void ClientConnection::arm_timeout() {
   stream_->close_after(std::min(left_ms, pause_ms));
 }
 
-void ClientConnection::receive(Step then) {
+void HttpConnection::receive(Step then) {
   arm_timeout();
   stream_->read_some(read_buffer_, [this, then](std::size_t bytes) {
     if (bytes == 0 || state_ == State::kAborted) return end();
@@ -103,7 +103,7 @@ void ClientConnection::receive(Step then) {
   });
 }
 
-void ClientConnection::send(std::string_view bytes, Step then) {
+void HttpConnection::send(std::string_view bytes, Step then) {
   if (bytes.empty()) return (this->*then)();
   arm_timeout();
   stream_->write_some(bytes, [this, bytes, then](std::size_t sent) {
@@ -114,68 +114,68 @@ void ClientConnection::send(std::string_view bytes, Step then) {
 }
 
 // A request that no worker has seen when the server stops is dropped, and its connection closed.
-void ClientConnection::on_worker(Step job, Step then) {
+void HttpConnection::on_worker(Step job, Step then) {
   transition(State::kWorking);
   stream_->cancel_close();
   services_.workers.submit(
       [this, job, then] {
-        const bool dropped = services_.stopping && job == &ClientConnection::authorise;
+        const bool dropped = services_.stopping && job == &HttpConnection::authorise;
         if (!dropped) (this->*job)();
-        const Step next = dropped ? &ClientConnection::end : then;
+        const Step next = dropped ? &HttpConnection::end : then;
         services_.loop->post([this, next] { (this->*next)(); });
       },
       services_.responder.is_health_check(reader_.current()));
 }
 
-void ClientConnection::read_head() {
+void HttpConnection::read_head() {
   if (state_ == State::kIdle && reader_.started()) transition(State::kHead);
   const RequestReader::Progress progress = reader_.read_head();
-  if (progress == RequestReader::Progress::kNeedMore) return receive(&ClientConnection::read_head);
+  if (progress == RequestReader::Progress::kNeedMore) return receive(&HttpConnection::read_head);
   if (progress == RequestReader::Progress::kFailed) return refuse(reader_.fault());
   Request& request = reader_.current().request;
   request.peer = address_.host;
   request.peer_is_loopback = address_.loopback;
   request.local = address_.local;
   request_complete_ = !reader_.current().has_body;
-  on_worker(&ClientConnection::authorise, &ClientConnection::authorised);
+  on_worker(&HttpConnection::authorise, &HttpConnection::authorised);
 }
 
 // On a worker.
-void ClientConnection::authorise() {
+void HttpConnection::authorise() {
   begun_ = services_.responder.authorise(reader_.current());
   refused_ = begun_.refused.has_value();
   if (refused_ || request_complete_) compute_answer();
 }
 
-void ClientConnection::authorised() {
+void HttpConnection::authorised() {
   if (refused_ || request_complete_) return send_answer();
   transition(State::kBody);
-  send(reader_.current().expects_continue ? kContinueLine : "", &ClientConnection::read_body);
+  send(reader_.current().expects_continue ? kContinueLine : "", &HttpConnection::read_body);
 }
 
-void ClientConnection::read_body() {
+void HttpConnection::read_body() {
   const RequestReader::Progress progress = reader_.read_body(begun_.route->body_limit);
   if (progress == RequestReader::Progress::kFailed) return refuse(reader_.fault());
   services_.bodies.resize(body_bytes_, reader_.current().request.body.size());
   if (BufferBudget::counts(body_bytes_) && services_.bodies.exceeded()) {
     return refuse(too_many_uploads());
   }
-  if (progress == RequestReader::Progress::kNeedMore) return receive(&ClientConnection::read_body);
+  if (progress == RequestReader::Progress::kNeedMore) return receive(&HttpConnection::read_body);
   request_complete_ = true;
-  on_worker(&ClientConnection::compute_answer, &ClientConnection::send_answer);
+  on_worker(&HttpConnection::compute_answer, &HttpConnection::send_answer);
 }
 
 // On a worker.
-void ClientConnection::compute_answer() {
+void HttpConnection::compute_answer() {
   response_ = services_.responder.answer(reader_.current(), std::exchange(begun_, {}));
 }
 
-void ClientConnection::refuse(Response response) {
+void HttpConnection::refuse(Response response) {
   response_ = services_.responder.decorate(reader_.current().request, std::move(response));
   send_answer();
 }
 
-void ClientConnection::send_answer() {
+void HttpConnection::send_answer() {
   transition(State::kAnswer);
   const IncomingRequest& incoming = reader_.current();
   // After an unread body, the start of the next request is unknown.
@@ -193,13 +193,13 @@ void ClientConnection::send_answer() {
   reader_.next();
   services_.bodies.resize(body_bytes_, 0);
   services_.answers.resize(answer_bytes_, large_body_.size());
-  send(output_, &ClientConnection::send_answer_body);
+  send(output_, &HttpConnection::send_answer_body);
   if (services_.answers.exceeded()) services_.answers_exceeded();
 }
 
-void ClientConnection::send_answer_body() { send(large_body_, &ClientConnection::answer_sent); }
+void HttpConnection::send_answer_body() { send(large_body_, &HttpConnection::answer_sent); }
 
-void ClientConnection::answer_sent() {
+void HttpConnection::answer_sent() {
   release_buffers();
   if (keep_alive_ && !services_.stopping) {
     transition(State::kIdle);
@@ -211,16 +211,16 @@ void ClientConnection::answer_sent() {
   stream_->shutdown([this] { services_.stopping ? end() : discard_input(); });
 }
 
-void ClientConnection::discard_input() { receive(&ClientConnection::discard_input); }
+void HttpConnection::discard_input() { receive(&HttpConnection::discard_input); }
 
-void ClientConnection::release_buffers() {
+void HttpConnection::release_buffers() {
   std::string().swap(output_);
   std::string().swap(large_body_);
   services_.bodies.resize(body_bytes_, 0);
   services_.answers.resize(answer_bytes_, 0);
 }
 
-void ClientConnection::end() {
+void HttpConnection::end() {
   release_buffers();
   std::exchange(ended_, nullptr)();
 }

@@ -1,0 +1,546 @@
+#include "broker/queue_client/queue_client.h"
+
+#include <algorithm>
+#include <set>
+
+#include "broker/runtime/limits.h"
+
+namespace ringtail::broker {
+
+using cluster::metadata::QueueRecord;
+using runtime::NodeId;
+using runtime::Qid;
+
+amqp::AmqpError unusable_queue(queue::Answer answer, const QueueRecord& queue) {
+  return answer == queue::Answer::kDamaged ? amqp::not_found_queue_damaged(queue.vhost, queue.name)
+                                           : amqp::not_found_queue(queue.vhost, queue.name);
+}
+
+QueueClient::Notices QueueClient::close(const runtime::Address* notify, queue::RequestId request) {
+  closed_ = true;
+  Notices notices;
+  std::vector<QueueLink*> mirrored;
+  for (auto& [qid, link] : links_) {
+    services_.links.remove(qid, address_.actor);
+    if (link->full) owner_.on_full_links_changed(-1);
+    if (link->down) continue;
+    const bool wants_notice = notify != nullptr && !link->idle();
+    if (wants_notice) ++notices.awaited;
+    if (link->mirrored()) {
+      mirrored.push_back(link.get());
+      continue;
+    }
+    auto gone = std::make_unique<queue::ChannelGone>(qid);
+    if (wants_notice) {
+      gone->wants_notice = true;
+      gone->notify = *notify;
+      gone->request = request;
+      if (is_remote(*link)) notices.remote.push_back(link->address.node);
+    }
+    post(*link, std::move(gone));
+  }
+  pending_.clear();
+  services_.shard.remove(address_.actor);
+  if (!mirrored.empty()) services_.departures.take(address_, mirrored, notify, request);
+  return notices;
+}
+
+// --- links --------------------------------------------------------------------------------------
+
+QueueLink& QueueClient::link_to(const QueueRecordPtr& record) {
+  QueueLink* const link = find(record->qid);
+  return link != nullptr ? *link : add_link(record);
+}
+
+QueueLink& QueueClient::add_link(const QueueRecordPtr& record) {
+  if (links_.size() >= sweep_at_) schedule_flush();
+  auto& link = links_[record->qid];
+  // The record may have changed while a request was pending.
+  const QueueRecordPtr current = current_record(*record);
+  link = std::make_unique<QueueLink>(current != nullptr ? current : record);
+  update_state(*link);
+  services_.links.add(record->qid, address_.actor, *this);
+  return *link;
+}
+
+// Decides whether the link's queue can be reached now, later or not at all.
+void QueueClient::update_state(QueueLink& link) {
+  const Peers& peers = services_.peers;
+  const bool up = peers.is_up(link.address.node);
+  const bool abandoned = retired_ != nullptr && retired_->abandoned.contains(link.record->qid);
+  link.congested = peers.is_congested(link.address.node);
+  link.waits = QueueLink::Wait::kNothing;
+  link.counts = &services_.traffic.of(*link.record);
+  link.bytes.set_limit(is_remote(link) ? runtime::kRemotePublishWindowBytes
+                                       : runtime::kPublishWindowBytes);
+  if (!link.mirrored()) {
+    link.down = !up || abandoned;
+    return;
+  }
+  link.down = link.record->view->vacant() || peers.is_unreached(link.record->home) || abandoned;
+  if (!link.down && !up) link.waits = QueueLink::Wait::kNode;
+}
+
+// An RPC server publishes to a new queue for each of its clients, so such links would pile up.
+void QueueClient::sweep() {
+  if (links_.size() < sweep_at_) return;
+  owner_.on_links_invalidated();
+  std::erase_if(links_, [this](const auto& entry) {
+    const QueueLink& link = *entry.second;
+    if (!link.idle() || current_record(*link.record) != nullptr) return false;
+    services_.links.remove(entry.first, address_.actor);
+    return true;
+  });
+  sweep_at_ = 2 * links_.size() + 64;
+}
+
+bool QueueClient::has_full_link() const {
+  return std::any_of(links_.begin(), links_.end(),
+                     [](const auto& entry) { return entry.second->full; });
+}
+
+bool QueueClient::has_unsettled_publishes() const {
+  return std::any_of(links_.begin(), links_.end(),
+                     [](const auto& entry) { return entry.second->messages.outstanding() > 0; });
+}
+
+const QueueRecord* QueueClient::replicated_queue() const {
+  for (const auto& [qid, link] : links_) {
+    if (!link->mirrored()) continue;
+    const auto& members = link->record->view->members;
+    const auto replicas =
+        std::count_if(members.begin(), members.end(), [](const auto& one) { return one.in_sync; });
+    if (replicas > 1) return link->record.get();
+  }
+  return nullptr;
+}
+
+// Sorted by qid, so that the simulator sees the same order in every run.
+std::vector<QueueLink*> QueueClient::links_to(NodeId node) {
+  std::vector<QueueLink*> found;
+  for (const auto& [qid, link] : links_) {
+    if (link->address.node == node) found.push_back(link.get());
+  }
+  std::sort(found.begin(), found.end(),
+            [](const QueueLink* a, const QueueLink* b) { return a->record->qid < b->record->qid; });
+  return found;
+}
+
+QueueRecordPtr QueueClient::current_record(const QueueRecord& queue) const {
+  QueueRecordPtr current = services_.view.queue(queue.vhost, queue.name);
+  return current != nullptr && current->qid == queue.qid ? std::move(current) : nullptr;
+}
+
+// --- batches ------------------------------------------------------------------------------------
+
+void QueueClient::flush() {
+  if (!closed_ && !changed_.empty()) [[unlikely]]
+    follow_masters();
+  if (!closed_) send_batches();
+}
+
+void QueueClient::send_batches() {
+  for (QueueLink* link : dirty_) {
+    send_batches(*link);
+    link->dirty = false;
+  }
+  dirty_.clear();
+}
+
+// The client cannot tell this order from its own: settlements free places in the queue, and
+// publishes take new ones at its end. A waiting link drops the former and buffers the latter.
+void QueueClient::send_batches(QueueLink& link) {
+  const auto send = [&](auto& batch) {
+    if (batch == nullptr) return;
+    if (link.waiting()) return batch.reset();
+    post(link, std::move(batch));
+  };
+  if (link.acks && !link.waiting()) owner_.on_acks_sent(link, link.acks->tokens.size());
+  send(link.bounces);
+  send(link.acks);
+  send(link.rejects);
+  send(link.requeues);
+  if (!link.publishes) return;
+  link.mark_batch();
+  if (link.mirrored() || link.waiting()) link.kept.add(*link.publishes);
+  send(link.publishes);
+  check_window(link);
+}
+
+void QueueClient::post(const QueueLink& link, std::unique_ptr<queue::QueueLetter> letter) {
+  letter->epoch = link.epoch;
+  services_.shard.post(address_, link.address, std::move(letter));
+}
+
+void QueueClient::check_window(QueueLink& link) {
+  if (link.full || link.open()) return;
+  link.full = true;
+  owner_.on_full_links_changed(1);
+}
+
+void QueueClient::reopen(QueueLink& link) {
+  if (!link.full || !link.open()) return;
+  link.full = false;
+  owner_.on_full_links_changed(-1);
+}
+
+// --- requests -----------------------------------------------------------------------------------
+
+void QueueClient::after_pending(std::function<void()> action) {
+  if (pending_.empty()) return action();
+  pending_.add_turn(std::move(action));
+}
+
+void QueueClient::complete(queue::RequestId id, runtime::LetterPtr reply) {
+  pending_.answer(id, std::move(reply));
+  if (!closed_) owner_.on_reply_handled();
+}
+
+queue::Consume* QueueClient::pending_consume(Qid qid, queue::ConsumerId consumer) {
+  queue::Consume* found = nullptr;
+  pending_.each_unanswered([&](Request& request) {
+    if (request.again == nullptr || request.queue->qid != qid) return;
+    if (request.again->kind != queue::kConsume) return;
+    auto& consume = runtime::letter_cast<queue::Consume>(*request.again);
+    if (consume.consumer == consumer) found = &consume;
+  });
+  return found;
+}
+
+void QueueClient::fail_for_down_node(const QueueRecord& queue, ErrorCause cause) {
+  // A transient queue ends with its node, although this node has not heard of it yet.
+  if (!queue.durable) return fail(amqp::not_found_queue(queue.vhost, queue.name), cause);
+  const Peers& peers = services_.peers;
+  fail(amqp::not_found_home_node_down(queue.vhost, queue.name, peers.name(queue.home),
+                                      peers.is_cut_off()),
+       cause);
+}
+
+// --- new masters --------------------------------------------------------------------------------
+
+// Handled at the end of the turn, because a node that fails takes many masters with it.
+void QueueClient::queue_changed(Qid qid) {
+  changed_.push_back(qid);
+  schedule_flush();
+}
+
+// A master that is alive reports the deletion itself.
+void QueueClient::queue_removed(Qid qid) {
+  const QueueLink* const link = find(qid);
+  if (link != nullptr && link->waiting()) queue_changed(qid);
+}
+
+void QueueClient::follow_masters() {
+  std::vector<Qid> changed = std::exchange(changed_, {});
+  std::sort(changed.begin(), changed.end());
+  changed.erase(std::unique(changed.begin(), changed.end()), changed.end());
+  Moves moves;
+  for (const Qid qid : changed) {
+    if (QueueLink* link = find(qid)) follow_master(*link, moves);
+  }
+  finish_moves(moves);
+}
+
+// Decides whether the link stays, moves or ends.
+void QueueClient::follow_master(QueueLink& link, Moves& moves) {
+  const QueueRecordPtr current = current_record(*link.record);
+  if (current == nullptr) {
+    if (link.waiting()) moves.ended.push_back(&link);
+    return;
+  }
+  if (!link.mirrored() && current->view == nullptr) return;
+  const bool vacant = current->view != nullptr && current->view->vacant();
+  if (current->address() == link.address &&
+      (current->epoch() == link.epoch || !link.mirrored() || current->view == nullptr)) {
+    // The same master. The queue may have gained or lost its mirrors.
+    const bool lost = current->view == nullptr && link.mirrored() && link.waiting();
+    link.record = current;
+    link.epoch = current->epoch();
+    // Only a mirrored queue recognises what is sent again after its node was lost.
+    if (lost && !link.down) return moves.ended.push_back(&link);
+    if (!link.mirrored()) link.kept.clear();
+    if (vacant && !link.down) {
+      moves.ended.push_back(&link);
+    } else if (link.mirrored() && link.down) {
+      update_state(link);
+    }
+    return;
+  }
+  if (retired_ != nullptr) retired_->abandoned.erase(current->qid);
+  const bool ends = current->view == nullptr
+                        ? !services_.peers.is_up(current->home)
+                        : vacant || services_.peers.is_unreached(current->home);
+  if (ends && !link.down) {
+    link.record = current;
+    moves.ended.push_back(&link);
+  } else {
+    move_link(link, current, moves);
+  }
+}
+
+void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& moves) {
+  if (may_have_forgotten_publishes(*link.record, *current)) link.kept.clear();
+  reject_unbuffered(link);
+  if (link.publishes != nullptr) {
+    link.mark_batch();
+    link.kept.add(*link.publishes);
+    link.publishes.reset();
+  }
+  const Qid qid = current->qid;
+  auto successor = std::make_unique<QueueLink>(std::move(current));
+  successor->take_publishes(link);
+  successor->first_consumer = next_consumer_;
+  update_state(*successor);
+  pending_.each_unanswered([&](Request& request) {
+    if (request.queue == nullptr || request.queue->qid != qid) return;
+    request.waits = true;
+    request.request = new_request_id();  // so that a late reply of the former master is ignored
+    if (request.again == nullptr) moves.unanswered.push_back(qid);
+  });
+  link.lost = true;
+  moves.attached.push_back(successor.get());
+  moves.replaced.push_back(std::exchange(links_[qid], std::move(successor)));
+}
+
+// What was published before the queue had mirrors cannot be sent again.
+void QueueClient::reject_unbuffered(QueueLink& link) {
+  std::uint64_t up_to = link.next_number - 1;
+  if (link.publishes != nullptr) up_to = link.publishes->first_number - 1;
+  if (!link.kept.empty()) up_to = link.kept.first_number() - 1;
+  if (up_to + link.messages.outstanding() < link.next_number) return;
+  owner_.on_publishes_lost(link, up_to);
+  link.settle(up_to);
+}
+
+void QueueClient::finish_moves(Moves& moves) {
+  if (moves.ended.empty() && moves.attached.empty()) return;
+  schedule_flush();
+  if (!moves.attached.empty()) {
+    owner_.on_links_invalidated();
+    owner_.move_consumers();
+    for (auto& replaced : moves.replaced) retire(std::move(replaced));
+    attach(moves.attached);
+  }
+  if (!moves.ended.empty() || !moves.unanswered.empty()) end_moved(moves);
+  if (!closed_) owner_.on_failover_handled();
+}
+
+// Sends the masters of these links what has been waiting for them.
+void QueueClient::attach(const std::vector<QueueLink*>& links) {
+  for (QueueLink* link : links) {
+    if (link->down || link->waiting()) continue;
+    link->kept.resend(services_.shard, address_, link->address, link->record->qid, link->epoch);
+    if (!link->mirrored()) link->kept.clear();
+    reopen(*link);
+    check_window(*link);
+  }
+  owner_.resubscribe();
+  resend_requests();
+}
+
+void QueueClient::resend_requests() {
+  pending_.each_unanswered([&](Request& request) {
+    if (!request.waits || request.again == nullptr) return;
+    const QueueLink* const link = find(request.queue->qid);
+    if (link == nullptr || link->down || link->waiting()) return;
+    request.request = new_request_id();
+    request.node = link->address.node;
+    request.queue = link->record;
+    request.waits = false;
+    owner_.refresh_request(request.again);
+    services_.shard.post(address_, link->address,
+                         request.copy(*request.again, request.request, link->epoch));
+  });
+}
+
+// --- nodes that fail and return -----------------------------------------------------------------
+
+void QueueClient::peer_changed(NodeId node, bool up) {
+  if (!closed_) follow_masters();
+  if (closed_) return;
+  if (!up) return peer_down(node);
+  Moves moves;
+  for (QueueLink* link : links_to(node)) {
+    if (!link->mirrored()) {
+      link->down = false;
+    } else if (link->down) {
+      update_state(*link);
+    } else if (link->waits == QueueLink::Wait::kNode) {
+      update_state(*link);
+      moves.attached.push_back(link);
+    } else if (link->waits == QueueLink::Wait::kEpoch) {
+      // The master is still the same if it was this node that the others lost.
+      const QueueRecordPtr current = current_record(*link->record);
+      if (current != nullptr && current->epoch() == link->epoch) move_link(*link, current, moves);
+    }
+  }
+  finish_moves(moves);
+}
+
+void QueueClient::peer_down(NodeId node) {
+  if (retired_ != nullptr) {
+    std::erase_if(retired_->abandoned, [node](const auto& one) { return one.second == node; });
+  }
+  std::vector<QueueLink*> lost;
+  for (QueueLink* link : links_to(node)) {
+    if (!await_next_master(*link)) lost.push_back(link);
+  }
+  complete_deletes(lost);
+  if (closed_) return;
+  end_links(lost, [node](const Request& one) { return one.node == node && !one.waits; });
+}
+
+// Returns false if the queue will not get another master.
+bool QueueClient::await_next_master(QueueLink& link) {
+  if (!link.mirrored()) return false;
+  const QueueRecordPtr current = current_record(*link.record);
+  if (current == nullptr || current->view == nullptr || current->view->vacant()) return false;
+  link.down = false;
+  link.waits = QueueLink::Wait::kEpoch;
+  pending_.each_unanswered([&](Request& request) {
+    if (request.queue != nullptr && request.queue->qid == link.record->qid) request.waits = true;
+  });
+  return true;
+}
+
+void QueueClient::peer_reached(NodeId node, bool reached) {
+  if (!closed_) follow_masters();
+  if (closed_) return;
+  const std::vector<QueueLink*> links = links_to(node);
+  if (reached) {
+    for (QueueLink* link : links) {
+      if (link->down) update_state(*link);
+    }
+    return;
+  }
+  for (const QueueLink* link : links) abandon(*link);
+  end_links(links, [node](const Request& one) { return one.node == node; });
+}
+
+// A queue on an unreachable node may still receive, and answer, all that it was sent. ChannelGone
+// follows that, and whatever the queue sends before it confirms belongs to the old link.
+void QueueClient::abandon(const QueueLink& link) {
+  if (link.down || link.waiting()) return;
+  auto gone = std::make_unique<queue::ChannelGone>(link.record->qid);
+  gone->wants_notice = true;
+  gone->notify = address_;
+  post(link, std::move(gone));
+  retired().abandoned[link.record->qid] = link.address.node;
+}
+
+bool QueueClient::drop_stale(const runtime::Letter& letter) {
+  if (letter.kind < queue::kSettled || letter.kind > queue::kChannelForgotten) return false;
+  const Qid qid = static_cast<const queue::QueueLetter&>(letter).qid;
+  if (!retired_->abandoned.contains(qid)) return false;
+  if (letter.kind != queue::kChannelForgotten) return true;
+  retired_->abandoned.erase(qid);
+  if (QueueLink* link = find(qid)) update_state(*link);
+  return true;
+}
+
+void QueueClient::peer_congested(NodeId node, bool congested) {
+  for (const auto& [qid, link] : links_) {
+    if (link->address.node != node) continue;
+    link->congested = congested;
+    reopen(*link);
+  }
+}
+
+// --- links that end -----------------------------------------------------------------------------
+
+void QueueClient::end_moved(const Moves& moves) {
+  complete_deletes(moves.ended);
+  if (closed_) return;
+  std::set<Qid> ended;
+  for (const QueueLink* link : moves.ended) ended.insert(link->record->qid);
+  const std::set<Qid> unanswered(moves.unanswered.begin(), moves.unanswered.end());
+  end_links(moves.ended, [&](const Request& request) {
+    if (request.queue == nullptr) return false;
+    return ended.contains(request.queue->qid) ||
+           (request.again == nullptr && unanswered.contains(request.queue->qid));
+  });
+}
+
+// A request to delete a queue has succeeded if the queue is gone, whoever deleted it.
+void QueueClient::complete_deletes(const std::vector<QueueLink*>& links) {
+  std::vector<std::pair<queue::RequestId, Qid>> done;
+  pending_.each_unanswered([&](const Request& request) {
+    if (request.again == nullptr || request.again->kind != queue::kDelete) return;
+    const bool ends = std::any_of(links.begin(), links.end(), [&](const QueueLink* link) {
+      return link->record->qid == request.queue->qid;
+    });
+    if (ends && current_record(*request.queue) == nullptr) {
+      done.emplace_back(request.request, request.queue->qid);
+    }
+  });
+  for (const auto& [id, qid] : done) {
+    auto reply = std::make_unique<queue::DeleteResult>(qid);
+    reply->answer = queue::Answer::kNotFound;
+    complete(id, std::move(reply));
+    if (closed_) return;
+  }
+}
+
+// `is_lost` selects the requests that will get no reply. Unlike RabbitMQ, this fails the session if
+// a consumer's client cannot be told of the cancellation.
+void QueueClient::end_links(const std::vector<QueueLink*>& links, const RequestFilter& is_lost) {
+  const bool first_is_lost = !pending_.empty() && is_lost(pending_.front());
+  QueueRecordPtr unanswered;
+  if (first_is_lost && pending_.front().fallback == nullptr) unanswered = pending_.front().queue;
+  pending_.refuse_behind(is_lost, [this](const QueueRecord& queue) { fail_for_down_node(queue); });
+  const QueueRecordPtr unnotified = owner_.end_consumers(links, unanswered == nullptr);
+  for (QueueLink* link : links) end_link(*link);
+  if (!links.empty()) schedule_flush();
+  if (unanswered != nullptr) return fail_for_down_node(*unanswered);
+  if (unnotified != nullptr) return fail_for_down_node(*unnotified, ErrorCause::kBackground);
+  if (first_is_lost) {
+    Request& first = pending_.front();
+    complete(first.request, std::move(first.fallback));
+  }
+  if (!closed_ && !links.empty()) owner_.on_failover_handled();
+}
+
+void QueueClient::end_link(QueueLink& link) {
+  owner_.on_links_invalidated();
+  if (std::exchange(link.full, false)) owner_.on_full_links_changed(-1);
+  if (link.messages.outstanding() > 0) owner_.on_publishes_lost(link, link.next_number - 1);
+  std::unique_ptr<QueueLink> own = std::move(links_.extract(link.record->qid).mapped());
+  services_.links.remove(own->record->qid, address_.actor);
+  if (own->mirrored()) {
+    // Numbering continues, because the next master may have received the rejected publishes.
+    if (own->publishes != nullptr) own->mark_batch();
+    own->settle(own->next_number - 1);
+    if (own->confirm_from != 0) own->confirm_from = own->next_number;
+    QueueLink& successor = add_link(own->record);
+    successor.first_consumer = next_consumer_;
+    successor.take_publishes(*own);
+  }
+  retire(std::move(own));
+}
+
+// Destroys the link, or keeps it while the client can still settle its deliveries.
+void QueueClient::retire(std::unique_ptr<QueueLink> link) {
+  std::erase(dirty_, link.get());
+  if (link->unacked == 0) return;
+  owner_.on_link_retired(*link);
+  link->lost = true;
+  link->ack_timeout_ms = 0;
+  link->publishes.reset();
+  link->acks.reset();
+  link->rejects.reset();
+  link->requeues.reset();
+  link->bounces.reset();
+  retired().links.push_back(std::move(link));
+}
+
+void QueueClient::release_retired(QueueLink& link) {
+  if (link.unacked > 0) return;
+  std::erase_if(retired_->links, [&link](const auto& one) { return one.get() == &link; });
+}
+
+QueueClient::Retired& QueueClient::retired() {
+  if (retired_ == nullptr) retired_ = std::make_unique<Retired>();
+  return *retired_;
+}
+
+}  // namespace ringtail::broker

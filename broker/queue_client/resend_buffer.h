@@ -1,0 +1,40 @@
+// Publishes to a mirrored queue that have been sent and not settled. They are sent again, under the
+// same numbers, if the queue gets another master.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+
+#include "broker/runtime/shard.h"
+#include "queue/letters.h"
+
+namespace ringtail::broker {
+
+class ResendBuffer {
+ public:
+  bool empty() const { return messages_.empty(); }
+  std::size_t size() const { return messages_.size(); }
+  // The number of the oldest message. Only if there is one.
+  std::uint64_t first_number() const { return first_number_; }
+
+  // The batch must follow the buffered messages without a gap.
+  void add(const queue::Publish& batch) {
+    if (messages_.empty()) first_number_ = batch.first_number;
+    messages_.insert(messages_.end(), batch.messages.begin(), batch.messages.end());
+  }
+  void release(std::uint64_t up_to) {
+    for (; !messages_.empty() && first_number_ <= up_to; ++first_number_) messages_.pop_front();
+  }
+  void clear() { messages_.clear(); }
+
+  // Posts all messages to the master at `to`, in batches of limited size. They stay buffered.
+  void resend(runtime::Shard& shard, const runtime::Address& from, const runtime::Address& to,
+              runtime::Qid qid, std::uint64_t epoch) const;
+
+ private:
+  std::deque<queue::MessageRef> messages_;
+  std::uint64_t first_number_ = 0;
+};
+
+}  // namespace ringtail::broker

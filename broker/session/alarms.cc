@@ -1,0 +1,83 @@
+#include "broker/session/alarms.h"
+
+#include <memory>
+#include <utility>
+
+namespace ringtail::broker {
+
+Alarms::Alarms(runtime::Shard& shard, std::uint16_t shards, Peers& peers,
+               std::uint64_t memory_limit, std::function<void()> on_changed)
+    : shard_(shard),
+      shards_(shards),
+      peers_(peers),
+      on_changed_(std::move(on_changed)),
+      memory_limit_(memory_limit) {}
+
+std::string_view Alarms::reason() const {
+  const bool memory = own_.memory || of_peers_.memory;
+  const bool disk = own_.disk || of_peers_.disk;
+  if (memory && disk) return "low on memory & disk";
+  return disk ? "low on disk" : "low on memory";
+}
+
+void Alarms::raise_memory_alarm() {
+  own_.memory = true;
+  post(shard_.node(), 0, std::make_unique<CheckMemory>());
+}
+
+void Alarms::handle(const MemoryAlarm& letter) {
+  own_.memory = letter.on;
+  memory_limit_ = letter.limit;
+  changed();
+}
+
+void Alarms::handle(const DiskAlarm& letter) {
+  own_.disk = letter.on;
+  changed();
+}
+
+void Alarms::handle(const PeerAlarm& letter) {
+  if (letter.from.node == shard_.node()) {
+    of_peers_ = letter.shortage;
+    return changed();
+  }
+  peers_.set_shortage(letter.from.node, letter.shortage);
+  share_peer_alarms();
+}
+
+void Alarms::peer_changed(runtime::NodeId node, bool up) {
+  if (shard_.id().value != 0) return;
+  if (up && announced_.any()) announce(node);
+  if (!up) share_peer_alarms();
+}
+
+void Alarms::changed() {
+  if (shard_.id().value == 0 && own_ != announced_) {
+    announced_ = own_;
+    for (const runtime::NodeId node : peers_.up()) {
+      if (node != shard_.node()) announce(node);
+    }
+  }
+  on_changed_();
+}
+
+void Alarms::announce(runtime::NodeId node) {
+  post(node, 0, std::make_unique<PeerAlarm>(announced_));
+}
+
+// One shard adds them up, so that all shards see the changes in the same order.
+void Alarms::share_peer_alarms() {
+  const Shortage now = peers_.shortage();
+  if (now == of_peers_) return;
+  of_peers_ = now;
+  for (std::uint16_t shard = 0; shard < shards_; ++shard) {
+    post(shard_.node(), shard, std::make_unique<PeerAlarm>(now));
+  }
+}
+
+void Alarms::post(runtime::NodeId node, std::uint16_t shard, runtime::LetterPtr letter) {
+  shard_.post(broker_address(shard_.node(), shard_.id()),
+              broker_address(node, runtime::ShardId{shard}), std::move(letter));
+}
+
+}  // namespace ringtail::broker

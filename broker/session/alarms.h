@@ -1,0 +1,81 @@
+// One shard's view of the memory and disk alarms of the whole cluster. Messages go to the nodes of
+// their queues and mirrors, so an alarm on any node blocks the publishers of all nodes. The nodes
+// inform each other through their first shards.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string_view>
+
+#include "broker/queue_client/letter_kinds.h"
+#include "broker/queue_client/peers.h"
+#include "broker/runtime/letter.h"
+#include "broker/runtime/memory_gauge.h"
+#include "broker/runtime/shard.h"
+
+namespace ringtail::broker {
+
+struct MemoryAlarm : runtime::Letter {
+  MemoryAlarm() : Letter(kMemoryAlarm) {}
+  bool on = false;
+  std::uint64_t limit = 0;
+};
+struct DiskAlarm : runtime::Letter {
+  DiskAlarm() : Letter(kDiskAlarm) {}
+  bool on = false;
+};
+struct PeerAlarm : runtime::Letter {
+  explicit PeerAlarm(const Shortage& what = {}) : Letter(kPeerAlarm), shortage(what) {}
+  Shortage shortage;
+};
+struct CheckMemory : runtime::Letter {
+  CheckMemory() : Letter(kCheckMemory) {}
+};
+
+// Used on its shard's thread.
+class Alarms {
+ public:
+  // `on_changed` runs when an alarm may have been raised or cleared.
+  Alarms(runtime::Shard& shard, std::uint16_t shards, Peers& peers, std::uint64_t memory_limit,
+         std::function<void()> on_changed);
+
+  // Whether publishers are to be blocked, and why, in RabbitMQ's words.
+  bool any() const { return own_.any() || of_peers_.any(); }
+  std::string_view reason() const;
+  // Of this node.
+  bool memory() const { return own_.memory; }
+  bool disk() const { return own_.disk; }
+  // The high watermark in force, in bytes.
+  std::uint64_t memory_limit() const { return memory_limit_; }
+
+  // Call this before taking input. It raises the alarm on this shard at once, because a fast
+  // publisher brings a lot between two checks of the memory monitor.
+  void check_memory() {
+    const auto limit = static_cast<std::int64_t>(memory_limit_);
+    if (runtime::MemoryGauge::total() > limit && !own_.memory) raise_memory_alarm();
+  }
+
+  void handle(const MemoryAlarm& letter);
+  void handle(const DiskAlarm& letter);
+  void handle(const PeerAlarm& letter);
+  // Call this after Peers has the change.
+  void peer_changed(runtime::NodeId node, bool up);
+
+ private:
+  void raise_memory_alarm();
+  void changed();
+  void announce(runtime::NodeId node);
+  void share_peer_alarms();
+  void post(runtime::NodeId node, std::uint16_t shard, runtime::LetterPtr letter);
+
+  runtime::Shard& shard_;
+  const std::uint16_t shards_;
+  Peers& peers_;
+  const std::function<void()> on_changed_;
+  std::uint64_t memory_limit_;
+  Shortage own_;
+  Shortage of_peers_;   // of all other nodes together
+  Shortage announced_;  // on shard 0: what the other nodes know of this one
+};
+
+}  // namespace ringtail::broker

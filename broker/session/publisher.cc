@@ -1,0 +1,374 @@
+#include "broker/session/publisher.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/message/expiration.h"
+#include "broker/routing/delayed_messages.h"
+#include "broker/session/direct_reply.h"
+#include "broker/topology/declarations.h"
+
+namespace ringtail::broker {
+
+using amqp::Permission;
+using cluster::metadata::QueueRecord;
+using queue::MessageEvent;
+
+namespace {
+
+constexpr std::string_view kCc = "CC";
+constexpr std::string_view kBcc = "BCC";
+// A session that publishes to more exchanges checks its permissions again.
+constexpr std::size_t kGrantsMax = 16;
+
+}  // namespace
+
+// --- permissions --------------------------------------------------------------------------------
+
+inline bool Publisher::may_publish(RouteView route) {
+  if (last_grant_ != nullptr && grants_version_ == context_.services.view.access_version() &&
+      last_grant_->exchange == route.exchange() && last_grant_->topic == nullptr) [[likely]] {
+    return true;
+  }
+  return check_permission(route);
+}
+
+bool Publisher::check_permission(RouteView route) {
+  const SessionServices& services = context_.services;
+  const ClientIdentity& client = context_.connection.identity();
+  if (grants_version_ != services.view.access_version()) grants_.clear();
+  grants_version_ = services.view.access_version();
+  last_grant_ = nullptr;
+  const std::string_view exchange = route.exchange();
+  const auto known = std::find_if(grants_.begin(), grants_.end(), [exchange](const Grant& grant) {
+    return grant.exchange == exchange;
+  });
+  if (known != grants_.end()) {
+    last_grant_ = &*known;
+  } else {
+    if (Refusal refusal = refuse_permission({services, client.user, client.vhost},
+                                            Permission::kWrite, "exchange", exchange)) {
+      queues_.fail(std::move(*refusal));
+      return false;
+    }
+    if (grants_.size() >= kGrantsMax) grants_.clear();
+    last_grant_ = &grants_.emplace_back(Grant{
+        std::string(exchange),
+        services.access.topic_pattern(client.user, client.vhost, exchange, Permission::kWrite)});
+  }
+  return last_grant_->topic == nullptr || check_exchange(route);
+}
+
+const Exchange* Publisher::usable_exchange(std::string_view name, bool report) {
+  const std::string& vhost = context_.connection.vhost();
+  const Exchange* exchange = context_.services.routes.find(vhost, name);
+  if (exchange != nullptr && !RouteTable::record(*exchange).internal) return exchange;
+  if (report) {
+    queues_.fail(exchange == nullptr ? amqp::not_found_exchange(vhost, name)
+                                     : amqp::internal_exchange_refused(vhost, name));
+  }
+  return nullptr;
+}
+
+// RabbitMQ checks these before it looks at the properties.
+bool Publisher::check_exchange(RouteView route) {
+  const Exchange* exchange = usable_exchange(route.exchange(), true);
+  if (exchange == nullptr) return false;
+  const NamePattern* topic = last_grant_->topic;
+  if (topic == nullptr || RouteTable::record(*exchange).type != "topic" ||
+      topic->matches(route.routing_key())) {
+    return true;
+  }
+  queues_.fail(amqp::topic_access_refused(route.routing_key(), context_.connection.vhost(),
+                                          route.exchange(), context_.connection.user()));
+  return false;
+}
+
+// A fault of the exchange is reported before one of the message.
+void Publisher::fail_message(RouteView route, amqp::AmqpError error) {
+  if (check_exchange(route)) queues_.fail(std::move(error));
+}
+
+bool Publisher::may_use_user_id(std::string_view user_id) const {
+  if (user_id == context_.connection.user()) return true;
+  const auto user = context_.services.view.user(context_.connection.user());
+  return user != nullptr &&
+         std::find(user->tags.begin(), user->tags.end(), "impersonator") != user->tags.end();
+}
+
+// --- properties ---------------------------------------------------------------------------------
+
+queue::MessageRef Publisher::begin(RouteView route, std::span<const std::uint8_t> properties,
+                                   std::uint64_t body_size, std::string_view reply_name) {
+  amqp::PropertyTraits given;
+  if (!amqp::decode_traits(properties, given)) {
+    queues_.fail(amqp::syntax_error("malformed content properties"));
+    return {};
+  }
+  if (const std::uint64_t limit = context_.services.config.max_message_size; body_size > limit) {
+    queues_.fail(amqp::message_too_large(body_size, limit));
+    return {};
+  }
+  if (!may_publish(route)) return {};
+  queue::Message::Traits traits{given.persistent, given.priority, given.has_priority};
+  if ((given.has_user_id || given.has_expiration) && !check_properties(route, given, traits)) {
+    return {};
+  }
+  extra_keys_.clear();
+  if (given.has_headers || given.has_reply_to) {
+    return begin_rewritten(route, properties, body_size, reply_name, given, traits);
+  }
+  return queue::MessageRef(queue::Message::create(route.bytes, properties, body_size, traits));
+}
+
+bool Publisher::check_properties(RouteView route, const amqp::PropertyTraits& given,
+                                 queue::Message::Traits& traits) {
+  if (given.has_user_id && !may_use_user_id(given.user_id)) {
+    fail_message(route, amqp::wrong_user_id(given.user_id, context_.connection.user()));
+    return false;
+  }
+  if (!given.has_expiration) return true;
+  const std::string fault = read_expiration(given.expiration, traits.expiration_ms);
+  if (!fault.empty()) fail_message(route, amqp::invalid_expiration(given.expiration, fault));
+  return fault.empty();
+}
+
+// Receivers must not see BCC, and a direct reply-to address becomes the name that leads back here.
+queue::MessageRef Publisher::begin_rewritten(RouteView route,
+                                             std::span<const std::uint8_t> properties,
+                                             std::uint64_t body_size, std::string_view reply_name,
+                                             const amqp::PropertyTraits& given,
+                                             const queue::Message::Traits& traits) {
+  if (given.has_headers && !read_extra_keys(route, given.headers)) return {};
+  const auto blind = given.has_headers ? amqp::find_in_table(given.headers, kBcc) : std::nullopt;
+  const bool direct_reply = given.has_reply_to && given.reply_to == kReplyTo;
+  if (direct_reply && reply_name.empty()) {
+    queues_.fail(amqp::precondition_failed("fast reply consumer does not exist"));
+    return {};
+  }
+  std::string rewritten;
+  if (blind || direct_reply) {
+    auto decoded = amqp::BasicProperties::decode(properties);
+    RT_CHECK(decoded.has_value(), "the properties have just been validated");
+    if (blind) decoded->headers->erase(kBcc);
+    if (direct_reply) decoded->reply_to = std::string(reply_name);
+    rewritten = decoded->encode();
+    properties = runtime::as_bytes(rewritten);
+  }
+  return queue::MessageRef(
+      queue::Message::create(route.bytes, properties, body_size, traits,
+                             blind ? blind->data : std::span<const std::uint8_t>()));
+}
+
+// Sender-selected distribution: the headers CC and BCC are arrays of routing keys.
+bool Publisher::read_extra_keys(RouteView route, std::span<const std::uint8_t> headers) {
+  for (const std::string_view name : {kCc, kBcc}) {
+    const auto value = amqp::find_in_table(headers, name);
+    if (!value) continue;
+    const auto items = value->as_array();
+    if (!items) {
+      fail_message(route, amqp::precondition_failed(fmt::format(
+                              "invalid message: {{unacceptable_type_in_header,\"{}\",{}}}", name,
+                              amqp::type_name(value->type))));
+      return false;
+    }
+    amqp::ArrayWalk walk(*items);
+    amqp::ValueView item;
+    while (walk.next(item)) {
+      if (const auto key = item.as_text()) extra_keys_.emplace_back(*key);
+    }
+  }
+  return true;
+}
+
+// --- routing ------------------------------------------------------------------------------------
+
+void Publisher::defer(const queue::MessageRef& message, bool mandatory,
+                      std::vector<DeferredPublish>& to) {
+  if (!find_targets(*message, extra_keys_, mandatory, true)) return;
+  to.push_back({message, std::exchange(extra_keys_, {}), mandatory});
+}
+
+// An exchange that was deleted since the publish routes to nothing.
+void Publisher::publish(const DeferredPublish& deferred) {
+  if (!find_targets(*deferred.message, deferred.extra_keys, deferred.mandatory, false)) {
+    targets_.clear();
+  }
+  send(deferred.message, deferred.mandatory);
+}
+
+void Publisher::forget_targets() {
+  targets_.clear();
+  cached_version_ = 0;
+}
+
+bool Publisher::route(const queue::Message& message, const std::vector<std::string>& extra_keys,
+                      bool mandatory, bool report) {
+  const SessionServices& services = context_.services;
+  forget_targets();
+  remembering_.clear();
+  context_.counts();
+  const Exchange* exchange = usable_exchange(message.exchange(), report);
+  context_.traffic->exchange = exchange == nullptr ? nullptr : &RouteTable::traffic(*exchange);
+  if (exchange == nullptr) return false;
+  routed_.clear();
+  const std::vector<std::string_view> keys(extra_keys.begin(), extra_keys.end());
+  const Routable routable{message.routing_key(), message.properties(), keys,
+                          services.chance.next()};
+  Delay delay;
+  services.routes.route(*exchange, routable, routed_, &remembering_, &delay);
+  delay_ms_ = delay.ms;
+  if (delay.ms != 0 && mandatory) {
+    // It is returned at once if no queue would get it with today's bindings.
+    std::vector<const QueueRecord*> reached;
+    services.routes.route(*exchange, routable, reached);
+    if (reached.empty()) routed_.clear();
+  }
+  if (!delay.fault.empty() || routed_.empty()) [[unlikely]] {
+    if (Refusal refusal = refuse_route(message, delay)) {
+      if (report) queues_.fail(std::move(*refusal));
+      return false;
+    }
+  }
+  for (const QueueRecord* record : routed_) {
+    QueueLink* const known = queues_.find(record->qid);
+    targets_.push_back(known != nullptr
+                           ? known
+                           : &queues_.link_to(services.view.queue(record->vhost, record->name)));
+  }
+  // In the default exchange the key alone decides. In others, headers may.
+  if (message.exchange().empty() && extra_keys.empty()) {
+    cached_route_.assign(runtime::as_text(message.route()));
+    cached_version_ = services.view.version();
+  }
+  return true;
+}
+
+// The header x-delay is invalid, or the key names the internal queue of a delayed exchange.
+Refusal Publisher::refuse_route(const queue::Message& message, const Delay& delay) const {
+  if (!delay.fault.empty()) return amqp::precondition_failed(std::string(delay.fault));
+  if (!message.exchange().empty()) return std::nullopt;
+  const auto queue =
+      context_.services.view.queue(context_.connection.vhost(), message.routing_key());
+  return queue == nullptr ? std::nullopt : refuse_delay_queue(*queue);
+}
+
+// --- sending ------------------------------------------------------------------------------------
+
+void Publisher::send(const queue::MessageRef& message, bool mandatory) {
+  const SessionServices& services = context_.services;
+  if (context_.counts()[MessageEvent::kPublish]++ == 0) ++services.traffic.publishers;
+  services.traffic.count_publish(message->body_size(), confirming_);
+  if (ExchangeTraffic* const exchange = context_.traffic->exchange) {
+    exchange->count(context_.connection.now_ms(), targets_.size());
+  }
+  if (services.tracer.may_trace()) [[unlikely]]
+    trace(*message);
+  const PublishId id =
+      confirming_ ? confirms_.open(static_cast<std::uint32_t>(targets_.size())) : 0;
+  if (!remembering_.empty()) [[unlikely]] {
+    services.recent_history.remember(remembering_, message);
+    remembering_.clear();
+  }
+  if (targets_.empty()) return send_unrouted(message, mandatory);
+  const queue::MessageRef delayed =
+      delay_ms_ == 0 ? queue::MessageRef() : to_wait(*message, delay_ms_);
+  for (QueueLink* link : targets_) {
+    if (!link->down) [[likely]] {
+      enqueue(*link, delayed && link->record->delays ? delayed : message, id);
+      continue;
+    }
+    rejected_ = true;
+    if (id == 0) continue;
+    confirms_.settle(id, true);
+    queues_.schedule_flush();
+  }
+}
+
+void Publisher::send_unrouted(const queue::MessageRef& message, bool mandatory) {
+  Traffic& traffic = context_.services.traffic;
+  if (confirming_) queues_.schedule_flush();
+  const bool is_reply = message->exchange().empty() && names_reply_to(message->routing_key());
+  if (is_reply && context_.services.replies.send(queues_.address(), message)) return;
+  if (mandatory) {
+    ++context_.counts()[MessageEvent::kReturnUnroutable];
+    ++traffic.returned;
+    context_.events.on_unroutable(*message);
+  } else if (!is_reply) {
+    ++context_.counts()[MessageEvent::kDropUnroutable];
+    ++traffic.dropped;
+  }
+}
+
+void Publisher::enqueue(QueueLink& link, queue::MessageRef message, PublishId id) {
+  if (!link.publishes) {
+    link.publishes = std::make_unique<queue::Publish>(link.record->qid);
+    link.publishes->first_number = link.next_number;
+    link.publishes->messages.reserve(link.last_batch);
+    queues_.mark_dirty(link);
+  }
+  link.messages.sent(1);
+  link.bytes.sent(message->footprint());
+  link.publishes->messages.push_back(std::move(message));
+  if (id != 0) {
+    if (link.confirm_from == 0) link.confirm_from = link.next_number;
+    link.confirm_sequences.push_back(id);
+  }
+  ++link.next_number;
+  ++(*link.counts)[MessageEvent::kPublish];
+}
+
+[[gnu::noinline]] void Publisher::trace(const queue::Message& message) {
+  Tracer& tracer = context_.services.tracer;
+  if (!tracer.traces(context_.connection.vhost())) return;
+  std::vector<std::string_view> names;
+  names.reserve(targets_.size());
+  for (const QueueLink* link : targets_) names.emplace_back(link->record->name);
+  tracer.published(context_.trace_place(), message, names);
+}
+
+// --- confirms -----------------------------------------------------------------------------------
+
+void Publisher::settled(queue::Settled& letter) {
+  QueueLink* const link = queues_.find(letter.qid);
+  if (link == nullptr) return;
+  // Never beyond what was sent, whatever another node says.
+  const std::uint64_t up_to = std::min(letter.up_to, link->next_number - 1);
+  link->settle(up_to);
+  rejected_ = rejected_ || !letter.rejected.empty();
+  if (!link->confirm_sequences.empty()) queues_.schedule_flush();
+  // A former master may mention numbers that have been settled since.
+  auto rejected =
+      std::lower_bound(letter.rejected.begin(), letter.rejected.end(), link->confirm_from);
+  for (; link->confirm_from <= up_to && !link->confirm_sequences.empty(); ++link->confirm_from) {
+    const bool is_rejected = rejected != letter.rejected.end() && *rejected == link->confirm_from;
+    if (is_rejected) ++rejected;
+    confirms_.settle(link->confirm_sequences.front(), is_rejected);
+    link->confirm_sequences.pop_front();
+  }
+  queues_.reopen(*link);
+}
+
+void Publisher::publishes_lost(QueueLink& link, std::uint64_t up_to) {
+  rejected_ = true;
+  for (; link.confirm_from <= up_to && !link.confirm_sequences.empty(); ++link.confirm_from) {
+    confirms_.settle(link.confirm_sequences.front(), true);
+    link.confirm_sequences.pop_front();
+  }
+}
+
+void Publisher::report_confirms() {
+  if (!confirms_.has_news()) return;
+  SessionEvents& events = context_.events;
+  const std::size_t accepted =
+      confirms_.report([&events](PublishId id, bool many) { events.on_confirm(id, many, true); },
+                       [&events](PublishId id) { events.on_confirm(id, false, false); });
+  context_.counts()[MessageEvent::kConfirm] += accepted;
+  context_.services.traffic.confirmed += accepted;
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,119 @@
+// The publishing half of a session: checks a message and the user's permission, routes it, adds it
+// to the batches of its queues, and confirms it when all of them have settled it.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/session/confirms.h"
+#include "broker/session/session_context.h"
+
+namespace ringtail::broker {
+
+// An exchange name and a routing key, encoded as in queue::Message::route().
+struct RouteView {
+  std::string_view exchange() const { return runtime::as_text(bytes.subspan(1, bytes[0])); }
+  std::string_view routing_key() const { return runtime::as_text(bytes.subspan(bytes[0] + 2U)); }
+
+  std::span<const std::uint8_t> bytes;
+};
+
+// A complete message whose transaction has not been committed.
+struct DeferredPublish {
+  queue::MessageRef message;
+  std::vector<std::string> extra_keys;
+  bool mandatory = false;
+};
+
+// Failures go to QueueClient::fail().
+class Publisher {
+ public:
+  Publisher(SessionContext& context, QueueClient& queues) : context_(context), queues_(queues) {}
+
+  // Publishes are confirmed from now on.
+  void enable_confirms() { confirming_ = true; }
+  bool confirming() const { return confirming_; }
+  std::size_t unconfirmed() const { return confirms_.outstanding(); }
+
+  // Checks a publish before its body arrives, and returns the message to append the body to, or
+  // null if it has failed. `reply_name` is the session's direct reply-to name, if it has one.
+  queue::MessageRef begin(RouteView route, std::span<const std::uint8_t> properties,
+                          std::uint64_t body_size, std::string_view reply_name);
+  // These two take the message of the last begin().
+  void publish(const queue::MessageRef& message, bool mandatory) {
+    if (find_targets(*message, extra_keys_, mandatory, true)) send(message, mandatory);
+  }
+  void defer(const queue::MessageRef& message, bool mandatory, std::vector<DeferredPublish>& to);
+  void publish(const DeferredPublish& deferred);
+
+  void settled(queue::Settled& letter);
+  void publishes_lost(QueueLink& link, std::uint64_t up_to);
+  void forget_targets();
+  // Whether a publish was rejected since the last call.
+  bool take_rejected() { return std::exchange(rejected_, false); }
+  // Call this at the end of a turn.
+  void report_confirms();
+
+ private:
+  // An exchange that the user may publish to.
+  struct Grant {
+    std::string exchange;
+    const NamePattern* topic = nullptr;  // which routing keys must match in a topic exchange
+  };
+
+  bool may_publish(RouteView route);
+  bool check_permission(RouteView route);
+  const Exchange* usable_exchange(std::string_view name, bool report);
+  bool check_exchange(RouteView route);
+  void fail_message(RouteView route, amqp::AmqpError error);
+  bool may_use_user_id(std::string_view user_id) const;
+  bool check_properties(RouteView route, const amqp::PropertyTraits& given,
+                        queue::Message::Traits& traits);
+  queue::MessageRef begin_rewritten(RouteView route, std::span<const std::uint8_t> properties,
+                                    std::uint64_t body_size, std::string_view reply_name,
+                                    const amqp::PropertyTraits& given,
+                                    const queue::Message::Traits& traits);
+  bool read_extra_keys(RouteView route, std::span<const std::uint8_t> headers);
+
+  // Fills `targets_`. False: the message cannot be routed, which is an error if `report`.
+  bool find_targets(const queue::Message& message, const std::vector<std::string>& extra_keys,
+                    bool mandatory, bool report) {
+    const bool cached = context_.services.view.version() == cached_version_ &&
+                        runtime::as_text(message.route()) == cached_route_ && extra_keys.empty();
+    return cached || route(message, extra_keys, mandatory, report);
+  }
+  bool route(const queue::Message& message, const std::vector<std::string>& extra_keys,
+             bool mandatory, bool report);
+  Refusal refuse_route(const queue::Message& message, const Delay& delay) const;
+  void send(const queue::MessageRef& message, bool mandatory);
+  void send_unrouted(const queue::MessageRef& message, bool mandatory);
+  void enqueue(QueueLink& link, queue::MessageRef message, PublishId id);
+  void trace(const queue::Message& message);
+
+  SessionContext& context_;
+  QueueClient& queues_;
+  bool confirming_ = false;
+  bool rejected_ = false;
+  Confirms confirms_;
+
+  // Of the message being published.
+  std::uint32_t delay_ms_ = 0;
+  std::vector<std::string> extra_keys_;  // from the headers CC and BCC
+  std::vector<const cluster::metadata::QueueRecord*> routed_;
+  std::vector<QueueLink*> targets_;
+  std::vector<const Exchange*> remembering_;  // recent-history exchanges on its way
+
+  // `targets_` are those of this route at this version of the metadata; 0: there is no cache.
+  std::string cached_route_;
+  std::uint64_t cached_version_ = 0;
+  // Valid at this version of the access rules.
+  std::vector<Grant> grants_;
+  std::uint64_t grants_version_ = 0;
+  const Grant* last_grant_ = nullptr;
+};
+
+}  // namespace ringtail::broker

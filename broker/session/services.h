@@ -1,0 +1,30 @@
+// What connections and sessions need of their shard.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "broker/auth/login_attempts.h"
+#include "broker/queue_client/queue_client.h"
+#include "broker/session/alarms.h"
+#include "broker/session/body_turns.h"
+#include "broker/session/connection_set.h"
+#include "broker/session/reply_router.h"
+#include "broker/session/tracer.h"
+#include "broker/topology/services.h"
+
+namespace ringtail::broker {
+
+// Owned by the shard, and used on its thread only.
+struct SessionServices : TopologyServices {
+  QueueClientServices queues;
+  Alarms& alarms;
+  BodyTurns& body_turns;
+  ConnectionSet& connections;
+  LoginAttempts& login_attempts;
+  ReplyRouter& replies;
+  Tracer& tracer;
+  std::map<std::string, VhostTraffic>& vhost_traffic;
+};
+
+}  // namespace ringtail::broker

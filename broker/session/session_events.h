@@ -1,0 +1,38 @@
+// What a session reports to the protocol or the in-process client that uses it.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+#include "broker/queue_client/queue_client.h"
+#include "queue/letters.h"
+
+namespace ringtail::broker {
+
+// Both count from 1 in each session, without gaps.
+using PublishId = std::uint64_t;
+using DeliveryId = std::uint64_t;
+
+// Called on the session's shard. Only on_error() and on_reply_handled() may call the session.
+class SessionEvents {
+ public:
+  // Messages for one consumer, with consecutive ids from `first`.
+  virtual void on_deliveries(std::string_view consumer_tag,
+                             std::span<const queue::Delivery> deliveries, DeliveryId first) = 0;
+  // With `multiple`, it also covers all earlier publishes that have not been reported.
+  virtual void on_confirm(PublishId id, bool multiple, bool accepted) = 0;
+  // A mandatory message reached no queue. Its confirm follows.
+  virtual void on_unroutable(const queue::Message& message) = 0;
+  // Its queue was deleted or lost, or failed over and the consumer asked to be cancelled.
+  virtual void on_consumer_cancelled(std::string_view consumer_tag) = 0;
+  // The receiver must close the session, now or when the pending requests have completed.
+  virtual void on_error(amqp::AmqpError error, ErrorCause cause) = 0;
+  // Session::busy() may have become false.
+  virtual void on_reply_handled() {}
+
+ protected:
+  ~SessionEvents() = default;
+};
+
+}  // namespace ringtail::broker

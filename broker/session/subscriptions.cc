@@ -1,0 +1,540 @@
+#include "broker/session/subscriptions.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/topology/queue_arguments.h"
+
+namespace ringtail::broker {
+
+using queue::MessageEvent;
+
+// --- consumers ----------------------------------------------------------------------------------
+
+void Subscriptions::subscribe(const QueueRecordPtr& queue, SubscribeOptions options, Done done) {
+  amqp::AmqpError error;
+  ConsumerArguments arguments;
+  if (!decode_consumer_arguments(runtime::as_bytes(options.arguments), queue->vhost, queue->name,
+                                 queue->options.type, arguments, error)) {
+    return queues_.fail(std::move(error));
+  }
+  if (options.exclusive && queue->options.single_active_consumer) {
+    return queues_.fail(amqp::queue_in_exclusive_use(queue->vhost, queue->name));
+  }
+  if (prefetch_.consumer_starts()) share_prefetch();
+  auto owned = std::make_unique<Consumer>(std::move(options));
+  Consumer& consumer = *owned;
+  consumer.id = queues_.new_consumer_id();
+  consumer.link = &queues_.link_to(queue);
+  consumer.prefetch = prefetch_.local();
+  consumer.priority = arguments.priority;
+  ++consumer.link->consumers;
+  context_.connection.count_consumers(1);
+  by_id_[consumer.id] = &consumer;
+  by_tag_[consumer.tag] = std::move(owned);
+  queues_.request(*consumer.link, subscription(consumer),
+                  [this, done = std::move(done)](runtime::Letter& reply) {
+                    start(runtime::letter_cast<queue::ConsumeOk>(reply), done);
+                  });
+}
+
+std::unique_ptr<queue::Consume> Subscriptions::subscription(Consumer& consumer) {
+  if (!context_.connection.output_has_room()) {
+    // A client that subscribes again and again without reading gets nothing more.
+    consumer.held_back = true;
+    want_credit(consumer);
+  }
+  auto request = std::make_unique<queue::Consume>(consumer.link->record->qid);
+  request->consumer = consumer.id;
+  request->tag = consumer.tag;
+  request->no_ack = consumer.no_ack;
+  request->exclusive = consumer.exclusive;
+  request->prefetch =
+      consumer.no_ack ? 0 : prefetch_.override_of(consumer.prefetch).value_or(consumer.prefetch);
+  request->window_bytes = new_window(consumer);
+  request->delivery_limit = delivery_limit(consumer);
+  request->channel_limit = session_limit(*consumer.link);
+  request->priority = consumer.priority;
+  return request;
+}
+
+void Subscriptions::subscribed(runtime::LetterPtr letter) {
+  const auto& reply = runtime::letter_cast<queue::ConsumeOk>(*letter);
+  Consumer* const consumer = find(reply.consumer);
+  if (consumer != nullptr && consumer->resubscribing != 0 &&
+      consumer->resubscribing == reply.request) {
+    return resubscribed(*consumer, reply);
+  }
+  queues_.complete<queue::ConsumeOk>(std::move(letter));
+}
+
+void Subscriptions::start(const queue::ConsumeOk& reply, const Done& done) {
+  Consumer* const consumer = find(reply.consumer);
+  if (consumer == nullptr) return;
+  consumer->starting = false;
+  if (reply.answer == queue::Answer::kOk) {
+    set_ack_timeout(*consumer->link, reply.consumer_timeout_ms);
+    return done();
+  }
+  const QueueRecordPtr queue = consumer->link->record;
+  remove(*consumer);
+  queues_.fail(reply.answer == queue::Answer::kExclusiveUse
+                   ? amqp::queue_in_exclusive_use(queue->vhost, queue->name)
+                   : unusable_queue(reply.answer, *queue));
+}
+
+void Subscriptions::cancel(const std::string& tag, Done done) {
+  const auto found = by_tag_.find(tag);
+  if (found == by_tag_.end()) return queues_.after_pending(std::move(done));
+  Consumer& consumer = *found->second;
+  consumer.cancelling = true;
+  auto request = std::make_unique<queue::Cancel>(consumer.link->record->qid);
+  request->consumer = consumer.id;
+  queues_.request(*consumer.link, std::move(request),
+                  [this, id = consumer.id, done = std::move(done)](runtime::Letter&) {
+                    if (Consumer* gone = find(id)) remove(*gone);
+                    done();
+                  });
+}
+
+void Subscriptions::cancelled(const queue::Cancelled& letter) {
+  if (Consumer* consumer = find(letter.consumer)) remove_and_notify(*consumer);
+}
+
+Subscriptions::Consumer* Subscriptions::find(queue::ConsumerId id) {
+  if (last_found_ != nullptr && last_found_->id == id) return last_found_;
+  const auto found = by_id_.find(id);
+  if (found == by_id_.end()) return nullptr;
+  return last_found_ = found->second;
+}
+
+// In the order of their ids, so that the simulator sees the same order in every run.
+std::vector<Subscriptions::Consumer*> Subscriptions::select(
+    const std::function<bool(const Consumer&)>& which) const {
+  std::vector<Consumer*> found;
+  for (const auto& [id, consumer] : by_id_) {
+    if (which(*consumer)) found.push_back(consumer);
+  }
+  std::sort(found.begin(), found.end(),
+            [](const Consumer* a, const Consumer* b) { return a->id < b->id; });
+  return found;
+}
+
+void Subscriptions::remove(Consumer& consumer) {
+  if (last_found_ == &consumer) last_found_ = nullptr;
+  std::erase(credit_due_, &consumer);
+  --consumer.link->consumers;
+  if (consumer.link->paused_consumer == consumer.id) {
+    consumer.link->paused_consumer = 0;
+    share_prefetch_later();
+  }
+  context_.connection.count_consumers(-1);
+  by_id_.erase(consumer.id);
+  by_tag_.erase(by_tag_.find(consumer.tag));
+}
+
+void Subscriptions::remove_and_notify(Consumer& consumer) {
+  if (consumer.accepts_cancel) context_.events.on_consumer_cancelled(consumer.tag);
+  remove(consumer);
+}
+
+void Subscriptions::close() {
+  if (ack_timeout_ != nullptr) ack_timeout_->stop();
+  context_.connection.count_consumers(-static_cast<int>(by_id_.size()));
+}
+
+// The queue's own timeout (0: none) comes before the configured one.
+void Subscriptions::set_ack_timeout(QueueLink& link, std::uint64_t queue_timeout_ms) {
+  link.ack_timeout_ms =
+      queue_timeout_ms != 0 ? queue_timeout_ms : context_.services.config.consumer_timeout_ms;
+  if (link.ack_timeout_ms == 0) return;
+  if (ack_timeout_ == nullptr) {
+    ack_timeout_ = std::make_unique<AckTimeout>(
+        context_.services.shard.env(), unacked_, [this](std::uint64_t timeout_ms) {
+          queues_.fail(amqp::acknowledgement_timed_out(context_.number, timeout_ms),
+                       ErrorCause::kBackground);
+        });
+  }
+  ack_timeout_->add_timeout(link.ack_timeout_ms);
+}
+
+// --- deliveries ---------------------------------------------------------------------------------
+
+void Subscriptions::deliver(const queue::Deliver& letter) {
+  QueueLink* const link = queues_.find(letter.qid);
+  if (link == nullptr) return;
+  context_.connection.read_clock();
+  const std::uint32_t stamp = ack_timeout_ == nullptr ? 0 : ack_timeout_->stamp();
+  std::span<const queue::Delivery> rest = letter.deliveries;
+  while (!rest.empty()) rest = rest.subspan(deliver_run(*link, rest, stamp));
+  if (ack_timeout_ != nullptr) ack_timeout_->watch();
+  if (prefetch_.is_full() && by_id_.size() > 1) share_prefetch_later();
+}
+
+// Handles the leading deliveries that are for one consumer, and returns their number.
+std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::Delivery> deliveries,
+                                       std::uint32_t stamp) {
+  const queue::Delivery& head = deliveries.front();
+  Consumer* const consumer = find(head.consumer);
+  if (consumer == nullptr) {
+    if (head.token == 0 || head.consumer < link.first_consumer) return 1;
+    ++link.received;
+    return_unseen(link, head.token);
+    return 1;
+  }
+  want_credit(*consumer);
+  if (must_return(*consumer, link)) [[unlikely]] {
+    ++link.received;
+    pause(*consumer);
+    return_unseen(link, head.token);
+    prefetch_changed_ = true;  // a returned delivery counts as received, so the limit moves on
+    ++consumer->written_messages;
+    consumer->written_bytes += head.message->footprint();
+    return 1;
+  }
+  const DeliveryId first = next_id_;
+  std::size_t count = 0;
+  std::uint64_t redelivered = 0;
+  for (const queue::Delivery& one : deliveries) {
+    if (one.consumer != consumer->id || must_return(*consumer, link)) break;
+    if (!consumer->no_ack) {
+      unacked_.add({first + count, &link, one.token, consumer->id, stamp});
+      prefetch_.delivered();
+    }
+    ++count;
+    redelivered += one.redelivered ? 1 : 0;
+    consumer->written_bytes += one.message->footprint();
+  }
+  next_id_ += count;
+  consumer->written_messages += count;
+  if (!consumer->no_ack) {
+    link.received += count;
+    link.unacked += count;
+    link.prefetched += static_cast<std::uint32_t>(count);
+    link.last_tag = next_id_ - 1;
+  }
+  context_.count(link, consumer->no_ack ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver,
+                 count);
+  if (redelivered != 0) context_.count(link, MessageEvent::kRedeliver, redelivered);
+  const std::span<const queue::Delivery> run = deliveries.first(count);
+  if (context_.services.tracer.may_trace()) [[unlikely]] {
+    for (const queue::Delivery& one : run) trace(link, *one.message, one.redelivered);
+  }
+  context_.events.on_deliveries(consumer->tag, run, first);
+  return count;
+}
+
+void Subscriptions::return_unseen(QueueLink& link, queue::DeliveryToken token) {
+  if (!link.bounces) {
+    link.bounces = std::make_unique<queue::Requeue>(link.record->qid);
+    link.bounces->redelivered = false;
+    queues_.mark_dirty(link);
+  }
+  link.bounces->tokens.push_back(token);
+}
+
+[[gnu::noinline]] void Subscriptions::trace(const QueueLink& link, const queue::Message& message,
+                                            bool redelivered) {
+  Tracer& tracer = context_.services.tracer;
+  if (!tracer.traces(context_.connection.vhost())) return;
+  tracer.delivered(context_.trace_place(), message, link.record->name, redelivered);
+}
+
+void Subscriptions::get(const QueueRecordPtr& queue, bool no_ack, GetDone done) {
+  auto request = std::make_unique<queue::Get>(queue->qid);
+  request->no_ack = no_ack;
+  queues_.request(queues_.link_to(queue), std::move(request),
+                  [this, queue, no_ack, done = std::move(done)](runtime::Letter& reply) {
+                    finish_get(queues_.link_to(queue), no_ack,
+                               runtime::letter_cast<queue::GetResult>(reply), done);
+                  });
+}
+
+void Subscriptions::finish_get(QueueLink& link, bool no_ack, const queue::GetResult& result,
+                               const GetDone& done) {
+  if (result.answer != queue::Answer::kOk) {
+    return queues_.fail(unusable_queue(result.answer, *link.record));
+  }
+  if (!result.message) {
+    context_.count(link, MessageEvent::kGetEmpty);
+    return done(result, 0);
+  }
+  context_.count(link, no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet);
+  if (result.redelivered) context_.count(link, MessageEvent::kRedeliver);
+  if (context_.services.tracer.may_trace()) trace(link, *result.message, result.redelivered);
+  const DeliveryId id = new_delivery_id();
+  if (!no_ack) {
+    set_ack_timeout(link, result.consumer_timeout_ms);
+    unacked_.add({id, &link, result.token, 0, ack_timeout_ == nullptr ? 0 : ack_timeout_->stamp()});
+    ++link.unacked;
+    if (ack_timeout_ != nullptr) ack_timeout_->watch();
+  }
+  done(result, id);
+}
+
+// --- settlement ---------------------------------------------------------------------------------
+
+void Subscriptions::settle(DeliveryId id, bool multiple, Settlement how,
+                           std::vector<DeferredSettlement>* deferred) {
+  const auto take = [&](const Unacked::Entry& entry) {
+    deferred != nullptr ? deferred->push_back({entry, how}) : send_settlement(entry, how);
+  };
+  Unacked::Entry entry;
+  if (!multiple && unacked_.take(id, entry)) {
+    take(entry);
+  } else if (multiple && (id == 0 || unacked_.contains(id))) {
+    unacked_.take_up_to(id == 0 ? UINT64_MAX : id, take);
+  } else {
+    queues_.fail(amqp::unknown_delivery_tag(id));
+  }
+}
+
+void Subscriptions::send_settlement(const Unacked::Entry& entry, Settlement how) {
+  QueueLink& link = *entry.link;
+  --link.unacked;
+  // The queue has already taken back the deliveries of a lost link.
+  if (link.lost) [[unlikely]]
+    return queues_.release_retired(link);
+  queues_.mark_dirty(link);
+  const auto add = [&](auto& batch) {
+    using Batch = typename std::remove_reference_t<decltype(batch)>::element_type;
+    if (!batch) batch = std::make_unique<Batch>(link.record->qid);
+    batch->tokens.push_back(entry.token);
+  };
+  switch (how) {
+    case Settlement::kAccept:
+      add(link.acks);
+      break;
+    case Settlement::kReject:
+      add(link.rejects);
+      link.rejects->rejected = true;
+      break;
+    case Settlement::kRequeue:
+      add(link.requeues);
+      break;
+  }
+  if (entry.consumer == 0) return;
+  --link.prefetched;
+  prefetch_.released(1);
+  if (prefetch_.limits_channel()) prefetch_changed_ = true;
+}
+
+// --- credit -------------------------------------------------------------------------------------
+
+void Subscriptions::want_credit(Consumer& consumer) {
+  if (std::exchange(consumer.credit_due, true)) return;
+  if (credit_due_.empty()) context_.connection.await_output(*this);
+  credit_due_.push_back(&consumer);
+}
+
+// A queue is told once a quarter of the consumer's window has been written.
+void Subscriptions::output_written() {
+  for (Consumer* consumer : credit_due_) {
+    consumer->credit_due = false;
+    if (std::exchange(consumer->held_back, false) ||
+        consumer->written_messages - consumer->reported_messages >=
+            runtime::kDeliverWindowMessages / 4 ||
+        consumer->written_bytes - consumer->reported_bytes >= consumer->window_bytes / 4) {
+      send_credit(*consumer);
+    }
+  }
+  credit_due_.clear();
+}
+
+void Subscriptions::send_credit(Consumer& consumer) {
+  const QueueLink& link = *consumer.link;
+  if (consumer.resubscribe_due || link.waiting()) return;  // the subscription will carry it
+  consumer.reported_messages = consumer.written_messages;
+  consumer.reported_bytes = consumer.written_bytes;
+  auto credit = std::make_unique<queue::Credit>(link.record->qid);
+  credit->consumer = consumer.id;
+  credit->written_messages = consumer.written_messages;
+  credit->written_bytes = consumer.written_bytes;
+  credit->window_bytes = new_window(consumer);
+  credit->delivery_limit = delivery_limit(consumer);
+  credit->prefetch = prefetch_.override_of(consumer.prefetch);
+  credit->channel_limit = session_limit(link);
+  credit->paused = link.paused_consumer == consumer.id && !link.resuming;
+  queues_.post(link, std::move(credit));
+}
+
+std::uint64_t Subscriptions::new_window(Consumer& consumer) {
+  consumer.window_bytes =
+      context_.connection.window_per_consumer(queues_.is_remote(*consumer.link));
+  return consumer.window_bytes;
+}
+
+// --- the prefetch of the whole session ----------------------------------------------------------
+
+void Subscriptions::set_session_prefetch(std::uint16_t count) {
+  prefetch_.set_global(count);
+  share_prefetch();
+}
+
+void Subscriptions::set_consumer_prefetch(std::uint16_t count, bool shared) {
+  shared = shared && !by_id_.empty();
+  prefetch_.set_local(count, shared);
+  if (shared) share_prefetch();
+}
+
+// The total number of deliveries that the link's queue may have sent to this session.
+std::uint64_t Subscriptions::session_limit(const QueueLink& link) const {
+  if (!prefetch_.limits_channel()) return queue::kNoDeliveryLimit;
+  return link.received + prefetch_.room(link.paused_consumer != 0 && link.resuming);
+}
+
+// As in RabbitMQ, a consumer without acknowledgements waits while the session is at its limit.
+std::uint64_t Subscriptions::delivery_limit(const Consumer& consumer) const {
+  const bool waits = consumer.held_back || (consumer.no_ack && prefetch_.is_full());
+  return waits ? 0 : queue::kNoDeliveryLimit;
+}
+
+// The queue stops delivering to this session. Deliveries in flight are returned, or they would
+// overtake the one that was returned first.
+void Subscriptions::pause(Consumer& consumer) {
+  QueueLink& link = *consumer.link;
+  if (link.paused_consumer != 0) return;
+  link.paused_consumer = consumer.id;
+  link.resuming = false;
+  send_credit(consumer);
+}
+
+void Subscriptions::resumed(const queue::Resumed& letter) {
+  const Consumer* const consumer = find(letter.consumer);
+  if (consumer == nullptr || consumer->link->paused_consumer != consumer->id) return;
+  if (!consumer->link->resuming) return;
+  consumer->link->paused_consumer = 0;
+  share_prefetch_later();
+}
+
+void Subscriptions::share_prefetch_later() {
+  prefetch_changed_ = true;
+  queues_.schedule_flush();
+}
+
+// Paused queues get the room one at a time, the least recently served first. When none is paused,
+// all compete for it.
+void Subscriptions::share_prefetch() {
+  prefetch_changed_ = false;
+  const auto rank = [](const QueueLink& link) { return std::pair(!link.resuming, link.last_tag); };
+  QueueLink* next = nullptr;
+  for (auto& [tag, consumer] : by_tag_) {
+    QueueLink* const link = consumer->link;
+    if (link->paused_consumer == 0 || link->waiting()) continue;
+    if (next == nullptr || rank(*link) < rank(*next)) next = link;
+  }
+  prefetch_.set_taking_turns(next != nullptr);
+  if (next != nullptr && !prefetch_.is_full()) next->resuming = true;
+  for (auto& [tag, consumer] : by_tag_) send_credit(*consumer);
+}
+
+// --- failover -----------------------------------------------------------------------------------
+
+void Subscriptions::links_changed() {
+  if (prefetch_.limits_channel()) share_prefetch_later();
+}
+
+bool Subscriptions::cancels_on_failover(const Consumer& consumer) {
+  const cluster::metadata::QueueRecord& queue = *consumer.link->record;
+  const bool declared_with_mirrors =
+      queue.options.mirrors &&
+      amqp::find_in_table(runtime::as_bytes(queue.arguments), "x-ha-policy");
+  return consumer.accepts_cancel && consumer.cancel_on_failover.value_or(declared_with_mirrors);
+}
+
+void Subscriptions::move_consumers() {
+  for (Consumer* consumer : select([](const Consumer& one) { return one.link->lost; })) {
+    if (!consumer->starting && cancels_on_failover(*consumer)) {
+      remove_and_notify(*consumer);
+    } else {
+      move_consumer(*consumer);
+    }
+  }
+}
+
+// It gets a new id, so that late deliveries of the former master are ignored.
+void Subscriptions::move_consumer(Consumer& consumer) {
+  QueueLink& successor = *queues_.find(consumer.link->record->qid);
+  --consumer.link->consumers;
+  ++successor.consumers;
+  consumer.link = &successor;
+  if (consumer.cancelling) {  // the new master does not know it, and confirms the cancellation
+    consumer.resubscribe_due = false;
+    return;
+  }
+  queue::Consume* const pending = queues_.pending_consume(successor.record->qid, consumer.id);
+  by_id_.erase(consumer.id);
+  consumer.id = queues_.new_consumer_id();
+  by_id_[consumer.id] = &consumer;
+  consumer.written_messages = consumer.reported_messages = 0;
+  consumer.written_bytes = consumer.reported_bytes = 0;
+  consumer.resubscribing = 0;
+  consumer.resubscribe_due = pending == nullptr;
+  if (pending != nullptr) pending->consumer = consumer.id;
+}
+
+void Subscriptions::resubscribe() {
+  const auto is_due = [](const Consumer& one) {
+    return one.resubscribe_due && !one.link->down && !one.link->waiting();
+  };
+  for (Consumer* consumer : select(is_due)) {
+    consumer->resubscribe_due = false;
+    auto request = subscription(*consumer);
+    request->request = consumer->resubscribing = queues_.new_request_id();
+    queues_.post(*consumer->link, std::move(request));
+  }
+}
+
+void Subscriptions::resubscribed(Consumer& consumer, const queue::ConsumeOk& reply) {
+  consumer.resubscribing = 0;
+  if (reply.answer == queue::Answer::kOk) {
+    return set_ack_timeout(*consumer.link, reply.consumer_timeout_ms);
+  }
+  const QueueRecordPtr queue = consumer.link->record;
+  const bool notified = consumer.accepts_cancel;
+  remove_and_notify(consumer);
+  if (notified) return;
+  queues_.fail(amqp::not_found_queue(queue->vhost, queue->name), ErrorCause::kBackground);
+}
+
+// The limits in a subscription may have changed since it was first sent.
+void Subscriptions::refresh_request(runtime::LetterPtr& request) {
+  if (request->kind != queue::kConsume) return;
+  Consumer* const consumer = find(runtime::letter_cast<queue::Consume>(*request).consumer);
+  if (consumer != nullptr) request = subscription(*consumer);
+}
+
+QueueRecordPtr Subscriptions::end_consumers(const std::vector<QueueLink*>& links, bool notify) {
+  const auto is_affected = [&links](const Consumer& one) {
+    return std::find(links.begin(), links.end(), one.link) != links.end();
+  };
+  QueueRecordPtr unnotified;
+  for (Consumer* consumer : select(is_affected)) {
+    if (!consumer->accepts_cancel) unnotified = consumer->link->record;
+    notify ? remove_and_notify(*consumer) : remove(*consumer);
+  }
+  return unnotified;
+}
+
+// --- listings -----------------------------------------------------------------------------------
+
+void Subscriptions::add_figures(ChannelFigures& figures) const {
+  figures.prefetch_count = prefetch_.local();
+  figures.global_prefetch_count = prefetch_.global();
+  figures.consumer_count = by_id_.size();
+  figures.messages_unacknowledged = unacked_.count();
+}
+
+std::vector<ChannelInfo::Consumer> Subscriptions::consumer_infos() const {
+  std::vector<ChannelInfo::Consumer> infos;
+  infos.reserve(by_tag_.size());
+  for (const auto& [tag, consumer] : by_tag_) {
+    infos.push_back({tag, consumer->link->record->name, !consumer->no_ack, consumer->exclusive,
+                     consumer->prefetch, consumer->arguments});
+  }
+  std::sort(infos.begin(), infos.end(), [](const auto& a, const auto& b) { return a.tag < b.tag; });
+  return infos;
+}
+
+}  // namespace ringtail::broker

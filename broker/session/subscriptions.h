@@ -1,0 +1,164 @@
+// The consuming half of a session: its consumers, their credit and prefetch, the unacknowledged
+// deliveries, and what happens to consumers when their queue fails over.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <span>
+#include <string>
+#include <unordered_map>
+#include <vector>
+
+#include "broker/session/ack_timeout.h"
+#include "broker/session/prefetch.h"
+#include "broker/session/session_context.h"
+#include "broker/session/unacked.h"
+
+namespace ringtail::broker {
+
+struct SubscribeOptions {
+  std::string tag;  // not in use in this session
+  bool no_ack = false;
+  bool exclusive = false;
+  // The client understands on_consumer_cancelled(). Otherwise a lost queue fails the session.
+  bool accepts_cancel = true;
+  // Cancel it when the queue gets a new master, or subscribe it again. Unset: cancel if the queue
+  // was declared with x-ha-policy.
+  std::optional<bool> cancel_on_failover = std::nullopt;
+  std::string arguments = {};  // an encoded field table
+};
+
+enum class Settlement : std::uint8_t { kAccept, kReject, kRequeue };
+
+// A settlement whose transaction has not been committed.
+struct DeferredSettlement {
+  Unacked::Entry entry;
+  Settlement how = Settlement::kAccept;
+};
+
+// Callbacks run on success only. Failures go to QueueClient::fail().
+class Subscriptions {
+ public:
+  using Done = std::function<void()>;
+  // `id` is 0 if the queue is empty.
+  using GetDone = std::function<void(const queue::GetResult& result, DeliveryId id)>;
+
+  Subscriptions(SessionContext& context, QueueClient& queues)
+      : context_(context), queues_(queues) {}
+
+  std::size_t size() const { return by_id_.size(); }
+  bool has_tag(const std::string& tag) const { return by_tag_.contains(tag); }
+  // No delivery precedes `done`.
+  void subscribe(const QueueRecordPtr& queue, SubscribeOptions options, Done done);
+  // No delivery follows `done`. An unknown tag is no error.
+  void cancel(const std::string& tag, Done done);
+  void get(const QueueRecordPtr& queue, bool no_ack, GetDone done);
+  DeliveryId new_delivery_id() { return next_id_++; }
+
+  // See prefetch.h. 0 means no limit.
+  void set_session_prefetch(std::uint16_t count);
+  void set_consumer_prefetch(std::uint16_t count, bool shared);
+  void declaration_seen() { prefetch_.declaration_seen(); }
+
+  // With `multiple`, all deliveries up to `id`, or all if it is 0. If `deferred` is not null, the
+  // settlements are added there instead of being sent.
+  void settle(DeliveryId id, bool multiple, Settlement how,
+              std::vector<DeferredSettlement>* deferred);
+  void commit(const DeferredSettlement& deferred) { send_settlement(deferred.entry, deferred.how); }
+  void roll_back(const DeferredSettlement& deferred) { unacked_.restore(deferred.entry); }
+
+  // Gives consumers credit for what has been written.
+  void output_written();
+  // Call this at the end of a turn.
+  void share_prefetch_if_changed() {
+    if (prefetch_changed_) share_prefetch();
+  }
+  void close();
+  void add_figures(ChannelFigures& figures) const;
+  std::vector<ChannelInfo::Consumer> consumer_infos() const;
+
+  // --- letters from queues ---
+  void deliver(const queue::Deliver& letter);
+  void subscribed(runtime::LetterPtr letter);
+  void cancelled(const queue::Cancelled& letter);
+  void resumed(const queue::Resumed& letter);
+
+  // --- failover: see QueueClientOwner ---
+  void links_changed();
+  void link_retired(const QueueLink& link) { prefetch_.released(link.prefetched); }
+  void move_consumers();
+  void resubscribe();
+  void refresh_request(runtime::LetterPtr& request);
+  QueueRecordPtr end_consumers(const std::vector<QueueLink*>& links, bool notify);
+
+ private:
+  struct Consumer : SubscribeOptions {
+    explicit Consumer(SubscribeOptions options) : SubscribeOptions(std::move(options)) {}
+
+    queue::ConsumerId id = 0;  // changes with the queue's master
+    QueueLink* link = nullptr;
+    std::uint32_t prefetch = 0;
+    std::int32_t priority = 0;
+    // Totals since the subscription: written, and as last told to the queue.
+    std::uint64_t written_messages = 0;
+    std::uint64_t written_bytes = 0;
+    std::uint64_t reported_messages = 0;
+    std::uint64_t reported_bytes = 0;
+    std::uint64_t window_bytes = 0;
+    bool credit_due = false;
+    bool held_back = false;  // it began while the connection's output had no room
+    bool starting = true;    // the callback of subscribe() has not run
+    bool cancelling = false;
+    // After a failover: the subscription is to be sent again, or was sent under this id.
+    bool resubscribe_due = false;
+    queue::RequestId resubscribing = 0;
+  };
+
+  Consumer* find(queue::ConsumerId id);
+  std::vector<Consumer*> select(const std::function<bool(const Consumer&)>& which) const;
+  void remove(Consumer& consumer);
+  void remove_and_notify(Consumer& consumer);
+  std::unique_ptr<queue::Consume> subscription(Consumer& consumer);
+  void start(const queue::ConsumeOk& reply, const Done& done);
+  void set_ack_timeout(QueueLink& link, std::uint64_t queue_timeout_ms);
+  void finish_get(QueueLink& link, bool no_ack, const queue::GetResult& result,
+                  const GetDone& done);
+
+  std::size_t deliver_run(QueueLink& link, std::span<const queue::Delivery> deliveries,
+                          std::uint32_t stamp);
+  bool must_return(const Consumer& consumer, const QueueLink& link) const {
+    return !consumer.no_ack && (link.paused_consumer != 0 || prefetch_.is_full());
+  }
+  void return_unseen(QueueLink& link, queue::DeliveryToken token);
+  void trace(const QueueLink& link, const queue::Message& message, bool redelivered);
+  void send_settlement(const Unacked::Entry& entry, Settlement how);
+
+  void want_credit(Consumer& consumer);
+  void send_credit(Consumer& consumer);
+  std::uint64_t new_window(Consumer& consumer);
+  std::uint64_t session_limit(const QueueLink& link) const;
+  std::uint64_t delivery_limit(const Consumer& consumer) const;
+  void pause(Consumer& consumer);
+  void share_prefetch_later();
+  void share_prefetch();
+
+  static bool cancels_on_failover(const Consumer& consumer);
+  void move_consumer(Consumer& consumer);
+  void resubscribed(Consumer& consumer, const queue::ConsumeOk& reply);
+
+  SessionContext& context_;
+  QueueClient& queues_;
+  std::unordered_map<std::string, std::unique_ptr<Consumer>> by_tag_;
+  std::unordered_map<queue::ConsumerId, Consumer*> by_id_;
+  Consumer* last_found_ = nullptr;
+  std::vector<Consumer*> credit_due_;
+  Prefetch prefetch_;
+  bool prefetch_changed_ = false;
+  Unacked unacked_;
+  DeliveryId next_id_ = 1;
+  std::unique_ptr<AckTimeout> ack_timeout_;  // null: no link has a timeout
+};
+
+}  // namespace ringtail::broker

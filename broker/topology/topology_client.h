@@ -1,0 +1,89 @@
+// Declares, binds and deletes exchanges and queues for one client, with that client's permissions.
+//
+// A callback runs on success only, in the order of the calls, and perhaps inside the call. A
+// failure goes to QueueClient::fail(). Used on its shard's thread.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <string>
+
+#include "broker/queue_client/queue_client.h"
+#include "broker/topology/declarations.h"
+#include "broker/topology/services.h"
+
+namespace ringtail::broker {
+
+struct ClientIdentity {
+  std::uint64_t connection = 0;  // the owner of its exclusive queues
+  std::string user;
+  std::string vhost;
+};
+
+struct QueueDeclaration {
+  std::string name;  // empty: the broker chooses one
+  bool durable = false;
+  bool exclusive = false;
+  bool auto_delete = false;
+  std::string arguments = {};  // an encoded field table
+};
+
+struct QueueStatus {
+  std::string name;
+  std::uint64_t messages = 0;
+  std::uint64_t consumers = 0;
+};
+
+class TopologyClient {
+ public:
+  using Done = std::function<void()>;
+  using CountDone = std::function<void(std::uint64_t messages)>;
+  using QueueDone = std::function<void(const QueueStatus&)>;
+
+  TopologyClient(const TopologyServices& services, const ClientIdentity& client,
+                 QueueClient& queues)
+      : services_(services), client_(client), queues_(queues) {}
+
+  // The `vhost` of a record must be the client's.
+  void declare_exchange(const cluster::metadata::ExchangeRecord& wanted, Done done);
+  // A passive declaration.
+  void find_exchange(const std::string& name, const Done& done);
+  void delete_exchange(const std::string& name, bool if_unused, Done done);
+
+  void declare_queue(QueueDeclaration declaration, QueueDone done);
+  // A passive declaration.
+  void find_queue(const std::string& name, QueueDone done);
+  void purge_queue(const std::string& name, CountDone done);
+  // Deleting a queue that does not exist succeeds, as does removing such a binding.
+  void delete_queue(const std::string& name, bool if_unused, bool if_empty, CountDone done);
+
+  void bind(const cluster::metadata::BindingRecord& binding, Done done);
+  void unbind(const cluster::metadata::BindingRecord& binding, Done done);
+
+  // The queue, if it exists and the client may read it. Otherwise this fails and returns null.
+  QueueRecordPtr readable_queue(const std::string& name);
+
+ private:
+  using ResultDone = std::function<void(const cluster::metadata::CommandResult&)>;
+
+  Declarer declarer() const { return {services_, client_.user, client_.vhost}; }
+  // Fails if there is a refusal, and returns whether there is.
+  bool refused(Refusal refusal);
+  Refusal refuse_exclusive(const cluster::metadata::QueueRecord& queue) const;
+  Refusal refuse_bound_queue(const cluster::metadata::BindingRecord& binding, bool unbind) const;
+  QueueRecordPtr existing_queue(const std::string& name);
+  void propose(cluster::metadata::Command command, ResultDone done);
+  QueueClient::OnReply on_result(ResultDone done);
+  void propose_queue(const QueueRecordPtr& wanted, QueueDone done);
+  // `wanted` is null for a passive declaration.
+  void inspect_when_known(const QueueRecordPtr& queue, const QueueRecordPtr& wanted,
+                          QueueDone done);
+  void inspect(const QueueRecordPtr& queue, const QueueRecordPtr& wanted, QueueDone done);
+  void await_history(const cluster::metadata::BindingRecord& binding, Done done);
+
+  const TopologyServices& services_;
+  const ClientIdentity& client_;
+  QueueClient& queues_;
+};
+
+}  // namespace ringtail::broker
