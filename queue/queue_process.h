@@ -430,7 +430,7 @@ class QueueProcess final : public runtime::Actor,
     // Runs of the outbox that the journal has not kept: until when, and the first number.
     std::deque<std::pair<store::JournalPosition, std::uint64_t>> outbox_runs = {};
     bool has_backlog = false;  // that is not in memory
-    bool idle = false;          // a restart found nothing
+    bool idle = false;         // a restart found nothing
     runtime::Status damage = {};
     bool unreadable = false;  // so that it is of no use
   };

@@ -265,7 +265,8 @@ void QueueProcess::page(std::uint64_t allowance) {
   const Position about_to_leave = needed && released_ != nullptr ? released_->read_up_to() : 0;
   if (pager.release_bodies(allowance, about_to_leave)) make_released_bodies();
   if (released_ != nullptr) {
-    released_->read_next(std::min<std::uint64_t>(keep.bytes, stores_->options().write_bytes), needed);
+    released_->read_next(std::min<std::uint64_t>(keep.bytes, stores_->options().write_bytes),
+                         needed);
   }
   if (pager.page({allowance, needs_next(), backing_->confirms.last_written(), outbox_.get()})) {
     shard_.flush_batches_at_turn_end(*this);

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Keeps the layers apart (docs/internals/STYLE.md, "Layers"): who may include whom, and rule L1, that time,
-chance, threads, files and sockets are reached only through broker/runtime/uv/.
+"""Keeps the layers apart (docs/internals/STYLE.md, "Layers"): who may include whom, and rule L1,
+that time, chance, threads, files and sockets are reached only through broker/runtime/uv/.
 
 Prints file:line of each violation; exits 1 when there is one.
 """

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Keeps the style that a program can check (docs/internals/STYLE.md): sizes, banned words, formatting, rules
-that tie text, code and test, and paths named in the documentation.
+"""Keeps the style that a program can check (docs/internals/STYLE.md): sizes, banned words,
+formatting, rules that tie text, code and test, and paths named in the documentation.
 
 Prints file:line of each violation; exits 1 when there is one.
 """

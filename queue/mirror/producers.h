@@ -1,6 +1,6 @@
 // What a mirrored queue knows of those who publish to it, on each of its members: up to which
 // number it has what they published, so that what is sent again after a failover is recognised.
-// Numbers of a producer are contiguous, so one number says all (ARCHITECTURE 4a.6). Pure.
+// Numbers of a producer are contiguous, so one number says all (TESTING 4a.6). Pure.
 #pragma once
 
 #include <algorithm>

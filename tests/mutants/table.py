@@ -2,7 +2,8 @@
 
 `where`: the line, with as much around it as makes it unique; between « and » stands what is
 broken: an expression, which becomes `instead`, or a statement, which is left out (None). `tests`:
-options of doctest, the narrowest that catch it. Rules: see docs/internals/TESTING.md, "Rules and mutants".
+options of doctest, the narrowest that catch it.
+Rules: see docs/internals/TESTING.md, "Rules and mutants".
 """
 
 from collections import namedtuple
@@ -306,7 +307,7 @@ MUTANTS = [
            'false', SIM, of('cl20_')),
     Mutant('ring-not-reconnected', 'CL4', 'queue/mirror/mirrored_queue.cc',
            'if («other == nullptr» ||',
-           'true', SIM, of('convergence_')),
+           'true', SIM, ('-tc=a ring resends*',)),
     Mutant('reminder-cuts-off', 'CL11', 'broker/shard/broker_shard.cc',
            '.value_or(«peers_.is_cut_off()»)',
            'true', SIM, of('convergence_')),

@@ -473,9 +473,10 @@ TEST_CASE("an operator ends a connection, others go on") {
   REQUIRE(sim.opened(other));
   std::uint64_t first = 0;
   sim.node.run_on_shard(0, [&] {
-    sim.node.shard(0).connections().visit_some(0, SIZE_MAX, [&](broker::ClientConnection& connection) {
-      if (first == 0) first = connection.id();
-    });
+    sim.node.shard(0).connections().visit_some(0, SIZE_MAX,
+                                               [&](broker::ClientConnection& connection) {
+                                                 if (first == 0) first = connection.id();
+                                               });
     const broker::ConnectionInfo info = sim.node.shard(0).connections().find(first)->info();
     CHECK(info.user == "guest");
     CHECK(info.vhost == "/");

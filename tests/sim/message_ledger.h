@@ -1,5 +1,5 @@
 // What clients of a cluster have published, been told and seen, and what must follow from it
-// (ARCHITECTURE section 6). A contradiction fails the running doctest case.
+// (TESTING, "Simulation"). A contradiction fails the running doctest case.
 #pragma once
 
 #include <compare>

@@ -661,8 +661,8 @@ TEST_CASE("a channel that ends in the turn of the news is owed the same") {
   const auto life = sim.shard().view().node(kOne)->life;
   sim.node.run_on_shard(0, [&] {
     sim.shard().metadata().store().apply(cluster::metadata::NodeDown{.node = kOne, .life = life});
-    sim.shard().connections().visit_some(0, SIZE_MAX,
-                                  [](broker::ClientConnection& one) { one.close_forced("enough"); });
+    sim.shard().connections().visit_some(
+        0, SIZE_MAX, [](broker::ClientConnection& one) { one.close_forced("enough"); });
   });
   sim.settle();
   sim.take<ChannelGone>(kOne, queue::kChannelGone);

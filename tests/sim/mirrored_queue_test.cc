@@ -312,4 +312,16 @@ TEST_CASE("mirrored queues go on under chance where messages may be lost") {
 }
 
 }  // namespace
+TEST_CASE_FIXTURE(MirrorStage, "a ring resends what was lost when its link is established again") {
+  channel.look();
+  channel.publish("1");
+  while (world.deliver(4, 1)) {
+  }
+  REQUIRE(!world.links[{1, 2}].empty());
+  world.end_links(2);
+  world.begin_links(2);
+  world.settle();  // no time passes, so no timer helps
+  CHECK(joined(channel.confirmed) == "1");
+}
+
 }  // namespace ringtail::queue::test

@@ -1,6 +1,6 @@
 // Durable queues on a disk that forgets or tears what was not synced: what was confirmed is there
 // after a crash at any moment, in order, once; what was acknowledged, and kept, stays away; what
-// may have been delivered is marked; what was transient is gone (ARCHITECTURE 6, rules 1 to 3).
+// may have been delivered is marked; what was transient is gone.
 #include <doctest/doctest.h>
 
 #include <map>

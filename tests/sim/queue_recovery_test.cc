@@ -1,5 +1,5 @@
 // What a start finds when the journals are ahead of the segments, behind them, or both
-// (ARCHITECTURE 4a.13), and what the journal costs.
+// (TESTING 4a.13), and what the journal costs.
 #include <doctest/doctest.h>
 
 #include <functional>

@@ -123,7 +123,8 @@ class Failover {
   }
   void subscribe(const broker::SubscribeOptions& options) {
     bool started = false;
-    with_session([&](Session& session) { session.subscribe("q", options, [&] { started = true; }); });
+    with_session(
+        [&](Session& session) { session.subscribe("q", options, [&] { started = true; }); });
     await([&] { return started; });
   }
   // The master's node stops responding, so that what follows is in flight when it is killed.

@@ -1,5 +1,5 @@
 // Random traffic of several clients through one node, and a model of what may and must come of it
-// (ARCHITECTURE section 6). A wrong answer fails the running doctest case.
+// (TESTING, "Simulation"). A wrong answer fails the running doctest case.
 #pragma once
 
 #include <cstdint>

@@ -7,8 +7,8 @@
 #include <chrono>
 #include <utility>
 
-#include "broker/runtime/local_socket.h"
 #include "broker/runtime/base64.h"
+#include "broker/runtime/local_socket.h"
 #include "tools/ctl/http_client.h"
 #include "tools/ctl/named_node.h"
 

@@ -38,7 +38,8 @@ Json json_of_properties(std::span<const std::uint8_t> encoded) {
   };
   add("content_type", properties->content_type);
   add("content_encoding", properties->content_encoding);
-  if (properties->headers) object["headers"] = amqp::table_to_json<Json>(*properties->headers, kNames);
+  if (properties->headers)
+    object["headers"] = amqp::table_to_json<Json>(*properties->headers, kNames);
   add("delivery_mode", properties->delivery_mode);
   add("priority", properties->priority);
   add("correlation_id", properties->correlation_id);
@@ -64,8 +65,8 @@ Json json_of_message(const queue::store::StoredMessage& stored) {
                  {"properties", json_of_properties(message.properties())}};
   if (!message.blind_keys().empty()) {
     const auto keys = FieldArray::decode(message.blind_keys());
-    object["bcc"] =
-        keys ? amqp::value_to_json<Json>(FieldValue(*keys), kNames) : Json(base64_encode(runtime::as_text(message.blind_keys())));
+    object["bcc"] = keys ? amqp::value_to_json<Json>(FieldValue(*keys), kNames)
+                         : Json(base64_encode(runtime::as_text(message.blind_keys())));
   }
   if (stored.expires_at_ms != queue::kNoExpiration) object["expires_at"] = stored.expires_at_ms;
   const std::string body = message.copy_body();

@@ -91,7 +91,7 @@ This directory can be anywhere. To start a node on 127.0.0.1:5672:
 
   bin/ringtail --data-dir DIRECTORY
 
-To install it as a service, see "The tarball" in share/doc/ringtail/OPERATING.md.
+To install it as a service, see "The tarball" in share/doc/ringtail/INSTALLING.md.
 
 The libraries in lib/ringtail, including OpenSSL, get no updates from your distribution.
 share/doc/ringtail/licenses has their licences. Its INDEX names the Debian source package and

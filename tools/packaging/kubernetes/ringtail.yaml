@@ -1,5 +1,5 @@
 # Three nodes that are one cluster: what has to be there before, and how it is used, stands in
-# docs/OPERATING.md. The secret `ringtail` holds `cookie`, `username` and `password`.
+# docs/INSTALLING.md. The secret `ringtail` holds `cookie`, `username` and `password`.
 apiVersion: v1
 kind: ConfigMap
 metadata:
