@@ -87,6 +87,8 @@ class Disk {
   }
   // So many files are open that none should be kept open for later use.
   virtual bool descriptors_are_scarce() const { return false; }
+  // About how many descriptors the process may have open.
+  virtual std::uint64_t descriptor_limit() const { return UINT32_MAX; }
   virtual Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) = 0;
   virtual Status make_directory(const std::string& path) = 0;  // with its parents; existing is ok
   virtual Result<std::vector<std::string>> list(const std::string& path) = 0;  // sorted names

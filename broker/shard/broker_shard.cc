@@ -38,7 +38,8 @@ void set_memory_limits(queue::store::MemoryBudget& budget, const runtime::Config
 }
 
 queue::store::StoreOptions configured(queue::store::StoreOptions options,
-                                      const runtime::Config& config, std::uint16_t shards) {
+                                      const runtime::Config& config, std::uint16_t shards,
+                                      const runtime::Disk& disk) {
   options.journal.sync_interval_ms = config.sync_interval_ms;
   options.memory_budget_bytes = memory_budget(config, config.memory_high_watermark);
   options.sync_bytes = options.memory_budget_bytes / 8 / shards;
@@ -46,6 +47,9 @@ queue::store::StoreOptions configured(queue::store::StoreOptions options,
   options.journal.files_max = options.memory_budget_bytes / shards / options.journal.file_size_max;
   constexpr std::uint64_t kUnusedFilesBytes = 20 * 1024 * 1024;  // one file of each shard
   options.journal.unused_file_size = kUnusedFilesBytes / shards;
+  // Busy queues get a fifth of the descriptors, beside the 60 % that idle ones may keep open.
+  const std::uint64_t busy = std::max<std::uint64_t>(disk.descriptor_limit() / 20 / shards, 4);
+  options.busy_files_max = std::min<std::uint64_t>(options.busy_files_max, busy);
   options.scrub_interval_ms = config.scrub_interval_s * 1000;
   options.scrub_bytes_per_s = config.scrub_bytes_per_s / shards;
   return options;
@@ -80,7 +84,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       recent_history_(shard, metadata_.store(), routes_, shards),
       alarms_(shard, shards, peers_, config.memory_high_watermark, [this] { alarm_changed(); }),
       dead_letters_(shard, metadata_.store(), routes_, recent_history_, traffic_),
-      stores_(shard, config.data_dir, configured(sizes, config, shards)),
+      stores_(shard, config.data_dir, configured(sizes, config, shards, shard.env().disk())),
       queues_(
           shard, metadata_.store(),
           [this](std::shared_ptr<const QueueRecord> record, std::function<void()> done) {

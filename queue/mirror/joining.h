@@ -9,7 +9,7 @@
 
 #include "queue/mirror/copy.h"
 #include "queue/mirror/letters.h"
-#include "queue/store/sync_slots.h"
+#include "queue/store/slots.h"
 
 namespace ringtail::queue {
 
@@ -77,7 +77,7 @@ class Joining {
 
   Copy& copy_;
   Progress at_;
-  std::optional<store::SyncSlots::Request> slot_;
+  std::optional<store::Slots::Request> slot_;
   std::uint64_t question_ = 0;  // the last one that it asked
   bool doubts_ = false;         // some that were here are other ones than the master's
 };

@@ -31,10 +31,11 @@ runtime::DiskLane directory_lane(const std::string& directory) {
   return {name.substr(0, name.find('.'))};
 }
 
-QueueFiles::QueueFiles(runtime::Env& env, DiskCalls& calls, std::string directory,
+QueueFiles::QueueFiles(runtime::Env& env, DiskCalls& calls, Slots& slots, std::string directory,
                        QueueIdentity identity, bool durable)
     : env_(env),
       calls_(calls),
+      slots_(slots),
       directory_(std::move(directory)),
       identity_(std::move(identity)),
       durable_(durable) {}
@@ -50,6 +51,24 @@ void QueueFiles::enqueue(std::function<void()> start) {
   if (!running_) run_next();
 }
 
+bool QueueFiles::acquire_slot() {
+  if (!slot_) slot_.emplace(slots_, [this] { slot_granted(); });
+  if (!slot_->acquire()) return false;
+  slot_->renew();
+  return true;
+}
+
+// A read may have asked for the slot while other work, begun under a revoked one, is running.
+void QueueFiles::slot_granted() {
+  if (!running_) run_next_in(0);
+}
+
+void QueueFiles::run_next_in(std::uint64_t delay_ms) {
+  if (retry_timer_ == nullptr) retry_timer_ = env_.timers().make([this] { finished(); });
+  running_ = true;
+  retry_timer_->start(delay_ms);
+}
+
 void QueueFiles::run_next() {
   full_ = full_ && !waiting_.empty();
   if (waiting_.empty()) {
@@ -60,8 +79,10 @@ void QueueFiles::run_next() {
       close_wanted_ = false;
       close_synced();
     }
+    if (reads_ == 0) slot_.reset();
     return;
   }
+  if (!acquire_slot()) return;
   running_ = true;
   const auto start = std::move(waiting_.front());
   waiting_.pop_front();
@@ -191,9 +212,9 @@ void QueueFiles::retry(std::function<void()> start, const Status& why) {
                  why.text());
   }
   if (why.code() == Code::kUnavailable) close_synced();  // others may wait for these descriptors
+  slot_.reset();  // consumers of other queues must be able to make room
   waiting_.push_front(std::move(start));
-  if (retry_timer_ == nullptr) retry_timer_ = env_.timers().make([this] { run_next(); });
-  retry_timer_->start(kDiskRetryMs);
+  run_next_in(kDiskRetryMs);
 }
 
 void QueueFiles::sync(Done done) {
@@ -318,6 +339,9 @@ void QueueFiles::end_index(const runtime::Bytes& bytes, bool whole, const Status
 void QueueFiles::read_segment(std::uint64_t number, std::uint64_t offset, std::size_t size,
                               ReadDone done) {
   ++reads_;
+  if (patient_ && !segments_.contains(number) && !acquire_slot()) {
+    return enqueue([=, this] { read_again(number, offset, size, done); });
+  }
   segment_file(number, false,
                [=, this, done = std::move(done)](const Status& opened, const FileRef& file) {
                  if (opened.ok()) return read_from(file, offset, size, done);

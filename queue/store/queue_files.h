@@ -7,6 +7,7 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@
 #include "broker/runtime/status.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/store/index_format.h"
+#include "queue/store/slots.h"
 
 namespace ringtail::queue::store {
 
@@ -29,8 +31,8 @@ class QueueFiles {
   using Done = std::function<void(const runtime::Status&)>;
   using ReadDone = std::function<void(const runtime::Status&, std::vector<std::uint8_t>& bytes)>;
 
-  // `durable`: sync() means it; else it does nothing.
-  QueueFiles(runtime::Env& env, runtime::DiskCalls& calls, std::string directory,
+  // `durable`: sync() means it; else it does nothing. Work waits for one of `slots`.
+  QueueFiles(runtime::Env& env, runtime::DiskCalls& calls, Slots& slots, std::string directory,
              QueueIdentity identity, bool durable);
   ~QueueFiles();
   QueueFiles(const QueueFiles&) = delete;
@@ -83,7 +85,10 @@ class QueueFiles {
 
  private:
   void enqueue(std::function<void()> start);
+  bool acquire_slot();
+  void slot_granted();
   void run_next();
+  void run_next_in(std::uint64_t delay_ms);
   void close_synced();
   void finished();
   void ready_directory(const Done& then);
@@ -114,6 +119,7 @@ class QueueFiles {
 
   runtime::Env& env_;
   runtime::DiskCalls& calls_;
+  Slots& slots_;
   std::string directory_;
   QueueIdentity identity_;
   const bool durable_;
@@ -133,6 +139,7 @@ class QueueFiles {
   bool patient_ = true;
   bool full_ = false;  // the disk: what is first is tried again, by the timer
   std::unique_ptr<runtime::Timer> retry_timer_;
+  std::optional<Slots::Request> slot_;  // while there is work
   runtime::Status failure_;
   const runtime::Alive alive_;
 };

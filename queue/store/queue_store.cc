@@ -50,7 +50,7 @@ QueueStore::QueueStore(StoreShard& shared, const QueueRecord& record, StoreOwner
       qid_(record.qid),
       durable_(record.durable && !record.exclusive()),
       mends_(record.delays),
-      files_(shared.shard().env(), shared.calls(),
+      files_(shared.shard().env(), shared.calls(), shared.file_slots(),
              shared.directory_of(record.vhost, record.name, durable_),
              {record.qid, record.vhost, record.name}, durable_) {}
 

@@ -28,7 +28,8 @@ StoreShard::StoreShard(runtime::Shard& shard, std::string data_dir, StoreOptions
       time_(shard.env().clock()),
       journal_(shard, data_dir_ + "/journal", options.journal),
       memory_(shard, options.memory_budget_bytes, options.node_memory),
-      sync_slots_(shard.env(), options.syncs_at_once) {}
+      sync_slots_(shard.env(), options.syncs_at_once),
+      file_slots_(shard.env(), options.busy_files_max) {}
 
 std::string StoreShard::directory_of(std::string_view vhost, std::string_view name,
                                      bool durable) const {

@@ -19,7 +19,7 @@
 #include "queue/store/journal.h"
 #include "queue/store/memory_budget.h"
 #include "queue/store/scrubber.h"
-#include "queue/store/sync_slots.h"
+#include "queue/store/slots.h"
 
 namespace ringtail::queue::store {
 
@@ -50,6 +50,8 @@ struct StoreOptions {
   std::size_t sync_bytes = 8 * 1024 * 1024;
   // Mirrors of a shard that fetch their backlog at the same time.
   std::size_t syncs_at_once = 32;
+  // Queues of a shard that work on their files at the same time; each needs up to 4 descriptors.
+  std::size_t busy_files_max = SIZE_MAX;
   // What a copy that joins is sent at once.
   std::size_t portion_bytes = 256 * 1024;
   // Publishes wait when so much of a backlog is not written yet.
@@ -111,7 +113,8 @@ class StoreShard {
   std::uint64_t monotonic_of(std::uint64_t wall_ms) const { return time_.monotonic_of(wall_ms); }
 
   MemoryBudget& memory() { return memory_; }
-  SyncSlots& sync_slots() { return sync_slots_; }
+  Slots& sync_slots() { return sync_slots_; }
+  Slots& file_slots() { return file_slots_; }
   // Replicas that are being synchronised, on either side, share a part of the budget.
   void backlog_reader_began() { ++backlog_readers_; }
   void backlog_reader_ended() { --backlog_readers_; }
@@ -170,7 +173,8 @@ class StoreShard {
   runtime::DiskCalls calls_;
   Journal journal_;
   MemoryBudget memory_;
-  SyncSlots sync_slots_;
+  Slots sync_slots_;
+  Slots file_slots_;
   bool starting_ = false;
   std::size_t backlog_readers_ = 0;
   std::size_t light_ = 0;

@@ -2,7 +2,6 @@
 """Backlogs over many mirrored queues are filled, failed over, synchronised and drained on nodes
 whose high watermark and descriptor limit are far too low to keep them in memory, or open."""
 
-import resource
 import sys
 
 from backlogs import Backlogs
@@ -13,7 +12,9 @@ from replicated import expect
 class SmallNodes(Backlogs):
     def start(self, number, *flags, together=True):
         super().start(number, '--memory-high-watermark', '64MiB', *flags, together=together)
-        resource.prlimit(self.processes[number].pid, resource.RLIMIT_NOFILE, (800, 800))
+
+    def command(self, number):
+        return ['prlimit', '--nofile=800', *super().command(number)]
 
 
 def many_backlogs_stay_within_the_budget(arguments):
@@ -28,6 +29,7 @@ def many_backlogs_stay_within_the_budget(arguments):
         cluster.consume(3, consumers=1, prefetch=1)
         logs += map(cluster.log, cluster.addresses)
         expect(['publishers are blocked' in log for log in logs], [False] * 4, 'memory alarms')
+        expect(['too many open files' in log for log in logs], [False] * 4, 'lack of descriptors')
 
 
 def mirrors_without_clients_page_transient_messages_out(arguments):

@@ -89,6 +89,8 @@ void UvDisk::offload_directory_syncs(DiskLane lane, std::vector<std::string> pat
   disk_threads().submit(lane.name, lane.urgent, [job] { job->open_all(); });
 }
 
+std::uint64_t UvDisk::descriptor_limit() const { return descriptors_for_clients(); }
+
 bool UvDisk::descriptors_are_scarce() const {
   constexpr std::uint64_t kFew = 64;
   const std::uint64_t open = UvFile::open_files();

@@ -23,6 +23,7 @@ class UvDisk final : public Disk {
   void offload_directory_syncs(DiskLane lane, std::vector<std::string> paths,
                                std::function<void(const Status&)> done) override;
   bool descriptors_are_scarce() const override;
+  std::uint64_t descriptor_limit() const override;
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override;
   Status make_directory(const std::string& path) override;
   Result<std::vector<std::string>> list(const std::string& path) override;

@@ -1,20 +1,20 @@
-#include "queue/store/sync_slots.h"
+#include "queue/store/slots.h"
 
 #include <utility>
 
 namespace ringtail::queue::store {
 
-SyncSlots::Request::Request(SyncSlots& slots, std::function<void()> on_granted)
+Slots::Request::Request(Slots& slots, std::function<void()> on_granted)
     : slots_(slots), on_granted_(std::move(on_granted)) {}
 
-SyncSlots::Request::~Request() {
+Slots::Request::~Request() {
   if (!is_linked()) return;
   auto& list = granted_ ? slots_.holders_ : slots_.waiting_;
   list.erase(list.iterator_to(*this));
   slots_.grant_waiting();
 }
 
-bool SyncSlots::Request::acquire() {
+bool Slots::Request::acquire() {
   if (is_linked()) return granted_;
   if (slots_.holders_.size() < slots_.count_) {
     slots_.grant(*this);
@@ -30,15 +30,15 @@ bool SyncSlots::Request::acquire() {
   return false;
 }
 
-void SyncSlots::Request::renew() { renewed_ms_ = slots_.env_.clock().monotonic_ms(); }
+void Slots::Request::renew() { renewed_ms_ = slots_.env_.clock().monotonic_ms(); }
 
-void SyncSlots::grant(Request& request) {
+void Slots::grant(Request& request) {
   holders_.push_back(request);
   request.granted_ = true;
   request.renew();
 }
 
-void SyncSlots::grant_waiting() {
+void Slots::grant_waiting() {
   while (!waiting_.empty() && holders_.size() < count_) {
     Request& next = waiting_.front();
     waiting_.pop_front();
@@ -48,7 +48,7 @@ void SyncSlots::grant_waiting() {
   if (waiting_.empty() && timer_ != nullptr) timer_->stop();
 }
 
-void SyncSlots::revoke_idle() {
+void Slots::revoke_idle() {
   const std::uint64_t now = env_.clock().monotonic_ms();
   holders_.remove_and_dispose_if(
       [now](const Request& holder) { return now >= holder.renewed_ms_ + kIdleMs; },

@@ -1,5 +1,5 @@
-// Limits how many mirrors of a shard synchronise at once, and with that their buffers and open
-// files. Slots are granted in the order of the requests.
+// Limits how many queues of a shard do something at once, such as synchronising a mirror or working
+// on their files. Slots are granted in the order of the requests.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -14,17 +14,17 @@
 namespace ringtail::queue::store {
 
 // Used on its shard's thread. Outlives its requests.
-class SyncSlots {
+class Slots {
  public:
-  // While others wait, a slot that has not been renewed for this long is revoked, so that mirrors
-  // whose master does not reply cannot block the rest.
+  // While others wait, a slot that has not been renewed for this long is revoked, so that a holder
+  // that is stuck, such as a mirror whose master does not reply, cannot block the rest.
   static constexpr std::uint64_t kIdleMs = 2000;
 
-  // One mirror's claim. Destroying it frees the slot or leaves the waiting list.
+  // One queue's claim. Destroying it frees the slot or leaves the waiting list.
   class Request : public boost::intrusive::list_base_hook<> {
    public:
     // `on_granted` runs when a slot that was waited for is granted. It must not call this class.
-    Request(SyncSlots& slots, std::function<void()> on_granted);
+    Request(Slots& slots, std::function<void()> on_granted);
     ~Request();
     Request(const Request&) = delete;
     Request& operator=(const Request&) = delete;
@@ -35,14 +35,14 @@ class SyncSlots {
     void renew();
 
    private:
-    friend class SyncSlots;
-    SyncSlots& slots_;
+    friend class Slots;
+    Slots& slots_;
     const std::function<void()> on_granted_;
     bool granted_ = false;
     std::uint64_t renewed_ms_ = 0;
   };
 
-  SyncSlots(runtime::Env& env, std::size_t count) : env_(env), count_(count) {}
+  Slots(runtime::Env& env, std::size_t count) : env_(env), count_(count) {}
 
  private:
   void grant(Request& request);
