@@ -34,8 +34,8 @@ std::string help_text() {
   std::string text =
       "Usage: ringtail [flags]\n\n" + std::string(kVersionLine) +
       ": a message broker.\n"
-      "Every flag can stand in the --config file too, with underscores: amqp_port = 5672.\n"
-      "A flag beats the file. Sizes take units: 64KiB, 128MiB, 2GB.\n";
+      "Each setting is also a key of the --config file, with underscores: amqp_port = 5672.\n"
+      "Flags override the file. Sizes accept units: 64KiB, 128MiB, 2GB.\n";
   const char* group = "";
   for (const Setting& setting : settings()) {
     if (std::strcmp(group, setting.group) != 0) {
@@ -46,15 +46,20 @@ std::string help_text() {
                      std::string(setting.help) + " (default: " + setting.fallback + ")");
   }
   text += "\nOther:\n";
-  append_help_line(text, "  --config FILE", "settings in the style of rabbitmq.conf; with conf.d/");
-  append_help_line(text, "  --check-config", "check the settings and the files they name, and end");
-  append_help_line(text, "  --list-config-keys", "print every key of the file and end");
-  append_help_line(text, "  --version", "print the version and end");
-  append_help_line(text, "  --help", "print this and end");
+  append_help_line(text, "  --config FILE",
+                   "read a rabbitmq.conf-style file, then conf.d/*.conf beside it");
+  append_help_line(text, "  --check-config",
+                   "validate the settings and the files they refer to, and exit");
+  append_help_line(text, "  --list-config-keys", "list all configuration keys and exit");
+  append_help_line(text, "  --version", "print the version and exit");
+  append_help_line(text, "  --help", "print this help and exit");
   text +=
-      "\nThe data directory is /var/lib/ringtail where that exists and root starts the node.\n"
-      "The memory watermark is a part of the RAM, or of the cgroup's limit where that is less\n"
-      "(0.4), or a size (2GB).\n";
+      "\n"
+      "For root, the default data directory is /var/lib/ringtail if it exists.\n"
+      "The memory watermark is a size (2GB) or a fraction (0.4) of the available memory: the RAM\n"
+      "or the cgroup limit, whichever is lower.\n"
+      "The disk limit is a size (50MB) or a multiple of that memory, with a decimal point (1.0).\n"
+      "Raise --sync-interval-ms for a slow or IOPS-limited disk.\n";
   return text;
 }
 

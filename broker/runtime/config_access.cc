@@ -151,34 +151,41 @@ Status chain_done(ConfigDraft& draft, const std::string& key, const AuthChain& c
 
 constexpr std::array kAccessKeys = {
     applied("loopback_users.**", apply_loopback_user,
-            "`true`: that user may log in from loopback only; `guest` by default"),
-    applied("loopback_users", apply_none_loopback, "`none`: no user is restricted"),
+            "`true` restricts the named user to loopback connections (default: only `guest` is "
+            "restricted)"),
+    applied("loopback_users", apply_none_loopback,
+            "`none` lets every user connect from any address"),
     applied("auth_mechanisms.**", apply_mechanism,
-            "`PLAIN`, `AMQPLAIN` (both by default), `EXTERNAL`, `ANONYMOUS`"),
+            "SASL mechanisms to offer: `PLAIN`, `AMQPLAIN`, `EXTERNAL`, `ANONYMOUS` (default: "
+            "`PLAIN` and `AMQPLAIN`)"),
     applied("anonymous_login_user", apply_anonymous_user,
-            "the user of `ANONYMOUS` logins; `guest`; `none` refuses them"),
-    applied("anonymous_login_pass", apply_anonymous_pass, "its password; `guest`"),
+            "user for `ANONYMOUS` logins; `none` refuses them (default: `guest`)"),
+    applied("anonymous_login_pass", apply_anonymous_pass,
+            "password for `ANONYMOUS` logins (default: `guest`)"),
     applied("auth_backends.* auth_backends.*.authn auth_backends.*.authz "
             "http_dispatch.auth_backends.* http_dispatch.auth_backends.*.authn "
             "http_dispatch.auth_backends.*.authz",
             apply_backend,
-            "the chain must contain `internal` for both authentication and authorisation; users "
-            "of other back ends cannot log in"),
+            "must include `internal` for both authentication and authorisation; users of other "
+            "backends cannot log in"),
     applied("auth_cache.cached_backend auth_cache.cached_backend.authn "
             "auth_cache.cached_backend.authz",
-            apply_cached_backend, "what `cache` stands for in a chain; `internal`"),
+            apply_cached_backend,
+            "backend that `cache` refers to in `auth_backends` (default: `internal`)"),
     ignored("auth_cache.** auth_http.** auth_ldap.** auth_oauth2.**",
             "external back ends are not used"),
-    applied(
-        "credential_validator.validation_backend", apply_validator,
-        "`rabbit_credential_validator_min_password_length`, `..._password_regexp` or "
-        "`..._accept_everything`; checks passwords given to the API, `ringtailctl` and imports"),
-    applied("credential_validator.min_length", apply_password_length, "in bytes; 5"),
-    applied("credential_validator.regexp", apply_password_pattern, "passwords must match it"),
+    applied("credential_validator.validation_backend", apply_validator,
+            "validator for passwords set through the HTTP API, `ringtailctl` or imported "
+            "definitions: `rabbit_credential_validator_min_password_length`, `..._password_regexp` "
+            "or `..._accept_everything`"),
+    applied("credential_validator.min_length", apply_password_length,
+            "minimum password length in bytes (default: 5)"),
+    applied("credential_validator.regexp", apply_password_pattern,
+            "regular expression that passwords must match"),
     ignored("credential_validator.**", "no built-in validator uses it"),
     applied("password_hashing_module", apply_hashing,
-            "for new passwords: `rabbit_password_hashing_sha256` (the default), `..._sha512`, "
-            "`..._md5`"),
+            "hashing algorithm for new passwords: `rabbit_password_hashing_sha256` (default), "
+            "`..._sha512` or `..._md5`"),
     refused("trust_store.directory trust_store.url trust_store.providers.**",
             "certificate allow-lists are not supported; use `ssl_options.cacertfile` with "
             "`verify_peer` and `fail_if_no_peer_cert`"),

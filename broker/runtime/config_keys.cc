@@ -122,47 +122,57 @@ std::string apply_queue_memory_budget(ConfigDraft& draft, std::string_view value
 
 constexpr std::array kNodeKeys = {
     applied("listeners.tcp.**", apply_listener,
-            "`port`, on every address of `bind`, or `address:port`; replaces the default listener"),
-    applied("listeners.tcp", apply_none_listener, "`none`: no listener for plain AMQP"),
+            "AMQP listener: `port` (on every `bind` address) or `address:port`; replaces the "
+            "default listener"),
+    applied("listeners.tcp", apply_none_listener, "`none` disables plain AMQP listeners"),
     applied("tcp_listen_options.backlog", apply_backlog,
-            "connections that wait to be accepted; 1024, cut at `net.core.somaxconn`"),
+            "maximum number of connections waiting to be accepted, capped by `net.core.somaxconn` "
+            "(default: 1024)"),
     applied("proxy_protocol", apply_proxy_protocol,
-            "`true`: every AMQP connection must begin with a [PROXY "
-            "header](CONFIGURATION.md#behind-a-proxy)"),
+            "`true` requires a [PROXY protocol header](CONFIGURATION.md) on every AMQP connection"),
     applied("handshake_timeout", apply_handshake_timeout,
-            "milliseconds that a client has to log in; 10000"),
-    applied("product.name", apply_product, "`product` in the server properties; `Ringtail`"),
+            "time limit for the AMQP handshake and login, in milliseconds (default: 10000)"),
+    applied("product.name", apply_product,
+            "`product` in the server properties (default: `Ringtail`)"),
     applied("product.version", apply_product_version, "`version` in the server properties"),
     applied("cluster_name", apply_cluster_name,
-            "the name of a new cluster; by default that of its first node"),
+            "name of a new cluster (default: the name of its first node)"),
     applied("connection_max ranch_connection_max max_connections",
             apply_count_limit<&Config::connection_max>,
-            "AMQP connections of the node; 0 and `infinity` (the default) are no limit"),
-    applied("max_channels_per_connection", apply_channel_max, "as `--channel-max`"),
+            "maximum number of AMQP connections per node; 0 or `infinity` for no limit (default: "
+            "no limit)"),
+    applied("max_channels_per_connection", apply_channel_max, "same as `--channel-max`"),
     applied("consumer_max_per_channel", apply_count_limit<&Config::consumer_max_per_channel>,
-            "no limit by default"),
-    applied("vhost_max", apply_count_limit<&Config::vhost_max>, "no limit by default"),
+            "maximum number of consumers per channel (default: no limit)"),
+    applied("vhost_max", apply_count_limit<&Config::vhost_max>,
+            "maximum number of virtual hosts (default: no limit)"),
     applied("cluster_queue_limit", apply_count_limit<&Config::cluster_queue_limit>,
-            "no limit by default"),
+            "maximum number of queues in the cluster (default: no limit)"),
     applied("vm_memory_high_watermark.relative", apply_watermark_part,
-            "a part of the memory, 0 to 1; 0 blocks all publishers"),
+            "memory alarm threshold as a fraction of available memory, 0 to 1; 0 blocks all "
+            "publishers (default: 0.4)"),
     applied("vm_memory_high_watermark.absolute", apply_watermark_size,
-            "a size; overrides the relative one"),
-    applied("total_memory_available_override_value", apply_memory_override,
-            "the memory to which relative limits refer; by default that of the machine or cgroup"),
+            "memory alarm threshold as a size; overrides the relative watermark"),
+    applied(
+        "total_memory_available_override_value", apply_memory_override,
+        "available memory for relative limits (default: the machine's RAM or the cgroup limit)"),
     applied("vm_memory_high_watermark_paging_ratio memory_high_watermark_paging_ratio",
             apply_paging_ratio,
-            "the part of the watermark from which queues without persistent messages are paged "
-            "out; 0.5; above 1 they never are"),
-    applied("queue_memory_budget", apply_queue_memory_budget,
-            "the [memory](CONFIGURATION.md#memory) that all queues share for messages that can be "
-            "on disk; 64MiB, at least 1MB, and a quarter of the watermark if that is less"),
+            "fraction of the watermark at which queues without persistent messages start paging to "
+            "disk; a value above 1 disables this paging (default: 0.5)"),
+    applied(
+        "queue_memory_budget", apply_queue_memory_budget,
+        "[memory](CONFIGURATION.md#memory) shared by all queues of the node for messages that can "
+        "be paged to disk; at least 1MB, capped at a quarter of the watermark (default: 64MiB)"),
     applied("disk_free_limit.absolute", apply_disk_limit_absolute,
-            "a size; overrides the relative one"),
-    applied("disk_free_limit.relative", apply_disk_limit_relative, "a multiple of the memory"),
+            "disk alarm threshold as a size; overrides the relative limit (default: 50MB)"),
+    applied("disk_free_limit.relative", apply_disk_limit_relative,
+            "disk alarm threshold as a multiple of available memory"),
     applied("scrub.interval", apply_scrub_interval,
-            "seconds between two [scrubs](RECOVERY.md#the-scrub); 86400; 0 turns them off"),
-    applied("scrub.rate", apply_scrub_rate, "bytes read per second; 8MB, at least 100kB"),
+            "seconds between [scrubs](RECOVERY.md), the background checks of queue files; 0 "
+            "disables them (default: 86400)"),
+    applied("scrub.rate", apply_scrub_rate,
+            "bytes that a scrub reads per second, at least 100kB (default: 8MB)"),
 };
 
 }  // namespace

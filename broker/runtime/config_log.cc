@@ -73,24 +73,28 @@ std::string apply_rotation_count(ConfigDraft& draft, std::string_view value) {
 
 constexpr std::array kLogKeys = {
     applied("log.file", apply_log_path<&ConfigDraft::log_file>,
-            "a name in `log.dir`, or a path; `false`: no file; `<node name>.log`"),
+            "log file: a name relative to `log.dir`, an absolute path, or `false` for no file "
+            "(default: `<node name>.log` if `log.dir` is set, otherwise no file)"),
     applied("log.dir", apply_log_path<&ConfigDraft::log_dir>,
-            "created if missing; `/var/log/ringtail`"),
+            "log directory, created if missing (default: `/var/log/ringtail`)"),
     applied("log.console", apply_console,
-            "`false`: nothing goes to the standard error if there is a file"),
-    applied("log.default.level log.level", apply_default_level, "for file and console; `info`"),
+            "`false` disables logging to standard error, provided that there is a log file"),
+    applied("log.default.level log.level", apply_default_level,
+            "log level of both file and console (default: `info`)"),
     applied("log.file.level log.console.level", apply_style_level,
-            "`--log-level` and `ringtailctl set_log_level` override them"),
+            "log level of one output; `--log-level` and `ringtailctl set_log_level` override it"),
     applied("log.file.formatter log.console.formatter", apply_formatter,
-            "`plaintext`, or `json`: an object per line with `time`, `level`, `msg`, `domain` and "
-            "`pid`"),
-    applied("log.file.rotation.size", apply_rotation_size,
-            "a new file begins before this size is passed; 0, none"),
+            "`plaintext` (default), or `json`: one object per line with `time`, `level`, `msg`, "
+            "`domain` and `pid`"),
+    applied(
+        "log.file.rotation.size", apply_rotation_size,
+        "rotates the log before it exceeds this size; 0 disables rotation by size (default: 0)"),
     applied("log.file.rotation.date", apply_rotation_date,
-            "local time: `$D0` daily at 0:00, `$D12H30` at 12:30, `$H15` hourly, `$W0D23` Sundays "
-            "at 23:00, `$M1D0` and `$MLD0` on the first and last day of a month"),
+            "rotation schedule in local time: `$D0` daily at 0:00, `$D12H30` daily at 12:30, "
+            "`$H15` hourly at 15 minutes past, `$W0D23` on Sundays at 23:00, `$M1D0` and `$MLD0` "
+            "on the first and last day of the month"),
     applied("log.file.rotation.count", apply_rotation_count,
-            "old files to keep, of which `FILE.0` is the newest; 5"),
+            "number of rotated files to keep; `FILE.0` is the newest (default: 5)"),
     ignored("log.**", "there are no categories, formatter options, compression or other outputs"),
 };
 

@@ -132,34 +132,41 @@ std::string apply_none_ssl(ConfigDraft& draft, std::string_view value) {
 }
 
 constexpr std::array kTlsKeys = {
-    applied("listeners.ssl.**", apply_tls_listener, "AMQP over TLS: `port` or `address:port`"),
-    applied("listeners.ssl", apply_none_ssl, "`none`, the default"),
+    applied("listeners.ssl.**", apply_tls_listener,
+            "listener for AMQP over TLS: `port` or `address:port`"),
+    applied("listeners.ssl", apply_none_ssl, "`none` disables AMQP over TLS (default)"),
     applied("TLS.certfile", apply_tls_text<&TlsConfig::cert_file>,
-            "the node's certificate, followed by its intermediate certificates; PEM"),
-    applied("TLS.keyfile", apply_tls_text<&TlsConfig::key_file>, "its key"),
-    applied("TLS.password", apply_tls_text<&TlsConfig::key_password>, "of an encrypted key"),
+            "PEM file with the node's certificate, followed by any intermediate certificates"),
+    applied("TLS.keyfile", apply_tls_text<&TlsConfig::key_file>, "PEM file with the private key"),
+    applied("TLS.password", apply_tls_text<&TlsConfig::key_password>,
+            "password of an encrypted private key"),
     applied("TLS.cacertfile", apply_tls_text<&TlsConfig::ca_file>,
-            "the authorities whose client certificates are accepted"),
+            "PEM file with the CA certificates used to verify client certificates"),
     applied("TLS.verify", apply_verify,
-            "`verify_none` (the default), or `verify_peer`: refuse a certificate that does not "
-            "verify"),
+            "`verify_none` (default), or `verify_peer` to request client certificates and reject "
+            "invalid ones"),
     applied("TLS.fail_if_no_peer_cert", apply_tls_switch<&TlsConfig::fail_if_no_peer_cert>,
-            "with `verify_peer`: refuse clients without a certificate; `false`"),
-    applied("TLS.depth", apply_depth, "intermediate certificates allowed in a client's chain; 10"),
+            "with `verify_peer`, `true` rejects clients that present no certificate (default: "
+            "`false`)"),
+    applied("TLS.depth", apply_depth,
+            "maximum number of intermediate certificates in a client's chain (default: 10)"),
     applied("TLS.versions.**", apply_version,
-            "`tlsv1.2`, `tlsv1.3` (both by default); older ones are left out with a warning"),
+            "TLS versions to enable: `tlsv1.2`, `tlsv1.3` (default: both); older versions are "
+            "skipped with a warning"),
     applied("TLS.ciphers.**", apply_cipher,
-            "OpenSSL's or IANA's names, in order; unavailable ones are left out with a warning. A "
-            "TLS version with no cipher in the list is off"),
+            "cipher suites in order of preference, by OpenSSL or IANA name; unavailable ones are "
+            "skipped with a warning. A TLS version with no cipher suite in the list is disabled"),
     applied("TLS.honor_cipher_order", apply_tls_switch<&TlsConfig::honor_cipher_order>,
-            "the node's order counts, not the client's; `true`"),
+            "`true` prefers the node's cipher order to the client's (default: `true`)"),
     applied("TLS.reuse_sessions", apply_tls_switch<&TlsConfig::reuse_sessions>,
-            "session tickets, never issued with `verify_peer`; `true`"),
+            "`true` enables session tickets, except with `verify_peer` (default: `true`)"),
     applied("TLS.crl_check", apply_crl_check,
-            "[revocation](CONFIGURATION.md#tls): `false` (the default), `true`, `peer`, "
-            "`best_effort`"),
-    applied("TLS.crl_sources.*", apply_crl_source, "only `dir`"),
-    applied("TLS.crl_sources.*.path", apply_crl_directory, "a directory of PEM revocation lists"),
+            "[certificate revocation](CONFIGURATION.md) checks: `false` (default), `true`, `peer` "
+            "or `best_effort`"),
+    applied("TLS.crl_sources.*", apply_crl_source,
+            "type of the CRL source; only `dir` is supported"),
+    applied("TLS.crl_sources.*.path", apply_crl_directory,
+            "directory of certificate revocation lists in PEM format"),
     refused("TLS.cacerts.** TLS.cert TLS.key.**",
             "certificates and keys must be in files: `cacertfile`, `certfile`, `keyfile`"),
     ignored("TLS.client_renegotiation TLS.secure_renegotiate ssl_allow_poodle_attack",
@@ -167,14 +174,16 @@ constexpr std::array kTlsKeys = {
     ignored("ssl_options TLS.bypass_pem_cache TLS.crl_sources.*.timeout TLS.dh TLS.dhfile "
             "TLS.honor_ecc_order TLS.log_alert TLS.log_level TLS.psk_identity",
             "it tunes Erlang's TLS library"),
-    applied("ssl_handshake_timeout", apply_tls_timeout, "milliseconds; 5000"),
+    applied("ssl_handshake_timeout", apply_tls_timeout,
+            "TLS handshake timeout in milliseconds (default: 5000)"),
     applied("ssl_cert_login_from", apply_cert_login,
-            "the user of an `EXTERNAL` login: `distinguished_name` (the default; RFC 4514), "
-            "`common_name` or `subject_alternative_name`"),
+            "certificate field used as the username in `EXTERNAL` logins: `distinguished_name` "
+            "(default; RFC 4514 format), `common_name` or `subject_alternative_name`"),
     applied("ssl_cert_login_san_type", apply_san_type,
-            "`dns`, `ip`, `email`, `uri` or `other_name`; by default `dns`, or `email` if the "
-            "certificate has no DNS name"),
-    applied("ssl_cert_login_san_index", apply_san_index, "which name of that type; 0"),
+            "type of subject alternative name to use: `dns`, `ip`, `email`, `uri` or `other_name` "
+            "(default: `dns`, or `email` if the certificate has no DNS name)"),
+    applied("ssl_cert_login_san_index", apply_san_index,
+            "zero-based index among the subject alternative names of that type (default: 0)"),
 };
 
 bool has_tls_listener(const Config& config) {
