@@ -188,11 +188,12 @@ std::span<const Command> access_commands() {
               list_user_topic_permissions},
       Command{kGroup, "set_permissions", "[--vhost <vhost>] <username> <conf> <write> <read>",
               "Sets a user's permissions for a vhost", 4, 4, "vhost", set_permissions,
-              "Three regular expressions for the names of queues and exchanges that the user may "
-              "declare and\ndelete, publish to, and consume from. '' is none.",
+              "<conf>, <write> and <read> are regular expressions for queue and exchange names.\n"
+              "They select the resources that the user may configure (declare and delete), write\n"
+              "(publish to) and read (consume from). '' grants no access.",
               "app '^app\\.' '.*' '.*'"},
       Command{kGroup, "set_permissions_globally", "<username> <conf> <write> <read>",
-              "Sets a user's permissions for all vhosts that there are", 4, 4, "",
+              "Sets a user's permissions for all existing vhosts", 4, 4, "",
               set_permissions_globally},
       Command{
           kGroup, "set_topic_permissions", "[--vhost <vhost>] <username> <exchange> <write> <read>",

@@ -57,18 +57,20 @@ std::span<const Command> admission_commands() {
   static constexpr std::string_view kGroup = "Listeners and logins";
   static constexpr std::array kCommands = {
       Command{kGroup, "disable_auth_attempt_source_tracking", "",
-              "Stops counting logins by address and user", 0, 0, "", disable_tracking},
+              "Stops counting login attempts by source address and user", 0, 0, "",
+              disable_tracking},
       Command{kGroup, "enable_auth_attempt_source_tracking", "",
-              "Counts logins by address and user, until the node stops", 0, 0, "", enable_tracking},
+              "Counts login attempts by source address and user", 0, 0, "", enable_tracking,
+              "Tracking stays enabled until the node stops."},
       Command{kGroup, "list_node_auth_attempt_stats", "[--by-source]",
-              "Displays how many logins over AMQP succeeded and failed", 0, 0, "by-source",
+              "Displays the number of successful and failed AMQP logins", 0, 0, "by-source",
               list_attempts},
-      Command{kGroup, "reset_node_auth_attempt_metrics", "", "Counts logins from zero again", 0, 0,
-              "", reset_attempts},
-      Command{kGroup, "resume_listeners", "", "Accepts AMQP connections again", 0, 0, "",
+      Command{kGroup, "reset_node_auth_attempt_metrics", "", "Resets the login attempt counters", 0,
+              0, "", reset_attempts},
+      Command{kGroup, "resume_listeners", "", "Resumes accepting AMQP connections", 0, 0, "",
               resume_listeners},
       Command{kGroup, "suspend_listeners", "",
-              "Accepts no new AMQP connections; those that stand go on", 0, 0, "",
+              "Stops accepting AMQP connections; existing ones stay open", 0, 0, "",
               suspend_listeners},
   };
   return kCommands;

@@ -107,10 +107,13 @@ int close_all_user_connections(Context& context) {
 std::span<const Command> connection_commands() {
   static constexpr std::string_view kGroup = "Operations";
   static constexpr std::array kCommands = {
-      Command{kGroup, "close_all_connections",
-              "[--vhost <vhost> --limit <limit>] [--global] <explanation>",
-              "Closes all connections to a virtual host, or to the node", 1, 1,
-              "vhost limit global per-connection-delay", close_all_connections},
+      Command{
+          kGroup, "close_all_connections",
+          "[--vhost <vhost> --limit <limit>] [--global] <explanation>",
+          "Closes all client connections to a virtual host", 1, 1,
+          "vhost limit global per-connection-delay", close_all_connections,
+          "With --global, closes the connections to all virtual hosts. Both forms apply to every\n"
+          "node of the cluster."},
       Command{kGroup, "close_all_user_connections", "<username> <explanation>",
               "Closes all connections of a user", 2, 2, "", close_all_user_connections},
       Command{kGroup, "close_connection", "<connection pid or name> <explanation>",

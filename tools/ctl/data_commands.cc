@@ -287,13 +287,14 @@ std::span<const Command> data_commands() {
   static constexpr std::string_view kGroup = "Data directory";
   static constexpr std::array kCommands = {
       Command{kGroup, "check_data", "<data directory>",
-              "Looks for damage in the files of a node that does not run", 1, 1, "", check_data},
+              "Checks a stopped node's data directory for damage", 1, 1, "", check_data},
       Command{kGroup, "export_messages",
               "<data directory> [--vhost <vhost>] <queue> | <data directory> --directory <name>",
-              "Prints the messages of a queue of a node that does not run, a line of JSON for each",
-              1, 2, "vhost directory", export_messages},
+              "Exports a queue's messages from a stopped node's data directory", 1, 2,
+              "vhost directory", export_messages,
+              "Prints one JSON object per message, one per line."},
       Command{kGroup, "salvage_queue", "<data directory> [--vhost <vhost>] <queue>",
-              "Rebuilds a damaged queue of a stopped node from its readable records", 2, 2, "vhost",
+              "Rebuilds a stopped node's damaged queue from its readable records", 2, 2, "vhost",
               salvage_queue},
   };
   return kCommands;

@@ -84,12 +84,13 @@ int import_definitions(Context& context) {
 std::span<const Command> definition_commands() {
   static constexpr std::string_view kGroup = "Definitions";
   static constexpr std::array kCommands = {
-      Command{kGroup, "export_definitions", "[--vhost <vhost>] <file_path | \"-\"> [--format json]",
-              "Writes all that is declared, of the broker or one virtual host, to a file", 1, 1,
-              "vhost format", export_definitions},
+      Command{
+          kGroup, "export_definitions", "[--vhost <vhost>] <file_path | \"-\"> [--format json]",
+          "Exports definitions to a JSON file", 1, 1, "vhost format", export_definitions,
+          "Exports the whole cluster, or one virtual host with --vhost. \"-\" is standard output."},
       Command{kGroup, "import_definitions",
               "[--vhost <vhost>] <file_path | \"-\"> [--format json] [--skip-if-unchanged]",
-              "Declares what a file of definitions holds; nothing is removed", 0, 1,
+              "Imports definitions from a JSON file; never deletes anything", 0, 1,
               "vhost format skip-if-unchanged", import_definitions},
   };
   return kCommands;

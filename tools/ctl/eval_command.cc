@@ -114,7 +114,8 @@ int eval(Context& context) {
 std::span<const Command> eval_commands() {
   static constexpr std::array kCommands = {
       Command{"Operations", "eval", "<expression>",
-              "Answers a few expressions of Erlang that scripts are known to ask", 1, 1, "", eval,
+              "Evaluates a fixed set of Erlang expressions that scripts often use", 1, 1, "", eval,
+              "Ringtail has no Erlang runtime. Only these expressions are supported:\n"
               "  node().\n"
               "  rabbit_mnesia:cluster_nodes(running).\n"
               "  rabbit_nodes:list_running().\n"

@@ -68,7 +68,10 @@ Available commands:
     }
     text += fmt::format("   {:<28}  {}\n", command->name, command->help);
   }
-  text += "\nOptions of all commands:\n\n";
+  text +=
+      "\n"
+      "General options:\n"
+      "\n";
   for (const Option& option : all_options()) {
     if (option.help.empty()) continue;
     const std::string name = fmt::format(
@@ -77,20 +80,30 @@ Available commands:
     text += fmt::format("   {:<24}  {}\n", name, option.help);
   }
   return text +
-         fmt::format("\nUse '{} help <command>' to learn more about a specific command\n", program);
+         fmt::format(
+             "\n"
+             "Without --url or --data-dir, the tool tries the control socket in /var/lib/ringtail "
+             "and\n"
+             "./ringtail-data, then the default URL. The socket needs no login for root or the "
+             "node's user.\n"
+             "--url also accepts <host> or <host>:<port>; omitted parts keep their defaults.\n"
+             "--node connects to the host in the node's name unless --url is given.\n"
+             "\n"
+             "Use '{} help <command>' to learn more about a specific command\n",
+             program);
 }
 
 std::span<const Command> help_commands() {
   static constexpr std::string_view kGroup = "Help";
   static constexpr std::array kCommands = {
-      Command{kGroup, "completion", "<bash | zsh>",
-              "Prints a script that lets the shell complete command lines", 1, 1, "", completion,
-              "Let the shell read it when it starts: in ~/.bashrc, or as a file _ringtailctl in a "
-              "folder of zsh's fpath.",
+      Command{kGroup, "completion", "<bash | zsh>", "Prints a shell completion script", 1, 1, "",
+              completion,
+              "For bash, source the script in ~/.bashrc. For zsh, save it as _ringtailctl in a\n"
+              "directory on $fpath.",
               "bash > ~/.local/share/bash-completion/completions/ringtailctl"},
-      Command{kGroup, "help", "[<command>]", "Displays how the tool, or one command, is used", 0, 1,
-              "", help},
-      Command{kGroup, "version", "", "Displays the tool's version", 0, 0, "", version},
+      Command{kGroup, "help", "[<command>]",
+              "Displays the list of commands, or help for one command", 0, 1, "", help},
+      Command{kGroup, "version", "", "Displays the version of this tool", 0, 0, "", version},
   };
   return kCommands;
 }

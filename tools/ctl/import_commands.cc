@@ -158,10 +158,14 @@ int import_messages(Context& context) {
 
 std::span<const Command> import_commands() {
   static constexpr std::array kCommands = {
-      Command{"Data directory", "import_messages",
-              "[--vhost <vhost>] [--skip <count>] <queue> <path> ...",
-              "Appends an export, files of cut/ or directories of set_aside/ to a queue", 2,
-              kAnyNumber, "vhost skip", import_messages},
+      Command{
+          "Data directory", "import_messages",
+          "[--vhost <vhost>] [--skip <count>] <queue> <path> ...",
+          "Appends exported or set-aside messages to a queue", 2, kAnyNumber, "vhost skip",
+          import_messages,
+          "The node must be running. Each path is the output of export_messages, a file in cut/\n"
+          "or a queue directory in set_aside/. --skip omits the first <count> messages, to resume\n"
+          "an import that failed."},
   };
   return kCommands;
 }

@@ -350,24 +350,24 @@ constexpr std::string_view kOfNode = "[--no-table-headers] [<column> ...]";
 std::span<const Command> list_commands() {
   static constexpr std::string_view kGroup = "Monitoring, observability and health checks";
   static constexpr std::array kCommands = {
-      Command{kGroup, "list_bindings", kInVhost, "Lists bindings of a virtual host", 0, kAnyNumber,
+      Command{kGroup, "list_bindings", kInVhost, "Lists bindings in a virtual host", 0, kAnyNumber,
               "vhost", list_bindings},
       Command{kGroup, "list_channels", kOfNode, "Lists channels", 0, kAnyNumber, "", list_channels},
-      Command{kGroup, "list_connections", kOfNode, "Lists connections of clients", 0, kAnyNumber,
-              "", list_connections},
-      Command{kGroup, "list_consumers", kInVhost, "Lists consumers of a virtual host", 0,
+      Command{kGroup, "list_connections", kOfNode, "Lists client connections", 0, kAnyNumber, "",
+              list_connections},
+      Command{kGroup, "list_consumers", kInVhost, "Lists consumers in a virtual host", 0,
               kAnyNumber, "vhost", list_consumers},
-      Command{kGroup, "list_exchanges", kInVhost, "Lists exchanges of a virtual host", 0,
+      Command{kGroup, "list_exchanges", kInVhost, "Lists exchanges in a virtual host", 0,
               kAnyNumber, "vhost", list_exchanges},
-      Command{kGroup, "list_hashes", "", "Lists the hashes that passwords may have", 0, 0, "",
-              list_hashes},
+      Command{kGroup, "list_hashes", "", "Lists the supported password hashing algorithms", 0, 0,
+              "", list_hashes},
       Command{kGroup, "list_queues",
               "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column> "
               "...] [--timeout <timeout>]",
-              "Lists queues of a virtual host and what is in them", 0, kAnyNumber,
+              "Lists queues in a virtual host and their message counts", 0, kAnyNumber,
               "vhost online offline local", list_queues},
       Command{kGroup, "list_unresponsive_queues", kInVhost,
-              "Lists queues that run and do not answer", 0, kAnyNumber, "vhost local",
+              "Lists running queues that do not respond in time", 0, kAnyNumber, "vhost local",
               list_unresponsive_queues},
   };
   return kCommands;

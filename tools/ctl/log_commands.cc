@@ -72,17 +72,19 @@ int rotate_logs(Context& context) {
 }  // namespace
 
 std::span<const Command> log_commands() {
-  static constexpr std::string_view kGroup = "The log";
+  static constexpr std::string_view kGroup = "Logging";
   static constexpr std::array kCommands = {
-      Command{kGroup, "log_location", "[--all]", "Says where the node's log goes", 0, 0, "all",
-              log_location},
-      Command{kGroup, "log_tail", "[--number|-N <number>]", "Displays the last lines of the log", 0,
-              0, "number", log_tail,
-              "50 unless given. The node keeps the last 1000 since its start.", "-N 200"},
+      Command{kGroup, "log_location", "[--all]", "Displays where the node writes its log", 0, 0,
+              "all", log_location},
+      Command{
+          kGroup, "log_tail", "[--number|-N <number>]", "Displays the last lines of the log", 0, 0,
+          "number", log_tail,
+          "Displays 50 lines by default. The node buffers the last 1000 lines since it started.",
+          "-N 200"},
       Command{kGroup, "log_tail_stream", "[--duration|-d <seconds>]",
-              "Displays the lines of the log as they come", 0, 0, "duration", log_tail_stream},
-      Command{kGroup, "rotate_logs", "", "Opens the log file anew, after it was moved away", 0, 0,
-              "", rotate_logs},
+              "Streams new log lines as they are written", 0, 0, "duration", log_tail_stream},
+      Command{kGroup, "rotate_logs", "", "Reopens the log file after external rotation", 0, 0, "",
+              rotate_logs},
   };
   return kCommands;
 }

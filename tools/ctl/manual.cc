@@ -64,40 +64,54 @@ std::string term_of(const Option& option) {
 }  // namespace
 
 std::string tool_manual() {
-  std::string text = head("ringtailctl", 1, "operate the message broker Ringtail",
-                          "[options] <command> [arguments]");
-  text += ".SH DESCRIPTION\n" +
-          roff(
-              "It asks a node over its management port, and answers as the tools of RabbitMQ do. "
-              "Linked to the name rabbitmq-plugins it has the commands of that program, linked to "
-              "the names of the others its own.\n");
+  std::string text =
+      head("ringtailctl", 1, "manage a Ringtail message broker", "[options] <command> [arguments]");
+  text +=
+      ".SH DESCRIPTION\n" +
+      roff(
+          "Manages a node through its control socket or management API. Commands, output and exit "
+          "codes follow RabbitMQ's CLI tools. Invoked as rabbitmq-plugins, it provides that tool's "
+          "commands; under the other RabbitMQ tool names it provides the commands of ringtailctl.\n"
+          "\n"
+          "Without --url or --data-dir, the tool tries the control socket in /var/lib/ringtail "
+          "and\n"
+          "./ringtail-data, then the default URL. The socket needs no login for root or the node's "
+          "user.\n"
+          "--url also accepts <host> or <host>:<port>; omitted parts keep their defaults.\n"
+          "--node connects to the host in the node's name unless --url is given.\n");
   text += ".SH OPTIONS\n";
   for (const Option& option : all_options()) {
     if (!option.help.empty()) text += item(term_of(option), fmt::format("{}.", option.help));
   }
   text += ".SH COMMANDS\n" + items_of("ringtailctl");
-  text += ".SH COMMANDS OF RABBITMQ\\-PLUGINS\n" + items_of(kPluginsProgram);
+  text += ".SH RABBITMQ\\-PLUGINS COMMANDS\n" + items_of(kPluginsProgram);
   text += ".SH ENVIRONMENT\n";
-  text += item("RINGTAILCTL_URL", "the management port where there is no --url.");
-  text +=
-      item("RINGTAILCTL_DATA_DIR", "the data directory where there is no --data-dir and no URL.");
-  text += item("RABBITMQ_NODENAME", "the node that is meant where there is no --node.");
-  text += item("RABBITMQ_ENABLED_PLUGINS_FILE", "where rabbitmq-plugins keeps what is enabled.");
+  text += item("RINGTAILCTL_URL", "management API URL, used if --url is not given.");
+  text += item("RINGTAILCTL_DATA_DIR",
+               "data directory, used if neither --data-dir nor a URL is given.");
+  text += item("RABBITMQ_NODENAME", "target node, used if --node is not given.");
+  text += item("RABBITMQ_ENABLED_PLUGINS_FILE", "path of the enabled plugins file.");
   text += ".SH EXIT STATUS\n";
   text +=
-      item("0", "done.") + item("64", "a wrong command line, or another node than the one named.");
-  text += item("65", "bad data, a wrong password, no such virtual host.");
-  text += item("67", "no such user.") + item("69", "nobody answers, a refusal, a failed check.");
-  text += item("70", "a state in which it cannot be done.") + item("75", "no answer in time.");
+      item("0", "success.") +
+      item("64", "invalid command line, or the responding node is not the one given by --node.");
+  text += item("65", "invalid data, wrong password or no such virtual host.");
+  text += item("67", "no such user.") +
+          item("69", "the node is unreachable, it refused the request, or a health check failed.");
+  text += item("70",
+               "the command cannot be carried out in the node's current state, or the response was "
+               "unexpected.") +
+          item("75", "the command timed out.");
   return text + ".SH SEE ALSO\n.BR ringtail (8)\n";
 }
 
 std::string node_manual() {
-  std::string text = head("ringtail", 8, "message broker that speaks AMQP 0\\-9\\-1", "[flags]");
-  text += ".SH DESCRIPTION\n" +
-          roff(
-              "Runs a node. Every flag can stand in the file of --config too, with underscores: "
-              "amqp_port = 5672. A flag beats the file. Sizes take units: 64KiB, 128MiB, 2GB.\n");
+  std::string text = head("ringtail", 8, "AMQP 0\\-9\\-1 message broker", "[flags]");
+  text +=
+      ".SH DESCRIPTION\n" +
+      roff(
+          "Runs a broker node. Each setting is also a key of the --config file, with underscores: "
+          "amqp_port = 5672. Flags override the file. Sizes accept units: 64KiB, 128MiB, 2GB.\n");
   text += ".SH FLAGS\n";
   std::string_view group;
   for (const runtime::Setting& setting : runtime::settings()) {
@@ -109,11 +123,12 @@ std::string node_manual() {
                  fmt::format("{} (default: {}).", setting.help, setting.fallback));
   }
   text += ".SS Other\n";
-  text += item("--config FILE", "settings in the style of rabbitmq.conf; with conf.d/.");
+  text += item("--config FILE", "read a rabbitmq.conf-style file, then conf.d/*.conf beside it.");
   text +=
-      item("--version", "print the version and end.") + item("--help", "list the flags and end.");
-  text += ".SH FILES\n" + item("/var/lib/ringtail", "the data directory of root, where it exists.");
-  text += item("/etc/ringtail/ringtail.conf", "what the service is given as --config.");
+      item("--version", "print the version and exit.") + item("--help", "list the flags and exit.");
+  text +=
+      ".SH FILES\n" + item("/var/lib/ringtail", "default data directory for root, if it exists.");
+  text += item("/etc/ringtail/ringtail.conf", "configuration file of the systemd service.");
   return text + ".SH SEE ALSO\n.BR ringtailctl (1)\n";
 }
 

@@ -212,13 +212,17 @@ int set_vm_memory_high_watermark(Context& context) {
 std::span<const Command> node_commands() {
   static constexpr std::string_view kGroup = "Nodes";
   static constexpr std::array kCommands = {
-      Command{kGroup, "set_disk_free_limit", "<size> | mem_relative <times>",
-              "Sets the free disk space below which publishers wait, until the node stops", 1, 2,
-              "", set_disk_free_limit},
-      Command{kGroup, "set_vm_memory_high_watermark", "<part> | absolute <size>",
-              "Sets the memory above which publishers wait, until the node stops", 1, 2, "",
-              set_vm_memory_high_watermark},
-      Command{kGroup, "status", "[--unit <unit>]", "Displays status of a node", 0, 0, "unit",
+      Command{kGroup, "set_disk_free_limit", "<size> | mem_relative <factor>",
+              "Sets the free disk space below which publishers are blocked", 1, 2, "",
+              set_disk_free_limit,
+              "The limit is a size or a multiple of the available memory. It lasts until the node "
+              "stops."},
+      Command{kGroup, "set_vm_memory_high_watermark", "<fraction> | absolute <size>",
+              "Sets the memory use above which publishers are blocked", 1, 2, "",
+              set_vm_memory_high_watermark,
+              "The limit is a fraction of the available memory or a size. It lasts until the node "
+              "stops."},
+      Command{kGroup, "status", "[--unit <unit>]", "Displays the status of the node", 0, 0, "unit",
               status},
   };
   return kCommands;

@@ -294,22 +294,22 @@ int directories(Context& context) {
 std::span<const Command> plugin_commands() {
   static constexpr std::string_view kGroup = "Plugins";
   static constexpr std::array kCommands = {
-      Command{kGroup, "directories", "", "Displays where it is kept which plugins are enabled", 0,
-              0, "", directories},
-      Command{kGroup, "disable", "<plugin> [...] [--offline] [--online]",
-              "Takes plugins from those that are enabled", 1, kAnyNumber, "offline online all",
-              disable},
+      Command{kGroup, "directories", "", "Displays the location of the enabled plugins file", 0, 0,
+              "", directories},
+      Command{kGroup, "disable", "<plugin> [...] [--offline] [--online]", "Disables plugins", 1,
+              kAnyNumber, "offline online all", disable},
       Command{kGroup, "enable", "<plugin> [...] [--offline] [--online]",
-              "Enables plugins; warns of those that are not built in", 1, kAnyNumber,
+              "Enables plugins; warns about any that are not built in", 1, kAnyNumber,
               "offline online all", enable},
       Command{kGroup, "is_enabled", "<plugin> [...] [--offline] [--online]",
-              "Fails if one of the plugins is not enabled", 1, kAnyNumber, "offline online",
+              "Fails if any of the given plugins is not enabled", 1, kAnyNumber, "offline online",
               is_enabled},
       Command{kGroup, "list", "[<pattern>] [--enabled] [--implicitly-enabled] [--minimal]",
-              "Lists plugins that are built in, and whether they are enabled", 0, 1,
+              "Lists the built-in plugins and whether they are enabled", 0, 1,
               "enabled implicitly-enabled minimal verbose", list},
       Command{kGroup, "set", "<plugin> [...] [--offline] [--online]",
-              "Enables these plugins and no others", 0, kAnyNumber, "offline online", set},
+              "Enables the given plugins and disables all others", 0, kAnyNumber, "offline online",
+              set},
   };
   return kCommands;
 }

@@ -98,9 +98,10 @@ constexpr std::string_view kSetSynopsis =
     "[--vhost <vhost>] [--priority <priority>] [--apply-to <apply-to>] <name> <pattern> "
     "<definition>";
 constexpr std::string_view kSetDetails =
-    "--apply-to is all (the default), queues, exchanges, classic_queues or quorum_queues. The "
-    "pattern is a\nregular expression for names. Of several policies that fit the one with the "
-    "highest --priority acts\n(default 0). The definition is a JSON object.";
+    "<pattern> is a regular expression for queue or exchange names.\n"
+    "<definition> is a JSON object.\n"
+    "--apply-to is all (the default), queues, exchanges, classic_queues or quorum_queues.\n"
+    "If several policies match, the one with the highest --priority applies (default: 0).";
 
 }  // namespace
 
@@ -117,11 +118,11 @@ std::span<const Command> policy_commands() {
       Command{kGroup, "list_policies", "[--vhost <vhost>] [--no-table-headers]",
               "Lists the policies of a virtual host", 0, 0, "vhost", list_policies},
       Command{kGroup, "set_operator_policy", kSetSynopsis,
-              "Sets an operator policy, which limits what policies and clients ask for", 3, 3,
+              "Sets an operator policy, which caps policies and queue arguments", 3, 3,
               "vhost priority apply-to", set_operator_policy, kSetDetails,
               R"(short '^log\.' '{"max-length":1000}' --apply-to queues)"},
-      Command{kGroup, "set_policy", kSetSynopsis, "Sets a policy", 3, 3, "vhost priority apply-to",
-              set_policy, kSetDetails,
+      Command{kGroup, "set_policy", kSetSynopsis, "Creates or updates a policy", 3, 3,
+              "vhost priority apply-to", set_policy, kSetDetails,
               R"(ha '^orders' '{"ha-mode":"exactly","ha-params":2}' --apply-to queues)"},
   };
   return kCommands;

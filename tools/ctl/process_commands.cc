@@ -146,17 +146,18 @@ int shutdown(Context& context) {
 std::span<const Command> process_commands() {
   static constexpr std::string_view kGroup = "Nodes";
   static constexpr std::array kCommands = {
-      Command{kGroup, "await_startup", "[--timeout <timeout>]", "Waits until the node serves", 0, 0,
-              "", await_startup},
-      Command{kGroup, "shutdown", "[--wait | --no-wait]",
-              "Stops the node in order, and its process", 0, 0, "wait no-wait", shutdown},
+      Command{kGroup, "await_startup", "[--timeout <timeout>]", "Waits until the node has started",
+              0, 0, "", await_startup},
+      Command{kGroup, "shutdown", "[--wait | --no-wait]", "Shuts the node down gracefully", 0, 0,
+              "wait no-wait", shutdown, "Waits for the process to exit unless --no-wait is given."},
       Command{kGroup, "stop", "[--idempotent] [<pidfile>]",
-              "Stops the node in order, and waits for the end of its process", 0, 1, "idempotent",
-              stop, "With --idempotent it is no error if nobody answers."},
+              "Shuts the node down gracefully and waits for its process to exit", 0, 1,
+              "idempotent", stop, "With --idempotent, succeeds if the node cannot be reached."},
       Command{kGroup, "wait", "<pidfile> | --pid|-P <pid> [--timeout <timeout>]",
-              "Waits until the node serves; fails if that process ends", 0, 1, "pid",
+              "Waits until the node has started; fails if its process exits", 0, 1, "pid",
               wait_for_process,
-              "A node writes the file that RABBITMQ_PID_FILE names in its environment."},
+              "The node writes its pid to the file named by the RABBITMQ_PID_FILE environment "
+              "variable."},
   };
   return kCommands;
 }

@@ -95,10 +95,10 @@ std::span<const Command> queue_commands() {
       Command{kGroup, "delete_queue", "[--vhost <vhost>] <queue> [--if-empty|-e] [--if-unused|-u]",
               "Deletes a queue", 1, 1, "vhost if-empty if-unused", delete_queue},
       Command{kGroup, "purge_queue", "[--vhost <vhost>] <queue>",
-              "Removes all ready messages of a queue", 1, 1, "vhost", purge_queue},
+              "Removes all ready messages from a queue", 1, 1, "vhost", purge_queue},
       Command{kGroup, "queue_directory", "[--vhost <vhost>] <queue> | --find <directory>",
-              "Says in which directory a queue lies, or which queue lies in one", 0, 1,
-              "vhost find", queue_directory},
+              "Prints the name of a queue's storage directory", 0, 1, "vhost find", queue_directory,
+              "With --find, prints the queue that is stored in the given directory."},
   };
   return kCommands;
 }

@@ -114,21 +114,25 @@ std::span<const Command> replica_commands() {
   static constexpr std::string_view kGroup = "Mirrored queues";
   static constexpr std::array kCommands = {
       Command{kGroup, "check_queues", "",
-              "Fails, with a list, if queues are down, damaged or under repair", 0, 0, "",
+              "Lists queues that are down, damaged or under repair; fails if any", 0, 0, "",
               check_queue_health},
-      Command{kGroup, "promote_replica", "[--vhost <vhost>] <queue> [<node>]",
-              "Brings back a queue that is down, accepting the loss of messages", 1, 2, "vhost",
-              promote_replica},
+      Command{
+          kGroup, "promote_replica", "[--vhost <vhost>] <queue> [<node>]",
+          "Promotes a replica of a queue that is down; may lose messages", 1, 2, "vhost",
+          promote_replica,
+          "Without <node>, promotes the readable replica that was synchronised most recently.\n"
+          "The other replicas are moved to set_aside/, from where import_messages can read them."},
       Command{kGroup, "add_member", "[--vhost <vhost>] <queue> <node>",
-              "Adds a replica of a quorum queue", 2, 2, "vhost", change_member<true>},
+              "Adds a quorum queue replica on a node", 2, 2, "vhost", change_member<true>},
       Command{kGroup, "delete_member", "[--vhost <vhost>] <queue> <node>",
-              "Removes a replica of a quorum queue", 2, 2, "vhost", change_member<false>},
+              "Removes a quorum queue replica from a node", 2, 2, "vhost", change_member<false>},
       Command{kGroup, "grow",
               "<node> all | even [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
-              "Adds a replica on the node to all quorum queues, or those with an even number", 2, 2,
-              "vhost-pattern queue-pattern", grow_queues},
-      Command{kGroup, "shrink", "<node>", "Removes the node's replicas of all quorum queues", 1, 1,
-              "", shrink_queues},
+              "Adds replicas of quorum queues on a node", 2, 2, "vhost-pattern queue-pattern",
+              grow_queues,
+              "'all' selects all quorum queues, 'even' those with an even number of replicas."},
+      Command{kGroup, "shrink", "<node>", "Removes all quorum queue replicas from a node", 1, 1, "",
+              shrink_queues},
   };
   return kCommands;
 }

@@ -72,8 +72,7 @@ int report(Context& context) {
 std::span<const Command> report_commands() {
   static constexpr std::array kCommands = {
       Command{"Diagnostics", "report", "",
-              "Displays the status, the configuration and all lists, for support", 0, 0, "",
-              report},
+              "Displays status, configuration and all listings, for bug reports", 0, 0, "", report},
   };
   return kCommands;
 }

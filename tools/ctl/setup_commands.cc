@@ -108,22 +108,23 @@ int hipe_compile(Context& context) {
 std::span<const Command> setup_commands() {
   static constexpr std::string_view kGroup = "Configuration";
   static constexpr std::array kCommands = {
-      Command{kGroup, "enable_feature_flag", "<flag> | all",
-              "Enables a feature once every node is upgraded; rollback is impossible afterwards", 1,
-              1, "", enable_feature_flag},
-      Command{kGroup, "environment", "", "Displays the configuration that the node runs with", 0, 0,
-              "", environment},
-      Command{kGroup, "force_gc", "", "Does nothing", 0, 0, "", force_gc},
-      Command{kGroup, "hipe_compile", "[<directory>]", "Does nothing", 0, 1, "", hipe_compile},
+      Command{
+          kGroup, "enable_feature_flag", "<flag> | all",
+          "Enables a feature flag; this cannot be undone", 1, 1, "", enable_feature_flag,
+          "Every node must be running and upgraded first. Nodes cannot be downgraded afterwards."},
+      Command{kGroup, "environment", "", "Displays the node's effective configuration", 0, 0, "",
+              environment},
+      Command{kGroup, "force_gc", "", "Has no effect; accepted for compatibility", 0, 0, "",
+              force_gc},
+      Command{kGroup, "hipe_compile", "[<directory>]", "Has no effect; accepted for compatibility",
+              0, 1, "", hipe_compile},
       Command{kGroup, "list_deprecated_features", "[--used]",
-              "Lists the features that are to go; there are none", 0, kAnyNumber, "used",
+              "Lists deprecated features (there are none)", 0, kAnyNumber, "used",
               list_deprecated_features},
       Command{kGroup, "list_feature_flags", "[--no-table-headers]",
-              "Lists the features of RabbitMQ 3.10 that the node has", 0, kAnyNumber, "",
-              list_feature_flags},
-      Command{kGroup, "set_log_level", "<level>",
-              "Sets what is logged, until the node stops: debug, info, warning, error or none", 1,
-              1, "", set_log_level},
+              "Lists feature flags and their state", 0, kAnyNumber, "", list_feature_flags},
+      Command{kGroup, "set_log_level", "<level>", "Sets the log level until the node stops", 1, 1,
+              "", set_log_level, "The level is debug, info, warning, error, critical or none."},
   };
   return kCommands;
 }
