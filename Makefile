@@ -38,27 +38,27 @@ WERROR ?= $(if $(filter test soak unit asan tsan fuzz bench conformance sim,$(MA
 export WERROR := $(WERROR)
 export RINGTAIL_WERROR := $(WERROR)
 
-all: ## build build/ringtail and build/ringtail-perf (release)
+all: ## build the broker and its tools in build/ (release build)
 	@tools/deps.sh --check build
 	@$(MAKE) programs
 
-run: ## install what the build lacks, build, start a node on this machine (ARGS="--help")
+run: ## install build dependencies, build and start a local node (ARGS="--help")
 	@tools/deps.sh build
-	@tools/deps.sh page || echo "going on without the page for browsers"
+	@tools/deps.sh page || echo "continuing without the management UI"
 	@$(MAKE) node-programs
 	@exec $(BUILD)/ringtail $(ARGS)
 
-cluster: ## three nodes on this machine, to play with (Ctrl-C stops them; run again: starts those that do not run)
+cluster: ## start three local nodes, or restart those that are down (Ctrl-C stops them)
 	@tools/deps.sh --check build
 	@$(MAKE) node-programs
 	@exec tools/cluster.sh $(BUILD)/ringtail
 
-test: ## everything that CI runs: lint, unit, simulation, fuzz corpora, real clients
+test: ## run all CI tests: lint, unit, simulation, fuzz corpora, real clients
 	@tools/deps.sh test
 	@$(MAKE) everything
 	@$(PYTHON) tests/run_all.py --build $(BUILD)
 
-soak: ## the long runs: damage matrix, hung disks, chaos, rolling upgrade, 2,000 simulated disk faults
+soak: ## run long tests: damage, hung disks, chaos, upgrade, 2,000 simulated disk faults
 	@tools/deps.sh test
 	@$(MAKE) everything
 	@RINGTAIL_SIM_FACTOR=20 $(BUILD)/sim_tests -tc="one bad disk*"
@@ -69,13 +69,13 @@ soak: ## the long runs: damage matrix, hung disks, chaos, rolling upgrade, 2,000
 	@$(PYTHON) tests/cluster/upgrade.py --broker-binary $(BUILD)/ringtail \
 	  --old-binary $(BUILD)/first-release/build/ringtail
 
-unit: ## the quick part of the tests: lint and unit tests
+unit: ## run the quick tests: lint and unit tests
 	@tools/deps.sh --check build
 	@$(MAKE) configure
 	@cmake --build $(BUILD) -j $(JOBS) --target unit_tests
 	@$(PYTHON) tests/run_all.py --build $(BUILD) --only lint,unit
 
-lint: ## layers, sizes, banned words, formatting, documentation; the usual linters on new files
+lint: ## check layers, sizes, banned words, formatting and docs; run linters on new files
 	@status=0; \
 	$(PYTHON) tools/lint_layers.py || status=1; \
 	$(PYTHON) tools/lint_style.py || status=1; \
@@ -85,21 +85,21 @@ lint: ## layers, sizes, banned words, formatting, documentation; the usual linte
 fmt: ## format the C++ files
 	@clang-format -i $(CPP_FILES)
 
-asan: ## the whole test set under AddressSanitizer and UBSan
+asan: ## run all tests under AddressSanitizer and UBSan
 	@$(MAKE) test BUILD=build-asan $(SANITIZED) CMAKE_FLAGS=-DRINGTAIL_SANITIZE=address
 
-tsan: ## the whole test set under ThreadSanitizer
+tsan: ## run all tests under ThreadSanitizer
 	@$(FIXED_ADDRESSES) $(MAKE) test BUILD=build-tsan $(SANITIZED) \
 	  CMAKE_FLAGS=-DRINGTAIL_SANITIZE=thread
 
-fuzz: ## libFuzzer under ASan and UBSan over each target (SECONDS=60 each)
+fuzz: ## run each libFuzzer target under ASan and UBSan (SECONDS=60 per target)
 	@tools/deps.sh fuzz
 	@$(MAKE) configure BUILD=build-fuzz $(SANITIZED) \
 	  CMAKE_FLAGS="-DCMAKE_CXX_COMPILER=clang++ -DRINGTAIL_FUZZ=ON -DRINGTAIL_SANITIZE=address"
 	@cmake --build build-fuzz -j $(JOBS) --target fuzz_targets
 	@tools/fuzz.sh build-fuzz $(SECONDS)
 
-bench: ## build and run the benchmarks of tests/bench
+bench: ## build and run the benchmarks in tests/bench
 	@tools/deps.sh --check build
 	@$(MAKE) configure
 	@cmake --build $(BUILD) -j $(JOBS) --target bench_programs
@@ -107,12 +107,12 @@ bench: ## build and run the benchmarks of tests/bench
 	  if [ -x "$$program" ]; then echo "== $$(basename $$program)"; "$$program" || exit 1; fi; \
 	done
 
-compare: ## benchmark three nodes against RabbitMQ's (ARGS="--help")
+compare: ## benchmark a three-node cluster against RabbitMQ (ARGS="--help")
 	@tools/deps.sh --check build >&2
 	@$(MAKE) programs >&2
 	@exec $(PYTHON) tests/bench/compare.py --broker-binary $(BUILD)/ringtail $(ARGS)
 
-conformance: ## real clients against a node (AGAINST=rabbitmq [URL=] [MANAGEMENT=]: the referee)
+conformance: ## test real clients against a node, or AGAINST=rabbitmq [URL=] [MANAGEMENT=]
 	@tools/deps.sh test
 ifdef AGAINST
 	@$(PYTHON) tests/conformance/run.py --against $(AGAINST) --url $(URL) \
@@ -122,37 +122,37 @@ else
 	@$(PYTHON) tests/conformance/run.py --broker-binary $(BUILD)/ringtail --build-dir $(BUILD)
 endif
 
-sim: ## whole nodes under the simulator, with ten times the seeds, or one (SEED=n)
+sim: ## run the simulation tests with ten times the usual seeds, or with one (SEED=n)
 	@tools/deps.sh --check build
 	@$(MAKE) configure
 	@cmake --build $(BUILD) -j $(JOBS) --target sim_programs
 	@$(if $(SEED),RINGTAIL_SIM_SEED=$(SEED) RINGTAIL_SIM_FACTOR=0,RINGTAIL_SIM_FACTOR=10) \
 	  $(PYTHON) tests/run_all.py --build $(BUILD) --only sim
 
-model: ## every state of a model of the ring of gm/, with spin, and of broken ones
+model: ## model-check the gm/ ring protocol and deliberately broken variants with Spin
 	@tools/deps.sh model
 	@$(PYTHON) gm/model/check.py $(BUILD)/model
 
-deb: ## Debian packages of it, in build/
+deb: ## build Debian packages in build/
 	@tools/deps.sh package
 	@$(MAKE) programs
 	@tools/packaging/deb.sh $(BUILD)
 
-dist: ## a relocatable tarball for other distributions, in build/
+dist: ## build a relocatable tarball for other distributions in build/
 	@tools/deps.sh package
 	@$(MAKE) programs
 	@tools/packaging/dist.sh $(BUILD)
 
-install: ## copy what `make` has built to the system (DESTDIR=, PREFIX=/usr/local)
+install: ## install the programs built by `make` (DESTDIR=, PREFIX=/usr/local)
 	@tools/packaging/install.sh $(BUILD) "$(DESTDIR)" "$(PREFIX)"
 
-deps: ## install the Debian packages that building and testing need
+deps: ## install the Debian packages needed to build and test
 	@tools/deps.sh test
 
 clean: ## remove all build directories
 	rm -rf build build-*
 
-help: ## this list
+help: ## list these targets
 	@sed -n 's/^\([a-z]*\): ## /\1|/p' Makefile | \
 	  while IFS='|' read -r name text; do printf '  make %-12s %s\n' "$$name" "$$text"; done
 

@@ -69,7 +69,7 @@ for i in 1 2 3; do
   if runs "$i"; then ran+=("$i"); else start "$i"; fi
 done
 if ((${#pids[@]} == 0)); then
-  echo "all three nodes of $directory run already; nothing was started"
+  echo "all three nodes of $directory are already running; nothing was started"
   exit 0
 fi
 for i in "${!pids[@]}"; do
@@ -78,22 +78,22 @@ done
 ctl=$(dirname "$program")/ringtailctl
 for i in 1 2 3; do
   if ! "$ctl" --quiet --node "ringtail@127.0.1.$i" --timeout 30 await_online_nodes 3; then
-    echo "node $i is not in one cluster with the others." \
-      "To begin anew stop all three and remove $directory" >&2
+    echo "node $i has not formed a cluster with the others." \
+      "To start over, stop all three and remove $directory" >&2
     stop 1
   fi
 done
-if ((${#ran[@]} > 0)); then echo "ran already, and left alone: node ${ran[*]}"; fi
+if ((${#ran[@]} > 0)); then echo "already running: node ${ran[*]}"; fi
 for i in "${!pids[@]}"; do echo "started: node $i, process ${pids[$i]}"; done
 
 cat <<TEXT
-Three nodes are one cluster:
+A three-node cluster is running:
   AMQP  amqp://guest:guest@127.0.1.1:5672, and the same on 127.0.1.2 and 127.0.1.3
-  HTTP  http://guest:guest@127.0.1.1:15672, likewise
+  HTTP  http://guest:guest@127.0.1.1:15672, and the same on 127.0.1.2 and 127.0.1.3
   logs  $directory/node1.log, node2.log, node3.log
 Try:   $ctl --node ringtail@127.0.1.2 cluster_status
-       kill -9 one of them; "make cluster" in another terminal brings it back
-Ctrl-C stops what this run has started.
+       kill -9 a node; "make cluster" in another terminal restarts it
+Ctrl-C stops the nodes that this command started.
 TEXT
 wait
-echo "all nodes that this run has started have ended"
+echo "all nodes that this command started have exited"

@@ -17,9 +17,10 @@ constexpr int kExitDamaged = 1;
 constexpr int kExitUsage = 2;
 constexpr std::string_view kUsage =
     "usage: ringtail-dump [--json] FILE...\n"
-    "Prints what journals, segments, queue indexes, identities and cut tails hold: a line for\n"
-    "each record and each damage; with --json each line is an object. Exit code 1: a file is\n"
-    "damaged; 2: it cannot be read.\n";
+    "Prints the contents of a node's queue files: journals, segments, queue indexes, identity\n"
+    "files and files in cut/. Each record and each damaged region is printed on its own line.\n"
+    "With --json, each line is a JSON object.\n"
+    "The exit code is 1 if a file is damaged and 2 if a file cannot be read.\n";
 
 bool read_file(const std::string& path, std::vector<std::uint8_t>& bytes) {
   std::ifstream file(path, std::ios::binary);

@@ -22,30 +22,30 @@ using runtime::Result;
 using runtime::Status;
 
 constexpr const char* kSynopsis =
-    R"(ringtail-perf - load and verification for any AMQP 0-9-1 broker
+    R"(ringtail-perf - load generator and message verifier for any AMQP 0-9-1 broker
 
 Usage:
-  ringtail-perf [throughput] [options]     as fast as the broker goes, or at --rate
-  ringtail-perf latency [options]          at a fixed rate: 10000 messages a second of 1 KiB, 30 s
-                                           after 2 s of warm-up, unless told otherwise
-  ringtail-perf connections --count N [--hold S]   open N idle connections of one channel, hold them
+  ringtail-perf [throughput] [options]     publish as fast as possible, or at --rate
+  ringtail-perf latency [options]          publish at a fixed rate (default: 10000 messages/s of
+                                           1 KiB for 30 s, of which the first 2 s are warm-up)
+  ringtail-perf connections --count N [--hold S]   hold N idle connections with one channel each
   ringtail-perf queues --count N [--delete]        declare (or delete) N queues
-  ringtail-perf ready [--messages M]               wait until the broker serves a connection
+  ringtail-perf ready [--messages M]               wait until the broker accepts a connection
 
-An interrupt ends the publishing, drains and reports; a second one reports at once.
-The exit code is 0 when all is well, 1 when something failed, 2 for a wrong command line.
+Ctrl-C stops publishing, drains the queues and prints the report; a second Ctrl-C prints it at once.
+The exit code is 0 on success, 1 on failure and 2 for an invalid command line.
 
-Every message carries its run, producer, number and the time it was due. Latencies count from that
-time, so a broker that stalls cannot hide it. Lost, duplicated and reordered messages are found by
-number; each of them fails the run.
+Each message carries a run ID, a producer ID, a sequence number and its scheduled send time. Latency
+is measured from that time, so it includes broker stalls. Sequence numbers reveal lost, duplicated
+and reordered messages; any of these fails the run.
 
 Examples:
-  The speed of one queue with small messages, no acknowledgements:
+  Throughput of one queue with small messages and automatic acknowledgements:
     ringtail-perf --auto-ack --duration 10
-  Durable and safe, four queues, each message confirmed and acknowledged, a report for a script:
+  Four durable queues with persistent messages, confirms, manual acknowledgements and JSON output:
     ringtail-perf --queues 4 --producers 4 --consumers 4 --durable --persistent --size 1024 \
                   --confirm 1000 --prefetch 1000 --duration 30 --warmup 5 --json
-  Latency at a rate that the broker can take, on another host and vhost:
+  Latency at a sustainable rate, on another host and vhost:
     ringtail-perf latency --uri amqp://app:secret@10.0.0.7:5672/shop --rate 5000 --auto-ack
 )";
 
@@ -58,71 +58,81 @@ auto of() {
 }
 
 constexpr std::uint16_t kTlsPort = 5671;
-constexpr const char* kGroups[] = {"Where to connect", "Queues and routing",   "Producers",
-                                   "Consumers",        "How long, how strict", "Report"};
+constexpr const char* kGroups[] = {"Connection", "Queues and routing",  "Producers",
+                                   "Consumers",  "Duration and checks", "Report"};
 
 // clang-format off: one option a line reads better than what it makes of it
 void add_places(cxxopts::Options& parser) {
   parser.add_options(kGroups[0])(
-      "uri", "brokers, taken in turn; amqp[s]://user:password@host:port/vhost or host:port",
+      "uri", "brokers, used round-robin: amqp[s]://user:password@host:port/vhost or host:port",
       cxxopts::value<Text>()->default_value("amqp://guest:guest@127.0.0.1/"),
-      "U[,U...]")("producer-uri", "brokers of the producers (--uri)", of<Text>(), "U[,U...]")(
-      "consumer-uri", "brokers of the consumers (--uri)", of<Text>(), "U[,U...]")(
-      "tls", "TLS to all brokers, as amqps:// does (port 5671)")(
-      "ca-file", "with TLS: PEM of whom to trust; without it any certificate will do", of<Text>(),
-      "FILE")("heartbeat", "seconds to negotiate (0: none)", of<std::uint16_t>(), "S");
-  parser.add_options(kGroups[1])("q,queues", "number of queues (1)", of<int>(), "N")(
-      "queue", "name of the queue; of several: NAME-0, NAME-1, ... (perf)", of<Text>(), "NAME")(
-      "durable", "durable queues and exchange")("auto-delete", "auto-delete queues")(
-      "queue-arg", "argument of queue.declare: true, false, a number, [a,b] or text; repeatable",
+      "U[,U...]")("producer-uri", "brokers for producers (default: --uri)", of<Text>(), "U[,U...]")(
+      "consumer-uri", "brokers for consumers (default: --uri)", of<Text>(), "U[,U...]")(
+      "tls", "use TLS for all brokers, like amqps:// (default port: 5671)")(
+      "ca-file", "trusted CA certificates (PEM); without it, server certificates are not verified",
+      of<Text>(), "FILE")("heartbeat", "heartbeat timeout in seconds (default: 0, disabled)",
+                          of<std::uint16_t>(), "S");
+  parser.add_options(kGroups[1])("q,queues", "number of queues (default: 1)", of<int>(), "N")(
+      "queue", "queue name; several queues are named NAME-0, NAME-1, ... (default: perf)",
+      of<Text>(), "NAME")("durable", "declare durable queues and a durable exchange")(
+      "auto-delete", "declare auto-delete queues")(
+      "queue-arg", "queue argument; V is true, false, a number, [a,b] or a string; repeatable",
       of<Texts>(),
-      "K=V")("exchange", "publish to this exchange, bound to the queues", of<Text>(), "NAME")(
-      "exchange-type", "its type; fanout gives each queue a copy (direct)", of<Text>(), "T")(
-      "routing-key", "one for all messages; each queue gets a copy (the queue's name)", of<Text>(),
-      "KEY")("binding-key", "of the bindings (the routing key)", of<Text>(), "KEY")(
-      "existing", "declare nothing and delete nothing")("keep", "leave the queues at the end");
+      "K=V")("exchange", "publish to this exchange and bind the queues to it", of<Text>(), "NAME")(
+      "exchange-type", "exchange type; fanout copies each message to every queue (default: direct)",
+      of<Text>(),
+      "T")("routing-key",
+           "routing key for all messages; every queue gets a copy (default: the queue name)",
+           of<Text>(), "KEY")("binding-key", "binding key (default: the routing key)", of<Text>(),
+                              "KEY")("existing", "use existing queues; declare and delete nothing")(
+      "keep", "do not delete the queues after the run");
 }
 
 void add_load(cxxopts::Options& parser) {
-  parser.add_options(kGroups[2])("x,producers",
-                                 "number of producers, each on its own connection (1)", of<int>(),
-                                 "N")("s,size", "bytes of a body, at least 16 (16)",
-                                      of<std::size_t>(), "N")("persistent", "delivery mode 2")(
-      "mandatory", "publish with the mandatory flag, count what comes back")(
+  parser.add_options(kGroups[2])(
+      "x,producers", "number of producers, one connection each (default: 1)", of<int>(), "N")(
+      "s,size", "message body size in bytes, at least 16 (default: 16)", of<std::size_t>(), "N")(
+      "persistent", "publish persistent messages (delivery mode 2)")(
+      "mandatory", "set the mandatory flag and count returned messages")(
       "delay",
-      "the exchange (perf) delays each message by MS, or by chance between MS and MS; latencies"
-      " count from when it is due",
-      of<Text>(),
-      "MS[..MS]")("c,confirm", "publisher confirms, at most N outstanding a producer (0: off)",
-                  of<std::uint32_t>(), "N")(
-      "r,rate", "messages a second, all producers together (0: unlimited)", of<double>(), "R");
+      "delay each message by MS, or by a random time in the range, in a delayed exchange (default "
+      "name: perf); latency excludes the delay",
+      of<Text>(), "MS[..MS]")("c,confirm",
+                              "use publisher confirms, with at most N unconfirmed messages per "
+                              "producer (default: 0, disabled)",
+                              of<std::uint32_t>(), "N")(
+      "r,rate", "total messages per second across all producers; 0 for no limit", of<double>(),
+      "R");
   parser.add_options(kGroups[3])("y,consumers",
-                                 "number of consumers, each on its own connection (1)", of<int>(),
-                                 "N")("a,auto-ack", "consume without acknowledgements")(
-      "ack-batch", "acknowledge N deliveries with one multiple ack (1: each singly)",
-      of<std::uint32_t>(), "N")("p,prefetch", "basic.qos (0: unlimited)", of<std::uint16_t>(), "N")(
-      "consumer-arg", "argument of basic.consume, as --queue-arg", of<Texts>(), "K=V")(
-      "resubscribe", "consume again when the broker cancels the consumer");
+                                 "number of consumers, one connection each (default: 1)", of<int>(),
+                                 "N")("a,auto-ack", "use automatic acknowledgement mode")(
+      "ack-batch", "acknowledge N deliveries at a time (default: 1)", of<std::uint32_t>(), "N")(
+      "p,prefetch", "prefetch count (default: 0, no limit)", of<std::uint16_t>(), "N")(
+      "consumer-arg", "consumer argument, in the format of --queue-arg", of<Texts>(), "K=V")(
+      "resubscribe", "subscribe again when the broker cancels the consumer");
 }
 
 void add_rest(cxxopts::Options& parser) {
   parser.add_options(kGroups[4])(
-      "d,duration", "seconds of publishing (10 where there is no --count)", of<double>(), "S")(
-      "n,count", "messages, all producers together; connections; queues", of<std::uint64_t>(), "N")(
-      "w,warmup", "leave the first S seconds out of rates and latencies (0)", of<double>(), "S")(
-      "drain",
-      "after publishing, wait until S seconds pass without a message (10);"
-      " 0: do not wait, do not call messages lost",
-      of<double>(),
-      "S")("allow", "faults that do not fail the run: lost, duplicated, reordered", of<Text>(),
-           "F[,F...]")("hold", "connections: seconds to hold them (until interrupted)",
-                       of<double>(), "S")("delete", "queues: delete instead of declare")(
-      "pipeline", "queues: at most N requests without an answer (1)", of<std::uint64_t>(), "N")(
-      "messages", "ready: wait until the queue holds M messages", of<std::int64_t>(), "M");
-  parser.add_options(kGroups[5])("json", "one JSON object on stdout")(
-      "label", "text to put into it", of<Text>(), "TEXT")(
-      "interval", "seconds between progress lines on stderr (1); 0: none", of<double>(), "S")(
-      "version", "print the version")("h,help", "this text");
+      "d,duration", "publish for S seconds (default: 10, unless --count is given)", of<double>(),
+      "S")("n,count",
+           "total number of messages across all producers, or the number of connections or queues",
+           of<std::uint64_t>(),
+           "N")("w,warmup", "exclude the first S seconds from rates and latencies (default: 0)",
+                of<double>(), "S")("drain",
+                                   "after publishing, wait until no message arrives for S seconds; "
+                                   "0 skips the wait and the check for lost messages (default: 10)",
+                                   of<double>(), "S")(
+      "allow", "faults to tolerate: lost, duplicated, reordered", of<Text>(), "F[,F...]")(
+      "hold", "connections command: hold them for S seconds (default: until interrupted)",
+      of<double>(), "S")("delete", "queues command: delete the queues instead of declaring them")(
+      "pipeline", "queues command: maximum outstanding requests (default: 1)", of<std::uint64_t>(),
+      "N")("messages", "ready command: wait until the queue holds M messages", of<std::int64_t>(),
+           "M");
+  parser.add_options(kGroups[5])("json", "print the report as one JSON object on stdout")(
+      "label", "label to include in the JSON report", of<Text>(), "TEXT")(
+      "interval", "seconds between progress lines on stderr; 0 for none (default: 1)", of<double>(),
+      "S")("version", "print the version")("h,help", "print this help");
   parser.add_options()("command", "", of<Text>());
 }
 // clang-format on
