@@ -1,5 +1,5 @@
-# Three nodes that are one cluster: what has to be there before, and how it is used, stands in
-# docs/OPERATING.md. The secret `ringtail` holds `cookie`, `username` and `password`.
+# A three-node cluster. See docs/OPERATING.md for prerequisites and usage.
+# The Secret `ringtail` must contain `cookie`, `username` and `password`.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -7,7 +7,7 @@ metadata:
   labels: {app.kubernetes.io/name: ringtail}
 data:
   cluster.conf: |
-    # Those that begin the cluster together. A pod of a higher number joins them.
+    # The initial cluster members. Pods with higher ordinals join them.
     cluster_formation.classic_config.nodes.1 = ringtail@ringtail-0.ringtail-nodes
     cluster_formation.classic_config.nodes.2 = ringtail@ringtail-1.ringtail-nodes
     cluster_formation.classic_config.nodes.3 = ringtail@ringtail-2.ringtail-nodes
@@ -15,7 +15,7 @@ data:
     # Without a CPU limit the default would follow the host's cores, not the pod's share of them.
     shards = $(CPU_REQUEST)
 ---
-# The names of the nodes. They find each other before they are ready.
+# Headless service for the nodes' DNS names, which must resolve before the pods are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -29,7 +29,7 @@ spec:
     - {name: cluster, port: 25672}
     - {name: metrics, port: 15692}
 ---
-# For clients.
+# Service for client connections.
 apiVersion: v1
 kind: Service
 metadata:
@@ -51,8 +51,8 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ringtail}
 ---
-# Clients come from pods of this namespace, and other nodes from those of this set alone. Where
-# Prometheus asks from another namespace, add that to the ports of the metrics.
+# Allows clients from pods in this namespace, and inter-node traffic only from Ringtail pods. If
+# Prometheus runs in another namespace, allow that namespace on the metrics port (15692).
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -83,7 +83,7 @@ metadata:
 spec:
   serviceName: ringtail-nodes
   replicas: 3
-  # Each waits for a majority: one after the other they would never be ready.
+  # Each node waits for a majority, so pods started one at a time would never become ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: ringtail}
@@ -94,7 +94,7 @@ spec:
         prometheus.io/scrape: "true"
         prometheus.io/port: "15692"
     spec:
-      # For the hook below, which hands over what the node leads.
+      # Allows time for the preStop hook, which transfers the node's queue masters.
       terminationGracePeriodSeconds: 600
       affinity:
         podAntiAffinity:
@@ -107,12 +107,12 @@ spec:
         runAsUser: 999
         runAsGroup: 999
         fsGroup: 999
-        # Otherwise each start would let the group read the cookie.
+        # Otherwise every pod start would make the cookie file group-readable.
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: ringtail
-          # A fixed version: with "latest", any restart of a pod could be an upgrade.
+          # Pin the version: with "latest", any restart of a pod could be an upgrade.
           image: ringtail:0.2.0
           imagePullPolicy: IfNotPresent
           command:
@@ -142,13 +142,13 @@ spec:
             - {name: http, containerPort: 15672}
             - {name: metrics, containerPort: 15692}
             - {name: cluster, containerPort: 25672}
-          # For a process that hangs. One that waits for others, or reads long queues, answers.
+          # Detects a hung process. A node that is waiting for peers or loading queues still passes.
           livenessProbe:
             exec: {command: [ringtailctl, --quiet, ping]}
             periodSeconds: 30
             timeoutSeconds: 20
             failureThreshold: 6
-          # Not the port alone: that is open on a node that is cut off from the others, too.
+          # A TCP probe is not enough: the port stays open on a node that is in a minority partition.
           readinessProbe:
             exec: {command: [ringtailctl, --quiet, check_ready]}
             timeoutSeconds: 5
