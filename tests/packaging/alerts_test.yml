@@ -17,8 +17,10 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: a}
             exp_annotations:
-              summary: 2 queues led by a refuse what is published
-              description: They have fewer copies in sync than ha-min-in-sync asks for. Bring nodes back.
+              summary: 2 queues with their master on a reject publishes
+              description: >-
+                They have fewer synchronised replicas than ha-min-in-sync requires. Restart the
+                nodes that are down.
       - {alertname: RingtailQueuesRefusePublishes, eval_time: 6m}
       - {alertname: RingtailQueuesWithOneCopy, eval_time: 14m}
       - alertname: RingtailQueuesWithOneCopy
@@ -26,26 +28,30 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: a}
             exp_annotations:
-              summary: 1 mirrored queues have all their messages on a alone
-              description: Do not stop this node. Bring others back, or see why copies do not join.
+              summary: 1 queues on a have no synchronised mirror
+              description: >-
+                Do not stop this node. Restart the nodes that are down, or check why the mirrors are
+                not synchronising.
       - {alertname: RingtailCopiesMissing, eval_time: 30m}
       - alertname: RingtailCopiesMissing
         eval_time: 45m
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
-              summary: 3 queues led by a have fewer copies in sync than wanted
-              description: A node is down, or ha-sync-mode is manual and nobody has called sync_queue.
+              summary: 3 queues on a have too few synchronised mirrors
+              description: >-
+                A node is down, or ha-sync-mode is manual and sync_queue has not been run.
       - {alertname: RingtailMessagesLost, eval_time: 19m}
       - alertname: RingtailMessagesLost
         eval_time: 25m
         exp_alerts:
           - exp_labels: {severity: page, instance: a}
             exp_annotations:
-              summary: A queue on a goes on without messages that it had
+              summary: A queue on a may have lost messages in a promotion
               description: >-
-                Nobody who had all was left, and a policy lets others lead. The log names the queues;
-                the folder `cut` of the nodes that come back has what they lack.
+                No synchronised replica was available, so an unsynchronised one became master. The
+                log names the queues. Nodes that return save the missing messages in the cut/
+                directory.
 
   - name: a node goes, and another runs out of everything
     interval: 1m
@@ -63,36 +69,41 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: a, job: ringtail}
             exp_annotations:
-              summary: a does not answer
-              description: Its mirrored queues are led elsewhere. See its log, and start it.
+              summary: a is not responding
+              description: >-
+                Its mirrored queues fail over to other nodes. Check its log and restart it.
       - alertname: RingtailNodesApart
         eval_time: 8m
         exp_alerts:
           - exp_labels: {severity: page, instance: b, peer: rabbit@a}
             exp_annotations:
-              summary: b does not reach rabbit@a
-              description: The node is down, or the network between them is cut.
+              summary: b cannot reach rabbit@a
+              description: The peer is down, or there is a network partition.
       - alertname: RingtailMemoryAlarm
         eval_time: 8m
         exp_alerts:
           - exp_labels: {severity: page, instance: b}
             exp_annotations:
-              summary: "Publishers wait: b is low on memory"
-              description: Queues grow, or the watermark is too low. It holds up the whole cluster.
+              summary: "Memory alarm on b: publishers are blocked"
+              description: >-
+                Queues are growing, or the memory high watermark is too low. The alarm blocks
+                publishers on all nodes.
       - alertname: RingtailDiskAlarm
         eval_time: 8m
         exp_alerts:
           - exp_labels: {severity: page, instance: b}
             exp_annotations:
-              summary: "Publishers wait: b is low on disk"
-              description: Consume, delete queues, or give the data directory room.
+              summary: "Disk alarm on b: publishers are blocked"
+              description: Consume messages, delete queues or add disk space for the data directory.
       - alertname: RingtailDescriptorsShort
         eval_time: 8m
         exp_alerts:
           - exp_labels: {severity: page, instance: b}
             exp_annotations:
-              summary: b has 90% of its descriptors in use
-              description: At 90 % nobody can connect any more. Raise LimitNOFILE, or find who leaks connections.
+              summary: b is using 90% of its file descriptors
+              description: >-
+                At 90% the node refuses new connections. Raise LimitNOFILE, or find the client that
+                leaks connections.
 
   - name: what grows slowly
     interval: 1m
@@ -109,23 +120,23 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
-              summary: 150000 messages wait on a, and more come than go
+              summary: 150000 messages are ready on a and the backlog is growing
               description: Consumers are missing or too slow.
       - alertname: RingtailDiskFillsUp
         eval_time: 8h
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
-              summary: The disk of a will be low within a day
-              description: As it has been going for six hours.
+              summary: a will reach its free disk space limit within a day
+              description: The prediction is based on the last six hours.
       - {alertname: RingtailVersionsDiffer, eval_time: 1h}
       - alertname: RingtailVersionsDiffer
         eval_time: 3h
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations:
-              summary: Nodes run different versions
-              description: An upgrade has stopped half way.
+              summary: Nodes are running different versions
+              description: A rolling upgrade has not been completed.
 
   - name: rates
     interval: 1m
@@ -141,15 +152,15 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
-              summary: Messages published at a reach no queue and are dropped
+              summary: Unroutable messages published on a are being dropped
               description: A binding is missing, or a routing key is wrong.
       - alertname: RingtailDiskSlow
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
-              summary: Confirms of a wait for a slow disk
-              description: One write in a hundred takes longer than 991ms.
+              summary: A slow disk on a is delaying publisher confirms
+              description: The 99th percentile of journal write latency is 991ms.
   - interval: 1m
     input_series:
       - {series: 'ringtail_queues_down{instance="a"}', values: 0x5 1x1500}
@@ -167,7 +178,7 @@ tests:
           - exp_labels: {severity: page, instance: a}
             exp_annotations:
               summary: Queues are down
-              description: Seen by a.
+              description: Reported by a. Run ringtailctl check_queues to list the queues.
       - {alertname: RingtailQueueDamaged, eval_time: 5m}
       - alertname: RingtailQueueDamaged
         eval_time: 25h
@@ -175,7 +186,7 @@ tests:
           - exp_labels: {severity: page, instance: a}
             exp_annotations:
               summary: The only replica of a queue is damaged
-              description: Seen by a.
+              description: Reported by a. Run ringtailctl check_queues to list the queues.
       - {alertname: RingtailQueueUnderRepair, eval_time: 5m}
       - alertname: RingtailQueueUnderRepair
         eval_time: 25h
@@ -183,15 +194,15 @@ tests:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
               summary: A damaged replica has not been replaced yet
-              description: Seen by a.
+              description: Reported by a. Run ringtailctl check_queues to list the queues.
       - {alertname: RingtailDiskFailed, eval_time: 5m}
       - alertname: RingtailDiskFailed
         eval_time: 25h
         exp_alerts:
           - exp_labels: {severity: page, instance: a}
             exp_annotations:
-              summary: A disk hangs or fails
-              description: Seen by a.
+              summary: A disk is unresponsive or returning errors
+              description: Reported by a.
       - {alertname: RingtailDiskDamage, eval_time: 5m}
       - alertname: RingtailDiskDamage
         eval_time: 25h
@@ -199,12 +210,12 @@ tests:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
               summary: A node has found damaged files since it started
-              description: Seen by a.
+              description: Reported by a.
       - {alertname: RingtailFeatureFlagDisabled, eval_time: 5m}
       - alertname: RingtailFeatureFlagDisabled
         eval_time: 25h
         exp_alerts:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
-              summary: An upgrade still needs enable_feature_flag all
-              description: Seen by a.
+              summary: Feature flags are still disabled after an upgrade
+              description: Reported by a. Run ringtailctl enable_feature_flag all.
