@@ -148,7 +148,7 @@ spec:
             periodSeconds: 30
             timeoutSeconds: 20
             failureThreshold: 6
-          # A TCP probe is not enough: the port stays open on a node that is in a minority partition.
+          # A TCP probe is not enough: the port stays open on a node in a minority partition.
           readinessProbe:
             exec: {command: [ringtailctl, --quiet, check_ready]}
             timeoutSeconds: 5
