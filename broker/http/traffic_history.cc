@@ -5,7 +5,6 @@
 #include <csignal>
 #include <system_error>
 
-#include "broker/http/cluster_listing.h"
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/pace.h"
 #include "broker/http/queue_rows.h"
@@ -107,7 +106,9 @@ std::vector<const HistoryPoint*> asked_points(const Request& request, const std:
   return points;
 }
 
-void put_samples(Json& details, const std::vector<const HistoryPoint*>& points, const Shown& what) {
+// `with_nodes`: the samples are parts of a sum over the cluster.
+void put_samples(Json& details, const std::vector<const HistoryPoint*>& points, const Shown& what,
+                 bool with_nodes = false) {
   if (points.empty()) return;
   Json samples = Json::array();
   double sum = 0;
@@ -115,17 +116,18 @@ void put_samples(Json& details, const std::vector<const HistoryPoint*>& points, 
     const std::uint64_t value = value_at(*point, what);
     sum += static_cast<double>(value);
     samples.push_back({{"sample", value}, {"timestamp", point->at_ms}});
+    if (with_nodes && point->nodes > 1) samples.back()["nodes"] = point->nodes;
   }
   details["samples"] = std::move(samples);
   details["avg"] = sum / static_cast<double>(points.size());
   details["avg_rate"] = per_second(*points.back(), *points.front(), what);
 }
 
-HistoryPoint point_of_queue(std::uint64_t at_ms, const queue::QueueStats& stats) {
-  HistoryPoint point{.at_ms = at_ms};
-  std::copy(stats.counts.all.begin(), stats.counts.all.end(), point.totals.begin());
-  point.totals[kReadyAt] = stats.messages_ready;
-  point.totals[kReadyAt + 1] = stats.messages_unacknowledged;
+HistoryPoint point_of_queue(const QueuePoint& sample) {
+  HistoryPoint point{.at_ms = sample.at_ms};
+  std::copy(sample.counts.all.begin(), sample.counts.all.end(), point.totals.begin());
+  point.totals[kReadyAt] = sample.ready;
+  point.totals[kReadyAt + 1] = sample.unacknowledged;
   return point;
 }
 
@@ -156,9 +158,17 @@ Json samples_of_queue(const Request& request, const queue::QueueStats& now,
 }
 
 void keep_point(std::deque<HistoryPoint>& points, const HistoryPoint& point) {
-  if (!points.empty() && points.back().at_ms == point.at_ms) return;
+  std::erase_if(points, [&](const HistoryPoint& old) {
+    return old.at_ms >= point.at_ms || !is_sample_retained(old.at_ms, point.at_ms);
+  });
   points.push_back(point);
-  if (points.size() > kHistoryPoints) points.pop_front();
+}
+
+std::uint32_t running_node_count(Call& call) {
+  const ClusterNodes nodes(call);
+  return static_cast<std::uint32_t>(
+      std::count_if(nodes.all().begin(), nodes.all().end(),
+                    [](const ClusterNode& node) { return node.running; }));
 }
 
 }  // namespace
@@ -197,7 +207,8 @@ void put_history(Json& overview, const Request& request, const HistoryPoint& now
     Json& section = overview[what.section];
     put_count(section, what.name, value_at(now, what), per_second(base, now, what));
     const bool is_length = what.series.front() >= kReadyAt;
-    put_samples(section[std::string(what.name) + "_details"], is_length ? lengths : rates, what);
+    put_samples(section[std::string(what.name) + "_details"], is_length ? lengths : rates, what,
+                true);
   }
 }
 
@@ -241,21 +252,6 @@ void put_queue_samples(Json& row, const cluster::metadata::QueueRecord& queue,
   if (text == samples.end() || !text->is_string()) return;
   const auto details = parse_json(text->get_ref<const std::string&>());
   if (details.ok()) row.merge_patch(details.value());
-}
-
-void add_samples(Json& section, const Json& more) {
-  for (auto& [name, details] : section.items()) {
-    if (!details.is_object() || !details.contains("samples") || !more.contains(name)) continue;
-    const Json others = more[name].value("samples", Json::array());
-    auto other = others.begin();  // newest first, too
-    for (Json& sample : details["samples"]) {
-      while (other != others.end() && (*other)["timestamp"] > sample["timestamp"]) ++other;
-      if (other == others.end()) break;
-      if ((*other)["timestamp"] == sample["timestamp"]) {
-        add_numbers(sample["sample"], (*other)["sample"]);
-      }
-    }
-  }
 }
 
 TrafficHistory::TrafficHistory(Gateway& gateway, const runtime::Config& config)
@@ -315,37 +311,35 @@ void TrafficHistory::take_points(std::uint64_t at_ms) {
   const Request nobody;
   Call call(nobody, gateway_, facts_);
   QueueTotals in_queues;
-  for_each_queue(call, [&](const auto& queue, const queue::QueueStats& stats) {
-    in_queues.add(stats);
+  for_each_queue_row(call, [&](const QueueRow& row) {
+    if (!row.record->delays) in_queues.add(row.stats);
     const std::lock_guard lock(mutex_);
-    const auto watched = watched_.find(queue.qid);
-    if (watched != watched_.end()) keep_point(watched->second.points, point_of_queue(at_ms, stats));
+    queues_.record(row.record->qid, at_ms, row.stats);
   });
+  const std::uint32_t nodes = running_node_count(call);
   HistoryPoint point = read_point(call, in_queues);
   if (point.at_ms == 0) return;
   point.at_ms = at_ms;
+  point.nodes = nodes;
   const std::lock_guard lock(mutex_);
   keep_point(points_, point);
-  // One that has got no point is not served here any more.
-  std::erase_if(watched_, [at_ms](const auto& one) {
-    return one.second.asked_ms + kWatchedForMs < at_ms || one.second.points.back().at_ms < at_ms;
-  });
+  queues_.end_round(at_ms);
 }
 
 std::vector<HistoryPoint> TrafficHistory::watch(const QueueRow& queue) {
   const std::uint64_t now = wall_ms();
-  const HistoryPoint first = point_of_queue(now - now % kHistoryStepMs, queue.stats);
+  std::vector<HistoryPoint> points;
   const std::lock_guard lock(mutex_);
-  if (watched_.size() >= kWatchedQueuesMax && !watched_.contains(queue.record->qid)) return {first};
-  Watched& watched = watched_[queue.record->qid];
-  watched.asked_ms = now;
-  if (watched.points.empty()) watched.points.push_back(first);
-  return {watched.points.begin(), watched.points.end()};
+  for (const QueuePoint& sample :
+       queues_.watch(queue.record->qid, now - now % kHistoryStepMs, queue.stats)) {
+    points.push_back(point_of_queue(sample));
+  }
+  return points;
 }
 
 void TrafficHistory::reset() {
   const std::lock_guard lock(mutex_);
-  watched_.clear();
+  queues_.clear();
   // Rates are told by the last two.
   while (points_.size() > 2) points_.pop_front();
 }

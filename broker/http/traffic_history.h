@@ -1,5 +1,5 @@
-// How the node's totals stood every few seconds for the last ten minutes, so that a page can draw
-// at once, whoever looked before.
+// Samples of the node's totals for the last day and of its queues for the last hour, so that charts
+// have a history on the first visit.
 #pragma once
 
 #include <array>
@@ -7,12 +7,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <mutex>
 #include <thread>
 #include <vector>
 
 #include "broker/http/call.h"
+#include "broker/http/queue_history.h"
 #include "broker/http/queue_rows.h"
 #include "broker/message/json_table.h"
 #include "queue/message_counts.h"
@@ -20,11 +20,6 @@
 namespace ringtail::broker::http {
 
 inline constexpr std::uint64_t kHistoryStepMs = 5000;
-inline constexpr std::size_t kHistoryPoints = 120;
-// Single queues have a history, of 22 KB, only while somebody asks for it: so many, for so long
-// after the last question.
-inline constexpr std::size_t kWatchedQueuesMax = 1000;
-inline constexpr std::uint64_t kWatchedForMs = 3'600'000;
 
 // What is kept: the events of messages in their order, seven of churn, two of the journals, ready
 // and unacknowledged messages.
@@ -33,6 +28,7 @@ inline constexpr std::size_t kHistorySeries = queue::kChannelEvents + 11;
 struct HistoryPoint {
   std::uint64_t at_ms = 0;  // since 1970
   std::array<std::uint64_t, kHistorySeries> totals{};
+  std::uint32_t nodes = 1;  // running in the cluster at that time, as this node saw it
 };
 
 // Made, started and stopped by the node; has a thread of its own that sleeps most of the time.
@@ -47,18 +43,12 @@ class TrafficHistory {
   void stop();
   // Oldest first; from any thread.
   std::vector<HistoryPoint> points() const;
-  // The same of a queue that this node serves, which is watched from now on if there is room. The
-  // first answer is how it stands now.
+  // The same for a queue that this node serves: see QueueHistory::watch().
   std::vector<HistoryPoint> watch(const QueueRow& queue);
   // Forgets all but the last seconds.
   void reset();
 
  private:
-  struct Watched {
-    std::uint64_t asked_ms = 0;  // since 1970
-    std::deque<HistoryPoint> points;
-  };
-
   void work();
   void take_points(std::uint64_t at_ms);
 
@@ -68,7 +58,7 @@ class TrafficHistory {
   std::condition_variable stopped_;
   bool stopping_ = false;
   std::deque<HistoryPoint> points_;
-  std::map<runtime::Qid, Watched> watched_;
+  QueueHistory queues_;
   std::thread thread_;
 };
 
@@ -77,7 +67,8 @@ HistoryPoint read_point(Call& call, const QueueTotals& in_queues);
 
 // Sets message_stats, churn_rates and queue_totals of an overview: as they are now, how fast they
 // change, and the samples that the request asks for (msg_rates_age and msg_rates_incr, lengths_age
-// and lengths_incr, in seconds). `past`: oldest first.
+// and lengths_incr, in seconds). `past`: oldest first. The samples are this node's part, as
+// put_summed_samples() takes them.
 void put_history(Json& overview, const Request& request, const HistoryPoint& now,
                  const std::vector<HistoryPoint>& past);
 // The same of a node's row: churn and writes (node_stats_age and node_stats_incr).
@@ -87,7 +78,5 @@ void put_node_history(Json& node, Call& call);
 Json queue_samples_here(Call& call, std::span<const QueueRow> queues);
 // Puts a queue's, if they are among these, into its row.
 void put_queue_samples(Json& row, const cluster::metadata::QueueRecord& queue, const Json& samples);
-// Adds another node's samples to those of the same times, in one of these members.
-void add_samples(Json& section, const Json& more);
 
 }  // namespace ringtail::broker::http

@@ -8,6 +8,7 @@
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/sample_sum.h"
 #include "broker/http/shapes.h"
 #include "broker/http/traffic_history.h"
 #include "broker/http/versions.h"
@@ -67,12 +68,22 @@ void add_share(Json& json, Json& share) {
   for (const char* const name : {"connections", "channels", "consumers"}) {
     add_numbers(json["object_totals"][name], share["object_totals"][name]);
   }
-  for (const char* const name : {"queue_totals", "message_stats", "churn_rates"}) {
-    add_numbers(json[name], share[name]);
-    add_samples(json[name], share[name]);
-  }
   for (const char* const name : {"listeners", "contexts"}) {
     for (Json& one : share[name]) json[name].push_back(std::move(one));
+  }
+}
+
+void add_shares(Json& json, std::vector<Call::Share> shares) {
+  std::erase_if(shares, [](const Call::Share& share) { return !share.json.is_object(); });
+  for (Call::Share& share : shares) add_share(json, share.json);
+  for (const char* const name : {"queue_totals", "message_stats", "churn_rates"}) {
+    std::vector<Json> parts;
+    parts.push_back(json[name]);
+    for (Call::Share& share : shares) {
+      add_numbers(json[name], share.json[name]);
+      parts.push_back(std::move(share.json[name]));
+    }
+    put_summed_samples(json[name], parts);
   }
 }
 
@@ -113,9 +124,7 @@ Response overview(Call& call) {
     json["listeners"] = listeners_json(call);
     json["contexts"] = contexts_json(call);
   }
-  for (Call::Share& share : call.ask_others()) {
-    if (share.json.is_object()) add_share(json, share.json);
-  }
+  if (!call.for_peer()) add_shares(json, call.ask_others());
   return object_response(call.request(), std::move(json));
 }
 

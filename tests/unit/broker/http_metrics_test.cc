@@ -159,12 +159,6 @@ TEST_CASE("samples are as far apart and go as far back as is asked for, newest f
   CHECK(details["avg"] == 7.0);
   CHECK(details["avg_rate"] == 0.2);
   CHECK_FALSE(overview["message_stats"]["publish_details"].contains("samples"));
-  // Another node has begun later, and has a newer one.
-  Json sum = overview["queue_totals"];
-  add_samples(sum, Json::parse(R"({"messages_ready_details": {"samples": [
-      {"sample": 1, "timestamp": 50000}, {"sample": 2, "timestamp": 40000}]}})"));
-  CHECK(sum["messages_ready_details"]["samples"] == Json::parse(R"([
-      {"sample": 10, "timestamp": 40000}, {"sample": 6, "timestamp": 30000}])"));
 }
 
 }  // namespace
