@@ -23,7 +23,9 @@ using cluster::metadata::View;
 namespace {
 
 Response whoami(Call& call) {
-  return object_response(call.request(), {{"name", call.user().name}, {"tags", call.user().tags}});
+  return object_response(
+      call.request(),
+      {{"name", call.user().name}, {"tags", call.user().tags}, {"node", call.config().node_name}});
 }
 
 Response list_users(Call& call) {
