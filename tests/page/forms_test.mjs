@@ -60,6 +60,11 @@ const USERS = {
 };
 const PERMISSIONS = {
   'permissions/shop/tagged': { configure: '', write: ' ^a\\.b$', read: 'two\nlines' },
+  'topic-permissions/shop/tagged': { exchange: 'amq.topic', write: '', read: 'two\nlines' },
+};
+const LIMITS = {
+  'vhost-limits/shop/max-queues': `{"value":${LARGE}}`,
+  'user-limits/tagged/max-connections': { value: 4 },
 };
 // Every table that has Edit buttons.
 const TABLES = [
@@ -67,8 +72,11 @@ const TABLES = [
   ['policies', 'Operator policies', 'operator-policies'],
   ['users', 'Users', 'users'],
   ['users', 'Permissions', 'permissions'],
+  ['users', 'Topic permissions', 'topic-permissions'],
+  ['limits', 'Virtual host limits', 'vhost-limits'],
+  ['limits', 'User limits', 'user-limits'],
 ];
-const OBJECTS = Object.entries({ ...POLICIES, ...USERS, ...PERMISSIONS });
+const OBJECTS = Object.entries({ ...POLICIES, ...USERS, ...PERMISSIONS, ...LIMITS });
 
 let page;
 let dialog;
@@ -110,7 +118,8 @@ const save = async () => assert.equal(await submit(), '');
 async function testUntouchedForms() {
   for (const [path] of OBJECTS) {
     await test(`saving ${path} untouched changes nothing`, async () => {
-      const state = async () => [await ask('GET', path), await ask('GET', 'user-limits')];
+      const readable = path in LIMITS ? path.split('/')[0] : path;
+      const state = async () => [await ask('GET', readable), await ask('GET', 'user-limits')];
       const before = await state();
       await edit(path);
       await save();
@@ -146,9 +155,9 @@ async function testEdits() {
   await test('an edit keeps types, and changes that were made elsewhere meanwhile', async () => {
     const path = 'policies/shop/numeric-text';
     await edit(path);
-    const others = dialog.getByLabel('Other keys');
+    const others = dialog.getByLabel('Definition');
     await others.fill(`${(await others.inputValue()).replace('123', '456')}\nexpires: 1000`);
-    await dialog.getByLabel('For', { exact: true }).selectOption('all');
+    await dialog.getByLabel('Apply to', { exact: true }).selectOption('all');
     const { definition } = POLICIES[path];
     await ask('PUT', path, policy('queues', { ...definition, 'max-length': 1 }, { priority: 8 }));
     await save();
@@ -163,8 +172,8 @@ async function testEdits() {
   await test('turning mirrors off removes all their keys', async () => {
     const path = 'policies/shop/explicit-defaults';
     await edit(path);
-    await dialog.getByLabel('Copies').selectOption('');
-    await dialog.getByLabel('Other keys').fill('max-length: 1');
+    await dialog.getByLabel('HA mode').selectOption('');
+    await dialog.getByLabel('Definition').fill('max-length: 1');
     await save();
     assert.deepEqual((await read(path)).definition, { 'max-length': 1 });
   });
@@ -188,7 +197,7 @@ async function testRefusal(place, button, path, fields) {
     const before = await ask('GET', path);
     await visit(place);
     const scope = path.endsWith('/guest') ? page.getByRole('row', { name: 'guest' }) : page;
-    await scope.getByRole('button', { name: button }).click();
+    await scope.getByRole('button', { name: button, exact: true }).click();
     for (const [name, value] of Object.entries(fields)) {
       await dialog.locator(`[name=${name}]`).fill(value);
     }
@@ -204,8 +213,8 @@ async function testAddForms() {
     await page.getByRole('button', { name: 'Add a policy' }).click();
     await dialog.getByLabel('Name', { exact: true }).fill('plain');
     await dialog.getByLabel('Virtual host').selectOption('shop');
-    await dialog.getByLabel('Names that fit').fill('^unused$');
-    await dialog.getByLabel('Other keys').fill('max-length: 1');
+    await dialog.getByLabel('Pattern').fill('^unused$');
+    await dialog.getByLabel('Definition').fill('max-length: 1');
     await save();
     assert.deepEqual((await read('policies/shop/plain')).definition, { 'max-length': 1 });
   });
@@ -242,7 +251,6 @@ async function main() {
   dialog = page.getByRole('dialog');
   await ask('PUT', 'vhosts/shop', { description: 'The shop', tags: 'production' });
   for (const [path, body] of OBJECTS) await ask('PUT', path, body);
-  await ask('PUT', 'user-limits/tagged/max-connections', { value: 4 });
   await logIn(page);
 
   await testUntouchedForms();

@@ -1,7 +1,8 @@
 // What the browser tests share: running a case, reporting, and the HTTP API.
 import assert from 'node:assert/strict';
+import { setTimeout } from 'node:timers/promises';
 
-import { end, nodes } from './browser.mjs';
+import { end, nodes, SLOW } from './browser.mjs';
 
 let passed = 0;
 let failed = 0;
@@ -37,4 +38,13 @@ export async function ask(method, path, body) {
   const text = await answer.text();
   assert.ok(answer.ok, text);
   return text;
+}
+
+// Polls a condition that no event announces, such as the nodes' next sample.
+export async function until(what, condition) {
+  const deadline = Date.now() + 60000 * SLOW;
+  while (!(await condition())) {
+    assert.ok(Date.now() < deadline, `timed out waiting for ${what}`);
+    await setTimeout(250);
+  }
 }

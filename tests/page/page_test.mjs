@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
 import { happens, launch, logIn, nodes, SLOW } from './browser.mjs';
-import { ask, finish, go, test } from './harness.mjs';
+import { ask, finish, go, test, until } from './harness.mjs';
 
+const startedAt = Date.now();
 const browser = await launch();
 const requests = new Set();
 const complaints = [];
@@ -27,16 +28,16 @@ await test('a wrong password is refused in words', async () => {
   await page.getByLabel('User').fill('guest');
   await page.getByLabel('Password').fill('wrong');
   await page.getByRole('button', { name: 'Log in' }).click();
-  await page.getByText('No user has this name and password.').waitFor();
+  await page.getByText('Login failed: wrong username or password.').waitFor();
   // The browser's own word on the 401.
   assert.match(complaints.splice(0).join(), /^[^,]*401[^,]*$/);
 });
 
 await test('who logs in sees whether the queues are safe, until the log-out', async () => {
   await logIn(page);
-  await heading(page, 'Every queue has the copies that it should');
+  await heading(page, 'All queues are healthy');
   await page.reload();
-  await heading(page, 'Every queue has the copies that it should');
+  await heading(page, 'All queues are healthy');
   await page.getByRole('button', { name: 'Log out' }).click();
   await page.getByLabel('Password').waitFor();
   await page.reload();
@@ -47,9 +48,9 @@ await test('who logs in sees whether the queues are safe, until the log-out', as
 await test('the list of queues is filtered, sorted and cut into pages', async () => {
   const rows = page.getByRole('table', { name: 'Queues' }).getByRole('row');
   await go(page, 'queues');
-  await page.getByText('page 1 of 3').waitFor();
+  await page.getByText('Page 1 of 3').waitFor();
   await page.getByRole('button', { name: 'Next' }).click();
-  await page.getByText('page 2 of 3').waitFor();
+  await page.getByText('Page 2 of 3').waitFor();
   await page.getByLabel('Filter by name').fill('payments');
   await page.getByText('2 of 127').waitFor();
   await page.getByRole('button', { name: 'Ready' }).click();
@@ -62,12 +63,12 @@ await test('the list of queues is filtered, sorted and cut into pages', async ()
 
 await test('a queue shows its ring', async () => {
   await go(page, 'queues/%2F/orders');
-  const ring = page.getByRole('img', { name: /^Copies/ });
+  const ring = page.getByRole('img', { name: /^Replicas/ });
   const [master, ...slaves] = nodes.map(({ name }) => name);
   await ring.waitFor();
   const said = await ring.getAttribute('aria-label');
-  assert.ok(said.includes(`${master}: master, in sync`), said);
-  for (const slave of slaves) assert.ok(said.includes(`${slave}: slave, in sync`), said);
+  assert.ok(said.includes(`${master}: master, synchronised`), said);
+  for (const slave of slaves) assert.ok(said.includes(`${slave}: mirror, synchronised`), said);
 });
 
 await test('the list of nodes shows the version of each node that reports one', async () => {
@@ -88,7 +89,7 @@ await test('a queue is made, and its name stays text', async () => {
   await page.getByRole('button', { name: 'Add a queue' }).click();
   await page.getByRole('dialog').getByLabel('Name').fill(name);
   await page.keyboard.press('Enter');
-  await page.getByText(`Queue ${name} is declared.`).waitFor();
+  await page.getByText(`Queue ${name} added.`).waitFor();
   await go(page, `queues/%2F/${encodeURIComponent(name)}`);
   await heading(page, `Queue ${name}`);
   assert.equal(await page.locator('main img').count(), 0);
@@ -96,10 +97,10 @@ await test('a queue is made, and its name stays text', async () => {
 
 await test('messages are published and got', async () => {
   await go(page, 'queues/%2F/worker.000');
-  await page.getByLabel('Payload').fill('<b>bold</b>');
+  await page.getByLabel('Payload', { exact: true }).fill('<b>bold</b>');
   await page.getByRole('button', { name: 'Publish' }).click();
-  await page.getByText('The message is published.').waitFor();
-  await page.getByRole('button', { name: 'Get', exact: true }).click();
+  await page.getByText('Message published.').waitFor();
+  await page.getByRole('button', { name: 'Get messages', exact: true }).click();
   await page.locator('pre', { hasText: '<b>bold</b>' }).waitFor();
 });
 
@@ -108,13 +109,13 @@ await test('a policy that is made with the form mirrors its queues', async () =>
   await page.getByRole('button', { name: 'Add a policy' }).click();
   const dialog = page.getByRole('dialog');
   await dialog.getByLabel('Name', { exact: true }).fill('two');
-  await dialog.getByLabel('Names that fit').fill('^thumbnails');
-  await dialog.getByLabel('Copies').selectOption('exactly');
-  await dialog.getByLabel('How many').fill('2');
+  await dialog.getByLabel('Pattern').fill('^thumbnails');
+  await dialog.getByLabel('HA mode').selectOption('exactly');
+  await dialog.getByLabel('Number of replicas').fill('2');
   await dialog.getByRole('button', { name: 'Save' }).click();
-  await page.getByText('Policy two is set.').waitFor();
+  await page.getByText('Policy two saved.').waitFor();
   await go(page, 'queues/%2F/thumbnails');
-  await page.getByText('2 of 2 copies in sync').waitFor();
+  await page.getByText('2 of 2 replicas synchronised').waitFor();
 });
 
 await test('copies that wait are synchronised, and one of them is made the master', async () => {
@@ -123,11 +124,11 @@ await test('copies that wait are synchronised, and one of them is made the maste
     definition: { 'ha-mode': 'all', 'ha-sync-mode': 'manual' },
   });
   await go(page, 'queues/%2F/worker.000');
-  await page.getByText('1 of 3 copies in sync').waitFor();
+  await page.getByText('1 of 3 replicas synchronised').waitFor();
   await page.getByRole('button', { name: 'Synchronise', exact: true }).click();
-  await page.getByText('3 of 3 copies in sync').waitFor();
+  await page.getByText('3 of 3 replicas synchronised').waitFor();
   const row = page.getByRole('row', { name: nodes[2].name });
-  await row.getByRole('button', { name: 'Make it the master' }).click();
+  await row.getByRole('button', { name: 'Promote to master' }).click();
   await row.getByRole('cell', { name: 'master', exact: true }).waitFor();
 });
 
@@ -139,10 +140,10 @@ await test('a sync that is under way can be stopped', async () => {
   await page.route(path, (route) => route.fulfill({ json }));
   const [request] = await Promise.all([
     page.waitForRequest(/worker\.000\/actions$/),
-    page.getByRole('button', { name: 'Stop synchronising' }).click(),
+    page.getByRole('button', { name: 'Cancel synchronisation' }).click(),
   ]);
   assert.deepEqual(request.postDataJSON(), { action: 'cancel_sync' });
-  await page.getByText('Synchronising has stopped.').waitFor();
+  await page.getByText('Synchronisation cancelled.').waitFor();
   await page.unroute(path);
 });
 
@@ -152,7 +153,7 @@ await test('definitions go up and down unchanged, and what is left out is said',
     `{"vhost":"/","name":"${name}","type":"${type}","durable":true,"arguments":{${exact}}}`;
   const exchanges = `[${exchange('kept', 'direct')},${exchange('left-out', 'x-unknown')}]`;
   await go(page, 'definitions');
-  await page.getByLabel('File').setInputFiles({
+  await page.getByLabel('Definitions file').setInputFiles({
     name: 'definitions.json',
     mimeType: 'application/json',
     buffer: Buffer.from(`{"exchanges":${exchanges}}`),
@@ -171,7 +172,7 @@ await test('a user who is edited keeps the tags that the page does not know', as
   await page.getByRole('row', { name: 'team' }).getByRole('button', { name: 'Edit' }).click();
   await page.getByLabel(/^management:/).check();
   await page.getByRole('button', { name: 'Save' }).click();
-  await page.getByText('User team is saved.').waitFor();
+  await page.getByText('User team saved.').waitFor();
   const { tags } = JSON.parse(await ask('GET', 'users/team'));
   assert.deepEqual(tags.sort(), ['impersonator', 'management']);
 });
@@ -181,7 +182,7 @@ await test('a dialog opens and closes by keyboard, and gives the focus back', as
   const purge = page.getByRole('button', { name: 'Purge' });
   await purge.focus();
   await page.keyboard.press('Enter');
-  await page.getByRole('dialog').getByText('messages that are ready will be lost').waitFor();
+  await page.getByRole('dialog').getByText('ready messages will be deleted').waitFor();
   await page.keyboard.press('Escape');
   await page.getByRole('dialog').waitFor({ state: 'detached' });
   assert.ok(await purge.evaluate((button) => button === document.activeElement));
@@ -206,7 +207,7 @@ await test('an exchange leads to what it delays, which can be purged and no more
   assert.equal(await page.getByRole('button', { name: 'Delete' }).count(), 0);
   await page.getByRole('button', { name: 'Purge' }).click();
   await page.getByRole('dialog').getByRole('button', { name: 'Purge' }).click();
-  await page.getByText('The queue is purged.').waitFor();
+  await page.getByText('Queue purged.').waitFor();
   await page.getByRole('link', { name: 'later', exact: true }).click();
   await page.getByRole('link', { name: '0', exact: true }).waitFor();
 });
@@ -230,6 +231,7 @@ await test('nothing scrolls sideways on a phone', async () => {
     'policies',
     'users',
     'vhosts',
+    'limits',
     'definitions',
   ];
   for (const place of places) {
@@ -244,26 +246,39 @@ await test('nothing scrolls sideways on a phone', async () => {
   await phone.context().close();
 });
 
+let killedAt;
+
 await test('a failover is seen without reloading', async () => {
   await go(page, 'queues/%2F/orders');
-  const ring = page.getByRole('img', { name: /^Copies/ });
+  const ring = page.getByRole('img', { name: /^Replicas/ });
   await ring.waitFor();
-  const begin = Date.now();
+  killedAt = Date.now();
   await happens('kill 1');
   await page.waitForFunction(
     (dead) => {
       const said = document.querySelector('.ring')?.getAttribute('aria-label') ?? '';
-      return /: master, in sync/.test(said) && !said.includes(`${dead}: master`);
+      return /: master, synchronised/.test(said) && !said.includes(`${dead}: master`);
     },
     nodes[0].name,
     { polling: 20 },
   );
-  const took = Date.now() - begin;
+  const took = Date.now() - killedAt;
   console.log(`# seen after ${took} ms`);
   await go(page, '');
   await page.getByRole('heading', { name: '1 node is down' }).waitFor();
-  await page.getByRole('heading', { name: / are not safe$/, level: 1 }).waitFor();
+  await page.getByRole('heading', { name: / are at risk$/, level: 1 }).waitFor();
   await page.getByRole('link', { name: 'orders' }).waitFor();
+});
+
+await test("the overview omits the samples that lack a dead node's part", async () => {
+  let samples;
+  await until('a sample after the failure', async () => {
+    const overview = JSON.parse(await ask('GET', 'overview?lengths_age=600&lengths_incr=5'));
+    samples = overview.queue_totals.messages_details.samples ?? [];
+    return samples[0]?.timestamp > killedAt;
+  });
+  const before = ({ timestamp }) => timestamp > startedAt && timestamp < killedAt;
+  assert.deepEqual(samples.filter(before), []);
 });
 
 await test('who may not see nodes sees that a copy is missing all the same', async () => {
@@ -271,7 +286,7 @@ await test('who may not see nodes sees that a copy is missing all the same', asy
   const team = await open();
   await logIn(team, nodes[1].url, 'team');
   await go(team, 'queues/%2F/orders');
-  await team.getByText('2 of 3 copies in sync').waitFor();
+  await team.getByText('2 of 3 replicas synchronised').waitFor();
   await team.context().close();
 });
 
@@ -282,8 +297,8 @@ await test('the page asks no one but its node, and complains of nothing', () => 
 
 await test('a page whose node has died names the others', async () => {
   await happens('kill 2');
-  await page.getByText('The node does not answer.').first().waitFor();
-  await heading(page, /^Not known since /);
+  await page.getByText('The node is not responding.').first().waitFor();
+  await heading(page, /^Status unknown since /);
   await page.getByRole('alert').getByRole('link', { name: nodes[2].name }).first().click();
   await page.getByLabel('Password').waitFor();
   assert.equal(new URL(page.url()).origin, new URL(nodes[2].url).origin);

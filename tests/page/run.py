@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """The page for browsers in a real one, on three real nodes:
-  run.py --broker-binary build/ringtail [--screens DIR]
+  run.py --broker-binary build/ringtail [--screens DIR] [--script NAME]...
 
 The browser is Chromium (PATH, or $CHROMIUM); Playwright comes from npm. The scripts in TESTS do
 the rest, and ask here for what happens to nodes. With --screens nothing is tested: pictures of all
@@ -19,7 +19,8 @@ from cluster import DURABLE, Publisher, arguments_of  # noqa: E402
 from operating import Operated  # noqa: E402
 
 SIZE = 3
-TESTS = ['forms_test.mjs', 'page_test.mjs']  # the last one kills nodes
+# The last one kills nodes.
+TESTS = ['forms_test.mjs', 'views_test.mjs', 'charts_test.mjs', 'page_test.mjs']
 QUEUES = ['orders', 'invoices', 'emails', 'payments', 'payments.retry', 'search.index',
           'thumbnails']
 MANY = 120  # more than the list shows at once
@@ -108,8 +109,13 @@ def run_browser(cluster, arguments, script, totals):
     return browser.returncode
 
 
+def add_options(parser):
+    parser.add_argument('--screens')
+    parser.add_argument('--script', action='append', choices=TESTS, help='run only these')
+
+
 def main():
-    arguments = arguments_of(__doc__, lambda parser: parser.add_argument('--screens'))
+    arguments = arguments_of(__doc__, add_options)
     with Operated(arguments.broker_binary, SIZE, arguments.slow, arguments.keep) as cluster:
         for number in cluster.addresses:
             cluster.start(number)
@@ -119,7 +125,7 @@ def main():
         publisher = Publisher(cluster, 2, 'emails')
         publisher.start()
         Consumer(cluster, 2, 'emails').start()
-        scripts = ['screens.mjs'] if arguments.screens else TESTS
+        scripts = ['screens.mjs'] if arguments.screens else arguments.script or TESTS
         totals = [(0, 0)]
         codes = [run_browser(cluster, arguments, script, totals) for script in scripts]
         publisher.finish()

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 
 import { end, happens, launch, logIn, nodes } from './browser.mjs';
+import { ask } from './harness.mjs';
 
 const PLACES = {
   overview: '',
@@ -11,11 +12,23 @@ const PLACES = {
   exchange: 'exchanges/%2F/amq.topic',
   connections: 'connections',
   channels: 'channels',
+  channel: `channels/${encodeURIComponent(JSON.parse(await ask('GET', 'channels'))[0].name)}`,
+  'dead-letter': 'queues/%2F/orders.dead',
+  policy: 'policies',
   nodes: 'nodes',
   policies: 'policies',
   users: 'users',
   vhosts: 'vhosts',
+  limits: 'limits',
   definitions: 'definitions',
+};
+// What is opened on a page before its picture is taken.
+const STEPS = {
+  'dead-letter': async (page) => {
+    await page.locator('summary', { hasText: 'Properties' }).click();
+    await page.getByRole('button', { name: 'Get messages' }).click();
+  },
+  policy: (page) => page.getByRole('button', { name: 'Edit' }).click(),
 };
 const VIEWS = [
   { name: 'wide', viewport: { width: 1280, height: 800 } },
@@ -29,20 +42,44 @@ async function shoot(pages, places, suffix = '') {
     await Promise.all(
       pages.map(async ({ page, name }) => {
         await page.goto(`${nodes[1].url}#/${PLACES[place]}`);
+        await STEPS[place]?.(page);
         await page.waitForTimeout(1500);
         await page.screenshot({
           path: join(process.env.PAGE_SCREENS, `${place}${suffix}-${name}.png`),
-          fullPage: true,
+          fullPage: place !== 'policy',
         });
+        await page.keyboard.press('Escape');
       }),
     );
   }
+}
+
+await ask('PUT', 'vhost-limits/%2F/max-queues', { value: 1000 });
+await ask('PUT', 'user-limits/guest/max-connections', { value: 100 });
+await ask('PUT', 'topic-permissions/%2F/guest', { exchange: 'events', write: '^eu', read: '.*' });
+await ask('PUT', 'queues/%2F/orders.dead', { durable: true });
+await ask('PUT', 'queues/%2F/orders.wait', {
+  durable: true,
+  arguments: {
+    'x-message-ttl': 0,
+    'x-dead-letter-exchange': '',
+    'x-dead-letter-routing-key': 'orders.dead',
+  },
+});
+for (let i = 0; i < 2 * VIEWS.length; ++i) {
+  await ask('POST', 'exchanges/%2F/amq.default/publish', {
+    routing_key: 'orders.wait',
+    properties: { content_type: 'application/json', headers: { origin: 'shop' } },
+    payload: '{"order": 4711}',
+    payload_encoding: 'string',
+  });
 }
 
 const pages = [];
 for (const { name, ...view } of VIEWS) {
   for (const colorScheme of ['light', 'dark']) {
     const page = await (await browser.newContext({ ...view, colorScheme })).newPage();
+    await page.addInitScript(() => localStorage.setItem('ringtail-chart-range', '60'));
     page.on(
       'console',
       (message) => message.type() === 'error' && console.log(`${name}: ${message.text()}`),
@@ -57,7 +94,7 @@ for (const { name, ...view } of VIEWS) {
     pages.push({ page, name: `${name}-${colorScheme}` });
   }
 }
-await pages[0].page.waitForTimeout(15000);
+await pages[0].page.waitForTimeout(45000);
 await shoot(pages, only ?? Object.keys(PLACES));
 if (process.env.PAGE_ONLY) {
   await browser.close();
@@ -67,7 +104,8 @@ if (process.env.PAGE_ONLY) {
 await Promise.all(pages.map(({ page }) => page.goto(`${nodes[1].url}#/queues/%2F/orders`)));
 await pages[0].page.waitForTimeout(1500);
 await happens('kill 1');
-await Promise.all(pages.map(({ page }) => page.getByText('2 of 3 copies in sync').waitFor()));
+await Promise.all(pages.map(({ page }) => page.getByText('2 of 3 replicas').waitFor()));
+await pages[0].page.waitForTimeout(25000); // for samples after the failure
 await shoot(pages, ['queue', 'overview'], '-failed');
 await browser.close();
 end();

@@ -43,7 +43,7 @@ async function errorOf(response) {
     const { error, reason } = JSON.parse(text);
     return { error, reason: typeof reason === 'string' ? reason.trim() : JSON.stringify(reason) };
   } catch {
-    return { error: '', reason: `The node has answered ${response.status}.` };
+    return { error: '', reason: `The node returned HTTP ${response.status}.` };
   }
 }
 
@@ -62,7 +62,7 @@ export async function send(method, path, body, signal, headers) {
     });
   } catch (error) {
     if (signal?.aborted) throw error;
-    throw new ApiError(0, 'The node does not answer.');
+    throw new ApiError(0, 'The node is not responding.');
   }
   if (!response.ok) {
     const { error, reason } = await errorOf(response);

@@ -17,7 +17,7 @@ const End = ({ vhost, name, type }) => (
 function Unbind({ binding, done }) {
   const remove = async () => {
     await ask('DELETE', `${pathOf(binding)}${api`/${binding.properties_key}`}`);
-    notify('The binding is removed.');
+    notify('Binding removed.');
     done();
   };
   return (
@@ -30,8 +30,8 @@ function Unbind({ binding, done }) {
       onSubmit={remove}
     >
       <p>
-        {exchangeName(binding.source)} will send nothing to {binding.destination} with the key{' '}
-        <code>{binding.routing_key}</code>.
+        The binding from {exchangeName(binding.source)} to {binding.destination} with routing
+        key <code>{binding.routing_key || '""'}</code> will be removed.
       </p>
     </DialogButton>
   );
@@ -89,20 +89,22 @@ export function Bind({ vhost, exchange, queue, done }) {
       }),
       { routing_key: form.get('key'), arguments: argumentsOf(form.get('arguments')) },
     );
-    notify('The binding is made.');
+    notify('Binding added.');
     done();
   };
   return (
     <DialogButton label="Add a binding" submit="Bind" onSubmit={submit}>
-      {queue === undefined && <Select label="To" name="type" options={['queue', 'exchange']} />}
+      {queue === undefined && (
+        <Select label="Destination type" name="type" options={['queue', 'exchange']} />
+      )}
       <Field
-        label={queue === undefined ? 'Its name' : 'From exchange'}
+        label={queue === undefined ? 'Destination name' : 'From exchange'}
         name="other"
         required
         autofocus
       />
       <Field label="Routing key" name="key" />
-      <Area label="Arguments" name="arguments" hint="One a line, as in x-match: any" />
+      <Area label="Arguments" name="arguments" hint="One per line, e.g. x-match: any" />
     </DialogButton>
   );
 }

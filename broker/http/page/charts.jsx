@@ -1,43 +1,12 @@
-// Charts of the last minutes. Counters and gauges are kept here while the page is open, but where
-// the node has samples of its own these count.
+// A line chart over time. Intervals without samples are shaded, and no line crosses them.
 import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 
-import { clock, count, rate } from './words.js';
+import { clock } from './words.js';
+import './charts.css';
 
-const KEPT_MS = 600000;
-const histories = new Map();
-
-function samplesOf(details) {
-  return (details?.samples ?? []).map(({ timestamp, sample }) => [timestamp, sample]).reverse();
-}
-
-// [[ms, value], ...], oldest first: `object[field]` as it was. `key` names the object.
-export function historyOf(key, object, field, at) {
-  const samples = samplesOf(object?.[`${field}_details`]);
-  if (samples.length > 1) return samples;
-  const name = `${key}\n${field}`;
-  const history = histories.get(name) ?? [];
-  histories.set(name, history);
-  if (at && history.at(-1)?.[0] !== at) history.push([at, object?.[field] ?? 0]);
-  while (history.length > 0 && history[0][0] < at - KEPT_MS) history.shift();
-  return history;
-}
-
-// What a counter gained a second, over the last 5 s each time; one that fell began anew.
-export function ratesOf(history) {
-  let from = 0;
-  return history.slice(1).map(([at, value], i) => {
-    if (value < history[i][1]) {
-      from = i + 1;
-      return [at, null];
-    }
-    while (from < i && history[from + 1][0] <= at - 5000) ++from;
-    const [before, last] = history[from];
-    return [at, (1000 * (value - last)) / (at - before)];
-  });
-}
+const HEIGHT = 170;
 
 // What `var(--name)` is under the theme of now; a canvas knows no variables.
 function colour(name) {
@@ -53,8 +22,27 @@ const shortCount = new Intl.NumberFormat('en', {
   maximumSignificantDigits: 3,
 });
 
-function optionsOf(series, width, height, unit) {
-  const axis = {
+function shadeGaps(plot, gaps) {
+  const { ctx, bbox } = plot;
+  ctx.save();
+  ctx.fillStyle = colour('no-samples');
+  for (const gap of gaps) {
+    const [left, right] = gap.map((at) => plot.valToPos(at / 1000, 'x', true));
+    ctx.fillRect(left, bbox.top, right - left, bbox.height);
+  }
+  ctx.restore();
+}
+
+// A sample without neighbours is on no line, so it is drawn as a dot.
+function isolatedSamples(plot, series) {
+  const values = plot.data[series];
+  const has = (i) => typeof values[i] === 'number';
+  return [...values.keys()].filter((i) => has(i) && !has(i - 1) && !has(i + 1));
+}
+
+// `axis`: a ref, because the time axis moves with every poll.
+function optionsOf(series, width, axis, minTop) {
+  const style = {
     stroke: () => colour('muted'),
     grid: { stroke: () => colour('line'), width: 1 },
     ticks: { show: false },
@@ -62,24 +50,25 @@ function optionsOf(series, width, height, unit) {
   };
   return {
     width,
-    height,
-    padding: [null, 32, null, null], // half a time, whose middle may be at the end
-    cursor: { drag: { x: false, y: false }, y: false },
+    height: HEIGHT,
+    padding: [null, 32, null, null], // room for half a time label
+    cursor: { show: false },
     legend: { show: false },
+    hooks: { drawClear: [(plot) => shadeGaps(plot, axis.current.gaps)] },
     scales: {
-      x: { range: ({ data: [times] }) => [Math.min(times[0], times.at(-1) - 60), times.at(-1)] },
-      y: { range: (_, low, high) => [0, Math.max(high * 1.1, unit === 'rate' ? 1 : 5)] },
+      x: { range: () => [axis.current.start / 1000, axis.current.end / 1000] },
+      y: { range: (_, low, high) => [0, Math.max(high * 1.1, minTop)] },
     },
     axes: [
       {
-        ...axis,
+        ...style,
         size: 26,
         space: 80,
         values: (_, times, index, space, step) =>
           times.map((time) => clock(1000 * time).slice(0, step < 60 ? 8 : 5)),
       },
       {
-        ...axis,
+        ...style,
         size: 46,
         space: 32,
         values: (_, values) => values.map((value) => shortCount.format(value)),
@@ -91,32 +80,41 @@ function optionsOf(series, width, height, unit) {
         stroke: () => colour(name),
         width: 2,
         dash,
-        points: { show: false },
-        spanGaps: true,
+        points: { show: false, filter: isolatedSamples, size: 5, fill: () => colour(name) },
       })),
     ],
   };
 }
 
-// `series`: {title, colour, dash, now, points: [[ms, value], ...]}, all with the same times.
-export function Chart({ title, series, unit = 'count', height = 170 }) {
+const Legend = ({ series }) =>
+  series.map(({ title, colour: name, dash, now }) => (
+    <span key={title}>
+      <svg viewBox="0 0 18 4" aria-hidden="true">
+        <path
+          d="M0 2h18"
+          stroke={`var(--${name})`}
+          stroke-width="3"
+          stroke-dasharray={dash?.join(' ')}
+        />
+      </svg>
+      {title} <b>{now}</b>
+    </span>
+  ));
+
+// `series`: {title, colour, dash, now}. `columns`: see columnsOf(). `axis`: {start, end, gaps} in
+// milliseconds. `minTop`: the lowest upper end of the value axis.
+export function Chart({ title, series, columns, axis, minTop }) {
   const box = useRef();
   const plot = useRef();
-  const times = series[0].points.map(([at]) => at / 1000);
-  if (times.length === 0) times.push(Date.now() / 1000);
-  const data = [times, ...series.map(({ points }) => times.map((_, i) => points[i]?.[1] ?? null))];
+  const currentAxis = useRef();
+  currentAxis.current = axis;
+  // uPlot draws no axes without a time.
+  const data = columns[0].length > 0 ? columns : [[axis.end / 1000], ...series.map(() => [null])];
   useEffect(() => {
-    plot.current = new uPlot(
-      optionsOf(series, box.current.clientWidth, height, unit),
-      data,
-      box.current,
-    );
-    const sized = new ResizeObserver(
-      ([
-        {
-          contentRect: { width },
-        },
-      ]) => plot.current.setSize({ width, height }),
+    const options = optionsOf(series, box.current.clientWidth, currentAxis, minTop);
+    plot.current = new uPlot(options, data, box.current);
+    const sized = new ResizeObserver(([{ contentRect }]) =>
+      plot.current.setSize({ width: contentRect.width, height: HEIGHT }),
     );
     sized.observe(box.current);
     const redraw = () => plot.current.redraw();
@@ -131,59 +129,13 @@ export function Chart({ title, series, unit = 'count', height = 170 }) {
     };
   }, []);
   useEffect(() => plot.current.setData(data));
-  const write = unit === 'rate' ? rate : count;
   return (
     <figure class="chart">
       <figcaption>
         <strong>{title}</strong>
-        {series.map(({ title: name, colour: stroke, dash, points, now }) => (
-          <span key={name}>
-            <svg viewBox="0 0 18 4" aria-hidden="true">
-              <path
-                d="M0 2h18"
-                stroke={`var(--${stroke})`}
-                stroke-width="3"
-                stroke-dasharray={dash?.join(' ')}
-              />
-            </svg>
-            {name} <b>{write(now ?? points.at(-1)?.[1])}</b>
-          </span>
-        ))}
+        <Legend series={series} />
       </figcaption>
       <div ref={box} aria-hidden="true" />
     </figure>
   );
 }
-
-const DEPTH = [
-  { title: 'ready', field: 'messages_ready', colour: 'blue' },
-  { title: 'unacknowledged', field: 'messages_unacknowledged', colour: 'orange', dash: [6, 3] },
-];
-const TRAFFIC = [
-  { title: 'published', field: 'publish', colour: 'blue' },
-  { title: 'delivered', field: 'deliver_get', colour: 'orange', dash: [6, 3] },
-  { title: 'acknowledged', field: 'ack', colour: 'green', dash: [2, 3] },
-];
-
-// The two charts of a queue, or of the whole cluster. `at`: when `totals` and `stats` were heard.
-export function MessageCharts({ of, totals, stats, at }) {
-  const depth = DEPTH.map((one) => ({
-    ...one,
-    now: totals?.[one.field],
-    points: historyOf(of, totals, one.field, at),
-  }));
-  const traffic = TRAFFIC.map((one) => ({
-    ...one,
-    now: stats?.[`${one.field}_details`]?.rate,
-    points: ratesOf(historyOf(of, stats, one.field, at)),
-  }));
-  return (
-    <div class="charts">
-      <Chart title="Messages" series={depth} />
-      <Chart title="Messages a second" series={traffic} unit="rate" />
-    </div>
-  );
-}
-
-// The node's samples of the last ten minutes, one each 10 s.
-export const SAMPLES = 'lengths_age=600&lengths_incr=10&msg_rates_age=600&msg_rates_incr=10';

@@ -1,14 +1,9 @@
 import { api, ask, usePoll } from './api.js';
+import { CHANNEL_COLUMNS, State } from './channels.jsx';
 import { Listing } from './listing.jsx';
 import { go, href } from './route.js';
-import { Arguments, DialogButton, Facts, PollState, Field, Section, Status, Table } from './ui.jsx';
+import { Arguments, DialogButton, Facts, PollState, Field, Section, Table } from './ui.jsx';
 import { bytes, count, duration, nodeName, rate } from './words.js';
-
-// A blocked publisher waits for an alarm to end, one in flow control for its queue.
-const levelOf = (state) =>
-  state === 'running' ? 'ok' : ['blocked', 'blocking', 'flow'].includes(state) ? 'warn' : 'plain';
-
-const State = ({ of: { state } }) => <Status level={levelOf(state)}>{state}</Status>;
 
 const octets = (connection, field) =>
   rate(connection[`${field}_details`]?.rate).replace('/s', ' B/s');
@@ -26,7 +21,7 @@ export function Connections({ query }) {
       ),
     },
     { title: 'State', sort: 'state', cell: (connection) => <State of={connection} /> },
-    { title: 'User', sort: 'user', cell: ({ user }) => user },
+    { title: 'User name', sort: 'user', cell: ({ user }) => user },
     { title: 'Virtual host', sort: 'vhost', cell: ({ vhost }) => vhost },
     { title: 'Node', sort: 'node', cell: ({ node }) => <span title={node}>{nodeName(node)}</span> },
     { title: 'TLS', cell: ({ ssl }) => (ssl ? 'yes' : 'no') },
@@ -51,56 +46,10 @@ export function Connections({ query }) {
       query={query}
       columns={columns}
       keyOf={({ name }) => name}
-      empty="Nobody is connected."
+      empty="No connections."
     />
   );
 }
-
-const channelColumns = [
-  { title: 'Channel', sort: 'name', cell: ({ name }) => <span class="name">{name}</span> },
-  { title: 'State', sort: 'state', cell: (channel) => <State of={channel} /> },
-  { title: 'User', sort: 'user', cell: ({ user }) => user },
-  {
-    title: 'Mode',
-    cell: ({ confirm, transactional }) =>
-      confirm ? 'confirms' : transactional ? 'transactions' : '–',
-  },
-  {
-    title: 'Prefetch',
-    sort: 'prefetch_count',
-    number: true,
-    cell: (one) => count(one.prefetch_count),
-  },
-  {
-    title: 'Consumers',
-    sort: 'consumer_count',
-    number: true,
-    cell: (one) => count(one.consumer_count),
-  },
-  {
-    title: 'Unacked',
-    sort: 'messages_unacknowledged',
-    number: true,
-    cell: (one) => count(one.messages_unacknowledged),
-  },
-  {
-    title: 'Unconfirmed',
-    sort: 'messages_unconfirmed',
-    number: true,
-    cell: (one) => count(one.messages_unconfirmed),
-  },
-];
-
-export const Channels = ({ query }) => (
-  <Listing
-    place="channels"
-    title="Channels"
-    query={query}
-    columns={channelColumns}
-    keyOf={({ name }) => name}
-    empty="There are no channels."
-  />
-);
 
 function Close({ path, name }) {
   const close = async (form) => {
@@ -108,12 +57,11 @@ function Close({ path, name }) {
     go(['connections']);
   };
   return (
-    <DialogButton label="Close" danger title="Close this connection?" onSubmit={close}>
+    <DialogButton label="Force close" danger title="Close this connection?" onSubmit={close}>
       <p>
-        What {name} has not acknowledged goes back to its queues. Most clients connect again by
-        themselves.
+        Unacknowledged messages of {name} will be requeued. Most clients reconnect automatically.
       </p>
-      <Field label="What the client is told" name="reason" defaultValue="Closed by an operator" />
+      <Field label="Reason" name="reason" defaultValue="Closed by an operator" />
     </DialogButton>
   );
 }
@@ -146,25 +94,25 @@ export function Connection({ names: [name] }) {
         of={[
           ['State', <State of={connection} />],
           ['Name', name],
-          ['User', connection.user],
+          ['User name', connection.user],
           ['Virtual host', connection.vhost],
           ['Node', connection.node],
           ['Connected for', duration(Date.now() - connection.connected_at)],
           ['Client', [product, version, platform].filter(Boolean).join(' ')],
           ['TLS', connection.ssl ? `${connection.ssl_protocol}, ${connection.ssl_cipher}` : 'no'],
           ['Heartbeat', connection.timeout ? `${connection.timeout} s` : 'none'],
-          ['Received', bytes(connection.recv_oct)],
-          ['Sent', bytes(connection.send_oct)],
-          ['Its client says', Object.keys(others).length > 0 && <Arguments of={others} />],
+          ['From client', bytes(connection.recv_oct)],
+          ['To client', bytes(connection.send_oct)],
+          ['Client properties', Object.keys(others).length > 0 && <Arguments of={others} />],
         ]}
       />
       <Section title="Channels">
         <Table
           label="Channels"
-          columns={channelColumns}
+          columns={CHANNEL_COLUMNS}
           rows={channels ?? []}
           keyOf={(one) => one.name}
-          empty="No channel is open."
+          empty="No channels."
         />
       </Section>
     </>

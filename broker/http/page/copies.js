@@ -14,6 +14,16 @@ export const COPY_FIELDS = [
   'recoverable_slaves',
 ];
 
+// How the UI names the states of a replica.
+export const STATE_LABELS = {
+  'in sync': 'synchronised',
+  joining: 'synchronising',
+  waiting: 'unsynchronised',
+  down: 'down',
+  'node down': 'node down',
+  'no copy': 'no replica',
+};
+
 function wish({ arguments: own = {}, type, effective_policy_definition: policy = {} }, nodes) {
   const mode = own['x-ha-policy'] ?? (type === 'quorum' ? 'majority' : policy['ha-mode']);
   const parameters = own['x-ha-policy'] ? own['x-ha-policy-params'] : policy['ha-params'];
@@ -35,14 +45,14 @@ export function copiesOf(queue, nodes) {
   const stateOf = (node) => (inSync.has(node) ? 'in sync' : syncing ? 'joining' : 'waiting');
   const copies = [
     { node: queue.node, role: 'master', state: down ? 'down' : 'in sync' },
-    ...slaves.map((node) => ({ node, role: 'slave', state: stateOf(node) })),
+    ...slaves.map((node) => ({ node, role: 'mirror', state: stateOf(node) })),
   ];
   const absent = [...wanted.names, ...(queue.recoverable_slaves ?? [])].filter(
     (node, i, all) => all.indexOf(node) === i && !copies.some((copy) => copy.node === node),
   );
   const nodeIsDown = (node) => nodes?.find(({ name }) => name === node)?.running === false;
   for (const node of absent) {
-    copies.push({ node, role: 'slave', state: nodeIsDown(node) ? 'node down' : 'no copy' });
+    copies.push({ node, role: 'mirror', state: nodeIsDown(node) ? 'node down' : 'no copy' });
   }
   return {
     copies,
@@ -60,13 +70,13 @@ export function copiesOf(queue, nodes) {
 export function safetyOf(queue, nodes) {
   const { mirrored, wanted, inSync, minimum } = copiesOf(queue, nodes);
   if (queue.state === 'down') return { level: 'bad', word: 'down', kind: 'down' };
-  if (inSync < minimum) return { level: 'bad', word: 'too few copies', kind: 'refusing' };
+  if (inSync < minimum) return { level: 'bad', word: 'too few replicas', kind: 'refusing' };
   if (!mirrored) return { level: 'plain', word: 'not mirrored', kind: 'single' };
-  if (inSync >= wanted) return { level: 'ok', word: 'in sync', kind: 'safe' };
-  if (inSync === 1) return { level: 'warn', word: 'one copy left', kind: 'last' };
+  if (inSync >= wanted) return { level: 'ok', word: 'synchronised', kind: 'safe' };
+  if (inSync === 1) return { level: 'warn', word: 'one replica left', kind: 'last' };
   return {
     level: 'warn',
-    word: queue.state === 'syncing' ? 'syncing' : 'lacks a copy',
+    word: queue.state === 'syncing' ? 'synchronising' : 'under-replicated',
     kind: 'lacking',
   };
 }

@@ -1,9 +1,7 @@
 // Taking everything that is declared with one, and bringing it back. Files go as they are:
 // JavaScript would round the 64-bit numbers of arguments.
-import { useState } from 'preact/hooks';
-
 import { api, send, usePoll } from './api.js';
-import { Field, notify, Section, Select, SubmitButton } from './ui.jsx';
+import { Field, InlineForm, notify, Section, Select } from './ui.jsx';
 import { many } from './words.js';
 
 const pathOf = (vhost) => (vhost ? api`definitions/${vhost}` : 'definitions');
@@ -27,34 +25,14 @@ function save(file, vhost) {
 }
 
 function Form({ title, text, submit, vhosts, work, children }) {
-  const [failure, setFailure] = useState('');
-  const submitted = async (event) => {
-    event.preventDefault();
-    setFailure('');
-    try {
-      await work(new FormData(event.target));
-    } catch (error) {
-      setFailure(error.message);
-    }
-  };
+  const options = [['', 'All'], ...(vhosts ?? []).map(({ name }) => name)];
   return (
     <Section title={title}>
       <p>{text}</p>
-      <form class="fields" onSubmit={submitted}>
+      <InlineForm submit={submit} onSubmit={work}>
         {children}
-        <Select
-          label="Of"
-          name="vhost"
-          options={[
-            ['', 'the whole cluster'],
-            ...(vhosts ?? []).map(({ name }) => [name, `virtual host ${name}`]),
-          ]}
-        />
-        <p class="failure" role="alert">
-          {failure}
-        </p>
-        <SubmitButton>{submit}</SubmitButton>
-      </form>
+        <Select label="Virtual host" name="vhost" options={options} />
+      </InlineForm>
     </Section>
   );
 }
@@ -69,7 +47,7 @@ export function Definitions() {
     try {
       definitions = JSON.parse(text);
     } catch {
-      throw new Error('This file is no JSON.');
+      throw new Error('The file is not valid JSON.');
     }
     const answer = await send('POST', pathOf(form.get('vhost')), text);
     const warning = answer.headers.get('X-Warning');
@@ -84,20 +62,20 @@ export function Definitions() {
       <h1>Definitions</h1>
       <div class="halves">
         <Form
-          title="Download"
-          submit="Download"
+          title="Export definitions"
+          submit="Download definitions"
           vhosts={vhosts}
           work={download}
-          text="All that is declared as one file, without messages. RabbitMQ reads it, too."
+          text="Saves the definitions as JSON in RabbitMQ's format. Messages are not included."
         />
         <Form
-          title="Upload"
-          submit="Upload"
+          title="Import definitions"
+          submit="Upload definitions"
           vhosts={vhosts}
           work={upload}
-          text="Adds what the file has and nothing is removed. RabbitMQ's files do as well."
+          text="Merges a file exported from Ringtail or RabbitMQ. Nothing is deleted."
         >
-          <Field label="File" name="file" type="file" accept=".json,application/json" required />
+          <Field label="Definitions file" name="file" type="file" accept=".json" required />
         </Form>
       </div>
     </>

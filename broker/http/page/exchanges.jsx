@@ -4,7 +4,7 @@ import { api, ask, usePoll } from './api.js';
 import { Bind, BindingTable } from './bindings.jsx';
 import { argumentsOf } from './forms.js';
 import { Listing } from './listing.jsx';
-import { Publish } from './messages.jsx';
+import { Publish } from './publish.jsx';
 import { VhostSelect } from './queues.jsx';
 import { go, href } from './route.js';
 import {
@@ -29,7 +29,7 @@ function Add({ vhost, done }) {
       internal: form.has('internal'),
       arguments: argumentsOf(form.get('arguments')),
     });
-    notify(`Exchange ${form.get('name')} is declared.`);
+    notify(`Exchange ${form.get('name')} added.`);
     done();
   };
   return (
@@ -41,12 +41,12 @@ function Add({ vhost, done }) {
         name="type"
         options={(overview?.exchange_types ?? []).map(({ name }) => name)}
       />
-      <Check label="Durable: survives a restart" name="durable" defaultChecked />
-      <Check label="Internal: clients may not publish to it" name="internal" />
+      <Check label="Durable (survives a restart)" name="durable" defaultChecked />
+      <Check label="Internal (clients cannot publish to it)" name="internal" />
       <Area
         label="Arguments"
         name="arguments"
-        hint="One a line, as in alternate-exchange: unrouted"
+        hint="One per line, e.g. alternate-exchange: unrouted"
       />
     </DialogButton>
   );
@@ -75,13 +75,13 @@ export function Exchanges({ query }) {
       cell: ({ messages_delayed: delayed }) => count(delayed),
     },
     {
-      title: 'In',
+      title: 'Message rate in',
       sort: 'message_stats.publish_in_details.rate',
       number: true,
       cell: ({ message_stats: stats }) => rate(stats?.publish_in_details?.rate),
     },
     {
-      title: 'Out',
+      title: 'Message rate out',
       sort: 'message_stats.publish_out_details.rate',
       number: true,
       cell: ({ message_stats: stats }) => rate(stats?.publish_out_details?.rate),
@@ -95,7 +95,7 @@ export function Exchanges({ query }) {
       columns={columns}
       byVhost
       keyOf={({ vhost, name }) => `${vhost}\n${name}`}
-      empty="There are no exchanges."
+      empty="No exchanges."
       reloadRef={reload}
       actions={<Add vhost={query.vhost} done={() => reload.current()} />}
     />
@@ -110,7 +110,7 @@ export function Exchange({ names: [vhost, key] }) {
     return (
       <>
         <h1>{key}</h1>
-        <p>There is no such exchange in {vhost}.</p>
+        <p>Exchange not found in virtual host {vhost}.</p>
       </>
     );
   if (!exchange) return <PollState poll={poll} />;
@@ -127,7 +127,7 @@ export function Exchange({ names: [vhost, key] }) {
         </h1>
         {!predeclared && (
           <DialogButton label="Delete" danger title={`Delete ${exchange.name}?`} onSubmit={remove}>
-            <p>Its bindings go with it. Channels that publish to it will be closed.</p>
+            <p>Its bindings will be deleted. Channels that publish to it will be closed.</p>
           </DialogButton>
         )}
       </div>
@@ -151,10 +151,10 @@ export function Exchange({ names: [vhost, key] }) {
         ]}
       />
       <BindingTable
-        title="Sends to"
+        title="Bindings from this exchange"
         path={`${path}/bindings/source`}
         end="destination"
-        empty="Nothing is bound to it: what is published here is dropped."
+        empty="No bindings. Messages published to this exchange are unroutable."
         actions={
           exchange.name !== '' &&
           ((done) => <Bind vhost={vhost} exchange={exchange.name} done={done} />)
@@ -162,10 +162,10 @@ export function Exchange({ names: [vhost, key] }) {
       />
       {exchange.name !== '' && (
         <BindingTable
-          title="Gets from"
+          title="Bindings to this exchange"
           path={`${path}/bindings/destination`}
           end="source"
-          empty="None."
+          empty="No bindings."
         />
       )}
       <Publish vhost={vhost} exchange={exchange.name} />

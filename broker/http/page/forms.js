@@ -1,7 +1,7 @@
 // What people type into forms, as the API wants it.
 import { ApiError, ask, parseExactly } from './api.js';
 
-export const TYPES_HINT = 'One a line, as in x-max-length: 1000';
+export const TYPES_HINT = 'One per line, e.g. x-max-length: 1000';
 
 function valueOf(text) {
   try {
@@ -19,7 +19,7 @@ export function argumentsOf(text) {
     .map((one) => one.trim())
     .filter(Boolean)) {
     const colon = line.indexOf(':');
-    if (colon < 1) throw new ApiError(400, `"${line}" has no colon between name and value.`);
+    if (colon < 1) throw new ApiError(400, `"${line}" must have the form name: value.`);
     found[line.slice(0, colon).trim()] = valueOf(line.slice(colon + 1).trim());
   }
   return found;

@@ -28,7 +28,7 @@ function Filter({ query, change, vhosts, columns }) {
   useEffect(() => () => clearTimeout(timer.current), []);
   const sorts = columns
     .filter(({ sort }) => sort)
-    .map(({ sort, title }) => [sort, title.toLowerCase()]);
+    .map(({ sort, title }) => [sort, title]);
   return (
     <div class="filter" role="search">
       <input
@@ -44,13 +44,13 @@ function Filter({ query, change, vhosts, columns }) {
           checked={Boolean(query.regex)}
           onChange={(event) => change({ regex: event.target.checked ? '1' : '' })}
         />
-        regular expression
+        Regex
       </label>
       {vhosts && vhosts.length > 1 && (
         <Select
           label="Virtual host"
           value={query.vhost ?? ''}
-          options={[['', 'all'], ...vhosts.map(({ name }) => name)]}
+          options={[['', 'All'], ...vhosts.map(({ name }) => name)]}
           onChange={(event) => change({ vhost: event.target.value })}
         />
       )}
@@ -58,7 +58,7 @@ function Filter({ query, change, vhosts, columns }) {
         <Select
           label="Sort by"
           value={query.sort ?? ''}
-          options={[['', 'name'], ...sorts]}
+          options={[['', 'Default'], ...sorts]}
           onChange={(event) =>
             change({
               sort: event.target.value,
@@ -76,15 +76,15 @@ function Pager({ data, change }) {
   return (
     <div class="pager">
       <span>
-        {found === total ? `${count(total)} in all` : `${count(found)} of ${count(total)}`}
+        {found === total ? `${count(total)} total` : `${count(found)} of ${count(total)}`}
       </span>
       {pages > 1 && (
-        <nav aria-label="Pages of the list">
+        <nav aria-label="Pagination">
           <button type="button" disabled={page <= 1} onClick={() => change({ page: page - 1 })}>
             Previous
           </button>
           <span>
-            page {count(page)} of {count(pages)}
+            Page {count(page)} of {count(pages)}
           </span>
           <button type="button" disabled={page >= pages} onClick={() => change({ page: page + 1 })}>
             Next
@@ -134,7 +134,7 @@ export function Listing({
             keyOf={keyOf}
             order={{ sort: query.sort, reverse: Boolean(query.reverse) }}
             onOrder={(sort, reverse) => change({ sort, reverse: reverse ? '1' : '' })}
-            empty={query.name ? 'No name fits the filter.' : empty}
+            empty={query.name ? 'No names match the filter.' : empty}
           />
           <Pager data={poll.data} change={change} />
         </>

@@ -11,9 +11,11 @@ import {
   usePoll,
   whenLoggedOut,
 } from './api.js';
-import { Channels, Connection, Connections } from './connections.jsx';
+import { Channel, Channels } from './channels.jsx';
+import { Connection, Connections } from './connections.jsx';
 import { Definitions } from './definitions.jsx';
 import { Exchange, Exchanges } from './exchanges.jsx';
+import { Limits } from './limits.jsx';
 import { Nodes } from './nodes.jsx';
 import { Overview } from './overview.jsx';
 import { Policies } from './policies.jsx';
@@ -30,11 +32,12 @@ const PAGES = [
   { path: 'queues', title: 'Queues', list: Queues, one: Queue, names: 2 },
   { path: 'exchanges', title: 'Exchanges', list: Exchanges, one: Exchange, names: 2 },
   { path: 'connections', title: 'Connections', list: Connections, one: Connection, names: 1 },
-  { path: 'channels', title: 'Channels', list: Channels },
+  { path: 'channels', title: 'Channels', list: Channels, one: Channel, names: 1 },
   { path: 'nodes', title: 'Nodes', list: Nodes, may: isMonitor },
   { path: 'policies', title: 'Policies', list: Policies },
   { path: 'users', title: 'Users', list: Users, may: isAdministrator },
   { path: 'vhosts', title: 'Virtual hosts', list: Vhosts },
+  { path: 'limits', title: 'Limits', list: Limits },
   { path: 'definitions', title: 'Definitions', list: Definitions, may: isAdministrator },
 ];
 
@@ -47,7 +50,7 @@ function LogIn({ onDone }) {
     } catch (error) {
       setFailure(
         error.status === 401 && error.message === 'Login failed'
-          ? 'No user has this name and password.'
+          ? 'Login failed: wrong username or password.'
           : error.message,
       );
     }
@@ -61,7 +64,7 @@ function LogIn({ onDone }) {
           submit(new FormData(event.target));
         }}
       >
-        <Field label="User" name="user" autocomplete="username" required autofocus />
+        <Field label="Username" name="user" autocomplete="username" required autofocus />
         <Field label="Password" name="password" type="password" autocomplete="current-password" />
         <p class="failure" role="alert">
           {failure}
@@ -85,16 +88,29 @@ function ThemeSwitch() {
     <label class="theme">
       <span>Theme</span>
       <select value={theme} onChange={(event) => setTheme(event.target.value)}>
-        <option value="system">as the system</option>
-        <option value="light">light</option>
-        <option value="dark">dark</option>
+        <option value="system">System</option>
+        <option value="light">Light</option>
+        <option value="dark">Dark</option>
       </select>
     </label>
   );
 }
 
-function Side({ me, current }) {
+// Behind a load balancer the serving node can change, so it is polled.
+function Identity() {
   const { data: cluster } = usePoll('cluster-name', 60);
+  const { data: session } = usePoll('whoami', 10);
+  return (
+    <dl class="cluster">
+      <dt>Cluster name</dt>
+      <dd>{cluster?.name ?? '–'}</dd>
+      <dt>Connected to node</dt>
+      <dd>{session?.node ?? '–'}</dd>
+    </dl>
+  );
+}
+
+function Side({ me, current }) {
   const [open, setOpen] = useState(false);
   const pages = PAGES.filter(({ may }) => !may || may(me));
   return (
@@ -115,9 +131,7 @@ function Side({ me, current }) {
         </button>
       </div>
       <div id="menu">
-        <p class="cluster" title="The cluster's name">
-          {cluster?.name}
-        </p>
+        <Identity />
         <nav aria-label="Pages">
           {pages.map(({ path, title }) => (
             <a
@@ -132,7 +146,9 @@ function Side({ me, current }) {
         </nav>
         <div class="me">
           <ThemeSwitch />
-          <span class="user">{me.name}</span>
+          <span class="user">
+            <small>User</small> {me.name}
+          </span>
           <button type="button" onClick={logOut}>
             Log out
           </button>

@@ -4,13 +4,13 @@ import { bytes, count, duration, many } from './words.js';
 
 function stateOf(node) {
   if (!node.running) return { level: 'bad', word: 'down' };
-  if (node.cut_off) return { level: 'bad', word: 'cut off' };
-  if (node.partitions?.length > 0) return { level: 'bad', word: 'does not reach all' };
+  if (node.cut_off) return { level: 'bad', word: 'in minority' };
+  if (node.partitions?.length > 0) return { level: 'bad', word: 'partitioned' };
   if (node.mem_alarm || node.disk_free_alarm) {
     return { level: 'bad', word: node.mem_alarm ? 'memory alarm' : 'disk alarm' };
   }
   return node.being_drained
-    ? { level: 'warn', word: 'out of service' }
+    ? { level: 'warn', word: 'in maintenance' }
     : { level: 'ok', word: 'running' };
 }
 
@@ -26,31 +26,31 @@ export function nodeTroubles(nodes) {
     [
       cut,
       'bad',
-      many(cut.length, 'node does', 'nodes do') + ' not reach the others',
-      'Without a majority nothing is confirmed or delivered there. Look at the network.',
-      ({ partitions }) => partitions?.length > 0 && `does not reach ${partitions.join(', ')}`,
+      `Network partition: ${many(cut.length, 'node')} cannot reach all peers`,
+      'A node in the minority neither confirms nor delivers messages. Check the network.',
+      ({ partitions }) => partitions?.length > 0 && `cannot reach ${partitions.join(', ')}`,
     ],
     [
       down,
       'bad',
       `${many(down.length, 'node is', 'nodes are')} down`,
-      'Start it again: it gets what it lacks by itself.',
+      'A restarted node rejoins the cluster automatically.',
     ],
     [
       alarmed,
       'bad',
-      `${many(alarmed.length, 'node has', 'nodes have')} an alarm`,
-      'Publishers are blocked on all nodes until it is over. Consume, purge, or make room.',
+      `${many(alarmed.length, 'node has', 'nodes have')} a resource alarm`,
+      'Publishers are blocked on all nodes until the alarm clears. Free memory or disk space.',
       (node) =>
         node.mem_alarm
           ? `memory: ${bytes(node.mem_used)} of ${bytes(node.mem_limit)}`
-          : `disk: ${bytes(node.disk_free)} free, ${bytes(node.disk_free_limit)} needed`,
+          : `disk: ${bytes(node.disk_free)} free, ${bytes(node.disk_free_limit)} required`,
     ],
     [
       drained,
       'warn',
-      `${many(drained.length, 'node is', 'nodes are')} out of service`,
-      'It leads no queues and takes no clients until it is revived.',
+      `${many(drained.length, 'node is', 'nodes are')} in maintenance mode`,
+      'A drained node hosts no queue masters and accepts no clients until it is revived.',
     ],
   ];
   return found
@@ -62,6 +62,8 @@ export function nodeTroubles(nodes) {
       links: linksOf(those, more),
     }));
 }
+
+const watermark = (node) => `High watermark: ${bytes(node.mem_limit)}`;
 
 function Usage({ used, limit, title }) {
   if (used === undefined) return '–';
@@ -89,19 +91,19 @@ export function NodeTable({ nodes, queues }) {
       ? [{ title: 'Version', cell: (node) => node.product_version || '–' }]
       : []),
     ...(queues
-      ? [{ title: 'Queues led', number: true, cell: ({ name }) => count(led.get(name) ?? 0) }]
+      ? [{ title: 'Queue masters', number: true, cell: ({ name }) => count(led.get(name) ?? 0) }]
       : []),
     {
       title: 'Memory',
       number: true,
       cell: (node) => (
-        <Usage used={node.mem_used} limit={node.mem_limit} title={`of ${bytes(node.mem_limit)}`} />
+        <Usage used={node.mem_used} limit={node.mem_limit} title={watermark(node)} />
       ),
     },
-    { title: 'Disk free', number: true, cell: (node) => bytes(node.disk_free) },
-    { title: 'Files', number: true, cell: (node) => count(node.fd_used) },
+    { title: 'Free disk space', number: true, cell: (node) => bytes(node.disk_free) },
+    { title: 'File descriptors', number: true, cell: (node) => count(node.fd_used) },
     {
-      title: 'Up for',
+      title: 'Uptime',
       number: true,
       cell: (node) => (node.uptime === undefined ? '–' : duration(node.uptime)),
     },
@@ -112,14 +114,14 @@ export function NodeTable({ nodes, queues }) {
 function Forget({ node, done }) {
   const forget = async () => {
     await ask('DELETE', api`nodes/${node.name}`);
-    notify(`The cluster has forgotten ${node.name}.`);
+    notify(`${node.name} was removed from the cluster.`);
     done();
   };
   return (
-    <DialogButton label="Forget" danger title={`Forget ${node.name}?`} onSubmit={forget}>
+    <DialogButton label="Forget node" danger title={`Forget ${node.name}?`} onSubmit={forget}>
       <p>
-        Its queues without mirrors are deleted, with all messages in them. Only for a node that
-        never comes back: one that is repaired joins again by itself.
+        Its unmirrored queues and their messages will be deleted. Do this only if the node will
+        never return. A repaired node rejoins the cluster automatically.
       </p>
     </DialogButton>
   );
@@ -128,18 +130,17 @@ function Forget({ node, done }) {
 function Rebalance() {
   const rebalance = async () => {
     await ask('POST', 'rebalance/queues');
-    notify('The masters are spread evenly.');
+    notify('Queue masters rebalanced.');
   };
   return (
     <DialogButton
-      label="Spread masters"
-      title="Spread the masters evenly?"
-      submit="Spread"
+      label="Rebalance queues"
+      title="Rebalance queue masters?"
+      submit="Rebalance"
       onSubmit={rebalance}
     >
       <p>
-        Queues move to synchronised slaves on nodes that lead fewer. Each pauses for some tens of
-        milliseconds.
+        Masters move to nodes that host fewer of them. Each queue that moves pauses briefly.
       </p>
     </DialogButton>
   );
@@ -168,21 +169,22 @@ export function Nodes({ me }) {
             of={[
               ['State', stateOf(node).word],
               ['Ringtail version', node.product_version],
-              ['Does not reach', node.partitions?.join(', ')],
+              ['Unreachable nodes', node.partitions?.join(', ')],
               [
-                'Disk free',
+                'Free disk space',
                 node.disk_free &&
-                  `${bytes(node.disk_free)}, alarm below ${bytes(node.disk_free_limit)}`,
+                  `${bytes(node.disk_free)} (low watermark ${bytes(node.disk_free_limit)})`,
               ],
               [
                 'Memory',
-                node.mem_used && `${bytes(node.mem_used)}, alarm above ${bytes(node.mem_limit)}`,
+                node.mem_used &&
+                  `${bytes(node.mem_used)} (high watermark ${bytes(node.mem_limit)})`,
               ],
-              ['Sockets', node.sockets_used],
-              ['Processors', node.processors],
-              ['Process', node.os_pid],
-              ['Data', node.db_dir],
-              ['Configuration', node.config_files?.join(', ')],
+              ['Socket descriptors', node.sockets_used],
+              ['CPU cores', node.processors],
+              ['OS process ID', node.os_pid],
+              ['Data directory', node.db_dir],
+              ['Config file', node.config_files?.join(', ')],
             ]}
           />
         </Section>

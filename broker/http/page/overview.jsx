@@ -2,13 +2,13 @@
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 
 import { isMonitor, useNodes, usePoll } from './api.js';
-import { MessageCharts, SAMPLES } from './charts.jsx';
 import { COPY_FIELDS } from './copies.js';
+import { MessageCharts } from './message_charts.jsx';
 import { NodeTable, nodeTroubles } from './nodes.jsx';
 import { queueTroubles } from './troubles.js';
 import { href } from './route.js';
 import { Facts, PollState, Mark, Section } from './ui.jsx';
-import { clock, count, many, rate } from './words.js';
+import { clock, count, many } from './words.js';
 import './overview.css';
 
 const QUEUE_FIELDS = [
@@ -52,22 +52,22 @@ function Trouble({ level, title, advice, links }) {
   );
 }
 
-function headline({ unsafe, single }, troubles, queues) {
+function headline({ unsafe }, troubles, queues) {
   const all = many(queues.length, 'queue');
-  if (unsafe > 0) return `${count(unsafe)} of ${all} ${unsafe === 1 ? 'is' : 'are'} not safe`;
+  if (unsafe > 0) return `${count(unsafe)} of ${all} ${unsafe === 1 ? 'is' : 'are'} at risk`;
   if (troubles.some(({ level }) => level === 'bad'))
-    return 'The queues are safe, the cluster is not';
-  if (queues.length === 0) return 'There are no queues yet';
-  return single > 0 ? 'Every queue has the copies that it should' : 'Every queue is safe';
+    return 'The cluster needs attention; no queue is at risk';
+  if (queues.length === 0) return 'No queues';
+  return 'All queues are healthy';
 }
 
 // What there is to say of queues that ask for no copies.
 function singles(queues, alone, single) {
   const all = many(queues.length, 'queue');
-  if (single === 0) return `${all}, ${queues.length === 1 ? 'mirrored' : 'all of them mirrored'}.`;
-  if (alone) return 'This cluster has one node: while it is down, so are its queues.';
-  const words = single === 1 ? ['has', 'its'] : ['have', 'their'];
-  return `${count(single)} of ${all} ${words[0]} no mirrors: down while ${words[1]} node is.`;
+  if (single === 0) return `${all}, ${queues.length === 1 ? 'mirrored' : 'all mirrored'}.`;
+  if (alone) return 'Single-node cluster: queues are unavailable while the node is down.';
+  const [verb, whose] = single === 1 ? ['is', 'its'] : ['are', 'their'];
+  return `${count(single)} of ${all} ${verb} not mirrored and will be down if ${whose} node fails.`;
 }
 
 function Safety({ me, queues, nodes }) {
@@ -89,7 +89,7 @@ function Safety({ me, queues, nodes }) {
         <div>
           <h1>
             {silent
-              ? `Not known since ${clock(queues.at)}`
+              ? `Status unknown since ${clock(queues.at)}`
               : headline(found, troubles, queues.data)}
           </h1>
           <p>
@@ -97,7 +97,7 @@ function Safety({ me, queues, nodes }) {
               found.unsafe === 0 &&
               queues.data.length > 0 &&
               singles(queues.data, nodes.data?.length === 1, found.single)}{' '}
-            <time>Seen at {clock(queues.at)}.</time>
+            <time>Updated at {clock(queues.at)}.</time>
           </p>
         </div>
       </div>
@@ -115,7 +115,7 @@ function Safety({ me, queues, nodes }) {
 export function Overview({ me }) {
   const queues = usePoll(`queues?columns=${QUEUE_FIELDS}`, 2);
   const nodes = useNodes(me, 2);
-  const overview = usePoll(`overview?${SAMPLES}`);
+  const overview = usePoll('overview');
   // A long list is asked for seldom, but at once when a node has come or gone.
   const running = nodes.data?.filter((node) => node.running).length;
   useEffect(() => {
@@ -131,20 +131,26 @@ export function Overview({ me }) {
       <PollState poll={queues} />
       {queues.data && nodes.data && <Safety me={me} queues={queues} nodes={nodes} />}
       {overview.data && (
-        <Section title="Traffic">
-          <MessageCharts of="overview" totals={totals} stats={stats} at={overview.at} />
+        <MessageCharts
+          title="Totals"
+          user={me.name}
+          path="overview"
+          sampled={isMonitor(me)}
+          maxSeconds={isMonitor(me) ? 86400 : 3600}
+          totals={totals}
+          stats={stats}
+        >
           <Facts
             of={[
-              ['Published', rate(stats.publish_details?.rate)],
-              ['Delivered', rate(stats.deliver_get_details?.rate)],
               ['Messages', count(totals.messages)],
-              ['Queues', <a href="#/queues">{count(objects.queues)}</a>],
-              ['Consumers', count(objects.consumers)],
               ['Connections', <a href="#/connections">{count(objects.connections)}</a>],
               ['Channels', <a href="#/channels">{count(objects.channels)}</a>],
+              ['Exchanges', <a href="#/exchanges">{count(objects.exchanges)}</a>],
+              ['Queues', <a href="#/queues">{count(objects.queues)}</a>],
+              ['Consumers', count(objects.consumers)],
             ]}
           />
-        </Section>
+        </MessageCharts>
       )}
       {nodes.data && isMonitor(me) && (
         <Section title="Nodes">

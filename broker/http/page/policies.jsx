@@ -8,6 +8,7 @@ import {
   Area,
   Arguments,
   Check,
+  DeleteButton,
   DialogButton,
   PollState,
   Field,
@@ -18,14 +19,21 @@ import {
 } from './ui.jsx';
 
 const MODES = [
-  ['', 'none'],
-  ['all', 'on every node'],
-  ['exactly', 'on so many nodes'],
-  ['nodes', 'on these nodes'],
+  ['', 'Not mirrored'],
+  ['all', 'all: every node'],
+  ['exactly', 'exactly: a number of replicas'],
+  ['nodes', 'nodes: named nodes'],
 ];
 const PROMOTE = [
-  ['', 'only without loss'],
-  ['always', 'always, may lose messages'],
+  ['', 'when-synced'],
+  ['always', 'always (may lose messages)'],
+];
+const APPLY_TO = [
+  ['queues', 'Queues'],
+  ['exchanges', 'Exchanges'],
+  ['all', 'Exchanges and queues'],
+  ['classic_queues', 'Classic queues'],
+  ['quorum_queues', 'Quorum queues'],
 ];
 const FORM_KEYS = [
   'ha-mode',
@@ -86,9 +94,9 @@ function Mirrors({ definition, nodes }) {
     mode === 'nodes' && Array.isArray(definition['ha-params']) ? definition['ha-params'] : [];
   return (
     <fieldset>
-      <legend>Mirrors</legend>
+      <legend>Mirroring</legend>
       <Select
-        label="Copies"
+        label="HA mode"
         name="ha-mode"
         options={MODES}
         value={mode}
@@ -96,7 +104,8 @@ function Mirrors({ definition, nodes }) {
       />
       {mode === 'exactly' && (
         <Field
-          label="How many, the master's among them"
+          label="Number of replicas"
+          hint="ha-params. Includes the master."
           name="count"
           type="number"
           min="1"
@@ -119,7 +128,8 @@ function Mirrors({ definition, nodes }) {
       {mode && (
         <>
           <Field
-            label="Needed in sync to publish"
+            label="Minimum synchronised replicas"
+            hint="ha-min-in-sync. With fewer, publishes are rejected."
             name="ha-min-in-sync"
             type="number"
             min="1"
@@ -127,22 +137,22 @@ function Mirrors({ definition, nodes }) {
             defaultValue={definition['ha-min-in-sync']}
           />
           <Select
-            label="A new copy gets older messages"
+            label="HA sync mode"
             name="ha-sync-mode"
             defaultValue={definition['ha-sync-mode'] ?? ''}
             options={[
-              ['', 'by itself'],
-              ['manual', 'when an operator says so'],
+              ['', 'automatic'],
+              ['manual', 'manual'],
             ]}
           />
           <Select
-            label="After a failure, a mirror leads"
+            label="Mirror promotion on failure"
             name="ha-promote-on-failure"
             options={PROMOTE}
             defaultValue={definition['ha-promote-on-failure'] === 'always' ? 'always' : ''}
           />
           <Select
-            label="After an orderly stop"
+            label="Mirror promotion on shutdown"
             name="ha-promote-on-shutdown"
             options={PROMOTE}
             defaultValue={definition['ha-promote-on-shutdown'] === 'always' ? 'always' : ''}
@@ -161,7 +171,7 @@ function Edit({ me, kind, policy, label, done }) {
   );
   const submit = async (form, initial) => {
     await (policy ? update(kind, policy, form, initial) : add(kind, form));
-    notify(`Policy ${policy?.name ?? form.get('name')} is set.`);
+    notify(`Policy ${policy?.name ?? form.get('name')} saved.`);
     done();
   };
   return (
@@ -175,64 +185,48 @@ function Edit({ me, kind, policy, label, done }) {
       {!policy && <Field label="Name" name="name" required autofocus />}
       {!policy && <VhostSelect />}
       <Field
-        label="Names that fit (regular expression)"
+        label="Pattern"
+        hint="A regular expression for queue or exchange names."
         name="pattern"
         required={policy?.pattern !== ''}
         defaultValue={policy?.pattern}
         placeholder="^orders"
       />
       <Select
-        label="For"
+        label="Apply to"
         name="apply-to"
         defaultValue={policy?.['apply-to'] ?? 'queues'}
-        options={[
-          ['queues', 'queues'],
-          ['exchanges', 'exchanges'],
-          ['all', 'queues and exchanges'],
-          ['classic_queues', 'classic queues'],
-          ['quorum_queues', 'quorum queues'],
-        ]}
+        options={APPLY_TO}
       />
       <Field
         label="Priority"
         name="priority"
         type="number"
         defaultValue={policy?.priority ?? 0}
-        hint="Of several policies that fit, the highest counts alone."
+        hint="Only the matching policy with the highest priority applies."
       />
       <Mirrors definition={definition} nodes={(nodes ?? []).map(({ name }) => name)} />
       <Area
-        label="Other keys"
+        label="Definition (other keys)"
         name="others"
         defaultValue={linesOf(others)}
-        hint='One per line, such as max-length: 10000. Quote text that looks like a number: "123".'
+        hint='One per line, e.g. max-length: 10000. Quote text that looks like a number: "123".'
       />
     </DialogButton>
   );
 }
 
-function Remove({ kind, policy, done }) {
-  const remove = async () => {
-    await ask('DELETE', api`${kind}/${policy.vhost}/${policy.name}`);
-    notify(`Policy ${policy.name} is deleted.`);
-    done();
-  };
-  return (
-    <DialogButton
-      label="Delete"
-      danger
-      quiet
-      title={`Delete policy ${policy.name}?`}
-      submit="Delete"
-      onSubmit={remove}
-    >
-      <p>
-        Queues and exchanges that it holds for get the next one that fits, or none.
-        {policy.definition['ha-mode'] && ' Without one they lose their mirrors.'}
-      </p>
-    </DialogButton>
-  );
-}
+const Remove = ({ kind, policy, done }) => (
+  <DeleteButton
+    path={api`${kind}/${policy.vhost}/${policy.name}`}
+    title={`Delete policy ${policy.name}?`}
+    notice={`Policy ${policy.name} deleted.`}
+    done={done}
+  >
+    Its queues and exchanges will use the matching policy with the next highest priority, if any.
+    {policy.definition['ha-mode'] && ' Queues without a mirroring policy lose their mirrors.'}
+  </DeleteButton>
+);
 
 function List({ me, kind, title, may, empty }) {
   const poll = usePoll(kind);
@@ -246,9 +240,9 @@ function List({ me, kind, title, may, empty }) {
         </span>
       ),
     },
-    { title: 'Fits', cell: ({ pattern }) => <code>{pattern}</code> },
-    { title: 'For', cell: (policy) => policy['apply-to'].replace('_', ' ') },
-    { title: 'Says', cell: ({ definition }) => <Arguments of={definition} /> },
+    { title: 'Pattern', cell: ({ pattern }) => <code>{pattern}</code> },
+    { title: 'Apply to', cell: (policy) => policy['apply-to'].replace('_', ' ') },
+    { title: 'Definition', cell: ({ definition }) => <Arguments of={definition} /> },
     { title: 'Priority', number: true, cell: ({ priority }) => priority },
     ...(may
       ? [
@@ -302,14 +296,14 @@ export function Policies({ me }) {
         kind="policies"
         title="Policies"
         may={isPolicymaker(me)}
-        empty="There are none. They give queues mirrors, limits and dead letter exchanges."
+        empty="No policies. Policies configure mirroring, length limits, TTLs and dead-lettering."
       />
       <List
         me={me}
         kind="operator-policies"
         title="Operator policies"
         may={admin}
-        empty="There are none. They set limits that applications and policies cannot exceed."
+        empty="No operator policies. They set limits that clients and policies cannot exceed."
       />
     </>
   );

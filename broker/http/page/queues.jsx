@@ -2,6 +2,7 @@ import { useRef } from 'preact/hooks';
 
 import { api, ask, useNodes, usePoll } from './api.js';
 import { COPY_FIELDS, copiesOf, safetyOf } from './copies.js';
+import { Features } from './features.jsx';
 import { argumentsOf, TYPES_HINT } from './forms.js';
 import { Listing } from './listing.jsx';
 import { href } from './route.js';
@@ -15,6 +16,11 @@ const FIELDS = [
   'messages_unacknowledged',
   'consumers',
   'message_stats',
+  'durable',
+  'auto_delete',
+  'exclusive',
+  'policy',
+  'operator_policy',
 ].join(',');
 
 export function VhostSelect({ initial }) {
@@ -41,7 +47,7 @@ function Add({ vhost, done }) {
         ...(type === 'quorum' && { 'x-queue-type': type }),
       },
     });
-    notify(`Queue ${form.get('name')} is declared.`);
+    notify(`Queue ${form.get('name')} added.`);
     done();
   };
   return (
@@ -52,92 +58,100 @@ function Add({ vhost, done }) {
         label="Type"
         name="type"
         options={[
-          ['classic', 'classic: mirrored by policy'],
-          ['quorum', 'quorum: mirrored on most nodes'],
+          ['classic', 'Classic (mirrored by policy)'],
+          ['quorum', 'Quorum (replicated)'],
         ]}
       />
-      <Check label="Durable: survives a restart" name="durable" defaultChecked />
-      <Check label="Deleted when its last consumer goes" name="auto_delete" />
+      <Check label="Durable (survives a restart)" name="durable" defaultChecked />
+      <Check label="Auto-delete (when its last consumer is cancelled)" name="auto_delete" />
       <Area label="Arguments" name="arguments" hint={TYPES_HINT} />
     </DialogButton>
   );
 }
 
+const columnsOf = (nodes) => [
+  {
+    title: 'Name',
+    sort: 'name',
+    cell: ({ vhost, name }) => (
+      <a class="name" href={href(['queues', vhost, name])}>
+        {name}
+        {vhost !== '/' && <small> in {vhost}</small>}
+      </a>
+    ),
+  },
+  { title: 'Type', sort: 'type', cell: ({ type }) => type },
+  { title: 'Features', cell: (queue) => <Features queue={queue} /> },
+  {
+    title: 'Policy',
+    sort: 'policy',
+    cell: (queue) => [queue.policy, queue.operator_policy].filter(Boolean).join(', ') || '–',
+  },
+  {
+    title: 'State',
+    sort: 'state',
+    cell: (queue) => {
+      const { level, word } = safetyOf(queue, nodes);
+      return <Status level={level}>{word}</Status>;
+    },
+  },
+  {
+    title: 'Replicas',
+    cell: (queue) => {
+      const { inSync, wanted } = copiesOf(queue, nodes);
+      return wanted === 1 ? '1' : `${inSync} of ${wanted}`;
+    },
+  },
+  {
+    title: 'Node',
+    sort: 'node',
+    cell: ({ node }) => <span title={node}>{nodeName(node)}</span>,
+  },
+  {
+    title: 'Ready',
+    sort: 'messages_ready',
+    number: true,
+    cell: (queue) => count(queue.messages_ready),
+  },
+  {
+    title: 'Unacked',
+    sort: 'messages_unacknowledged',
+    number: true,
+    cell: (queue) => count(queue.messages_unacknowledged),
+  },
+  {
+    title: 'Incoming',
+    sort: 'message_stats.publish_details.rate',
+    number: true,
+    cell: ({ message_stats: stats }) => rate(stats?.publish_details?.rate),
+  },
+  {
+    title: 'Deliver / get',
+    sort: 'message_stats.deliver_get_details.rate',
+    number: true,
+    cell: ({ message_stats: stats }) => rate(stats?.deliver_get_details?.rate),
+  },
+  {
+    title: 'Consumers',
+    sort: 'consumers',
+    number: true,
+    cell: ({ consumers }) => count(consumers),
+  },
+];
+
 export function Queues({ me, query }) {
   const { data: nodes } = useNodes(me);
   const reload = useRef();
-  const columns = [
-    {
-      title: 'Name',
-      sort: 'name',
-      cell: ({ vhost, name }) => (
-        <a class="name" href={href(['queues', vhost, name])}>
-          {name}
-          {vhost !== '/' && <small> in {vhost}</small>}
-        </a>
-      ),
-    },
-    {
-      title: 'State',
-      sort: 'state',
-      cell: (queue) => {
-        const { level, word } = safetyOf(queue, nodes);
-        return <Status level={level}>{word}</Status>;
-      },
-    },
-    {
-      title: 'Copies',
-      cell: (queue) => {
-        const { inSync, wanted } = copiesOf(queue, nodes);
-        return wanted === 1 ? '1' : `${inSync} of ${wanted}`;
-      },
-    },
-    {
-      title: 'Master',
-      sort: 'node',
-      cell: ({ node }) => <span title={node}>{nodeName(node)}</span>,
-    },
-    {
-      title: 'Ready',
-      sort: 'messages_ready',
-      number: true,
-      cell: (queue) => count(queue.messages_ready),
-    },
-    {
-      title: 'Unacked',
-      sort: 'messages_unacknowledged',
-      number: true,
-      cell: (queue) => count(queue.messages_unacknowledged),
-    },
-    {
-      title: 'In',
-      sort: 'message_stats.publish_details.rate',
-      number: true,
-      cell: ({ message_stats: stats }) => rate(stats?.publish_details?.rate),
-    },
-    {
-      title: 'Out',
-      sort: 'message_stats.deliver_get_details.rate',
-      number: true,
-      cell: ({ message_stats: stats }) => rate(stats?.deliver_get_details?.rate),
-    },
-    {
-      title: 'Consumers',
-      sort: 'consumers',
-      number: true,
-      cell: ({ consumers }) => count(consumers),
-    },
-  ];
   return (
     <Listing
       place="queues"
       title="Queues"
       query={query}
       fields={FIELDS}
-      columns={columns}
+      columns={columnsOf(nodes)}
       byVhost
       keyOf={({ vhost, name }) => `${vhost}\n${name}`}
-      empty="There are no queues yet."
+      empty="No queues."
       reloadRef={reload}
       actions={<Add vhost={query.vhost} done={() => reload.current()} />}
     />

@@ -1,5 +1,6 @@
 // The ring of a queue's copies as a drawing. Each node keeps its place whoever leads, so that one
 // sees what changes.
+import { STATE_LABELS } from './copies.js';
 import { nodeName } from './words.js';
 import './ring.css';
 
@@ -62,7 +63,7 @@ const SIGNS = {
 function Copy({ copy: { node, role, state }, at, share }) {
   const around = 2 * Math.PI * RADIUS;
   const joining = state === 'joining';
-  const word = role === 'master' && state === 'in sync' ? role : state;
+  const word = role === 'master' && state === 'in sync' ? role : STATE_LABELS[state];
   const name = nodeName(node);
   // Out of the way of the links.
   const under = at.y < CENTRE.y - 1 ? -RADIUS - 23 : RADIUS + 17;
@@ -105,13 +106,15 @@ export function Ring({ copies, share }) {
   const heights = [...places.values()].map(({ y }) => y);
   const top = Math.min(...heights) - RADIUS - LABEL;
   const height = Math.max(...heights) + RADIUS + LABEL - top;
-  const said = copies.map(({ node, role, state }) => `${node}: ${role}, ${state}`).join('; ');
+  const said = copies
+    .map(({ node, role, state }) => `${node}: ${role}, ${STATE_LABELS[state]}`)
+    .join('; ');
   return (
     <svg
       class="ring"
       viewBox={`0 ${top} ${WIDTH} ${height}`}
       role="img"
-      aria-label={`Copies. ${said}`}
+      aria-label={`Replicas. ${said}`}
     >
       <defs>
         <marker

@@ -3,29 +3,29 @@ import { awaitedBy, copiesOf, safetyOf } from './copies.js';
 import { clock, many } from './words.js';
 
 const progress = ({ sync_messages: has, messages }) =>
-  has === undefined || !messages ? '' : `${Math.floor((100 * has) / messages)} % synchronised`;
+  has === undefined || !messages ? '' : `${Math.floor((100 * has) / messages)}% synchronised`;
 
 // How each kind of trouble is told, the worst first.
 const KINDS = {
   down: {
     title: (n) => `${many(n, 'queue is', 'queues are')} down`,
-    advice: 'Nothing is published or consumed until a node that has all messages is back.',
-    more: (queue) => `waits for ${awaitedBy(queue)}`,
+    advice: 'Publishing and consuming resume when a node with a synchronised replica returns.',
+    more: (queue) => `waiting for ${awaitedBy(queue)}`,
   },
   refusing: {
-    title: (n) => `${many(n, 'queue refuses', 'queues refuse')} messages`,
-    advice: 'Fewer copies are in sync than ha-min-in-sync asks for.',
-    more: (_, { inSync, minimum }) => `${inSync} in sync, ${minimum} needed`,
+    title: (n) => `${many(n, 'queue is', 'queues are')} rejecting publishes`,
+    advice: 'Fewer replicas are synchronised than ha-min-in-sync requires.',
+    more: (_, { inSync, minimum }) => `${inSync} synchronised, ${minimum} required`,
   },
   last: {
-    title: (n) => `${many(n, 'mirrored queue has', 'mirrored queues have')} one copy in sync`,
-    advice: 'The loss of one more node would stop what is left.',
+    title: (n) => `${many(n, 'mirrored queue has', 'mirrored queues have')} no synchronised mirror`,
+    advice: 'If the master fails, no mirror can take over without losing messages.',
     more: (queue) => progress(queue) || `only on ${queue.node}`,
   },
   lacking: {
-    title: (n) => `${many(n, 'queue lacks', 'queues lack')} a copy`,
-    advice: 'Their messages are on fewer nodes than the policy wants. Stop no other node now.',
-    more: (queue, { inSync, wanted }) => progress(queue) || `${inSync} of ${wanted} in sync`,
+    title: (n) => `${many(n, 'queue is', 'queues are')} under-replicated`,
+    advice: 'Fewer replicas are synchronised than configured. Do not stop another node.',
+    more: (queue, { inSync, wanted }) => progress(queue) || `${inSync} of ${wanted} synchronised`,
   },
 };
 
@@ -71,12 +71,12 @@ export function queueTroubles(queues, nodes, lows, at) {
   if (grown.length > 0) {
     troubles.push({
       level: 'warn',
-      title: `${many(grown.length, 'queue grows', 'queues grow')} and nobody consumes`,
-      advice: 'Their consumers may have gone.',
+      title: `${many(grown.length, 'queue is', 'queues are')} growing without consumers`,
+      advice: 'Check that the consuming applications are running.',
       links: grown.map(({ vhost, name, gained, since }) => ({
         parts: ['queues', vhost, name],
         text: name,
-        more: `${many(gained, 'message')} more since ${clock(since)}`,
+        more: `+${many(gained, 'message')} since ${clock(since)}`,
       })),
     });
   }

@@ -1,7 +1,7 @@
 // What the pages are put together from.
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 
-import { otherPages } from './api.js';
+import { ask, otherPages } from './api.js';
 import { clock } from './words.js';
 
 const SHAPES = {
@@ -82,6 +82,29 @@ export const SubmitButton = ({ danger, children, ...button }) => (
   </button>
 );
 
+// A form within a page. `onSubmit` gets the form's data; its error is shown above the button.
+export function InlineForm({ submit, onSubmit, children }) {
+  const [failure, setFailure] = useState('');
+  const submitted = async (event) => {
+    event.preventDefault();
+    setFailure('');
+    try {
+      await onSubmit(new FormData(event.target));
+    } catch (error) {
+      setFailure(error.message);
+    }
+  };
+  return (
+    <form class="fields" onSubmit={submitted}>
+      {children}
+      <p class="failure" role="alert">
+        {failure}
+      </p>
+      <SubmitButton>{submit}</SubmitButton>
+    </form>
+  );
+}
+
 // --- what has happened ---
 
 let show = () => {};
@@ -101,7 +124,7 @@ export function Notices() {
         <p class={notice.level}>
           <Mark level={notice.level} />
           {notice.text}
-          <button type="button" aria-label="Close this notice" onClick={() => setNotice(null)}>
+          <button type="button" aria-label="Dismiss" onClick={() => setNotice(null)}>
             ×
           </button>
         </p>
@@ -112,16 +135,16 @@ export function Notices() {
 
 // What is to be known of a poll beside its data: what was last heard stays on the page.
 export function PollState({ poll: { data, error, at } }) {
-  if (!error) return data ? null : <p class="waiting">Waiting for the node…</p>;
+  if (!error) return data ? null : <p class="waiting">Loading…</p>;
   const others = error.status === 0 ? otherPages() : [];
   return (
     <div class="failure" role="alert">
       <p>
-        <Mark level="bad" /> {error.message} {at && `What you see is of ${clock(at)}.`}
+        <Mark level="bad" /> {error.message} {at && `Last updated at ${clock(at)}.`}
       </p>
       {others.length > 0 && (
         <p>
-          The same page on other nodes:{' '}
+          Open this page on another node:{' '}
           {others.map(({ name, url }) => (
             <a key={name} href={url}>
               {name}
@@ -215,6 +238,20 @@ export function DialogButton({
         </Dialog>
       )}
     </>
+  );
+}
+
+// Deletes the object at `path` after a confirmation. `children` describe the consequences.
+export function DeleteButton({ path, title, notice, done, children }) {
+  const remove = async () => {
+    await ask('DELETE', path);
+    notify(notice);
+    done();
+  };
+  return (
+    <DialogButton label="Delete" danger quiet title={title} onSubmit={remove}>
+      {children && <p>{children}</p>}
+    </DialogButton>
   );
 }
 

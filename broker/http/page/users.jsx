@@ -1,13 +1,23 @@
 import { api, ask, usePoll } from './api.js';
 import { refuseExisting, withEdits } from './forms.js';
 import { VhostSelect } from './queues.jsx';
-import { Check, DialogButton, PollState, Field, notify, Section, Table } from './ui.jsx';
+import { TopicPermissions } from './topic_permissions.jsx';
+import {
+  Check,
+  DeleteButton,
+  DialogButton,
+  PollState,
+  Field,
+  notify,
+  Section,
+  Table,
+} from './ui.jsx';
 
 const TAGS = [
-  ['administrator', 'everything'],
-  ['monitoring', 'sees all nodes, connections and queues'],
-  ['policymaker', 'makes policies'],
-  ['management', 'uses this page for the own virtual hosts'],
+  ['administrator', 'full access'],
+  ['monitoring', 'can view all nodes, connections and queues'],
+  ['policymaker', 'can manage policies'],
+  ['management', 'can use the management UI for permitted virtual hosts'],
 ];
 
 async function addUser(form) {
@@ -39,7 +49,7 @@ function Edit({ user, done }) {
   const otherTags = (user?.tags ?? []).filter((tag) => !TAGS.some(([known]) => known === tag));
   const submit = async (form, initial) => {
     await (user ? updateUser(user, form, initial) : addUser(form));
-    notify(`User ${user?.name ?? form.get('name')} is saved.`);
+    notify(`User ${user?.name ?? form.get('name')} saved.`);
     done();
   };
   return (
@@ -50,18 +60,18 @@ function Edit({ user, done }) {
       submit="Save"
       onSubmit={submit}
     >
-      {!user && <Field label="Name" name="name" required autofocus autocomplete="off" />}
+      {!user && <Field label="Username" name="name" required autofocus autocomplete="off" />}
       <Field
         label={user ? 'New password' : 'Password'}
         name="password"
         type="password"
         required={!user}
         autocomplete="new-password"
-        hint={user && 'Empty: stays as it is.'}
+        hint={user && 'Leave empty to keep the current password.'}
       />
       <fieldset>
-        <legend>Tags: what the user may see and do here</legend>
-        {[...TAGS, ...otherTags.map((tag) => [tag, 'means nothing here'])].map(([tag, means]) => (
+        <legend>Tags (access to the management UI and HTTP API)</legend>
+        {[...TAGS, ...otherTags.map((tag) => [tag, 'no effect on the UI'])].map(([tag, means]) => (
           <Check
             key={tag}
             label={`${tag}: ${means}`}
@@ -96,7 +106,7 @@ async function updatePermission({ user, vhost }, form, initial) {
 function Permit({ permission, user, done }) {
   const submit = async (form, initial) => {
     await (permission ? updatePermission(permission, form, initial) : addPermission(user, form));
-    notify(`The permissions of ${user} are set.`);
+    notify(`Permissions of ${user} saved.`);
     done();
   };
   const field = (name, label) => (
@@ -110,27 +120,71 @@ function Permit({ permission, user, done }) {
       submit="Save"
       onSubmit={submit}
     >
-      {permission ? <p>In {permission.vhost}</p> : <VhostSelect />}
-      <p>Regular expressions for names of queues and exchanges. An empty one permits nothing.</p>
-      {field('configure', 'Configure: declare and delete')}
-      {field('write', 'Write: publish and bind')}
-      {field('read', 'Read: consume')}
+      {permission ? <p>Virtual host {permission.vhost}</p> : <VhostSelect />}
+      <p>Regular expressions for queue and exchange names. An empty one matches nothing.</p>
+      {field('configure', 'Configure regexp (declare, delete)')}
+      {field('write', 'Write regexp (publish, bind)')}
+      {field('read', 'Read regexp (consume)')}
     </DialogButton>
   );
 }
 
-function Remove({ name, path, title, children, done }) {
-  const remove = async () => {
-    await ask('DELETE', path);
-    notify(`${name}: removed.`);
-    done();
-  };
-  return (
-    <DialogButton label="Delete" danger quiet title={title} submit="Delete" onSubmit={remove}>
-      {children}
-    </DialogButton>
-  );
-}
+const userColumns = (me, permissions, reload) => [
+  { title: 'Name', cell: ({ name }) => <span class="name">{name}</span> },
+  { title: 'Tags', cell: ({ tags }) => tags.join(', ') || '–' },
+  {
+    title: 'Can access virtual hosts',
+    cell: ({ name }) =>
+      permissions
+        .filter(({ user }) => user === name)
+        .map(({ vhost }) => vhost)
+        .join(', ') || 'No access',
+  },
+  {
+    title: '',
+    cell: (user) => (
+      <span class="buttons">
+        <Edit user={user} done={reload} />
+        <Permit user={user.name} done={reload} />
+        {user.name !== me.name && (
+          <DeleteButton
+            path={api`users/${user.name}`}
+            title={`Delete user ${user.name}?`}
+            notice={`User ${user.name} deleted.`}
+            done={reload}
+          >
+            The user's connections will be closed.
+          </DeleteButton>
+        )}
+      </span>
+    ),
+  },
+];
+
+const permissionColumns = (reload) => [
+  { title: 'User', cell: ({ user }) => <span class="name">{user}</span> },
+  { title: 'Virtual host', cell: ({ vhost }) => vhost },
+  ...['configure', 'write', 'read'].map((name) => ({
+    title: `${name[0].toUpperCase()}${name.slice(1)} regexp`,
+    cell: (one) => <code>{one[name] || '""'}</code>,
+  })),
+  {
+    title: '',
+    cell: (one) => (
+      <span class="buttons">
+        <Permit permission={one} user={one.user} done={reload} />
+        <DeleteButton
+          path={api`permissions/${one.vhost}/${one.user}`}
+          title="Delete these permissions?"
+          notice={`Permissions of ${one.user} in ${one.vhost} deleted.`}
+          done={reload}
+        >
+          {one.user} will lose access to virtual host {one.vhost}.
+        </DeleteButton>
+      </span>
+    ),
+  },
+];
 
 export function Users({ me }) {
   const users = usePoll('users');
@@ -139,63 +193,6 @@ export function Users({ me }) {
     users.reload();
     permissions.reload();
   };
-  const columns = [
-    { title: 'Name', cell: ({ name }) => <span class="name">{name}</span> },
-    { title: 'Tags', cell: ({ tags }) => tags.join(', ') || 'none: no access to this page' },
-    {
-      title: 'Virtual hosts',
-      cell: ({ name }) =>
-        (permissions.data ?? [])
-          .filter(({ user }) => user === name)
-          .map(({ vhost }) => vhost)
-          .join(', ') || 'none',
-    },
-    {
-      title: '',
-      cell: (user) => (
-        <span class="buttons">
-          <Edit user={user} done={reload} />
-          <Permit user={user.name} done={reload} />
-          {user.name !== me.name && (
-            <Remove
-              name={user.name}
-              path={api`users/${user.name}`}
-              title={`Delete user ${user.name}?`}
-              done={reload}
-            >
-              <p>Connections of this user are closed.</p>
-            </Remove>
-          )}
-        </span>
-      ),
-    },
-  ];
-  const permissionColumns = [
-    { title: 'User', cell: ({ user }) => <span class="name">{user}</span> },
-    { title: 'Virtual host', cell: ({ vhost }) => vhost },
-    ...['configure', 'write', 'read'].map((name) => ({
-      title: name[0].toUpperCase() + name.slice(1),
-      cell: (one) => <code>{one[name] || '""'}</code>,
-    })),
-    {
-      title: '',
-      cell: (one) => (
-        <span class="buttons">
-          <Permit permission={one} user={one.user} done={reload} />
-          <Remove
-            name={`Permissions of ${one.user} in ${one.vhost}`}
-            path={api`permissions/${one.vhost}/${one.user}`}
-            title="Delete these permissions?"
-            done={reload}
-          >
-            <p>
-              {one.user} will not be able to enter {one.vhost}.
-            </p>
-          </Remove>
-        </span>
-      ),
-    },
-  ];
   return (
     <>
       <div class="title">
@@ -204,19 +201,25 @@ export function Users({ me }) {
       </div>
       <PollState poll={users} />
       {users.data && (
-        <Table label="Users" columns={columns} rows={users.data} keyOf={({ name }) => name} />
+        <Table
+          label="Users"
+          columns={userColumns(me, permissions.data ?? [], reload)}
+          rows={users.data}
+          keyOf={({ name }) => name}
+        />
       )}
       <Section title="Permissions">
         {permissions.data && (
           <Table
             label="Permissions"
-            columns={permissionColumns}
+            columns={permissionColumns(reload)}
             rows={permissions.data}
             keyOf={({ user, vhost }) => `${user}\n${vhost}`}
-            empty="Nobody may enter any virtual host."
+            empty="No permissions."
           />
         )}
       </Section>
+      {users.data && <TopicPermissions users={users.data.map(({ name }) => name)} />}
     </>
   );
 }

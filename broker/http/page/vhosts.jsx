@@ -9,7 +9,7 @@ function Add({ done }) {
     const name = form.get('name');
     await refuseExisting('vhosts', { name }, `Virtual host ${name} already exists.`);
     await ask('PUT', api`vhosts/${name}`, { description: form.get('description') });
-    notify(`Virtual host ${name} is made. You may use it; others need permissions.`);
+    notify(`Virtual host ${name} added. You have full permissions; other users have none.`);
     done();
   };
   return (
@@ -23,7 +23,7 @@ function Add({ done }) {
 function Remove({ vhost, done }) {
   const remove = async () => {
     await ask('DELETE', api`vhosts/${vhost.name}`);
-    notify(`Virtual host ${vhost.name} is deleted.`);
+    notify(`Virtual host ${vhost.name} deleted.`);
     done();
   };
   return (
@@ -36,8 +36,8 @@ function Remove({ vhost, done }) {
       onSubmit={remove}
     >
       <p>
-        Everything in it is lost: queues with their messages, exchanges, bindings, policies and
-        permissions. Connections to it are closed.
+        All its queues, messages, exchanges, bindings, policies and permissions will be deleted. Its
+        connections will be closed.
       </p>
       <Field
         label={`Type ${vhost.name} to confirm`}
@@ -63,7 +63,7 @@ export function Vhosts({ me }) {
       ),
     },
     { title: 'Description', cell: ({ description }) => description || '–' },
-    { title: 'Traced', cell: ({ tracing }) => (tracing ? 'yes' : 'no') },
+    { title: 'Tracing', cell: ({ tracing }) => (tracing ? 'yes' : 'no') },
     { title: 'Messages', number: true, cell: ({ messages }) => count(messages) },
     ...(admin ? [{ title: '', cell: (vhost) => <Remove vhost={vhost} done={poll.reload} /> }] : []),
   ];

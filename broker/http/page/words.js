@@ -34,13 +34,16 @@ export function duration(ms) {
 
 export const clock = (ms) => new Date(ms).toLocaleTimeString('en-GB');
 
+// "2026-01-31 14:05:09", in the browser's time zone.
+export const dateTime = (ms) => new Date(ms).toLocaleString('sv-SE');
+
 // "rabbit@mq1.example.com": what tells it from the others.
 export function nodeName(node) {
   const host = node.slice(node.indexOf('@') + 1);
   return /^[\d.:]+$/.test(host) ? host : host.split('.')[0];
 }
 
-export const exchangeName = (name) => name || '(default exchange)';
+export const exchangeName = (name) => name || '(AMQP default)';
 
 // Where messages wait that an x-delayed-message exchange delays.
 export const delayQueue = (exchange) => `amq.delayed.${exchange}`;

@@ -14,8 +14,8 @@ namespace {
 
 constexpr const char* kIndex = "index.html";
 constexpr std::string_view kNoPage =
-    "The page for browsers was not built with this node: 'make' builds it where npm is installed\n"
-    "and reaches its registry. The HTTP API is at /api, and ringtailctl does what the page does.\n";
+    "The management UI was not built with this node. 'make' builds it if npm is installed and can\n"
+    "reach its registry. The HTTP API is available at /api, and ringtailctl works as usual.\n";
 
 // Nothing but what is built with the page is loaded or run, whatever a name or a message says.
 constexpr const char* kPolicy =

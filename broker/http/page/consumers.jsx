@@ -1,0 +1,48 @@
+// The consumers of a queue or of a channel.
+import { href } from './route.js';
+import { Arguments, Section, Table } from './ui.jsx';
+import { count } from './words.js';
+
+const yesNo = (value) => (value ? 'yes' : 'no');
+
+export const prefetch = (limit) => (limit ? count(limit) : 'unlimited');
+
+const LINKS = {
+  channel: {
+    title: 'Channel',
+    cell: ({ channel_details: { name } }) => <a href={href(['channels', name])}>{name}</a>,
+  },
+  queue: {
+    title: 'Queue',
+    cell: ({ queue: { vhost, name } }) => <a href={href(['queues', vhost, name])}>{name}</a>,
+  },
+};
+// Only the queue knows whether a consumer waits behind a single active consumer.
+const ACTIVITY = {
+  title: 'Activity status',
+  cell: (one) => (one.activity_status ?? 'up').replace('_', ' '),
+};
+
+// `link`: the other end of each consumer, 'channel' or 'queue'.
+export function Consumers({ rows, link, empty = 'No consumers.' }) {
+  const columns = [
+    { title: 'Consumer tag', cell: ({ consumer_tag: tag }) => <code>{tag}</code> },
+    LINKS[link],
+    { title: 'Ack required', cell: (one) => yesNo(one.ack_required) },
+    { title: 'Exclusive', cell: (one) => yesNo(one.exclusive) },
+    { title: 'Prefetch count', number: true, cell: (one) => prefetch(one.prefetch_count) },
+    ...(link === 'channel' ? [ACTIVITY] : []),
+    { title: 'Arguments', cell: (one) => <Arguments of={one.arguments} /> },
+  ];
+  return (
+    <Section title="Consumers">
+      <Table
+        label="Consumers"
+        columns={columns}
+        rows={rows}
+        keyOf={(one) => `${one.channel_details.name}\n${one.consumer_tag}`}
+        empty={empty}
+      />
+    </Section>
+  );
+}

@@ -1,0 +1,129 @@
+// The section of a queue's page that shows its master and mirrors.
+import { useEffect, useRef, useState } from 'preact/hooks';
+
+import { awaitedBy, copiesOf, safetyOf, STATE_LABELS } from './copies.js';
+import { Ring } from './ring.jsx';
+import { Section, Status, Table } from './ui.jsx';
+import { clock, count, many } from './words.js';
+
+const LEVELS = {
+  'in sync': 'ok',
+  joining: 'busy',
+  waiting: 'warn',
+  down: 'bad',
+  'node down': 'bad',
+  'no copy': 'warn',
+};
+
+// Describes what changed between two polls.
+function changesOf(before, now) {
+  const found = [];
+  if (now.state === 'down' && before.state !== 'down') found.push('The queue has no master');
+  if (before.epoch !== now.epoch) found.push(`${now.node} became master (epoch ${now.epoch})`);
+  for (const { node, state } of now.copies) {
+    const last = before.copies.find((copy) => copy.node === node)?.state;
+    if (last !== state && node !== now.node) found.push(`${node}: ${STATE_LABELS[state]}`);
+  }
+  return found;
+}
+
+function Changes({ now, at }) {
+  const [changes, setChanges] = useState([]);
+  const before = useRef(now);
+  useEffect(() => {
+    const found = changesOf(before.current, now).map((text) => ({ text, at }));
+    if (found.length > 0) setChanges((last) => [...found.reverse(), ...last].slice(0, 8));
+    before.current = now;
+  }, [at]);
+  return (
+    <ol class="changes" aria-label="Changes since this page was opened" aria-live="polite">
+      {changes.map(({ text, at: when }) => (
+        <li key={text + when}>
+          <time>{clock(when)}</time> {text}
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+function ReplicaTable({ queue, copies, mirrored, admin, act }) {
+  const promote = (node) => act({ action: 'transfer', node }, `${node} is now the master.`);
+  const columns = [
+    { title: 'Node', cell: ({ node }) => <span class="name">{node}</span> },
+    { title: 'Role', cell: ({ role }) => role },
+    {
+      title: 'State',
+      cell: ({ state }) => (
+        <Status level={LEVELS[state]}>
+          {mirrored ? STATE_LABELS[state] : queue.state}
+          {state === 'joining' &&
+            `: ${count(queue.sync_messages)} of ${many(queue.messages, 'message')}`}
+        </Status>
+      ),
+    },
+    {
+      title: '',
+      cell: ({ node, role, state }) =>
+        admin &&
+        role === 'mirror' &&
+        state === 'in sync' && (
+          <button type="button" class="quiet" onClick={() => promote(node)}>
+            Promote to master
+          </button>
+        ),
+    },
+  ];
+  return <Table label="Replicas" columns={columns} rows={copies} keyOf={({ node }) => node} />;
+}
+
+const SYNC_ACTIONS = [
+  { state: 'waiting', action: 'sync', label: 'Synchronise', done: 'Synchronisation started.' },
+  {
+    state: 'joining',
+    action: 'cancel_sync',
+    label: 'Cancel synchronisation',
+    done: 'Synchronisation cancelled.',
+  },
+];
+
+const SyncButtons = ({ copies, act }) =>
+  SYNC_ACTIONS.filter(({ state }) => copies.some((copy) => copy.state === state)).map(
+    ({ action, label, done }) => (
+      <button key={action} type="button" onClick={() => act({ action }, done)}>
+        {label}
+      </button>
+    ),
+  );
+
+// `act(body, notice)` posts a queue action.
+export function Replicas({ queue, nodes, at, admin, act }) {
+  const { copies, inSync, wanted, minimum, mirrored } = copiesOf(queue, nodes);
+  const { level, word } = safetyOf(queue, nodes);
+  const needed = minimum > 1 ? `, ${minimum} required for publishing` : '';
+  const running = mirrored ? `${inSync} of ${wanted} replicas synchronised${needed}` : word;
+  const summary = queue.state === 'down' ? `down, waiting for ${awaitedBy(queue)}` : running;
+  const share = queue.messages ? (queue.sync_messages ?? 0) / queue.messages : 0;
+  const { epoch, node, state, lossy_epoch: lossy } = queue;
+  return (
+    <Section title="Replicas" actions={admin && <SyncButtons copies={copies} act={act} />}>
+      <div class="ring-and-list">
+        <Ring copies={copies} share={share} />
+        <div>
+          <p class="summary">
+            <Status level={level}>{summary}</Status>
+            {epoch !== undefined && (
+              <span title="The epoch increases with each change of master."> (epoch {epoch})</span>
+            )}
+          </p>
+          {lossy !== undefined && (
+            <p>
+              <Status level="warn">Messages were lost in the failover to epoch {lossy}.</Status>
+            </p>
+          )}
+          <ReplicaTable queue={queue} copies={copies} mirrored={mirrored} admin={admin} act={act} />
+          <Changes now={{ copies, epoch, node, state }} at={at} />
+        </div>
+      </div>
+    </Section>
+  );
+}
