@@ -66,7 +66,12 @@ function detailsOf(channel) {
   const connection = channel.connection_details.name;
   return [
     ['State', <State of={channel} />],
-    ['Connection', <a href={href(['connections', connection])}>{connection}</a>],
+    [
+      'Connection',
+      <a class="long" href={href(['connections', connection])}>
+        {connection}
+      </a>,
+    ],
     ['User name', channel.user],
     ['Virtual host', channel.vhost],
     ['Node', channel.node],

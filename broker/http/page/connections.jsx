@@ -93,7 +93,7 @@ export function Connection({ names: [name] }) {
       <Facts
         of={[
           ['State', <State of={connection} />],
-          ['Name', name],
+          ['Name', <span class="long">{name}</span>],
           ['User name', connection.user],
           ['Virtual host', connection.vhost],
           ['Node', connection.node],

@@ -127,15 +127,17 @@ export function Listing({
       <PollState poll={poll} />
       {poll.data && (
         <>
-          <Table
-            label={title}
-            columns={columns}
-            rows={poll.data.items}
-            keyOf={keyOf}
-            order={{ sort: query.sort, reverse: Boolean(query.reverse) }}
-            onOrder={(sort, reverse) => change({ sort, reverse: reverse ? '1' : '' })}
-            empty={query.name ? 'No names match the filter.' : empty}
-          />
+          <div class="listing">
+            <Table
+              label={title}
+              columns={columns}
+              rows={poll.data.items}
+              keyOf={keyOf}
+              order={{ sort: query.sort, reverse: Boolean(query.reverse) }}
+              onOrder={(sort, reverse) => change({ sort, reverse: reverse ? '1' : '' })}
+              empty={query.name ? 'No names match the filter.' : empty}
+            />
+          </div>
           <Pager data={poll.data} change={change} />
         </>
       )}

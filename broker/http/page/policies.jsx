@@ -188,6 +188,7 @@ function Edit({ me, kind, policy, label, done }) {
         label="Pattern"
         hint="A regular expression for queue or exchange names."
         name="pattern"
+        class="wide"
         required={policy?.pattern !== ''}
         defaultValue={policy?.pattern}
         placeholder="^orders"

@@ -8,6 +8,7 @@ import { Listing } from './listing.jsx';
 import { href } from './route.js';
 import { Area, Check, DialogButton, Field, notify, Select, Status } from './ui.jsx';
 import { count, nodeName, rate } from './words.js';
+import './queues.css';
 
 const FIELDS = [
   ...COPY_FIELDS,
@@ -69,6 +70,20 @@ function Add({ vhost, done }) {
   );
 }
 
+function Health({ queue, nodes }) {
+  const { level, word, kind } = safetyOf(queue, nodes);
+  const { inSync, wanted } = copiesOf(queue, nodes);
+  if (kind === 'single' || kind === 'down') return <Status level={level}>{word}</Status>;
+  return (
+    <span title={`${inSync} of ${wanted} replicas synchronised`}>
+      <Status level={level}>
+        {inSync} of {wanted}
+      </Status>
+      {kind !== 'safe' && <small class="problem">{word}</small>}
+    </span>
+  );
+}
+
 const columnsOf = (nodes) => [
   {
     title: 'Name',
@@ -87,21 +102,7 @@ const columnsOf = (nodes) => [
     sort: 'policy',
     cell: (queue) => [queue.policy, queue.operator_policy].filter(Boolean).join(', ') || '–',
   },
-  {
-    title: 'State',
-    sort: 'state',
-    cell: (queue) => {
-      const { level, word } = safetyOf(queue, nodes);
-      return <Status level={level}>{word}</Status>;
-    },
-  },
-  {
-    title: 'Replicas',
-    cell: (queue) => {
-      const { inSync, wanted } = copiesOf(queue, nodes);
-      return wanted === 1 ? '1' : `${inSync} of ${wanted}`;
-    },
-  },
+  { title: 'Replicas', sort: 'state', cell: (queue) => <Health queue={queue} nodes={nodes} /> },
   {
     title: 'Node',
     sort: 'node',

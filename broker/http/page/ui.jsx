@@ -341,7 +341,7 @@ export const Arguments = ({ of }) => {
     <ul class="arguments">
       {entries.map(([name, value]) => (
         <li key={name}>
-          <code>{name}</code> {typeof value === 'string' ? value : JSON.stringify(value)}
+          <code>{name}</code> {typeof value === 'string' && value ? value : JSON.stringify(value)}
         </li>
       ))}
     </ul>
