@@ -30,6 +30,13 @@ const STEPS = {
   },
   policy: (page) => page.getByRole('button', { name: 'Edit' }).click(),
 };
+// The pictures in docs/images: the top of these, under another name.
+const FOR_DOCS = {
+  'overview-failed-wide-light': ['page-overview', 940],
+  'queue-failed-wide-light': ['page-queue', 876],
+  'policy-wide-light': ['page-policy', 800],
+  'overview-failed-phone-light': ['page-phone', 700],
+};
 const VIEWS = [
   { name: 'wide', viewport: { width: 1280, height: 800 } },
   { name: 'phone', viewport: { width: 375, height: 740 }, isMobile: true, hasTouch: true },
@@ -48,12 +55,21 @@ async function shoot(pages, places, suffix = '') {
           path: join(process.env.PAGE_SCREENS, `${place}${suffix}-${name}.png`),
           fullPage: place !== 'policy',
         });
+        const [file, height] = FOR_DOCS[`${place}${suffix}-${name}`] ?? [];
+        if (file) {
+          await page.screenshot({
+            path: join(process.env.PAGE_SCREENS, `${file}.png`),
+            fullPage: true,
+            clip: { x: 0, y: 0, width: page.viewportSize().width, height },
+          });
+        }
         await page.keyboard.press('Escape');
       }),
     );
   }
 }
 
+await ask('PUT', 'cluster-name', { name: 'production' });
 await ask('PUT', 'vhost-limits/%2F/max-queues', { value: 1000 });
 await ask('PUT', 'user-limits/guest/max-connections', { value: 100 });
 await ask('PUT', 'topic-permissions/%2F/guest', { exchange: 'events', write: '^eu', read: '.*' });
@@ -94,7 +110,7 @@ for (const { name, ...view } of VIEWS) {
     pages.push({ page, name: `${name}-${colorScheme}` });
   }
 }
-await pages[0].page.waitForTimeout(45000);
+await pages[0].page.waitForTimeout(15000);
 await shoot(pages, only ?? Object.keys(PLACES));
 if (process.env.PAGE_ONLY) {
   await browser.close();
@@ -105,7 +121,7 @@ await Promise.all(pages.map(({ page }) => page.goto(`${nodes[1].url}#/queues/%2F
 await pages[0].page.waitForTimeout(1500);
 await happens('kill 1');
 await Promise.all(pages.map(({ page }) => page.getByText('2 of 3 replicas').waitFor()));
-await pages[0].page.waitForTimeout(25000); // for samples after the failure
+await pages[0].page.waitForTimeout(35000); // for samples after the failure
 await shoot(pages, ['queue', 'overview'], '-failed');
 await browser.close();
 end();
