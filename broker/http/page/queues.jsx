@@ -2,11 +2,13 @@ import { useRef } from 'preact/hooks';
 
 import { api, ask, useNodes, usePoll } from './api.js';
 import { COPY_FIELDS, copiesOf, safetyOf } from './copies.js';
+import { Features } from './features.jsx';
 import { argumentsOf, TYPES_HINT } from './forms.js';
 import { Listing } from './listing.jsx';
 import { href } from './route.js';
 import { Area, Check, DialogButton, Field, notify, Select, Status } from './ui.jsx';
 import { count, nodeName, rate } from './words.js';
+import './queues.css';
 
 const FIELDS = [
   ...COPY_FIELDS,
@@ -15,6 +17,11 @@ const FIELDS = [
   'messages_unacknowledged',
   'consumers',
   'message_stats',
+  'durable',
+  'auto_delete',
+  'exclusive',
+  'policy',
+  'operator_policy',
 ].join(',');
 
 export function VhostSelect({ initial }) {
@@ -41,7 +48,7 @@ function Add({ vhost, done }) {
         ...(type === 'quorum' && { 'x-queue-type': type }),
       },
     });
-    notify(`Queue ${form.get('name')} is declared.`);
+    notify(`Queue ${form.get('name')} added.`);
     done();
   };
   return (
@@ -52,92 +59,100 @@ function Add({ vhost, done }) {
         label="Type"
         name="type"
         options={[
-          ['classic', 'classic: mirrored by policy'],
-          ['quorum', 'quorum: mirrored on most nodes'],
+          ['classic', 'Classic (mirrored by policy)'],
+          ['quorum', 'Quorum (replicated)'],
         ]}
       />
-      <Check label="Durable: survives a restart" name="durable" defaultChecked />
-      <Check label="Deleted when its last consumer goes" name="auto_delete" />
+      <Check label="Durable (survives a restart)" name="durable" defaultChecked />
+      <Check label="Auto-delete (when its last consumer is cancelled)" name="auto_delete" />
       <Area label="Arguments" name="arguments" hint={TYPES_HINT} />
     </DialogButton>
   );
 }
 
+function Health({ queue, nodes }) {
+  const { level, word, kind } = safetyOf(queue, nodes);
+  const { inSync, wanted } = copiesOf(queue, nodes);
+  if (kind === 'single' || kind === 'down') return <Status level={level}>{word}</Status>;
+  return (
+    <span title={`${inSync} of ${wanted} replicas synchronised`}>
+      <Status level={level}>
+        {inSync} of {wanted}
+      </Status>
+      {kind !== 'safe' && <small class="problem">{word}</small>}
+    </span>
+  );
+}
+
+const columnsOf = (nodes) => [
+  {
+    title: 'Name',
+    sort: 'name',
+    cell: ({ vhost, name }) => (
+      <a class="name" href={href(['queues', vhost, name])}>
+        {name}
+        {vhost !== '/' && <small> in {vhost}</small>}
+      </a>
+    ),
+  },
+  { title: 'Type', sort: 'type', cell: ({ type }) => type },
+  { title: 'Features', cell: (queue) => <Features queue={queue} /> },
+  {
+    title: 'Policy',
+    sort: 'policy',
+    cell: (queue) => [queue.policy, queue.operator_policy].filter(Boolean).join(', ') || '–',
+  },
+  { title: 'Replicas', sort: 'state', cell: (queue) => <Health queue={queue} nodes={nodes} /> },
+  {
+    title: 'Node',
+    sort: 'node',
+    cell: ({ node }) => <span title={node}>{nodeName(node)}</span>,
+  },
+  {
+    title: 'Ready',
+    sort: 'messages_ready',
+    number: true,
+    cell: (queue) => count(queue.messages_ready),
+  },
+  {
+    title: 'Unacked',
+    sort: 'messages_unacknowledged',
+    number: true,
+    cell: (queue) => count(queue.messages_unacknowledged),
+  },
+  {
+    title: 'Incoming',
+    sort: 'message_stats.publish_details.rate',
+    number: true,
+    cell: ({ message_stats: stats }) => rate(stats?.publish_details?.rate),
+  },
+  {
+    title: 'Deliver / get',
+    sort: 'message_stats.deliver_get_details.rate',
+    number: true,
+    cell: ({ message_stats: stats }) => rate(stats?.deliver_get_details?.rate),
+  },
+  {
+    title: 'Consumers',
+    sort: 'consumers',
+    number: true,
+    cell: ({ consumers }) => count(consumers),
+  },
+];
+
 export function Queues({ me, query }) {
   const { data: nodes } = useNodes(me);
   const reload = useRef();
-  const columns = [
-    {
-      title: 'Name',
-      sort: 'name',
-      cell: ({ vhost, name }) => (
-        <a class="name" href={href(['queues', vhost, name])}>
-          {name}
-          {vhost !== '/' && <small> in {vhost}</small>}
-        </a>
-      ),
-    },
-    {
-      title: 'State',
-      sort: 'state',
-      cell: (queue) => {
-        const { level, word } = safetyOf(queue, nodes);
-        return <Status level={level}>{word}</Status>;
-      },
-    },
-    {
-      title: 'Copies',
-      cell: (queue) => {
-        const { inSync, wanted } = copiesOf(queue, nodes);
-        return wanted === 1 ? '1' : `${inSync} of ${wanted}`;
-      },
-    },
-    {
-      title: 'Master',
-      sort: 'node',
-      cell: ({ node }) => <span title={node}>{nodeName(node)}</span>,
-    },
-    {
-      title: 'Ready',
-      sort: 'messages_ready',
-      number: true,
-      cell: (queue) => count(queue.messages_ready),
-    },
-    {
-      title: 'Unacked',
-      sort: 'messages_unacknowledged',
-      number: true,
-      cell: (queue) => count(queue.messages_unacknowledged),
-    },
-    {
-      title: 'In',
-      sort: 'message_stats.publish_details.rate',
-      number: true,
-      cell: ({ message_stats: stats }) => rate(stats?.publish_details?.rate),
-    },
-    {
-      title: 'Out',
-      sort: 'message_stats.deliver_get_details.rate',
-      number: true,
-      cell: ({ message_stats: stats }) => rate(stats?.deliver_get_details?.rate),
-    },
-    {
-      title: 'Consumers',
-      sort: 'consumers',
-      number: true,
-      cell: ({ consumers }) => count(consumers),
-    },
-  ];
   return (
     <Listing
       place="queues"
       title="Queues"
       query={query}
       fields={FIELDS}
-      columns={columns}
+      columns={columnsOf(nodes)}
       byVhost
       keyOf={({ vhost, name }) => `${vhost}\n${name}`}
-      empty="There are no queues yet."
+      empty="No queues."
       reloadRef={reload}
       actions={<Add vhost={query.vhost} done={() => reload.current()} />}
     />
