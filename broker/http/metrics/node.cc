@@ -88,7 +88,7 @@ const std::vector<NodeFamily> kNodeFamilies = {
      total<&Traffic::channels_closed>},
     {kChurn, "rabbitmq_queues_declared_total", "Declarations of queues, new or not",
      MetricType::Counter, total<&Traffic::queues_declared>},
-    {kChurn, "rabbitmq_queues_created_total", "Queues made", MetricType::Counter,
+    {kChurn, "rabbitmq_queues_created_total", "Queues created", MetricType::Counter,
      total<&Traffic::queues_created>},
     {kChurn, "rabbitmq_queues_deleted_total", "Queues deleted", MetricType::Counter,
      total<&Traffic::queues_deleted>},
@@ -107,21 +107,20 @@ const std::vector<NodeFamily> kNodeFamilies = {
      zero},
     {kCoarseNode, "rabbitmq_erlang_scheduler_context_switches_total", "Always 0",
      MetricType::Counter, zero},
-    {kNode, "rabbitmq_process_max_fds", "File descriptors that it may open", MetricType::Gauge,
+    {kNode, "rabbitmq_process_max_fds", "File descriptor limit", MetricType::Gauge,
      machine<&MachineFacts::files_limit>},
-    {kNode, "rabbitmq_process_max_tcp_sockets", "The same: sockets are descriptors",
+    {kNode, "rabbitmq_process_max_tcp_sockets", "Socket limit: the file descriptor limit",
      MetricType::Gauge, machine<&MachineFacts::files_limit>},
-    {kNode, "rabbitmq_resident_memory_limit_bytes", "Above it publishers wait", MetricType::Gauge,
+    {kNode, "rabbitmq_resident_memory_limit_bytes", "Memory high watermark", MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.memory_limit); }},
-    {kNode, "rabbitmq_disk_space_available_limit_bytes", "Below it publishers wait",
-     MetricType::Gauge,
+    {kNode, "rabbitmq_disk_space_available_limit_bytes", "Free disk space limit", MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.disk_limit); }},
     {kNode, "rabbitmq_erlang_processes_limit", "Always 1048576", MetricType::Gauge,
      [](const Figures&) { return 1048576.0; }},
     {kNode, "rabbitmq_erlang_scheduler_run_queue", "Always 0", MetricType::Gauge, zero},
     {kNode, "rabbitmq_erlang_net_ticktime_seconds", "Always 60", MetricType::Gauge,
      [](const Figures&) { return 60.0; }},
-    {kNode, "rabbitmq_erlang_uptime_seconds", "Since the node began", MetricType::Gauge,
+    {kNode, "rabbitmq_erlang_uptime_seconds", "Uptime of the node", MetricType::Gauge,
      [](const Figures& one) {
        const double ms =
            static_cast<double>(one.machine.now_ms) - static_cast<double>(one.started_ms);
@@ -134,7 +133,7 @@ const std::vector<NodeFamily> kNodeFamilies = {
     {kPersister, "rabbitmq_io_read_bytes_total", "Not counted: 0", MetricType::Counter, zero},
     {kPersister, "rabbitmq_io_write_ops_total", "Writes to the journals", MetricType::Counter,
      syncs},
-    {kPersister, "rabbitmq_io_write_bytes_total", "Octets written to the journals",
+    {kPersister, "rabbitmq_io_write_bytes_total", "Bytes written to the journals",
      MetricType::Counter,
      [](const Figures& one) { return static_cast<double>(one.node.journal.octets); }},
     {kPersister, "rabbitmq_io_sync_ops_total", "Syncs of the journals, one with each write",
@@ -164,17 +163,18 @@ const std::vector<NodeFamily> kNodeFamilies = {
      total<&Traffic::consumers>},
     {kTotals, "rabbitmq_queues", "Queues that this node serves", MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.queues); }},
-    {kTotals, "process_start_time_seconds", "When the node began, since 1970", MetricType::Gauge,
+    {kTotals, "process_start_time_seconds", "Start time of the node, in Unix time",
+     MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.started_ms) / 1000; }},
-    {kOwn, "ringtail_promotions_total",
-     "How often this node became a queue's master in another's place", MetricType::Counter,
+    {kOwn, "ringtail_promotions_total", "Mirrors on this node that were promoted to master",
+     MetricType::Counter,
      [](const Figures& one) { return static_cast<double>(one.node.promotions.all); }},
-    {kOwn, "ringtail_promotions_lossy_total", "Those where nobody who had every message was left",
+    {kOwn, "ringtail_promotions_lossy_total", "Promotions of unsynchronised mirrors",
      MetricType::Counter,
      [](const Figures& one) { return static_cast<double>(one.node.promotions.lossy); }},
     {kOwn, "ringtail_dead_letters_unroutable_total", "Dead letters that reached no queue",
      MetricType::Counter, total<&Traffic::dead_letters_unroutable>},
-    {kOwn, "ringtail_kept_aside_bytes", "Messages of no queue's history, in the folder cut",
+    {kOwn, "ringtail_kept_aside_bytes", "Bytes of uncommitted messages set aside in cut/",
      MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.octets_kept_aside); }},
     {kOwn, "ringtail_queues_needing_promotion", "Queues that are down until promote_replica",
@@ -236,7 +236,7 @@ void write_identity(MetricsText& text, Call& call) {
   const char* const endpoint = text.detailed()     ? "detailed"
                                : text.per_object() ? "per-object"
                                                    : "aggregated";
-  text.begin("rabbitmq_identity_info", "Which node of which cluster this is", MetricType::Untyped);
+  text.begin("rabbitmq_identity_info", "Node and cluster identity", MetricType::Untyped);
   text.add(1, {{"rabbitmq_node", call.config().node_name},
                {"rabbitmq_cluster", name},
                {"rabbitmq_cluster_permanent_id", call.facts().cluster_id},
@@ -282,7 +282,7 @@ void write_publishing(MetricsText& text, const Traffic& traffic) {
   }
   write("rabbitmq_global_messages_received_total", "Messages that clients published",
         traffic.published);
-  write("rabbitmq_global_messages_received_confirm_total", "Those that are to be confirmed",
+  write("rabbitmq_global_messages_received_confirm_total", "Messages published with confirms",
         traffic.published_to_confirm);
   write("rabbitmq_global_messages_confirmed_total", "Messages confirmed", traffic.confirmed);
   write("rabbitmq_global_messages_routed_total", "Copies of messages that went to queues", routed);
@@ -308,10 +308,10 @@ void write_consuming(MetricsText& text, const Traffic& traffic) {
   static const std::vector<Family> kFamilies = {
       {"delivered_consume_auto_ack", "Messages delivered without acknowledgement", {kDeliverNoAck}},
       {"delivered_consume_manual_ack", "Messages delivered, to be acknowledged", {kDeliver}},
-      {"delivered_get_auto_ack", "Messages got without acknowledgement", {kGetNoAck}},
-      {"delivered_get_manual_ack", "Messages got, to be acknowledged", {kGet}},
-      {"delivered", "Messages delivered or got", {kDeliver, kDeliverNoAck, kGet, kGetNoAck}},
-      {"redelivered", "Those that had been delivered before", {kRedeliver}},
+      {"delivered_get_auto_ack", "Messages fetched with auto-ack", {kGetNoAck}},
+      {"delivered_get_manual_ack", "Messages fetched with manual ack", {kGet}},
+      {"delivered", "Messages delivered or fetched", {kDeliver, kDeliverNoAck, kGet, kGetNoAck}},
+      {"redelivered", "Messages redelivered", {kRedeliver}},
       {"acknowledged", "Messages acknowledged", {kAck}},
       {"get_empty", "Gets that found no message", {kGetEmpty}},
   };
@@ -346,7 +346,7 @@ void write_deaths(MetricsText& text, const std::array<queue::DeathCounts, 2>& de
     }
   }
   text.begin_detailed("rabbitmq_global_messages_dead_lettered_confirmed_total",
-                      "Dead letters that all their targets have", MetricType::Counter);
+                      "Dead letters confirmed by all target queues", MetricType::Counter);
   for (std::size_t type = 0; type < deaths.size(); ++type) {
     add(type, "at_least_once", deaths[type].arrived);
   }
