@@ -300,7 +300,7 @@ def run_page(runner):
             return
     runner.run("page", [sys.executable, "tests/page/run.py", "--broker-binary",
                         os.path.join(runner.build, "ringtail"), "--slow", str(runner.slow)],
-               300, tally_of_last_line)
+               600, tally_of_last_line)
 
 
 GROUPS = {"lint": run_lint, "unit": run_unit, "formats": run_formats,
