@@ -246,16 +246,17 @@ TEST_CASE("session: requests that the old master left unanswered complete in the
     test.freeze_master();
     std::vector<std::string> replies;
     test.with_session([&](Session& session) {
-      session.get("q", true, [&](const queue::GetResult& result, DeliveryId) {
-        replies.push_back("got " + result.message->copy_body());
+      session.topology().find_queue("q", [&](const broker::QueueStatus& queue) {
+        replies.push_back("found " + std::to_string(queue.messages));
       });
-      session.topology().purge_queue(
-          "q", [&](std::uint64_t count) { replies.push_back("purged " + std::to_string(count)); });
+      session.get("q", true, [&](const queue::GetResult& result, DeliveryId) {
+        replies.push_back(result.message ? "got " + result.message->copy_body() : "empty");
+      });
       CHECK(session.busy());
     });
     test.kill_master();
     test.settle_down();
-    CHECK(replies == std::vector<std::string>{"got 1", "purged 2"});
+    CHECK(replies == std::vector<std::string>{"found 3", "got 1"});
   });
 }
 

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "broker/session/alarms.h"
 #include "broker/session/direct_reply.h"
 #include "broker/shard/peer_calls.h"
 #include "queue/message.h"
