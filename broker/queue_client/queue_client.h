@@ -134,10 +134,10 @@ class QueueClient {
   // --- requests: their callbacks run in the order of the calls ---
   // Sent behind the link's batches, and again to the next master if this one fails.
   template <typename Letter>
-  void request(QueueLink& link, std::unique_ptr<Letter> letter, OnReply done);
+  void request(QueueLink& link, std::unique_ptr<Letter> letter, OnReply&& done);
   // To an actor that is not a queue. `if_unreachable` is the reply if its node fails.
   template <typename Letter>
-  void call(const runtime::Address& to, std::unique_ptr<Letter> letter, OnReply done,
+  void call(const runtime::Address& to, std::unique_ptr<Letter> letter, OnReply&& done,
             runtime::LetterPtr if_unreachable = nullptr) {
     letter->request = new_request_id();
     pending_.add(letter->request, to.node, std::move(done)).fallback = std::move(if_unreachable);
@@ -245,7 +245,7 @@ class QueueClient {
 };
 
 template <typename Letter>
-void QueueClient::request(QueueLink& link, std::unique_ptr<Letter> letter, OnReply done) {
+void QueueClient::request(QueueLink& link, std::unique_ptr<Letter> letter, OnReply&& done) {
   if (link.down) return fail_for_down_node(*link.record);
   send_batches(link);
   letter->request = new_request_id();

@@ -117,6 +117,15 @@ def what_is_wrong_with_a_publish_is_said():
                 "user was '%s'" % USER, properties={'user_id': 'zork'})
 
 
+@case(only='ringtail')
+def properties_that_no_consumer_could_receive_are_refused():
+    with Vhost() as v:
+        queue(v)
+        refusal = publish(v, 'q', status=400, properties={'headers': {'large': 'x' * 140_000}})
+        assert 'frame_max is 131072' in refusal['reason'], refusal
+        equal(get(v), [], 'messages')
+
+
 @case
 def what_is_wrong_with_a_get_is_said():
     with Vhost() as v:

@@ -1,5 +1,7 @@
 // Publishing and getting messages: for people and tests. Each request has a session of its own, so
 // it is routed, limited, confirmed and refused like any client's.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -127,6 +129,12 @@ Response publish(Call& call) {
   Json fault;
   const auto properties = properties_of_json(given == nullptr ? Json::object() : *given, fault);
   if (!properties) return bad_request(fault);
+  // An AMQP consumer receives them in one frame.
+  const std::size_t header_size = amqp::ContentHeader::kFixedSize + properties->size();
+  if (const std::uint32_t limit = call.config().frame_max; limit != 0 && header_size > limit) {
+    return bad_request(fmt::format("the properties need a frame of {} bytes: frame_max is {}",
+                                   header_size, limit));
+  }
   return run<Publishing>(call, Publication{exchange, key, *properties, std::move(payload)});
 }
 
