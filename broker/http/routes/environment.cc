@@ -52,9 +52,13 @@ Json ports_of(const NodeFacts& facts, std::string_view protocol) {
 Response environment(Call& call) {
   const runtime::Config& config = call.config();
   if (call.part(0) != config.node_name) return not_found();
-  std::uint64_t budget = 0;  // in force: the watermark may have reduced it
-  call.on_shard(runtime::ShardId{0},
-                [&budget](BrokerShard& shard) { budget = shard.stores().memory().bytes(); });
+  // Both can change while the node runs.
+  std::uint64_t budget = 0;
+  std::uint64_t watermark = 0;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    budget = shard.stores().memory().bytes();
+    watermark = shard.alarms().memory_limit();
+  });
   const Json rabbit = {{"tcp_listeners", ports_of(call.facts(), "amqp")},
                        {"ssl_listeners", ports_of(call.facts(), "amqp/ssl")},
                        {"data_dir", config.data_dir},
@@ -68,7 +72,7 @@ Response environment(Call& call) {
                        {"consumer_timeout", config.consumer_timeout_ms},
                        {"handshake_timeout", config.handshake_timeout_ms},
                        {"max_message_size", config.max_message_size},
-                       {"vm_memory_high_watermark", config.memory_high_watermark},
+                       {"vm_memory_high_watermark", watermark},
                        {"vm_memory_high_watermark_paging_ratio", config.paging_ratio},
                        {"queue_memory_budget", budget},
                        {"disk_free_limit", config.disk_free_limit},
