@@ -198,6 +198,7 @@ def the_node_tells_how_it_runs_but_no_secret():
         assert '{vm_memory_high_watermark_setting,[{absolute,1000000000}]}' in terms, terms
         node.ctl('set_vm_memory_high_watermark', '0.5')
         assert 'setting: 0.5 of available memory' in node.ctl('status')
+        assert '{vm_memory_high_watermark,1000000000}' not in node.ctl('environment')
         assert '{running_nodes,[n@here]}' in node.ctl('cluster_status', '--formatter', 'erlang')
 
 
