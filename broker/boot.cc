@@ -51,7 +51,7 @@ void Boot::tell_of_emptied_queues() {
   });
   if (count == 0) return;
   log(LogLevel::kWarning, "node",
-      "the data directory {} was empty: durable queues that this node had come back without "
+      "the data directory {} was empty: durable queues of this node were recreated without "
       "messages, {} of them: {}{}",
       broker_shard_.config().data_dir, count, names, count > kNamedMax ? ", ..." : "");
 }

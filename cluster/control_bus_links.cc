@@ -63,7 +63,7 @@ void ControlBus::Peer::stop() {
 }
 
 void ControlBus::Peer::link_opened(PeerLink& link, const LinkWelcome& welcome) noexcept {
-  log(LogLevel::kInfo, "link", "control link to {} stands", link.setup().peer_name);
+  log(LogLevel::kInfo, "link", "connected to {}", link.setup().peer_name);
   static_cast<void>(welcome);
   lanes_ = std::make_unique<ControlLanes>();
   acknowledgements_ = AcknowledgementReader();

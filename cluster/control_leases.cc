@@ -90,7 +90,7 @@ void ControlPlane::leader_changed(NodeId leader) {
     join_questions_.clear();
   }
   log(LogLevel::kInfo, "cluster", "{} in term {}",
-      leader.value == 0 ? "nobody is known to lead" : "node " + name_of(leader) + " leads",
+      leader.value == 0 ? "no cluster leader is known" : "node " + name_of(leader) + " leads",
       raft_.term());
   owner_.leader_changed();
   if (leader.value != 0 && !raft_.leads()) ask_for_lease(now);
@@ -218,9 +218,9 @@ void ControlPlane::declare_down(std::uint64_t now) {
     auto& declared = declaring_[verdict.node];
     if (declared == verdict.life) continue;
     declared = verdict.life;
-    log(LogLevel::kWarning, "cluster", "declaring node {} down in its life {}: {}",
+    log(LogLevel::kWarning, "cluster", "declaring node {} down (incarnation {}): {}",
         name_of(verdict.node), verdict.life,
-        verdict.gone ? "its process has ended" : "it has not been heard of for too long");
+        verdict.gone ? "its process has ended" : "it has missed its heartbeats");
     owner_.propose(NodeDown{verdict.node, verdict.life, false, raft_.term()},
                    [this, node = verdict.node](const CommandResult& result) {
                      if (result.outcome == Outcome::kUnavailable) declaring_.erase(node);

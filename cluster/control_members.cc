@@ -175,7 +175,7 @@ void ControlPlane::tell_of_change(const NodeRecord& record) {
   } else if (record.stopped) {
     log(LogLevel::kInfo, "cluster", "node {} has stopped", record.name);
   } else if (!raft_.leads()) {  // who leads has said so
-    log(LogLevel::kWarning, "cluster", "node {} is down: its life {} has ended", record.name,
+    log(LogLevel::kWarning, "cluster", "node {} is down (incarnation {})", record.name,
         record.life);
   }
 }
@@ -191,8 +191,8 @@ void ControlPlane::node_removed(const NodeRecord& record) {
   seen_.erase(record.id);
   if (state_ == State::kServing || state_ == State::kLeaving) {
     const bool replaced = owner_.store().node_named(record.name) != nullptr;
-    log(LogLevel::kInfo, "cluster", "{}node {} is forgotten", replaced ? "the former " : "",
-        record.name);
+    log(LogLevel::kInfo, "cluster", "{}node {} is removed from the cluster",
+        replaced ? "the previous identity of " : "", record.name);
   }
   hub_.directory().peer_down(record.id);
   hub_.control().end_inbound(record.id);

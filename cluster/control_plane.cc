@@ -379,8 +379,7 @@ void ControlPlane::life_ended() {
   hub_.set_own(link_identity());
   if (state_ == State::kLeaving) timer_->start(1, tick_ms());  // it may have left with that
   if (state_ == State::kLeaving || state_ == State::kClosed) return;
-  log(LogLevel::kWarning, "cluster",
-      "the cluster has declared this node down: its life has ended, it asks for the next");
+  log(LogLevel::kWarning, "cluster", "the cluster has declared this node down; it will rejoin");
   ask_for_life();
 }
 

@@ -104,7 +104,7 @@ void Formation::join_answered(const PeerAddress& address, const Result<ControlAn
     ++next_;
   } else {
     said = to_text(address) + ": " +
-           (answer.reason().empty() ? "nobody leads its cluster now" : answer.reason());
+           (answer.reason().empty() ? "its cluster has no leader" : answer.reason());
     ++next_;
   }
   wait_for(LogLevel::kWarning, "a cluster to join: " + said);
@@ -184,7 +184,7 @@ void Formation::looked_around() {
     outcome.begins = true;
     return end(std::move(outcome));
   }
-  std::string said = is_first ? "most of the listed nodes do not answer yet"
+  std::string said = is_first ? "cannot connect to a majority of the listed nodes yet"
                               : first.name + ", the first of them, begins it";
   for (const std::string& one : silent_) said += "; " + one;
   wait_for(LogLevel::kInfo,

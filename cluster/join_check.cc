@@ -21,7 +21,7 @@ constexpr unsigned kAskedMax = 3;
 std::string objection(const ControlAnswer& from, const wire::Answer& answer) {
   if (from.from.cluster == ClusterId{}) return "belongs to no cluster yet";
   if (!answer.reason().empty()) return answer.reason();
-  return "nobody leads its cluster now: a majority of it has to run";
+  return "its cluster has no leader: a majority of it has to run";
 }
 
 }  // namespace

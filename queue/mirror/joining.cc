@@ -89,8 +89,8 @@ void Joining::go_on(Contents& contents) {
   if (before != nullptr && copy_.is_superseded(before->joined)) copy_.release_retained();
   if (copy_.services.stores != nullptr && copy_.services.stores->quarantines()) return;
   runtime::log(runtime::LogLevel::kInfo, "mirror",
-               "the mirror of queue '{}' in vhost '{}' has everything: {} messages; {} were here, "
-               "{} of {} octets were sent",
+               "the mirror of queue '{}' in vhost '{}' has everything: {} messages; {} were local, "
+               "{} were transferred ({} bytes)",
                copy_.record->name, copy_.record->vhost, contents.size(), at_.kept_messages,
                at_.sent_messages, at_.sent_octets);
   copy_.member->completed();

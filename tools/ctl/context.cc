@@ -117,7 +117,7 @@ int Context::refused(const Reply& reply) {
   }
   if (reply.status == 404) {
     return fail(kExitUnavailable,
-                fmt::format("not_found: the node at {} does not know what it was asked for ({})",
+                fmt::format("not_found: the node at {} does not support this request ({})",
                             api.where(), reply.reason()));
   }
   if (reply.status == 503 && reply.reason().ends_with("start_app")) return needs_app_running();

@@ -137,11 +137,10 @@ class HttpApi final : public Api {
             fmt::format("unable to perform an operation on the node at {}: nobody answers.\n\n"
                         "Most common reasons for this are:\n\n"
                         " * the node is not running\n"
-                        " * its data directory is another one: --data-dir names it\n"
-                        " * its management port is another one, or off: --url "
-                        "http://user:password@host:port names "
-                        "it\n"
-                        " * host name, network or firewall keep this machine from it\n\n"
+                        " * it uses a different data directory (set --data-dir)\n"
+                        " * its management port is different or disabled (set --url "
+                        "http://user:password@host:port)\n"
+                        " * name resolution, the network or a firewall blocks the connection\n\n"
                         "attempted to contact:{}{}",
                         where(), passed_over(), last_attempt)};
   }

@@ -44,7 +44,8 @@ using Respond = std::function<void(Response)>;
 // Makes a `Client` for `request` on a shard, and waits for its response.
 template <typename Client, typename Request>
 Response run(Call& call, Request request) {
-  if (call.is_local_operator()) return not_authorised("Messages are a user's: log in as one");
+  if (call.is_local_operator())
+    return not_authorised("Publishing and getting messages require a login");
   const LocalClient::Login login{call.user().name, call.part(0), call.request().peer};
   // After a timeout the shard may still use both.
   const auto wanted = std::make_shared<Request>(std::move(request));
