@@ -91,6 +91,28 @@ TEST_CASE_FIXTURE(MirrorStage,
   CHECK(consumer.delivered.size() == 1);
 }
 
+TEST_CASE("a replica whose node learns of its next incarnation from a snapshot goes on in that") {
+  MirrorWorld world;
+  world.declare_plain("q");
+  world.mirror_all({"a"});
+  MirrorChannel channel(world, "q");
+  channel.publish("1");
+  world.settle();
+  world.declare_down(1, 1);
+  world.log.push_back(metadata::NodeUp{world.node_record(1)});
+  world.settle_log();
+  // It never sees the view in which its first incarnation has ended.
+  world.node(1).life = 2;
+  world.node(1).replica.restore(world.node(4).replica.save());
+  world.node(1).applied = world.log.size();
+  world.mirror_all({"a"});
+  world.settle_for(3000);
+  channel.look();
+  channel.publish("2");
+  world.settle_for(3000);
+  CHECK(joined(channel.confirmed) == "1 2");
+}
+
 TEST_CASE("what comes again is settled when the disk of the only copy has it") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   world.mirrors.nodes = {"a"};
