@@ -392,7 +392,13 @@ void ControlPlane::serve_if_possible() {
   const bool votes = std::any_of(servers.begin(), servers.end(), [this](const raft::Server& one) {
     return one.id == identity_.node && one.role == raft::Role::kVoter;
   });
-  if (!votes && now_ms() < life_began_ms_ + kVoteMs) return;
+  // The identity that it replaces loses its vote one step later, and raises the majority until
+  // then.
+  const bool dead_vote =
+      std::any_of(servers.begin(), servers.end(), [this](const raft::Server& one) {
+        return one.role == raft::Role::kVoter && owner_.store().is_forgotten(one.id);
+      });
+  if ((!votes || dead_vote) && now_ms() < life_began_ms_ + kVoteMs) return;
   if (owner_.store().feature_level() < identity_.level) {  // it has founded the cluster
     if (std::exchange(enabling_, true)) return;
     return owner_.propose(

@@ -84,4 +84,21 @@ TEST_CASE("CL21: the first pod of a StatefulSet starts alone only if no size is 
   }
 }
 
+TEST_CASE("another node may fail as soon as one with a new disk is ready") {
+  for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(30); ++seed) {
+    CAPTURE(seed);
+    BrokerCluster brokers(seed, 3, 1, false);
+    brokers.start_all();
+    REQUIRE(brokers.world.run_until([&] { return brokers.is_one(); }, 60 * kSecondNs));
+    brokers.kill(2);
+    lose_disk(brokers, 2);
+    brokers.start(2);
+    REQUIRE(brokers.world.run_until([&] { return brokers.node(2)->ready(); }, 60 * kSecondNs));
+    brokers.kill(1);
+    lose_disk(brokers, 1);
+    brokers.start(1);
+    CHECK(brokers.world.run_until([&] { return brokers.is_one(); }, 60 * kSecondNs));
+  }
+}
+
 }  // namespace ringtail::sim::cl21_discovery
