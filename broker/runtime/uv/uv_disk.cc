@@ -128,6 +128,7 @@ Result<std::unique_ptr<File>> UvDisk::open(const std::string& path, OpenMode mod
       flags |= O_RDWR | O_CREAT | O_EXCL;
       break;
   }
+  if (descriptors_are_scarce()) UvFile::catch_up_on_closes();
   const int fd = ::open(path.c_str(), flags, 0640);
   if (fd < 0) return errno_status(errno, "cannot open " + path);
   struct stat facts {};

@@ -6,7 +6,9 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <deque>
 #include <memory>
+#include <mutex>
 #include <utility>
 
 #include "broker/runtime/check.h"
@@ -18,6 +20,35 @@ namespace {
 
 std::atomic<std::uint64_t> syncs_completed = 0;
 std::atomic<std::uint64_t> files_open = 0;
+
+// Descriptors that wait to be closed. Any thread.
+class CloseQueue {
+ public:
+  // Never destroyed, because the disk threads outlive main().
+  static CloseQueue& instance() {
+    static auto* const queue = new CloseQueue;
+    return *queue;
+  }
+  void add(int fd) {
+    const std::lock_guard hold(mutex_);
+    descriptors_.push_back(fd);
+  }
+  void close_down_to(std::size_t count) {
+    std::unique_lock hold(mutex_);
+    while (descriptors_.size() > count) {
+      const int fd = descriptors_.front();
+      descriptors_.pop_front();
+      hold.unlock();
+      ::close(fd);
+      files_open.fetch_sub(1, std::memory_order_relaxed);
+      hold.lock();
+    }
+  }
+
+ private:
+  std::mutex mutex_;
+  std::deque<int> descriptors_;
+};
 
 constexpr std::size_t kZerosSize = 256 * 1024;
 constexpr std::uint8_t kZeros[kZerosSize] = {};
@@ -89,10 +120,13 @@ UvFile::~UvFile() {
   RT_CHECK(waiting_.empty() && reads_running_ == 0 && !write_running_ && !sync_running_,
            "a file closed with requests under way");
   // Closing a removed file frees its blocks, and so waits for the disk.
-  disk_threads().submit("close", true, [fd = fd_] {
-    ::close(fd);
-    files_open.fetch_sub(1, std::memory_order_relaxed);
-  });
+  CloseQueue::instance().add(fd_);
+  disk_threads().submit("close", true, [] { CloseQueue::instance().close_down_to(0); });
+}
+
+void UvFile::catch_up_on_closes() {
+  constexpr std::size_t kBacklogMax = 16;
+  CloseQueue::instance().close_down_to(kBacklogMax);
 }
 
 std::uint64_t UvFile::open_files() { return files_open.load(std::memory_order_relaxed); }

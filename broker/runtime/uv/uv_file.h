@@ -38,6 +38,8 @@ class UvFile final : public File {
   std::uint64_t size() const override { return size_; }
   static std::uint64_t completed_syncs();  // of all files
   static std::uint64_t open_files();
+  // One thread closes files in the background. If it has fallen behind, this helps it. Blocks.
+  static void catch_up_on_closes();
 
  private:
   enum class Kind : unsigned char { kRead, kWrite, kAppend, kWriteAndSync, kSync, kPreallocate };
