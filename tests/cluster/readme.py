@@ -30,7 +30,7 @@ INSIDE = 'RINGTAIL_TEST_NAMESPACE'
 DEADLINE_S = 30
 INTERPRETERS = {'sh': ['bash', '-e', '-o', 'pipefail', '-c'], 'python': ['python3', '-c']}
 # The line that each make target prints when its nodes accept clients.
-READY = {'make run': '[node] ready', 'make cluster': 'Three nodes are one cluster'}
+READY = {'make run': '[node] ready', 'make cluster': 'A three-node cluster is running'}
 
 
 class Step(NamedTuple):
