@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "tests/sim/broker_cluster.h"
+#include "tests/sim/seeds.h"
 
 namespace ringtail::sim::cl21_discovery {
 
@@ -89,15 +90,16 @@ TEST_CASE("another node may fail as soon as one with a new disk is ready") {
     CAPTURE(seed);
     BrokerCluster brokers(seed, 3, 1, false);
     brokers.start_all();
-    REQUIRE(brokers.world.run_until([&] { return brokers.is_one(); }, 60 * kSecondNs));
+    REQUIRE(brokers.world.run_until([&] { return brokers.is_one(); }, 60 * runtime::kSecondNs));
     brokers.kill(2);
     lose_disk(brokers, 2);
     brokers.start(2);
-    REQUIRE(brokers.world.run_until([&] { return brokers.node(2)->ready(); }, 60 * kSecondNs));
+    REQUIRE(
+        brokers.world.run_until([&] { return brokers.node(2)->ready(); }, 60 * runtime::kSecondNs));
     brokers.kill(1);
     lose_disk(brokers, 1);
     brokers.start(1);
-    CHECK(brokers.world.run_until([&] { return brokers.is_one(); }, 60 * kSecondNs));
+    CHECK(brokers.world.run_until([&] { return brokers.is_one(); }, 60 * runtime::kSecondNs));
   }
 }
 
