@@ -14,7 +14,9 @@ inline constexpr FeatureLevel kBaseLevel = 0;
 inline constexpr FeatureLevel kDiskFaultLevel = 1;
 // Policies match names as RabbitMQ's do, and may have a negative delivery limit.
 inline constexpr FeatureLevel kPolicySyntaxLevel = 2;
+// Shovels and federation, browsing, queue argument changes, replica moves, zones, witnesses.
+inline constexpr FeatureLevel kRelocationLevel = 3;
 // The highest level that this build supports.
-inline constexpr FeatureLevel kSupportedLevel = kPolicySyntaxLevel;
+inline constexpr FeatureLevel kSupportedLevel = kRelocationLevel;
 
 }  // namespace ringtail::runtime

@@ -57,6 +57,17 @@ Outcome AccessRecords::apply(const DeleteParameter& command) {
   return removed(parameters.erase({command.component, command.vhost, command.name}) != nullptr);
 }
 
+Outcome AccessRecords::apply(const ChangeLink& command) {
+  const Triple key{command.component, command.vhost, command.name};
+  const auto current = parameters.find(key);
+  if (current == nullptr || current->run != command.run) return Outcome::kUnchanged;
+  if (command.remove) return removed(parameters.erase(key) != nullptr);
+  ParameterRecord record = *current;
+  record.run = command.next_run;
+  if (record.paused()) record.owner.reset();
+  return parameters.put(key, std::move(record));
+}
+
 std::shared_ptr<const UserRecord> AccessRecords::remove_user(const std::string& name) {
   permissions.erase_if([&](const PermissionRecord& record) { return record.user == name; });
   topic_permissions.erase_if(

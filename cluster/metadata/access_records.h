@@ -68,6 +68,7 @@ struct AccessRecords {
   Outcome apply(const DeleteTopicPermission& command);
   Outcome apply(const PutParameter& command);
   Outcome apply(const DeleteParameter& command);
+  Outcome apply(const ChangeLink& command);
   // Null when there was none; its permissions go too.
   std::shared_ptr<const UserRecord> remove_user(const std::string& name);
   void remove_vhost(const std::string& name);

@@ -85,6 +85,17 @@ struct DeleteParameter {
   std::string name;
 };
 
+// Starts, restarts, pauses or removes a shovel or federation upstream. kUnchanged: there is no such
+// parameter, or its run is no longer `run`. A late command thus cannot affect a redefined link.
+struct ChangeLink {
+  std::string component;
+  std::string vhost;
+  std::string name;
+  std::uint64_t run = 0;
+  std::uint64_t next_run = 0;  // 0 pauses it
+  bool remove = false;
+};
+
 // Creates the exchange unless one of that name exists; equivalence is the caller's to judge. One
 // that delays gets its queue with it, on the node that is up and leads the fewest (kNoNode: there
 // is none; kInUse: the name of that queue is taken), and the queue goes when the exchange does.
@@ -110,6 +121,14 @@ struct DeclareQueue {
   bool fewest_queues = false;
   // Not a part of the command: what another replica of this node has made of it, to be shared.
   std::shared_ptr<const QueueRecord> made = {};
+};
+
+// Replaces `arguments`, `options` and `former_arguments` of the queue with the record's vhost, name
+// and qid. kNoDestination: there is no such queue. kInUse: its arguments are no longer
+// `expected_arguments`.
+struct SetQueueArguments {
+  QueueRecord record;
+  std::string expected_arguments;
 };
 
 // Removes the queue and its bindings. Compares the qid, so that a late delete cannot remove the
@@ -254,7 +273,7 @@ using Command =
                  PutPolicy, DeletePolicy, PutParameter, DeleteParameter, DeclareExchange,
                  DeleteExchange, DeclareQueue, DeleteQueue, Bind, Unbind, NodeUp, NodeDown,
                  ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
-                 PromoteReplica, ResizeQuorum, EnableFeatureLevel>;
+                 PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments>;
 
 // Whether this is a verdict of a leader in an entry of another leader's term.
 inline bool is_void(const Command& command, std::uint64_t term) {

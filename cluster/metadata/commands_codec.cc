@@ -164,6 +164,16 @@ struct CommandEncoder {
     resize.set_size(c.size);
   }
   void operator()(const EnableFeatureLevel& c) const { to.set_enable_feature_level(c.level); }
+  void operator()(const ChangeLink& c) const {
+    wire::ChangeLink& change = *to.mutable_change_link();
+    encode(ParameterRecord{c.component, c.vhost, c.name, "", c.run}, *change.mutable_link());
+    change.set_next_run(c.next_run);
+    change.set_remove(c.remove);
+  }
+  void operator()(const SetQueueArguments& c) const {
+    encode(c.record, *to.mutable_set_queue_arguments()->mutable_record());
+    to.mutable_set_queue_arguments()->set_expected_arguments(c.expected_arguments);
+  }
 };
 
 // --- bytes to commands ---------------------------------------------------------------------------
@@ -193,6 +203,11 @@ DeleteTopicPermission name_of(const wire::DeleteTopicPermission& from) {
 DeclareQueue declaration_of(const wire::DeclareQueue& from) {
   return {decode(from.record()), ShardId{static_cast<std::uint16_t>(from.client_shard())},
           from.fewest_queues()};
+}
+
+ChangeLink change_of(const wire::ChangeLink& from) {
+  const wire::Parameter& link = from.link();
+  return {link.component(), link.vhost(), link.name(), link.run(), from.next_run(), from.remove()};
 }
 
 // Those that change who may do what, and the parameters.
@@ -228,6 +243,8 @@ std::optional<Command> decode_access(const wire::Command& from) {
     case wire::Command::kDeleteParameter:
       return DeleteParameter{from.delete_parameter().component(), from.delete_parameter().vhost(),
                              from.delete_parameter().name()};
+    case wire::Command::kChangeLink:
+      return change_of(from.change_link());
     default:
       return std::nullopt;
   }
@@ -300,6 +317,9 @@ std::optional<Command> decode_command(const wire::Command& from) {
     case wire::Command::kDeleteQueue:
       return DeleteQueue{from.delete_queue().vhost(), from.delete_queue().name(),
                          Qid{from.delete_queue().qid()}};
+    case wire::Command::kSetQueueArguments:
+      return SetQueueArguments{decode(from.set_queue_arguments().record()),
+                               from.set_queue_arguments().expected_arguments()};
     case wire::Command::kBind:
       return Bind{decode(from.bind())};
     case wire::Command::kUnbind:

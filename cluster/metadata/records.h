@@ -127,6 +127,14 @@ struct ParameterRecord {
   std::string vhost = {};
   std::string name = {};
   std::string value = {};  // JSON text
+
+  // --- shovels and federation upstreams, from runtime::kRelocationLevel on ---
+  // Random, and new with each start or restart. 0: the link is paused.
+  std::uint64_t run = 0;
+  // The node that runs the link, set by the store. None: it is paused, or no node is in service.
+  std::optional<NodeId> owner = {};
+
+  bool paused() const { return run == 0; }
 };
 
 // The type of the exchanges that delay. What one holds back lies in a queue of its own, which has
@@ -302,6 +310,8 @@ struct QueueRecord {
   // none.
   std::uint64_t last_epoch = 0;
   std::uint64_t last_revision = 0;
+  // The argument tables that SetQueueArguments replaced, oldest first.
+  Rare<std::vector<std::string>> former_arguments = {};
   // The exchange that it `delays` for.
   std::string_view delayed_exchange() const {
     return std::string_view(name).substr(kDelayedPrefix.size());

@@ -78,6 +78,8 @@ void encode(const ParameterRecord& from, wire::Parameter& to) {
   to.set_vhost(from.vhost);
   to.set_name(from.name);
   to.set_value(from.value);
+  to.set_run(from.run);
+  if (from.owner) to.set_owner(from.owner->value);
 }
 
 void encode(const ExchangeRecord& from, wire::Exchange& to) {
@@ -173,6 +175,9 @@ void encode(const QueueRecord& from, wire::Queue& to) {
   to.set_last_revision(from.last_revision);
   to.set_delays(from.delays);
   to.set_group_size(options.group_size);
+  if (from.former_arguments) {
+    for (const std::string& table : *from.former_arguments) to.add_former_arguments(table);
+  }
 }
 
 void encode(const BindingRecord& from, wire::Binding& to) {
@@ -289,7 +294,9 @@ PolicyRecord decode(const wire::Policy& from) {
 }
 
 ParameterRecord decode(const wire::Parameter& from) {
-  return {from.component(), from.vhost(), from.name(), from.value()};
+  ParameterRecord to{from.component(), from.vhost(), from.name(), from.value(), from.run()};
+  if (from.has_owner()) to.owner = NodeId{from.owner()};
+  return to;
 }
 
 ExchangeRecord decode(const wire::Exchange& from) {
@@ -382,6 +389,9 @@ QueueRecord decode(const wire::Queue& from) {
   to.last_revision = from.last_revision();
   to.delays = from.delays();
   options.group_size = from.group_size();
+  if (const auto& former = from.former_arguments(); !former.empty()) {
+    to.former_arguments = std::vector<std::string>(former.begin(), former.end());
+  }
   return to;
 }
 

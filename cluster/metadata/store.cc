@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "cluster/metadata/link_owners.h"
 #include "cluster/metadata/store_state.h"
 
 namespace ringtail::cluster::metadata {
@@ -75,8 +76,17 @@ CommandResult Store::apply(const Command& command) {
   state_->applying = true;
   CommandResult result =
       std::visit([this](const auto& known) { return state_->apply(known); }, command);
+  if (affects_link_owners(command)) state_->assign_links();
   state_->applying = false;
   return result;
+}
+
+void Store::State::assign_links() {
+  std::vector<NodeId> candidates;
+  for (const auto& [id, entry] : nodes) {
+    if (entry.record->up && entry.record->use == NodeUse::kOpen) candidates.push_back(id);
+  }
+  if (assign_link_owners(access.parameters, candidates)) access_result(Outcome::kReplaced);
 }
 
 Qid Store::next_qid() const { return Qid{state_->next_qid}; }

@@ -101,6 +101,30 @@ void Store::State::set_policy(Vhost& where, QueueEntry& entry, EffectivePolicyPt
   place(where, entry);
 }
 
+CommandResult Store::State::apply(const SetQueueArguments& command) {
+  const QueueRecord& wanted = command.record;
+  Vhost* where = vhost(wanted.vhost);
+  QueueEntry* entry = where == nullptr ? nullptr : where->queues.find(wanted.name);
+  if (entry == nullptr || entry->record->qid != wanted.qid) {
+    return {Outcome::kNoDestination, nullptr, nullptr};
+  }
+  if (entry->record->arguments != command.expected_arguments) {
+    return {Outcome::kInUse, entry->record, nullptr};
+  }
+  set_arguments(*where, *entry, wanted);
+  return {Outcome::kReplaced, entry->record, nullptr};
+}
+
+void Store::State::set_arguments(Vhost& where, QueueEntry& entry, const QueueRecord& wanted) {
+  auto record = std::make_shared<QueueRecord>(*entry.record);
+  record->arguments = wanted.arguments;
+  record->options = wanted.options;
+  record->former_arguments = wanted.former_arguments;
+  replace_record(where.queues, entry, std::shared_ptr<const QueueRecord>(std::move(record)));
+  // Notifies the observers and places the replicas, as for a new policy.
+  set_policy(where, entry, entry.record->policy);
+}
+
 void Store::State::set_policy(Vhost& where, ExchangeEntry& entry, EffectivePolicyPtr policy) {
   ++version;
   auto record = std::make_shared<ExchangeRecord>(*entry.record);

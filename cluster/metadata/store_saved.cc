@@ -287,6 +287,10 @@ void Store::State::restore_queue(const std::shared_ptr<const QueueRecord>& from)
   // The nodes have been counted from nothing, as of what is saved.
   entry->age = next_age++;
   tally(saved, true);
+  if (entry->record->arguments != saved.arguments ||
+      !(entry->record->former_arguments == saved.former_arguments)) {
+    set_arguments(*where, *entry, saved);
+  }
   if (same_places(*entry->record, saved)) return;
   QueueRecord record = *entry->record;
   record.home = saved.home;

@@ -253,6 +253,9 @@ struct Store::State {
   CommandResult apply(const PromoteReplica& command);
   CommandResult apply(const ResizeQuorum& command);
   CommandResult apply(const EnableFeatureLevel& command);
+  CommandResult apply(const SetQueueArguments& command);
+  // Gives shovels and federation upstreams owners among the nodes that are in service.
+  void assign_links();
 
   void create_vhost(const VhostRecord& record);
   void replace_vhost(Vhost& vhost, VhostRecord record);
@@ -283,6 +286,7 @@ struct Store::State {
   void match_all_policies();
   void apply_policies(Vhost& vhost, const Policies::Recompute& recompute);
   void set_policy(Vhost& vhost, QueueEntry& entry, EffectivePolicyPtr policy);
+  void set_arguments(Vhost& vhost, QueueEntry& entry, const QueueRecord& wanted);
   void set_policy(Vhost& vhost, ExchangeEntry& entry, EffectivePolicyPtr policy);
 
   void restore(const SavedState& saved);

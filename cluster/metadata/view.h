@@ -21,7 +21,7 @@ class Observer {
   virtual void queue_removed(const QueueRecord&) {}
   virtual void binding_added(const BindingRecord&) {}
   virtual void binding_removed(const BindingRecord&) {}
-  // The record was replaced: its policy has changed, or a queue's view, or both in turn. A queue
+  // The record was replaced: its policy has changed, or a queue's arguments or view. A queue
   // that is mirrored, or was until now, gets another home so, and never by queue_moved().
   virtual void exchange_changed(const std::shared_ptr<const ExchangeRecord>&) {}
   virtual void queue_changed(const std::shared_ptr<const QueueRecord>&) {}
@@ -30,6 +30,7 @@ class Observer {
   virtual void vhost_removed(const VhostRecord&) {}  // after all that was in it
   virtual void user_removed(const UserRecord&) {}
   // Users, permissions or vhosts are no longer what they were: what was concluded from them falls.
+  // Also called when a parameter or its owner has changed.
   virtual void access_changed() {}
   // A node came, began a life, or ended one (before the queues that go with it).
   virtual void node_changed(const std::shared_ptr<const NodeRecord>&) {}

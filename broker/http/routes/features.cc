@@ -32,6 +32,10 @@ constexpr std::array kFlags = {
                 runtime::kDiskFaultLevel},
     FeatureFlag{"policy_syntax", "Policies take RabbitMQ's patterns and negative delivery limits",
                 runtime::kPolicySyntaxLevel},
+    FeatureFlag{"relocation",
+                "Shovels, federation, browsing, queue argument changes, replica moves, zones and "
+                "witness nodes",
+                runtime::kRelocationLevel},
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {
