@@ -27,6 +27,7 @@ from comparison.results import Results  # noqa: E402
 from comparison.ringtail import Ringtail  # noqa: E402
 from comparison.runner import Settings, measure_broker  # noqa: E402
 from comparison.workloads import WORKLOADS  # noqa: E402
+from rabbitmq_cluster import missing_part  # noqa: E402
 
 # Enough for 1,000 queues and publishers. Erlang sizes its tables by the limit, so it is capped.
 OPEN_FILES = 65536
@@ -82,7 +83,7 @@ def usage_error(arguments: argparse.Namespace) -> str | None:
         if binary and not (os.path.isfile(binary) and os.access(binary, os.X_OK)):
             return f'{binary} is not an executable file'
     directories = filter(None, (arguments.rabbitmq3, arguments.rabbitmq4))
-    return next(filter(None, map(rabbitmq.missing_part, directories)), None)
+    return next(filter(None, map(missing_part, directories)), None)
 
 
 def measure(arguments: argparse.Namespace) -> Results:
