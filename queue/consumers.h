@@ -120,6 +120,11 @@ class Consumers {
     }
     return nullptr;
   }
+  // Whether a consumer of at least this priority can take a message.
+  bool has_ready(std::int32_t priority) {
+    const Consumer* const consumer = next();
+    return consumer != nullptr && consumer->priority() >= priority;
+  }
   // The consumer that next() named was sent a message of this footprint.
   void sent(Consumer& consumer, std::size_t footprint) {
     consumer.written_messages_.sent(1);

@@ -105,6 +105,8 @@ class QueueProcess final : public runtime::Actor,
   void receive(runtime::LetterPtr letter) noexcept override;
   QueueStats stats() const;
   std::vector<ConsumerStats> consumer_stats() const;
+  // It is empty while a consumer of priority 0 or more waits for a message.
+  bool is_starved() { return state_.ready() == 0 && consumers_.has_ready(0); }
   // The metadata has forgotten the queue: tells the consumers and gives the messages away. To be
   // destroyed next.
   void removed();

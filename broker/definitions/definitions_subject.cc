@@ -123,6 +123,8 @@ struct Subject {
   std::string operator()(const cluster::metadata::UseNode& c) const {
     return "node " + std::to_string(c.node.value);
   }
+  // Commands that no import contains.
+  std::string operator()(const auto& /*command*/) const { return "a metadata change"; }
   std::string operator()(const Bind& c) const { return of_binding(c.record); }
   std::string operator()(const Unbind& c) const { return of_binding(c.record); }
 

@@ -41,6 +41,7 @@ void ClientConnection::request_admission(std::string vhost) {
   if (!services_.view.has_vhost(identity_.vhost)) {
     return on_admission(amqp::vhost_not_found(identity_.vhost));
   }
+  if (identity_.may_all) return on_admission(std::nullopt);
   registered_ = true;
   auto letter = std::make_unique<Admit>();
   letter->connection = id();

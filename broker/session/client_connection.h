@@ -100,7 +100,10 @@ class ClientConnection : public runtime::Actor {
   // Adds the state and what only the protocol knows.
   virtual void describe(ConnectionInfo& info) const = 0;
 
-  void set_user(std::string user) { identity_.user = std::move(user); }
+  void set_user(std::string user, bool may_all = false) {
+    identity_.user = std::move(user);
+    identity_.may_all = may_all;
+  }
   // Checks the vhost, then the connection limits, then the user's access, as RabbitMQ does.
   void request_admission(std::string vhost);
   void mark_open();

@@ -11,7 +11,7 @@ namespace ringtail::broker {
 
 LocalClient::LocalClient(const SessionServices& services, Login login)
     : ClientConnection(services, nullptr), login_(std::move(login)) {
-  set_user(login_.user);
+  set_user(login_.user, login_.may_all);
   read_clock();
 }
 
@@ -59,9 +59,13 @@ void LocalClient::finish() {
   services().shard.write_output_at_turn_end(*this);
 }
 
+void LocalClient::hold_deliveries(bool hold) {
+  if (std::exchange(holding_, hold) && !hold) services().shard.write_output_at_turn_end(*this);
+}
+
 void LocalClient::turn_end() noexcept {
   if (removed()) return;
-  grant_credit();
+  if (!holding_) grant_credit();
   if (!finishing_) return;
   close(true);
   if (is_released()) end(std::nullopt);

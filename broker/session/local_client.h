@@ -21,7 +21,8 @@ class LocalClient : public ClientConnection, protected SessionEvents, private ru
   struct Login {
     std::string user;
     std::string vhost;
-    std::string host;  // the address that listings show
+    std::string host;      // the address that listings show
+    bool may_all = false;  // see ClientIdentity
   };
 
   // It fails if it has not finished after `timeout_ms`; 0: never.
@@ -42,6 +43,8 @@ class LocalClient : public ClientConnection, protected SessionEvents, private ru
                std::string_view body, bool mandatory);
   // Closes the session at the end of the turn. It may be called from any event.
   void finish();
+  // While deliveries are held, consumers get no more credit. Their open window still arrives.
+  void hold_deliveries(bool hold);
 
   // Deliveries count as written when this returns.
   virtual void on_delivery(std::string_view /*consumer_tag*/, const queue::Delivery& /*delivery*/,
@@ -49,6 +52,7 @@ class LocalClient : public ClientConnection, protected SessionEvents, private ru
   void on_confirm(PublishId /*id*/, bool /*multiple*/, bool /*accepted*/) override {}
   void on_unroutable(const queue::Message& /*message*/) override {}
   void on_consumer_cancelled(std::string_view /*consumer_tag*/) override {}
+  void describe(ConnectionInfo& info) const override;
 
  private:
   void on_deliveries(std::string_view consumer_tag, std::span<const queue::Delivery> deliveries,
@@ -58,7 +62,6 @@ class LocalClient : public ClientConnection, protected SessionEvents, private ru
   void on_released() final;
   std::string peer_name() const final;
   std::string local_name() const final { return "127.0.0.1:0"; }
-  void describe(ConnectionInfo& info) const final;
   void turn_end() noexcept final;
   void close(bool wait);
   void end(const Refusal& error);
@@ -67,6 +70,7 @@ class LocalClient : public ClientConnection, protected SessionEvents, private ru
   std::optional<Session> session_;
   std::unique_ptr<runtime::Timer> timer_;
   bool finishing_ = false;
+  bool holding_ = false;
 };
 
 }  // namespace ringtail::broker

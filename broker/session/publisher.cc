@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <utility>
 
@@ -50,15 +51,17 @@ bool Publisher::check_permission(RouteView route) {
   if (known != grants_.end()) {
     last_grant_ = &*known;
   } else {
-    if (Refusal refusal = refuse_permission({services, client.user, client.vhost},
+    if (Refusal refusal = refuse_permission({services, client.user, client.vhost, client.may_all},
                                             Permission::kWrite, "exchange", exchange)) {
       queues_.fail(std::move(*refusal));
       return false;
     }
     if (grants_.size() >= kGrantsMax) grants_.clear();
     last_grant_ = &grants_.emplace_back(Grant{
-        std::string(exchange),
-        services.access.topic_pattern(client.user, client.vhost, exchange, Permission::kWrite)});
+        std::string(exchange), client.may_all
+                                   ? nullptr
+                                   : services.access.topic_pattern(client.user, client.vhost,
+                                                                   exchange, Permission::kWrite)});
   }
   return last_grant_->topic == nullptr || check_exchange(route);
 }
@@ -94,13 +97,19 @@ void Publisher::fail_message(RouteView route, amqp::AmqpError error) {
 }
 
 bool Publisher::may_use_user_id(std::string_view user_id) const {
-  if (user_id == context_.connection.user()) return true;
+  if (user_id == context_.connection.user() || context_.connection.identity().may_all) return true;
   const auto user = context_.services.view.user(context_.connection.user());
   return user != nullptr &&
          std::find(user->tags.begin(), user->tags.end(), "impersonator") != user->tags.end();
 }
 
 // --- properties ---------------------------------------------------------------------------------
+
+inline bool Publisher::check_size(std::uint64_t body_size) {
+  const std::uint64_t limit = context_.services.config.max_message_size;
+  if (body_size > limit) queues_.fail(amqp::message_too_large(body_size, limit));
+  return body_size <= limit;
+}
 
 queue::MessageRef Publisher::begin(RouteView route, std::span<const std::uint8_t> properties,
                                    std::uint64_t body_size, std::string_view reply_name) {
@@ -109,11 +118,7 @@ queue::MessageRef Publisher::begin(RouteView route, std::span<const std::uint8_t
     queues_.fail(amqp::syntax_error("malformed content properties"));
     return {};
   }
-  if (const std::uint64_t limit = context_.services.config.max_message_size; body_size > limit) {
-    queues_.fail(amqp::message_too_large(body_size, limit));
-    return {};
-  }
-  if (!may_publish(route)) return {};
+  if (!check_size(body_size) || !may_publish(route)) return {};
   queue::Message::Traits traits{given.persistent, given.priority, given.has_priority};
   if ((given.has_user_id || given.has_expiration) && !check_properties(route, given, traits)) {
     return {};
@@ -199,6 +204,36 @@ void Publisher::publish(const DeferredPublish& deferred) {
     targets_.clear();
   }
   send(deferred.message, deferred.mandatory);
+}
+
+void Publisher::republish(const queue::MessageRef& message, bool mandatory) {
+  if (!check_size(message->body_size())) return;
+  const queue::MessageRef head = begin({message->route()}, message->properties(), 0, {});
+  if (!head) return;
+  if (runtime::as_text(head->properties()) == runtime::as_text(message->properties()) &&
+      message->blind_keys().empty()) {
+    return publish(message, mandatory);
+  }
+  publish(queue::MessageRef(queue::Message::create_around(
+              *message, head->route(), head->properties(), head->traits(), head->blind_keys())),
+          mandatory);
+}
+
+void Publisher::forward(const queue::MessageRef& message, const std::string& queue) {
+  static constexpr std::array<std::uint8_t, 2> kDefaultExchange = {0, 0};
+  if (!check_size(message->body_size()) || !may_publish({kDefaultExchange})) return;
+  const QueueRecordPtr record = context_.services.view.queue(context_.connection.vhost(), queue);
+  if (Refusal refusal = record == nullptr ? std::nullopt : refuse_delay_queue(*record)) {
+    return queues_.fail(std::move(*refusal));
+  }
+  QueueLink* const link = record == nullptr ? nullptr : &queues_.link_to(record);
+  forget_targets();
+  remembering_.clear();
+  delay_ms_ = 0;
+  context_.counts();
+  context_.traffic->exchange = nullptr;
+  if (link != nullptr) targets_.push_back(link);
+  send(message, true);
 }
 
 void Publisher::forget_targets() {

@@ -49,6 +49,9 @@ class Publisher {
   }
   void defer(const queue::MessageRef& message, bool mandatory, std::vector<DeferredPublish>& to);
   void publish(const DeferredPublish& deferred);
+  // See Session.
+  void republish(const queue::MessageRef& message, bool mandatory);
+  void forward(const queue::MessageRef& message, const std::string& queue);
 
   void settled(queue::Settled& letter);
   void publishes_lost(QueueLink& link, std::uint64_t up_to);
@@ -71,6 +74,7 @@ class Publisher {
   bool check_exchange(RouteView route);
   void fail_message(RouteView route, amqp::AmqpError error);
   bool may_use_user_id(std::string_view user_id) const;
+  bool check_size(std::uint64_t body_size);
   bool check_properties(RouteView route, const amqp::PropertyTraits& given,
                         queue::Message::Traits& traits);
   queue::MessageRef begin_rewritten(RouteView route, std::span<const std::uint8_t> properties,

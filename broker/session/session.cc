@@ -20,7 +20,9 @@ Session::~Session() { RT_CHECK(closed(), "a session is destroyed without having 
 void Session::open(std::function<void(Refusal)> done) {
   const ClientConnection& connection = context_.connection;
   const auto user = context_.services.view.user(connection.user());
-  if (user == nullptr || !user->limits.max_channels) return done(std::nullopt);
+  if (user == nullptr || !user->limits.max_channels || connection.identity().may_all) {
+    return done(std::nullopt);
+  }
   auto letter = std::make_unique<AdmitChannel>();
   letter->connection = connection.id();
   letter->channels = connection.session_count();

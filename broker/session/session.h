@@ -57,6 +57,17 @@ class Session final : public runtime::Actor, private QueueClientOwner {
     if (transaction_ == nullptr) return publisher_.publish(message, mandatory);
     publisher_.defer(message, mandatory, transaction_->publishes);
   }
+  // Publishes a complete message by its own route and properties, checked like a new one. A large
+  // body is shared. Not in a transaction.
+  void republish(const queue::MessageRef& message, bool mandatory) {
+    publisher_.republish(message, mandatory);
+  }
+  // Puts a complete message into one queue unchanged: it keeps its exchange, routing key and
+  // user_id. It needs the permission to publish to the default exchange. A missing queue is
+  // reported by on_unroutable(), inside this call. Not in a transaction.
+  void forward(const queue::MessageRef& message, const std::string& queue) {
+    publisher_.forward(message, queue);
+  }
 
   // --- consuming ---
   bool has_consumer(const std::string& tag) const;

@@ -18,6 +18,7 @@ struct ClientIdentity {
   std::uint64_t connection = 0;  // the owner of its exclusive queues
   std::string user;
   std::string vhost;
+  bool may_all = false;  // it acts for the broker itself, so no permission or limit applies
 };
 
 struct QueueDeclaration {
@@ -66,7 +67,7 @@ class TopologyClient {
  private:
   using ResultDone = std::function<void(const cluster::metadata::CommandResult&)>;
 
-  Declarer declarer() const { return {services_, client_.user, client_.vhost}; }
+  Declarer declarer() const { return {services_, client_.user, client_.vhost, client_.may_all}; }
   // Fails if there is a refusal, and returns whether there is.
   bool refused(Refusal refusal);
   Refusal refuse_exclusive(const cluster::metadata::QueueRecord& queue) const;
