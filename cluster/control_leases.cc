@@ -61,6 +61,7 @@ void ControlPlane::tick() {
   }
   look_whether_cut_off(now);
   serve_if_possible();
+  if (state_ == State::kServing) announce_zone();
   tell_what_is_awaited(now);
   look_for_members(now);
   leave_step();

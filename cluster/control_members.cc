@@ -300,7 +300,7 @@ void ControlPlane::control_asked(QuestionId id, const LinkIdentity& from,
   } else if (const auto who = parse_member(
                  (question.has_join() ? question.join() : question.would_join()).address());
              who && who->node == from.node && who->name == from.name) {
-    answer = objection(*who);
+    answer = objection(*who, question.witness());
     if (answer.verdict() == wire::Answer::KNOWN) {
       return question.has_join() ? join_asked(id, *who) : look_for(id, *who);
     }
@@ -311,7 +311,7 @@ void ControlPlane::control_asked(QuestionId id, const LinkIdentity& from,
   hub_.control().answer(id, encoded(answer));
 }
 
-std::string ControlPlane::why_not(const MemberAddress& who) const {
+std::string ControlPlane::why_not(const MemberAddress& who, bool witness) const {
   metadata::Store& store = const_cast<metadata::Owner&>(owner_).store();
   if (store.is_forgotten(who.node)) {
     return "the cluster has forgotten the number " + std::to_string(who.node.value) +
@@ -322,12 +322,19 @@ std::string ControlPlane::why_not(const MemberAddress& who) const {
     return "its number " + std::to_string(who.node.value) + " is that of " + same_number->name +
            ": start it with an empty data directory";
   }
+  if (!witness) return {};
+  if (identity_.level < runtime::kRelocationLevel) return kWitnessNeedsFlag;
+  const auto same_name = store.node_named(who.name);
+  if (same_name != nullptr && !same_name->witness) {
+    return who.name + " is a data node there, and a witness cannot take over its queues: run " +
+           "forget_cluster_node first, or give the witness another name";
+  }
   return {};
 }
 
-wire::Answer ControlPlane::objection(const MemberAddress& who) const {
+wire::Answer ControlPlane::objection(const MemberAddress& who, bool witness) const {
   wire::Answer answer;
-  answer.set_reason(why_not(who));
+  answer.set_reason(why_not(who, witness));
   if (!answer.reason().empty()) {
     answer.set_verdict(wire::Answer::REFUSED);
     return answer;
@@ -374,6 +381,7 @@ void ControlPlane::join_asked(QuestionId id, const MemberAddress& who) {
 void ControlPlane::answer_joined(QuestionId id) {
   wire::Answer answer;
   answer.set_verdict(wire::Answer::JOINED);
+  answer.set_admits_witness(identity_.level >= runtime::kRelocationLevel);
   put_members(answer, raft_.members(), [this](NodeId node) { return server_address(node); });
   hub_.control().answer(id, encoded(answer));
 }

@@ -358,9 +358,23 @@ void ControlPlane::ask_for_life() {
   while (process_ == 0) process_ = shard_.env().rng().next() >> 29;
   record.process = process_;
   record.supported_level = runtime::kSupportedLevel;
+  record.witness = options_.formation.witness;
   const bool forced =
       options_.force_boot && life_began_ms_ == 0 && identity_.level >= runtime::kDiskFaultLevel;
   owner_.begin_life(std::move(record), forced);
+}
+
+// Not a part of NodeUp, which a joining node sends before it knows the cluster's level. True while
+// the metadata has another zone for this node.
+bool ControlPlane::announce_zone() {
+  const metadata::Store& store = owner_.store();
+  if (life_ == 0 || store.feature_level() < runtime::kRelocationLevel) return false;
+  if (store.node(identity_.node)->zone == options_.zone) return false;
+  if (!std::exchange(announcing_zone_, true)) {
+    owner_.propose(metadata::SetNodeZone{identity_.node, options_.zone},
+                   [this](const auto&) { announcing_zone_ = false; });
+  }
+  return true;
 }
 
 void ControlPlane::life_begun(const NodeRecord& record) {
@@ -404,6 +418,11 @@ void ControlPlane::serve_if_possible() {
     return owner_.propose(
         metadata::EnableFeatureLevel{identity_.level},
         [this](const auto&) { timer_->start(1, tick_ms()); }, true);
+  }
+  if (announce_zone()) return;
+  if (!options_.zone.empty() && identity_.level < runtime::kRelocationLevel) {
+    log(LogLevel::kWarning, "cluster",
+        "node_tags.zone has no effect until the feature flag relocation is enabled");
   }
   state_ = State::kServing;
   owner_.publish([this] {

@@ -47,6 +47,7 @@ struct ControlPlaneOptions {
   Identity identity;
   std::string name;  // "rabbit@host"
   std::string host;  // where peers reach this node
+  std::string zone;  // empty: none
   std::string data_dir;
   std::string cookie;
   LinkTls* tls = nullptr;  // loaded; outlives the control plane. Null: links are not encrypted
@@ -142,6 +143,7 @@ class ControlPlane final : private ControlReceiver,
   void begin_alone();
   void begin(const std::vector<MemberAddress>& members);
   void ask_for_life();
+  bool announce_zone();
   void serve_if_possible();
   void fail(const runtime::Status& why);
   void save_own();
@@ -205,8 +207,8 @@ class ControlPlane final : private ControlReceiver,
   void tell_of_change(const metadata::NodeRecord& record);
   void look_for(QuestionId id, const MemberAddress& who);
   void join_asked(QuestionId id, const MemberAddress& who);
-  std::string why_not(const MemberAddress& who) const;
-  wire::Answer objection(const MemberAddress& who) const;
+  std::string why_not(const MemberAddress& who, bool witness) const;
+  wire::Answer objection(const MemberAddress& who, bool witness) const;
   void answer_joined(QuestionId id);
   void change_members();
   void member_changed(const MemberChange& change, const runtime::Status& status);
@@ -284,6 +286,7 @@ class ControlPlane final : private ControlReceiver,
 
   // Feature levels.
   bool enabling_ = false;
+  bool announcing_zone_ = false;
   std::uint64_t next_reminder_ms_ = 0;
 
   // Members.

@@ -17,6 +17,8 @@ struct DataDirectory {
   bool force_boot = false;
   // A member of the cluster that the node joins, or joined, as set_join() has it; empty: none.
   std::string join;
+  bool witness = false;     // it was made by a witness
+  bool has_queues = false;  // it has journals or queue files
 };
 
 // Makes it if need be. `cookie_file` empty: `cookie` in it. kBusy: another node uses it.
@@ -32,6 +34,9 @@ runtime::Status set_join(runtime::Disk& disk, const std::string& data_dir,
 inline constexpr const char* kForceBootFile = "/force_boot";
 runtime::Status set_force_boot(runtime::Disk& disk, const std::string& data_dir);
 runtime::Status forget_force_boot(runtime::Disk& disk, const std::string& data_dir);
+// Marks the directory as that of a witness, or of a data node, before the node joins a cluster.
+inline constexpr const char* kWitnessFile = "/witness";
+runtime::Status set_witness(runtime::Disk& disk, const std::string& data_dir, bool witness);
 // Removes all that the node knows and has; what is left is the lock, the cookie and the local
 // socket. The next start is that of a new node.
 runtime::Status wipe_data_directory(runtime::Disk& disk, const std::string& data_dir);

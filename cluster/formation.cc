@@ -62,6 +62,7 @@ void Formation::attempt() {
 void Formation::ask_to_join(const PeerAddress& address) {
   wire::Question question;
   question.set_supported_level(runtime::kSupportedLevel);
+  question.set_witness(options_.witness);
   question.mutable_join()->set_node(own_.node.value);
   question.mutable_join()->set_address(to_text(own_));
   bus_.ask(address, question.SerializeAsString(), kAskTimeoutMs,
@@ -81,6 +82,11 @@ void Formation::join_answered(const PeerAddress& address, const Result<ControlAn
     ++next_;
   } else if (answer.verdict() == wire::Answer::JOINED) {
     Outcome outcome;
+    // An earlier release has taken it for a data node, and drops it when it does not come.
+    if (options_.witness && !answer.admits_witness()) {
+      outcome.status = {Code::kInvalid, "cannot join the cluster of " + to_text(address) + ": " +
+                                            kWitnessNeedsFlag};
+    }
     outcome.cluster = result.value().from.cluster;
     outcome.force_generation = result.value().from.force_generation;
     for (const wire::Member& member : answer.members()) {

@@ -28,6 +28,10 @@
 
 namespace ringtail::cluster {
 
+inline constexpr const char* kWitnessNeedsFlag =
+    "a witness needs the feature flag relocation: upgrade all nodes, then run 'ringtailctl "
+    "enable_feature_flag all'";
+
 struct FormationOptions {
   std::vector<PeerAddress> join;      // any members of a cluster
   std::vector<MemberAddress> listed;  // names and places of those that begin together; node: 0
@@ -35,6 +39,7 @@ struct FormationOptions {
   // It was told that it has joined, and died before it had any of the log: the cluster may not know
   // it any more, and it does not know where the others are. It asks again, and begins nothing.
   bool again = false;
+  bool witness = false;  // it joins only a cluster that admits witnesses
 };
 
 class Formation {

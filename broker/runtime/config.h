@@ -105,6 +105,8 @@ struct DiscoveryConfig {
   std::uint32_t size_hint = 0;  // 0: unknown
 };
 
+inline constexpr const char* kZoneTag = "zone";
+
 struct ClusterConfig {
   // For peers, on every address of `bind`; 0: any free port.
   std::uint16_t port = kClusterPort;
@@ -124,6 +126,8 @@ struct ClusterConfig {
   std::uint32_t node_down_ms = 2000;
   std::uint32_t disk_timeout_ms = 4000;
   PartitionHandling partition_handling = PartitionHandling::kPauseMinority;
+  bool witness = false;  // the node votes, holds no queues and serves no AMQP clients
+  std::map<std::string, std::string> node_tags = {};  // "zone" affects placement
 };
 
 // Which part of a client's certificate is the user name (mechanism EXTERNAL).

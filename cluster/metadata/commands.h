@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 #include <variant>
+#include <vector>
 
 #include "cluster/metadata/records.h"
 #include "gm/directory.h"
@@ -267,13 +268,37 @@ struct ForgetNode {
   NodeId node;
 };
 
+// Schedules moves for queues that have none, and sets how many run at once. A move that is
+// impossible when its turn comes, or becomes so, is dropped. With `cancel`, drops all moves except
+// evacuations instead.
+struct MoveReplicas {
+  std::vector<ReplicaMove> moves;
+  std::uint32_t concurrency = 0;  // see MoveSchedule::request_concurrency
+  bool cancel = false;
+};
+
+// Starts or cancels the evacuation of a node. kNoNode: there is no such node. kInUse: no other node
+// could hold queues.
+struct DecommissionNode {
+  NodeId node;
+  std::uint32_t concurrency = 0;  // see MoveSchedule::request_concurrency
+  bool cancel = false;
+};
+
+// Affects later placements only.
+struct SetNodeZone {
+  NodeId node;
+  std::string zone;
+};
+
 using Command =
     std::variant<PutVhost, DeleteVhost, SetVhostLimits, PutUser, DeleteUser, SetUserLimits,
                  PutPermission, DeletePermission, PutTopicPermission, DeleteTopicPermission,
                  PutPolicy, DeletePolicy, PutParameter, DeleteParameter, DeclareExchange,
                  DeleteExchange, DeclareQueue, DeleteQueue, Bind, Unbind, NodeUp, NodeDown,
                  ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
-                 PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments>;
+                 PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments,
+                 MoveReplicas, DecommissionNode, SetNodeZone>;
 
 // Whether this is a verdict of a leader in an entry of another leader's term.
 inline bool is_void(const Command& command, std::uint64_t term) {

@@ -174,6 +174,22 @@ struct CommandEncoder {
     encode(c.record, *to.mutable_set_queue_arguments()->mutable_record());
     to.mutable_set_queue_arguments()->set_expected_arguments(c.expected_arguments);
   }
+  void operator()(const MoveReplicas& c) const {
+    wire::MoveReplicas& move = *to.mutable_move_replicas();
+    for (const ReplicaMove& one : c.moves) encode(one, *move.add_moves());
+    move.set_concurrency(c.concurrency);
+    move.set_cancel(c.cancel);
+  }
+  void operator()(const DecommissionNode& c) const {
+    wire::DecommissionNode& decommission = *to.mutable_decommission_node();
+    decommission.set_node(c.node.value);
+    decommission.set_concurrency(c.concurrency);
+    decommission.set_cancel(c.cancel);
+  }
+  void operator()(const SetNodeZone& c) const {
+    to.mutable_set_node_zone()->set_id(c.node.value);
+    to.mutable_set_node_zone()->set_zone(c.zone);
+  }
 };
 
 // --- bytes to commands ---------------------------------------------------------------------------
@@ -277,6 +293,12 @@ ResizeQuorum resize_of(const wire::ResizeQuorum& from) {
   return {from.vhost(), from.name(), Qid{from.qid()}, NodeId{from.node()}, from.add(), from.size()};
 }
 
+MoveReplicas moves_of(const wire::MoveReplicas& from) {
+  MoveReplicas to{{}, from.concurrency(), from.cancel()};
+  for (const wire::ReplicaMove& move : from.moves()) to.moves.push_back(decode(move));
+  return to;
+}
+
 // Those that change who has copies of a mirrored queue, and who leads; then the rest.
 std::optional<Command> decode_mirroring(const wire::Command& from) {
   switch (from.command_case()) {
@@ -300,6 +322,14 @@ std::optional<Command> decode_mirroring(const wire::Command& from) {
     case wire::Command::kSyncQueue:
       return SyncQueue{from.sync_queue().vhost(), from.sync_queue().name(),
                        Qid{from.sync_queue().qid()}, from.sync_queue().cancel()};
+    case wire::Command::kMoveReplicas:
+      return moves_of(from.move_replicas());
+    case wire::Command::kDecommissionNode:
+      return DecommissionNode{NodeId{from.decommission_node().node()},
+                              from.decommission_node().concurrency(),
+                              from.decommission_node().cancel()};
+    case wire::Command::kSetNodeZone:
+      return SetNodeZone{NodeId{from.set_node_zone().id()}, from.set_node_zone().zone()};
     default:
       return decode_access(from);
   }
@@ -437,6 +467,8 @@ std::string encode(const SavedState& state) {
   to.set_last_mark(state.last_mark);
   to.set_index(state.index);
   to.set_feature_level(state.feature_level);
+  for (const ReplicaMove& move : state.moves.all()) encode(move, *to.add_moves());
+  to.set_move_concurrency(state.moves.concurrency());
   return to.SerializeAsString();
 }
 
@@ -481,6 +513,8 @@ Result<SavedState> decode_state(std::string_view bytes) {
   state.last_mark = from.last_mark();
   state.index = from.index();
   state.feature_level = from.feature_level();
+  for (const wire::ReplicaMove& move : from.moves()) state.moves.put(decode(move));
+  state.moves.set_concurrency(from.move_concurrency());
   RT_TRY(check_level(state.feature_level));
   RT_TRY(check_understood(from.SerializeAsString(), encode(state)));
   return state;

@@ -11,7 +11,8 @@ namespace ringtail::cluster::metadata {
 bool affects_link_owners(const Command& command) {
   return std::holds_alternative<PutParameter>(command) ||
          std::holds_alternative<ChangeLink>(command) || std::holds_alternative<NodeUp>(command) ||
-         std::holds_alternative<NodeDown>(command) || std::holds_alternative<UseNode>(command);
+         std::holds_alternative<NodeDown>(command) || std::holds_alternative<UseNode>(command) ||
+         std::holds_alternative<DecommissionNode>(command);
 }
 
 bool assign_link_owners(RecordMap<Triple, ParameterRecord>& parameters,

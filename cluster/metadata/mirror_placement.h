@@ -24,7 +24,32 @@ struct PlacementNode {
   std::size_t masters = 0;  // queues of which it is the home
   // It is given nothing, and what it leads goes to others; a copy that it has stays.
   bool closed = false;
+  // It is being decommissioned: it leads nothing that another node can, and gets a replica only if
+  // the queue would otherwise have too few.
+  bool leaving = false;
+  std::string_view zone = {};  // empty: it shares a zone with no other node
 };
+
+// The result borrows from `record`.
+PlacementNode placement_node(const NodeRecord& record, std::size_t copies, std::size_t masters);
+
+// Null when there is none.
+const PlacementNode* find_node(std::span<const PlacementNode> nodes, NodeId id);
+
+// How many of `ids`, other than the node itself, are in the node's zone.
+std::size_t zone_sharers(const PlacementNode& node, std::span<const NodeId> ids,
+                         std::span<const PlacementNode> nodes);
+
+// The mirroring that applies to the queue; none: it is not to be mirrored. With MirrorMode::kAll,
+// `count` is the number of replicas that a publish needs.
+std::optional<Mirrors> wish_of(const QueueRecord& record);
+
+// `first`, followed by the best other nodes until there are `count` or no more are in service:
+// nodes that stay, then those in the zones with the fewest replicas, then those of `former`, then
+// those with the fewest replicas of any queue.
+std::vector<NodeId> filled_up(std::vector<NodeId> first, std::size_t count,
+                              std::span<const PlacementNode> nodes,
+                              std::span<const NodeId> former = {});
 
 enum class PlacementStepKind : std::uint8_t {
   kNone,      // nothing is to be done, or nothing can be for now
@@ -46,6 +71,10 @@ struct PlacementStep {
 // for certain: kNone.
 PlacementStep next_step(const std::optional<Mirrors>& wish, const QueueView& view,
                         std::span<const PlacementNode> nodes, std::span<const NodeId> former = {});
+
+// The next step of a move after which `targets` hold the queue and the first of them leads.
+PlacementStep next_step_to(const std::vector<NodeId>& targets, const QueueView& view,
+                           std::span<const PlacementNode> nodes);
 
 // Beside which nodes a new queue of that home has copies from the first, by name.
 std::vector<NodeId> first_mirrors(const Mirrors& wish, NodeId home,

@@ -54,6 +54,14 @@ struct NodeRecord {
   // Of its present or last life. Nodes of the base level drop it from their snapshots, so the
   // store's decisions must not depend on it.
   runtime::FeatureLevel supported_level = runtime::kBaseLevel;
+
+  // --- from runtime::kRelocationLevel on; all outlast the node's incarnation ---
+  bool witness = false;          // it votes and holds nothing; fixed when the node joins
+  bool decommissioning = false;  // its replicas are moved to other nodes
+  std::string zone = {};         // empty: none
+
+  // It may be given new masters, replicas and links.
+  bool accepts_work() const { return up && use == NodeUse::kOpen && !witness && !decommissioning; }
 };
 
 // A limit that is not set is none.
@@ -322,6 +330,19 @@ struct QueueRecord {
     return exclusive_owner == connection && home == node;
   }
   runtime::Address address() const { return {home, shard, runtime::ActorId{qid.value}}; }
+};
+
+// A change of the nodes that hold a queue. New replicas are synchronised before old ones leave.
+struct ReplicaMove {
+  std::string vhost = {};
+  std::string name = {};
+  Qid qid = {};
+  // The nodes that hold the queue afterwards, the master first. An evacuation has none until it
+  // starts.
+  std::vector<NodeId> nodes = {};
+  bool evacuation = false;  // it clears a node that is being decommissioned
+  bool running = false;     // otherwise it waits for its turn
+  friend bool operator==(const ReplicaMove&, const ReplicaMove&) = default;
 };
 
 enum class DestinationKind : std::uint8_t { kQueue, kExchange };

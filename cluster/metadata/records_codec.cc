@@ -214,6 +214,18 @@ void encode(const NodeRecord& from, wire::Node& to) {
   to.set_stopped(from.stopped);
   to.set_use(encode(from.use));
   to.set_supported_level(from.supported_level);
+  to.set_witness(from.witness);
+  to.set_decommissioning(from.decommissioning);
+  to.set_zone(from.zone);
+}
+
+void encode(const ReplicaMove& from, wire::ReplicaMove& to) {
+  to.set_vhost(from.vhost);
+  to.set_name(from.name);
+  to.set_qid(from.qid.value);
+  for (const NodeId node : from.nodes) to.add_nodes(node.value);
+  to.set_evacuation(from.evacuation);
+  to.set_running(from.running);
 }
 
 // --- bytes to records ----------------------------------------------------------------------------
@@ -431,6 +443,15 @@ NodeRecord decode(const wire::Node& from) {
   to.stopped = from.stopped();
   to.use = decode(from.use());
   to.supported_level = from.supported_level();
+  to.witness = from.witness();
+  to.decommissioning = from.decommissioning();
+  to.zone = from.zone();
+  return to;
+}
+
+ReplicaMove decode(const wire::ReplicaMove& from) {
+  ReplicaMove to{from.vhost(), from.name(), Qid{from.qid()}, {}, from.evacuation(), from.running()};
+  for (const std::uint32_t node : from.nodes()) to.nodes.push_back(NodeId{node});
   return to;
 }
 

@@ -17,6 +17,7 @@ class Exchange;
 class Queue;
 class Binding;
 class Node;
+class ReplicaMove;
 enum NodeUse : int;
 }  // namespace wire
 
@@ -30,6 +31,7 @@ void encode(const ExchangeRecord& from, wire::Exchange& to);
 void encode(const QueueRecord& from, wire::Queue& to);
 void encode(const BindingRecord& from, wire::Binding& to);
 void encode(const NodeRecord& from, wire::Node& to);
+void encode(const ReplicaMove& from, wire::ReplicaMove& to);
 wire::NodeUse encode(NodeUse use);
 
 VhostRecord decode(const wire::Vhost& from);
@@ -42,6 +44,7 @@ ExchangeRecord decode(const wire::Exchange& from);
 QueueRecord decode(const wire::Queue& from);
 BindingRecord decode(const wire::Binding& from);
 NodeRecord decode(const wire::Node& from);
+ReplicaMove decode(const wire::ReplicaMove& from);
 NodeUse decode(wire::NodeUse use);
 
 }  // namespace ringtail::cluster::metadata

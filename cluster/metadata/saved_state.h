@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "cluster/metadata/move_schedule.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::cluster::metadata {
@@ -33,6 +34,7 @@ struct SavedState {
   std::uint64_t last_mark = 0;  // Store::last_mark
   std::uint64_t index = 0;      // of the last entry of the log that counts in it
   runtime::FeatureLevel feature_level = runtime::kBaseLevel;
+  MoveSchedule moves = {};
 };
 
 }  // namespace ringtail::cluster::metadata

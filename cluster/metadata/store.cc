@@ -76,6 +76,7 @@ CommandResult Store::apply(const Command& command) {
   state_->applying = true;
   CommandResult result =
       std::visit([this](const auto& known) { return state_->apply(known); }, command);
+  state_->start_moves();
   if (affects_link_owners(command)) state_->assign_links();
   state_->applying = false;
   return result;
@@ -84,7 +85,7 @@ CommandResult Store::apply(const Command& command) {
 void Store::State::assign_links() {
   std::vector<NodeId> candidates;
   for (const auto& [id, entry] : nodes) {
-    if (entry.record->up && entry.record->use == NodeUse::kOpen) candidates.push_back(id);
+    if (entry.record->accepts_work()) candidates.push_back(id);
   }
   if (assign_link_owners(access.parameters, candidates)) access_result(Outcome::kReplaced);
 }
@@ -354,6 +355,7 @@ std::shared_ptr<const QueueRecord> Store::State::place_queue(Vhost& where,
       record.exclusive() && command.client_shard.value < home->queues_of_shard.size();
   record.shard = with_client ? command.client_shard : emptiest_shard(*home);
   record.view = first_view(record);
+  review_evacuation(record);
   return create_queue(where, std::move(record), command.made);
 }
 
@@ -556,6 +558,7 @@ void Store::State::drop_queue(Vhost& where, QueueEntry& entry) {
   while (!entry.bindings_to.empty()) drop_binding(entry.bindings_to.front());
   const std::shared_ptr<const QueueRecord> record = entry.record;
   tally(*record, false);
+  moves.remove(record->qid);
   if (record->delays) --where.delay_queues;
   where.queues.remove(record->name);
   for (Observer* observer : observers) observer->queue_removed(*record);

@@ -121,6 +121,7 @@ class Store final : public View {
   std::shared_ptr<const NodeRecord> node_named(std::string_view name) const override;
   void for_each_node(
       const std::function<void(const std::shared_ptr<const NodeRecord>&)>& visit) const override;
+  const MoveSchedule& moves() const override;
   void add_observer(Observer& observer) override;
 
  private:

@@ -65,7 +65,12 @@ NodeEntry* Store::State::node_named(std::string_view name) {
 }
 
 NodeEntry* Store::State::up_node(NodeEntry* entry) const {
-  return entry != nullptr && entry->record->up ? entry : nullptr;
+  return entry != nullptr && entry->record->up && !entry->record->witness ? entry : nullptr;
+}
+
+std::size_t Store::State::data_node_count() const {
+  return static_cast<std::size_t>(std::count_if(
+      nodes.begin(), nodes.end(), [](const auto& item) { return !item.second.record->witness; }));
 }
 
 NodeEntry* Store::State::home_of(const QueueRecord& record, bool fewest_queues) {
@@ -82,13 +87,16 @@ NodeEntry* Store::State::home_of(const QueueRecord& record, bool fewest_queues) 
     const bool there = std::find(choice.begin(), choice.end(), best) != choice.end();
     if (!choice.empty() && !there) best = choice.front();
   }
-  if (!fewest_queues) return best;
+  const NodeEntry* const asked = best != nullptr ? best : node(record.home);
+  const bool refuses =
+      asked != nullptr && (asked->record->witness || asked->record->decommissioning);
+  if (!fewest_queues && !refuses) return best;
   if (choice.empty()) {
     for (auto& [id, entry] : nodes) {
-      if (entry.record->up) choice.push_back(&entry);
+      if (up_node(&entry) != nullptr) choice.push_back(&entry);
     }
   }
-  const auto closed = [this](const NodeEntry* entry) { return !is_open(entry->record->id); };
+  const auto closed = [](const NodeEntry* entry) { return !entry->record->accepts_work(); };
   if (!std::all_of(choice.begin(), choice.end(), closed)) std::erase_if(choice, closed);
   const auto least =
       std::min_element(choice.begin(), choice.end(), [](const auto* a, const auto* b) {
@@ -193,6 +201,10 @@ CommandResult Store::State::apply(const NodeUp& command) {
   NodeEntry* of_that_name = node_named(command.record.name);
   if (of_that_name != nullptr && of_that_name->record->id != command.record.id) {
     if (of_that_name->record->up) return {Outcome::kNodeUp, nullptr, nullptr};
+    // It would inherit the queues.
+    if (command.record.witness && !of_that_name->record->witness) {
+      return {Outcome::kInUse, nullptr, nullptr};
+    }
   } else {
     of_that_name = nullptr;
   }
@@ -206,6 +218,11 @@ CommandResult Store::State::apply(const NodeUp& command) {
   record.up = true;
   record.stopped = 0;
   record.use = NodeUse::kOpen;
+  if (entry.record != nullptr) {
+    record.witness = entry.record->witness;
+    record.decommissioning = entry.record->decommissioning;
+    record.zone = entry.record->zone;
+  }
   entry.last_request = 0;
   const bool as_before = entry.record != nullptr && entry.record->shards == record.shards;
   set_node(entry, std::move(record));
@@ -216,8 +233,19 @@ CommandResult Store::State::apply(const NodeUp& command) {
     forget(*of_that_name);
   }
   if (command.forced) note_forced_boot(command.record.id);
+  // The last node that could hold them may have been forgotten through a witness.
+  if (data_node_count() < nodes.size()) renew_delay_queues();
   settle_queues();
   return {Outcome::kDone, nullptr, nullptr, entry.record};
+}
+
+CommandResult Store::State::apply(const SetNodeZone& command) {
+  NodeEntry* entry = node(command.node);
+  if (entry == nullptr) return {Outcome::kNoNode, nullptr, nullptr};
+  NodeRecord record = *entry->record;
+  record.zone = command.zone;
+  set_node(*entry, std::move(record));
+  return {Outcome::kDone, nullptr, nullptr, entry->record};
 }
 
 runtime::FeatureLevel Store::feature_level() const { return state_->feature_level; }

@@ -34,6 +34,7 @@ SavedState Store::save_without_resources() const {
   saved.next_qid = state_->next_qid;
   saved.last_mark = state_->last_mark;
   saved.feature_level = state_->feature_level;
+  saved.moves = state_->moves;
   return saved;
 }
 
@@ -124,6 +125,7 @@ void Store::State::restore(const SavedState& saved) {
   restoring = false;
   next_qid = saved.next_qid;
   last_mark = saved.last_mark;
+  moves = saved.moves;
   access_result(Outcome::kDone);
   for (Observer* observer : observers) observer->state_restored();
 }

@@ -18,6 +18,7 @@
 #include "broker/runtime/parted.h"
 #include "cluster/metadata/access_records.h"
 #include "cluster/metadata/mirror_placement.h"
+#include "cluster/metadata/move_schedule.h"
 #include "cluster/metadata/policies.h"
 #include "cluster/metadata/store.h"
 
@@ -205,6 +206,7 @@ struct Store::State {
   runtime::FeatureLevel feature_level = runtime::kBaseLevel;
   AccessRecords access;
   Policies policies;
+  MoveSchedule moves;
   std::vector<Observer*> observers;
   std::vector<ExchangeEntry*> orphans;  // auto-delete exchanges that lost their last binding
   bool applying = false;
@@ -254,6 +256,9 @@ struct Store::State {
   CommandResult apply(const ResizeQuorum& command);
   CommandResult apply(const EnableFeatureLevel& command);
   CommandResult apply(const SetQueueArguments& command);
+  CommandResult apply(const MoveReplicas& command);
+  CommandResult apply(const DecommissionNode& command);
+  CommandResult apply(const SetNodeZone& command);
   // Gives shovels and federation upstreams owners among the nodes that are in service.
   void assign_links();
 
@@ -301,7 +306,7 @@ struct Store::State {
 
   NodeEntry* node(NodeId id);
   NodeEntry* node_named(std::string_view name);
-  NodeEntry* up_node(NodeEntry* entry) const;  // null where it is not up
+  NodeEntry* up_node(NodeEntry* entry) const;  // null where it is not up, or a witness
   // Where a queue that is declared is to live; null: nowhere. `record` has its policy.
   NodeEntry* home_of(const QueueRecord& record, bool fewest_queues);
   // Queues by age.
@@ -353,7 +358,7 @@ struct Store::State {
   QueueEntry* mirrored_queue(Vhost* where, std::string_view name, Qid qid);
   // Nobody in sync can lead; false: this member may not either.
   bool lead_unsynced(const QueueRecord& record, QueueView& view, std::size_t at);
-  std::vector<PlacementNode> placement_nodes() const;  // by name
+  std::vector<PlacementNode> placement_nodes() const;  // by name, without witnesses
   QueueMember new_member(NodeId id, std::uint64_t revision, bool in_sync);
   // Of a queue that is new and empty; null: it has no mirrors.
   std::shared_ptr<const QueueView> first_view(const QueueRecord& record);
@@ -376,6 +381,17 @@ struct Store::State {
   void lose_memberships(NodeId id, const NodeEntry* successor);
   void set_node(NodeEntry& entry, NodeRecord record);
   void forget(NodeEntry& entry);
+  std::size_t data_node_count() const;  // all but witnesses
+
+  // --- replica moves (store_moves.cc) ---
+  // The nodes of the queue's running move; empty: it has none. Drops a move that is complete or has
+  // become impossible.
+  std::vector<NodeId> continue_move(const QueueRecord& record);
+  // Schedules or withdraws the queue's evacuation, as the nodes now require.
+  void review_evacuation(const QueueRecord& record);
+  void start_moves();
+  // False: the queue has no move.
+  bool cancel_move(Vhost& where, QueueEntry& entry);
 };
 
 }  // namespace ringtail::cluster::metadata

@@ -34,11 +34,6 @@ bool has_replica(const QueueRecord& record, NodeId node) {
          (record.view->member_on(node) != nullptr || record.view->former_on(node) != nullptr);
 }
 
-std::optional<Mirrors> wish_of(const QueueRecord& record) {
-  if (record.exclusive()) return std::nullopt;
-  return wanted_mirrors(record.options, record.policy.get());
-}
-
 }  // namespace
 
 std::uint64_t Store::last_mark() const { return state_->last_mark; }
@@ -108,7 +103,7 @@ void Store::State::fill_vacancy(QueueView& view, bool durable) {
     for (std::size_t at = 0; at < view.members.size(); ++at) {
       const QueueMember& member = view.members[at];
       if (!member.in_sync || member.ended) continue;
-      if (closed_too || is_open(member.node)) return lead(view, at);
+      if (closed_too || nodes.at(member.node).record->accepts_work()) return lead(view, at);
     }
   }
   if (!durable) return;
@@ -228,8 +223,8 @@ std::vector<PlacementNode> Store::State::placement_nodes() const {
   std::vector<PlacementNode> list;
   list.reserve(nodes.size());
   for (const auto& [id, entry] : nodes) {
-    list.push_back({id, entry.record->name, entry.record->up, entry.copies(), entry.masters,
-                    entry.record->use != NodeUse::kOpen});
+    if (entry.record->witness) continue;
+    list.push_back(placement_node(*entry.record, entry.copies(), entry.masters));
   }
   std::sort(list.begin(), list.end(),
             [](const PlacementNode& a, const PlacementNode& b) { return a.name < b.name; });
@@ -247,7 +242,7 @@ std::shared_ptr<const QueueView> Store::State::first_view(const QueueRecord& rec
   auto view = std::make_shared<QueueView>();
   if (wish->mode == MirrorMode::kMajority && tracks_formers()) {
     view->group_size = record.options.group_size;
-    size_group(*view, nodes.size());
+    size_group(*view, data_node_count());
     wish = Mirrors{.mode = MirrorMode::kExactly, .count = view->group_size};
   }
   view->members.push_back(
@@ -289,7 +284,8 @@ bool Store::State::take_step(Vhost& where, QueueEntry& entry, const PlacementSte
     case PlacementStepKind::kJoin: {
       const std::optional<Mirrors> wish = wish_of(*entry.record);
       view.members.push_back(new_member(step.node, view.revision + 1, false));
-      view.members.back().waits = wish && !wish->automatic_sync;
+      view.members.back().waits =
+          wish && !wish->automatic_sync && moves.running(entry.record->qid) == nullptr;
       if (const FormerReplica* replica = view.former_on(step.node)) {
         view.members.back().shard = replica->shard;  // where its messages are
         if (replica->fault == ReplicaFault::kDamaged) view.members.back().waits = false;
@@ -327,17 +323,23 @@ void Store::State::end_waits(Vhost& where, QueueEntry& entry) {
 void Store::State::place(Vhost& where, QueueEntry& entry, const std::vector<NodeId>& former) {
   const std::optional<Mirrors> wish = wish_of(*entry.record);
   if (entry.record->view == nullptr) {
-    if (!wish) return;
+    if (!wish && continue_move(*entry.record).empty()) return review_evacuation(*entry.record);
     begin_view(where, entry);
   }
   if (wish && wish->mode == MirrorMode::kMajority && tracks_formers()) {
     QueueView view = *entry.record->view;
-    size_group(view, nodes.size());
+    size_group(view, data_node_count());
     if (view != *entry.record->view) set_view(where, entry, std::move(view));
   }
-  while (take_step(where, entry, next_step(wish, *entry.record->view, placement_nodes(), former))) {
+  for (bool more = true; more;) {
+    const std::vector<NodeId> targets = continue_move(*entry.record);
+    const QueueView& view = *entry.record->view;
+    more = take_step(where, entry,
+                     targets.empty() ? next_step(wish, view, placement_nodes(), former)
+                                     : next_step_to(targets, view, placement_nodes()));
   }
   release_formers(where, entry);
+  review_evacuation(*entry.record);
 }
 
 // A replica that placement does not want back is kept until the others are in sync.
@@ -353,9 +355,10 @@ void Store::State::release_formers(Vhost& where, QueueEntry& entry) {
 }
 
 void Store::State::settle_queues() {
-  const auto concerned = queues_if([](const QueueRecord& record) {
+  const auto concerned = queues_if([this](const QueueRecord& record) {
     return record.view != nullptr || record.policy != nullptr || record.options.mirrors ||
-           record.options.type == QueueType::kQuorum;
+           record.options.type == QueueType::kQuorum ||
+           nodes.at(record.home).record->decommissioning || moves.find(record.qid) != nullptr;
   });
   for (const auto& [where, entry] : concerned) {
     const QueueRecord& record = *entry->record;
@@ -637,7 +640,8 @@ CommandResult Store::State::apply(const TransferQueue& command) {
   QueueView view = *entry->record->view;
   if (view.vacant() || !view.led()) return {Outcome::kNotReady, entry->record, nullptr};
   const auto member = member_on(view, command.node);
-  if (member == view.members.end() || !member->in_sync || !is_open(command.node)) {
+  if (member == view.members.end() || !member->in_sync ||
+      !nodes.at(command.node).record->accepts_work()) {
     return {Outcome::kNoNode, entry->record, nullptr};
   }
   if (member == view.members.begin()) return {Outcome::kUnchanged, entry->record, nullptr};
@@ -685,16 +689,18 @@ CommandResult Store::State::apply(const ResizeQuorum& command) {
   if (entry == nullptr || entry->record->view->group_size == 0) {
     return {Outcome::kNoNode, nullptr, nullptr};
   }
+  cancel_move(*where, *entry);  // its additional replica is not one of the group
   QueueView view = *entry->record->view;
   if (command.size != 0) {
     view.group_size = command.size;
   } else {
-    if (node(command.node) == nullptr ||
-        (command.add && !(is_up(command.node) && is_open(command.node)))) {
+    const NodeEntry* const at = node(command.node);
+    if (at == nullptr || (command.add && !at->record->accepts_work())) {
       return {Outcome::kNoNode, entry->record, nullptr};
     }
+    if (at->record->witness) return {Outcome::kUnchanged, entry->record, nullptr};
     const Outcome outcome =
-        view.led() ? resize_group(view, command, nodes.size()) : Outcome::kNotReady;
+        view.led() ? resize_group(view, command, data_node_count()) : Outcome::kNotReady;
     if (outcome != Outcome::kDone) return {outcome, entry->record, nullptr};
   }
   const bool joins = command.add && view.member_on(command.node) == nullptr;

@@ -10,6 +10,8 @@
 
 namespace ringtail::cluster::metadata {
 
+class MoveSchedule;
+
 // Told of every change after it was applied, on the shard of the replica, in order. What the
 // observer reads from the view is the state after the change.
 class Observer {
@@ -77,6 +79,8 @@ class View {
   // By name.
   virtual void for_each_node(
       const std::function<void(const std::shared_ptr<const NodeRecord>&)>& visit) const = 0;
+  // The replica moves that are running or waiting.
+  virtual const MoveSchedule& moves() const = 0;
   // What is in force for a queue of that vhost, name and type; null: no policy.
   virtual std::shared_ptr<const EffectivePolicy> effective_policy(
       const QueueRecord& queue) const = 0;
