@@ -27,6 +27,7 @@ struct ChannelLink : boost::intrusive::list_base_hook<> {
   // Ordered, so that whatever happens to all of them happens in the same order in every run.
   std::map<ConsumerId, std::unique_ptr<Consumer>> consumers;
   UnackedList held;
+  bool moves = false;  // it holds messages by Take, so no client has seen them
 
   std::unique_ptr<Deliver> deliver;  // gathered deliveries
   std::size_t last_batch = 0;        // how many the last letter had: the next one's expected size

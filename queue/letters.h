@@ -48,7 +48,17 @@ enum QueueLetterKind : runtime::LetterKind {
   kCancelled,
   kResumed,
   kChannelForgotten,
+  // Requests and their replies, from runtime::kRelocationLevel on.
+  kBrowse,
+  kTake,
+  kBrowsed,
+  kTaken,
 };
+
+// Whether queues receive letters of this kind.
+inline bool is_for_queue(runtime::LetterKind kind) {
+  return (kind >= kPublish && kind <= kChannelGone) || kind == kBrowse || kind == kTake;
+}
 
 // A consumer, for its queue: unique on its channel for the channel's life (the channel's counter,
 // so that a tag that is used again is another consumer).
@@ -194,6 +204,31 @@ struct ChannelGone : QueueLetter {
   bool may_repeat = false;
 };
 
+// A position orders the messages of a queue, and is the same on all its replicas.
+struct BrowseRange {
+  std::uint64_t after = 0;  // the page starts behind this position
+  std::uint64_t skip = 0;   // and behind this many more messages
+  std::uint32_t count = 0;
+  std::uint64_t body_limit = 0;  // longer bodies are truncated
+};
+
+// Lists ready messages and changes nothing. It does not count as a use of the queue.
+struct Browse : QueueLetter {
+  explicit Browse(Qid queue) : QueueLetter(kBrowse, queue) {}
+  RequestId request = 0;
+  BrowseRange range;
+};
+
+// Takes a batch of messages in order to move them. They are acknowledged like deliveries. Those
+// left at ChannelGone return to their places, neither marked redelivered nor counted as returned.
+struct Take : QueueLetter {
+  explicit Take(Qid queue) : QueueLetter(kTake, queue) {}
+  RequestId request = 0;
+  std::uint32_t count = 0;
+  // Only messages with numbers up to this one; 0: those that are in the queue now.
+  std::uint64_t up_to = 0;
+};
+
 // --- queue -> channel -------------------------------------------------------------------------
 
 // Every publish up to `up_to` is the queue's responsibility, or was refused: the refused numbers
@@ -256,6 +291,46 @@ struct GetResult : QueueLetter {
   MessageRef message;                     // none: the queue is empty
   std::uint64_t messages_ready = 0;       // left in the queue
   std::uint64_t consumer_timeout_ms = 0;  // as in ConsumeOk
+};
+
+struct BrowsedMessage {
+  std::uint64_t position = 0;
+  std::uint64_t body_size = 0;  // before truncation
+  bool redelivered = false;
+  std::uint16_t delivery_count = 0;  // as in Delivery
+  std::optional<std::uint64_t> expires_in_ms = {};
+  MessageRef message = {};
+};
+
+// A queue limits its work for one request, so it may have skipped or listed fewer than were asked
+// for although there are more.
+struct BrowsePage {
+  std::vector<BrowsedMessage> messages;
+  std::uint64_t skipped = 0;
+  std::uint64_t last = 0;  // BrowseRange::after for the next page
+  bool more = false;
+  std::uint64_t messages_ready = 0;
+};
+
+// kInUse: too many requests are waiting.
+struct Browsed : QueueLetter {
+  explicit Browsed(Qid queue) : QueueLetter(kBrowsed, queue) {}
+  RequestId request = 0;
+  Answer answer = Answer::kOk;
+  BrowsePage page;
+};
+
+// kUnavailable: the queue hands out nothing until its dead letters can leave.
+struct Taken : QueueLetter {
+  explicit Taken(Qid queue) : QueueLetter(kTaken, queue) {}
+  RequestId request = 0;
+  Answer answer = Answer::kOk;
+  std::vector<Delivery> deliveries;
+  std::uint64_t up_to = 0;           // for the next Take
+  std::uint64_t messages_ready = 0;  // before this batch
+  // Newer messages of a higher priority that were in the way. They are held until ChannelGone.
+  std::uint32_t passed = 0;
+  bool finished = false;  // no message up to `up_to` is ready any more
 };
 
 struct Purged : QueueLetter {

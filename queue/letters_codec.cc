@@ -204,6 +204,31 @@ Fault take(const wire::ChannelGone& header, ChannelGone& letter) {
   return nullptr;
 }
 
+void put(const Browse& letter, wire::Browse& header) {
+  header.set_request(letter.request);
+  header.set_after(letter.range.after);
+  header.set_skip(letter.range.skip);
+  header.set_count(letter.range.count);
+  header.set_body_limit(letter.range.body_limit);
+}
+Fault take(const wire::Browse& header, Browse& letter) {
+  letter.request = header.request();
+  letter.range = {header.after(), header.skip(), header.count(), header.body_limit()};
+  return nullptr;
+}
+
+void put(const Take& letter, wire::Take& header) {
+  header.set_request(letter.request);
+  header.set_count(letter.count);
+  header.set_up_to(letter.up_to);
+}
+Fault take(const wire::Take& header, Take& letter) {
+  letter.request = header.request();
+  letter.count = header.count();
+  letter.up_to = header.up_to();
+  return nullptr;
+}
+
 void put(const Settled& letter, wire::Settled& header) {
   header.set_up_to(letter.up_to);
   header.mutable_rejected()->Add(letter.rejected.begin(), letter.rejected.end());
@@ -313,7 +338,9 @@ Fault take_messages(const wire::Publish& header, ByteReader& octets, Publish& le
   return heads.at_end() ? nullptr : "more heads than messages";
 }
 
-void put_messages(const Deliver& letter, wire::Deliver& header, runtime::OutChain& octets) {
+// Deliver, Taken.
+template <typename LetterType, typename Header>
+void put_deliveries(const LetterType& letter, Header& header, runtime::OutChain& octets) {
   header.set_count(static_cast<std::uint32_t>(letter.deliveries.size()));
   std::string& heads = *header.mutable_heads();
   std::uint8_t head[kDeliveryHeadMax];
@@ -343,7 +370,8 @@ Fault take_delivery(ByteReader& heads, ByteReader& octets, Delivery& delivery) {
   delivery.message = take_message(heads, octets);
   return delivery.message ? nullptr : kNoMessage;
 }
-Fault take_messages(const wire::Deliver& header, ByteReader& octets, Deliver& letter) {
+template <typename LetterType, typename Header>
+Fault take_deliveries(const Header& header, ByteReader& octets, LetterType& letter) {
   ByteReader heads(runtime::as_bytes(header.heads()));
   if (header.count() > heads.left() / kDeliveryHeadMin) return "more deliveries than heads";
   letter.deliveries.resize(header.count());
@@ -351,6 +379,67 @@ Fault take_messages(const wire::Deliver& header, ByteReader& octets, Deliver& le
     if (const Fault fault = take_delivery(heads, octets, delivery)) return fault;
   }
   return heads.at_end() ? nullptr : "more heads than deliveries";
+}
+
+void put_messages(const Deliver& letter, wire::Deliver& header, runtime::OutChain& octets) {
+  put_deliveries(letter, header, octets);
+}
+Fault take_messages(const wire::Deliver& header, ByteReader& octets, Deliver& letter) {
+  return take_deliveries(header, octets, letter);
+}
+
+void put_messages(const Taken& letter, wire::Taken& header, runtime::OutChain& octets) {
+  header.set_request(letter.request);
+  put_answer(letter.answer, header);
+  header.set_up_to(letter.up_to);
+  header.set_messages_ready(letter.messages_ready);
+  header.set_passed(letter.passed);
+  header.set_finished(letter.finished);
+  put_deliveries(letter, header, octets);
+}
+Fault take_messages(const wire::Taken& header, ByteReader& octets, Taken& letter) {
+  letter.request = header.request();
+  letter.up_to = header.up_to();
+  letter.messages_ready = header.messages_ready();
+  letter.passed = header.passed();
+  letter.finished = header.finished();
+  if (const Fault fault = take_deliveries(header, octets, letter)) return fault;
+  return take_answer(header, letter.answer);
+}
+
+void put_messages(const Browsed& letter, wire::Browsed& header, runtime::OutChain& octets) {
+  header.set_request(letter.request);
+  put_answer(letter.answer, header);
+  header.set_skipped(letter.page.skipped);
+  header.set_last(letter.page.last);
+  header.set_more(letter.page.more);
+  header.set_messages_ready(letter.page.messages_ready);
+  for (const BrowsedMessage& one : letter.page.messages) {
+    wire::Browsed::Entry& entry = *header.add_entries();
+    entry.set_position(one.position);
+    entry.set_body_size(one.body_size);
+    entry.set_redelivered(one.redelivered);
+    entry.set_delivery_count(one.delivery_count);
+    if (one.expires_in_ms) entry.set_expires_in_ms(*one.expires_in_ms);
+    encode_message(*one.message, *entry.mutable_head(), octets);
+  }
+}
+Fault take_messages(const wire::Browsed& header, ByteReader& octets, Browsed& letter) {
+  letter.request = header.request();
+  letter.page = {{}, header.skipped(), header.last(), header.more(), header.messages_ready()};
+  for (const wire::Browsed::Entry& entry : header.entries()) {
+    if (entry.delivery_count() > std::numeric_limits<std::uint16_t>::max()) {
+      return "a delivery count is too large";
+    }
+    BrowsedMessage one{entry.position(), entry.body_size(), entry.redelivered(),
+                       static_cast<std::uint16_t>(entry.delivery_count())};
+    if (entry.has_expires_in_ms()) one.expires_in_ms = entry.expires_in_ms();
+    ByteReader head(runtime::as_bytes(entry.head()));
+    one.message = take_message(head, octets);
+    if (!one.message || !head.at_end()) return kNoMessage;
+    letter.page.messages.push_back(std::move(one));
+  }
+  return take_answer(header, letter.answer);
 }
 
 void put_messages(const GetResult& letter, wire::GetResult& header, runtime::OutChain& octets) {
@@ -471,6 +560,10 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kCancelled, kCodec<Cancelled, wire::OfConsumer>);
   codecs.add(kResumed, kCodec<Resumed, wire::OfConsumer>);
   codecs.add(kChannelForgotten, kCodec<ChannelForgotten, wire::Request>);
+  codecs.add(kBrowse, kCodec<Browse, wire::Browse>);
+  codecs.add(kTake, kCodec<Take, wire::Take>);
+  codecs.add(kBrowsed, kCodec<Browsed, wire::Browsed>);
+  codecs.add(kTaken, kCodec<Taken, wire::Taken>);
   add_mirror_codecs(codecs);
   gm::add_codecs(codecs);
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "queue/browser.h"
 
 namespace ringtail::queue {
 
@@ -48,6 +49,7 @@ QueueProcess::~QueueProcess() {
   reader_.reset();
   outbox_reader_.reset();
   released_.reset();
+  browser_.reset();
   store_.reset();
   if (ring_ == nullptr) shard_.remove(address_.actor);
   empty_out();
@@ -72,6 +74,10 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
       return on_cancel(letter_cast<Cancel>(*letter));
     case kGet:
       return on_get(letter_cast<Get>(*letter));
+    case kTake:
+      return on_take(letter_cast<Take>(*letter));
+    case kBrowse:
+      return on_browse(letter_cast<Browse>(*letter));
     case kAck:
       return on_ack(letter_cast<Ack>(*letter));
     case kRequeue:
@@ -99,6 +105,8 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
     case kCancelled:
     case kResumed:
     case kChannelForgotten:
+    case kBrowsed:
+    case kTaken:
       break;
   }
   RT_CHECK(false, "a letter that no queue receives");
@@ -217,8 +225,16 @@ std::uint64_t QueueProcess::consumer_timeout() const {
 }
 
 void QueueProcess::on_get(const Get& letter) {
+  give_or_wait({letter.from, letter.request, letter.no_ack});
+}
+
+void QueueProcess::on_take(const Take& letter) {
+  give_or_wait({letter.from, letter.request, false, std::max(letter.count, 1U),
+                letter.up_to == 0 ? last_number() : letter.up_to});
+}
+
+void QueueProcess::give_or_wait(const WaitingGet& get) {
   watch_use();
-  const WaitingGet get{letter.from, letter.request, letter.no_ack};
   if (going_ || is_unreadable() || (drop_by_rules() && ready_to_hand_out()) || is_stopped()) {
     give(get);
   } else {
@@ -239,9 +255,11 @@ void QueueProcess::serve_gets() {
 
 void QueueProcess::refuse_gets() {
   for (const WaitingGet& get : std::exchange(waiting_gets_, {})) give(get);
+  if (browser_ != nullptr) browser_->refuse_all(going_ ? Answer::kNotFound : Answer::kDamaged);
 }
 
 void QueueProcess::give(const WaitingGet& get) {
+  if (get.batch != 0) return give_batch(get);
   auto result = std::make_unique<GetResult>(qid_);
   result->request = get.request;
   if (going_) {
@@ -270,6 +288,86 @@ void QueueProcess::give(const WaitingGet& get) {
   }
   if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // to read ahead, or page out
   links_.reply(get.from, std::move(result));
+}
+
+void QueueProcess::give_batch(const WaitingGet& take) {
+  auto result = std::make_unique<Taken>(qid_);
+  result->request = take.request;
+  result->up_to = take.up_to;
+  result->messages_ready = state_.ready();
+  if (going_) {
+    result->answer = Answer::kNotFound;
+  } else if (is_unreadable()) {
+    result->answer = Answer::kDamaged;
+  } else if (is_stopped()) {
+    result->answer = Answer::kUnavailable;
+  } else {
+    fill_batch(take, *result);
+  }
+  if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // to read ahead, or page out
+  links_.reply(take.from, std::move(result));
+}
+
+void QueueProcess::fill_batch(const WaitingGet& take, Taken& batch) {
+  constexpr std::size_t kBatchBytes = 4 * 1024 * 1024;
+  ChannelLink& link = links_.find_or_add(take.from);
+  link.moves = true;
+  std::size_t bytes = 0;
+  bool older_behind = false;
+  while (batch.deliveries.size() + batch.passed < take.batch && bytes < kBatchBytes &&
+         state_.can_take() && ready_to_hand_out()) {
+    const bool newer = store::number_of(state_.front().position()) > take.up_to;
+    older_behind = newer && (older_behind || has_older_ready(take.up_to + 1));
+    batch.finished = newer && !older_behind;
+    if (batch.finished) return;
+    Terms terms;
+    Entry entry = take_first(terms);
+    order_.sent_to_get(entry.position());
+    bytes += entry.message()->footprint();
+    Delivery delivery{.message = entry.message()};
+    delivery.token = unacked_.hold(std::move(entry), terms, link, nullptr);
+    if (newer) {
+      ++batch.passed;
+    } else {
+      ++counts_[MessageEvent::kGet];
+      batch.deliveries.push_back(std::move(delivery));
+    }
+    if (state_.ready_expiring() != 0 && !expire_head()) break;
+  }
+  batch.finished = state_.ready() == 0;
+}
+
+void QueueProcess::on_browse(const Browse& letter) {
+  if (going_ || is_unreadable() || state_.by_time()) {
+    auto reply = reply_to<Browsed>(letter);
+    reply->answer = is_unreadable() ? Answer::kDamaged : Answer::kNotFound;
+    return links_.reply(letter.from, std::move(reply));
+  }
+  if (browser_ == nullptr) {
+    Browser::Owner owner;
+    owner.store = [this] { return store_.get(); };
+    owner.describe = [this](BrowsedMessage& one, Terms terms) { return describe(one, terms); };
+    owner.terms_of = [this](const store::StoredMessage& one) { return stored_terms(one); };
+    owner.reply = [this](const auto& to, LetterPtr reply) { links_.reply(to, std::move(reply)); };
+    browser_ = std::make_unique<Browser>(state_, std::move(owner));
+  }
+  browser_->browse(letter);
+}
+
+bool QueueProcess::describe(BrowsedMessage& message, Terms terms) const {
+  if (resumed_letters_.contains(message.position)) return false;
+  if (outbox_ != nullptr && outbox_->awaits(message.position)) return false;
+  const std::uint64_t number = store::number_of(message.position);
+  message.redelivered = message.redelivered || number <= redelivered_up_to_;
+  message.delivery_count = delivery_count(terms);
+  if (rules_ != nullptr && rules_->options.delivery_limit) {
+    const auto before = rules_->returned_before.find(number);
+    if (before != rules_->returned_before.end()) message.delivery_count = before->second;
+  }
+  if (terms.expires()) {
+    message.expires_in_ms = terms.expires_at_ms() - std::min(terms.expires_at_ms(), now_ms());
+  }
+  return true;
 }
 
 void QueueProcess::on_ack(const Ack& letter) {
@@ -426,7 +524,11 @@ void QueueProcess::forget(std::span<ChannelLink* const> going) {
     for (;;) {
       Unacked::Held held = unacked_.release_first(*link);
       if (!held.entry) break;
-      take_back(held);
+      if (link->moves) {
+        state_.put_back(std::move(held.entry), held.terms, false);
+      } else {
+        take_back(held);
+      }
     }
     links_.erase(*link);
   }

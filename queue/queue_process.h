@@ -49,6 +49,8 @@
 
 namespace ringtail::queue {
 
+class Browser;
+
 // What a queue tells of itself, for listings; totals count from the queue's beginning.
 struct QueueStats {
   std::uint64_t messages_ready = 0;
@@ -219,6 +221,9 @@ class QueueProcess final : public runtime::Actor,
   void on_consume(const Consume& letter);
   void on_cancel(const Cancel& letter);
   void on_get(const Get& letter);
+  void on_take(const Take& letter);
+  void on_browse(const Browse& letter);
+  bool describe(BrowsedMessage& message, Terms terms) const;
   void on_ack(const Ack& letter);
   void on_requeue(const Requeue& letter);
   void on_credit(const Credit& letter);
@@ -242,7 +247,10 @@ class QueueProcess final : public runtime::Actor,
     runtime::Address from;
     RequestId request;
     bool no_ack;
+    std::uint32_t batch = 0;  // Take::count; 0: it is a Get
+    std::uint64_t up_to = 0;  // of a Take
   };
+  void give_or_wait(const WaitingGet& get);
   // Whether the next message is here and may be handed out; also when there is none.
   bool ready_to_hand_out();
   void serve_gets();
@@ -250,6 +258,10 @@ class QueueProcess final : public runtime::Actor,
   void refuse_gets();
   // Answers a Get.
   void give(const WaitingGet& get);
+  void give_batch(const WaitingGet& take);
+  void fill_batch(const WaitingGet& take, Taken& batch);
+  // Whether a message with a lower number than this may be ready; 0: any.
+  bool has_older_ready(std::uint64_t number) const;
   // Gives a delivery that has ended back to the queue, or drops it if it came back too often.
   void take_back(Unacked::Held& held);
   // Before anything changes; once for all that comes together.
@@ -333,6 +345,7 @@ class QueueProcess final : public runtime::Actor,
   void settle_kept();
   bool is_unreadable() const { return backing_ != nullptr && backing_->unreadable; }
   bool refuses_for_damage(const Publish& letter, ChannelLink& link);
+  Terms stored_terms(const store::StoredMessage& message) const;
   store::QueueStore& make_store();
   store::QueueStore& make_store(Qid stored);
   // A message has left the queue for good.
@@ -448,6 +461,7 @@ class QueueProcess final : public runtime::Actor,
   std::unique_ptr<store::ScatteredReader> reader_;
   std::unique_ptr<store::ScatteredReader> outbox_reader_;
   std::unique_ptr<ReleasedBodies> released_;  // null: no body was ever released
+  std::unique_ptr<Browser> browser_;          // null: it was never browsed
 
   bool going_ = false;  // the removal has been asked for: nothing is delivered any more
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "queue/browser.h"
 #include "queue/queue_process.h"
 
 namespace ringtail::queue {
@@ -86,6 +87,7 @@ bool QueueProcess::give_up(Contents& contents, std::uint64_t purged_up_to) {
   if (outbox_ != nullptr) outbox_->end(false);
   reader_.reset();
   outbox_reader_.reset();
+  browser_.reset();
   const bool readable = !is_unreadable();
   Contents::OnDisk on_disk;
   on_disk.up_to = written();
@@ -239,20 +241,26 @@ void QueueProcess::may_go_on() {
 }
 
 // What waits at the head of a lane is older than all behind it.
-bool QueueProcess::has_older(std::uint64_t number) const {
+bool QueueProcess::has_older_ready(std::uint64_t number) const {
   for (std::size_t lane = 0; lane < state_.lanes(); ++lane) {
     const auto of = static_cast<std::uint8_t>(lane);
     if (state_.paged(of) > 0 && (number == 0 || store_->next_to_load(of) < number)) return true;
   }
   bool found = false;
-  visit_above(0, [&](const Entry& entry, Terms, Whereabouts) {
+  state_.visit_above(0, [&](const Entry& entry, Terms, Whereabouts) {
     found = found || number == 0 || store::number_of(entry.position()) < number;
     return false;
   });
-  const auto look_at = [&](const store::CountedMessage& one) {
-    found = found || number == 0 || store::number_of(one.position) < number;
+  return found;
+}
+
+bool QueueProcess::has_older(std::uint64_t number) const {
+  bool found = has_older_ready(number);
+  const auto look_at = [&](Position position) {
+    found = found || number == 0 || store::number_of(position) < number;
   };
-  if (outbox_ != nullptr) outbox_->for_each_paged(look_at);
+  visit_busy([&](const Entry& entry, Terms) { look_at(entry.position()); });
+  if (outbox_ != nullptr) outbox_->for_each_paged([&](const auto& one) { look_at(one.position); });
   return found;
 }
 

@@ -155,13 +155,16 @@ void QueueProcess::store_moved() noexcept {
   shard_.flush_batches_at_turn_end(*this);
 }
 
+Terms QueueProcess::stored_terms(const store::StoredMessage& message) const {
+  if (message.expires_at_ms == kNoExpiration) return {};
+  return Terms::expiring_at(stores_->monotonic_of(message.expires_at_ms));
+}
+
 void QueueProcess::store_loaded(std::uint8_t lane,
                                 std::vector<store::StoredMessage>& messages) noexcept {
   for (store::StoredMessage& one : messages) {
     if (resumed_letters_.contains(one.position)) continue;  // it does not count as paged out
-    const Terms terms = one.expires_at_ms == kNoExpiration
-                            ? Terms()
-                            : Terms::expiring_at(stores_->monotonic_of(one.expires_at_ms));
+    const Terms terms = stored_terms(one);
     if (resume_outbox(one.message, one.position, terms)) {
       state_.page_lost(lane, one.message->body_size(), terms.expires());
       continue;
@@ -326,9 +329,7 @@ void QueueProcess::take_restored(QueueStore::Restored& restored) {
   if (!restored.outbox.empty()) outbox().restore(restored.outbox);
   sources_ = store_->sources();
   for (store::StoredMessage& one : restored.messages) {
-    const Terms terms = one.expires_at_ms == kNoExpiration
-                            ? Terms()
-                            : Terms::expiring_at(stores_->monotonic_of(one.expires_at_ms));
+    const Terms terms = stored_terms(one);
     if (terms.expires()) rules();
     if (resume_outbox(one.message, one.position, terms)) continue;
     state_.restore(std::move(one.message), one.position, terms, one.delivered);

@@ -59,6 +59,10 @@ runtime::LetterPtr answer_of_missing(const runtime::Letter& letter) {
       return not_found<Inspected, Inspect>(letter);
     case kDelete:
       return not_found<DeleteResult, Delete>(letter);
+    case kBrowse:
+      return not_found<Browsed, Browse>(letter);
+    case kTake:
+      return not_found<Taken, Take>(letter);
     case kAck:
     case kRequeue:
     case kCredit:
@@ -74,6 +78,8 @@ runtime::LetterPtr answer_of_missing(const runtime::Letter& letter) {
     case kCancelled:
     case kResumed:
     case kChannelForgotten:
+    case kBrowsed:
+    case kTaken:
       break;
   }
   return nullptr;
@@ -181,13 +187,13 @@ void QueueRegistry::node_removed(const cluster::metadata::NodeRecord&) {
 
 // Letters of any kind come here: only those to queues are more than Letters.
 void QueueRegistry::receive(runtime::LetterPtr letter) noexcept {
-  if (letter->kind >= kPublish && letter->kind <= kChannelGone) {
+  if (is_for_queue(letter->kind)) {
     const Qid to = static_cast<const QueueLetter&>(*letter).qid;
     if (to >= view_.next_qid()) return early_[to].push_back(std::move(letter));
   }
   // It has a copy elsewhere, or will have one here again: its master is another one than the sender
   // knows, who will hear of that. But who ended when it had no mirrors hears of nothing.
-  const bool hears = letter->kind >= kPublish && letter->kind <= kChannelGone &&
+  const bool hears = is_for_queue(letter->kind) &&
                      (letter->kind != kChannelGone || letter_cast<ChannelGone>(*letter).epoch != 0);
   if (hears && elsewhere_.contains(static_cast<const QueueLetter&>(*letter).qid)) return;
   if (letter->kind == kChannelGone) {

@@ -452,6 +452,33 @@ void QueueState::visit_above(std::uint64_t above, const Visit& visit) const {
   }
 }
 
+void QueueState::visit_head(Position after, std::size_t returned_max,
+                            const VisitReady& visit) const {
+  const auto lane = static_cast<std::uint8_t>(after >> kLevelShift);
+  std::vector<const Returned*> came_back;
+  for (const Returned& returned : returned_) {
+    const Position position = returned.entry.position();
+    if (position > after && position >> kLevelShift == lane) came_back.push_back(&returned);
+  }
+  const auto end =
+      came_back.begin() + static_cast<std::ptrdiff_t>(std::min(returned_max, came_back.size()));
+  std::partial_sort(came_back.begin(), end, came_back.end(),
+                    [](const Returned* a, const Returned* b) { return comes_later(*b, *a); });
+  for (auto at = came_back.begin(); at != end; ++at) {
+    if (!visit((*at)->entry, (*at)->terms)) return;
+  }
+  const Zone& head = line_at(lane).head;
+  head.entries.visit_above(
+      after, [&](const Entry& entry) { return visit(entry, head.expiries.of(entry.position())); });
+}
+
+void QueueState::visit_tail(Position after, const VisitReady& visit) const {
+  const Zone* tail = line_at(static_cast<std::uint8_t>(after >> kLevelShift)).tail.get();
+  if (tail == nullptr) return;
+  tail->entries.visit_above(
+      after, [&](const Entry& entry) { return visit(entry, tail->expiries.of(entry.position())); });
+}
+
 // --- by time -------------------------------------------------------------------------------------
 
 void QueueState::add_to_schedule(Entry entry, Terms terms) {

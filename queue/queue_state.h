@@ -168,6 +168,12 @@ class QueueState {
   // `visit` returns false for that lane, then those that came back, in no order.
   using Visit = std::function<bool(const Entry&, Terms, Whereabouts)>;
   void visit_above(std::uint64_t above, const Visit& visit) const;
+  // Both visit messages behind `after` in its lane, in order, until `visit` returns false. Those
+  // before what is paged out are the first `returned_max` that came back, then the head. Not for a
+  // queue that is ordered by time.
+  using VisitReady = std::function<bool(const Entry&, Terms)>;
+  void visit_head(Position after, std::size_t returned_max, const VisitReady& visit) const;
+  void visit_tail(Position after, const VisitReady& visit) const;
 
   std::size_t ready() const { return ready_; }
   // Of their bodies.

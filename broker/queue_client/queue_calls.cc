@@ -52,6 +52,11 @@ void QueueCalls::send(const cluster::metadata::QueueRecord& queue, queue::Reques
     letter->request = request;
     letter->counts_as_use = false;
     post(queue, std::move(letter));
+  } else if (question.what == QueueQuestion::What::kBrowse) {
+    auto letter = std::make_unique<queue::Browse>(queue.qid);
+    letter->request = request;
+    letter->range = question.range;
+    post(queue, std::move(letter));
   } else {
     auto letter = std::make_unique<queue::Delete>(queue.qid);
     letter->request = request;
@@ -94,7 +99,7 @@ void QueueCalls::publish(const cluster::metadata::QueueRecord& queue,
 }
 
 void QueueCalls::settled(const queue::Settled& letter) {
-  std::vector<std::pair<queue::RequestId, std::uint64_t>> finished;
+  std::vector<std::pair<queue::RequestId, QueueAnswer>> finished;
   for (auto& [request, waiting] : waiting_) {
     if (waiting.published_to != letter.qid) continue;
     const std::uint64_t count = waiting.question.messages.size();
@@ -102,9 +107,14 @@ void QueueCalls::settled(const queue::Settled& letter) {
     for (const std::uint64_t number : letter.rejected) {
       if (number >= waiting.number && number <= last) waiting.rejected.insert(number);
     }
-    if (letter.up_to >= last) finished.emplace_back(request, count - waiting.rejected.size());
+    if (letter.up_to < last) continue;
+    QueueAnswer answer{queue::Answer::kOk, count - waiting.rejected.size()};
+    for (const std::uint64_t number : waiting.rejected) {
+      answer.rejected.push_back(number - waiting.number);
+    }
+    finished.emplace_back(request, std::move(answer));
   }
-  for (const auto& [request, taken] : finished) answered(request, {queue::Answer::kOk, taken});
+  for (const auto& [request, answer] : finished) answered(request, answer);
 }
 
 void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
@@ -116,6 +126,9 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
   } else if (letter->kind == queue::kDeleteResult) {
     const auto& result = runtime::letter_cast<queue::DeleteResult>(*letter);
     answered(result.request, {result.answer, result.messages});
+  } else if (letter->kind == queue::kBrowsed) {
+    auto& browsed = runtime::letter_cast<queue::Browsed>(*letter);
+    answered(browsed.request, {.answer = browsed.answer, .page = std::move(browsed.page)});
   } else if (letter->kind == queue::kGetResult) {
     const auto& got = runtime::letter_cast<queue::GetResult>(*letter);
     if (got.answer == queue::Answer::kNotFound) published_.erase(got.qid);

@@ -1,6 +1,7 @@
 // Questions to queues on behalf of nobody's channel: purge, delete and try over HTTP.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -21,10 +22,12 @@ struct QueueQuestion {
   // kTry: publishes a message to the queue and gets one from it.
   // kInspect: how much it holds.
   // kPublish: answered when `messages` are settled, with the number that the queue has taken.
-  enum class What : std::uint8_t { kPurge, kDelete, kTry, kInspect, kPublish } what = What::kPurge;
+  enum class What : std::uint8_t { kPurge, kDelete, kTry, kInspect, kPublish, kBrowse };
+  What what = What::kPurge;
   bool if_unused = false;  // of kDelete
   bool if_empty = false;
   std::vector<queue::MessageRef> messages = {};
+  queue::BrowseRange range = {};  // of kBrowse
 };
 
 struct QueueAnswer {
@@ -33,6 +36,8 @@ struct QueueAnswer {
   queue::QueueStats stats = {};  // of kInspect
   // kNotFound because the node of the queue is not reached: nothing is known of the queue.
   bool node_down = false;
+  std::vector<std::size_t> rejected = {};  // of kPublish: indexes of `messages`, ascending
+  queue::BrowsePage page = {};             // of kBrowse
 };
 
 // Owned by the BrokerShard, on its shard; an actor, which queues of any shard answer.

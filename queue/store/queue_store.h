@@ -83,6 +83,7 @@ struct PersistentAmount {
 };
 
 class BacklogReader;
+class RangeReader;
 class ScatteredReader;
 class SegmentCheck;
 class SegmentWalk;
@@ -221,6 +222,7 @@ class QueueStore final : public JournalUser {
 
  private:
   friend class BacklogReader;
+  friend class RangeReader;
   friend class ScatteredReader;
   friend class SegmentCheck;
   struct Cursor {

@@ -343,6 +343,87 @@ void check(const Deliver& got, const Deliver& sent) {
   }
 }
 
+void fill(Chance& chance, Take& letter) {
+  letter.request = chance.number();
+  letter.count = chance.number32();
+  letter.up_to = chance.number();
+}
+void check(const Take& got, const Take& sent) {
+  CHECK(got.request == sent.request);
+  CHECK(got.count == sent.count);
+  CHECK(got.up_to == sent.up_to);
+}
+
+void fill(Chance& chance, Taken& letter) {
+  Deliver batch(letter.qid);
+  fill(chance, batch);
+  letter.deliveries = batch.deliveries;
+  letter.request = chance.number();
+  letter.answer = chance.answer();
+  letter.up_to = chance.number();
+  letter.messages_ready = chance.number();
+  letter.passed = chance.number32();
+  letter.finished = chance.coin();
+}
+void check(const Taken& got, const Taken& sent) {
+  const auto batch_of = [](const Taken& letter) {
+    Deliver batch(letter.qid);
+    batch.deliveries = letter.deliveries;
+    return batch;
+  };
+  check(batch_of(got), batch_of(sent));
+  CHECK(got.request == sent.request);
+  CHECK(got.answer == sent.answer);
+  CHECK(got.up_to == sent.up_to);
+  CHECK(got.messages_ready == sent.messages_ready);
+  CHECK(got.passed == sent.passed);
+  CHECK(got.finished == sent.finished);
+}
+
+void fill(Chance& chance, Browse& letter) {
+  letter.request = chance.number();
+  letter.range = {chance.number(), chance.number(), chance.number32(), chance.number()};
+}
+void check(const Browse& got, const Browse& sent) {
+  CHECK(got.request == sent.request);
+  CHECK(got.range.after == sent.range.after);
+  CHECK(got.range.skip == sent.range.skip);
+  CHECK(got.range.count == sent.range.count);
+  CHECK(got.range.body_limit == sent.range.body_limit);
+}
+
+void fill(Chance& chance, Browsed& letter) {
+  letter.request = chance.number();
+  letter.answer = chance.answer();
+  letter.page = {{}, chance.number(), chance.number(), chance.coin(), chance.number()};
+  letter.page.messages.resize(chance.below(5));
+  for (BrowsedMessage& one : letter.page.messages) {
+    one = {chance.number(), chance.number(), chance.coin(),
+           static_cast<std::uint16_t>(chance.number())};
+    if (chance.coin()) one.expires_in_ms = chance.number();
+    one.message = chance.message();
+  }
+}
+void check(const Browsed& got, const Browsed& sent) {
+  CHECK(got.request == sent.request);
+  CHECK(got.answer == sent.answer);
+  CHECK(got.page.skipped == sent.page.skipped);
+  CHECK(got.page.last == sent.page.last);
+  CHECK(got.page.more == sent.page.more);
+  CHECK(got.page.messages_ready == sent.page.messages_ready);
+  REQUIRE(got.page.messages.size() == sent.page.messages.size());
+  for (std::size_t i = 0; i < sent.page.messages.size(); ++i) {
+    const BrowsedMessage& one = got.page.messages[i];
+    const BrowsedMessage& other = sent.page.messages[i];
+    CHECK(one.position == other.position);
+    CHECK(one.body_size == other.body_size);
+    CHECK(one.redelivered == other.redelivered);
+    CHECK(one.delivery_count == other.delivery_count);
+    CHECK(one.expires_in_ms == other.expires_in_ms);
+    check_same(one.message, other.message);
+  }
+}
+
 void fill(Chance& chance, GetResult& letter) {
   letter.request = chance.number();
   letter.answer = chance.answer();
@@ -438,7 +519,8 @@ void each_letter(Chance& chance, Visit visit) {
       static_cast<GetResult*>(nullptr), static_cast<Purged*>(nullptr),
       static_cast<Inspected*>(nullptr), static_cast<DeleteResult*>(nullptr),
       static_cast<Cancelled*>(nullptr), static_cast<Resumed*>(nullptr),
-      static_cast<ChannelForgotten*>(nullptr));
+      static_cast<ChannelForgotten*>(nullptr), static_cast<Browse*>(nullptr),
+      static_cast<Take*>(nullptr), static_cast<Browsed*>(nullptr), static_cast<Taken*>(nullptr));
 }
 
 }  // namespace
@@ -454,7 +536,7 @@ TEST_CASE("every letter comes out as it went in") {
       CHECK(got->qid == letter.qid);
       check(*got, letter);
     });
-    CHECK(letters == kChannelForgotten - kPublish + 1);  // none was left out
+    CHECK(letters == kTaken - kPublish + 1);  // none was left out
   }
 }
 
@@ -465,12 +547,12 @@ TEST_CASE("a letter to a mirrored queue names its epoch, and so does the answer 
     const std::size_t without = to_wire(letter).header.size();
     CHECK(crossed(letter)->epoch == 0);
     letter.epoch = chance.number() | 1;
-    if (letter.kind >= kSettled && letter.kind != kChannelForgotten) return;
+    if (!is_for_queue(letter.kind) && letter.kind != kChannelForgotten) return;
     CHECK(to_wire(letter).header.size() > without);
     CHECK(crossed(letter)->epoch == letter.epoch);
     ++with_epoch;
   });
-  CHECK(with_epoch == kSettled - kPublish + 1);
+  CHECK(with_epoch == kSettled - kPublish + 3);
   Inspect plain(Qid{7});
   CHECK(to_wire(plain).header.size() == 4);  // the qid and counts_as_use
 }
