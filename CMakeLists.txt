@@ -68,7 +68,7 @@ function(ringtail_unity_groups target)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${source})
     if(path MATCHES "^broker/(protocol|session)/")
       set(group sessions)
-    elseif(path MATCHES "^broker/(auth/|message/|queue_client/|shard/|topology/|node\\.cc)")
+    elseif(path MATCHES "^broker/(auth/|message/|move/|queue_client/|shard/|topology/|node\\.cc)")
       set(group services)
     elseif(path MATCHES "^broker/(definitions/|[a-z_]+\\.cc)")
       set(group startup)
@@ -136,8 +136,8 @@ ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_queue DIRS queue queue/mirror queue/store USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
 ringtail_layer(rt_broker DIRS broker broker/auth broker/definitions broker/http broker/http/metrics
-                    broker/http/routes broker/message broker/protocol/amqp091 broker/queue_client
-                    broker/routing broker/session broker/shard broker/topology
+                    broker/http/routes broker/message broker/move broker/protocol/amqp091
+                    broker/queue_client broker/routing broker/session broker/shard broker/topology
                USES rt_amqp rt_queue rt_cluster rt_runtime PkgConfig::PROMETHEUS
                     nlohmann_json::nlohmann_json)
 

@@ -13,8 +13,8 @@ from lint_common import (CPP_SUFFIXES, Report, line_of, read, repo_files, repo_r
                          strip_comments, strip_comments_and_strings)
 
 # The folders of broker/, from the top. Each may include those behind it.
-BROKER_FOLDERS = ["http", "definitions", "shard", "protocol/amqp091", "session", "topology",
-                  "routing", "queue_client", "auth", "message"]
+BROKER_FOLDERS = ["http", "definitions", "shard", "protocol/amqp091", "move", "session",
+                  "topology", "routing", "queue_client", "auth", "message"]
 
 # Longest prefix first: the layer of a file.
 LAYERS = [

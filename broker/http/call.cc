@@ -105,9 +105,7 @@ CommandResult Call::propose(cluster::metadata::Command command) {
     return {};
   }
   proposed_ = true;
-  if (const std::string detail = audit_detail(command); !detail.empty()) {
-    audit_details_ += (audit_details_.empty() ? "" : "; ") + detail;
-  }
+  if (const std::string detail = audit_detail(command); !detail.empty()) add_audit_detail(detail);
   const auto result = std::make_shared<CommandResult>();
   const bool answered = keep(gateway_.on_shard_later(
       ShardId{0}, [result, command = std::move(command)](BrokerShard& shard,

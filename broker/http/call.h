@@ -100,6 +100,9 @@ class Call {
   // For the audit log.
   bool has_proposed() const { return proposed_; }
   const std::string& audit_details() const { return audit_details_; }
+  void add_audit_detail(const std::string& detail) {
+    audit_details_ += (audit_details_.empty() ? "" : "; ") + detail;
+  }
 
   bool failed() const { return !failure_.ok(); }
   const runtime::Status& failure() const { return failure_; }

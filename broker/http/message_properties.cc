@@ -4,6 +4,8 @@
 #include <limits>
 
 #include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/utf8.h"
+#include "broker/runtime/base64.h"
 #include "broker/runtime/limits.h"
 
 namespace ringtail::broker::http {
@@ -88,6 +90,20 @@ Json json_of_properties(std::span<const std::uint8_t> encoded) {
   if (properties->headers) json["headers"] = json_of_table(*properties->headers);
   // As RabbitMQ has it.
   return json.empty() ? Json::array() : json;
+}
+
+void put_payload(Json& message, std::string_view payload, bool base64) {
+  const bool text = !base64 && amqp::valid_utf8(payload);
+  message["payload"] = text ? std::string(payload) : base64_encode(payload);
+  message["payload_encoding"] = text ? "string" : "base64";
+}
+
+std::string_view without_cut_character(std::string_view payload) {
+  for (std::size_t cut = 0; cut <= 3 && cut < payload.size(); ++cut) {
+    const std::string_view rest = payload.substr(0, payload.size() - cut);
+    if (amqp::valid_utf8(rest)) return rest;
+  }
+  return payload;
 }
 
 }  // namespace ringtail::broker::http

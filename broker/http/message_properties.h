@@ -5,6 +5,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 
 #include "broker/message/json_table.h"
 
@@ -14,5 +15,10 @@ namespace ringtail::broker::http {
 // RabbitMQ does. What is no property is passed over.
 std::optional<std::string> properties_of_json(const Json& object, Json& fault);
 Json json_of_properties(std::span<const std::uint8_t> properties);
+
+// Sets `payload` and `payload_encoding`. UTF-8 stays text, unless `base64` is asked for.
+void put_payload(Json& message, std::string_view payload, bool base64);
+// Drops the incomplete last character of truncated text. Anything else is returned as it is.
+std::string_view without_cut_character(std::string_view payload);
 
 }  // namespace ringtail::broker::http

@@ -218,4 +218,12 @@ Json message_stats_json(const QueueTotals& totals) {
   return message_stats_json(totals.counts.all, totals.rates);
 }
 
+Json former_arguments_json(const cluster::metadata::QueueRecord& queue) {
+  Json tables = Json::array();
+  for (const std::string& table : queue.former_arguments.value_or({})) {
+    tables.push_back(json_of_arguments(table));
+  }
+  return tables;
+}
+
 }  // namespace ringtail::broker::http

@@ -64,4 +64,7 @@ int consumer_capacity(const queue::QueueStats& stats);
 void put_depth(Json& object, const QueueTotals& totals);
 Json message_stats_json(const QueueTotals& totals);
 
+// The argument tables that declarations may still use, oldest first.
+Json former_arguments_json(const cluster::metadata::QueueRecord& queue);
+
 }  // namespace ringtail::broker::http

@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "broker/message/redrive.h"
+
 namespace ringtail::broker {
 
 using amqp::FieldArray;
@@ -172,7 +174,7 @@ bool goes_round(const FieldTable& headers, std::string_view queue) {
   for (const FieldValue& item : value->as_array()->items()) {
     const FieldTable* table = item.as_table();
     if (table == nullptr || is_text(table->find(kReason), "rejected")) return false;
-    if (is_text(table->find(kQueue), queue)) return true;
+    if (is_text(table->find(kQueue), queue)) return !deaths_are_excused(headers, queue);
   }
   return false;
 }

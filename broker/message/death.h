@@ -33,7 +33,8 @@ std::string_view death_reason_name(queue::DeathReason reason);
 void record_death(const Death& death, amqp::BasicProperties& properties);
 
 // Whether a message with these headers, which has just died for an automatic reason, would go round
-// in a circle at `queue`: it has died there, and no client has rejected it since.
+// in a circle at `queue`: it has died there, and no client has rejected it and no operator has
+// moved it since.
 bool goes_round(const amqp::FieldTable& headers, std::string_view queue);
 
 }  // namespace ringtail::broker

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "broker/move/moves.h"
 #include "broker/protocol/amqp091/channel.h"
 #include "broker/protocol/amqp091/connection.h"
 #include "broker/runtime/allocator.h"
@@ -109,7 +110,8 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
                 login_attempts_,
                 replies_,
                 tracer_,
-                vhost_traffic_} {
+                vhost_traffic_},
+      moves_(std::make_unique<Moves>(services_, queue_calls_)) {
   set_memory_limits(stores_.memory(), config_, alarms_.memory_limit());
   shard_.add(kBrokerShardActor, *this);
   peers_.set_name(shard_.node(), config.node_name);
@@ -384,6 +386,7 @@ void BrokerShard::adopt(Adopt& letter) {
 
 void BrokerShard::shut_down() {
   connections_.shut_down();
+  moves_->cancel_all();
   shut_down_timer_ = shard_.env().timers().make([this] {
     runtime::log(runtime::LogLevel::kWarning, "node", "{} connections did not close in time",
                  connections_.size());

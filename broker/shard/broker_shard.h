@@ -34,6 +34,7 @@ namespace ringtail::broker {
 class DiskMonitor;
 class Listener;
 class MemoryMonitor;
+class Moves;
 
 struct Adopt : runtime::Letter {
   Adopt() : Letter(kAdopt) {}
@@ -85,6 +86,7 @@ class BrokerShard : public runtime::Actor,
   queue::store::StoreShard& stores() { return stores_; }
   queue::Recovery& recovery() { return recovery_; }
   QueueCalls& queue_calls() { return queue_calls_; }
+  Moves& moves() { return *moves_; }
   PeerCalls& peer_calls() { return peer_calls_; }
   Departures& departures() { return departures_; }
   const Peers& peers() const { return peers_; }
@@ -207,6 +209,7 @@ class BrokerShard : public runtime::Actor,
   std::function<void(runtime::ShardId)> count_ended_;
   // Last: the connections use all of the above until they are destroyed.
   const SessionServices services_;
+  std::unique_ptr<Moves> moves_;
   ConnectionSet connections_{shard_, [this] { report_shut_down_if_done(); }};
 };
 

@@ -211,17 +211,25 @@ Refusal refuse_other_queue(const runtime::Config& config, const QueueRecord& cur
   if (current.auto_delete != wanted.auto_delete) {
     return differ("auto_delete", wanted.auto_delete, current.auto_delete);
   }
-  amqp::FieldTable received = decoded(wanted.arguments);
-  amqp::FieldTable present = decoded(current.arguments);
-  if (!config.honor_ha_policy_argument) {
-    for (amqp::FieldTable* table : {&received, &present}) {
-      table->erase(kHaPolicyArgument);
-      table->erase(kHaPolicyParams);
+  const auto compared = [&config](const std::string& arguments) {
+    amqp::FieldTable table = decoded(arguments);
+    if (!config.honor_ha_policy_argument) {
+      table.erase(kHaPolicyArgument);
+      table.erase(kHaPolicyParams);
     }
-  }
-  const auto difference = amqp::inequivalent_argument(
-      received, present, compared_queue_arguments(current.options.type), resource);
+    return table;
+  };
+  const amqp::FieldTable received = compared(wanted.arguments);
+  const auto difference_from = [&](const std::string& arguments) {
+    return amqp::inequivalent_argument(received, compared(arguments),
+                                       compared_queue_arguments(current.options.type), resource);
+  };
+  const auto difference = difference_from(current.arguments);
   if (!difference) return std::nullopt;
+  // Clients may still declare what an operator has replaced (argument_changes.h).
+  for (const std::string& former : current.former_arguments.value_or({})) {
+    if (!difference_from(former)) return std::nullopt;
+  }
   return amqp::precondition_failed(*difference);
 }
 

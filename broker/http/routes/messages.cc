@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "broker/codec/amqp091/utf8.h"
 #include "broker/http/binding_rows.h"
 #include "broker/http/body.h"
 #include "broker/http/limits.h"
@@ -175,16 +174,13 @@ class Getting final : public LocalClient {
     const std::string properties =
         got.delivery_count == 0 ? std::string(runtime::as_text(message.properties()))
                                 : with_delivery_count(message.properties(), got.delivery_count);
-    const std::string payload = message.copy_body().substr(0, wish_.truncate);
-    const bool text = !wish_.base64 && amqp::valid_utf8(payload);
     messages_.push_back({{"payload_bytes", message.body_size()},
                          {"redelivered", got.redelivered},
                          {"exchange", message.exchange()},
                          {"routing_key", message.routing_key()},
                          {"message_count", got.messages_ready},
-                         {"properties", json_of_properties(runtime::as_bytes(properties))},
-                         {"payload", text ? payload : base64_encode(payload)},
-                         {"payload_encoding", text ? "string" : "base64"}});
+                         {"properties", json_of_properties(runtime::as_bytes(properties))}});
+    put_payload(messages_.back(), message.copy_body().substr(0, wish_.truncate), wish_.base64);
   }
 
   void settle() {

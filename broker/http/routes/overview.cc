@@ -168,6 +168,9 @@ void add_routes(Router& router) {
   add_parameter_routes(router);
   add_queue_routes(router);
   add_message_routes(router);
+  add_browse_routes(router);
+  add_move_routes(router);
+  add_queue_argument_routes(router);
   add_rebalance_routes(router);
   add_exchange_routes(router);
   add_binding_routes(router);

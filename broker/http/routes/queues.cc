@@ -138,6 +138,7 @@ Json declared_json(const QueueRecord& queue, const ClusterNodes& nodes) {
                {"state", !running            ? "down"
                          : is_syncing(queue) ? "syncing"
                                              : "running"}};
+  if (queue.former_arguments) json["former_arguments"] = former_arguments_json(queue);
   if (queue.delays) json["delayed_exchange"] = queue.delayed_exchange();
   put_mirrors(json, queue, nodes);
   if (quorum) put_members(json, queue, nodes);

@@ -1,0 +1,49 @@
+#include "broker/http/queue_access.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+
+#include "broker/runtime/feature_level.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/topology/declarations.h"
+
+namespace ringtail::broker::http {
+
+Response access_failure(const amqp::AmqpError& error) {
+  if (error.code != amqp::ReplyCode::kAccessRefused) return amqp_failure(error);
+  return not_authorised(error.text);
+}
+
+std::optional<Response> open_queue(Call& call, amqp::Permission permission, Call::QueuePtr& queue) {
+  const std::string& vhost = call.part(0);
+  const std::string& name = call.part(1);
+  Refusal refusal;
+  bool enabled = false;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    refusal =
+        refuse_permission({shard.services(), call.user().name, vhost, call.is_local_operator()},
+                          permission, "queue", name);
+    queue = shard.view().queue(vhost, name);
+    enabled = shard.view().feature_level() >= runtime::kRelocationLevel;
+  });
+  if (refusal) return access_failure(*refusal);
+  if (queue == nullptr) return amqp_failure(amqp::not_found_queue(vhost, name));
+  if (const Refusal internal = refuse_delay_queue(*queue)) return bad_request(internal->text);
+  if (queue->exclusive()) return amqp_failure(amqp::resource_locked(vhost, name));
+  if (enabled) return std::nullopt;
+  return bad_request(
+      "this needs the feature flag 'relocation': upgrade all nodes, then run "
+      "'ringtailctl enable_feature_flag relocation'");
+}
+
+void allow_only(Body& body, std::initializer_list<std::string_view> keys) {
+  for (const auto& item : body.json().items()) {
+    if (std::find(keys.begin(), keys.end(), item.key()) != keys.end()) continue;
+    return body.fail(fmt::format("unknown key '{}': the keys are {}", item.key().substr(0, 255),
+                                 fmt::join(keys, ", ")));
+  }
+}
+
+}  // namespace ringtail::broker::http

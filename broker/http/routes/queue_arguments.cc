@@ -1,0 +1,91 @@
+// Changes the arguments of a queue that exists.
+#include <fmt/format.h>
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "broker/http/body.h"
+#include "broker/http/queue_access.h"
+#include "broker/http/queue_rows.h"
+#include "broker/http/router.h"
+#include "broker/http/routes/routes.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/topology/argument_changes.h"
+#include "broker/topology/channel_names.h"
+
+namespace ringtail::broker::http {
+
+namespace {
+
+ArgumentChange read_argument_change(Body& body) {
+  allow_only(body, {"set", "unset", "forget_former"});
+  ArgumentChange change{decoded(body.arguments("set")), body.words("unset"),
+                        body.boolean("forget_former", false)};
+  if (change.set.empty() && change.unset.empty() && !change.forget_former) {
+    body.fail("nothing to change: give set, unset or forget_former");
+  }
+  return change;
+}
+
+// Of an argument and a policy, the smaller number applies.
+void warn_of_lower_policy(const cluster::metadata::QueueRecord& queue, const ArgumentChange& change,
+                          Response& response) {
+  if (queue.policy == nullptr) return;
+  for (const amqp::FieldEntry& entry : change.set.entries()) {
+    const std::string_view key = std::string_view(entry.name).substr(2);
+    const auto theirs = queue.policy->number(key);
+    const auto ours = entry.value.as_int();
+    if (key == "ha-min-in-sync" || !theirs || !ours || std::cmp_less_equal(*ours, *theirs))
+      continue;
+    add_warning(response, fmt::format("a policy sets {} to {}, which is lower and applies instead",
+                                      key, *theirs));
+  }
+}
+
+// None: another change came first.
+std::optional<Response> try_argument_change(Call& call, const ArgumentChange& change) {
+  using cluster::metadata::Outcome;
+  Call::QueuePtr current;
+  if (auto refusal = open_queue(call, amqp::Permission::kConfigure, current)) return refusal;
+  cluster::metadata::QueueRecord wanted = *current;
+  Refusal refusal;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    refusal = change_queue_arguments(
+        {shard.services(), call.user().name, wanted.vhost, call.is_local_operator()}, change,
+        wanted);
+  });
+  if (refusal) return access_failure(*refusal);
+  const auto result =
+      call.propose(cluster::metadata::SetQueueArguments{wanted, current->arguments});
+  if (result.outcome == Outcome::kInUse) return std::nullopt;
+  if (result.outcome != Outcome::kReplaced) return not_found();
+  const Json arguments = json_of_arguments(wanted.arguments);
+  call.add_audit_detail(fmt::format(
+      "arguments changed from {} to {}{}", json_text(json_of_arguments(current->arguments)),
+      json_text(arguments), change.forget_former ? ", former ones forgotten" : ""));
+  Response response = json_response(
+      {{"arguments", arguments}, {"former_arguments", former_arguments_json(wanted)}});
+  warn_of_lower_policy(wanted, change, response);
+  return response;
+}
+
+Response change_arguments(Call& call) {
+  constexpr int kAttempts = 5;
+  Body body(call.request());
+  const ArgumentChange change = read_argument_change(body);
+  if (!body.ok()) return body.fault();
+  for (int attempt = 0; attempt < kAttempts; ++attempt) {
+    if (auto response = try_argument_change(call, change)) return *response;
+  }
+  return failure(409, "conflict", "other requests keep changing the queue's arguments; try again");
+}
+
+}  // namespace
+
+void add_queue_argument_routes(Router& router) {
+  router.add({"POST", "/api/queues/*/*/arguments", Access::kVhost, change_arguments});
+}
+
+}  // namespace ringtail::broker::http
