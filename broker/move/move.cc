@@ -66,8 +66,8 @@ Move::SourceLink Move::current_link() const {
   const auto queue = source();
   if (queue == nullptr) return {};
   const auto life_of = [this](runtime::NodeId id) {
-    const auto node = services_.view.node(id);
-    return node == nullptr ? 0 : node->life;
+    const auto member = services_.view.node(id);
+    return member == nullptr ? 0 : member->life;
   };
   const bool vacant = queue->view != nullptr && queue->view->vacant();
   return {queue->address(), queue->epoch(), life_of(queue->home), life_of(address_.node),
