@@ -48,6 +48,10 @@ App::~App() = default;
 int App::run() {
   log(LogLevel::kInfo, "node", "{} is {}, {} shards", config_.node_name, runtime::kVersionLine,
       config_.shards);
+  if (config_.cluster.witness) {
+    log(LogLevel::kInfo, "node",
+        "this node is a witness: it holds no queues and opens no AMQP listener");
+  }
   for (const std::string& warning : config_.warnings) {
     log(LogLevel::kWarning, "config", "{}", warning);
   }
@@ -307,6 +311,7 @@ Status App::reset(bool force) {
 Status App::force_boot() {
   std::unique_lock<std::mutex> stopped;
   RT_TRY(hold_stopped(stopped));
+  if (config_.cluster.witness) return {Code::kInvalid, cluster::kWitnessCannotBootAlone};
   runtime::UvSideEnv side;
   return cluster::set_force_boot(side.env().disk(), config_.data_dir);
 }

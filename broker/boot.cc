@@ -107,6 +107,11 @@ void Boot::create_defaults() {
 void Boot::import_definitions() {
   const runtime::Config& config = broker_shard_.config();
   if (config.definitions_file.empty()) return end({});
+  if (config.cluster.witness) {  // it may be the only node so far, and can hold no queue
+    log(LogLevel::kWarning, "node", "a witness does not import {}; the data nodes do",
+        config.definitions_file);
+    return end({});
+  }
   ImportOptions options = import_options(config);
   options.hash_password = [this, hashing = options.hashing](std::string_view password) {
     return hash_password(hashing, password, make_salt(broker_shard_.shard().env().rng()));

@@ -87,10 +87,40 @@ runtime::Status check_ordinal(const runtime::Config& config) {
   return {};
 }
 
+runtime::Status check_role(const runtime::Config& config, const cluster::DataDirectory& directory) {
+  const auto refuse = [&config](const std::string& why) {
+    return runtime::Status(runtime::Code::kInvalid, "data directory " + config.data_dir + why);
+  };
+  const bool member = directory.identity.has_cluster();
+  if (!config.cluster.witness) {
+    if (!member || !directory.witness) return {};
+    return refuse(
+        " belongs to a witness: set witness = true, or forget the node and let it join again with "
+        "an empty data directory");
+  }
+  if (!directory.witness && (member || directory.has_queues)) {
+    return refuse(
+        " belongs to a data node, which cannot become a witness: remove witness = true, or "
+        "decommission and forget the node and let it join again with an empty data directory");
+  }
+  if (directory.force_boot) {
+    return refuse(std::string(": ") + cluster::kWitnessCannotBootAlone +
+                  ", and remove the file force_boot here");
+  }
+  const bool has_peers = !config.cluster.join.empty() || !directory.join.empty() ||
+                         config.cluster.peers.size() > 1 ||
+                         config.cluster.discovery.backend != Backend::kList;
+  if (member || has_peers) return {};
+  return {runtime::Code::kInvalid,
+          "witness = true needs data nodes: name one with --join, or list the cluster's nodes in "
+          "cluster_formation.classic_config.nodes.*"};
+}
+
 }  // namespace
 
 runtime::Status check_formation(const runtime::Config& config,
                                 const cluster::DataDirectory& directory) {
+  RT_TRY(check_role(config, directory));
   const std::vector<std::string>& listed = config.cluster.peers;
   const bool joins = !config.cluster.join.empty() || !directory.join.empty();
   if (joins || directory.identity.has_cluster()) return {};
@@ -116,6 +146,9 @@ cluster::ControlPlaneOptions control_options(const runtime::Config& config,
   options.disk_timeout_ms = config.cluster.disk_timeout_ms;
   options.name = config.node_name;
   options.host = host_of_node(config);
+  const auto zone = config.cluster.node_tags.find(runtime::kZoneTag);
+  if (zone != config.cluster.node_tags.end()) options.zone = zone->second;
+  options.formation.witness = config.cluster.witness;
   options.data_dir = config.data_dir;
   options.bind = cluster_addresses(config);
   options.port = config.cluster.port;

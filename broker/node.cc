@@ -112,6 +112,9 @@ Status Node::read_data_directory() {
   const Status formation = check_formation(config_, data_directory_);
   misconfigured_ = !formation.ok();
   RT_TRY(formation);
+  if (data_directory_.witness != config_.cluster.witness) {
+    RT_TRY(cluster::set_witness(side.env().disk(), config_.data_dir, config_.cluster.witness));
+  }
   auto tls = load_link_tls(config_);
   RT_TRY(tls.status());
   link_tls_ = std::move(tls).value();

@@ -50,14 +50,28 @@ Result<DataDirectory> open_data_directory(runtime::Env& env, const std::string& 
   const auto names = disk.list(data_dir);
   if (!names.ok()) return names.status().within(context);
   // Whoever made it, and whoever may read it.
-  const bool force = std::find(names.value().begin(), names.value().end(), kForceBootFile + 1) !=
-                     names.value().end();
+  const auto has = [&names](const char* file) {
+    return std::find(names.value().begin(), names.value().end(), file + 1) != names.value().end();
+  };
+  const auto queues = disk.list(data_dir + "/queues");
+  const bool has_queues = has("/journal") || (queues.ok() && !queues.value().empty());
   std::string join;
   if (auto member = disk.content(data_dir + kJoinFile); member.ok()) {
     join = std::move(member).value();
   }
-  return DataDirectory{std::move(lock).value(), identity.value(), std::move(cookie).value(), force,
-                       std::move(join)};
+  return DataDirectory{std::move(lock).value(),
+                       identity.value(),
+                       std::move(cookie).value(),
+                       has(kForceBootFile),
+                       std::move(join),
+                       has(kWitnessFile),
+                       has_queues};
+}
+
+Status set_witness(runtime::Disk& disk, const std::string& data_dir, bool witness) {
+  if (witness) return disk.replace(data_dir + kWitnessFile, "");
+  RT_TRY(disk.remove(data_dir + kWitnessFile));
+  return disk.sync_directory(data_dir);
 }
 
 Status set_force_boot(runtime::Disk& disk, const std::string& data_dir) {

@@ -36,6 +36,9 @@ runtime::Status set_force_boot(runtime::Disk& disk, const std::string& data_dir)
 runtime::Status forget_force_boot(runtime::Disk& disk, const std::string& data_dir);
 // Marks the directory as that of a witness, or of a data node, before the node joins a cluster.
 inline constexpr const char* kWitnessFile = "/witness";
+inline constexpr const char* kWitnessCannotBootAlone =
+    "a witness has no messages, so a cluster cannot continue from it: run force_boot on a data "
+    "node";
 runtime::Status set_witness(runtime::Disk& disk, const std::string& data_dir, bool witness);
 // Removes all that the node knows and has; what is left is the lock, the cookie and the local
 // socket. The next start is that of a new node.

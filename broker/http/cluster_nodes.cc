@@ -1,6 +1,7 @@
 #include "broker/http/cluster_nodes.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/shard/broker_shard.h"
 
@@ -11,21 +12,26 @@ using cluster::metadata::NodeUse;
 using runtime::NodeId;
 
 ClusterNodes::ClusterNodes(Call& call) {
-  NodeId self{};
-  bool drained = false;
+  // It answers, whatever the others say of it.
+  ClusterNode own{{}, call.config().node_name, true, true};
+  own.witness = call.config().cluster.witness;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
-    self = shard.shard().node();
+    own.id = shard.shard().node();
     shard.view().for_each_node([&](const std::shared_ptr<const NodeRecord>& record) {
-      if (record->id == self) drained = record->use == NodeUse::kDrained;
-      if (record->id == self) return;
-      const bool running = record->up && shard.peers().is_up(record->id);
-      nodes_.push_back({record->id, record->name, false, running, record->use == NodeUse::kDrained,
-                        record->up || !record->stopped, shard.peers().is_unreached(record->id),
-                        shard.peers().shortage_of(record->id)});
+      if (record->id != own.id) {
+        const bool running = record->up && shard.peers().is_up(record->id);
+        nodes_.push_back({record->id, record->name, false, running, false,
+                          record->up || !record->stopped, shard.peers().is_unreached(record->id),
+                          shard.peers().shortage_of(record->id)});
+      }
+      ClusterNode& node = record->id == own.id ? own : nodes_.back();
+      node.drained = record->use == NodeUse::kDrained;
+      node.witness = record->witness;
+      node.decommissioning = record->decommissioning;
+      node.zone = record->zone;
     });
   });
-  // It answers, whatever the others say of it.
-  nodes_.push_back({self, call.config().node_name, true, true, drained});
+  nodes_.push_back(std::move(own));
   std::sort(nodes_.begin(), nodes_.end(),
             [](const ClusterNode& a, const ClusterNode& b) { return a.name < b.name; });
 }
@@ -33,6 +39,16 @@ ClusterNodes::ClusterNodes(Call& call) {
 const ClusterNode& ClusterNodes::own() const {
   return *std::find_if(nodes_.begin(), nodes_.end(),
                        [](const ClusterNode& node) { return node.own; });
+}
+
+std::vector<cluster::metadata::PlacementNode> ClusterNodes::data_nodes() const {
+  std::vector<cluster::metadata::PlacementNode> list;
+  for (const ClusterNode& node : nodes_) {
+    if (node.witness) continue;
+    list.push_back(
+        {node.id, node.name, node.running, 0, 0, node.drained, node.decommissioning, node.zone});
+  }
+  return list;
 }
 
 const ClusterNode* ClusterNodes::find(NodeId id) const {

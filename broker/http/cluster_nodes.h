@@ -10,6 +10,7 @@
 #include "broker/http/call.h"
 #include "broker/message/json_table.h"
 #include "broker/queue_client/peers.h"
+#include "cluster/metadata/mirror_placement.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker::http {
@@ -23,6 +24,9 @@ struct ClusterNode {
   bool votes = true;       // it counts for the cluster's majority: it is up, or was lost
   bool unreached = false;  // from here, for some time, and nobody has declared it down
   Shortage shortage = {};  // of another one
+  bool witness = false;
+  bool decommissioning = false;
+  std::string zone = {};
 };
 
 class ClusterNodes {
@@ -34,6 +38,8 @@ class ClusterNodes {
   // By name; this node is always among them.
   const std::vector<ClusterNode>& all() const { return nodes_; }
   bool alone() const { return nodes_.size() == 1; }
+  // All but witnesses, by name, without their load. The result borrows from this object.
+  std::vector<cluster::metadata::PlacementNode> data_nodes() const;
   // Null when there is none.
   const ClusterNode* find(runtime::NodeId id) const;
   const ClusterNode* named(std::string_view name) const;

@@ -1,5 +1,5 @@
-// Spreading the masters of mirrored queues evenly: which queues are to be handed over, and to whom.
-// A pure function of the metadata.
+// Spreading the masters and replicas of mirrored queues evenly: which queues are to be handed over
+// or moved, and to which nodes. Pure functions of the metadata.
 #pragma once
 
 #include <map>
@@ -7,6 +7,8 @@
 #include <span>
 #include <vector>
 
+#include "cluster/metadata/mirror_placement.h"
+#include "cluster/metadata/move_schedule.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker::http {
@@ -26,5 +28,18 @@ struct Transfer {
 std::vector<Transfer> even_out(
     std::span<const std::shared_ptr<const cluster::metadata::QueueRecord>> queues,
     MastersOfNodes& masters);
+
+struct RebalancePlan {
+  std::vector<cluster::metadata::ReplicaMove> moves;
+  std::vector<Transfer> transfers;  // of queues whose replicas stay
+};
+
+// Spreads each queue's replicas across zones, then evens out replicas as far as the zones allow,
+// then masters. Only queues with a number of replicas (exactly, quorum) that are all in sync get a
+// move. A queue that has a move in `scheduled` counts as if that were complete.
+RebalancePlan plan_rebalance(
+    std::span<const std::shared_ptr<const cluster::metadata::QueueRecord>> queues,
+    std::span<const cluster::metadata::PlacementNode> nodes,
+    const cluster::metadata::MoveSchedule& scheduled, bool masters_only);
 
 }  // namespace ringtail::broker::http

@@ -69,7 +69,9 @@ cxxopts::Options all_flags() {
   options.add_options()("h,help", "")("v,version", "")("config", "", cxxopts::value<std::string>());
   options.add_options()("check-config", "")("list-config-keys", "");
   for (const Setting& setting : settings()) {
-    options.add_options()(setting.flag, "", cxxopts::value<std::string>());
+    const auto value = cxxopts::value<std::string>();
+    if (*setting.argument == '\0') value->implicit_value("true");
+    options.add_options()(setting.flag, "", value);
   }
   return options;
 }
@@ -84,6 +86,15 @@ Status refuse_unknown(const std::string& argument) {
   }
   return Status(Code::kInvalid,
                 "unknown flag " + argument.substr(0, argument.find('=')) + "; see --help");
+}
+
+// A witness can share the configuration of the data nodes, so their listeners are no error.
+void fit_to_witness(Config& config) {
+  config.amqp_listener_enabled = false;
+  config.amqps_port = 0;
+  config.extra_amqp_listeners.clear();
+  config.extra_amqps_listeners.clear();
+  if (config.shards == 0) config.shards = 1;
 }
 
 // --- defaults of this machine ---
@@ -161,6 +172,7 @@ Result<CommandLine> read_flags(int argc, const char* const* argv) {
   if (parsed.count("config") > 0) RT_TRY(apply_file(draft, parsed["config"].as<std::string>()));
   RT_TRY(apply_flags(draft, parsed.arguments()));
   RT_TRY(all_done(draft));
+  if (draft.config.cluster.witness) fit_to_witness(draft.config);
   fill_defaults(draft.config, read_machine());
   log_done(draft);
   line.config = std::move(draft.config);

@@ -156,6 +156,8 @@ constexpr std::array kSettings = {
             apply_lease},
     Setting{"node-down-ms", kClusterGroup, "MS", "time until a silent node is declared down",
             "2000", apply_node_down},
+    Setting{"witness", kClusterGroup, "", "vote, but hold no queues and serve no AMQP clients",
+            "false", apply_witness},
     Setting{"cluster-partition-handling", kClusterGroup, "MODE", "all modes act as pause_minority",
             "pause_minority", apply_partition_handling},
     Setting{"frame-max", kAmqpGroup, "SIZE", "maximum frame size, 4096 to 131072 bytes", "131072",

@@ -133,7 +133,18 @@ std::string apply_leader_locator(ConfigDraft& draft, std::string_view value) {
   return apply_master_locator(draft, value == "least-leaders" ? "balanced" : value);
 }
 
+std::string apply_node_tag(ConfigDraft& draft, std::string_view value) {
+  constexpr std::size_t kZoneBytesMax = 255;
+  const std::string tag(name_behind(draft.key, "node_tags."));
+  if (tag == kZoneTag && value.size() > kZoneBytesMax) return "is longer than 255 bytes";
+  draft.config.cluster.node_tags[tag] = value;
+  return {};
+}
+
 constexpr std::array kClusterKeys = {
+    applied("node_tags.zone", apply_node_tag,
+            "the node's [zone](CLUSTERING.md#zones); replicas are spread across zones"),
+    applied("node_tags.**", apply_node_tag, "shown in `/api/overview`"),
     applied("cluster_formation.peer_discovery_backend", apply_discovery,
             "[peer discovery](CLUSTERING.md) backend: `classic_config` (default), `dns` or `k8s`"),
     applied("cluster_formation.classic_config.nodes.**", apply_listed_node,
@@ -207,6 +218,10 @@ std::string apply_lease(ConfigDraft& draft, std::string_view value) {
 }
 std::string apply_node_down(ConfigDraft& draft, std::string_view value) {
   return apply_time(draft.config.cluster.node_down_ms, value);
+}
+
+std::string apply_witness(ConfigDraft& draft, std::string_view value) {
+  return apply_boolean(draft.config.cluster.witness, value);
 }
 
 std::string apply_partition_handling(ConfigDraft& draft, std::string_view value) {

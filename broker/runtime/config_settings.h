@@ -62,7 +62,7 @@ using ApplyValue = std::string (*)(ConfigDraft& draft, std::string_view value);
 struct Setting {
   const char* flag;      // "amqp-port"; its file key has underscores
   const char* group;     // heading in --help
-  const char* argument;  // "PORT"
+  const char* argument;  // "PORT"; empty: the flag alone means true
   const char* help;
   const char* fallback;  // the default as --help shows it
   ApplyValue apply;
@@ -99,6 +99,7 @@ std::string apply_cookie_file(ConfigDraft& draft, std::string_view value);
 std::string apply_heartbeat_interval(ConfigDraft& draft, std::string_view value);
 std::string apply_lease(ConfigDraft& draft, std::string_view value);
 std::string apply_node_down(ConfigDraft& draft, std::string_view value);
+std::string apply_witness(ConfigDraft& draft, std::string_view value);
 std::string apply_partition_handling(ConfigDraft& draft, std::string_view value);
 std::string apply_consumer_timeout(ConfigDraft& draft, std::string_view value);
 std::string apply_sync_interval(ConfigDraft& draft, std::string_view value);

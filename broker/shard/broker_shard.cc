@@ -72,6 +72,11 @@ cluster::metadata::ChangeView view_command(const QueueRecord& record,
   return command;
 }
 
+bool is_from_witness(const runtime::Letter& letter, const cluster::metadata::View& view) {
+  const auto sender = view.node(letter.from.node);
+  return sender != nullptr && sender->witness;
+}
+
 }  // namespace
 
 BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, std::uint16_t shards,
@@ -315,6 +320,7 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
     case kDiskAlarm:
       return alarms_.handle(runtime::letter_cast<DiskAlarm>(*letter));
     case kPeerAlarm:
+      if (is_from_witness(*letter, view())) return;  // blocking publishers would not relieve it
       return alarms_.handle(runtime::letter_cast<PeerAlarm>(*letter));
     case kPeerQuestion:
       peer_calls_.asked(runtime::letter_cast<PeerQuestion>(*letter));

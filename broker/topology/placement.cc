@@ -41,7 +41,7 @@ std::vector<runtime::NodeId> candidates(const TopologyServices& services,
   std::vector<runtime::NodeId> up;
   std::vector<runtime::NodeId> listed;
   services.view.for_each_node([&](const std::shared_ptr<const NodeRecord>& node) {
-    if (!node->up || node->use != cluster::metadata::NodeUse::kOpen) return;
+    if (!node->accepts_work()) return;
     up.push_back(node->id);
     if (wish &&
         std::find(wish->nodes.begin(), wish->nodes.end(), node->name) != wish->nodes.end()) {

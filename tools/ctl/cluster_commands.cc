@@ -10,6 +10,7 @@
 #include "tools/ctl/data_directory.h"
 #include "tools/ctl/files.h"
 #include "tools/ctl/node_facts.h"
+#include "tools/ctl/replica_moves.h"
 #include "tools/ctl/terms.h"
 
 namespace ringtail::ctl {
@@ -28,6 +29,31 @@ void print_partitions(Context& context, const Json& cluster) {
     context.out << fmt::format(
         "Node {} reaches no majority of the cluster: it can declare, delete and change nothing\n",
         cell_text(node));
+  }
+}
+
+// Only what the cluster uses is added, so other clusters' output stays as RabbitMQ's.
+void put_roles(Json& cluster, const Json& nodes) {
+  for (const Json& node : nodes) {
+    const std::string name = cell_text(field(node, "name"));
+    if (field(node, "witness") == true) cluster["witness_nodes"].push_back(name);
+    if (field(node, "being_decommissioned") == true)
+      cluster["decommissioning_nodes"].push_back(name);
+    if (field(node, "zone").is_string()) cluster["zones"][name] = field(node, "zone");
+  }
+}
+
+void print_roles(Context& context, const Json& cluster) {
+  for (const auto& [key, title] : {std::pair{"witness_nodes", "Witness Nodes"},
+                                   {"decommissioning_nodes", "Nodes Being Decommissioned"}}) {
+    if (!cluster.contains(key)) continue;
+    section(context, title);
+    list_or_none(context, field(cluster, key), "");
+  }
+  if (!cluster.contains("zones")) return;
+  section(context, "Zones");
+  for (const auto& zone : field(cluster, "zones").items()) {
+    context.out << fmt::format("Node: {}, zone: {}\n", zone.key(), cell_text(zone.value()));
   }
 }
 
@@ -54,7 +80,8 @@ int cluster_status(Context& context) {
   int code = kExitOk;
   if (!read_node_facts(context, facts, code)) return code;
   context.banner(fmt::format("Cluster status of node {} ...", facts.name));
-  const Json cluster = cluster_json(facts, answer_or_null(context, "feature-flags"));
+  Json cluster = cluster_json(facts, answer_or_null(context, "feature-flags"));
+  put_roles(cluster, facts.nodes);
   if (context.json()) {
     context.out << json_line(cluster) << '\n';
     return kExitOk;
@@ -66,6 +93,7 @@ int cluster_status(Context& context) {
   list_or_none(context, field(cluster, "disk_nodes"), "");
   section(context, "Running Nodes");
   list_or_none(context, field(cluster, "running_nodes"), "");
+  print_roles(context, cluster);
   section(context, "Versions");
   for (const auto& version : field(cluster, "versions").items()) {
     context.out << fmt::format("{}: {} {} on Erlang {}\n", version.key(),
@@ -281,6 +309,9 @@ int force_boot(Context& context) {
   }
   const std::string& path = context.argument(0);
   context.banner(fmt::format("Forcing boot for the node of {} ...", path));
+  if (read_file(path + cluster::kWitnessFile).ok()) {
+    return context.fail(kExitUnavailable, cluster::kWitnessCannotBootAlone);
+  }
   DataDirectory data(path);
   runtime::Status status = data.lock();
   if (status.ok()) status = write_file(path + cluster::kForceBootFile, "");
@@ -299,6 +330,16 @@ std::span<const Command> cluster_commands() {
               "Has no effect: every node is a disc node", 1, 1, "", change_cluster_node_type},
       Command{kGroup, "cluster_status", "", "Displays the cluster's nodes, alarms and partitions",
               0, 0, "", cluster_status},
+      Command{kGroup, "decommission", "<node> [--concurrency <moves>] [--no-wait] [--cancel]",
+              "Moves all queues off a node, so that it can be removed", 1, 1,
+              "concurrency no-wait cancel", decommission,
+              "Unmirrored queues move with their messages, and clients stay connected. At most\n"
+              "--concurrency queues (default: 4) move at once. The moves continue if this command\n"
+              "is interrupted; run it again to follow them, or with --cancel to stop them. Exits\n"
+              "with 69 and lists the queues that cannot move."},
+      Command{kGroup, "decommission_status", "<node>",
+              "Shows what remains on a node; fails unless it is safe to forget", 1, 1, "",
+              decommission_status},
       Command{
           kGroup, "force_boot", "[<data directory>]",
           "Lets a node start alone after its cluster is permanently lost", 0, 1, "", force_boot,
@@ -311,7 +352,8 @@ std::span<const Command> cluster_commands() {
               "Run stop_app first. Afterwards, run forget_cluster_node on a remaining member."},
       Command{kGroup, "forget_cluster_node", "<node>", "Removes a stopped node from the cluster", 1,
               1, "offline", forget_cluster_node,
-              "Queues whose only replica is on that node are deleted with their messages."},
+              "Queues whose only replica is on that node are deleted with their messages. To keep\n"
+              "them, run decommission first."},
       Command{kGroup, "join_cluster", "<node>",
               "Deletes the node's data and joins the cluster of <node>", 1, 1, "disc disk ram",
               join_cluster, "Run stop_app first. The node joins at the next start_app or restart."},

@@ -143,9 +143,12 @@ constexpr std::array kOwnDefaults = {
     OwnDefault{"await_online_quorum_plus_one", "timeout", "120"},
     OwnDefault{"await_online_synchronized_mirror", "timeout", "120"},
     OwnDefault{"await_startup", "timeout", "300"},
+    OwnDefault{"decommission", "timeout", "infinity"},
     OwnDefault{"log_tail_stream", "timeout", "infinity"},
+    OwnDefault{"post_upgrade", "timeout", "infinity"},
     OwnDefault{"quorum_status", "formatter", "pretty_table"},
     OwnDefault{"rebalance", "formatter", "pretty_table"},
+    OwnDefault{"rebalance", "timeout", "infinity"},
     OwnDefault{"sync_queue", "timeout", "infinity"},
 };
 

@@ -5,6 +5,7 @@
 #include <array>
 
 #include "tools/ctl/command.h"
+#include "tools/ctl/replica_moves.h"
 
 namespace ringtail::ctl {
 
@@ -106,14 +107,13 @@ int rebalance_queues(Context& context, const std::string& type) {
     return context.fail(kExitUsage,
                         fmt::format("type {} is none of all, classic, quorum and stream", type));
   }
-  context.banner(fmt::format("Re-balancing leaders of {} queues...", type));
+  if (context.line.has("cancel")) return cancel_rebalance(context, type);
   const Json body = {{"type", type},
                      {"vhost_pattern", context.line.value("vhost-pattern", ".*")},
                      {"queue_pattern", context.line.value("queue-pattern", ".*")}};
-  int code = kExitOk;
+  context.banner(fmt::format("Re-balancing leaders of {} queues...", type));
   Reply reply;
-  if (!context.send({"POST", "rebalance/queues", json_line(body)}, reply, code)) return code;
-  if (!reply.good()) return context.refused(reply);
+  if (const int code = run_rebalance(context, body, reply); code != kExitOk) return code;
   Table table{{"Node name", "Number of quorum queues", "Number of replicated classic queues"}, {}};
   for (const Json& row : reply.json()) {
     table.add({field(row, "node"), field(row, "quorum_queues"), field(row, "classic_queues")});
@@ -251,15 +251,19 @@ std::span<const Command> mirror_commands() {
               "Closes the AMQP listeners and client connections, and transfers the masters of\n"
               "mirrored queues to other nodes. A master without a synchronised mirror stays on\n"
               "this node. Maintenance mode ends with revive or a restart."},
-      Command{kGroup, "post_upgrade", "", "Rebalances queue masters; same as 'rebalance all'", 0, 0,
-              "", post_upgrade},
+      Command{kGroup, "post_upgrade", "", "Rebalances queues; same as 'rebalance all'", 0, 0, "",
+              post_upgrade},
       Command{kGroup, "quorum_status", "[--vhost <vhost>] <queue>",
               "Displays the members and the leader of a quorum queue", 1, 1, "vhost",
               quorum_status},
       Command{kGroup, "rebalance",
-              "<all|classic|quorum|stream> [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
-              "Spreads the masters of mirrored queues evenly across the nodes", 1, 1,
-              "vhost-pattern queue-pattern", rebalance},
+              "<all|classic|quorum|stream> [--vhost-pattern <pattern>] [--queue-pattern <pattern>] "
+              "[--masters-only] [--concurrency <moves>] [--no-wait] [--cancel]",
+              "Spreads masters and replicas evenly across the nodes and zones", 1, 1,
+              "vhost-pattern queue-pattern masters-only concurrency no-wait cancel", rebalance,
+              "A replica is removed only after its replacement is synchronised. At most\n"
+              "--concurrency queues (default: 4) move at once. The moves continue if this command\n"
+              "is interrupted; 'rebalance all --cancel' stops them."},
       Command{kGroup, "revive", "", "Takes the node out of maintenance mode", 0, 0, "", revive},
       Command{kGroup, "sync_queue", "[--vhost <vhost>] <queue>",
               "Synchronises a queue's unsynchronised mirrors", 1, 1, "vhost", sync_queue},

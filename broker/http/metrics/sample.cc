@@ -36,16 +36,17 @@ std::uint64_t copies_wanted(const Mirrors& wish, std::uint64_t nodes) {
   return nodes;
 }
 
-void count_copies(QueueSample& sample, std::uint64_t nodes) {
+void count_copies(QueueSample& sample, std::uint64_t nodes, std::uint64_t staying) {
   const cluster::metadata::QueueRecord& queue = *sample.row.record;
   if (queue.view == nullptr) return;
   const auto wish = cluster::metadata::wanted_mirrors(queue.options, queue.policy.get());
+  if (!wish) return;  // a queue that was moved keeps its view
   for (const QueueMember& member : queue.view->members) {
     if (member.ended) continue;
     ++sample.copies;
     if (member.in_sync) ++sample.in_sync;
   }
-  sample.wanted = wish ? copies_wanted(*wish, nodes) : 1;
+  sample.wanted = copies_wanted(*wish, wish->mode == MirrorMode::kAll ? staying : nodes);
   sample.minimum = wanted_in_sync(queue.options, queue.policy.get());
   if (queue.view->group_size == 0) return;
   sample.wanted = replicas_of(*queue.view, nodes);
@@ -90,8 +91,10 @@ NodeSample sample_node(Call& call) {
 std::vector<QueueSample> sample_queues(Call& call) {
   std::vector<QueueSample> samples;
   for_each_queue_row(call, [&](QueueRow row) { samples.push_back({std::move(row)}); });
-  const std::uint64_t nodes = ClusterNodes(call).all().size();
-  for (QueueSample& sample : samples) count_copies(sample, nodes);
+  const auto nodes = ClusterNodes(call).data_nodes();
+  const auto staying = static_cast<std::uint64_t>(
+      std::count_if(nodes.begin(), nodes.end(), [](const auto& node) { return !node.leaving; }));
+  for (QueueSample& sample : samples) count_copies(sample, nodes.size(), staying);
   return samples;
 }
 

@@ -9,6 +9,7 @@ function stateOf(node) {
   if (node.mem_alarm || node.disk_free_alarm) {
     return { level: 'bad', word: node.mem_alarm ? 'memory alarm' : 'disk alarm' };
   }
+  if (node.being_decommissioned) return { level: 'warn', word: 'decommissioning' };
   return node.being_drained
     ? { level: 'warn', word: 'in maintenance' }
     : { level: 'ok', word: 'running' };
@@ -21,6 +22,7 @@ export function nodeTroubles(nodes) {
   const down = nodes.filter(({ running }) => !running);
   const cut = nodes.filter((node) => node.running && (node.cut_off || node.partitions?.length > 0));
   const alarmed = nodes.filter(({ mem_alarm: memory, disk_free_alarm: disk }) => memory || disk);
+  const blocking = alarmed.some(({ witness }) => !witness);
   const drained = nodes.filter(({ running, being_drained: drain }) => running && drain);
   const found = [
     [
@@ -40,7 +42,9 @@ export function nodeTroubles(nodes) {
       alarmed,
       'bad',
       `${many(alarmed.length, 'node has', 'nodes have')} a resource alarm`,
-      'Publishers are blocked on all nodes until the alarm clears. Free memory or disk space.',
+      blocking
+        ? 'Publishers are blocked on all nodes until the alarm clears. Free memory or disk space.'
+        : 'An alarm on a witness blocks no publishers. Free memory or disk space.',
       (node) =>
         node.mem_alarm
           ? `memory: ${bytes(node.mem_used)} of ${bytes(node.mem_limit)}`
@@ -87,6 +91,12 @@ export function NodeTable({ nodes, queues }) {
         return <Status level={level}>{word}</Status>;
       },
     },
+    ...(nodes.some((node) => node.witness)
+      ? [{ title: 'Role', cell: (node) => (node.witness ? 'witness' : 'data') }]
+      : []),
+    ...(nodes.some((node) => node.zone)
+      ? [{ title: 'Zone', cell: (node) => node.zone || '–' }]
+      : []),
     ...(nodes.some((node) => node.product_version)
       ? [{ title: 'Version', cell: (node) => node.product_version || '–' }]
       : []),
@@ -129,18 +139,24 @@ function Forget({ node, done }) {
 
 function Rebalance() {
   const rebalance = async () => {
-    await ask('POST', 'rebalance/queues');
-    notify('Queue masters rebalanced.');
+    const rows = await ask('POST', 'rebalance/queues');
+    const moves = rows.reduce((sum, row) => sum + row.pending_moves, 0);
+    notify(
+      moves > 0
+        ? `The replicas of ${many(moves, 'queue')} are moving in the background.`
+        : 'Queue masters rebalanced.',
+    );
   };
   return (
     <DialogButton
       label="Rebalance queues"
-      title="Rebalance queue masters?"
+      title="Rebalance queues?"
       submit="Rebalance"
       onSubmit={rebalance}
     >
       <p>
-        Masters move to nodes that host fewer of them. Each queue that moves pauses briefly.
+        Masters and replicas move to nodes that host fewer of them. A queue pauses briefly when its
+        master moves. A replica is removed only after its replacement is synchronised.
       </p>
     </DialogButton>
   );

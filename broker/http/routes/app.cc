@@ -9,6 +9,7 @@
 #include "broker/http/routes/routes.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
+#include "cluster/metadata/mirror_placement.h"
 
 namespace ringtail::broker::http {
 
@@ -110,7 +111,7 @@ std::size_t still_led(Call& call) {
   std::size_t count = 0;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     shard.view().for_each_queue([&](const std::shared_ptr<const QueueRecord>& record) {
-      const bool led = record->view != nullptr && !record->view->vacant();
+      const bool led = record->view != nullptr && !record->view->vacant() && wish_of(*record);
       if (led && record->home == shard.shard().node()) ++count;
     });
   });

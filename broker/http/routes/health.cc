@@ -11,6 +11,7 @@
 #include "broker/http/routes/routes.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
+#include "cluster/metadata/mirror_placement.h"
 
 namespace ringtail::broker::http {
 
@@ -171,6 +172,7 @@ Json critical_queues(Call& call, const ClusterNodes& nodes, bool quorum) {
   Json queues = Json::array();
   for (const auto& record : queue_records(call, "")) {
     if (record->view == nullptr || record->view->vacant()) continue;
+    if (!cluster::metadata::wish_of(*record)) continue;  // a queue that was moved keeps its view
     if ((record->options.type == cluster::metadata::QueueType::kQuorum) != quorum) continue;
     const bool last = record->home == nodes.own().id && is_critical(*record, nodes);
     if (!last && !holds_majority(*record->view, nodes.own().id)) continue;
@@ -223,6 +225,9 @@ Response below_connection_limit(Call& call) {
 
 Response ready_for_clients(Call& call) {
   if (auto failed = failed_disk(call)) return *failed;
+  if (call.config().cluster.witness) {
+    return unhealthy("The node is a witness and serves no clients", Json::object());
+  }
   if (Response service = in_service(call); service.status != 200) return service;
   if (!takes_clients(call)) return unhealthy("No listener for AMQP is open", Json::object());
   bool cut_off = false;

@@ -85,13 +85,19 @@ Json plugins_json() {
   return names;
 }
 
-Json own_node_json(Call& call, const ClusterNodes& nodes, bool drained) {
+void put_role(Json& json, const ClusterNode& node) {
+  json["witness"] = node.witness;
+  json["zone"] = node.zone.empty() ? Json() : Json(node.zone);
+  json["being_decommissioned"] = node.decommissioning;
+}
+
+Json own_node_json(Call& call, const ClusterNodes& nodes) {
   std::uint64_t connections = 0;
   for_each_connection(call, [&](ClientConnection&) { ++connections; });
   Json json = {{"name", call.config().node_name},
                {"type", "disc"},
                {"running", true},
-               {"being_drained", drained},
+               {"being_drained", nodes.own().drained},
                {"partitions", partitions_json(nodes)},
                {"rates_mode", "basic"},
                {"net_ticktime", 60},
@@ -113,6 +119,7 @@ Json own_node_json(Call& call, const ClusterNodes& nodes, bool drained) {
   json["applications"].push_back({{"name", "rabbit"},
                                   {"description", std::string(runtime::kProductName)},
                                   {"version", kRabbitVersion}});
+  put_role(json, nodes.own());
   put_machine(json, call);
   const NodeSample node = sample_node(call);
   put_limits(json, node);
@@ -124,20 +131,22 @@ Json own_node_json(Call& call, const ClusterNodes& nodes, bool drained) {
 
 // What RabbitMQ shows of a node whose statistics it does not have.
 Json silent_node_json(const ClusterNode& node) {
-  return {{"name", node.name},           {"type", "disc"},
-          {"running", node.running},     {"being_drained", node.drained},
-          {"partitions", Json::array()}, {"cluster_links", Json::array()}};
+  Json json = {{"name", node.name},           {"type", "disc"},
+               {"running", node.running},     {"being_drained", node.drained},
+               {"partitions", Json::array()}, {"cluster_links", Json::array()}};
+  put_role(json, node);
+  return json;
 }
 
 Response list_nodes(Call& call) {
   const ClusterNodes nodes(call);
-  if (call.for_peer()) return json_response(own_node_json(call, nodes, nodes.own().drained));
+  if (call.for_peer()) return json_response(own_node_json(call, nodes));
   std::map<std::string, Json> told;
   for (Call::Share& share : call.ask_others()) told[share.node] = std::move(share.json);
   std::vector<Json> rows;
   for (const ClusterNode& node : nodes.all()) {
     if (node.own) {
-      rows.push_back(own_node_json(call, nodes, node.drained));
+      rows.push_back(own_node_json(call, nodes));
     } else {
       Json& share = told[node.name];
       rows.push_back(share.is_object() ? std::move(share) : silent_node_json(node));
@@ -150,7 +159,7 @@ Response get_node(Call& call) {
   const ClusterNodes nodes(call);
   const ClusterNode* const node = nodes.named(call.part(0));
   if (node == nullptr) return not_found();
-  if (node->own) return object_response(call.request(), own_node_json(call, nodes, node->drained));
+  if (node->own) return object_response(call.request(), own_node_json(call, nodes));
   auto share = call.ask_node(node->name);
   const bool told = share && share->json.is_object();
   return object_response(call.request(), told ? std::move(share->json) : silent_node_json(*node));

@@ -93,7 +93,7 @@ Response overview(Call& call) {
   put_depth(depth, totals.in_queues);
   Json json = {{"cluster_name", cluster_name(call)},
                {"cluster_tags", Json::object()},
-               {"node_tags", Json::object()},
+               {"node_tags", call.config().cluster.node_tags},
                {"rates_mode", "basic"},
                {"sample_retention_policies",
                 {{"global", {600, 3600, 28800, 86400}},

@@ -1,11 +1,14 @@
-// Spreading the masters of mirrored queues over the nodes, on request.
+// Spreading the masters and replicas of mirrored queues over the nodes, on request.
 #include "broker/http/rebalance.h"
 
 #include <algorithm>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "broker/http/body.h"
 #include "broker/http/cluster_nodes.h"
+#include "broker/http/replica_moves.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/runtime/pattern.h"
@@ -13,6 +16,8 @@
 
 namespace ringtail::broker::http {
 
+using cluster::metadata::MoveReplicas;
+using cluster::metadata::MoveSchedule;
 using cluster::metadata::QueueRecord;
 using cluster::metadata::QueueType;
 using runtime::NodeId;
@@ -22,6 +27,8 @@ namespace {
 
 // Hand-overs at a time: clients of so few queues notice it together.
 constexpr std::size_t kTransfersAtATime = 50;
+// Keeps a command far below its size limit.
+constexpr std::size_t kMovesPerCommand = 500;
 
 using Queues = std::vector<std::shared_ptr<const QueueRecord>>;
 
@@ -83,39 +90,102 @@ void hand_over(Call& call, const std::vector<Transfer>& transfers) {
   }
 }
 
-Json masters_json(const ClusterNodes& nodes, const Queues& queues) {
+void schedule_moves(Call& call, const std::vector<cluster::metadata::ReplicaMove>& moves,
+                    std::uint32_t concurrency) {
+  MoveReplicas command{{}, concurrency};
+  for (const auto& move : moves) {
+    if (command.moves.size() == kMovesPerCommand) {
+      call.propose(command);
+      command.moves.clear();
+    }
+    command.moves.push_back(move);
+  }
+  if (!moves.empty() || concurrency != 0) call.propose(std::move(command));
+}
+
+Json masters_json(const ClusterNodes& nodes, const Queues& queues, const MoveSchedule& moves) {
   Json rows = Json::array();
-  for (const ClusterNode& node : nodes.all()) {
+  for (const auto& node : nodes.data_nodes()) {
     std::size_t classic = 0;
     std::size_t quorum = 0;
+    std::size_t replicas = 0;
+    std::size_t pending = 0;
     for (const auto& queue : queues) {
+      if (queue->view->member_on(node.id) != nullptr) ++replicas;
       if (queue->home != node.id || queue->view->vacant()) continue;
       ++(queue->options.type == QueueType::kQuorum ? quorum : classic);
+      const auto* const move = moves.find(queue->qid);
+      if (move != nullptr && !move->evacuation) ++pending;
     }
-    rows.push_back({{"node", node.name}, {"quorum_queues", quorum}, {"classic_queues", classic}});
+    rows.push_back({{"node", node.name},
+                    {"quorum_queues", quorum},
+                    {"classic_queues", classic},
+                    {"replicas", replicas},
+                    {"pending_moves", pending}});
   }
   return rows;
 }
 
 // An empty body: all, as RabbitMQ has it. The answer, which is ours, says what each node leads now.
+// Replica moves continue after it.
 Response rebalance(Call& call) {
   Body body(call.request());
   Choice choice;
+  const bool asks_masters_only = body.boolean("masters_only", false);
+  const std::uint32_t concurrency = read_concurrency(body);
   if (!body.ok() || !read_choice(body, choice)) return body.fault();
-  const ClusterNodes nodes(call);
-  MastersOfNodes masters;
-  for (const ClusterNode& node : nodes.all()) {
-    if (node.running && !node.drained) masters[node.id] = 0;
+  const bool enabled = moves_are_enabled(call);
+  if (concurrency != 0 && !enabled) return bad_request(kMovesNeedFlag);
+  if (concurrency != 0 && asks_masters_only) {
+    return bad_request("concurrency applies to replica moves, and masters_only makes none");
   }
-  const std::vector<Transfer> transfers = even_out(chosen_queues(call, choice), masters);
-  hand_over(call, transfers);
-  return json_response(masters_json(nodes, chosen_queues(call, choice)));
+  const ClusterNodes nodes(call);
+  const Queues queues = chosen_queues(call, choice);
+  const MoveSchedule scheduled = scheduled_moves(call);
+  RebalancePlan plan = plan_rebalance(queues, nodes.data_nodes(), scheduled, false);
+  const std::size_t left = enabled && !asks_masters_only ? 0 : plan.moves.size();
+  if (left != 0) plan = plan_rebalance(queues, nodes.data_nodes(), scheduled, true);
+  hand_over(call, plan.transfers);
+  schedule_moves(call, plan.moves, concurrency);
+  const MoveSchedule pending = scheduled_moves(call);
+  Response response = json_response(masters_json(nodes, chosen_queues(call, choice), pending));
+  if (left != 0) {
+    add_warning(response, "the replicas of " + std::to_string(left) +
+                              " queues are still unevenly placed; " +
+                              (enabled ? "a full rebalance moves them" : kMovesNeedFlag));
+  }
+  return response;
+}
+
+Response show_rebalance(Call& call) {
+  const MoveSchedule schedule = scheduled_moves(call);
+  const ClusterNodes nodes(call);
+  Json running = Json::array();
+  std::size_t waiting = 0;
+  for (const auto& move : schedule.all()) {
+    if (move.evacuation) continue;
+    if (move.running) {
+      running.push_back(move_json(call, move, nodes));
+    } else {
+      ++waiting;
+    }
+  }
+  return json_response({{"running", running}, {"waiting", waiting}});
+}
+
+Response cancel_rebalance(Call& call) {
+  if (!moves_are_enabled(call)) return bad_request(kMovesNeedFlag);
+  call.propose(MoveReplicas{{}, 0, true});
+  return no_content();
 }
 
 }  // namespace
 
 void add_rebalance_routes(Router& router) {
   router.add({"POST", "/api/rebalance/queues", Access::kAdministrator, rebalance});
+  router.add({"GET", "/api/rebalance/queues", Access::kMonitoring, show_rebalance});
+  router.add({"DELETE", "/api/rebalance/queues", Access::kAdministrator, cancel_rebalance});
+  add_decommission_routes(router);
 }
 
 }  // namespace ringtail::broker::http

@@ -94,7 +94,7 @@ std::string resize_failure(Outcome outcome, const std::string& node, bool add) {
     case Outcome::kNotReady:
       return "too few replicas are in sync; try again when they are";
     default:
-      return node + " is not in service";
+      return node + " is not in service, is a witness or is being decommissioned";
   }
 }
 
@@ -128,7 +128,7 @@ Response resize_all(Call& call, bool add,
   std::vector<Json> rows;
   for (const auto& record : queue_records(call, "")) {
     if (!has_group(*record)) continue;
-    const std::uint32_t size = replicas_of(*record->view, nodes.all().size());
+    const std::uint32_t size = replicas_of(*record->view, nodes.data_nodes().size());
     if (!wanted(*record, size)) continue;
     commands.emplace_back(
         cluster::metadata::ResizeQuorum{record->vhost, record->name, record->qid, node->id, add});
