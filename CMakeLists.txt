@@ -68,6 +68,8 @@ function(ringtail_unity_groups target)
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${source})
     if(path MATCHES "^broker/(protocol|session)/")
       set(group sessions)
+    elseif(path MATCHES "^broker/(bridge|federation|shovel)/")
+      set(group bridges)
     elseif(path MATCHES "^broker/(auth/|message/|move/|queue_client/|shard/|topology/|node\\.cc)")
       set(group services)
     elseif(path MATCHES "^broker/(definitions/|[a-z_]+\\.cc)")
@@ -130,14 +132,15 @@ if(use_mimalloc)
   target_link_libraries(rt_runtime PUBLIC mimalloc)
 endif()
 ringtail_layer(rt_simulator DIRS broker/runtime/sim USES rt_runtime)
-ringtail_layer(rt_amqp DIRS broker/codec/amqp091 USES rt_runtime)
+ringtail_layer(rt_amqp DIRS broker/amqp_client broker/codec/amqp091 USES rt_runtime)
 ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
 ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_queue DIRS queue queue/mirror queue/store USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
-ringtail_layer(rt_broker DIRS broker broker/auth broker/definitions broker/http broker/http/metrics
-                    broker/http/routes broker/message broker/move broker/protocol/amqp091
-                    broker/queue_client broker/routing broker/session broker/shard broker/topology
+ringtail_layer(rt_broker DIRS broker broker/auth broker/bridge broker/definitions broker/federation
+                    broker/http broker/http/metrics broker/http/routes broker/message broker/move
+                    broker/protocol/amqp091 broker/queue_client broker/routing broker/session
+                    broker/shard broker/shovel broker/topology
                USES rt_amqp rt_queue rt_cluster rt_runtime PkgConfig::PROMETHEUS
                     nlohmann_json::nlohmann_json)
 
@@ -259,7 +262,7 @@ foreach(source ${fuzz_sources})
     add_executable(${name} ${source} tests/fuzz/replay_main.cc)
   endif()
   target_link_libraries(${name} PRIVATE rt_amqp rt_queue rt_simulator ZLIB::ZLIB)
-  if(name MATCHES "^http_")
+  if(name MATCHES "^(http|bridge)_")
     target_link_libraries(${name} PRIVATE rt_broker)
   endif()
   add_dependencies(fuzz_targets ${name})

@@ -13,8 +13,9 @@ from lint_common import (CPP_SUFFIXES, Report, line_of, read, repo_files, repo_r
                          strip_comments, strip_comments_and_strings)
 
 # The folders of broker/, from the top. Each may include those behind it.
-BROKER_FOLDERS = ["http", "definitions", "shard", "protocol/amqp091", "move", "session",
-                  "topology", "routing", "queue_client", "auth", "message"]
+BROKER_FOLDERS = ["http", "definitions", "shard", "move", "federation", "shovel", "bridge",
+                  "protocol/amqp091", "session", "topology", "routing", "queue_client", "auth",
+                  "message"]
 
 # Longest prefix first: the layer of a file.
 LAYERS = [
@@ -22,6 +23,7 @@ LAYERS = [
     ("broker/runtime/sim/", "runtime/sim"),
     ("broker/runtime/", "runtime"),
     ("broker/codec/amqp091/", "amqp"),
+    ("broker/amqp_client/", "amqp_client"),
     *((f"broker/{folder}/", folder) for folder in BROKER_FOLDERS),
     ("broker/", "broker"),
     ("gm/", "gm"),
@@ -46,6 +48,7 @@ MAY_INCLUDE = {
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],
     "runtime/sim": ["broker/runtime/", "broker/runtime/sim/"],
     "amqp": ["broker/runtime/", "broker/codec/amqp091/"],
+    "amqp_client": ["broker/runtime/", "broker/codec/amqp091/", "broker/amqp_client/"],
     "gm": ["broker/runtime/", "gm/"],
     "cluster": ["broker/runtime/", "cluster/", "gm/directory.h"],
     "queue": ["broker/runtime/", "gm/", "queue/"] + METADATA_READING,
@@ -53,7 +56,8 @@ MAY_INCLUDE = {
                "broker/" if layer == "broker" else f"broker/{layer}/", *QUEUE_FOR_BROKER,
                *(f"broker/{below}/" for below in BROKER_FOLDERS[rank:])]
        for rank, layer in enumerate(["broker", *BROKER_FOLDERS])},
-    "tools/perf": ["broker/runtime/", "broker/codec/amqp091/", "tools/perf/"],
+    "tools/perf": ["broker/runtime/", "broker/codec/amqp091/", "broker/amqp_client/",
+                   "tools/perf/"],
     "tools/ctl": ["broker/runtime/", "broker/codec/amqp091/", "tools/ctl/", "queue/store/"],
 }
 # Single files that may include more, each with its reason.
@@ -63,6 +67,8 @@ EXTRA = {
     "broker/app.cc": ["broker/runtime/uv/"],
     "broker/node.h": ["broker/runtime/uv/"],
     "broker/node.cc": ["broker/runtime/uv/"],
+    # The one place where the node is a client of another broker.
+    "broker/bridge/remote_endpoint.cc": ["broker/amqp_client/"],
     "tools/perf/main.cc": ["broker/runtime/uv/"],
     # Which queues a node that does not run has.
     "tools/ctl/import_commands.cc": ["queue/mirror/cut_tails.h"],

@@ -9,8 +9,10 @@
 #include <utility>
 
 #include "broker/codec/amqp091/errors.h"
+#include "broker/definitions/bridge_parameters.h"
 #include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/definitions_item.h"
+#include "broker/federation/upstream.h"
 #include "broker/runtime/base64.h"
 #include "broker/runtime/bytes.h"
 
@@ -60,9 +62,9 @@ enum Stage : std::size_t {
   kExchanges,
   kGlobalParameters,
   kPolicies,
-  kParameters,
   kQueues,
   kBindings,
+  kParameters,  // last, or a shovel could declare a queue before its definition is imported
   kStages
 };
 
@@ -512,7 +514,11 @@ void Import::parameter(DefinitionItem& item) {
     record.value = json_text(*value);
   }
   if (record.component.empty()) item.fail("component is empty");
-  if (item.fault().empty()) remark("kept, but nothing here acts on it");
+  if (is_bridge_component(record.component)) {
+    record.run = item.flag("paused", false) ? 0 : 1;  // PendingImport draws the real one
+  } else if (item.fault().empty() && record.component != kUpstreamSetComponent) {
+    remark("kept, but nothing here acts on it");
+  }
   add(kParameters, item, PutParameter{std::move(record)});
 }
 

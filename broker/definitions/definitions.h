@@ -44,7 +44,7 @@ struct ImportOptions {
 
 struct ImportedDefinitions {
   // In an order in which each finds what it needs: users, vhosts, limits, permissions, topic
-  // permissions, exchanges, global parameters, policies, parameters, queues, bindings.
+  // permissions, exchanges, global parameters, policies, queues, bindings, parameters.
   std::deque<cluster::metadata::Command> commands;
   // One line each, which begins with the object's name: "queue 'q' in vhost '/': ...".
   std::vector<std::string> problems;

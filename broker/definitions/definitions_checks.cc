@@ -57,6 +57,13 @@ std::optional<std::string> fault_of_policy(const PolicyRecord& record,
                                            runtime::FeatureLevel level) {
   std::string fault = cluster::metadata::policy_fault(record);
   if (fault.empty()) {
+    const auto upstreams = record.definition.find("federation-upstream-pattern");
+    if (upstreams != record.definition.end()) {
+      if (auto wrong =
+              fault_of_pattern(upstreams->first, std::get<std::string>(upstreams->second))) {
+        return wrong;
+      }
+    }
     return level < runtime::kPolicySyntaxLevel ? fault_below_syntax_level(record) : std::nullopt;
   }
   // Lines of a report say already that something is wrong.

@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/definitions/bridge_parameters.h"
 #include "broker/definitions/definitions.h"
 #include "broker/definitions/definitions_names.h"
 #include "broker/definitions/record_json.h"
@@ -130,6 +131,7 @@ OrderedJson parameters_json(const Definitions& definitions) {
     if (record->component.empty()) continue;
     list.push_back(parameter_json(value_json(*record), record->vhost, record->component.c_str(),
                                   record->name));
+    if (is_bridge_component(record->component) && record->paused()) list.back()["paused"] = true;
   }
   return list;
 }

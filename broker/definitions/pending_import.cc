@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "broker/auth/passwords.h"
+#include "broker/definitions/bridge_parameters.h"
 #include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/runtime/log.h"
@@ -87,6 +88,9 @@ bool PendingImport::admit(BrokerShard& shard, Command& command) {
   namespace metadata = cluster::metadata;
   if (std::holds_alternative<metadata::PutVhost>(command)) return admit_vhost(shard, command);
   if (std::holds_alternative<metadata::PutPolicy>(command)) return admit_policy(shard, command);
+  if (std::holds_alternative<metadata::PutParameter>(command)) {
+    return admit_parameter(shard, command);
+  }
   if (std::holds_alternative<metadata::DeclareQueue>(command)) return admit_queue(shard, command);
   if (std::holds_alternative<metadata::DeclareExchange>(command)) {
     return admit_exchange(shard, command);
@@ -126,6 +130,25 @@ bool PendingImport::admit_policy(BrokerShard& shard, const Command& command) {
         fmt::format("{}: names nodes that are not in the cluster and so hold no replicas: {}",
                     subject_of(command), fmt::join(absent, ", ")));
   }
+  return true;
+}
+
+// A bridge that cannot run is stored paused, so that the rest of the import goes on. An import
+// never starts a paused bridge, because a node imports its definitions file at every start.
+bool PendingImport::admit_parameter(BrokerShard& shard, Command& command) {
+  auto& record = std::get<cluster::metadata::PutParameter>(command).record;
+  runtime::Status usable = check_bridge_parameter(record).status();
+  if (!is_bridge_component(record.component)) return usable.ok() || reject(command, usable.text());
+  const auto current = find_parameter(shard.view(), record.component, record.vhost, record.name);
+  if (usable.ok()) usable = check_bridge_level(shard.view());
+  if (usable.ok() && !record.paused() && current != nullptr && current->paused()) {
+    usable = {runtime::Code::kExists, "it was paused before this import"};
+  }
+  if (!usable.ok()) {
+    definitions_.problems.push_back(subject_of(command) + ": stored, but paused: " + usable.text());
+    record.run = 0;
+  }
+  if (!record.paused()) start_bridge_parameter(shard.view(), shard.shard().env().rng(), record);
   return true;
 }
 

@@ -42,6 +42,7 @@ class PendingImport {
   bool admit(BrokerShard& shard, Command& command);
   bool admit_vhost(BrokerShard& shard, const Command& command);
   bool admit_policy(BrokerShard& shard, const Command& command);
+  bool admit_parameter(BrokerShard& shard, Command& command);
   bool admit_exchange(BrokerShard& shard, const Command& command);
   bool admit_queue(BrokerShard& shard, Command& command);
   // Both return false.

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "broker/message/json_table.h"
+#include "broker/runtime/percent.h"
 
 namespace ringtail::broker::http {
 
@@ -41,10 +42,8 @@ struct Response {
 // Splits "/api/queues/%2F?page=1" into `request`. False: a percent sign without two digits.
 // A segment may contain zero bytes, as AMQP names may.
 bool read_target(std::string_view target, Request& request);
-// %XX becomes its byte; none: cut short, or no digits. '+' stays as it is.
-std::optional<std::string> percent_decode(std::string_view text);
-// All but letters, digits, '-', '_', '.' and '~'.
-std::string percent_encode(std::string_view text);
+using runtime::percent_decode;
+using runtime::percent_encode;
 
 Response json_response(const Json& json, int status = 200);
 // {"error":..., "reason":...}, as RabbitMQ's.

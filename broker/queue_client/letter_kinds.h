@@ -30,6 +30,7 @@ enum BrokerLetterKind : runtime::LetterKind {
   kPeerAlarm,     // a node's shard 0 -> another's; shard 0 -> shard: of all other nodes together
   kPeerQuestion,  // peer_calls.h
   kPeerAnswer,
+  kStartBridges,  // listener -> shard: the node serves
 };
 
 // Beside the metadata service's well-known id; invented ids have the highest bit, qids are small.

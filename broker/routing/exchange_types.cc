@@ -1,4 +1,5 @@
 #include "broker/routing/exchange.h"
+#include "broker/routing/federation_exchange.h"
 
 namespace ringtail::broker {
 
@@ -16,6 +17,8 @@ constexpr ExchangeType kTypes[] = {
     {"x-consistent-hash", "Consistent Hashing Exchange", make_consistent_hash_index,
      fault_of_consistent_hash, fault_of_consistent_hash_binding},
     {kDelayingType, "Delayed Message Exchange.", nullptr, fault_of_delaying},
+    {kFederationExchangeType, "Federation upstream helper exchange", make_federation_index,
+     fault_of_federation_exchange},
     {"x-modulus-hash", "Modulus Hashing Exchange", make_modulus_hash_index},
     {"x-random", "Randomly picks a binding (queue) to route via (to).", make_random_index},
     {"x-recent-history", "Recent History Exchange.", make_fanout_index, fault_of_recent_history,

@@ -15,11 +15,15 @@ inline constexpr std::array kBuiltInPlugins = {
     BuiltInPlugin{"rabbitmq_auth_mechanism_ssl"},
     BuiltInPlugin{"rabbitmq_consistent_hash_exchange"},
     BuiltInPlugin{"rabbitmq_delayed_message_exchange"},
+    BuiltInPlugin{"rabbitmq_federation"},
+    BuiltInPlugin{"rabbitmq_federation_management"},
     BuiltInPlugin{"rabbitmq_management"},
     BuiltInPlugin{"rabbitmq_management_agent", true},
     BuiltInPlugin{"rabbitmq_prometheus"},
     BuiltInPlugin{"rabbitmq_random_exchange"},
     BuiltInPlugin{"rabbitmq_recent_history_exchange"},
+    BuiltInPlugin{"rabbitmq_shovel"},
+    BuiltInPlugin{"rabbitmq_shovel_management"},
     BuiltInPlugin{"rabbitmq_web_dispatch", true},
 };
 

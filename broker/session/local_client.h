@@ -60,7 +60,7 @@ class LocalClient : public ClientConnection, protected SessionEvents, private ru
   void on_error(amqp::AmqpError error, ErrorCause cause) final;
   void on_admission(Refusal refusal) final;
   void on_released() final;
-  std::string peer_name() const final;
+  std::string peer_name() const override;
   std::string local_name() const final { return "127.0.0.1:0"; }
   void turn_end() noexcept final;
   void close(bool wait);

@@ -10,6 +10,7 @@
 #include "broker/runtime/allocator.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/proxy_stream.h"
+#include "broker/shard/bridge_runner.h"
 #include "broker/shard/listener.h"
 #include "broker/shard/memory_monitor.h"
 #include "broker/topology/placement.h"
@@ -121,6 +122,12 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   shard_.add(kBrokerShardActor, *this);
   peers_.set_name(shard_.node(), config.node_name);
   metadata_.store().add_observer(*this);
+  const auto holds_lease = [&clock = shard.env().clock(), lease] {
+    return lease == nullptr || lease->valid(clock.boot_ms());
+  };
+  bridges_ = std::make_unique<BridgeRunner>(
+      *this, BridgeServices{services_, tls_handshakes_, holds_lease});
+  metadata_.store().add_observer(*bridges_);
   if (shard.id().value == 0) {
     registry_ = std::make_unique<ConnectionRegistry>(shard, config, metadata_.store());
   }
@@ -152,6 +159,12 @@ void BrokerShard::propose(Command command, std::function<void(const CommandResul
   letter->patient = patient;
   proposals_[letter->request] = std::move(done);
   shard_.post(broker_address(shard_.node(), shard_.id()), metadata_.owner(), std::move(letter));
+}
+
+void BrokerShard::start_bridges() {
+  for (std::uint16_t i = 0; i < shards_; ++i) {
+    post_to(ShardId{i}, std::make_unique<runtime::Letter>(kStartBridges));
+  }
 }
 
 void BrokerShard::hand_over(std::function<void()> done) {
@@ -353,9 +366,10 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
     case kTrimMemory:
       runtime::release_free_memory();
       break;
+    case kStartBridges:
+      return bridges_->serve();
     case kShutDown:
-      shut_down();
-      break;
+      return bridges_->shut_down([this] { shut_down(); });
     case kShutDownDone:
       if (++shards_shut_down_ == shards_ && shut_down_done_) shut_down_done_();
       break;

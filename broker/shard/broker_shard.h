@@ -31,6 +31,7 @@
 
 namespace ringtail::broker {
 
+class BridgeRunner;
 class DiskMonitor;
 class Listener;
 class MemoryMonitor;
@@ -92,6 +93,9 @@ class BrokerShard : public runtime::Actor,
   const Peers& peers() const { return peers_; }
   const Alarms& alarms() const { return alarms_; }
   ConnectionSet& connections() { return connections_; }
+  BridgeRunner& bridges() { return *bridges_; }
+  // For shard 0: starts the shovels and federation links of all shards.
+  void start_bridges();
   LoginAttempts& login_attempts() { return login_attempts_; }
   // On shard 0: who is connected; null on the others.
   const ConnectionRegistry* registry() const { return registry_.get(); }
@@ -211,6 +215,7 @@ class BrokerShard : public runtime::Actor,
   const SessionServices services_;
   std::unique_ptr<Moves> moves_;
   ConnectionSet connections_{shard_, [this] { report_shut_down_if_done(); }};
+  std::unique_ptr<BridgeRunner> bridges_;  // they use connections
 };
 
 }  // namespace ringtail::broker

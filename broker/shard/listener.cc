@@ -55,7 +55,9 @@ bool Listener::has_tls() const {
 Status Listener::open() {
   // The certificate first: a node that cannot start for it has accepted nobody.
   if (has_tls()) RT_TRY(load_certificate());
-  return open_all();
+  RT_TRY(open_all());
+  broker_shard_.start_bridges();
+  return {};
 }
 
 Status Listener::open_all() {

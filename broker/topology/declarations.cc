@@ -6,6 +6,7 @@
 #include <array>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/routing/federation_exchange.h"
 #include "broker/topology/channel_names.h"
 #include "broker/topology/mirror_arguments.h"
 #include "broker/topology/queue_arguments.h"
@@ -87,6 +88,12 @@ Refusal refuse_exchange(const Declarer& who, const ExchangeRecord& wanted) {
     return refuse_other_exchange(*current, wanted);
   }
   if (reserved(wanted.name)) return amqp::reserved_name("exchange", wanted.name);
+  if (wanted.type == kFederationExchangeType &&
+      who.services.view.feature_level() < runtime::kRelocationLevel) {
+    return amqp::precondition_failed(fmt::format(
+        "exchange type {} needs the feature flag relocation: run enable_feature_flag all",
+        wanted.type));
+  }
   if (const auto fault = RouteTable::fault_of_declaration(wanted)) {
     return amqp::precondition_failed(*fault);
   }

@@ -128,6 +128,7 @@ std::span<const Command> access_commands();
 std::span<const Command> vhost_commands();
 std::span<const Command> policy_commands();
 std::span<const Command> parameter_commands();
+std::span<const Command> bridge_commands();
 std::span<const Command> list_commands();
 std::span<const Command> queue_commands();
 std::span<const Command> mirror_commands();

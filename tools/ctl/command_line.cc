@@ -103,6 +103,7 @@ constexpr std::array kOptions = {
     Option{"duration", 'd', true, false},
     Option{"sample-interval", 'i', true, false},
     Option{"address-family", 0, true, false},
+    Option{"only-down", 0, false, false},
     Option{"by-source", 0, false, false},
     Option{"used", 0, false, false},
     Option{"vhost-pattern", 0, true, false},

@@ -9,12 +9,21 @@ namespace ringtail::ctl {
 
 namespace {
 
+// Output ends up in logs, so a value that may hold a password is not echoed.
+std::string_view shown_value(std::string_view text) {
+  const bool secret = text.find("amqp") != std::string_view::npos &&
+                      (text.find('@') != std::string_view::npos ||
+                       text.find("password=") != std::string_view::npos);
+  return secret ? "(hidden: it contains credentials)" : text;
+}
+
 int put(Context& context, const std::vector<std::string>& path, const std::string& text,
         Json body) {
   const Json value = Json::parse(text, nullptr, false);
   if (value.is_discarded()) {
-    return context.fail(kExitUnavailable,
-                        fmt::format("JSON decoding error: the value '{}' is no JSON", text));
+    return context.fail(
+        kExitUnavailable,
+        fmt::format("JSON decoding error: the value '{}' is no JSON", shown_value(text)));
   }
   body["value"] = value;
   int code = kExitOk;
@@ -40,7 +49,7 @@ int set_parameter(Context& context) {
   const std::string vhost = context.line.vhost();
   context.banner(fmt::format(
       "Setting runtime parameter \"{}\" for component \"{}\" to \"{}\" in vhost \"{}\" ...", name,
-      component, context.argument(2), vhost));
+      component, shown_value(context.argument(2)), vhost));
   int code = kExitOk;
   if (!context.vhost_exists(vhost, code)) return code;
   return put(context, {"parameters", component, vhost, name}, context.argument(2),

@@ -72,6 +72,7 @@ std::vector<const Command*> all_commands(std::string_view program) {
         report_commands(),    definition_commands(), data_commands(),      import_commands()}) {
     add(commands);
   }
+  add(bridge_commands());
   return all;
 }
 

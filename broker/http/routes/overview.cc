@@ -144,10 +144,6 @@ void add_overview_routes(Router& router) {
   router.add({"GET", "/api/extensions", kAny, extensions});
   router.add({"GET", "/api/deprecated-features", Access::kAdministrator, empty_list});
   router.add({"GET", "/api/deprecated-features/used", Access::kAdministrator, empty_list});
-  router.add({"GET", "/api/shovels", Access::kMonitoring, empty_list});
-  router.add({"GET", "/api/shovels/*", Access::kMonitoring, empty_list});
-  router.add({"GET", "/api/federation-links", Access::kMonitoring, empty_list});
-  router.add({"GET", "/api/federation-links/*", Access::kMonitoring, empty_list});
 }
 
 void add_routes(Router& router) {

@@ -1,9 +1,12 @@
 // Runtime parameters: of vhosts, global ones, and the cluster's name, which is one of those.
+#include "broker/definitions/bridge_parameters.h"
 #include "broker/http/body.h"
 #include "broker/http/listing.h"
 #include "broker/http/router.h"
+#include "broker/http/routes/bridges.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/shapes.h"
+#include "broker/shard/broker_shard.h"
 #include "broker/topology/cluster_name.h"
 
 namespace ringtail::broker::http {
@@ -85,14 +88,11 @@ Response get_parameter(Call& call) {
   return rows.empty() ? not_found() : object_response(call.request(), rows.front());
 }
 
-// Components that tools set. Nothing acts on them here; refusing them would stop an import or a
-// deployment that other brokers of the estate need.
+// `federation` has had no effect since RabbitMQ 3.3, but old deployment scripts still set it.
 bool known_component(std::string_view component) {
   return component == "shovel" || component == "federation-upstream" ||
          component == "federation-upstream-set" || component == "federation";
 }
-
-bool has_uri(const Json& upstream) { return upstream.contains("uri") && !upstream["uri"].empty(); }
 
 // In the place of all that the vhost has. Whom they limit may not change them.
 Response set_limits_parameter(Call& call, const Json& value) {
@@ -123,10 +123,13 @@ Response put_parameter(Call& call) {
   if (!known_component(call.part(0))) {
     return bad_request("Validation failed\n\ncomponent " + call.part(0) + " not found\n");
   }
-  if (call.part(0) == "federation-upstream" && !has_uri(*body.find("value"))) {
-    return bad_request("Validation failed\n\nan upstream needs a uri\n");
-  }
   ParameterRecord record{call.part(0), call.part(1), call.part(2), json_text(*body.find("value"))};
+  if (auto refused = refuse_bridge(call, record)) return *refused;
+  if (is_bridge_component(record.component)) {
+    call.on_shard(runtime::ShardId{0}, [&record](BrokerShard& shard) {
+      start_bridge_parameter(shard.view(), shard.shard().env().rng(), record);
+    });
+  }
   const auto result = call.propose(PutParameter{std::move(record)});
   return result.outcome == Outcome::kDone ? created() : no_content();
 }
@@ -213,6 +216,7 @@ void add_parameter_routes(Router& router) {
   router.add({"GET", "/api/parameters/*/*/*", kAny, get_parameter});
   router.add({"PUT", "/api/parameters/*/*/*", kAny, put_parameter});
   router.add({"DELETE", "/api/parameters/*/*/*", kAny, delete_parameter});
+  add_bridge_routes(router);
   router.add({"GET", "/api/global-parameters", kAny, list_global});
   router.add({"GET", "/api/global-parameters/*", kAny, get_global});
   router.add({"PUT", "/api/global-parameters/*", Access::kAdministrator, put_global});

@@ -289,6 +289,17 @@ Result<TlsContext> TlsContext::client(bool verify, std::string_view authorities)
   return TlsContext(context.release());
 }
 
+Result<TlsContext> TlsContext::client(const TlsConfig& config, const TlsFiles& files) {
+  if (!config.ca_file.empty() && files.authorities.empty()) {
+    return wrong("certificate authorities file '" + config.ca_file + "'", "it is empty");
+  }
+  Result<TlsContext> context = client(config.verify_peer, files.authorities);
+  if (!context.ok() || config.cert_file.empty()) return context;
+  RT_TRY(use_certificate(context.value().get(), config, files));
+  RT_TRY(use_key(context.value().get(), config, files));
+  return context;
+}
+
 Result<TlsContext> TlsContext::peer(const TlsConfig& config, const TlsFiles& files) {
   Owned<SSL_CTX> context = new_context(TLS_client_method());
   RT_TRY(use_versions(context.get(), config));

@@ -49,6 +49,8 @@ class TlsContext {
   // For outgoing ones. With `verify` the server's certificate must lead to one of `authorities`
   // (PEM; empty: those that the system trusts).
   static Result<TlsContext> client(bool verify, std::string_view authorities);
+  // The same by `config.verify_peer`, and it shows the certificate of `config`, if there is one.
+  static Result<TlsContext> client(const TlsConfig& config, const TlsFiles& files);
   // For outgoing ones between nodes: shows the certificate of `config`, and verifies the other's by
   // its authorities. Whose name is in it does not matter.
   static Result<TlsContext> peer(const TlsConfig& config, const TlsFiles& files);

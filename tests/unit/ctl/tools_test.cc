@@ -58,12 +58,12 @@ TEST_CASE("plug-ins stay enabled as configuration management wants them") {
   CHECK(missing.code == kExitSoftware);
   CHECK(missing.err.find("rabbitmq_spade not in this version") != std::string::npos);
   CHECK(file.text() == "[rabbitmq_management,rabbitmq_prometheus].\n");
-  const Ran absent = plugins({"set", "rabbitmq_shovel"});
+  const Ran absent = plugins({"set", "rabbitmq_sharding"});
   CHECK(absent.code == kExitOk);
-  CHECK(absent.err.starts_with("Warning: rabbitmq_shovel is not in this version"));
+  CHECK(absent.err.starts_with("Warning: rabbitmq_sharding is not in this version"));
   api.answer("GET overview", R"({"rabbitmq_version":"3"})");
-  CHECK(plugins({"list", "-E"}).out.ends_with("[E ] rabbitmq_shovel 3\n"));
-  CHECK(plugins({"is_enabled", "rabbitmq_shovel"}).code == kExitUnavailable);
+  CHECK(plugins({"list", "-E"}).out.ends_with("[E ] rabbitmq_sharding 3\n"));
+  CHECK(plugins({"is_enabled", "rabbitmq_sharding"}).code == kExitUnavailable);
 }
 
 TEST_CASE("each program has its commands") {

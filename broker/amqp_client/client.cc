@@ -1,15 +1,16 @@
-#include "tools/perf/client.h"
+#include "broker/amqp_client/client.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>
 
-namespace ringtail::perf {
+namespace ringtail::amqp {
 
 namespace {
 
 constexpr std::uint32_t kFrameMaxWanted = 131072;
+constexpr std::uint32_t kFrameMaxLeast = 4096;
 
 // Both close methods begin with a code and a text.
 template <typename Close>
@@ -20,36 +21,34 @@ std::string close_text(std::span<const std::uint8_t> arguments) {
 }
 
 // What this client understands; brokers keep some answers from those that do not say so.
-std::string client_properties() {
-  amqp::FieldTable capabilities;
+std::string client_properties(const ClientOptions& options) {
+  FieldTable capabilities;
   for (const char* name :
        {"publisher_confirms", "consumer_cancel_notify", "basic.nack", "connection.blocked",
         "exchange_exchange_bindings", "authentication_failure_close"}) {
     capabilities.set(name, true);
   }
-  amqp::FieldTable properties;
-  properties.set("product", "ringtail-perf");
+  FieldTable properties;
+  properties.set("product", options.product);
+  if (!options.connection_name.empty()) properties.set("connection_name", options.connection_name);
   properties.set("capabilities", std::move(capabilities));
   return properties.encode();
 }
 
 }  // namespace
 
-Client::Client(runtime::Env& env, const Target& target, std::uint16_t heartbeat_s)
-    : env_(env), target_(target), name_(target.name()), heartbeat_wanted_s_(heartbeat_s) {}
+Client::Client(runtime::Env& env, ClientOptions options)
+    : env_(env), options_(std::move(options)) {}
 
 void Client::open(ClientUser& user, std::function<void()> opened) {
   RT_CHECK(state_ == State::kIdle, "a client is opened once");
   user_ = &user;
   opened_ = std::move(opened);
   state_ = State::kConnecting;
-  // As long as the kernel tries: a broker under load may let many wait.
-  env_.net().connect(
-      target_.host, target_.port,
-      [this](runtime::Result<std::unique_ptr<runtime::Stream>> result) {
+  options_.connect(
+      lifeline_.guard([this](runtime::Result<std::unique_ptr<runtime::Stream>> result) {
         connected(std::move(result));
-      },
-      0);
+      }));
 }
 
 void Client::connected(runtime::Result<std::unique_ptr<runtime::Stream>> result) {
@@ -71,7 +70,7 @@ void Client::connected(runtime::Result<std::unique_ptr<runtime::Stream>> result)
   state_ = State::kStart;
   reader_.set_payload_max(kFrameMaxWanted);
   stream_->start(*this);
-  amqp::write_protocol_header(out_);
+  write_protocol_header(out_);
   flush();
 }
 
@@ -81,10 +80,15 @@ void Client::flush() {
   static_cast<void>(stream_->write(out_));
 }
 
+void Client::pause_reading(bool pause) {
+  if (state_ != State::kOpen || std::exchange(paused_, pause) == pause) return;
+  pause ? stream_->pause_reading() : stream_->resume_reading();
+}
+
 void Client::reopen(std::function<void()> opened) {
   if (state_ != State::kOpen) return;
-  call<amqp::ChannelOpenOk>(amqp::ChannelOpen{},
-                            [done = std::move(opened)](std::span<const std::uint8_t>) { done(); });
+  call<ChannelOpenOk>(ChannelOpen{},
+                      [done = std::move(opened)](std::span<const std::uint8_t>) { done(); });
   flush();
 }
 
@@ -99,12 +103,13 @@ void Client::close(std::function<void()> closed) {
     abort();
     return;
   }
+  pause_reading(false);
   state_ = State::kClosing;
   calls_.clear();
-  amqp::ConnectionClose method;
+  ConnectionClose method;
   method.reply_code = 200;
   method.reply_text = "Goodbye";
-  amqp::write_method(out_, 0, method);
+  write_method(out_, 0, method);
   flush();
 }
 
@@ -153,19 +158,19 @@ void Client::on_closed(const runtime::Status& status) noexcept {
 // --- frames ---
 
 void Client::parse(std::span<const std::uint8_t>& input) {
-  amqp::Frame frame;
+  Frame frame;
   while (true) {
     switch (reader_.next(input, frame)) {
-      case amqp::FrameReader::Outcome::kNeedMore:
+      case FrameReader::Outcome::kNeedMore:
         return;
-      case amqp::FrameReader::Outcome::kFault:
+      case FrameReader::Outcome::kFault:
         lose("the broker sent what is not an AMQP 0-9-1 frame");
         return;
-      case amqp::FrameReader::Outcome::kFrame:
+      case FrameReader::Outcome::kFrame:
         break;
     }
     if (frame.channel == kChannel && state_ == State::kOpen && user_->on_frame(frame)) continue;
-    if (frame.type == amqp::FrameType::kMethod) on_method(frame.channel, frame.payload);
+    if (frame.type == FrameType::kMethod) on_method(frame.channel, frame.payload);
     if (state_ == State::kEnding || state_ == State::kOver) return;
   }
 }
@@ -175,10 +180,10 @@ void Client::on_method(std::uint16_t channel, std::span<const std::uint8_t> payl
     lose("the broker sent a method frame without a method");
     return;
   }
-  const std::uint32_t method = amqp::load_u32(payload.data());
+  const std::uint32_t method = load_u32(payload.data());
   const std::span<const std::uint8_t> arguments = payload.subspan(4);
-  if (channel == 0 && (method == amqp::kMethodKey<amqp::ConnectionClose> ||
-                       state_ == State::kOpen || state_ == State::kClosing)) {
+  if (channel == 0 && (method == kMethodKey<ConnectionClose> || state_ == State::kOpen ||
+                       state_ == State::kClosing)) {
     on_connection_method(method, arguments);
   } else if (state_ == State::kOpen) {
     on_channel_method(method, arguments);
@@ -188,14 +193,14 @@ void Client::on_method(std::uint16_t channel, std::span<const std::uint8_t> payl
 }
 
 void Client::on_handshake(std::uint32_t method, std::span<const std::uint8_t> arguments) {
-  if (state_ == State::kStart && method == amqp::kMethodKey<amqp::ConnectionStart>) {
+  if (state_ == State::kStart && method == kMethodKey<ConnectionStart>) {
     answer_start(arguments);
-  } else if (state_ == State::kTune && method == amqp::kMethodKey<amqp::ConnectionTune>) {
+  } else if (state_ == State::kTune && method == kMethodKey<ConnectionTune>) {
     answer_tune(arguments);
-  } else if (state_ == State::kOpening && method == amqp::kMethodKey<amqp::ConnectionOpenOk>) {
+  } else if (state_ == State::kOpening && method == kMethodKey<ConnectionOpenOk>) {
     state_ = State::kChannelOpening;
-    amqp::write_method(out_, kChannel, amqp::ChannelOpen{});
-  } else if (state_ == State::kChannelOpening && method == amqp::kMethodKey<amqp::ChannelOpenOk>) {
+    write_method(out_, kChannel, ChannelOpen{});
+  } else if (state_ == State::kChannelOpening && method == kMethodKey<ChannelOpenOk>) {
     state_ = State::kOpen;
     start_heartbeats();
     std::exchange(opened_, nullptr)();
@@ -205,62 +210,73 @@ void Client::on_handshake(std::uint32_t method, std::span<const std::uint8_t> ar
 }
 
 void Client::answer_start(std::span<const std::uint8_t> arguments) {
-  amqp::ConnectionStart start;
+  ConnectionStart start;
   if (!start.decode(arguments)) {
     lose("malformed connection.start");
     return;
   }
-  const std::string properties = client_properties();
+  if (const auto name = find_in_table(start.server_properties, "cluster_name")) {
+    cluster_name_ = name->as_text().value_or("");
+  }
+  const std::string properties = client_properties(options_);
   std::string response(1, '\0');
-  response += target_.user;
+  response += options_.user;
   response.push_back('\0');
-  response += target_.password;
-  amqp::ConnectionStartOk ok;
+  response += options_.password;
+  ConnectionStartOk ok;
   ok.client_properties = runtime::as_bytes(properties);
-  ok.mechanism = "PLAIN";
-  ok.response = response;
+  ok.mechanism = options_.external ? "EXTERNAL" : "PLAIN";
+  if (!options_.external) ok.response = response;
   ok.locale = "en_US";
   state_ = State::kTune;
-  amqp::write_method(out_, 0, ok);
+  write_method(out_, 0, ok);
 }
 
 void Client::answer_tune(std::span<const std::uint8_t> arguments) {
-  amqp::ConnectionTune tune;
+  ConnectionTune tune;
   if (!tune.decode(arguments)) {
     lose("malformed connection.tune");
     return;
   }
-  frame_max_ = tune.frame_max == 0 ? kFrameMaxWanted : std::min(tune.frame_max, kFrameMaxWanted);
+  frame_max_ = kFrameMaxWanted;
+  for (const std::uint32_t limit : {tune.frame_max, options_.frame_max}) {
+    if (limit != 0) frame_max_ = std::min(frame_max_, limit);
+  }
+  if (frame_max_ < kFrameMaxLeast) {
+    lose(
+        fmt::format("the broker's frame_max is {}; the minimum is {}", frame_max_, kFrameMaxLeast));
+    return;
+  }
   heartbeat_s_ =
-      tune.heartbeat == 0 ? heartbeat_wanted_s_ : std::min(tune.heartbeat, heartbeat_wanted_s_);
-  amqp::ConnectionTuneOk ok;
+      tune.heartbeat == 0 ? options_.heartbeat_s : std::min(tune.heartbeat, options_.heartbeat_s);
+  ConnectionTuneOk ok;
   ok.channel_max = tune.channel_max;
   ok.frame_max = frame_max_;
   ok.heartbeat = heartbeat_s_;
-  amqp::write_method(out_, 0, ok);
-  amqp::ConnectionOpen open;
-  open.virtual_host = target_.vhost;
+  write_method(out_, 0, ok);
+  ConnectionOpen open;
+  open.virtual_host = options_.vhost;
   state_ = State::kOpening;
-  amqp::write_method(out_, 0, open);
+  write_method(out_, 0, open);
 }
 
 void Client::on_connection_method(std::uint32_t method, std::span<const std::uint8_t> arguments) {
   switch (method) {
-    case amqp::kMethodKey<amqp::ConnectionClose>:
-      amqp::write_method(out_, 0, amqp::ConnectionCloseOk{});
+    case kMethodKey<ConnectionClose>:
+      write_method(out_, 0, ConnectionCloseOk{});
       flush();
-      lose("connection closed: " + close_text<amqp::ConnectionClose>(arguments));
+      lose("connection closed: " + close_text<ConnectionClose>(arguments));
       break;
-    case amqp::kMethodKey<amqp::ConnectionCloseOk>:
+    case kMethodKey<ConnectionCloseOk>:
       abort();
       break;
-    case amqp::kMethodKey<amqp::ConnectionBlocked>: {
-      amqp::ConnectionBlocked blocked;
+    case kMethodKey<ConnectionBlocked>: {
+      ConnectionBlocked blocked;
       const bool valid = blocked.decode(arguments);
       user_->on_blocked(true, valid ? std::string(blocked.reason) : std::string());
       break;
     }
-    case amqp::kMethodKey<amqp::ConnectionUnblocked>:
+    case kMethodKey<ConnectionUnblocked>:
       user_->on_blocked(false, std::string());
       break;
     default:
@@ -275,14 +291,14 @@ void Client::on_channel_method(std::uint32_t method, std::span<const std::uint8_
     if (answered != nullptr) answered(arguments);
     return;
   }
-  if (method == amqp::kMethodKey<amqp::ChannelFlow>) {
-    amqp::ChannelFlow flow;
-    amqp::ChannelFlowOk ok;
+  if (method == kMethodKey<ChannelFlow>) {
+    ChannelFlow flow;
+    ChannelFlowOk ok;
     ok.active = flow.decode(arguments) && flow.active;
-    amqp::write_method(out_, kChannel, ok);
-  } else if (method == amqp::kMethodKey<amqp::ChannelClose>) {
-    const std::string reason = "channel closed: " + close_text<amqp::ChannelClose>(arguments);
-    amqp::write_method(out_, kChannel, amqp::ChannelCloseOk{});
+    write_method(out_, kChannel, ok);
+  } else if (method == kMethodKey<ChannelClose>) {
+    const std::string reason = "channel closed: " + close_text<ChannelClose>(arguments);
+    write_method(out_, kChannel, ChannelCloseOk{});
     flush();
     calls_.clear();
     if (!user_->on_channel_closed(reason)) lose(reason);
@@ -300,11 +316,12 @@ void Client::start_heartbeats() {
 
 void Client::beat() {
   // Two whole heartbeats of silence (AMQP 0-9-1, 4.2.7).
+  if (paused_) silent_beats_ = 0;
   if (++silent_beats_ > 4) {
     lose("no heartbeat from the broker");
     return;
   }
-  if (!std::exchange(wrote_since_beat_, false) && idle()) amqp::write_heartbeat(out_);
+  if (!std::exchange(wrote_since_beat_, false) && idle()) write_heartbeat(out_);
   flush();
 }
 
@@ -322,4 +339,4 @@ void Client::lose(const std::string& reason) {
   }
 }
 
-}  // namespace ringtail::perf
+}  // namespace ringtail::amqp

@@ -1,0 +1,339 @@
+// An endpoint at another broker, over AMQP 0-9-1.
+#include <fmt/format.h>
+
+#include <utility>
+
+#include "broker/amqp_client/client.h"
+#include "broker/bridge/dial.h"
+#include "broker/bridge/endpoint.h"
+#include "broker/bridge/relayed_message.h"
+#include "broker/topology/generated_name.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+constexpr std::size_t kUnwrittenBytesMax = 1024 * 1024;
+
+class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private runtime::TurnTask {
+ public:
+  RemoteEndpoint(const BridgeServices& services, const AmqpUri& uri, Owner owner)
+      : shard_(services.sessions.shard),
+        body_size_max_(services.sessions.config.max_message_size),
+        owner_(std::move(owner)),
+        client_(shard_.env(),
+                {.connect = [&env = shard_.env(), &tls = services.tls_handshakes,
+                             uri](Dialed done) { dial(env, tls, uri, std::move(done)); },
+                 .name = uri.shown,
+                 .product = "Ringtail",
+                 .connection_name = owner_.name,
+                 .user = uri.user.value_or("guest"),
+                 .password = uri.password.value_or("guest"),
+                 .vhost = uri.vhost,
+                 .external = uri.external,
+                 .heartbeat_s = uri.heartbeat_s,
+                 .frame_max = uri.frame_max}) {}
+
+  void open(Done done) override { client_.open(*this, std::move(done)); }
+
+  // The reply to channel.close shows that the broker has handled all acknowledgements.
+  void close(Done done) override {
+    const bool healthy = usable();
+    owner_.failed = nullptr;
+    on_closed_ = std::move(done);
+    if (!healthy) return close_connection();
+    client_.pause_reading(false);
+    client_.call<amqp::ChannelCloseOk>(amqp::ChannelClose{.reply_code = 200, .reply_text = "OK"},
+                                       [this](Arguments) { close_connection(); });
+    client_.flush();
+  }
+
+  std::string cluster_name() const override { return client_.cluster_name(); }
+
+  void find_queue(const std::string& name,
+                  std::function<void(const std::optional<QueueStatus>&)> done) override {
+    on_not_found_ = [done] { done(std::nullopt); };
+    call_queue_declare({.queue = name, .passive = true, .arguments = {}}, done);
+  }
+  void find_exchange(const std::string& name, std::function<void(bool)> done) override {
+    on_not_found_ = [done] { done(false); };
+    call<amqp::ExchangeDeclareOk>(
+        amqp::ExchangeDeclare{.exchange = name, .type = "direct", .passive = true, .arguments = {}},
+        [done] { done(true); });
+  }
+  void declare_queue(const QueueDeclaration& queue, QueueDone done) override {
+    call_queue_declare({.queue = queue.name,
+                        .durable = queue.durable,
+                        .exclusive = queue.exclusive,
+                        .auto_delete = queue.auto_delete,
+                        .arguments = runtime::as_bytes(queue.arguments)},
+                       std::move(done));
+  }
+  void declare_exchange(cluster::metadata::ExchangeRecord exchange, Done done) override {
+    call<amqp::ExchangeDeclareOk>(
+        amqp::ExchangeDeclare{.exchange = exchange.name,
+                              .type = exchange.type,
+                              .durable = exchange.durable,
+                              .auto_delete = exchange.auto_delete,
+                              .internal = exchange.internal,
+                              .arguments = runtime::as_bytes(exchange.arguments)},
+        std::move(done));
+  }
+  void delete_queue(const std::string& name, Done done) override {
+    call<amqp::QueueDeleteOk>(amqp::QueueDelete{.queue = name}, std::move(done));
+  }
+  void delete_exchange(const std::string& name, Done done) override {
+    call<amqp::ExchangeDeleteOk>(amqp::ExchangeDelete{.exchange = name}, std::move(done));
+  }
+  void set_binding(cluster::metadata::BindingRecord binding, bool bound, Done done) override {
+    if (binding.kind == cluster::metadata::DestinationKind::kQueue) {
+      bound ? call<amqp::QueueBindOk>(queue_binding<amqp::QueueBind>(binding), std::move(done))
+            : call<amqp::QueueUnbindOk>(queue_binding<amqp::QueueUnbind>(binding), std::move(done));
+    } else if (bound) {
+      call<amqp::ExchangeBindOk>(exchange_binding<amqp::ExchangeBind>(binding), std::move(done));
+    } else {
+      call<amqp::ExchangeUnbindOk>(exchange_binding<amqp::ExchangeUnbind>(binding),
+                                   std::move(done));
+    }
+  }
+
+  void consume(const ConsumeRequest& request, Done done) override {
+    tag_ = request.tag.empty() ? generate_name(shard_.env().rng(), "ringtail-") : request.tag;
+    if (std::exchange(prefetch_, request.prefetch) != request.prefetch) {
+      call<amqp::BasicQosOk>(amqp::BasicQos{.prefetch_count = request.prefetch}, [] {});
+    }
+    call<amqp::BasicConsumeOk>(
+        amqp::BasicConsume{.queue = request.queue,
+                           .consumer_tag = tag_,
+                           .no_ack = request.no_ack,
+                           .arguments = runtime::as_bytes(request.arguments)},
+        std::move(done));
+  }
+  void cancel(Done done) override {
+    call<amqp::BasicCancelOk>(amqp::BasicCancel{.consumer_tag = tag_}, std::move(done));
+  }
+  void ack(DeliveryId id) override {
+    if (!usable()) return;
+    amqp::write_method(client_.out(), amqp::kChannel, amqp::BasicAck{.delivery_tag = id});
+    shard_.write_output_at_turn_end(*this);
+  }
+  void hold_deliveries(bool hold) override {
+    if (usable()) client_.pause_reading(hold);
+  }
+
+  void enable_confirms(Done done) override {
+    call<amqp::ConfirmSelectOk>(amqp::ConfirmSelect{}, std::move(done));
+  }
+  void publish(const queue::MessageRef& message, bool mandatory) override {
+    if (!usable()) return;
+    amqp::write_method(client_.out(), amqp::kChannel,
+                       amqp::BasicPublish{.exchange = message->exchange(),
+                                          .routing_key = message->routing_key(),
+                                          .mandatory = mandatory,
+                                          .route = {}});
+    amqp::Content content{.properties = message->properties(), .body = {}};
+    if (message->body_is_inline()) {
+      content.body = message->inline_body();
+    } else {
+      content.chain = &message->large_body();
+    }
+    amqp::write_content(client_.out(), amqp::kChannel, content, client_.frame_max());
+    unwritten_bytes_ += message->footprint();
+    shard_.write_output_at_turn_end(*this);
+  }
+  void forward(const queue::MessageRef& /*message*/, const std::string& /*queue*/) override {
+    RT_CHECK(false, "AMQP cannot publish to a queue with another route");
+  }
+  bool is_congested() const override {
+    return !usable() || blocked_ || unwritten_bytes_ >= kUnwrittenBytesMax;
+  }
+  bool is_blocked() const override { return blocked_; }
+
+ private:
+  using Arguments = std::span<const std::uint8_t>;
+
+  // A basic.deliver or basic.return whose content is arriving.
+  struct Incoming {
+    bool expected = false;
+    DeliveryId id = 0;  // 0: it is a return
+    bool redelivered = false;
+    std::string exchange;
+    std::string routing_key;
+    queue::MessageRef message;  // null until the header has arrived
+  };
+
+  template <typename Method>
+  static Method queue_binding(const cluster::metadata::BindingRecord& binding) {
+    return {.queue = binding.destination,
+            .exchange = binding.source,
+            .routing_key = binding.routing_key,
+            .arguments = runtime::as_bytes(binding.arguments)};
+  }
+  template <typename Method>
+  static Method exchange_binding(const cluster::metadata::BindingRecord& binding) {
+    return {.destination = binding.destination,
+            .source = binding.source,
+            .routing_key = binding.routing_key,
+            .arguments = runtime::as_bytes(binding.arguments)};
+  }
+
+  bool usable() const { return owner_.failed != nullptr && client_.is_open(); }
+
+  template <typename Reply, typename Method>
+  void call_with_reply(const Method& method, amqp::Client::Answer answered) {
+    if (!usable()) return;
+    client_.call<Reply>(method, [this, answered = std::move(answered)](Arguments arguments) {
+      on_not_found_ = nullptr;
+      if (usable()) answered(arguments);
+    });
+    shard_.write_output_at_turn_end(*this);
+  }
+  template <typename Reply, typename Method>
+  void call(const Method& method, Done done) {
+    call_with_reply<Reply>(method, [done = std::move(done)](Arguments) { done(); });
+  }
+  void call_queue_declare(const amqp::QueueDeclare& method, QueueDone done) {
+    call_with_reply<amqp::QueueDeclareOk>(method, [this, done = std::move(done)](Arguments bytes) {
+      amqp::QueueDeclareOk reply;
+      if (!reply.decode(bytes)) return fail("the broker sent a malformed queue.declare-ok");
+      done({std::string(reply.queue), reply.message_count, reply.consumer_count});
+    });
+  }
+
+  void close_connection() {
+    if (on_closed_ != nullptr) client_.close(std::exchange(on_closed_, nullptr));
+  }
+  void fail(const std::string& reason) {
+    if (owner_.failed != nullptr) std::exchange(owner_.failed, nullptr)(reason);
+  }
+
+  void turn_end() noexcept override {
+    client_.flush();
+    if (client_.idle()) on_writable();
+  }
+
+  // --- amqp::ClientUser ---
+  void on_writable() noexcept override {
+    if (std::exchange(unwritten_bytes_, 0) >= kUnwrittenBytesMax) owner_.events.on_writable();
+  }
+  void on_blocked(bool blocked, const std::string& /*reason*/) noexcept override {
+    blocked_ = blocked;
+    owner_.events.on_writable();
+  }
+  void on_lost(const std::string& reason) noexcept override {
+    fail(reason);
+    close_connection();
+  }
+  // A passive declaration of something that does not exist closes the channel.
+  bool on_channel_closed(const std::string& reason) noexcept override {
+    if (on_not_found_ == nullptr || !usable() || !reason.starts_with("channel closed: 404 ")) {
+      fail(reason);
+      close_connection();
+    } else {
+      client_.reopen(std::exchange(on_not_found_, nullptr));
+    }
+    return true;
+  }
+  bool on_frame(const amqp::Frame& frame) noexcept override {
+    if (frame.type == amqp::FrameType::kHeartbeat) return true;
+    const bool is_method = frame.type == amqp::FrameType::kMethod;
+    if (!usable()) return !is_method;
+    if (is_method == incoming_.expected) {
+      fail("the broker sent content frames out of order");
+      return true;
+    }
+    if (is_method) return frame.payload.size() >= 4 && handle_method(frame.payload);
+    frame.type == amqp::FrameType::kHeader ? handle_header(frame.payload)
+                                           : handle_body(frame.payload);
+    if (incoming_.message && incoming_.message->body_complete()) complete_incoming();
+    return true;
+  }
+
+  // False: the method is for the client.
+  bool handle_method(Arguments payload) {
+    const Arguments arguments = payload.subspan(4);
+    switch (amqp::load_u32(payload.data())) {
+      case amqp::kMethodKey<amqp::BasicDeliver>:
+        return decode<amqp::BasicDeliver>(arguments, [this](const auto& method) {
+          if (method.delivery_tag == 0) return fail("the broker sent delivery tag 0");
+          expect_content(method, method.delivery_tag, method.redelivered);
+        });
+      case amqp::kMethodKey<amqp::BasicReturn>:
+        return decode<amqp::BasicReturn>(
+            arguments, [this](const auto& method) { expect_content(method, 0, false); });
+      case amqp::kMethodKey<amqp::BasicAck>:
+        return decode<amqp::BasicAck>(arguments, [this](const auto& method) {
+          owner_.events.on_confirm(method.delivery_tag, method.multiple, true);
+        });
+      case amqp::kMethodKey<amqp::BasicNack>:
+        return decode<amqp::BasicNack>(arguments, [this](const auto& method) {
+          owner_.events.on_confirm(method.delivery_tag, method.multiple, false);
+        });
+      case amqp::kMethodKey<amqp::BasicCancel>:
+        fail("the broker cancelled the consumer: the queue was deleted or failed over");
+        return true;
+      default:
+        return false;
+    }
+  }
+  template <typename Method, typename Handle>
+  bool decode(Arguments arguments, const Handle& handle) {
+    Method method;
+    method.decode(arguments) ? handle(method) : fail("the broker sent a malformed method");
+    return true;
+  }
+  template <typename Method>
+  void expect_content(const Method& method, DeliveryId id, bool redelivered) {
+    incoming_.expected = true;
+    incoming_.id = id;
+    incoming_.redelivered = redelivered;
+    incoming_.exchange = method.exchange;
+    incoming_.routing_key = method.routing_key;
+  }
+  void handle_header(Arguments payload) {
+    amqp::ContentHeader header;
+    if (incoming_.message || !header.parse(payload)) {
+      return fail("the broker sent a malformed content header");
+    }
+    if (header.body_size > body_size_max_) {
+      return fail(fmt::format("the next message has {} bytes; max_message_size is {}",
+                              header.body_size, body_size_max_));
+    }
+    incoming_.message = begin_relayed(incoming_.exchange, incoming_.routing_key, header.properties,
+                                      header.body_size);
+    if (!incoming_.message) fail("the broker sent malformed message properties");
+  }
+  void handle_body(Arguments payload) {
+    if (!incoming_.message || payload.size() > incoming_.message->body_missing()) {
+      return fail("the broker sent a body that does not match its header");
+    }
+    if (!payload.empty()) incoming_.message->append_body(payload);
+  }
+  void complete_incoming() {
+    incoming_.expected = false;
+    const queue::MessageRef message = std::move(incoming_.message);
+    if (incoming_.id == 0) return owner_.events.on_returned(*message);
+    owner_.events.on_delivery(message, incoming_.id, incoming_.redelivered);
+  }
+
+  runtime::Shard& shard_;
+  const std::uint64_t body_size_max_;
+  Owner owner_;
+  amqp::Client client_;
+  Done on_not_found_;  // set while a passive declaration is pending
+  Done on_closed_;
+  Incoming incoming_;
+  std::string tag_;
+  std::uint16_t prefetch_ = 0;
+  std::size_t unwritten_bytes_ = 0;  // published since the output was last empty
+  bool blocked_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<Endpoint> make_remote_endpoint(const BridgeServices& services, const AmqpUri& uri,
+                                               Endpoint::Owner owner) {
+  return std::make_unique<RemoteEndpoint>(services, uri, std::move(owner));
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,211 @@
+#include "broker/federation/federated_exchange.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <limits>
+
+#include "broker/bridge/relayed_message.h"
+#include "broker/routing/federation_exchange.h"
+#include "broker/routing/stable_hash.h"
+#include "broker/topology/cluster_name.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+constexpr std::size_t kBindingsInFlightMax = 64;
+constexpr std::uint64_t kInternalExchangeCheckMs = 90000;
+// Room for the suffix of the internal exchange.
+constexpr std::size_t kUpstreamQueueNameMax = runtime::kShortStringMax - 2;
+
+amqp::FieldTable federation_purpose() {
+  amqp::FieldTable arguments;
+  arguments.set("x-internal-purpose", "federation");
+  return arguments;
+}
+
+}  // namespace
+
+FederatedExchange::FederatedExchange(const BridgeServices& services, FederationLink link)
+    : Bridge(services, link.bridge_options()),
+      link_(std::move(link)),
+      check_timer_(
+          services.sessions.shard.env().timers().make([this] { check_internal_exchange(); })) {}
+
+std::string FederatedExchange::upstream_queue_name() const {
+  const std::string& vhost = link_.exchange->vhost;
+  std::string name = fmt::format("federation: {} -> {}", link_.upstream_name, cluster_);
+  if (vhost != source_uri().vhost) {
+    name += fmt::format(":{}:{}", vhost, link_.name);
+  } else if (link_.name != link_.upstream_name) {
+    name += ":" + link_.name;
+  }
+  if (name.size() <= kUpstreamQueueNameMax) return name;
+  return fmt::format("federation: {:016x}", stable_hash(name));
+}
+
+// --- declarations -------------------------------------------------------------------------------
+
+void FederatedExchange::on_connected() {
+  cluster_ = cluster_name(services().view, services().config);
+  upstream_cluster_ = source().cluster_name();
+  queue_ = upstream_queue_name();
+  ensure_upstream_exchange([this] {
+    source().find_exchange(internal_exchange('A'), [this](bool exists) {
+      suffix_ = exists ? 'B' : 'A';
+      source().find_queue(queue_, [this](const auto& found) { declare_queue(found.has_value()); });
+    });
+  });
+}
+
+void FederatedExchange::ensure_upstream_exchange(const Done& done) {
+  source().find_exchange(link_.upstream_name, [this, done](bool exists) {
+    if (exists) return done();
+    cluster::metadata::ExchangeRecord exchange = *link_.exchange;
+    exchange.name = link_.upstream_name;
+    exchange.policy = nullptr;
+    source().declare_exchange(std::move(exchange), done);
+  });
+}
+
+// An existing queue is used as it is: declaring other arguments would fail for good.
+void FederatedExchange::declare_queue(bool queue_exists) {
+  if (queue_exists) return declare_internal_exchange();
+  const Upstream& upstream = *link_.upstream;
+  amqp::FieldTable arguments = federation_purpose();
+  if (upstream.expires_ms) arguments.set("x-expires", *upstream.expires_ms);
+  if (upstream.message_ttl_ms) arguments.set("x-message-ttl", *upstream.message_ttl_ms);
+  if (!upstream.ha_policy.empty()) arguments.set("x-ha-policy", upstream.ha_policy);
+  if (!upstream.queue_type.empty()) arguments.set("x-queue-type", upstream.queue_type);
+  source().declare_queue({.name = queue_, .durable = true, .arguments = arguments.encode()},
+                         [this](const QueueStatus&) { declare_internal_exchange(); });
+}
+
+void FederatedExchange::declare_internal_exchange() {
+  amqp::FieldTable arguments = federation_purpose();
+  arguments.set(kMaxHopsArgument, std::int64_t{link_.upstream->max_hops})
+      .set(kDownstreamNameArgument, cluster_)
+      .set(kDownstreamVhostArgument, link_.exchange->vhost);
+  const std::string name = internal_exchange(suffix_);
+  source().declare_exchange({.name = name,
+                             .type = std::string(kFederationExchangeType),
+                             .durable = true,
+                             .auto_delete = true,
+                             .internal = true,
+                             .arguments = arguments.encode()},
+                            [this, name] {
+                              source().set_binding({.source = name, .destination = queue_}, true,
+                                                   [this] { copy_all_bindings(); });
+                            });
+}
+
+// Binding the queue again changes nothing, but fails the link if the exchange has been deleted.
+void FederatedExchange::check_internal_exchange() {
+  if (!is_running()) return;
+  source().set_binding({.source = internal_exchange(suffix_), .destination = queue_}, true, [] {});
+}
+
+// The internal exchange is deleted with its last binding.
+void FederatedExchange::clean_up(const Done& done) {
+  link_.upstream->clean_up ? source().delete_queue(queue_, done) : done();
+}
+
+// --- bindings -----------------------------------------------------------------------------------
+
+void FederatedExchange::copy_all_bindings() {
+  const Upstream& upstream = *link_.upstream;
+  run({.queue = queue_, .tag = upstream.consumer_tag, .prefetch = upstream.prefetch}, [this] {
+    copies_.clear();
+    changed_.clear();
+    bindings_in_flight_ = 0;
+    replacing_ = true;
+    services().view.visit_bindings_from(
+        link_.exchange->vhost, link_.name, 0, std::numeric_limits<std::size_t>::max(),
+        [this](const auto& binding) { binding_changed(binding, true); });
+    check_timer_->start(kInternalExchangeCheckMs, kInternalExchangeCheckMs);
+    set_consuming(true);
+  });
+}
+
+// None: the binding has made its last hop, or it came from this upstream.
+std::optional<std::string> FederatedExchange::upstream_arguments(
+    const std::string& arguments) const {
+  std::int64_t hops = link_.upstream->max_hops;
+  const auto bound_from = amqp::find_in_table(runtime::as_bytes(arguments), kBoundFromArgument);
+  if (const auto path = bound_from ? bound_from->as_array() : std::nullopt) {
+    if (has_visited(*path, upstream_cluster_, source_uri().vhost)) return std::nullopt;
+    amqp::ValueView latest;
+    const auto entry = amqp::ArrayWalk(*path).next(latest) ? latest.as_table() : std::nullopt;
+    const auto left = entry ? amqp::find_in_table(*entry, "hops") : std::nullopt;
+    hops = std::clamp<std::int64_t>(left ? left->as_int().value_or(1) : 1, 1, hops + 1) - 1;
+  }
+  if (hops == 0) return std::nullopt;
+  const std::string& vhost = link_.exchange->vhost;
+  amqp::FieldTable entry;
+  entry.set("cluster-name", cluster_)
+      .set("vhost", vhost)
+      .set("exchange", fmt::format("{}:{} {}", vhost, link_.name, suffix_))
+      .set("hops", static_cast<std::int16_t>(hops));
+  auto table = amqp::FieldTable::decode(runtime::as_bytes(arguments)).value_or(amqp::FieldTable());
+  prepend_to_array(table, kBoundFromArgument, std::move(entry));
+  return table.encode();
+}
+
+void FederatedExchange::binding_changed(const cluster::metadata::BindingRecord& binding,
+                                        bool added) {
+  if (!is_running()) return;  // the next connection copies all bindings
+  auto arguments = upstream_arguments(binding.arguments);
+  if (!arguments) return;
+  BindingKey key(binding.routing_key, std::move(*arguments));
+  std::size_t& count = copies_[key].local_bindings;
+  if (added) {
+    ++count;
+  } else if (count > 0) {
+    --count;
+  }
+  changed_.insert(std::move(key));
+  relay().on_writable();
+}
+
+void FederatedExchange::send_bindings() {
+  while (!changed_.empty() && bindings_in_flight_ < kBindingsInFlightMax && is_running()) {
+    const BindingKey key = std::move(changed_.extract(changed_.begin()).value());
+    Copy& copy = copies_[key];
+    const bool wanted = copy.local_bindings > 0;
+    const bool was_bound = std::exchange(copy.bound, wanted);
+    if (!wanted) copies_.erase(key);
+    if (wanted == was_bound) continue;
+    ++bindings_in_flight_;
+    source().set_binding({.source = link_.upstream_name,
+                          .kind = cluster::metadata::DestinationKind::kExchange,
+                          .destination = internal_exchange(suffix_),
+                          .routing_key = key.first,
+                          .arguments = key.second},
+                         wanted, [this] {
+                           --bindings_in_flight_;
+                           relay().on_writable();
+                         });
+  }
+  if (!replacing_ || !changed_.empty() || bindings_in_flight_ > 0) return;
+  replacing_ = false;
+  source().delete_exchange(internal_exchange(suffix_ == 'A' ? 'B' : 'A'), [] {});
+}
+
+// --- messages -----------------------------------------------------------------------------------
+
+queue::MessageRef FederatedExchange::transform(const queue::MessageRef& message, bool redelivered) {
+  amqp::BasicProperties properties = properties_with_headers(*message);
+  if (!link_.upstream->trust_user_id) properties.user_id.reset();
+  amqp::FieldTable hop;
+  hop.set("uri", source_uri().shown)
+      .set("exchange", link_.upstream_name)
+      .set("redelivered", redelivered);
+  if (!upstream_cluster_.empty()) hop.set("cluster-name", upstream_cluster_);
+  hop.set("vhost", source_uri().vhost);
+  prepend_to_array(*properties.headers, kReceivedFromHeader, std::move(hop));
+  return rewritten(*message, link_.name, message->routing_key(),
+                   runtime::as_bytes(properties.encode()));
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,43 @@
+// A running dynamic shovel.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "broker/bridge/bridge.h"
+#include "broker/shovel/shovel_definition.h"
+
+namespace ringtail::broker {
+
+class Shovel final : public Bridge {
+ public:
+  // `finished` runs once, when src-delete-after has been reached and the connections are closed.
+  Shovel(const BridgeServices& services, std::string vhost, std::string name,
+         ShovelDefinition definition, Done finished);
+
+  void describe(Json& row) const override;
+
+ private:
+  void on_connected() override;
+  void on_progress() override;
+  bool needs_destination_queue() const override {
+    return definition_.destination.queue.has_value();
+  }
+  queue::MessageRef transform(const queue::MessageRef& message, bool redelivered) override;
+
+  void prepare_queue(Endpoint& endpoint, const QueueDeclaration& queue, bool predeclared,
+                     const Endpoint::QueueDone& done);
+  void prepare_source();
+  void consume_from(const QueueStatus& queue);
+  amqp::FieldTable forward_header() const;
+
+  const std::string vhost_;
+  const std::string name_;
+  const ShovelDefinition definition_;
+  const bool changes_properties_;
+  const Done finished_;
+  std::optional<std::uint64_t> total_;  // the messages to move; unset: no limit
+};
+
+}  // namespace ringtail::broker
