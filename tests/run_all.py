@@ -280,6 +280,8 @@ def run_cluster(runner):
                                      ("management_api", "management_api.py", "1"),
                                      ("discovery", "discovery.py", "1"),
                                      ("memory", "memory.py", "1"),
+                                     ("shovels", "shovels.py", "1"),
+                                     ("federation", "federation.py", "1"),
                                      ("damage", "damage.py", "1"),
                                      ("readme", "readme.py", "1")))
 

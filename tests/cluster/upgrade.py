@@ -2,6 +2,7 @@
 """A cluster of the first release is upgraded node by node under load, rolled back, upgraded again
 and enabled."""
 
+import json
 import os
 import shutil
 import sys
@@ -37,6 +38,11 @@ def upgrade_roll_back_and_enable(arguments):
         cluster.start_stopped()
         load = ConfirmedLoad(cluster, {'classic': MIRRORED, 'quorum': QUORUM,
                                        'pair': {**QUORUM, 'x-quorum-initial-group-size': 2}})
+        cluster.declare(1, 'source', MIRRORED)
+        cluster.publish(1, 'source', range(10))
+        cluster.ctl(1, 'set_parameter', 'shovel', 'stored', json.dumps(
+            {'src-uri': 'amqp://', 'src-queue': 'source',
+             'dest-uri': 'amqp://', 'dest-queue': 'moved'}))
         for cluster.release in (new, old, new):
             for number in (1, 2, 3):
                 replace_node(cluster, load, number)
@@ -51,6 +57,10 @@ def upgrade_roll_back_and_enable(arguments):
         cluster.start_stopped()
         load.await_progress()
         load.check()
+        expect((cluster.get(1, 'shovels')[0]['state'], cluster.queue('source')['messages']),
+               ('paused', 10), 'the shovel that the first release stored')
+        cluster.ctl(1, 'start_shovel', 'stored')
+        cluster.await_that('the shovel runs', lambda: cluster.queue('moved').get('messages') == 10)
 
         cluster.stop(3)
         before = files_of(cluster.data(3))

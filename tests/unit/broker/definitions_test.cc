@@ -228,12 +228,7 @@ TEST_CASE("a binding whose end came or went meanwhile is not exported") {
 
 TEST_CASE("a file of RabbitMQ 3.6") {
   const auto imported = import_text(file_text("definitions-3.6.json"));
-  CHECK(imported.problems ==
-        std::vector<std::string>{
-            "parameter 'to-far' of component 'shovel' in vhost 'legacy': kept, but nothing here "
-            "acts on it",
-            "parameter 'other' of component 'federation-upstream' in vhost 'legacy': kept, but "
-            "nothing here acts on it"});
+  CHECK(imported.problems.empty());
   Store store(1);
   CHECK(apply_all(store, imported) == "");
   CHECK(store.user("app")->hashing == PasswordHashing::kMd5);
