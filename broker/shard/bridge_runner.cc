@@ -39,6 +39,14 @@ const Bridge* BridgeRunner::find(const std::string& key) const {
   return found == running_.end() ? nullptr : found->second.bridge.get();
 }
 
+std::vector<BridgeStatus> BridgeRunner::statuses() const {
+  std::vector<BridgeStatus> all;
+  for (const auto& [key, running] : running_) {
+    if (running.bridge != nullptr) all.push_back(running.bridge->status());
+  }
+  return all;
+}
+
 bool BridgeRunner::restart(const std::string& key) {
   if (find(key) != nullptr) stop(key, false);
   return find(key) != nullptr;

@@ -30,6 +30,7 @@ class BridgeRunner final : public cluster::metadata::Observer {
   static std::string shovel_key(const std::string& vhost, const std::string& name);
   // Null: it does not run on this shard.
   const Bridge* find(const std::string& key) const;
+  std::vector<BridgeStatus> statuses() const;
   // False: it does not run on this shard.
   bool restart(const std::string& key);
   // The node has recovered its queues, so bridges may start.

@@ -145,6 +145,14 @@ groups:
           summary: A damaged replica has not been replaced yet
           description: >-
             Reported by {{ $labels.instance }}. Run ringtailctl check_queues to list the queues.
+      - alert: RingtailBridgeStalled
+        expr: ringtail_bridges_stalled > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: A shovel or federation link is down or blocked
+          description: >-
+            Reported by {{ $labels.instance }}. Run ringtailctl shovel_status and federation_status.
       - alert: RingtailDiskFailed
         expr: ringtail_disk_failed > 0
         for: 1m

@@ -5,6 +5,7 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/connection_rows.h"
 #include "broker/session/client_connection.h"
+#include "broker/shard/bridge_runner.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_monitor.h"
 #include "cluster/metadata/quorum_group.h"
@@ -71,6 +72,10 @@ NodeSample sample_node(Call& call) {
     }
     sample.promotions.all += queues.promotions().all;
     sample.promotions.lossy += queues.promotions().lossy;
+    for (const BridgeStatus& bridge : shard.bridges().statuses()) {
+      ++sample.bridges;
+      if (bridge.blocked || bridge.state != BridgeStatus::State::kRunning) ++sample.stalled_bridges;
+    }
     sample.damage_found += shard.stores().damage_found();
     sample.scrubbed_bytes += shard.stores().scrub_statistics().bytes;
     sample.feature_level = shard.view().feature_level();

@@ -42,6 +42,8 @@ struct NodeSample {
   std::uint64_t octets_kept_aside = 0;
   queue::store::JournalStatistics journal;
   std::array<std::uint64_t, kTroubleNames.size()> troubled{};  // queues, by QueueTrouble
+  std::uint64_t bridges = 0;
+  std::uint64_t stalled_bridges = 0;
   std::uint64_t damage_found = 0;
   std::uint64_t scrubbed_bytes = 0;
   runtime::FeatureLevel feature_level = runtime::kBaseLevel;
