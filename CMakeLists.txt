@@ -167,7 +167,7 @@ ringtail_program(ringtail broker/main.cc rt_broker)
 ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)
 ringtail_program(ringtail-perf tools/perf/main.cc rt_perf)
 
-ringtail_layer(rt_ctl DIRS tools/ctl
+ringtail_layer(rt_ctl DIRS tools/ctl tools/ctl/migrate
                USES rt_runtime rt_amqp rt_queue rt_cluster nlohmann_json::nlohmann_json)
 ringtail_program(ringtailctl tools/ctl/main.cc rt_ctl)
 if(CMAKE_BUILD_TYPE STREQUAL "Release")

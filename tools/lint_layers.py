@@ -131,6 +131,7 @@ L1_EXEMPT = {
     "broker/runtime/tls/tls_certificate.cc": "prints addresses as the system does",
     "tools/ctl/http_api.cc": "waits between attempts",
     "tools/ctl/http_client.": "its library brings sockets",
+    "tools/ctl/migrate/system_host.cc": "takes signals, reads the clock and measures the terminal",
     "tools/ctl/files.cc": "reads and writes definitions files",
     "tools/ctl/data_disk.cc": "reads the files of a node that does not run",
     "tools/dump/main.cc": "reads the files it is asked for",

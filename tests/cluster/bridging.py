@@ -38,9 +38,11 @@ class Ringtail(Replicated):
         path = urllib.parse.quote(vhost, safe='')
         return f'amqp://{login}@{self.addresses[number]}:{self.port}/{path}'
 
+    def url(self, number=1, login='guest:guest'):
+        return f'http://{login}@{self.addresses[number]}:{self.management}'
+
     def api(self, method, path, body=None, number=1, login='guest:guest'):
-        url = f'http://{login}@{self.addresses[number]}:{self.management}'
-        return call_api(url, method, path, body, 30 * self.slow)
+        return call_api(self.url(number, login), method, path, body, 30 * self.slow)
 
     def number_of(self, name):
         return next(number for number in self.addresses if self.name(number) == name)

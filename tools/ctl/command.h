@@ -24,6 +24,10 @@ enum Exit : int {
   kExitTimeout = 75,
 };
 
+namespace migrate {
+class Host;
+}
+
 // For one run of a command. Files are read and written through it, for the sake of tests.
 class Context {
  public:
@@ -37,6 +41,9 @@ class Context {
   std::ostream& err;
   // Where it is kept which plug-ins are enabled.
   std::string plugins_file = "/etc/ringtail/enabled_plugins";
+  // For `migrate`: RINGTAILCTL_FROM_PASSWORD, and a test's replacement for the machine, or null.
+  std::string source_password;
+  migrate::Host* host = nullptr;
 
   const std::string& argument(std::size_t index) const { return line.arguments[index]; }
   bool json() const {
@@ -139,6 +146,7 @@ std::span<const Command> node_commands();
 std::span<const Command> cluster_commands();
 std::span<const Command> check_commands();
 std::span<const Command> definition_commands();
+std::span<const Command> migrate_commands();
 std::span<const Command> data_commands();
 std::span<const Command> diagnose_commands();
 std::span<const Command> eval_commands();

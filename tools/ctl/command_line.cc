@@ -116,6 +116,16 @@ constexpr std::array kOptions = {
     Option{"concurrency", 0, true, false},
     Option{"masters-only", 0, false, false},
     Option{"cancel", 0, false, false},
+    Option{"from", 0, true, false},
+    Option{"from-amqp", 0, true, false},
+    Option{"password-file", 0, true, false},
+    Option{"node-map", 0, true, false},
+    Option{"window", 0, true, false},
+    Option{"patience", 0, true, false},
+    Option{"follow", 0, false, false},
+    Option{"compete", 0, false, false},
+    Option{"definitions-only", 0, false, false},
+    Option{"accept-differences", 0, false, false},
     Option{"all", 'a', false, false},
     Option{"enabled", 'E', false, false, "list"},
     Option{"implicitly-enabled", 'e', false, false, "list"},
@@ -146,6 +156,7 @@ constexpr std::array kOwnDefaults = {
     OwnDefault{"await_startup", "timeout", "300"},
     OwnDefault{"decommission", "timeout", "infinity"},
     OwnDefault{"log_tail_stream", "timeout", "infinity"},
+    OwnDefault{"migrate", "timeout", "infinity"},
     OwnDefault{"post_upgrade", "timeout", "infinity"},
     OwnDefault{"quorum_status", "formatter", "pretty_table"},
     OwnDefault{"rebalance", "formatter", "pretty_table"},
@@ -201,7 +212,7 @@ class Parser {
   Parser(int argc, const char* const* argv) : words_(argv + 1, argv + argc) {
     line_.program = argc > 0 ? argv[0] : "";
     for (const std::string& word : words_) {
-      line_.given += line_.given.empty() ? word : " " + word;
+      line_.given += (line_.given.empty() ? "" : " ") + without_password(word);
     }
   }
 
@@ -301,6 +312,20 @@ std::optional<double> CommandLine::timeout_s() const {
 
 Result<CommandLine> parse_command_line(int argc, const char* const* argv) {
   return Parser(argc, argv).run();
+}
+
+std::string without_password(std::string text) {
+  constexpr std::string_view kParameter = "password=";
+  if (const std::size_t at = text.find(kParameter); at != std::string::npos) {
+    text.replace(at + kParameter.size(), std::string::npos, "***");
+  }
+  const std::size_t at = text.rfind('@');
+  std::size_t colon = text.find(':');
+  if (colon != std::string::npos && text.compare(colon, 3, "://") == 0) {
+    colon = text.find(':', colon + 1);
+  }
+  if (at != std::string::npos && colon < at) text.replace(colon + 1, at - colon - 1, "***");
+  return text;
 }
 
 std::span<const Option> all_options() { return kOptions; }

@@ -67,6 +67,10 @@ struct CommandLine {
 // kInvalid: an option is not known, lacks its value or has a wrong one.
 runtime::Result<CommandLine> parse_command_line(int argc, const char* const* argv);
 
+// For messages: the text with *** in place of what may be the password of a URL, even a malformed
+// one.
+std::string without_password(std::string text);
+
 // Options that every command takes, by their long names.
 bool is_common_option(std::string_view name);
 

@@ -54,7 +54,10 @@ class HttpApi final : public Api {
       answered_ = true;
       return result;
     }
-    if (result.status().code() == Code::kTimeout) return timed_out();
+    if (result.status().code() == Code::kTimeout &&
+        (request.timeout_ms == 0 || time_left() <= milliseconds::zero())) {
+      return timed_out();
+    }
     if (result.status().code() == Code::kInvalid) {
       return Status(
           Code::kUnavailable,
@@ -114,11 +117,13 @@ class HttpApi final : public Api {
 
   Result<Reply> send(const Request& request) {
     const HttpClient::Message message = message_of(request);
-    Result<Reply> result = client_->send(message, time_left());
+    const milliseconds limit =
+        request.timeout_ms == 0 ? kForever : milliseconds(request.timeout_ms);
+    Result<Reply> result = client_->send(message, std::min(limit, time_left()));
     if (result.ok() || !local() || request.method != "GET" || time_left() <= milliseconds::zero())
       return result;
     // When the app starts or stops its connections end, and the socket stays.
-    return client_->send(message, time_left());
+    return client_->send(message, std::min(limit, time_left()));
   }
 
   milliseconds time_left() const {

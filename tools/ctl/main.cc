@@ -54,6 +54,7 @@ int main(int argc, char** argv) {
   if (std::string file = environment("RABBITMQ_ENABLED_PLUGINS_FILE"); !file.empty()) {
     context.plugins_file = std::move(file);
   }
+  context.source_password = environment("RINGTAILCTL_FROM_PASSWORD");
   const int code = ringtail::ctl::run_command(context);
   std::cout.flush();
   if (code == 0 && !std::cout) {

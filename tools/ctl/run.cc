@@ -69,7 +69,8 @@ std::vector<const Command*> all_commands(std::string_view program) {
         replica_commands(),   connection_commands(), admission_commands(), eval_commands(),
         process_commands(),   node_commands(),       setup_commands(),     log_commands(),
         cluster_commands(),   check_commands(),      diagnose_commands(),  machine_commands(),
-        report_commands(),    definition_commands(), data_commands(),      import_commands()}) {
+        report_commands(),    definition_commands(), migrate_commands(),   data_commands(),
+        import_commands()}) {
     add(commands);
   }
   add(bridge_commands());
@@ -129,10 +130,11 @@ int run_command(Context& context) {
     if (is_common_option(option) || names(command->options, option)) continue;
     // Like RabbitMQ's, commands that work in no vhost take one.
     if (option == "vhost") continue;
-    return context.misused(
-        fmt::format("Invalid options for this command:\n--{} : {}", option, value));
+    return context.misused(fmt::format("Invalid options for this command:\n--{} : {}", option,
+                                       without_password(value)));
   }
-  if (line.has("dry-run")) return kExitOk;
+  // A command that lists the option has a dry run of its own.
+  if (line.has("dry-run") && !names(command->options, "dry-run")) return kExitOk;
   // An answer that is JSON, and not what was asked for.
   try {
     return command->run(context);

@@ -41,7 +41,7 @@ std::string decoded(std::string_view text) {
 
 Result<Url> parse_url(const std::string& text) {
   const auto refused = [&](std::string_view why) {
-    return Status{Code::kInvalid, fmt::format("the URL '{}': {}", text, why)};
+    return Status{Code::kInvalid, fmt::format("the URL '{}': {}", without_password(text), why)};
   };
   std::string_view left = text;
   Url url;

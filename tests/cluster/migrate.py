@@ -1,0 +1,177 @@
+#!/usr/bin/python3
+"""`ringtailctl migrate` between real nodes, with Ringtail as the source.
+
+  tests/cluster/migrate.py --broker-binary build/ringtail [--only NAME] [--slow X] [--keep]
+
+migrate_rabbitmq.py has RabbitMQ as the source. The last line is `N passed, N failed`.
+"""
+import contextlib
+import os
+import sys
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
+from bridging import Ringtail  # noqa: E402
+from cluster import arguments_of, run_cases  # noqa: E402
+from http_api import path_of  # noqa: E402
+from migrating import (EVERYTHING, PASSWORD, BulkClient, Message, Migrate,  # noqa: E402
+                       add_user, bind, declare, decode, encode, expect_no_traces, lengths)
+from replicated import expect  # noqa: E402
+
+JSON = ('--formatter', 'json')
+
+
+@contextlib.contextmanager
+def brokers(arguments, size=1):
+    """The source, the destination, and the options that name the source."""
+    with Ringtail(arguments, 1) as old, Ringtail(arguments, size) as new:
+        add_user(old, 'mover', PASSWORD, 'administrator', ['/'])
+        yield old, new, ('--from', old.url(login='mover'))
+
+
+def numbered(queue, numbers):
+    return [Message('', queue, encode(), b'%d' % number) for number in numbers]
+
+
+def publish(broker, messages):
+    with BulkClient(broker, 1) as client:
+        client.publish(messages)
+
+
+def contents(broker, queue, vhost='/'):
+    with BulkClient(broker, 1, vhost) as client:
+        return list(client.take_all(queue))
+
+
+def row_of(report, queue):
+    return next(row for row in report['queues'] if row['name'] == queue)
+
+
+def messages_arrive_unchanged(arguments):
+    vhost = 'shop front/ü'
+    names = ['a "b" /c%41?#&', 'ü' * 127, 'ü' * 126 + 'x', *(f'q{i}' for i in range(9))]
+    with brokers(arguments, 3) as (old, new, source):
+        old.api('PUT', path_of('vhosts', vhost), {})
+        add_user(old, 'app', 'app', '', [vhost])
+        old.api('PUT', path_of('policies', vhost, 'pinned'), {
+            'pattern': '^q0$', 'definition': {'ha-mode': 'nodes', 'ha-params': [old.name(1)]}})
+        sent = {}
+        with BulkClient(old, 1, vhost, 'app', 'app') as client:
+            for name in names:
+                declare(old, name, {'x-max-priority': 3}, vhost)
+                bind(old, 'amq.direct', name, 'k' + name, vhost)
+                sent[name] = [
+                    Message('amq.direct', 'k' + name,
+                            encode(user_id='app', priority=i % 3, headers={'n': [i, None]}),
+                            (b'%d' % i).ljust(1_000_000 if i == 7 else 9)) for i in range(200)]
+                client.publish(sent[name])
+
+        with Migrate(new, 1, *source) as refused:
+            expect("may not read these" in refused.output(65), True, 'the missing permission')
+        old.api('PUT', path_of('permissions', vhost, 'mover'), EVERYTHING)
+        with Migrate(new, 1, *source, '--dry-run') as dry:
+            expect('2,400 in 12 queues' in dry.output(), True, 'the dry run counts')
+        expect(len(new.api('GET', 'vhosts')), 1, 'virtual hosts after a dry run')
+
+        with Migrate(new, 2, *source, *JSON, '--window', '20', '--concurrency', '7',
+                     '--node-map', f'{old.name(1)}={new.name(3)}') as run:
+            report = run.report()
+        expect(report['total'], {'found': 2400, 'moved': 2400, 'moved_is_exact': True,
+                                 'possible_duplicates': 0, 'at_source': 0, 'at_destination': 2400},
+               'the totals')
+        expect(min(report['masters'].get(new.name(n), 0) for n in new.addresses) >= 3, True,
+               f'masters are spread: {report["masters"]}')
+        expect(new.api('GET', path_of('queues', vhost, 'q0'))['node'], new.name(3), 'the master')
+        for name in names:
+            wanted = sorted(sent[name], key=lambda one: -decode(one.properties).priority)
+            expect(contents(new, name, vhost) == wanted, True, f'the messages of {name}')
+        expect_no_traces(new)
+
+
+def retries_dead_letter_after_the_move(arguments):
+    with brokers(arguments) as (old, new, source):
+        declare(old, 'wait', {'x-message-ttl': 1500, 'x-dead-letter-exchange': 'amq.topic'})
+        declare(old, 'out')
+        bind(old, 'amq.direct', 'wait', 'sms')
+        bind(old, 'amq.topic', 'out', 'sms')
+        old.api('PUT', 'exchanges/%2F/later', {
+            'type': 'x-delayed-message', 'durable': True,
+            'arguments': {'x-delayed-type': 'fanout'}})
+        bind(old, 'later', 'out', '')
+        publish(old, [Message('later', '', encode(headers={'x-delay': 3500}), b'40'),
+                      *(Message('amq.direct', 'sms', encode(), b'%d' % i) for i in range(40))])
+        with Migrate(new, 1, *source) as run:
+            run.output()
+        new.await_that('all are in out', lambda: lengths(new)['out'] == 41)
+        expect(sorted(int(one.body) for one in contents(new, 'out')), list(range(41)), 'out')
+
+
+def a_full_queue_drops_nothing(arguments):
+    with brokers(arguments) as (old, new, source):
+        for broker, numbers in ((new, range(6)), (old, range(6, 16))):
+            declare(broker, 'ring', {'x-max-length': 10, 'x-overflow': 'drop-head'})
+            publish(broker, numbered('ring', numbers))
+        with Migrate(new, 1, *source, *JSON, '--patience', '3') as run:
+            row = row_of(run.report(75), 'ring')
+        expect((row['moved'], row['at_source'], 'is full' in row['remark']), (4, 6, True), 'ring')
+        expect(new.queue('ring')['arguments']['x-overflow'], 'drop-head', 'the restored overflow')
+        expect(contents(new, 'ring'), numbered('ring', range(10)), 'the first messages')
+        with Migrate(new, 1, *source, *JSON) as run:
+            expect(row_of(run.report(), 'ring')['moved'], 10, 'the count of both runs')
+        expect(contents(new, 'ring'), numbered('ring', range(10, 16)), 'the other messages')
+
+
+def it_follows_and_resumes(arguments):
+    with brokers(arguments) as (old, new, source), old.connect(1) as consumer:
+        old.api('PUT', 'policies/%2F/idle',
+                {'pattern': '^idle$', 'definition': {'expires': 600000}})
+        declare(old, 'idle')
+        declare(old, 'brief', {'x-expires': 700000})
+        declare(old, 'busy')
+        for queue in ('idle', 'brief', 'busy'):
+            publish(old, numbered(queue, range(10)))
+        channel = consumer.channel()
+        channel.basic_qos(prefetch_count=3)
+        channel.basic_consume('busy', lambda *_: None)
+
+        def expiries():
+            return [new.api('GET', 'policies/%2F/idle')['definition']['expires'],
+                    new.queue('brief')['arguments']['x-expires']]
+
+        with Migrate(new, 1, *source, '--follow'):
+            new.await_that('the backlog moves', lambda: sum(lengths(new).values()) == 20)
+        publish(old, numbered('idle', range(10, 20)))
+        new.await_that('the shovels outlive the command', lambda: lengths(new)['idle'] == 20)
+        expect(min(expiries()) > 10**11, True, 'expiry is suspended')
+
+        with Migrate(new, 1, *source, '--follow', *JSON) as run:
+            new.await_that('it resumes', lambda: "source's consumers" in run.text(1))
+            expect(lengths(new)['busy'], 0, 'a queue with a consumer at the source')
+            channel.close()
+            declare(old, 'late')
+            publish(old, numbered('late', range(5)))
+            new.await_that('the new queue moves', lambda: lengths(new).get('late') == 5)
+            run.interrupt()
+            expect(run.report()['total']['moved'], 45, 'the count of both runs')
+        expect(contents(new, 'busy'), numbered('busy', range(10)), 'the requeued messages')
+        expect(expiries(), [600000, 700000], 'the restored expiries')
+        expect_no_traces(new)
+
+
+def cancel_undoes_an_interrupted_run(arguments):
+    with brokers(arguments) as (old, new, source):
+        declare(old, 'q', {'x-max-length': 100})
+        publish(old, numbered('q', range(10)))
+        with Migrate(new, 1, *source, '--follow'):
+            new.await_that('the backlog moves', lambda: lengths(new).get('q') == 10)
+        with Migrate(new, 1, '--cancel') as run:
+            run.output()
+        expect(new.queue('q')['arguments'], {'x-max-length': 100}, 'the arguments')
+        old.await_that('the shovel is gone', lambda: old.queue('q')['consumers'] == 0)
+        expect_no_traces(new)
+
+
+if __name__ == '__main__':
+    sys.exit(run_cases(
+        [messages_arrive_unchanged, retries_dead_letter_after_the_move, a_full_queue_drops_nothing,
+         it_follows_and_resumes, cancel_undoes_an_interrupted_run], arguments_of(__doc__)))

@@ -1,0 +1,420 @@
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <sstream>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "tests/unit/ctl/fake_api.h"
+#include "tools/ctl/migrate/host.h"
+#include "tools/ctl/migrate/node_map.h"
+#include "tools/ctl/migrate/progress.h"
+#include "tools/ctl/migrate/saved_state.h"
+#include "tools/ctl/migrate/shovels.h"
+#include "tools/ctl/password.h"
+
+namespace ringtail::ctl::migrate::migrate_test {
+
+constexpr int kPauses = 100'000;
+constexpr char kCounts[] = "queues?disable_stats=true&enable_queue_totals=true";
+
+bool has(const std::string& text, const std::string& part) {
+  return text.find(part) != std::string::npos;
+}
+
+// Answers a GET by its path without the query, unless the test has scripted the whole path.
+class Broker final : public Api {
+ public:
+  explicit Broker(FakeApi& api) : api_(api) {}
+
+  runtime::Result<Reply> call(const Request& request) override {
+    Request plain = request;
+    if (!api_.replies.contains(request.method + " " + request.path)) {
+      plain.path = request.path.substr(0, request.path.find('?'));
+    }
+    if (request.method != "GET")
+      api_.replies.try_emplace(request.method + " " + plain.path, Reply{204, ""});
+    auto reply = api_.call(plain);
+    if (after_request) after_request(request);
+    return reply;
+  }
+  bool connects(const std::string&, std::uint16_t) override { return true; }
+  bool pause() override { return api_.pause(); }
+  std::string where() const override { return api_.where(); }
+  bool local() const override { return true; }
+
+  std::function<void(const Request&)> after_request;
+
+ private:
+  FakeApi& api_;
+};
+
+// An empty source and destination. Time passes only while the command pauses.
+struct World final : Host {
+  FakeApi source;
+  FakeApi destination;
+  Broker target{destination};
+  Json definitions = Json::parse(R"({"vhosts":[{"name":"/"}]})");
+  Json queues = Json::array();
+  std::vector<Url> opened;
+  std::string password;
+  std::size_t width = 0;
+
+  World() {
+    for (FakeApi* api : {&source, &destination}) {
+      api->answer("GET whoami", R"({"name":"mover"})");
+      api->answer("GET definitions", R"({"vhosts":[{"name":"/"}]})");
+      for (const char* list : {"global-parameters", "queues", "exchanges", "consumers", "shovels",
+                               "parameters/shovel"}) {
+        api->answer(std::string("GET ") + list, "[]");
+      }
+    }
+    source.answer("GET vhosts", R"([{"name":"/"}])");
+    source.answer("GET nodes", R"([{"name":"rabbit@a","running":true},
+                                   {"name":"rabbit@b","running":true}])");
+    source.answer("GET overview", R"({"cluster_name":"old","node":"rabbit@a","listeners":[
+        {"node":"rabbit@a","protocol":"amqp","port":5673},
+        {"node":"rabbit@a","protocol":"amqp/ssl","port":5674}]})");
+    destination.answer("GET nodes", R"([{"name":"ringtail@x","running":true},
+        {"name":"ringtail@w","running":true,"witness":true}, {"name":"ringtail@y","running":true}])");
+    destination.answer("GET overview",
+                       R"({"cluster_name":"new","exchange_types":[{"name":"direct"}]})");
+    destination.answer("GET feature-flags", R"([{"name":"relocation","state":"enabled"}])");
+    destination.pauses_left = kPauses;
+  }
+
+  std::unique_ptr<Api> open(const Url& url) override {
+    opened.push_back(url);
+    return std::make_unique<Broker>(source);
+  }
+  std::uint64_t now_ms() override {
+    return 1 + static_cast<std::uint64_t>(kPauses - destination.pauses_left) * kPauseMs;
+  }
+  void catch_interrupts() override {}
+  int interrupts() override { return 0; }
+  std::size_t terminal_width() override { return width; }
+
+  void define(const char* section, const std::string& object) {
+    definitions[section].push_back(Json::parse(object));
+  }
+
+  void add_queue(const std::string& name, int messages, const std::string& more = "{}") {
+    Json queue = {{"vhost", "/"}, {"name", name}, {"durable", true}, {"arguments", Json::object()}};
+    queue.update(Json::parse(more));
+    definitions["queues"].push_back(queue);
+    queue["messages"] = messages;
+    queues.push_back(queue);
+  }
+
+  // The one queue `q`, whose shovel moves `moved` messages at once.
+  void script_move(int moved, int left, int arrived, const std::string& arguments = "{}") {
+    Json row = {
+        {"vhost", "/"}, {"name", "q"}, {"messages", 0}, {"arguments", Json::parse(arguments)}};
+    destination.answer("GET queues", Json::array({row}).dump());
+    target.after_request = [=, this](const Request& request) mutable {
+      if (!request.path.starts_with("parameters/shovel/")) return;
+      Json shovels = Json::array();
+      if (request.method == "PUT") {
+        shovels.push_back({{"vhost", "/"},
+                           {"name", shovel_name("q")},
+                           {"state", "running"},
+                           {"instance", "i"},
+                           {"forwarded", moved},
+                           {"redelivered", 2}});
+        row["messages"] = arrived;
+        queues[0]["messages"] = left;
+        destination.answer("GET queues", Json::array({row}).dump());
+        source.answer(std::string("GET ") + kCounts, queues.dump());
+      }
+      destination.answer("GET shovels", shovels.dump());
+      destination.answer("GET parameters/shovel", shovels.dump());
+    };
+  }
+
+  Ran run(std::vector<const char*> words, const char* from = "http://mover:s3cret@a") {
+    source.answer("GET definitions", definitions.dump());
+    source.answer(std::string("GET ") + kCounts, queues.dump());
+    words.insert(words.begin(), {"ringtailctl", "migrate", "--from", from});
+    const auto line = parse_command_line(static_cast<int>(words.size()), words.data());
+    std::istringstream in("typed\n");
+    std::ostringstream out;
+    std::ostringstream err;
+    Context context(line.value(), target, in, out, err);
+    context.host = this;
+    context.source_password = password;
+    const int code = run_command(context);
+    CHECK(source.changes.empty());
+    CHECK_FALSE(has(out.str() + err.str(), "s3cret"));
+    return {code, out.str(), err.str()};
+  }
+
+  // The body of the first such request; null if there was none.
+  Json sent(const std::string& start) const {
+    for (const std::string& change : destination.changes) {
+      if (change.starts_with(start)) return Json::parse(change.substr(change.find(" {")));
+    }
+    return {};
+  }
+};
+
+TEST_CASE("migrate: a dry run reports what is left out, and changes nothing") {
+  World world;
+  world.add_queue("orders", 1200);
+  world.add_queue("log", 7, R"({"type":"stream"})");
+  world.add_queue("reply", 1, R"({"auto_delete":true})");
+  world.add_queue("a\x1b[2Jb", 0, R"({"exclusive":true})");
+  world.define("bindings", R"({"vhost":"/","source":"amq.topic","destination":"log",
+                               "destination_type":"queue","routing_key":"k"})");
+  const Ran ran = world.run({"--dry-run"});
+  CHECK(ran.code == kExitOk);
+  CHECK(world.destination.changes.empty());
+  CHECK(has(ran.out, "1,200 in 1 queue"));
+  CHECK(has(ran.out, "type stream:\n    queue 'log' in vhost '/': 7 messages"));
+  CHECK(has(ran.out, "queue 'reply' in vhost '/': 1 message"));
+  CHECK(has(ran.out, "binding from 'amq.topic' to queue 'log'"));
+  CHECK(has(ran.out, "Exclusive"));
+  CHECK_FALSE(has(ran.out, "\x1b"));
+}
+
+TEST_CASE("migrate: node names are mapped in policies and arguments, never to a witness") {
+  World world;
+  world.define("policies", R"({"vhost":"/","name":"p","definition":
+                               {"ha-mode":"nodes","ha-params":["rabbit@b","rabbit@a"]}})");
+  world.add_queue("q", 0,
+                  R"({"arguments":{"x-ha-policy":"nodes","x-ha-policy-params":["rabbit@b"]}})");
+  CHECK(world.run({"--definitions-only"}).code == kExitOk);
+  Json sent = world.sent("POST definitions");
+  CHECK(sent["policies"][0]["definition"]["ha-params"].dump() == R"(["ringtail@y","ringtail@x"])");
+  CHECK(sent["queues"][0]["arguments"]["x-ha-policy-params"].dump() == R"(["ringtail@y"])");
+  CHECK(world.run({"--dry-run", "--node-map", "rabbit@a=ringtail@w"}).code == kExitData);
+}
+
+TEST_CASE("migrate: nodes are paired by choice, then by host, then in order") {
+  NodeMap map({"r@a", "r@b", "r@c", "r@d"}, {"t@c", "t@x", "t@y"}, {{"r@b", "t@x"}});
+  CHECK(map.translate(Json::array({"r@a", "r@b", "r@c"})).dump() == R"(["t@y","t@x","t@c"])");
+  CHECK(map.translate(Json::array({"r@c", "r@d"})).dump() == R"(["t@c"])");
+}
+
+TEST_CASE("migrate: the destination's users and identity stay, and links arrive paused") {
+  World world;
+  world.destination.answer("GET definitions",
+                           R"({"users":[{"name":"admin","password_hash":"A"}]})");
+  world.define("users", R"({"name":"admin","password_hash":"s3cret"})");
+  world.define("users", R"({"name":"app","password_hash":"B"})");
+  world.define("users",
+               Json{{"name", "guest"}, {"password_hash", hashed_password("guest", "salt")}}.dump());
+  world.define("permissions", R"({"user":"guest","vhost":"/"})");
+  world.define("global_parameters", R"({"name":"cluster_name","value":"old"})");
+  world.define("parameters", R"({"vhost":"/","component":"shovel","name":"s",
+                                 "value":{"src-uri":"amqp://u:s3cret@h"}})");
+  const Ran ran = world.run({"--definitions-only"});
+  CHECK(has(ran.out, "user 'admin': the password may differ"));
+  Json sent = world.sent("POST definitions");
+  CHECK(sent["users"].dump() == R"([{"name":"app","password_hash":"B"}])");
+  CHECK_FALSE(sent.contains("permissions"));
+  CHECK_FALSE(sent.contains("global_parameters"));
+  CHECK(world.sent(R"(POST definitions {"parameters")")["parameters"][0]["paused"] == true);
+}
+
+TEST_CASE("migrate: conflicts stop it unless they are accepted") {
+  World world;
+  world.add_queue("q", 0, R"({"arguments":{"x-max-length":5,"x-queue-type":"classic"}})");
+  const auto existing = [&](const std::string& arguments) {
+    world.destination.answer(
+        "GET definitions",
+        R"({"queues":[{"vhost":"/","name":"q","durable":true,"arguments":)" + arguments + "}]}");
+  };
+  existing(R"({"x-max-length":5})");
+  CHECK(world.run({"--dry-run"}).code == kExitOk);
+  SUBCASE("another queue") { existing(R"({"x-max-length":6})"); }
+  SUBCASE("an unknown exchange type") {
+    world.define("exchanges", R"({"vhost":"/","name":"x","type":"x-jms-topic"})");
+  }
+  SUBCASE("a source node that is down") {
+    world.source.answer("GET nodes", R"([{"name":"rabbit@a","running":false}])");
+  }
+  CHECK(world.run({"--definitions-only"}).code == kExitData);
+  CHECK(world.destination.changes.empty());
+  CHECK(world.run({"--definitions-only", "--accept-differences"}).code == kExitOk);
+}
+
+TEST_CASE("migrate: blockers stop it before any change") {
+  World world;
+  world.add_queue("q", 1);
+  std::string named;
+  SUBCASE("no permissions") {
+    world.define("users", R"({"name":"mover"})");
+    named = "may not read these";
+  }
+  SUBCASE("no read permission for one queue") {
+    world.define("users", R"({"name":"mover"})");
+    world.define("permissions", R"({"user":"mover","vhost":"/","read":"^other$"})");
+    named = "--queue-pattern:\n    queue 'q'";
+  }
+  SUBCASE("the feature flag") {
+    world.destination.answer("GET feature-flags", R"([{"name":"relocation","state":"disabled"}])");
+    named = "enable_feature_flag relocation";
+  }
+  SUBCASE("the same cluster") {
+    world.source.answer("GET overview", R"({"cluster_name":"new","node":"ringtail@x"})");
+    named = "the same cluster";
+  }
+  SUBCASE("another migration") {
+    world.destination.answer("GET global-parameters/ringtail_migration",
+                             R"({"value":{"format":1,"source_id":"third","active":true}})");
+    named = "migrate --cancel";
+  }
+  const Ran ran = world.run({"--accept-differences"});
+  CHECK(ran.code == kExitData);
+  CHECK(has(ran.out, named));
+  CHECK(world.destination.changes.empty());
+}
+
+TEST_CASE("migrate: no usage error shows the password") {
+  World world;
+  for (const char* from : {"http://mover:s3cret@a:x", "ftp://mover:s3cret@a", "mover:1/s3cret@a",
+                           "http://mover:1,s3cret@a", "http://mover:s3cret@"}) {
+    CHECK_MESSAGE(world.run({}, from).code == kExitUsage, from);
+  }
+  CHECK(world.run({"--from-amqp", "amqp://mover:s3cret@a"}).code == kExitUsage);
+  CHECK(world.run({"--from-amqp", "x://a?password=s3cret"}).code == kExitUsage);
+  CHECK(world.run({"--window", "0"}).code == kExitUsage);
+  CHECK(world.run({"--follow", "--definitions-only"}).code == kExitUsage);
+  CHECK(world.run({"extra"}).code == kExitUsage);
+  CHECK(world.run({}, "http://mover@a").code == kExitUsage);
+  CHECK(world.opened.empty());
+}
+
+TEST_CASE("migrate: the password comes from a file, the URL or the environment, in that order") {
+  World world;
+  world.password = "variable";
+  world.run({"--dry-run"}, "http://mover@a,b");
+  CHECK(world.opened.at(1).user == "mover");
+  CHECK(world.opened.at(1).password == "variable");
+  world.run({"--dry-run"});
+  CHECK(world.opened.back().password == "s3cret");
+  world.run({"--dry-run", "--password-file", "-"});
+  CHECK(world.opened.back().password == "typed");
+}
+
+TEST_CASE("migrate: after https the shovels use verified TLS") {
+  World world;
+  world.add_queue("q", 10);
+  world.script_move(10, 0, 10);
+  CHECK(world.run({}, "https://mover:s3cret%2F@a").code == kExitOk);
+  CHECK(world.sent("PUT parameters/shovel")["value"]["src-uri"][0] ==
+        "amqps://mover:s3cret%2F@a:5674/%2F?verify=verify_peer");
+  CHECK_FALSE(has(world.sent("PUT global-parameters").dump(), "s3cret"));
+}
+
+TEST_CASE("migrate: the counts decide the exit code") {
+  World world;
+  world.add_queue("q", 10);
+  const auto ends = [&](int code, const char* text) {
+    const Ran ran = world.run({});
+    CHECK(ran.code == code);
+    CHECK_MESSAGE(has(ran.out, text), ran.out);
+    CHECK(world.destination.replies.at("GET shovels").body == "[]");
+  };
+  SUBCASE("all arrived") {
+    world.script_move(10, 0, 10);
+    ends(kExitOk, "Up to 2 messages may be duplicates");
+  }
+  SUBCASE("some are missing") {
+    world.script_move(10, 0, 7);
+    ends(kExitData, "3 missing here");
+  }
+  SUBCASE("some have expired") {
+    world.script_move(10, 0, 7, R"({"x-message-ttl":5})");
+    ends(kExitOk, "3 consumed or expired here");
+  }
+  SUBCASE("some vanished from the source") {
+    world.script_move(6, 0, 6);
+    ends(kExitData, "4 left the source without being moved");
+  }
+  SUBCASE("some remain") {
+    world.script_move(6, 4, 6);
+    ends(kExitTimeout, "Incomplete");
+  }
+  SUBCASE("a queue without a count is not empty") {
+    world.script_move(10, 0, 10);
+    world.queues[0].erase("messages");
+    ends(kExitTimeout, "unavailable at the source");
+  }
+  SUBCASE("messages are still delayed") {
+    world.script_move(10, 0, 10);
+    world.destination.answer("GET overview",
+                             R"({"exchange_types":[{"name":"x-delayed-message"}]})");
+    world.define("exchanges", R"({"vhost":"/","name":"later","type":"x-delayed-message"})");
+    world.source.answer("GET exchanges", R"([{"vhost":"/","name":"later","messages_delayed":3}])");
+    ends(kExitTimeout, "still delays 3 messages");
+  }
+}
+
+TEST_CASE("migrate: a quorum queue is consumed even if its count is zero") {
+  World world;
+  world.add_queue("q", 0, R"({"type":"quorum"})");
+  world.script_move(5, 0, 5);
+  const Ran ran = world.run({"--formatter", "json"});
+  CHECK(Json::parse(ran.out)["reconciliation"]["total"]["moved"] == 5);
+  CHECK(world.now_ms() > 6000);
+}
+
+TEST_CASE("migrate: no message enters a queue that could drop it") {
+  World world;
+  world.add_queue("q", 10);
+  world.script_move(10, 0, 10, R"({"x-max-length":10})");
+  world.destination.answer("POST queues/%2F/q/arguments", R"({"reason":"no"})", 401);
+  const Ran ran = world.run({});
+  CHECK(ran.code == kExitTimeout);
+  CHECK(has(ran.out, "x-overflow cannot be suspended"));
+  CHECK(world.sent("PUT parameters/shovel").is_null());
+}
+
+TEST_CASE("migrate: a ledger adds up the instances of a shovel, each once") {
+  QueueLedger ledger;
+  const auto observe = [&](const std::string& instance, int forwarded) {
+    ledger.observe({{"instance", instance}, {"forwarded", forwarded}, {"redelivered", 1}});
+  };
+  observe("a", 5);
+  observe("a", 8);
+  CHECK(ledger.exact);
+  observe("b", 2);
+  observe("a", 8);
+  CHECK(ledger.moved() == 10);
+  CHECK_FALSE(ledger.exact);
+  for (int i = 0; i < 10; ++i) observe(std::to_string(i), 1);
+  CHECK(ledger.moved() == 20);
+  CHECK(ledger.redelivered() == 12);
+  CHECK(ledger.instances.size() < 5);
+}
+
+TEST_CASE("migrate: progress is one redrawn line on a terminal, and rare lines elsewhere") {
+  World world;
+  std::ostringstream out;
+  const auto show = [&] {
+    Progress progress(out, world, false);
+    for (std::uint64_t moved = 0; moved <= 8000; moved += 1000) {
+      progress.update({moved, 8000 - moved, 2, moved / 8000});
+      world.destination.pauses_left -= 4;
+    }
+  };
+  show();
+  CHECK(out.str() ==
+        "0%: 0 moved, 8,000 left, 0 of 2 queues empty\n"
+        "62%: 5,000 moved, 3,000 left, 0 of 2 queues empty, 1,000/s, 4 s\n"
+        "100%: 8,000 moved, 0 left, 1 of 2 queues empty\n");
+  out.str("");
+  world.width = 100;
+  show();
+  const std::string drawn = out.str();
+  CHECK(has(drawn, "\r\x1b[K[##########..........] 50%: 4,000 moved"));
+  CHECK(std::count(drawn.begin(), drawn.end(), '\n') == 1);
+}
+
+}  // namespace ringtail::ctl::migrate::migrate_test

@@ -1,0 +1,104 @@
+#include "tools/ctl/migrate/management.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+
+#include "tools/ctl/table.h"
+
+namespace ringtail::ctl::migrate {
+
+using runtime::Code;
+using runtime::Result;
+using runtime::Status;
+
+Result<Json> request(Api& api, const char* method, const std::string& path, const Json& body,
+                     std::uint32_t timeout_ms) {
+  Request message{method, path};
+  if (!body.is_null()) message.body = json_line(body);
+  message.timeout_ms = timeout_ms;
+  const Result<Reply> result = api.call(message);
+  if (!result.ok()) {
+    // The general advice that comes first is about --url; the last line names the failure.
+    const std::string& text = result.status().text();
+    const std::size_t last = text.rfind("\n * ");
+    return Status(result.status().code(), last == std::string::npos ? text : text.substr(last + 4));
+  }
+  const Reply& reply = result.value();
+  if (reply.good()) {
+    Json json = reply.json();
+    if (json.is_structured() || message.method != "GET") return json;
+    return Status(Code::kInvalid, api.where() + " is not a management API: it does not send JSON");
+  }
+  std::string reason = reply.reason();
+  std::replace(reason.begin(), reason.end(), '\n', ' ');
+  Code code = reply.status >= 500 || reply.status == 429 ? Code::kUnavailable : Code::kInvalid;
+  if (reply.status == 404) code = Code::kNotFound;
+  return Status(code, fmt::format("{} refuses {} /api/{}: {}", api.where(), method,
+                                  path.substr(0, path.find('?')), cell_text(reason)));
+}
+
+Name name_of(const Json& object) { return {text_at(object, "vhost"), text_at(object, "name")}; }
+
+std::string describe(const Name& name) {
+  return fmt::format("'{}' in vhost '{}'", cell_text(name.name), cell_text(name.vhost));
+}
+
+std::map<Name, const Json*> by_name(const Json& rows) {
+  std::map<Name, const Json*> index;
+  for (const Json& row : rows) index.emplace(name_of(row), &row);
+  return index;
+}
+
+std::string text_at(const Json& object, const char* key) {
+  const Json& value = field(object, key);
+  return value.is_string() ? value.get<std::string>() : std::string();
+}
+
+std::optional<std::uint64_t> count_at(const Json& object, const char* key) {
+  const Json& value = field(object, key);
+  if (!value.is_number_integer() || value.get<std::int64_t>() < 0) return std::nullopt;
+  return value.get<std::uint64_t>();
+}
+
+bool flag_at(const Json& object, const char* key) {
+  const Json& value = field(object, key);
+  return value.is_boolean() && value.get<bool>();
+}
+
+const Json& queue_setting(const Json& queue, const char* key) {
+  const Json& argument = field(field(queue, "arguments"), (std::string("x-") + key).c_str());
+  return argument.is_null() ? field(field(queue, "effective_policy_definition"), key) : argument;
+}
+
+bool has_length_limit(const Json& queue) {
+  return !queue_setting(queue, "max-length").is_null() ||
+         !queue_setting(queue, "max-length-bytes").is_null();
+}
+
+bool equivalent(const Json& a, const Json& b) {
+  if (a.empty() && b.empty()) return true;
+  if (a.is_object() && b.is_object()) {
+    for (const auto& member : a.items()) {
+      if (!equivalent(member.value(), field(b, member.key().c_str()))) return false;
+    }
+    return a.size() == b.size();
+  }
+  if (a.is_array() && b.is_array()) {
+    return std::equal(a.begin(), a.end(), b.begin(), b.end(), equivalent);
+  }
+  return a == b;
+}
+
+std::string grouped(std::uint64_t number) {
+  std::string digits = std::to_string(number);
+  for (std::size_t end = digits.size(); end > 3; end -= 3) digits.insert(end - 3, ",");
+  return digits;
+}
+
+std::string counted(std::uint64_t number, std::string_view noun) {
+  return fmt::format("{} {}{}", grouped(number), noun, number == 1 ? "" : "s");
+}
+
+}  // namespace ringtail::ctl::migrate

@@ -1,0 +1,221 @@
+// `migrate`: copies another broker's definitions and moves its messages into this cluster.
+#include <fmt/format.h>
+
+#include <array>
+#include <ostream>
+#include <set>
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "broker/runtime/status.h"
+#include "tools/ctl/command.h"
+#include "tools/ctl/migrate/host.h"
+#include "tools/ctl/migrate/migration.h"
+#include "tools/ctl/migrate/overrides.h"
+#include "tools/ctl/migrate/plan.h"
+#include "tools/ctl/migrate/report.h"
+#include "tools/ctl/migrate/review.h"
+#include "tools/ctl/migrate/saved_state.h"
+#include "tools/ctl/migrate/settings.h"
+#include "tools/ctl/migrate/shovels.h"
+#include "tools/ctl/migrate/snapshot.h"
+#include "tools/ctl/migrate/source.h"
+#include "tools/ctl/table.h"
+
+namespace ringtail::ctl::migrate {
+
+using runtime::Code;
+using runtime::Status;
+
+namespace {
+
+int fail_with(Context& context, const Status& status, const std::string& advice = {}) {
+  return context.fail(status.code() == Code::kTimeout ? kExitTimeout : kExitUnavailable,
+                      status.text() + advice);
+}
+
+Status undo_migration(Api& destination, SavedState& state) {
+  const auto shovels = stored_shovels(destination, state);
+  RT_TRY(shovels.status());
+  for (const auto& [queue, definition] : shovels.value()) RT_TRY(delete_shovel(destination, queue));
+  // A queue must not drop its head for a message that is still in flight.
+  while (true) {
+    const auto rows = shovel_rows(destination, state);
+    RT_TRY(rows.status());
+    if (rows.value().empty()) break;
+    if (!destination.pause()) return {Code::kTimeout, "the shovels have not stopped yet"};
+  }
+  RT_TRY(restore_overrides(destination, state));
+  return state.erase();
+}
+
+int cancel_migration(Context& context) {
+  for (const auto& [option, value] : context.line.options) {
+    if (option == "cancel" || (is_common_option(option) && option != "dry-run")) continue;
+    return context.misused(fmt::format("--cancel cannot be combined with --{}.", option));
+  }
+  SavedState state(context.api);
+  if (const Status status = state.load(); !status.ok()) return fail_with(context, status);
+  if (state.source_id.empty()) return context.done("There is no migration to cancel.");
+  if (const Status status = undo_migration(context.api, state); !status.ok()) {
+    return fail_with(context, status);
+  }
+  return context.done(fmt::format("Cancelled the migration from '{}'. Moved messages stay here.",
+                                  cell_text(state.source_name)));
+}
+
+// Decides whether the saved state belongs to this migration.
+void resume_or_reset(SavedState& state, const Snapshot& snapshot, Plan& plan) {
+  if (state.source_id.empty()) return;
+  if (state.source_id == snapshot.source.cluster_id) {
+    plan.add(Finding::Kind::kNote, "This run resumes an earlier one, and continues its counts");
+    std::set<Name> selected;
+    for (const PlannedQueue& queue : plan.queues) selected.insert(queue.name);
+    std::erase_if(state.ledgers, [&](const auto& entry) {
+      if (selected.contains(entry.first)) return false;
+      if (!state.active) return true;
+      plan.add(Finding::Kind::kNote,
+               "These are not selected, but the interrupted run was moving them. They go on moving "
+               "unless you run migrate --cancel first",
+               "queue " + describe(entry.first));
+      return false;
+    });
+  } else if (state.active) {
+    plan.add(Finding::Kind::kBlocker,
+             "A migration from another cluster is unfinished. Resume it, or run migrate --cancel",
+             cell_text(state.source_name));
+  } else {
+    state.ledgers.clear();
+  }
+}
+
+// Why the plan cannot be carried out; empty if it can.
+std::string refusal_of(const Plan& plan, const Settings& settings) {
+  if (plan.count(Finding::Kind::kBlocker) > 0) {
+    return "Nothing was changed: the migration cannot start until the blockers are resolved.";
+  }
+  if (plan.count(Finding::Kind::kConflict) > 0 && !settings.accept_differences) {
+    return "Nothing was changed: resolve the conflicts, or add --accept-differences.";
+  }
+  return {};
+}
+
+int carry_out(Context& context, Migration& migration, const Settings& settings,
+              const Snapshot& snapshot, const Plan& plan) {
+  if (const Status status = migration.copy_definitions(plan, settings.accept_differences);
+      !status.ok()) {
+    const bool refused = status.code() == Code::kInvalid;
+    return fail_with(context, status,
+                     refused ? "\nThe other definitions were copied. Correct these, or add "
+                               "--accept-differences to move the messages without them."
+                             : "");
+  }
+  if (settings.definitions_only) {
+    return context.json() ? context.print_result({{"plan", plan_json(plan)}})
+                          : context.done("The definitions are copied.");
+  }
+  const auto result = migration.move_messages(snapshot, plan);
+  if (!result.ok()) {
+    return fail_with(context, result.status(),
+                     "\nThe shovels keep running. Run the command again, on any node, to resume, "
+                     "or with --cancel to remove them.");
+  }
+  const Outcome outcome = result.value().outcome;
+  if (context.json()) {
+    context.out << json_line({{"result", outcome == Outcome::kComplete ? "ok" : "error"},
+                              {"plan", plan_json(plan)},
+                              {"reconciliation", reconciliation_json(result.value())}})
+                << '\n';
+  } else {
+    print_reconciliation(result.value(), context.out);
+  }
+  if (outcome == Outcome::kComplete) return kExitOk;
+  return outcome == Outcome::kIncomplete ? kExitTimeout : kExitData;
+}
+
+int run_migrate(Context& context) {
+  if (context.line.has("cancel")) return cancel_migration(context);
+  if (!context.json() && context.line.formatter() != Formatter::kTable) {
+    return context.misused("migrate has the formatters table and json.");
+  }
+  const auto parsed = read_settings(context);
+  if (!parsed.ok()) return context.misused(parsed.status().text() + ".");
+  const Settings& settings = parsed.value();
+  Host& host = context.host == nullptr ? system_host() : *context.host;
+  Source source(settings, host);
+  auto snapshot = take_snapshot(source, context.api);
+  if (!snapshot.ok()) return fail_with(context, snapshot.status());
+  SavedState state(context.api);
+  if (const Status status = state.load(); !status.ok()) return fail_with(context, status);
+  hide_overrides(state, snapshot.value().destination.definitions);
+  // The consumers of these queues include the migration's own shovels.
+  for (const auto& [queue, ledger] : state.ledgers) {
+    if (state.active) snapshot.value().consumed.erase(queue);
+  }
+
+  Plan plan = make_plan(snapshot.value(), settings);
+  std::vector<AmqpEndpoint> endpoints;
+  if (!settings.definitions_only) {
+    resume_or_reset(state, snapshot.value(), plan);
+    endpoints = source.endpoints(snapshot.value().source.overview);
+    review_endpoints(endpoints, source, snapshot.value(), plan);
+  }
+  const std::string refusal = refusal_of(plan, settings);
+  const bool only_plan = context.line.has("dry-run") || !refusal.empty();
+  if (!context.json() && (only_plan || !context.line.quiet())) {
+    print_plan(snapshot.value(), endpoints, plan, context.out);
+  } else if (only_plan) {
+    context.out << json_line(
+                       {{"result", refusal.empty() ? "ok" : "error"}, {"plan", plan_json(plan)}})
+                << '\n';
+  }
+  if (!refusal.empty()) return context.fail(kExitData, refusal);
+  if (only_plan) return context.json() ? kExitOk : context.done("Dry run: nothing was changed.");
+  Migration migration(context, host, settings, source, endpoints, state);
+  return carry_out(context, migration, settings, snapshot.value(), plan);
+}
+
+constexpr char kMigrateDetails[] =
+    R"(Run it against the destination. The source needs its management API, and an administrator
+who may read its queues. Nothing in the destination is overwritten. Run it again to resume.
+
+--from <url>[,<url>]       the source's nodes: http[s]://user@host:port
+--password-file <file|->   the source's password; or set RINGTAILCTL_FROM_PASSWORD
+--from-amqp <uri>[,<uri>]  amqp[s]://host:port?tls-parameters (default: the hosts of --from)
+--dry-run                  report what would be copied and what would differ; change nothing
+--definitions-only         move no messages
+--follow                   keep moving new messages and definitions until Ctrl-C
+--compete                  also move queues that still have consumers at the source
+--accept-differences       go on despite conflicts and refused definitions
+--vhost, --vhost-pattern   migrate only these virtual hosts
+--queue-pattern <regex>    move only these queues' messages
+--node-map <old=new>,...   node names for policies and arguments (default: by host, then in order)
+--window <n>               unconfirmed messages per queue, which bounds duplicates (default: 500)
+--concurrency <n>          queues that move at once, each with a connection (default: 500)
+--patience <s>             stop when the backlog has not shrunk for this long (default: 30)
+--cancel                   remove the shovels and the state of an interrupted migration
+
+Exit codes: 0 complete, 75 messages remain, 65 blocked or the counts differ, 69 a broker failed.)";
+
+}  // namespace
+
+}  // namespace ringtail::ctl::migrate
+
+namespace ringtail::ctl {
+
+std::span<const Command> migrate_commands() {
+  static constexpr std::array kCommands = {
+      Command{"Migration", "migrate", "--from <url> [--dry-run] [--follow] [<options>] | --cancel",
+              "Copies a RabbitMQ cluster's definitions and moves its messages here", 0, 0,
+              "from from-amqp password-file dry-run definitions-only follow compete "
+              "accept-differences vhost vhost-pattern queue-pattern node-map window concurrency "
+              "patience cancel",
+              migrate::run_migrate, migrate::kMigrateDetails,
+              "--from http://mover@rabbit1:15672 --password-file secret.txt --dry-run"},
+  };
+  return kCommands;
+}
+
+}  // namespace ringtail::ctl

@@ -1,0 +1,225 @@
+#include "tools/ctl/migrate/migration.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <map>
+#include <ostream>
+#include <utility>
+
+#include "tools/ctl/migrate/management.h"
+#include "tools/ctl/migrate/overrides.h"
+
+namespace ringtail::ctl::migrate {
+
+using runtime::Code;
+using runtime::Result;
+using runtime::Status;
+
+namespace {
+
+// How long all queues must stay empty. A listing is not atomic, so it can miss a dead letter on its
+// way between two queues. RabbitMQ counts the messages of a quorum queue every 5 s.
+constexpr std::uint64_t kQuietMs = 1000;
+constexpr std::uint64_t kQuorumQuietMs = 6000;
+// How often the source's definitions are read again, and how often when it has a new queue.
+constexpr std::uint64_t kReplanMs = 60'000;
+constexpr std::uint64_t kReplanMinMs = 2000;
+// Each of these queues adds kPauseMs to the second between two surveys.
+constexpr std::size_t kQueuesPerPause = 500;
+
+}  // namespace
+
+Migration::Migration(Context& context, Host& host, const Settings& settings, Source& source,
+                     const std::vector<AmqpEndpoint>& endpoints, SavedState& state)
+    : context_(context),
+      host_(host),
+      settings_(settings),
+      source_(source),
+      state_(state),
+      mover_(settings, source, endpoints, context.api, state),
+      progress_(context.err, host, context.line.quiet()) {}
+
+Status Migration::copy_definitions(const Plan& plan, bool tolerant) {
+  const auto import = [this](const Json& definitions, bool optional) {
+    Status status = persist([&] {
+      return request(context_.api, "POST", "definitions", definitions, kDefinitionsTimeoutMs)
+          .status();
+    });
+    if (status.code() != Code::kInvalid || !optional) return status;
+    progress_.end_line();
+    context_.err << "Warning: " << status.text() << '\n';
+    return Status();
+  };
+  if (!plan.definitions.empty()) RT_TRY(import(plan.definitions, tolerant));
+  if (!plan.links.empty()) RT_TRY(import({{"parameters", plan.links}}, true));
+  considered_ = plan.considered;
+  immovable_messages_ = plan.immovable_messages;
+  planned_ms_ = host_.now_ms();
+  return {};
+}
+
+Result<Reconciliation> Migration::move_messages(const Snapshot& snapshot, const Plan& plan) {
+  state_.source_id = snapshot.source.cluster_id;
+  state_.source_name = text_at(snapshot.source.overview, "cluster_name");
+  state_.active = true;
+  host_.catch_interrupts();
+  mover_.track(plan, snapshot.consumed);
+  RT_TRY(persist([this] { return mover_.adopt_shovels(); }));
+  if (settings_.follow) progress_.say("Following the source. Press Ctrl-C to finish.");
+  RT_TRY(watch());
+  return conclude();
+}
+
+Status Migration::watch() {
+  bool following = settings_.follow;
+  advanced_ms_ = host_.now_ms();
+  while (true) {
+    const bool healthy = step();
+    const Totals now = totals();
+    if (healthy) {
+      report_obstacles();
+      progress_.update(now);
+    }
+    if (following && host_.interrupts() > 0) {
+      following = false;
+      progress_.say("Finishing once the source is empty. Press Ctrl-C again to stop now.");
+      advanced_ms_ = host_.now_ms();
+      quiet_since_ms_.reset();
+      planned_ms_ = 0;
+    } else if (host_.interrupts() > (settings_.follow ? 1 : 0)) {
+      return {};
+    } else if (is_finished(healthy, now) && !following) {
+      return {};
+    }
+    RT_TRY(wait_for_next_survey());
+  }
+}
+
+bool Migration::step() {
+  Status status = mover_.survey_destination();
+  if (status.ok()) status = mover_.survey_source();
+  if (status.ok()) status = mover_.adjust_shovels();
+  const std::uint64_t interval_ms = mover_.source_has_new_queues() ? kReplanMinMs : kReplanMs;
+  if (status.ok() && (planned_ms_ == 0 || host_.now_ms() - planned_ms_ >= interval_ms)) {
+    status = copy_new_definitions();
+  }
+  if (!status.ok()) progress_.say_once(status.text(), "Retrying: " + status.text());
+  return status.ok();
+}
+
+Status Migration::copy_new_definitions() {
+  const auto snapshot = take_snapshot(source_, context_.api);
+  RT_TRY(snapshot.status());
+  const Plan plan = make_plan(snapshot.value(), settings_, considered_);
+  // One bad definition must not stop the queues that are already moving.
+  RT_TRY(copy_definitions(plan, true));
+  std::size_t created = 0;
+  for (const Tally& tally : plan.tallies) created += tally.created;
+  if (created > 0) progress_.say(fmt::format("Copied {}.", counted(created, "new definition")));
+  const std::size_t known = mover_.queues().size();
+  mover_.track(plan, snapshot.value().consumed);
+  if (mover_.queues().size() == known) return {};
+  RT_TRY(mover_.survey_destination());
+  return mover_.survey_source();
+}
+
+Totals Migration::totals() const {
+  Totals sum;
+  sum.queues = mover_.queues().size();
+  for (const auto& [name, ledger] : state_.ledgers) sum.moved += ledger.moved();
+  for (const auto& [name, count] : mover_.delayed()) sum.remaining += count;
+  for (const auto& [name, queue] : mover_.queues()) {
+    sum.remaining += queue.at_source.value_or(0);
+    if (queue.is_done()) ++sum.queues_done;
+  }
+  return sum;
+}
+
+void Migration::report_obstacles() {
+  std::map<std::string, std::vector<Name>> stuck;
+  for (const auto& [name, queue] : mover_.queues()) {
+    if (!queue.is_done()) stuck[queue.obstacle()].push_back(name);
+  }
+  stuck.erase("");
+  for (const auto& [obstacle, names] : stuck) {
+    const std::string others =
+        names.size() == 1 ? "" : " and " + counted(names.size() - 1, "other");
+    progress_.say_once(obstacle,
+                       fmt::format("Queue {}{}: {}", describe(names.front()), others, obstacle));
+  }
+}
+
+// When the source has been empty for a while, or its backlog has stopped shrinking. Messages that
+// arrived during the move are no backlog: otherwise a live source would keep the command running.
+bool Migration::is_finished(bool healthy, const Totals& now) {
+  const std::uint64_t now_ms = host_.now_ms();
+  std::uint64_t backlog_moved = 0;
+  for (const auto& [name, ledger] : state_.ledgers) {
+    backlog_moved += std::min(ledger.moved(), ledger.source_before);
+  }
+  if (std::exchange(backlog_moved_, backlog_moved) < backlog_moved) advanced_ms_ = now_ms;
+  if (healthy && (now.remaining < least_remaining_ || now.queues_done > most_done_)) {
+    least_remaining_ = std::min(least_remaining_, now.remaining);
+    most_done_ = std::max(most_done_, now.queues_done);
+    advanced_ms_ = now_ms;
+  }
+  const bool still = std::exchange(last_moved_, now.moved) == now.moved;
+  if (!healthy || !still || now.remaining > 0 || now.queues_done < now.queues ||
+      mover_.source_has_new_queues()) {
+    quiet_since_ms_.reset();
+    return now_ms - advanced_ms_ >= patience_ms() + kQuietMs;
+  }
+  if (!quiet_since_ms_) quiet_since_ms_ = now_ms;
+  const bool lags = std::any_of(mover_.queues().begin(), mover_.queues().end(),
+                                [](const auto& entry) { return entry.second.quorum; });
+  return now_ms - *quiet_since_ms_ >= (lags ? kQuorumQuietMs : kQuietMs);
+}
+
+Result<Reconciliation> Migration::conclude() {
+  progress_.end_line();
+  RT_TRY(persist([this] { return mover_.survey_destination(); }));
+  RT_TRY(persist([this] { return mover_.remove_shovels(); }));
+  // A deleted shovel first settles its messages in flight.
+  const auto shovels_gone = [this] {
+    RT_TRY(mover_.survey_destination());
+    return mover_.listed_shovels() == 0 ? Status()
+                                        : Status(Code::kUnavailable, "the shovels do not stop");
+  };
+  RT_TRY(persist(shovels_gone));
+  if (const Status status = mover_.survey_source(); !status.ok()) progress_.say(status.text());
+  Reconciliation result = reconcile(mover_, state_);
+  result.immovable_messages = immovable_messages_;
+  if (mover_.source_has_new_queues()) {
+    result.outcome = std::max(result.outcome, Outcome::kIncomplete);
+  }
+  RT_TRY(persist([this] { return restore_overrides(context_.api, state_); }));
+  state_.active = false;
+  // A mismatch is reported once: the next run starts new counts.
+  const bool resumable = result.outcome == Outcome::kIncomplete;
+  RT_TRY(persist([&] { return resumable ? state_.save() : state_.erase(); }));
+  return result;
+}
+
+Status Migration::persist(const std::function<Status()>& action) {
+  const std::uint64_t deadline_ms = host_.now_ms() + patience_ms();
+  while (true) {
+    Status status = action();
+    if (status.code() != Code::kUnavailable || host_.now_ms() >= deadline_ms ||
+        !context_.api.pause()) {
+      return status;
+    }
+  }
+}
+
+Status Migration::wait_for_next_survey() {
+  const int interrupts = host_.interrupts();
+  const std::size_t pauses = 1000 / kPauseMs + mover_.queues().size() / kQueuesPerPause;
+  for (std::size_t i = 0; i < pauses && host_.interrupts() == interrupts; ++i) {
+    if (!context_.api.pause()) return {Code::kTimeout, "--timeout has passed"};
+  }
+  return {};
+}
+
+}  // namespace ringtail::ctl::migrate

@@ -1,0 +1,343 @@
+#include "tools/ctl/migrate/plan.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+#include <utility>
+
+#include "broker/runtime/base64.h"
+#include "tools/ctl/migrate/node_map.h"
+#include "tools/ctl/migrate/review.h"
+#include "tools/ctl/migrate/saved_state.h"
+#include "tools/ctl/migrate/sections.h"
+#include "tools/ctl/password.h"
+#include "tools/ctl/table.h"
+
+namespace ringtail::ctl::migrate {
+
+using Kind = Finding::Kind;
+
+namespace {
+
+constexpr std::array<std::string_view, 6> kBuiltInExchanges = {
+    "amq.direct", "amq.fanout", "amq.headers", "amq.match", "amq.topic", "amq.rabbitmq.trace"};
+// These describe a cluster and not its users' configuration.
+constexpr std::array<std::string_view, 5> kClusterParameters = {
+    "cluster_name", "cluster_tags", "internal_cluster_id", "imported_definition_hash_value",
+    kStateParameter};
+
+bool has_default_password(const Json& user) {
+  const std::string hash = text_at(user, "password_hash");
+  const auto bytes = broker::base64_decode(hash);
+  return bytes && hashed_password("guest", bytes->substr(0, 4)) == hash;
+}
+
+bool is_link(const Json& parameter) {
+  const std::string component = text_at(parameter, "component");
+  return component == "shovel" || component == "federation-upstream";
+}
+
+// Why a queue is neither copied nor moved; empty if it is both.
+std::string obstacle_of(const Json& queue) {
+  const std::string type = text_at(queue, "type");
+  const std::string name = text_at(queue, "name");
+  if (flag_at(queue, "exclusive")) {
+    return "Exclusive queues belong to a connection. Their clients declare them again";
+  }
+  if (!type.empty() && type != "classic" && type != "quorum") {
+    return fmt::format("Ringtail has no queues of type {}", cell_text(type));
+  }
+  if (flag_at(queue, "auto_delete")) {
+    return "An auto-delete queue would be deleted, with its messages, when a shovel disconnects. "
+           "Its consumers declare it again";
+  }
+  if (field(queue, "arguments").contains("x-internal-purpose")) {
+    return "A downstream broker's federation link declares its own queue";
+  }
+  if (name.starts_with("amq.") && !name.starts_with("amq.gen-")) {
+    return "Names that start with amq. are reserved";
+  }
+  return {};
+}
+
+class Planner {
+ public:
+  Planner(const Snapshot& snapshot, const Settings& settings, Plan& plan)
+      : snapshot_(snapshot),
+        settings_(settings),
+        plan_(plan),
+        nodes_(data_nodes(snapshot.source.nodes), data_nodes(snapshot.destination.nodes),
+               settings.node_map),
+        listed_(by_name(snapshot.queues)),
+        vhosts_(by_name(snapshot.vhosts)) {}
+
+  void run() {
+    for (const Json& permission : field(snapshot_.source.definitions, "permissions")) {
+      if (is_selected(permission)) members_.insert(text_at(permission, "user"));
+    }
+    copy(kUsers, &Planner::adapt_user);
+    copy(kVhosts, &Planner::adapt_vhost);
+    copy(kPermissions, &Planner::adapt_permission);
+    copy(kTopicPermissions, &Planner::adapt_permission);
+    copy(kGlobalParameters, &Planner::adapt_global_parameter);
+    copy(kParameters, &Planner::adapt_parameter);
+    copy(kPolicies, &Planner::adapt_policy);
+    copy(kExchanges, &Planner::adapt_exchange);
+    copy(kQueues, &Planner::adapt_queue);
+    copy(kBindings, &Planner::adapt_binding);
+    for (const auto& [name, queue] : listed_) select_messages(name, *queue);
+    plan_.node_map = nodes_.pairs();
+  }
+
+ private:
+  // kUnselected objects are not counted or reported.
+  enum class Verdict : std::uint8_t { kCopy, kSkip, kUnselected };
+  // Changes the object into what the destination is to have.
+  using Adapter = Verdict (Planner::*)(Json& object);
+
+  bool is_selected(const Json& object) const {
+    return !object.contains("vhost") || settings_.selects_vhost(text_at(object, "vhost"));
+  }
+
+  void copy(const Section& section, Adapter adapt) {
+    std::map<std::string, const Json*> existing;
+    for (const Json& object : field(snapshot_.destination.definitions, section.key)) {
+      existing.emplace(identity_of(section, object), &object);
+    }
+    Tally tally{section.key};
+    for (Json object : field(snapshot_.source.definitions, section.key)) {
+      if (!is_selected(object)) continue;
+      const std::string identity = identity_of(section, object);
+      const auto found = existing.find(identity);
+      subject_ = subject_of(section, object);
+      exists_ = found != existing.end();
+      const Verdict verdict = (this->*adapt)(object);
+      if (verdict == Verdict::kSkip) ++tally.skipped;
+      if (verdict != Verdict::kCopy || !plan_.considered.insert(identity).second) continue;
+      if (exists_) {
+        ++(compare(section, object, *found->second) ? tally.present : tally.different);
+      } else {
+        ++tally.created;
+        (is_link(object) ? plan_.links : plan_.definitions[section.key])
+            .push_back(std::move(object));
+      }
+    }
+    plan_.tallies.push_back(std::move(tally));
+  }
+
+  bool compare(const Section& section, const Json& wanted, const Json& existing) {
+    const std::string difference = difference_of(section, wanted, existing);
+    if (difference.empty()) return true;
+    const std::string subject = subject_ + ": " + difference;
+    if (&section == &kQueues || &section == &kExchanges) {
+      plan_.add(Kind::kConflict,
+                "The destination has these with other settings, and keeps them. Messages may be "
+                "routed, expired or refused differently",
+                subject);
+    } else {
+      plan_.add(Kind::kKept, "The destination has these with other settings, and keeps them",
+                subject);
+    }
+    return false;
+  }
+
+  Verdict skip(std::string why, Kind kind = Kind::kSkipped) {
+    plan_.add(kind, std::move(why), subject_);
+    return Verdict::kSkip;
+  }
+
+  Verdict adapt_user(Json& user) {
+    const std::string name = text_at(user, "name");
+    if (!settings_.selects_all_vhosts() && !members_.contains(name)) return Verdict::kUnselected;
+    if (exists_ || name != "guest" || !has_default_password(user)) return Verdict::kCopy;
+    skipped_users_.insert(name);
+    return skip("This user has the default password, and the destination does not have it");
+  }
+
+  Verdict adapt_vhost(Json& vhost) {
+    const std::string name = text_at(vhost, "name");
+    if (!settings_.selects_vhost(name)) return Verdict::kUnselected;
+    // RabbitMQ 3.10 exports only the name.
+    if (const auto row = vhosts_.find({"", name}); row != vhosts_.end()) {
+      for (const char* key : {"description", "tags", "default_queue_type"}) {
+        const Json& value = field(*row->second, key);
+        if (!value.empty() && value != "undefined") vhost[key] = value;
+      }
+    }
+    return Verdict::kCopy;
+  }
+
+  Verdict adapt_permission(Json& permission) {
+    return skipped_users_.contains(text_at(permission, "user")) ? Verdict::kSkip : Verdict::kCopy;
+  }
+
+  Verdict adapt_global_parameter(Json& parameter) {
+    const bool own = std::find(kClusterParameters.begin(), kClusterParameters.end(),
+                               text_at(parameter, "name")) != kClusterParameters.end();
+    return own || !settings_.selects_all_vhosts() ? Verdict::kUnselected : Verdict::kCopy;
+  }
+
+  Verdict adapt_parameter(Json& parameter) {
+    const std::string component = text_at(parameter, "component");
+    if (component == "operator_policy") return adapt_policy(parameter["value"]);
+    if (component == "vhost-limits" || component == "federation-upstream-set") {
+      return Verdict::kCopy;
+    }
+    if (!is_link(parameter)) return skip("Ringtail does not have the plugin that uses these");
+    const Json& value = field(parameter, "value");
+    if (text_at(value, "src-protocol") == "amqp10" || text_at(value, "dest-protocol") == "amqp10") {
+      return skip("Ringtail's shovels do not support AMQP 1.0");
+    }
+    parameter["paused"] = true;
+    if (!exists_) {
+      plan_.add(Kind::kChanged,
+                "Copied but paused, so that they do not run in both brokers. Check their URIs, "
+                "remove them from the source, and then start them",
+                subject_);
+    }
+    return Verdict::kCopy;
+  }
+
+  Verdict adapt_policy(Json& policy) {
+    if (text_at(policy, "apply-to") == "streams") return skip("Ringtail has no streams");
+    Json& definition = policy["definition"];
+    if (text_at(definition, "ha-mode") == "nodes") {
+      rename_nodes(definition["ha-params"], "ha-params gets the destination's node names");
+    }
+    review_policy(definition, subject_, snapshot_, plan_);
+    return Verdict::kCopy;
+  }
+
+  void rename_nodes(Json& names, const char* text) {
+    if (!names.is_array()) return;
+    Json mapped = nodes_.translate(names);
+    if (mapped == names) return;
+    plan_.add(Kind::kChanged, text,
+              fmt::format("{}: {} -> {}", subject_, cell_text(names), cell_text(mapped)));
+    names = std::move(mapped);
+  }
+
+  Verdict adapt_exchange(Json& exchange) {
+    const Name name = name_of(exchange);
+    const std::string type = text_at(exchange, "type");
+    if (type == "x-federation-upstream") {
+      return skip("A downstream broker's federation link declares its own exchange");
+    }
+    if (name.name.starts_with("amq.")) return skip("Names that start with amq. are reserved");
+    const Json& types = field(snapshot_.destination.overview, "exchange_types");
+    if (std::none_of(types.begin(), types.end(),
+                     [&](const Json& known) { return text_at(known, "name") == type; })) {
+      return skip(fmt::format("Ringtail has no exchanges of type {}, so these and their bindings "
+                              "are not copied",
+                              cell_text(type)),
+                  Kind::kConflict);
+    }
+    if (type == "x-delayed-message" && !settings_.definitions_only && !settings_.queue_pattern) {
+      plan_.delayed_exchanges.insert(name);
+    }
+    review_exchange(type, subject_, plan_);
+    exchanges_.insert(name);
+    return Verdict::kCopy;
+  }
+
+  Verdict adapt_queue(Json& queue) {
+    const Name name = name_of(queue);
+    const auto row = listed_.find(name);
+    Json& arguments = queue["arguments"];
+    if (!arguments.is_object()) arguments = Json::object();
+    // An explicit type keeps the destination's default type from applying.
+    std::string type = row == listed_.end() ? "" : text_at(*row->second, "type");
+    if (type.empty()) type = text_at(arguments, "x-queue-type");
+    if (type.empty() || type == "undefined") type = "classic";
+    if (type != "classic") arguments["x-queue-type"] = type;
+    if (text_at(arguments, "x-ha-policy") == "nodes" && arguments.contains("x-ha-policy-params")) {
+      rename_nodes(arguments["x-ha-policy-params"],
+                   "x-ha-policy-params gets the destination's node names. Clients that declare "
+                   "these queues must use the new names");
+    }
+    queue["type"] = type;
+    // Reported by select_messages(), which also sees the queues that no export has.
+    if (!obstacle_of(queue).empty()) return Verdict::kSkip;
+    queues_.insert(name);
+    return Verdict::kCopy;
+  }
+
+  bool has_exchange(const Name& name) const {
+    return exchanges_.contains(name) ||
+           std::find(kBuiltInExchanges.begin(), kBuiltInExchanges.end(), name.name) !=
+               kBuiltInExchanges.end();
+  }
+
+  Verdict adapt_binding(Json& binding) {
+    const std::string vhost = text_at(binding, "vhost");
+    const Name from{vhost, text_at(binding, "source")};
+    const Name to{vhost, text_at(binding, "destination")};
+    const bool to_queue = text_at(binding, "destination_type") == "queue";
+    if (has_exchange(from) && (to_queue ? queues_.contains(to) : has_exchange(to))) {
+      return Verdict::kCopy;
+    }
+    return skip("One end of these bindings is not copied");
+  }
+
+  void select_messages(const Name& name, const Json& queue) {
+    plan_.listed_queues.insert(name);
+    if (!settings_.selects_vhost(name.vhost) || queue.contains("delayed_exchange")) return;
+    const std::uint64_t messages = count_at(queue, "messages").value_or(0);
+    const bool selected = settings_.selects_queue(name.name);
+    const std::string subject = "queue " + describe(name);
+    if (const std::string obstacle = obstacle_of(queue); !obstacle.empty()) {
+      plan_.add(Kind::kSkipped, obstacle,
+                messages == 0 ? subject : subject + ": " + counted(messages, "message"));
+      if (selected && !flag_at(queue, "exclusive")) plan_.immovable_messages += messages;
+    } else if (queues_.contains(name)) {
+      review_queue(queue, subject, snapshot_, plan_);
+      if (!selected) return;
+      plan_.queues.push_back({name, text_at(queue, "type") == "quorum", messages});
+      review_move(queue, subject, snapshot_, settings_, plan_);
+    }
+  }
+
+  const Snapshot& snapshot_;
+  const Settings& settings_;
+  Plan& plan_;
+  NodeMap nodes_;
+  const std::map<Name, const Json*> listed_;
+  const std::map<Name, const Json*> vhosts_;
+  std::set<std::string> members_;  // users with permissions in a selected virtual host
+  std::set<std::string> skipped_users_;
+  // Those that the destination will have.
+  std::set<Name> exchanges_;
+  std::set<Name> queues_;
+  // Of the object that is being adapted.
+  std::string subject_;
+  bool exists_ = false;
+};
+
+}  // namespace
+
+void Plan::add(Finding::Kind kind, std::string text, std::string subject) {
+  findings.push_back({kind, std::move(text), std::move(subject)});
+}
+
+std::size_t Plan::count(Finding::Kind kind) const {
+  return static_cast<std::size_t>(std::count_if(
+      findings.begin(), findings.end(), [&](const Finding& one) { return one.kind == kind; }));
+}
+
+Plan make_plan(const Snapshot& snapshot, const Settings& settings,
+               std::set<std::string> considered) {
+  Plan plan;
+  plan.considered = std::move(considered);
+  if (data_nodes(snapshot.destination.nodes).empty()) {
+    plan.add(Kind::kBlocker, "The destination has no node that can hold messages");
+    return plan;
+  }
+  Planner(snapshot, settings, plan).run();
+  review_clusters(snapshot, settings, plan);
+  review_access(snapshot, settings, plan);
+  return plan;
+}
+
+}  // namespace ringtail::ctl::migrate

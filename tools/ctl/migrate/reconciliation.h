@@ -1,0 +1,42 @@
+// Compares what the source had, what the shovels moved and what the destination has.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tools/ctl/migrate/management.h"
+#include "tools/ctl/migrate/mover.h"
+#include "tools/ctl/migrate/saved_state.h"
+
+namespace ringtail::ctl::migrate {
+
+// In ascending order of severity.
+enum class Outcome : std::uint8_t { kComplete, kIncomplete, kMismatch };
+
+struct QueueBalance {
+  Name name;
+  std::uint64_t found = 0;  // at the source, when its first shovel started
+  std::uint64_t moved = 0;
+  bool exact = true;  // false: more may have moved
+  std::uint64_t possible_duplicates = 0;
+  std::optional<std::uint64_t> at_source = {};
+  std::optional<std::uint64_t> at_destination = {};
+  Outcome outcome = Outcome::kComplete;
+  std::string remark = {};
+};
+
+struct Reconciliation {
+  std::vector<QueueBalance> queues;
+  std::map<Name, std::uint64_t> delayed;       // exchanges of the source that still hold messages
+  std::map<std::string, std::size_t> masters;  // of the migrated queues, by node
+  std::uint64_t immovable_messages = 0;
+  Outcome outcome = Outcome::kComplete;
+};
+
+Reconciliation reconcile(const Mover& mover, const SavedState& state);
+
+}  // namespace ringtail::ctl::migrate

@@ -1,0 +1,295 @@
+#include "tools/ctl/migrate/review.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "broker/runtime/pattern.h"
+#include "tools/ctl/migrate/management.h"
+#include "tools/ctl/migrate/node_map.h"
+#include "tools/ctl/table.h"
+
+namespace ringtail::ctl::migrate {
+
+using Kind = Finding::Kind;
+
+namespace {
+
+template <typename Predicate>
+const Json* find_row(const Json& rows, Predicate wanted) {
+  const auto found = std::find_if(rows.begin(), rows.end(), wanted);
+  return found == rows.end() ? nullptr : &*found;
+}
+
+const Json* row_named(const Json& rows, const std::string& name) {
+  return find_row(rows, [&](const Json& row) { return text_at(row, "name") == name; });
+}
+
+const Json* permission_of(const Json& definitions, const std::string& user,
+                          const std::string& vhost) {
+  return find_row(field(definitions, "permissions"), [&](const Json& row) {
+    return text_at(row, "user") == user && text_at(row, "vhost") == vhost;
+  });
+}
+
+void review_nodes(const Snapshot& snapshot, const Settings& settings, Plan& plan) {
+  for (const Json& node : snapshot.source.nodes) {
+    if (flag_at(node, "running")) continue;
+    plan.add(Kind::kConflict, "These source nodes are down, so some queues may be missed",
+             cell_text(field(node, "name")));
+  }
+  for (const Json& node : snapshot.destination.nodes) {
+    const std::string name = cell_text(field(node, "name"));
+    if (!flag_at(node, "running") || flag_at(node, "being_drained")) {
+      plan.add(Kind::kNote, "These destination nodes are out of service and get no new masters",
+               name);
+    }
+    if (flag_at(node, "mem_alarm") || flag_at(node, "disk_free_alarm")) {
+      plan.add(Kind::kNote, "No message moves while these destination nodes have an alarm", name);
+    }
+  }
+  const auto nodes = data_nodes(snapshot.destination.nodes);
+  for (const auto& [from, to] : settings.node_map) {
+    if (std::find(nodes.begin(), nodes.end(), to) != nodes.end()) continue;
+    plan.add(Kind::kBlocker, "--node-map must map to data nodes of the destination", cell_text(to));
+  }
+}
+
+void review_disks(const Snapshot& snapshot, Plan& plan) {
+  const auto rows = by_name(snapshot.queues);
+  std::uint64_t bytes = 0;
+  for (const PlannedQueue& queue : plan.queues) {
+    bytes += count_at(*rows.at(queue.name), "message_bytes").value_or(0);
+  }
+  for (const Json& node : snapshot.destination.nodes) {
+    const auto available = count_at(node, "disk_free");
+    if (bytes == 0 || flag_at(node, "witness") || !available ||
+        *available > bytes + count_at(node, "disk_free_limit").value_or(0)) {
+      continue;
+    }
+    plan.add(Kind::kNote,
+             fmt::format("The messages have {} bytes, more than these nodes can store before their "
+                         "disk alarm stops the move",
+                         grouped(bytes)),
+             cell_text(field(node, "name")));
+  }
+}
+
+void review_source_access(const Snapshot& snapshot, Plan& plan) {
+  const BrokerSnapshot& source = snapshot.source;
+  // An external back end, such as LDAP, keeps its permissions to itself.
+  if (row_named(field(source.definitions, "users"), source.user) == nullptr) return;
+  std::map<std::string, std::optional<runtime::Pattern>> readable;
+  const std::string text = fmt::format(
+      "The source's user '{0}' may not read these. Run rabbitmqctl set_permissions -p VHOST {0} "
+      "'.*' '.*' '.*', or leave them out with --vhost-pattern or --queue-pattern",
+      cell_text(source.user));
+  for (const PlannedQueue& queue : plan.queues) {
+    const auto [entry, first] = readable.try_emplace(queue.name.vhost);
+    if (first) {
+      const Json* permission = permission_of(source.definitions, source.user, queue.name.vhost);
+      const std::string pattern = permission == nullptr ? "" : text_at(*permission, "read");
+      auto compiled = runtime::Pattern::compile(pattern);
+      if (pattern.empty()) {
+        plan.add(Kind::kBlocker, text, fmt::format("vhost '{}'", cell_text(queue.name.vhost)));
+      } else if (compiled.ok()) {
+        entry->second = std::move(compiled).value();
+      }
+    }
+    if (entry->second && !entry->second->matches(queue.name.name)) {
+      plan.add(Kind::kBlocker, text, "queue " + describe(queue.name));
+    }
+  }
+}
+
+void review_destination_access(const Snapshot& snapshot, Plan& plan) {
+  const BrokerSnapshot& destination = snapshot.destination;
+  std::set<std::string> vhosts;
+  for (const PlannedQueue& queue : plan.queues) vhosts.insert(queue.name.vhost);
+  for (const Json& vhost : field(plan.definitions, "vhosts")) vhosts.insert(text_at(vhost, "name"));
+  for (const std::string& vhost : vhosts) {
+    if (permission_of(destination.definitions, destination.user, vhost) != nullptr ||
+        permission_of(plan.definitions, destination.user, vhost) != nullptr) {
+      continue;
+    }
+    const std::string user = cell_text(destination.user);
+    const std::string subject = fmt::format("vhost '{}'", cell_text(vhost));
+    if (row_named(field(destination.definitions, "vhosts"), vhost) != nullptr) {
+      plan.add(Kind::kBlocker,
+               fmt::format("The destination's user '{}' has no permissions in these. Set them, or "
+                           "run the command on a node without --url",
+                           user),
+               subject);
+      continue;
+    }
+    plan.definitions["permissions"].push_back({{"user", destination.user},
+                                               {"vhost", vhost},
+                                               {"configure", ".*"},
+                                               {"write", ".*"},
+                                               {"read", ".*"}});
+    plan.add(
+        Kind::kChanged,
+        fmt::format("The destination's user '{}' creates these and gets all permissions in them",
+                    user),
+        subject);
+  }
+}
+
+}  // namespace
+
+void review_policy(const Json& definition, const std::string& subject, const Snapshot& snapshot,
+                   Plan& plan) {
+  for (const char* key :
+       {"initial-cluster-size", "max-age", "max-in-memory-bytes", "max-in-memory-length",
+        "queue-leader-locator", "routing-key", "shards-per-node", "stream-filter-size-bytes",
+        "stream-max-segment-size-bytes", "target-group-size"}) {
+    if (!definition.contains(key)) continue;
+    plan.add(Kind::kNote, "These policy keys have no effect in Ringtail", subject + ": " + key);
+  }
+  if (!definition.contains("ha-mode")) return;
+  if (!definition.contains("ha-sync-mode")) {
+    plan.add(Kind::kNote, "ha-sync-mode defaults to automatic; RabbitMQ's default is manual",
+             subject);
+  }
+  if (!definition.contains("ha-promote-on-failure")) {
+    plan.add(Kind::kNote,
+             "ha-promote-on-failure defaults to when-synced; RabbitMQ's default is always",
+             subject);
+  }
+  const std::size_t nodes = data_nodes(snapshot.destination.nodes).size();
+  if (count_at(definition, "ha-params").value_or(0) > nodes) {
+    plan.add(Kind::kNote, "These ask for more replicas than the destination has nodes", subject);
+  }
+}
+
+void review_exchange(const std::string& type, const std::string& subject, Plan& plan) {
+  if (type == "x-delayed-message") {
+    plan.add(
+        Kind::kNote,
+        "Delayed messages move only after they fall due at the source. --follow waits for them",
+        subject);
+  } else if (type == "x-consistent-hash" || type == "x-modulus-hash") {
+    plan.add(Kind::kNote,
+             "A routing key may hash to another queue than at the source. Moved messages stay in "
+             "their queue",
+             subject);
+  } else if (type == "x-recent-history") {
+    plan.add(Kind::kNote, "The retained history is not copied", subject);
+  }
+}
+
+void review_queue(const Json& queue, const std::string& subject, const Snapshot& snapshot,
+                  Plan& plan) {
+  if (!flag_at(queue, "durable")) {
+    plan.add(Kind::kNote, "These are transient: a restart of their node deletes them", subject);
+  }
+  if (text_at(queue, "type") == "quorum") {
+    plan.add(Kind::kNote, "Quorum queues become mirrored queues that confirm on a majority",
+             subject);
+    if (count_at(queue, "delivery_limit") && queue_setting(queue, "delivery-limit").is_null()) {
+      plan.add(Kind::kNote, "RabbitMQ 4's default delivery limit is not copied", subject);
+    }
+  }
+  if (field(queue, "arguments").contains("x-ha-policy") &&
+      text_at(snapshot.source.overview, "product_name") != "Ringtail") {
+    plan.add(Kind::kNote, "RabbitMQ ignores x-ha-policy; Ringtail mirrors these queues", subject);
+  }
+}
+
+void review_move(const Json& queue, const std::string& subject, const Snapshot& snapshot,
+                 const Settings& settings, Plan& plan) {
+  const auto note = [&](bool applies, const char* text) {
+    if (applies) plan.add(Kind::kNote, text, subject);
+  };
+  const auto has = [&](const char* key) { return !queue_setting(queue, key).is_null(); };
+  const bool consumed = snapshot.consumed.contains(name_of(queue));
+  note(!count_at(queue, "messages"), "These are unavailable at the source");
+  note(consumed && !settings.compete,
+       "These have consumers at the source. Their messages move once those have disconnected, or "
+       "at once with --compete");
+  note(consumed && settings.compete,
+       "The source's consumers keep a share of these queues' messages, and those that they requeue "
+       "arrive out of order");
+  note(consumed && settings.compete &&
+           flag_at(field(queue, "arguments"), "x-single-active-consumer"),
+       "These have a single active consumer, so nothing moves before it disconnects");
+  note(has("message-ttl"), "A moved message's time to live starts again");
+  note(has("delivery-limit"),
+       "A moved message's delivery count starts again. An interruption counts as one delivery at "
+       "the source");
+  note(has_length_limit(queue) && queue_setting(queue, "overflow") != "reject-publish",
+       "During the move these reject publishes when full, so that no moved message is dropped");
+  note(has("expires"),
+       "These do not expire during the move. Afterwards they do, with their messages, unless a "
+       "consumer connects in time");
+}
+
+void review_clusters(const Snapshot& snapshot, const Settings& settings, Plan& plan) {
+  // An earlier import of definitions may have copied the cluster's id.
+  if (snapshot.source.cluster_id == snapshot.destination.cluster_id &&
+      row_named(snapshot.destination.nodes, text_at(snapshot.source.overview, "node")) != nullptr) {
+    plan.add(Kind::kBlocker, "The source and the destination are the same cluster");
+  }
+  const Json* flag = row_named(snapshot.feature_flags, "relocation");
+  if (flag == nullptr || text_at(*flag, "state") != "enabled") {
+    plan.add(Kind::kBlocker,
+             "The destination must be a Ringtail cluster with the feature flag relocation: run "
+             "enable_feature_flag relocation");
+  }
+  if (std::none_of(snapshot.vhosts.begin(), snapshot.vhosts.end(), [&](const Json& vhost) {
+        return settings.selects_vhost(text_at(vhost, "name"));
+      })) {
+    plan.add(Kind::kBlocker, "The source has no virtual host that the options select");
+  } else if (settings.queue_pattern && plan.queues.empty() && !settings.follow) {
+    plan.add(Kind::kBlocker, "The source has no movable queue that --queue-pattern selects");
+  }
+  std::set<std::string> protocols;
+  for (const Json& listener : field(snapshot.source.overview, "listeners")) {
+    const std::string protocol = text_at(listener, "protocol");
+    for (const char* absent : {"mqtt", "stomp", "stream"}) {
+      if (protocol.find(absent) != std::string::npos && protocols.insert(absent).second) {
+        plan.add(Kind::kNote, "The source serves protocols that Ringtail lacks", absent);
+      }
+    }
+  }
+  if (flag_at(snapshot.source.overview, "disable_stats")) {
+    plan.add(Kind::kNote,
+             "The source collects no statistics, so its consumers go unnoticed, as with --compete");
+  }
+  review_nodes(snapshot, settings, plan);
+  review_disks(snapshot, plan);
+}
+
+void review_access(const Snapshot& snapshot, const Settings& settings, Plan& plan) {
+  if (settings.definitions_only) return;
+  review_source_access(snapshot, plan);
+  if (!snapshot.on_control_socket) review_destination_access(snapshot, plan);
+}
+
+void review_endpoints(const std::vector<AmqpEndpoint>& endpoints, Source& source,
+                      const Snapshot& snapshot, Plan& plan) {
+  for (const AmqpEndpoint& endpoint : endpoints) {
+    if (!source.accepts_connections(endpoint)) {
+      plan.add(Kind::kNote,
+               "These accept no connection from this machine. Every destination node must reach "
+               "the source's AMQP port; --from-amqp names it",
+               endpoint.origin());
+    }
+    const bool local =
+        endpoint.host == "localhost" || endpoint.host == "127.0.0.1" || endpoint.host == "::1";
+    if (local && snapshot.destination.nodes.size() > 1) {
+      plan.add(Kind::kNote,
+               "Each destination node connects to the source itself, and takes these addresses "
+               "for its own machine",
+               endpoint.origin());
+    }
+  }
+}
+
+}  // namespace ringtail::ctl::migrate

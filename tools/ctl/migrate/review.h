@@ -1,0 +1,31 @@
+// Adds to a plan the obstacles and the differences in behaviour that an operator must know about.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "tools/ctl/api.h"
+#include "tools/ctl/migrate/plan.h"
+#include "tools/ctl/migrate/settings.h"
+#include "tools/ctl/migrate/snapshot.h"
+#include "tools/ctl/migrate/source.h"
+
+namespace ringtail::ctl::migrate {
+
+void review_policy(const Json& definition, const std::string& subject, const Snapshot& snapshot,
+                   Plan& plan);
+void review_exchange(const std::string& type, const std::string& subject, Plan& plan);
+// `queue` is a row of the source's listing. The second is only for a queue whose messages move.
+void review_queue(const Json& queue, const std::string& subject, const Snapshot& snapshot,
+                  Plan& plan);
+void review_move(const Json& queue, const std::string& subject, const Snapshot& snapshot,
+                 const Settings& settings, Plan& plan);
+
+// These need the plan's queues. review_access() also adds the permissions that the destination's
+// user needs in new virtual hosts.
+void review_clusters(const Snapshot& snapshot, const Settings& settings, Plan& plan);
+void review_access(const Snapshot& snapshot, const Settings& settings, Plan& plan);
+void review_endpoints(const std::vector<AmqpEndpoint>& endpoints, Source& source,
+                      const Snapshot& snapshot, Plan& plan);
+
+}  // namespace ringtail::ctl::migrate

@@ -1,0 +1,52 @@
+// The options of `migrate`, checked.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/runtime/pattern.h"
+#include "broker/runtime/status.h"
+#include "tools/ctl/command.h"
+#include "tools/ctl/url.h"
+
+namespace ringtail::ctl::migrate {
+
+struct AmqpEndpoint {
+  bool tls = false;
+  std::string host;
+  std::uint16_t port = 0;
+  std::string query = {};  // TLS parameters, which may hold a password
+
+  // "amqp://host:port", for output.
+  std::string origin() const;
+  std::string uri(const Url& login, const std::string& vhost) const;
+};
+
+struct Settings {
+  std::vector<Url> sources;        // at least one; all have the same login
+  std::vector<AmqpEndpoint> amqp;  // empty: the source's listeners say
+  std::map<std::string, std::string> node_map;
+  std::optional<std::string> vhost;
+  std::optional<runtime::Pattern> vhost_pattern;
+  std::optional<runtime::Pattern> queue_pattern;
+  std::uint32_t window = 500;
+  std::uint32_t concurrency = 500;
+  std::uint32_t patience_s = 30;
+  bool follow = false;
+  bool compete = false;
+  bool definitions_only = false;
+  bool accept_differences = false;
+
+  bool selects_all_vhosts() const { return !vhost && !vhost_pattern; }
+  bool selects_vhost(const std::string& name) const;
+  // Whether the messages of that queue are to be moved.
+  bool selects_queue(const std::string& name) const;
+};
+
+// Reads the password file, if one is named. The text of a failure holds no password.
+runtime::Result<Settings> read_settings(const Context& context);
+
+}  // namespace ringtail::ctl::migrate

@@ -1,0 +1,92 @@
+#include "tools/ctl/migrate/shovels.h"
+
+#include <fmt/format.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+
+namespace ringtail::ctl::migrate {
+
+using runtime::Code;
+using runtime::Result;
+using runtime::Status;
+
+namespace {
+
+// FNV-1a.
+std::uint64_t stable_hash(const std::string& text) {
+  std::uint64_t hash = 0xcbf29ce484222325;
+  for (const char c : text) hash = (hash ^ static_cast<unsigned char>(c)) * 0x100000001b3;
+  return hash;
+}
+
+std::string shovel_path(const Name& queue) {
+  return path_of({"parameters", "shovel", queue.vhost, shovel_name(queue.name)});
+}
+
+Result<std::map<Name, Json>> rows_by_queue(Api& destination, const char* path,
+                                           const SavedState& state) {
+  const Result<Json> listing = request(destination, "GET", path);
+  RT_TRY(listing.status());
+  const auto index = by_name(listing.value());
+  std::map<Name, Json> rows;
+  for (const auto& [queue, ledger] : state.ledgers) {
+    const auto row = index.find({queue.vhost, shovel_name(queue.name)});
+    if (row != index.end()) rows.emplace(queue, *row->second);
+  }
+  return rows;
+}
+
+}  // namespace
+
+std::string shovel_name(const std::string& queue) {
+  std::string readable = queue.substr(0, 64);
+  for (char& c : readable) {
+    if (encoded({&c, 1}).size() > 1) c = '_';
+  }
+  return fmt::format("migrate-{}-{:016x}", readable, stable_hash(queue));
+}
+
+Json shovel_definition(const Name& queue, const Settings& settings,
+                       const std::vector<AmqpEndpoint>& endpoints) {
+  Json uris = Json::array();
+  // Each queue starts with another node, to spread the connections.
+  const std::size_t first = stable_hash(queue.name) % endpoints.size();
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    const AmqpEndpoint& endpoint = endpoints[(first + i) % endpoints.size()];
+    uris.push_back(endpoint.uri(settings.sources.front(), queue.vhost));
+  }
+  return {{"src-uri", std::move(uris)},
+          {"src-queue", queue.name},
+          {"src-predeclared", true},
+          {"src-prefetch-count", settings.window},
+          {"dest-uri", "amqp:///" + encoded(queue.vhost)},
+          {"dest-queue", queue.name},
+          {"dest-predeclared", true},
+          {"dest-keep-route", true},
+          {"ack-mode", "on-confirm"},
+          {"reconnect-delay", 1}};
+}
+
+Status put_shovel(Api& destination, const Name& queue, const Json& definition) {
+  return request(destination, "PUT", shovel_path(queue), {{"value", definition}}).status();
+}
+
+Status delete_shovel(Api& destination, const Name& queue) {
+  const Status status = request(destination, "DELETE", shovel_path(queue)).status();
+  return status.code() == Code::kNotFound ? Status() : status;
+}
+
+Result<std::map<Name, Json>> stored_shovels(Api& destination, const SavedState& state) {
+  auto rows = rows_by_queue(destination, "parameters/shovel", state);
+  RT_TRY(rows.status());
+  for (auto& [queue, row] : rows.value()) row = Json(field(row, "value"));
+  return rows;
+}
+
+Result<std::map<Name, Json>> shovel_rows(Api& destination, const SavedState& state) {
+  return rows_by_queue(destination, "shovels", state);
+}
+
+}  // namespace ringtail::ctl::migrate
