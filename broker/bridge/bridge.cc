@@ -15,6 +15,13 @@ constexpr std::uint64_t kBridgeCloseMs = 1000;
 constexpr std::uint64_t kBridgeDrainMs = Bridge::kStopMs - kBridgeCloseMs;
 constexpr std::uint64_t kRefusalLogIntervalMs = 60000;
 
+// The default of a local URI must not hide a shorter limit of a remote one.
+std::uint64_t connection_timeout_ms(const AmqpUri& source, const AmqpUri& destination) {
+  if (source.is_local()) return destination.connection_timeout_ms;
+  if (destination.is_local()) return source.connection_timeout_ms;
+  return std::max(source.connection_timeout_ms, destination.connection_timeout_ms);
+}
+
 }  // namespace
 
 Bridge::Bridge(const BridgeServices& services, BridgeOptions options)
@@ -57,8 +64,7 @@ void Bridge::on_timer() {
 void Bridge::connect() {
   state_ = State::kConnecting;
   consumer_wanted_ = consuming_ = consumer_changing_ = false;
-  timer_->start(
-      std::max(source_uri().connection_timeout_ms, destination_uri().connection_timeout_ms));
+  timer_->start(connection_timeout_ms(source_uri(), destination_uri()));
   RelayOwner& owner = *this;
   relay_.emplace(services_, owner, options_.relay, counts_);
   destination_ = make_endpoint(destination_uri(), false);
