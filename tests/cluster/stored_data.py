@@ -27,6 +27,7 @@ class Single(Replicated):
 def write_fixture(arguments):
     with Single(arguments) as node:
         node.start_stopped()
+        node.ctl(1, 'rebalance', 'all', '--concurrency', '2')  # stores the limit on moves
         node.ctl(1, 'add_user', 'shop', 'secret')
         node.ctl(1, 'set_policy', 'limit', '^plain$', '{"max-length":1000}')
         with node.connect(1) as connection:
@@ -56,11 +57,12 @@ def unpack(node, name):
 
 def every_fixture_opens_whole(arguments):
     for name, enables in (('level-0', False), ('level-0', True), ('level-1', False),
-                          ('level-1', True), ('level-2', False)):
+                          ('level-1', True), ('level-2', False), ('level-2', True),
+                          ('level-3', False)):
         with Single(arguments) as node:
             unpack(node, name)
             node.start_stopped()
-            expect('enable_feature_flag all' in node.log(1), name != 'level-2', 'the reminder')
+            expect('enable_feature_flag all' in node.log(1), name != 'level-3', 'the reminder')
             expect('disk faults is off' in node.log(1), name == 'level-0', 'the warning')
             if name == 'level-0':
                 node.ctl(1, 'grow', node.name(1), 'all', code=69)
@@ -69,7 +71,7 @@ def every_fixture_opens_whole(arguments):
                 node.kill(1)
                 node.start_stopped()
             expect('disabled' in node.ctl(1, 'list_feature_flags'),
-                   name != 'level-2' and not enables, 'a disabled flag')
+                   name != 'level-3' and not enables, 'a disabled flag')
             node.ctl(1, 'authenticate_user', 'shop', 'secret')
             expect(node.queue('plain')['policy'], 'limit', 'the policy')
             expect(node.get(1, 'exchanges/%2F/later')['type'], 'x-delayed-message', 'the exchange')

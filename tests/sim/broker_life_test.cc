@@ -39,8 +39,9 @@ std::uint32_t machines_of(std::uint64_t seed) {
 
 class BrokerLife {
  public:
-  explicit BrokerLife(std::uint64_t seed, bool mirrored = false)
+  explicit BrokerLife(std::uint64_t seed, bool mirrored = false, bool relocates = false)
       : mirrored_(mirrored),
+        relocates_(relocates),
         clocks_go_wrong_(mirrored && seed % 2 == 0),
         cluster_(seed, machines_of(seed), kClients, seed % 4 == 1),
         rng_(seed * 7919) {
@@ -65,6 +66,7 @@ class BrokerLife {
       if (rng_.chance(0.5)) pass(rng_.between(0, 12'000) * runtime::kMicrosecondNs);
       if (rng_.chance(0.4)) cluster_.harm();
       if (mirrored_ && rng_.chance(0.2)) mirrors_.harm(cluster_);
+      if (relocates_ && rng_.chance(0.3)) MirrorLife::relocate(cluster_);
       if (clocks_go_wrong_ && rng_.chance(0.05)) {
         common_.ledger.clocks_are_wrong();
         cluster_.harm_clocks();
@@ -280,6 +282,7 @@ class BrokerLife {
   }
 
   const bool mirrored_;
+  const bool relocates_;
   const bool clocks_go_wrong_;
   CommonKnowledge common_;
   MirrorLife mirrors_{common_.ledger};
@@ -291,13 +294,13 @@ class BrokerLife {
 
 }  // namespace
 
-void live(std::uint64_t count, bool mirrored) {
+void live(std::uint64_t count, bool mirrored, bool relocates = false) {
   std::uint64_t deliveries = 0;
   std::uint64_t confirms = 0;
   std::uint64_t led_from_disk = 0;
   for (std::uint64_t seed = first_seed(); seed < first_seed() + count; ++seed) {
     CAPTURE(seed);
-    BrokerLife life(seed, mirrored);
+    BrokerLife life(seed, mirrored, relocates);
     life.run();
     deliveries += life.deliveries();
     confirms += life.confirms();
@@ -312,6 +315,7 @@ void live(std::uint64_t count, bool mirrored) {
 TEST_CASE("the life of a cluster of brokers") { live(seeds(12), false); }
 
 TEST_CASE("the life of a cluster of brokers with mirrored queues") { live(seeds(12), true); }
+TEST_CASE("the life of a cluster of brokers whose replicas move") { live(seeds(6), true, true); }
 
 TEST_CASE("the same seed is the same life") {
   std::uint64_t digests[3];

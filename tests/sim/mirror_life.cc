@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/metadata/move_rules.h"
+
 namespace ringtail::sim {
 
 using cluster::metadata::Command;
@@ -90,10 +92,33 @@ void MirrorLife::harm(BrokerCluster& cluster) {
                                                     cluster.node(number)->id()});
 }
 
+void MirrorLife::relocate(BrokerCluster& cluster) {
+  runtime::SimRng& rng = cluster.world.rng();
+  const auto number = static_cast<std::uint32_t>(rng.between(1, cluster.size()));
+  if (!cluster.serves(number)) return;
+  const auto& view = cluster.node(number)->shard(0).view();
+  const auto node = view.node(cluster.node(number)->id());
+  if (node == nullptr) return;
+  if (rng.chance(0.5)) {
+    return propose(cluster,
+                   cluster::metadata::DecommissionNode{node->id, 2, node->decommissioning});
+  }
+  cluster::metadata::MoveReplicas command{{}, 2, rng.chance(0.2)};
+  view.for_each_queue([&](const std::shared_ptr<const QueueRecord>& record) {
+    std::vector<runtime::NodeId> nodes = holders_of(*record);
+    nodes[rng.below(nodes.size())] = node->id;
+    command.moves.push_back({record->vhost, record->name, record->qid, std::move(nodes)});
+  });
+  propose(cluster, std::move(command));
+}
+
 void MirrorLife::heal(BrokerCluster& cluster) {
   for (std::uint32_t number = 1; number <= cluster.size(); ++number) {
     if (!cluster.serves(number)) continue;
     const auto node = cluster.node(number)->shard(0).view().node(cluster.node(number)->id());
+    if (node != nullptr && node->decommissioning) {
+      propose(cluster, cluster::metadata::DecommissionNode{node->id, 0, true});
+    }
     if (node == nullptr || !node->up || node->use != NodeUse::kDrained) continue;
     propose(cluster, cluster::metadata::UseNode{node->id, node->life, NodeUse::kOpen});
   }
@@ -104,7 +129,9 @@ std::string MirrorLife::why_not_whole(BrokerCluster& cluster) {
   const auto& view = cluster.node(1)->shard(0).view();
   view.for_each_node([&](const auto& node) {
     if (node->use != NodeUse::kOpen) why = node->name + " is not open";
+    if (node->decommissioning) why = node->name + " is being decommissioned";
   });
+  if (!view.moves().all().empty()) why = view.moves().all().front().name + " is moving";
   view.for_each_queue([&](const std::shared_ptr<const QueueRecord>& record) {
     const auto wish = cluster::metadata::wanted_mirrors(record->options, record->policy.get());
     std::size_t wanted = 1;

@@ -24,6 +24,8 @@ class MirrorLife final : public cluster::metadata::Observer {
   void observe(BrokerNode& node);
   // By chance: another policy, another master, a node that is drained.
   void harm(BrokerCluster& cluster);
+  // At random: replicas move to a node, or its decommissioning starts or is cancelled.
+  static void relocate(BrokerCluster& cluster);
   // All nodes may lead again. Asked again until why_not_whole() is content.
   void heal(BrokerCluster& cluster);
   // Each mirrored queue has the copies that are wanted, all in sync; empty: it is so.

@@ -89,6 +89,17 @@ TEST_CASE("cluster: times fit each other") {
   complain({"--heartbeat-interval-ms=fast"}, "is not a time");
 }
 
+TEST_CASE("cluster: node tags and the witness role") {
+  const Config config = of("node_tags.zone = eu-1\nnode_tags.rack.row = 7\nwitness = true");
+  CHECK(config.cluster.node_tags.at(kZoneTag) == "eu-1");
+  CHECK(config.cluster.node_tags.at("rack.row") == "7");
+  CHECK(config.cluster.witness);
+  CHECK(config.warnings.empty());
+  CHECK(error_of("node_tags.zone = " + std::string(256, 'z')).find("255 bytes") !=
+        std::string::npos);
+  CHECK_FALSE(error_of("witness = perhaps").empty());
+}
+
 TEST_CASE("cluster: certificates of the links come together or not at all") {
   CHECK(of("").cluster.tls.cert_file.empty());
   const std::string cert = "cluster_ssl_options.certfile = /c.pem\n";
