@@ -52,7 +52,7 @@ void Alarms::peer_changed(runtime::NodeId node, bool up) {
 }
 
 void Alarms::changed() {
-  if (shard_.id().value == 0 && own_ != announced_) {
+  if (shard_.id().value == 0 && !local_ && own_ != announced_) {
     announced_ = own_;
     for (const runtime::NodeId node : peers_.up()) {
       if (node != shard_.node()) announce(node);

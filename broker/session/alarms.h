@@ -55,6 +55,9 @@ class Alarms {
     if (runtime::MemoryGauge::total() > limit && !own_.memory) raise_memory_alarm();
   }
 
+  // Other nodes are not told of this node's alarms. Call this before any is raised.
+  void keep_local() { local_ = true; }
+
   void handle(const MemoryAlarm& letter);
   void handle(const DiskAlarm& letter);
   void handle(const PeerAlarm& letter);
@@ -76,6 +79,7 @@ class Alarms {
   Shortage own_;
   Shortage of_peers_;   // of all other nodes together
   Shortage announced_;  // on shard 0: what the other nodes know of this one
+  bool local_ = false;
 };
 
 }  // namespace ringtail::broker

@@ -73,11 +73,6 @@ cluster::metadata::ChangeView view_command(const QueueRecord& record,
   return command;
 }
 
-bool is_from_witness(const runtime::Letter& letter, const cluster::metadata::View& view) {
-  const auto sender = view.node(letter.from.node);
-  return sender != nullptr && sender->witness;
-}
-
 }  // namespace
 
 BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, std::uint16_t shards,
@@ -119,6 +114,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
                 vhost_traffic_},
       moves_(std::make_unique<Moves>(services_, queue_calls_)) {
   set_memory_limits(stores_.memory(), config_, alarms_.memory_limit());
+  if (config.cluster.witness) alarms_.keep_local();  // blocking publishers would not relieve it
   shard_.add(kBrokerShardActor, *this);
   peers_.set_name(shard_.node(), config.node_name);
   metadata_.store().add_observer(*this);
@@ -333,7 +329,6 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
     case kDiskAlarm:
       return alarms_.handle(runtime::letter_cast<DiskAlarm>(*letter));
     case kPeerAlarm:
-      if (is_from_witness(*letter, view())) return;  // blocking publishers would not relieve it
       return alarms_.handle(runtime::letter_cast<PeerAlarm>(*letter));
     case kPeerQuestion:
       peer_calls_.asked(runtime::letter_cast<PeerQuestion>(*letter));

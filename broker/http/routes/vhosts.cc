@@ -38,7 +38,7 @@ Json cluster_state(Call& call) {
   Json state = Json::object();
   const ClusterNodes nodes(call);
   for (const ClusterNode& node : nodes.all()) {
-    state[node.name] = node.running ? "running" : "nodedown";
+    if (!node.witness) state[node.name] = node.running ? "running" : "nodedown";
   }
   return state;
 }
