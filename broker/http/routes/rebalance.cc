@@ -39,7 +39,7 @@ struct Choice {
   std::optional<Pattern> name;
 
   bool includes(const QueueRecord& queue) const {
-    if (queue.view == nullptr) return false;
+    if (queue.view == nullptr || !wish_of(queue)) return false;
     const char* const kind = queue.options.type == QueueType::kQuorum ? "quorum" : "classic";
     return (type == "all" || type == kind) && (!vhost || vhost->matches(queue.vhost)) &&
            (!name || name->matches(queue.name));
