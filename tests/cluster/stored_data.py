@@ -26,6 +26,8 @@ class Single(Replicated):
 
 def write_fixture(arguments):
     with Single(arguments) as node:
+        with open(node.path('cluster.conf'), 'a', encoding='ascii') as settings:
+            settings.write('node_tags.zone = east\n')
         node.start_stopped()
         node.ctl(1, 'rebalance', 'all', '--concurrency', '2')  # stores the limit on moves
         node.ctl(1, 'add_user', 'shop', 'secret')
