@@ -42,7 +42,10 @@ struct MovingCluster : Cluster {
   }
   void declare_quorum(const std::string& name = "q") {
     DeclareQueue command;
-    command.record = {.home = NodeId{1}, .vhost = "/", .name = name, .durable = true};
+    command.record.vhost = "/";
+    command.record.name = name;
+    command.record.home = NodeId{1};
+    command.record.durable = true;
     command.record.options.type = QueueType::kQuorum;
     store.apply(command);
   }
