@@ -73,8 +73,9 @@ def messages_arrive_unchanged(arguments):
             expect('2,400 in 12 queues' in dry.output(), True, 'the dry run counts')
         expect(len(new.api('GET', 'vhosts')), 1, 'virtual hosts after a dry run')
 
-        with Migrate(new, 2, *source, *JSON, '--window', '20', '--concurrency', '7',
-                     '--node-map', f'{old.name(1)}={new.name(3)}') as run:
+        add_user(new, 'admin', 'admin', 'administrator', [])
+        with Migrate(new, new.url(2, 'admin:admin'), *source, *JSON, '--window', '20',
+                     '--concurrency', '7', '--node-map', f'{old.name(1)}={new.name(3)}') as run:
             report = run.report()
         expect(report['total'], {'found': 2400, 'moved': 2400, 'moved_is_exact': True,
                                  'possible_duplicates': 0, 'at_source': 0, 'at_destination': 2400},

@@ -206,11 +206,13 @@ def under_load(arguments):
             arrived = await_arrivals(new, arguments.messages // 10)
         print(f'killed the command after {arrived} messages', flush=True)
         with Migrate(new, 2, *words) as run:
+            took = new.await_that('it resumes', lambda: ' moved, ' in run.text(1), 300)
+            print(f'resumed in {took:.1f} s', flush=True)
             arrived = await_arrivals(new, arguments.messages // 3)
             victim = new if arguments.kill == 'destination' else rabbit
             victim.kill(3)
             print(f'killed a {arguments.kill} node after {arrived} messages', flush=True)
-            await_arrivals(new, arrived + arguments.messages // 10)
+            await_arrivals(new, min(arrived + arguments.messages // 10, arguments.messages))
             victim.restart(3)
             await_arrivals(new, publisher.confirmed.total())
             publisher.finish()

@@ -143,15 +143,17 @@ def expect_no_traces(cluster: Ringtail) -> None:
 
 
 class Migrate:
-    """The command, running on a node's control socket as the source's user `mover`."""
+    """The running command. `node` is a node's number, for its control socket, or a URL."""
 
-    def __init__(self, cluster: Ringtail, number: int, *words: str, **variables: str) -> None:
+    def __init__(self, cluster: Ringtail, node: int | str, *words: str, **variables: str) -> None:
         self.cluster = cluster
+        way = ['--url', node] if isinstance(node, str) else [
+            '--data-dir', cluster.path(f'data{node}')]
         self.files = [cluster.path(f'migrate-{id(self)}.{name}') for name in ('out', 'err')]
         with open(self.files[0], 'wb') as out, open(self.files[1], 'wb') as err:
             self.process = subprocess.Popen(
-                [os.path.join(os.path.dirname(cluster.binary), 'ringtailctl'), '--data-dir',
-                 cluster.path(f'data{number}'), 'migrate', *words],
+                [os.path.join(os.path.dirname(cluster.binary), 'ringtailctl'), *way, 'migrate',
+                 *words],
                 env={**os.environ, 'RINGTAILCTL_FROM_PASSWORD': PASSWORD, **variables},
                 stdin=subprocess.DEVNULL, stdout=out, stderr=err)
 

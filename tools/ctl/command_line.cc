@@ -212,7 +212,7 @@ class Parser {
   Parser(int argc, const char* const* argv) : words_(argv + 1, argv + argc) {
     line_.program = argc > 0 ? argv[0] : "";
     for (const std::string& word : words_) {
-      line_.given += (line_.given.empty() ? "" : " ") + without_password(word);
+      line_.given += line_.given.empty() ? word : " " + word;
     }
   }
 
@@ -233,12 +233,20 @@ class Parser {
       if (own.command == line_.command) line_.options.emplace(own.option, own.value);
     }
     RT_TRY(check_values(line_));
+    if (line_.command == "migrate" || line_.has("from") || line_.has("from-amqp")) hide_passwords();
     if (line_.has("script-name")) line_.program = line_.value("script-name", "");
     line_.program.erase(0, line_.program.rfind('/') + 1);
     return line_;
   }
 
  private:
+  void hide_passwords() {
+    line_.given.clear();
+    for (const std::string& word : words_) {
+      line_.given += (line_.given.empty() ? "" : " ") + without_password(word);
+    }
+  }
+
   void add_argument(const std::string& word) {
     if (line_.command.empty()) {
       line_.command = word;

@@ -130,8 +130,9 @@ int run_command(Context& context) {
     if (is_common_option(option) || names(command->options, option)) continue;
     // Like RabbitMQ's, commands that work in no vhost take one.
     if (option == "vhost") continue;
-    return context.misused(fmt::format("Invalid options for this command:\n--{} : {}", option,
-                                       without_password(value)));
+    return context.misused(
+        fmt::format("Invalid options for this command:\n--{} : {}", option,
+                    option.starts_with("from") ? without_password(value) : value));
   }
   // A command that lists the option has a dry run of its own.
   if (line.has("dry-run") && !names(command->options, "dry-run")) return kExitOk;

@@ -145,6 +145,7 @@ int run_migrate(Context& context) {
   const Settings& settings = parsed.value();
   Host& host = context.host == nullptr ? system_host() : *context.host;
   Source source(settings, host);
+  context.banner("Reading the definitions and queues of both brokers ...");
   auto snapshot = take_snapshot(source, context.api);
   if (!snapshot.ok()) return fail_with(context, snapshot.status());
   SavedState state(context.api);
@@ -193,7 +194,7 @@ who may read its queues. Nothing in the destination is overwritten. Run it again
 --queue-pattern <regex>    move only these queues' messages
 --node-map <old=new>,...   node names for policies and arguments (default: by host, then in order)
 --window <n>               unconfirmed messages per queue, which bounds duplicates (default: 500)
---concurrency <n>          queues that move at once, each with a connection (default: 500)
+--concurrency <n>          shovels at once, each with a connection (default: 500)
 --patience <s>             stop when the backlog has not shrunk for this long (default: 30)
 --cancel                   remove the shovels and the state of an interrupted migration
 

@@ -21,6 +21,11 @@ namespace {
 constexpr std::size_t kStalledSurveys = 5;
 // So does one that has had this many, so that busy queues cannot starve the others.
 constexpr std::size_t kTurnSurveys = 120;
+// More backlogs at once, or more new connections, move nothing faster and can overload the source.
+constexpr std::size_t kBacklogsMax = 16;
+constexpr std::size_t kStartsPerSurvey = 32;
+// The source is slow to count busy queues, so during a backlog it is asked only this often.
+constexpr std::size_t kSurveysPerCount = 10;
 
 bool removes_messages(const Json& queue) {
   // A queue with a dead-letter exchange is where messages with their own expiration are likely.
@@ -125,6 +130,7 @@ void Mover::observe_shovel(const Name& name, const Json& row) {
   QueueLedger& ledger = state_.ledgers.at(name);
   const std::uint64_t before = ledger.moved();
   ledger.observe(row);
+  if (queue.at_source) *queue.at_source -= std::min(*queue.at_source, ledger.moved() - before);
   queue.in_flight = count_at(row, "pending").value_or(0);
   if (!queue.has_shovel) return;
   ++queue.shovel_age;
@@ -140,7 +146,21 @@ void Mover::observe_shovel(const Name& name, const Json& row) {
   }
 }
 
+std::size_t Mover::moving_backlogs() const {
+  std::size_t count = 0;
+  for (const auto& [name, ledger] : state_.ledgers) {
+    const QueueMove& queue = queues_.at(name);
+    if (queue.has_shovel && queue.at_source > 0 && queue.stalled_for < kStalledSurveys &&
+        ledger.moved() < ledger.source_before) {
+      ++count;
+    }
+  }
+  return count;
+}
+
 Status Mover::survey_source() {
+  if (moving_backlogs() > 0 && ++estimates_ < kSurveysPerCount) return {};
+  estimates_ = 0;
   Status status = read_source();
   if (status.ok()) return status;
   for (auto& [name, queue] : queues_) queue.at_source.reset();
@@ -244,9 +264,13 @@ Status Mover::choose_starters(std::set<Name>& starters) {
     RT_TRY(stop_shovel(name));
     --running;
   }
+  std::size_t backlogs = moving_backlogs();
   for (const Name& name : waiting) {
-    if (running++ >= settings_.concurrency) break;
+    if (running >= settings_.concurrency || starters.size() == kStartsPerSurvey) break;
+    // A short queue does not wait behind the long ones.
+    if (queues_.at(name).at_source > settings_.window && backlogs++ >= kBacklogsMax) continue;
     starters.insert(last_started_ = name);
+    ++running;
   }
   return {};
 }

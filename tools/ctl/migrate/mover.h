@@ -64,7 +64,8 @@ class Mover {
   // Takes over the shovels of an earlier run, and redefines those whose settings have changed.
   runtime::Status adopt_shovels();
 
-  // Read the counts. After a failure those of that broker are unknown.
+  // Read the counts. After a failure those of that broker are unknown. While a backlog is moving,
+  // the source's may be estimates.
   runtime::Status survey_destination();
   runtime::Status survey_source();
   // Starts the shovels that are needed, and makes room for them under --concurrency.
@@ -80,6 +81,8 @@ class Mover {
   std::size_t listed_shovels() const { return listed_shovels_; }
 
  private:
+  // Shovels that are still working on the messages that they found.
+  std::size_t moving_backlogs() const;
   runtime::Status read_destination();
   runtime::Status read_source();
   runtime::Status release_held_queues();
@@ -99,6 +102,7 @@ class Mover {
   std::set<Name> known_at_source_;
   Name last_started_;
   std::size_t listed_shovels_ = 0;
+  std::size_t estimates_ = 0;  // surveys since the source last counted
   bool new_queues_ = false;
 };
 

@@ -40,7 +40,11 @@ Result<Json> Source::get(const std::string& path, std::uint32_t timeout_ms) {
   return Status(Code::kUnavailable, "the source does not respond: " + failures);
 }
 
-Result<Json> Source::queues() { return get("queues?disable_stats=true&enable_queue_totals=true"); }
+Result<Json> Source::queues() {
+  // RabbitMQ asks one queue after the other, and a busy one takes its time.
+  constexpr std::uint32_t kCountTimeoutMs = 120'000;
+  return get("queues?disable_stats=true&enable_queue_totals=true", kCountTimeoutMs);
+}
 
 std::vector<AmqpEndpoint> Source::endpoints(const Json& overview) {
   if (!settings_.amqp.empty()) return settings_.amqp;
