@@ -70,11 +70,15 @@ def properties_of(priority):
 
 
 @functools.cache
-def without_delivery_count(properties):
-    """RabbitMQ adds this header when a quorum queue delivers."""
+def comparable(properties):
+    """RabbitMQ's quorum queues add a header, and RabbitMQ 4 reorders the headers."""
     decoded = decode(properties)
     decoded.headers.pop('x-delivery-count', None)
-    return b''.join(decoded.encode())
+    return vars(decoded)
+
+
+def view_of(message):
+    return message._replace(properties=comparable(message.properties))
 
 
 def create_topology(rabbit, count):
@@ -148,10 +152,8 @@ def check_queue(client, queue, queues, confirmed):
             expect((message.routing_key, message.body, death['exchange'], death['count']),
                    (sent.routing_key, sent.body, sent.exchange, 1), 'a dead letter')
             continue
-        if queue.kind == 'quorum':
-            message = message._replace(properties=without_delivery_count(message.properties))
         if message != sent:
-            expect(message, sent, f'a message of {queue.name}')
+            expect(view_of(message), view_of(sent), f'a message of {queue.name}')
     for index, origin in origins.items():
         wanted = range(confirmed[origin])
         expect(sorted(set(wanted) - set(seen[index])), [], f'lost from {origin.name}')
@@ -267,11 +269,14 @@ def move_back(new, rabbit, queues):
     run_guide(new, rabbit, slice(1, -1))
     new.await_that('Ringtail is empty', lambda: not any(lengths(new).values()), 60)
     run_guide(new, rabbit, slice(-1, None))
+    expect(rabbit.api('GET', 'policies/%2F/safe')['definition']['max-length'], 1000, 'a policy')
     expect([row['name'] for row in new.api('GET', 'parameters/shovel')], ['own'], 'the shovels')
     for queue in queues:
         with BulkClient(rabbit, 1, queue.vhost) as client:
-            expect([one._replace(exchange='amq.direct') for one in client.take_all(queue.name)]
-                   == [queue.message(i) for i in range(20)], True, f'{queue.name} is back')
+            back = [view_of(one) for one in client.take_all(queue.name)]
+        sent = [view_of(queue.message(i))._replace(exchange='back.' + queue.name)
+                for i in range(20)]
+        expect(back == sent, True, f'{queue.name} is back')
 
 
 def there_and_back(arguments):
@@ -320,7 +325,7 @@ def there_and_back(arguments):
         for queue in queues:
             with BulkClient(new, 1, queue.vhost) as client:
                 check_queue(client, queue, queues, publisher.confirmed)
-        move_back(new, rabbit, [queue for queue in queues if queue.kind != 'quorum'])
+        move_back(new, rabbit, queues)
 
 
 def add_options(parser):
