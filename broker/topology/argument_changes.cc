@@ -72,9 +72,10 @@ Refusal refuse_mirror_nodes(const Declarer& who, const ArgumentChange& change,
     return amqp::precondition_failed("x-ha-policy-params needs x-ha-policy 'nodes'");
   }
   for (const std::string& name : mirrors->nodes) {
-    if (who.services.view.node_named(name) != nullptr) continue;
-    return amqp::precondition_failed(
-        fmt::format("x-ha-policy-params names node '{}', which is not in the cluster", name));
+    const auto node = who.services.view.node_named(name);
+    if (node != nullptr && !node->witness) continue;
+    return amqp::precondition_failed(fmt::format(
+        "x-ha-policy-params names node '{}', which is not a data node of the cluster", name));
   }
   return std::nullopt;
 }

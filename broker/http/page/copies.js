@@ -24,6 +24,10 @@ export const STATE_LABELS = {
   'no copy': 'no replica',
 };
 
+// The names of the nodes that replicas are placed on.
+export const replicaNodes = (nodes) =>
+  nodes.filter((node) => !node.witness && !node.being_decommissioned).map(({ name }) => name);
+
 function wish({ arguments: own = {}, type, effective_policy_definition: policy = {} }, nodes) {
   const mode = own['x-ha-policy'] ?? (type === 'quorum' ? 'majority' : policy['ha-mode']);
   const parameters = own['x-ha-policy'] ? own['x-ha-policy-params'] : policy['ha-params'];
@@ -38,7 +42,7 @@ function wish({ arguments: own = {}, type, effective_policy_definition: policy =
 // master, then the slaves in the order of the ring, then nodes that ought to have one.
 export function copiesOf(queue, nodes) {
   const slaves = queue.slave_nodes ?? [];
-  const wanted = wish(queue, nodes ? nodes.map(({ name }) => name) : [queue.node, ...slaves]);
+  const wanted = wish(queue, nodes ? replicaNodes(nodes) : [queue.node, ...slaves]);
   const inSync = new Set(queue.synchronised_slave_nodes);
   const down = queue.state === 'down';
   const syncing = queue.state === 'syncing';

@@ -368,8 +368,13 @@ runtime::NodeId wanted_home(Call& call, Body& body) {
   if (name.empty()) return {};
   const ClusterNodes nodes(call);
   const ClusterNode* const node = nodes.named(name);
-  if (node != nullptr && node->running && !node->drained) return node->id;
-  body.fail("node " + name + " is not in the cluster, does not run, or is drained");
+  if (node == nullptr || !node->running || node->drained) {
+    body.fail("node " + name + " is not in the cluster, does not run, or is drained");
+  } else if (node->witness || node->decommissioning) {
+    body.fail("node " + name + " is a witness or is being decommissioned");
+  } else {
+    return node->id;
+  }
   return {};
 }
 
@@ -500,6 +505,7 @@ Response transfer_queue(Call& call, const QueueRecord& queue, const std::string&
   if (to == nullptr) return bad_request("there is no node " + name + " in the cluster");
   if (queue.view == nullptr) return bad_request("the queue is not mirrored");
   if (to->drained) return bad_request("node " + name + " is drained");
+  if (to->decommissioning) return bad_request("node " + name + " is being decommissioned");
   const auto result =
       call.propose(cluster::metadata::TransferQueue{queue.vhost, queue.name, queue.qid, to->id});
   switch (result.outcome) {
