@@ -136,7 +136,8 @@ void Move::take_next() {
   link_ = link;
   const std::uint64_t left = status_.request.limit - status_.moved - status_.kept;
   if (source_drained_ || left == 0) return stop(MoveState::kFinished, "");
-  if (status_.kept + passed_ >= kMoveHeldMax) {
+  const std::uint64_t held = status_.kept + passed_;
+  if (held >= kMoveHeldMax) {
     return stop(MoveState::kFailed,
                 fmt::format("stopped after passing over {} messages", kMoveHeldMax));
   }
@@ -145,7 +146,8 @@ void Move::take_next() {
   if (status_.state == MoveState::kBlocked) return;
   auto letter = std::make_unique<queue::Take>(qid_);
   letter->request = ++request_;
-  letter->count = static_cast<std::uint32_t>(std::min(left, kMoveBatchMessages));
+  letter->count =
+      static_cast<std::uint32_t>(std::min({left, kMoveBatchMessages, kMoveHeldMax - held}));
   letter->up_to = up_to_;
   post(std::move(letter));
   phase_ = Phase::kTaking;

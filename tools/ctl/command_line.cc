@@ -109,6 +109,7 @@ constexpr std::array kOptions = {
     Option{"vhost-pattern", 0, true, false},
     Option{"queue-pattern", 0, true, false},
     Option{"skip", 0, true, false},
+    Option{"truncate", 0, true, false},
     Option{"within", 0, true, false},
     Option{"to", 0, true, false},
     Option{"unset", 0, true, false},
@@ -161,6 +162,8 @@ constexpr std::array kOwnDefaults = {
     OwnDefault{"quorum_status", "formatter", "pretty_table"},
     OwnDefault{"rebalance", "formatter", "pretty_table"},
     OwnDefault{"rebalance", "timeout", "infinity"},
+    OwnDefault{"move_messages", "timeout", "infinity"},
+    OwnDefault{"redrive_messages", "timeout", "infinity"},
     OwnDefault{"sync_queue", "timeout", "infinity"},
 };
 

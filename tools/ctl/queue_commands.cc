@@ -5,6 +5,7 @@
 
 #include "queue/store/directory_name.h"
 #include "tools/ctl/command.h"
+#include "tools/ctl/message_commands.h"
 
 namespace ringtail::ctl {
 
@@ -96,6 +97,42 @@ std::span<const Command> queue_commands() {
               "Deletes a queue", 1, 1, "vhost if-empty if-unused", delete_queue},
       Command{kGroup, "purge_queue", "[--vhost <vhost>] <queue>",
               "Removes all ready messages from a queue", 1, 1, "vhost", purge_queue},
+      Command{
+          kGroup, "browse_queue",
+          "[--vhost <vhost>] <queue> [--limit <n>] [--skip <n>] [--truncate <bytes>] [<column> "
+          "...]",
+          "Lists ready messages without changing them", 1, kAnyNumber, "vhost limit skip truncate",
+          browse_queue,
+          "Lists 20 messages unless --limit is given. Payloads are truncated to 200 bytes, or "
+          "to 50000 in JSON. Columns: position, exchange, routing_key, payload_bytes, payload, "
+          "truncated, properties, payload_encoding, redelivered, delivery_count, expires_in_ms.",
+          "orders.dead --limit 5 routing_key properties payload"},
+      Command{kGroup, "move_messages",
+              "[--vhost <vhost>] <queue> --to <queue> [--limit <n>] [--no-wait]",
+              "Moves ready messages to another queue", 1, 1, "vhost to limit no-wait",
+              move_messages,
+              "Moves the messages that are in the queue now, or the first --limit of them. Each is "
+              "removed when the destination has confirmed it. With --no-wait, prints the id of "
+              "the move and returns.",
+              "orders --to orders.v2"},
+      Command{kGroup, "redrive_messages", "[--vhost <vhost>] <queue> [--limit <n>] [--no-wait]",
+              "Returns dead letters to the queues they died in", 1, 1, "vhost limit no-wait",
+              redrive_messages,
+              "A message stays if it has no x-death header or its queue is missing or full. The "
+              "command then reports it and exits with 69.",
+              "orders.dead --limit 100"},
+      Command{kGroup, "list_moves", "[--vhost <vhost>] <queue>",
+              "Lists running and recent moves from a queue", 1, 1, "vhost", list_moves},
+      Command{kGroup, "cancel_move", "[--vhost <vhost>] <queue>",
+              "Stops the move or redrive from a queue", 1, 1, "vhost", cancel_move},
+      Command{kGroup, "set_queue_arguments",
+              "[--vhost <vhost>] <queue> [<json>] [--unset <name>,...] [--forget-former]",
+              "Changes the arguments of a queue", 1, 2, "vhost unset forget-former",
+              set_queue_arguments,
+              "Changes TTL, length, overflow, dead-letter and mirroring arguments and keeps the "
+              "others. Clients may still declare the queue with its former arguments, until "
+              "--forget-former is given.",
+              R"(orders '{"x-max-length": 10000}' --unset x-message-ttl)"},
       Command{kGroup, "queue_directory", "[--vhost <vhost>] <queue> | --find <directory>",
               "Prints the name of a queue's storage directory", 0, 1, "vhost find", queue_directory,
               "With --find, prints the queue that is stored in the given directory."},
