@@ -1,5 +1,6 @@
 // What the browser tests share: running a case, reporting, and the HTTP API.
 import assert from 'node:assert/strict';
+import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 
 import { end, nodes, SLOW } from './browser.mjs';
@@ -46,5 +47,18 @@ export async function until(what, condition) {
   while (!(await condition())) {
     assert.ok(Date.now() < deadline, `timed out waiting for ${what}`);
     await setTimeout(250);
+  }
+}
+
+// Checks that no markup of the tests became an image, and that the page fits a phone and a wide
+// screen. With $PAGE_SCREENS it saves pictures of `part` there.
+export async function checkLayout(name, part) {
+  const page = part.page();
+  assert.equal(await page.locator('main img').count(), 0);
+  for (const width of [375, 1280]) {
+    await page.setViewportSize({ width, height: 800 });
+    await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
+    if (process.env.PAGE_SCREENS)
+      await part.screenshot({ path: join(process.env.PAGE_SCREENS, `${name}-${width}.png`) });
   }
 }

@@ -4,7 +4,7 @@
 
 The browser is Chromium (PATH, or $CHROMIUM); Playwright comes from npm. The scripts in TESTS do
 the rest, and ask here for what happens to nodes. With --screens nothing is tested: pictures of all
-pages go to DIR."""
+pages go to DIR. With --script too, that script saves the pictures."""
 import json
 import os
 import re
@@ -20,7 +20,8 @@ from operating import Operated  # noqa: E402
 
 SIZE = 3
 # The last one kills nodes.
-TESTS = ['forms_test.mjs', 'views_test.mjs', 'charts_test.mjs', 'page_test.mjs']
+TESTS = ['forms_test.mjs', 'views_test.mjs', 'messages_test.mjs', 'links_test.mjs',
+         'charts_test.mjs', 'page_test.mjs']
 QUEUES = ['orders', 'invoices', 'emails', 'payments', 'payments.retry', 'search.index',
           'thumbnails']
 MANY = 120  # more than the list shows at once
@@ -125,7 +126,7 @@ def main():
         publisher = Publisher(cluster, 2, 'emails')
         publisher.start()
         Consumer(cluster, 2, 'emails').start()
-        scripts = ['screens.mjs'] if arguments.screens else arguments.script or TESTS
+        scripts = arguments.script or (['screens.mjs'] if arguments.screens else TESTS)
         totals = [(0, 0)]
         codes = [run_browser(cluster, arguments, script, totals) for script in scripts]
         publisher.finish()

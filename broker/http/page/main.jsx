@@ -16,6 +16,7 @@ import { Connection, Connections } from './connections.jsx';
 import { Definitions } from './definitions.jsx';
 import { Exchange, Exchanges } from './exchanges.jsx';
 import { Limits } from './limits.jsx';
+import { Links, maySeeLinks } from './links.jsx';
 import { Nodes } from './nodes.jsx';
 import { Overview } from './overview.jsx';
 import { Policies } from './policies.jsx';
@@ -35,6 +36,7 @@ const PAGES = [
   { path: 'channels', title: 'Channels', list: Channels, one: Channel, names: 1 },
   { path: 'nodes', title: 'Nodes', list: Nodes, may: isMonitor },
   { path: 'policies', title: 'Policies', list: Policies },
+  { path: 'links', title: 'Shovels and federation', list: Links, may: maySeeLinks },
   { path: 'users', title: 'Users', list: Users, may: isAdministrator },
   { path: 'vhosts', title: 'Virtual hosts', list: Vhosts },
   { path: 'limits', title: 'Limits', list: Limits },

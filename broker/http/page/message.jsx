@@ -1,7 +1,7 @@
 // One message: its properties, headers, dead-letter history and payload. Any publisher can set
 // these, so no value is assumed to have its usual type.
 import { Arguments, Facts, Table } from './ui.jsx';
-import { bytes, dateTime, exchangeName } from './words.js';
+import { bytes, dateTime, duration, exchangeName } from './words.js';
 import './message.css';
 
 const text = (value) => (typeof value === 'string' ? value : (JSON.stringify(value) ?? '–'));
@@ -49,6 +49,7 @@ export function Message({ number, message, shownBytes }) {
   const { headers = {}, ...properties } = message.properties;
   const { 'x-death': deaths, ...otherHeaders } = headers;
   const { timestamp } = properties;
+  const { expires_in_ms: expiresIn } = message;
   if (isTimestamp(timestamp)) properties.timestamp = `${timestamp} (${dateTime(1000 * timestamp)})`;
   return (
     <li class="message">
@@ -58,6 +59,8 @@ export function Message({ number, message, shownBytes }) {
           ['Exchange', exchangeName(message.exchange)],
           ['Routing key', message.routing_key],
           ['Redelivered', message.redelivered ? 'yes' : 'no'],
+          ['Delivery count', message.delivery_count > 0 && message.delivery_count],
+          ['Expires in', typeof expiresIn === 'number' && duration(expiresIn)],
           ['Payload size', bytes(message.payload_bytes)],
           ['Encoding', message.payload_encoding],
         ]}

@@ -3,10 +3,13 @@ import { useEffect, useState } from 'preact/hooks';
 
 import { api, ask, isAdministrator, useNodes, usePoll } from './api.js';
 import { Bind, BindingTable } from './bindings.jsx';
+import { Browse } from './browse.jsx';
 import { Consumers } from './consumers.jsx';
 import { MessageCharts } from './message_charts.jsx';
 import { Get } from './messages.jsx';
+import { Moves } from './moves.jsx';
 import { Publish } from './publish.jsx';
+import { EditArguments, FormerArguments } from './queue_arguments.jsx';
 import { Replicas } from './replicas.jsx';
 import { go, href } from './route.js';
 import { Arguments, DialogButton, Facts, PollState, notify, Section } from './ui.jsx';
@@ -29,11 +32,11 @@ function ConsumerCapacity({ queue, at }) {
   );
 }
 
-function Details({ vhost, queue, at }) {
-  const { delayed_exchange: delays, idle_since: idle, policy } = queue;
+function Details({ vhost, queue, at, actions }) {
+  const { delayed_exchange: delays, former_arguments: former, idle_since: idle, policy } = queue;
   const measured = queue.consumer_capacity !== undefined;
   return (
-    <Section title="Details">
+    <Section title="Details" actions={actions}>
       <Facts
         of={[
           ['Messages', count(queue.messages)],
@@ -46,6 +49,7 @@ function Details({ vhost, queue, at }) {
           ['Auto-delete', queue.auto_delete && 'yes'],
           ['Exclusive', queue.exclusive && 'yes'],
           ['Arguments', <Arguments of={queue.arguments} />],
+          ['Former arguments (still accepted)', former && <FormerArguments sets={former} />],
           ['Policy', policy && <a href="#/policies">{policy}</a>],
           ['Operator policy', queue.operator_policy],
           [
@@ -107,6 +111,12 @@ function Use({ vhost, queue, path }) {
         empty="No bindings."
         actions={(done) => <Bind vhost={vhost} queue={queue.name} done={done} />}
       />
+      {!queue.exclusive && (
+        <>
+          <Browse vhost={vhost} queue={queue.name} />
+          <Moves vhost={vhost} queue={queue} path={path} />
+        </>
+      )}
       <Publish vhost={vhost} queue={queue.name} />
       <Get vhost={vhost} queue={queue.name} />
     </>
@@ -136,6 +146,9 @@ export function Queue({ me, names: [vhost, name] }) {
     );
   if (!queue) return <PollState poll={poll} />;
   const { delayed_exchange: delays } = queue;
+  const edit = delays === undefined && !queue.exclusive && (
+    <EditArguments queue={queue} path={path} reload={reload} />
+  );
   return (
     <>
       <div class="title">
@@ -157,7 +170,7 @@ export function Queue({ me, names: [vhost, name] }) {
           stats={queue.message_stats}
         />
       )}
-      <Details vhost={vhost} queue={queue} at={at} />
+      <Details vhost={vhost} queue={queue} at={at} actions={edit} />
       {delays === undefined && <Use vhost={vhost} queue={queue} path={path} />}
     </>
   );

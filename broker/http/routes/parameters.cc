@@ -32,7 +32,11 @@ std::vector<Json> rows_of(Call& call, Wanted wanted) {
       // Not for monitors as such: URIs of shovels have passwords.
       const bool may = call.is_administrator() || call.may_enter(view, parameter->vhost);
       if (is_global(*parameter) || !may) return;
-      if (wanted(*parameter)) rows.push_back(parameter_json(*parameter));
+      if (!wanted(*parameter)) return;
+      rows.push_back(parameter_json(*parameter));
+      if (is_bridge_component(parameter->component) && parameter->paused()) {
+        rows.back()["paused"] = true;
+      }
     });
     view.for_each_vhost([&](const auto& vhost) {
       const Json limits = vhost_limits_json(vhost->limits);
