@@ -58,13 +58,17 @@ test: ## run all CI tests: lint, unit, simulation, fuzz corpora, real clients
 	@$(MAKE) everything
 	@$(PYTHON) tests/run_all.py --build $(BUILD)
 
-soak: ## run long tests: damage, hung disks, chaos, upgrade, 2,000 simulated disk faults
+soak: ## run long tests: disk faults, chaos, partitions, RabbitMQ as a peer, upgrade
 	@tools/deps.sh test
 	@$(MAKE) everything
 	@RINGTAIL_SIM_FACTOR=20 $(BUILD)/sim_tests -tc="one bad disk*"
 	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
 	@$(PYTHON) tests/cluster/hung_disk.py --broker-binary $(BUILD)/ringtail
 	@$(PYTHON) tests/cluster/chaos.py --broker-binary $(BUILD)/ringtail --rounds 40
+	@$(PYTHON) tests/cluster/witness_cuts.py --broker-binary $(BUILD)/ringtail --partitions 63
+	@$(PYTHON) tests/cluster/move.py --broker-binary $(BUILD)/ringtail --million
+	@$(PYTHON) tests/cluster/interoperation.py --broker-binary $(BUILD)/ringtail
+	@$(PYTHON) tests/cluster/migrate_rabbitmq.py --broker-binary $(BUILD)/ringtail
 	@tools/build_release.sh $(FIRST_RELEASE) $(BUILD)/first-release
 	@$(PYTHON) tests/cluster/upgrade.py --broker-binary $(BUILD)/ringtail \
 	  --old-binary $(BUILD)/first-release/build/ringtail

@@ -282,6 +282,9 @@ def run_cluster(runner):
                                      ("memory", "memory.py", "1"),
                                      ("shovels", "shovels.py", "1"),
                                      ("federation", "federation.py", "1"),
+                                     ("migrate", "migrate.py", "1"),
+                                     ("browse", "browse.py", "1"), ("move", "move.py", "1"),
+                                     ("queue_arguments", "queue_arguments.py", "1"),
                                      ("damage", "damage.py", "1"),
                                      ("readme", "readme.py", "1")))
 
@@ -290,7 +293,9 @@ def run_outages(runner):
     run_clusters(runner, "outages", (("cluster_cuts", "cuts.py", "1"), ("fenced", "fenced.py", "1"),
                                      ("worn", "worn.py", "1"), ("commands", "commands.py", "1"),
                                      ("applications", "applications.py", "1"),
-                                     ("recovery", "recovery.py", "1"),
+                                     ("recovery", "recovery.py", "1"), ("moves", "moves.py", "1"),
+                                     ("witness", "witness.py", "1"),
+                                     ("witness_cuts", "witness_cuts.py", "1"),
                                      ("stored_data", "stored_data.py", "1")))
 
 

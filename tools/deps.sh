@@ -19,7 +19,7 @@ page_packages=(nodejs:node npm:npm)
 test_packages=(
   python3-pika python3-amqp python3-kombu python3-celery amqp-tools clang-format:clang-format
   python3-yaml chromium:chromium ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
-  shellcheck:shellcheck eslint haproxy iproute2 openssl:openssl
+  shellcheck:shellcheck eslint haproxy iproute2 openssl:openssl jq:jq
 )
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
