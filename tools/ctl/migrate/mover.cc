@@ -67,6 +67,7 @@ void Mover::track(const Plan& plan, const std::set<Name>& consumed) {
   for (const Name& exchange : plan.delayed_exchanges) delayed_.try_emplace(exchange, 0);
   known_at_source_ = plan.listed_queues;
   new_queues_ = false;
+  estimates_ = kSurveysPerCount;
 }
 
 Status Mover::adopt_shovels() {
@@ -159,8 +160,6 @@ std::size_t Mover::moving_backlogs() const {
 }
 
 Status Mover::survey_source() {
-  if (moving_backlogs() > 0 && ++estimates_ < kSurveysPerCount) return {};
-  estimates_ = 0;
   Status status = read_source();
   if (status.ok()) return status;
   for (auto& [name, queue] : queues_) queue.at_source.reset();
@@ -169,6 +168,8 @@ Status Mover::survey_source() {
 
 Status Mover::read_source() {
   RT_TRY(release_held_queues());
+  if (moving_backlogs() > 0 && ++estimates_ < kSurveysPerCount) return {};
+  estimates_ = 0;
   // Before the queues, so that a message that falls due in between is seen in one of them.
   if (!delayed_.empty()) {
     const Result<Json> exchanges = delaying_exchanges(source_);
@@ -330,6 +331,7 @@ Status Mover::remove_shovels() {
   const auto stored = stored_shovels(destination_, state_);
   RT_TRY(stored.status());
   for (const auto& [name, definition] : stored.value()) RT_TRY(stop_shovel(name));
+  for (auto& [name, queue] : queues_) queue.has_shovel = false;
   return {};
 }
 
