@@ -134,7 +134,7 @@ async function testUntouchedForms() {
     for (const place of [...places, '#/queues/%2F/orders', '#/exchanges/%2F/amq.topic']) {
       await visit(place.slice(2));
       await page.waitForLoadState('networkidle');
-      for (const button of await page.getByRole('button', { name: 'Edit' }).all()) {
+      for (const button of await page.getByRole('button', { name: 'Edit', exact: true }).all()) {
         found.push(await button.evaluate((one) => one.closest('table')?.ariaLabel));
       }
     }

@@ -287,7 +287,9 @@ await test('who may not see nodes sees that a copy is missing all the same', asy
   await logIn(team, nodes[1].url, 'team');
   await go(team, 'queues/%2F/orders');
   await team.getByText('2 of 3 replicas synchronised').waitFor();
+  await team.getByText('needs the read permission').waitFor();
   await team.context().close();
+  assert.match(complaints.splice(0).join(), /^[^,]*401[^,]*$/); // for the queue's moves
 });
 
 await test('the page asks no one but its node, and complains of nothing', () => {

@@ -137,7 +137,7 @@ function Shovels({ monitor, maker }) {
   ].filter(Boolean);
   const empty = 'No shovels. A shovel continuously moves messages to another queue or broker.';
   return (
-    <Section title="Shovels" class="links" actions={maker && <AddShovel done={done} />}>
+    <Section title="Shovels" class="link-table" actions={maker && <AddShovel done={done} />}>
       <PollState poll={poll} />
       {rows && <Table label="Shovels" columns={columns} rows={rows} keyOf={keyOf} empty={empty} />}
     </Section>
@@ -177,7 +177,7 @@ function Upstreams({ changed }) {
   const title = 'Federation upstreams';
   const empty = 'No upstreams. An upstream is a broker that federation gets messages from.';
   return (
-    <Section title={title} class="links" actions={<AddUpstream done={done} />}>
+    <Section title={title} class="link-table" actions={<AddUpstream done={done} />}>
       <PollState poll={poll} />
       {poll.data && (
         <Table label={title} columns={columns} rows={poll.data} keyOf={keyOf} empty={empty} />
@@ -217,7 +217,7 @@ function FederationLinks({ poll, maker }) {
   const title = 'Federation links';
   const empty = 'No links. A policy with federation-upstream links its exchanges and queues.';
   return (
-    <Section title={title} class="links">
+    <Section title={title} class="link-table">
       <PollState poll={poll} />
       {poll.data && (
         <Table

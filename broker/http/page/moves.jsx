@@ -104,7 +104,10 @@ function MoveTable({ moves, cancel }) {
 
 export function Moves({ vhost, queue, path }) {
   const [running, setRunning] = useState(false);
-  const { data: moves = [], reload } = usePoll(`${path}/moves`, running ? 0.5 : 5);
+  const [denied, setDenied] = useState(false);
+  const poll = usePoll(!denied && `${path}/moves`, running ? 0.5 : 5);
+  const { data: moves = [], reload } = poll;
+  if (!denied && poll.error?.status === 401) setDenied(true);
   const anyRunning = moves.some((move) => move.ended_at === null);
   if (running !== anyRunning) setRunning(anyRunning);
   const start = (route) => async (form) => {
@@ -118,6 +121,12 @@ export function Moves({ vhost, queue, path }) {
     await ask('DELETE', `${path}/moves/${id}`).catch((error) => notify(error.message, 'bad'));
     reload();
   };
+  if (denied)
+    return (
+      <Section title="Move messages">
+        <p class="empty">Moving messages needs the read permission on this queue.</p>
+      </Section>
+    );
   const ready = many(queue.messages_ready ?? 0, 'ready message');
   const buttons = (
     <div class="buttons">
