@@ -284,8 +284,11 @@ def a_million_messages(cluster: Moving) -> None:
     cluster.await_that('all have died', lambda: cluster.depth('million.dead')[0] == 1_000_000, 120)
     cluster.on('million', 'POST', 'arguments', {'unset': ['x-max-length']})
     expect(len(cluster.ctl_json('browse_queue', 'million.dead', '--skip', '999995')), 5, 'the end')
-    expect_text(cluster.ctl(1, 'redrive_messages', 'million.dead'), 'Moved 1000000 of 1000000')
-    expect_text(cluster.ctl(1, 'move_messages', 'million', '--to', 'million.parked'), '1000000 of')
+    for command, source, *flags in (('redrive_messages', 'million.dead'),
+                                    ('move_messages', 'million', '--to', 'million.parked')):
+        started = cluster.ctl(1, command, source, *flags, '--no-wait').strip()
+        move = cluster.await_move({'source': source, 'id': started}, seconds=600)
+        expect_move(move, 'finished', 1_000_000)
     cluster.api('DELETE', 'queues/%2F/million')
     stopped = cluster.redrive('million.parked')
     expect_move(stopped, 'failed', 0, 100_000)
