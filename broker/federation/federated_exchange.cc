@@ -72,7 +72,7 @@ void FederatedExchange::ensure_upstream_exchange(const Done& done) {
 // An existing queue is used as it is: declaring other arguments would fail for good.
 void FederatedExchange::declare_queue(bool queue_exists) {
   if (queue_exists) return declare_internal_exchange();
-  const Upstream& upstream = *link_.upstream;
+  const Upstream& upstream = link_.upstream;
   amqp::FieldTable arguments = federation_purpose();
   if (upstream.expires_ms) arguments.set("x-expires", *upstream.expires_ms);
   if (upstream.message_ttl_ms) arguments.set("x-message-ttl", *upstream.message_ttl_ms);
@@ -84,7 +84,7 @@ void FederatedExchange::declare_queue(bool queue_exists) {
 
 void FederatedExchange::declare_internal_exchange() {
   amqp::FieldTable arguments = federation_purpose();
-  arguments.set(kMaxHopsArgument, std::int64_t{link_.upstream->max_hops})
+  arguments.set(kMaxHopsArgument, std::int64_t{link_.upstream.max_hops})
       .set(kDownstreamNameArgument, cluster_)
       .set(kDownstreamVhostArgument, link_.exchange->vhost);
   const std::string name = internal_exchange(suffix_);
@@ -108,13 +108,13 @@ void FederatedExchange::check_internal_exchange() {
 
 // The internal exchange is deleted with its last binding.
 void FederatedExchange::clean_up(const Done& done) {
-  link_.upstream->clean_up ? source().delete_queue(queue_, done) : done();
+  link_.upstream.clean_up ? source().delete_queue(queue_, done) : done();
 }
 
 // --- bindings -----------------------------------------------------------------------------------
 
 void FederatedExchange::copy_all_bindings() {
-  const Upstream& upstream = *link_.upstream;
+  const Upstream& upstream = link_.upstream;
   run({.queue = queue_, .tag = upstream.consumer_tag, .prefetch = upstream.prefetch}, [this] {
     copies_.clear();
     changed_.clear();
@@ -131,7 +131,7 @@ void FederatedExchange::copy_all_bindings() {
 // None: the binding has made its last hop, or it came from this upstream.
 std::optional<std::string> FederatedExchange::upstream_arguments(
     const std::string& arguments) const {
-  std::int64_t hops = link_.upstream->max_hops;
+  std::int64_t hops = link_.upstream.max_hops;
   const auto bound_from = amqp::find_in_table(runtime::as_bytes(arguments), kBoundFromArgument);
   if (const auto path = bound_from ? bound_from->as_array() : std::nullopt) {
     if (has_visited(*path, upstream_cluster_, source_uri().vhost)) return std::nullopt;
@@ -196,7 +196,7 @@ void FederatedExchange::send_bindings() {
 
 queue::MessageRef FederatedExchange::transform(const queue::MessageRef& message, bool redelivered) {
   amqp::BasicProperties properties = properties_with_headers(*message);
-  if (!link_.upstream->trust_user_id) properties.user_id.reset();
+  if (!link_.upstream.trust_user_id) properties.user_id.reset();
   amqp::FieldTable hop;
   hop.set("uri", source_uri().shown)
       .set("exchange", link_.upstream_name)

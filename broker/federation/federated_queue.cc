@@ -48,7 +48,7 @@ void FederatedQueue::on_connected() {
                                     .auto_delete = local.auto_delete,
                                     .arguments = local.arguments};
   source().ensure_queue(like_local, [this](const QueueStatus& queue) {
-    const Upstream& upstream = *link_.upstream;
+    const Upstream& upstream = link_.upstream;
     run({.queue = queue.name,
          .tag = upstream.consumer_tag.empty() ? "federation-link-" + link_.id()
                                               : upstream.consumer_tag,
@@ -60,7 +60,7 @@ void FederatedQueue::on_connected() {
 
 queue::MessageRef FederatedQueue::transform(const queue::MessageRef& message, bool redelivered) {
   amqp::BasicProperties properties = properties_with_headers(*message);
-  if (!link_.upstream->trust_user_id) properties.user_id.reset();
+  if (!link_.upstream.trust_user_id) properties.user_id.reset();
   amqp::FieldTable& headers = *properties.headers;
   amqp::FieldTable hop;
   hop.set("uri", source_uri().shown).set("queue", link_.upstream_name);

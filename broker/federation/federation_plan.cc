@@ -30,7 +30,7 @@ class VhostUpstreams {
     } else if (auto upstream = parse_upstream(value.value()); upstream.ok()) {
       FederationLink& link = upstreams_[parameter->name];
       link.parameter = parameter;
-      link.upstream = std::make_shared<const Upstream>(std::move(upstream).value());
+      link.upstream = std::move(upstream).value();
     }
   }
 
@@ -65,7 +65,7 @@ class VhostUpstreams {
       const auto upstream = upstreams_.find(member["upstream"].get<std::string>());
       if (upstream == upstreams_.end()) continue;
       FederationLink& link = members.emplace_back(upstream->second);
-      link.upstream = std::make_shared<const Upstream>(with_overrides(*link.upstream, member));
+      link.upstream = with_overrides(link.upstream, member);
       link.overrides = json_text(member);
     }
     return members;
@@ -104,10 +104,10 @@ BridgeOptions FederationLink::bridge_options() const {
   local.shown = "amqp://";
   // Bindings reach the upstream with a delay, so an exchange may get what it no longer routes.
   return {.name = description(),
-          .sources = upstream->uris,
+          .sources = upstream.uris,
           .destinations = {local},
-          .relay = {.ack_mode = upstream->ack_mode, .mandatory = queue != nullptr},
-          .reconnect_delay_ms = upstream->reconnect_delay_ms};
+          .relay = {.ack_mode = upstream.ack_mode, .mandatory = queue != nullptr},
+          .reconnect_delay_ms = upstream.reconnect_delay_ms};
 }
 
 std::optional<runtime::NodeId> FederationLink::owner() const {
@@ -138,7 +138,7 @@ std::vector<FederationLink> federation_links(const cluster::metadata::View& view
     for (FederationLink link : vhost->second.chosen_by(*record->policy)) {
       link.*resource = record;
       link.name = record->name;
-      link.upstream_name = (*link.upstream).*upstream_name;
+      link.upstream_name = link.upstream.*upstream_name;
       if (link.upstream_name.empty()) link.upstream_name = record->name;
       if (ids.insert(link.id()).second) links.push_back(std::move(link));
     }

@@ -25,8 +25,8 @@ struct FederationLink {
   std::optional<runtime::NodeId> owner() const;
 
   std::shared_ptr<const cluster::metadata::ParameterRecord> parameter;  // the upstream's
-  std::shared_ptr<const Upstream> upstream;  // with the overrides of its set
-  std::string overrides;                     // those as JSON text; empty: none
+  Upstream upstream;      // with the overrides of its set
+  std::string overrides;  // those as JSON text; empty: none
   // Exactly one of these is set.
   std::shared_ptr<const cluster::metadata::ExchangeRecord> exchange;
   std::shared_ptr<const cluster::metadata::QueueRecord> queue;

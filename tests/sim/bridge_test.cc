@@ -148,7 +148,8 @@ class Chain : private Ledgers {
   void declare_topology() {
     const auto imported = broker::import_definitions_text(R"({
       "vhosts": [{"name": "down"}],
-      "permissions": [{"user": "guest", "vhost": "down", "configure": ".*", "write": ".*", "read": ".*"}],
+      "permissions": [{"user": "guest", "vhost": "down", "configure": ".*",
+                       "write": ".*", "read": ".*"}],
       "policies": [
         {"vhost": "/", "name": "ha", "pattern": "", "definition": {"ha-mode": "all"}},
         {"vhost": "down", "name": "ha", "pattern": "", "definition": {"ha-mode": "all"}},

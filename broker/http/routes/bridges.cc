@@ -143,7 +143,7 @@ std::vector<Json> link_rows(Call& call, const std::string* vhost, bool only_down
                              {"upstream_" + type, link.upstream_name},
                              {"vhost", link.parameter->vhost},
                              {"upstream", link.parameter->name},
-                             {"uri", link.upstream->uris.front().shown},
+                             {"uri", link.upstream.uris.front().shown},
                              {"node", owner_name(view, link.owner())},
                              {"status", link.parameter->paused() ? "paused" : "starting"}});
     }

@@ -81,7 +81,8 @@ struct World final : Host {
         {"node":"rabbit@a","protocol":"amqp","port":5673},
         {"node":"rabbit@a","protocol":"amqp/ssl","port":5674}]})");
     destination.answer("GET nodes", R"([{"name":"ringtail@x","running":true},
-        {"name":"ringtail@w","running":true,"witness":true}, {"name":"ringtail@y","running":true}])");
+        {"name":"ringtail@w","running":true,"witness":true},
+        {"name":"ringtail@y","running":true}])");
     destination.answer("GET overview",
                        R"({"cluster_name":"new","exchange_types":[{"name":"direct"}]})");
     destination.answer("GET feature-flags", R"([{"name":"relocation","state":"enabled"}])");
