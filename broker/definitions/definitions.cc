@@ -82,7 +82,7 @@ constexpr std::array<std::string_view, 10> kRemarks = {"rabbit_version",
                                                        "bunny_version"};
 
 // Keys of policies that something here acts on, or that ask for what is so anyway.
-constexpr std::array<std::string_view, 20> kActing = {"message-ttl",
+constexpr std::array<std::string_view, 23> kActing = {"message-ttl",
                                                       "expires",
                                                       "max-length",
                                                       "max-length-bytes",
@@ -95,6 +95,9 @@ constexpr std::array<std::string_view, 20> kActing = {"message-ttl",
                                                       "queue-mode",
                                                       "queue-version",
                                                       "queue-master-locator",
+                                                      "federation-upstream",
+                                                      "federation-upstream-set",
+                                                      "federation-upstream-pattern",
                                                       "ha-mode",
                                                       "ha-params",
                                                       "ha-sync-mode",

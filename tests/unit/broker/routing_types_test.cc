@@ -71,8 +71,8 @@ TEST_CASE("all types are named, in order, with RabbitMQ's descriptions") {
     CHECK_FALSE(type.description.empty());
   }
   CHECK(names ==
-        "direct fanout headers topic x-consistent-hash x-delayed-message x-modulus-hash x-random "
-        "x-recent-history ");
+        "direct fanout headers topic x-consistent-hash x-delayed-message x-federation-upstream "
+        "x-modulus-hash x-random x-recent-history ");
 }
 
 TEST_CASE("x-random: one binding, each as likely, whatever the keys are") {
