@@ -28,7 +28,7 @@ struct MovingCluster : Cluster {
     store.apply(MoveReplicas{{one}, concurrency});
   }
   Outcome decommission(std::uint32_t id, bool cancel = false) {
-    return store.apply(DecommissionNode{NodeId{id}, 0, cancel}).outcome;
+    return store.apply(DecommissionNode{NodeId{id}, 1, cancel}).outcome;
   }
   void zones(const std::string& letters) {
     for (std::uint32_t at = 0; at < letters.size(); ++at) {
@@ -59,8 +59,13 @@ std::size_t in_sync_count(const QueueRecord& queue) {
       std::count_if(members.begin(), members.end(), [](const auto& one) { return one.in_sync; }));
 }
 
-// Lets every master take over, and admits one joining replica of each queue.
+// Ends elections, lets every master take over, and admits one joining replica of each queue.
 void make_progress(MovingCluster& c, const std::vector<std::string>& names) {
+  for (const std::string& name : names) {
+    const auto view = c.queue(name)->view;
+    if (view == nullptr || !view->elects) continue;
+    for (const QueueMember& member : view->members) c.offer(member.node.value, 1, name);
+  }
   c.store.for_each_node([&c](const auto& node) {
     if (node->up) c.lead(node->id.value);
   });
@@ -272,7 +277,7 @@ TEST_CASE("under random faults a move never removes a needed replica, and a deco
     }
     c.decommission(1);
     for (int round = 0; round < 12; ++round) make_progress(c, names);
-    CHECK(c.moves() == 0);
+    CHECK_MESSAGE(c.moves() == 0, c.view("one"), " / ", c.view("two"), " / ", c.view("three"));
   }
 }
 
