@@ -113,6 +113,10 @@ def sets_and_patterns_choose_upstreams(arguments):
         expect(node.api('GET', 'exchanges/east/other')['type'], 'headers', 'the declared exchange')
         expect_in('federation-upstream-pattern', refusal(
             lambda: put_policy(node, 'bad', 'x', {'federation-upstream-pattern': '('})))
+        expect_in("'eats' does not exist",
+                  node.ctl(1, 'set_policy', 'typo', '^y$', '{"federation-upstream":"eats"}'))
+        expect(node.ctl(1, 'set_policy', 'typo', '^y$', '{"federation-upstream":"east"}'), '',
+               'the warning')
         expect_in('max-hops is 0', refusal(lambda: federate(node, 'x', 'amqp://', max_hops=0)))
         expect(node.ctl(1, 'federation_status', '--only-down'), '', 'the links that are down')
         node.ctl(1, 'delete_vhost', 'east')

@@ -74,6 +74,7 @@ def an_unroutable_message_waits_and_holds_up_only_its_route(arguments):
             receive_exactly(target, 'good', range(10, 300))
             await_shovel(near, name, blocked_status='blocked', reason="'lost' is unroutable",
                          pending=20)
+            expect_in('\tblocked\t', near.ctl(1, 'shovel_status'))
             near.ctl(1, 'restart_shovel', name)
             await_shovel(near, name, forwarded=0, pending=20)
             declare(target, 'found', bind=('amq.direct', 'lost'))
@@ -239,6 +240,8 @@ def invalid_definitions_are_refused_and_passwords_stay_hidden(arguments):
             shown += json.dumps(await_shovel(node, name, state='terminated', reason='refused'))
         not_json = '{"src-uri":"amqp://a:S3CRET@h'
         shown += node.ctl(1, 'set_parameter', 'shovel', 's', not_json, code=69)
+        shown += node.ctl(1, 'set_parameter', 'shovel', 's', '{', not_json, code=64)
+        expect_in('at byte', shown)
         shown += node.ctl(1, 'shovel_status') + node.log(1)
         expect('S3CRET' in shown, False, 'a password in the output')
         put_shovel(node, 'limited', src_uri='amqp://maker:pw@/private', src_queue='q')

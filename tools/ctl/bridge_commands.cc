@@ -32,11 +32,12 @@ bool get_bridges(Context& context, std::vector<std::string> path, Json& rows, in
 }
 
 int shovel_status(Context& context) {
-  static constexpr std::array<BridgeColumn, 15> kColumns = {
+  static constexpr std::array<BridgeColumn, 17> kColumns = {
       {{"name", "name"},
        {"vhost", "vhost"},
        {"type", "type"},
        {"state", "state"},
+       {"blocked_status", "blocked_status"},
        {"node", "node"},
        {"source", "src_uri"},
        {"source_queue", "src_queue"},
@@ -45,6 +46,7 @@ int shovel_status(Context& context) {
        {"destination_queue", "dest_queue"},
        {"destination_exchange", "dest_exchange"},
        {"forwarded", "forwarded"},
+       {"redelivered", "redelivered"},
        {"pending", "pending"},
        {"last_changed", "timestamp"},
        {"termination_reason", "reason"}}};

@@ -236,7 +236,10 @@ class Parser {
       if (own.command == line_.command) line_.options.emplace(own.option, own.value);
     }
     RT_TRY(check_values(line_));
-    if (line_.command == "migrate" || line_.has("from") || line_.has("from-amqp")) hide_passwords();
+    if (line_.command == "migrate" || line_.has("from") || line_.has("from-amqp") ||
+        line_.given.find("://") != std::string::npos) {
+      hide_passwords();
+    }
     if (line_.has("script-name")) line_.program = line_.value("script-name", "");
     line_.program.erase(0, line_.program.rfind('/') + 1);
     return line_;

@@ -19,13 +19,15 @@ std::string_view shown_value(std::string_view text) {
 
 int put(Context& context, const std::vector<std::string>& path, const std::string& text,
         Json body) {
-  const Json value = Json::parse(text, nullptr, false);
-  if (value.is_discarded()) {
-    return context.fail(
-        kExitUnavailable,
-        fmt::format("JSON decoding error: the value '{}' is no JSON", shown_value(text)));
+  try {
+    body["value"] = Json::parse(text);
+  } catch (const Json::parse_error& error) {
+    return context.fail(kExitUnavailable,
+                        fmt::format("JSON decoding error: the value '{}' is no JSON (at byte {})",
+                                    shown_value(text), error.byte));
+  } catch (const Json::out_of_range&) {
+    return context.fail(kExitUnavailable, "JSON decoding error: a number is out of range");
   }
-  body["value"] = value;
   int code = kExitOk;
   Reply reply;
   if (!context.send({"PUT", path_of(path), json_line(body)}, reply, code)) return code;

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <charconv>
+#include <ostream>
 
 #include "tools/ctl/command.h"
 
@@ -53,6 +54,7 @@ int set(Context& context, const Kind& kind) {
     return code;
   }
   if (reply.status == 404) return context.no_vhost(vhost);
+  if (!reply.warning.empty()) context.err << "Warning: " << reply.warning << '\n';
   return reply.good() ? context.done() : context.refused(reply);
 }
 

@@ -121,8 +121,10 @@ std::string decommission_text(const Json& state) {
     text += fmt::format("\n  {}: {}", queue_of_row(row), cell_text(field(row, "advice")));
   }
   if (blocked > listed.size()) text += fmt::format("\n  and {} more", blocked - listed.size());
-  if (active && blocked > 0)
-    text += "\nEach queue moves as soon as it can. To stop, use decommission --cancel.";
+  if (active && blocked > 0) {
+    text += fmt::format(
+        "\nEach queue moves as soon as it can. To stop, use 'decommission {} --cancel'.", node);
+  }
   return text;
 }
 
@@ -174,7 +176,7 @@ int decommission(Context& context) {
   if (context.line.has("cancel")) {
     if (!ask_decommission(context, {"DELETE", ""}, state, code)) return code;
     return context.done(
-        fmt::format("Node {} takes queues again. Those that have moved stay where they are.",
+        fmt::format("Node {} is in service again. Queues that have moved stay where they are.",
                     context.argument(0)));
   }
   Json body = Json::object();

@@ -256,6 +256,26 @@ std::optional<Response> refuse_bridge(Call& call, const ParameterRecord& paramet
   return invalid_bridge(fault);
 }
 
+std::string missing_upstream(Call& call, const cluster::metadata::PolicyRecord& policy) {
+  // The policy keys have the names of the components.
+  for (const std::string_view component : {kUpstreamComponent, kUpstreamSetComponent}) {
+    const auto found = policy.definition.find(component);
+    if (found == policy.definition.end()) continue;
+    const auto* const name = std::get_if<std::string>(&found->second);
+    if (name == nullptr) continue;
+    bool exists = component == kUpstreamSetComponent && *name == "all";
+    call.read([&](const cluster::metadata::View& view) {
+      view.for_each_parameter([&](const auto& one) {
+        exists |= one->component == component && one->vhost == policy.vhost && one->name == *name;
+      });
+    });
+    if (exists) return {};
+    return fmt::format("{} '{}' does not exist in vhost '{}': nothing is federated until it does",
+                       component, *name, policy.vhost);
+  }
+  return {};
+}
+
 void add_bridge_routes(Router& router) {
   constexpr Access kMonitor = Access::kMonitoring;
   constexpr Access kMaker = Access::kPolicymaker;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 
 #include "broker/http/router.h"
 
@@ -12,5 +13,8 @@ void add_bridge_routes(Router& router);
 // Validates a shovel, an upstream or an upstream set, and whether the caller may use its URIs.
 std::optional<Response> refuse_bridge(Call& call,
                                       const cluster::metadata::ParameterRecord& parameter);
+
+// A warning if the policy names an upstream or a set that does not exist; otherwise empty.
+std::string missing_upstream(Call& call, const cluster::metadata::PolicyRecord& policy);
 
 }  // namespace ringtail::broker::http

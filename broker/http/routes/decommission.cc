@@ -57,9 +57,11 @@ std::optional<DecommissionBlock> block_of(const QueueRecord& queue, runtime::Nod
     case MoveObstacle::kDown:
       return {{"down", "it is down: start its node, promote a replica or delete it"}};
     case MoveObstacle::kTooFewNodes:
-      return {{"too_few_nodes", fmt::format("it needs {} other node{} in service: add, start or "
-                                            "revive a node, or ask for fewer replicas",
-                                            plan.replicas, plan.replicas == 1 ? "" : "s")}};
+      return {{"too_few_nodes",
+               fmt::format(
+                   "it needs {} other node{} in service: add, start or "
+                   "revive a node, or lower its replica count (with 'shrink' for a quorum queue)",
+                   plan.replicas, plan.replicas == 1 ? "" : "s")}};
     case MoveObstacle::kNone:
       break;
   }

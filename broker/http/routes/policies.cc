@@ -5,6 +5,7 @@
 #include "broker/http/body.h"
 #include "broker/http/listing.h"
 #include "broker/http/router.h"
+#include "broker/http/routes/bridges.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/shapes.h"
 
@@ -104,9 +105,12 @@ Response put_policy(Call& call) {
   runtime::FeatureLevel level = runtime::kBaseLevel;
   call.read([&level](const auto& view) { level = view.feature_level(); });
   if (const auto fault = fault_of_policy(policy, level)) return bad_request(invalid(*fault));
+  const std::string warning = missing_upstream(call, policy);
   const auto result = call.propose(PutPolicy{std::move(policy)});
   if (result.outcome == Outcome::kNoVhost) return failure(404, "not_found", "vhost_not_found");
-  return result.outcome == Outcome::kDone ? created() : no_content();
+  Response response = result.outcome == Outcome::kDone ? created() : no_content();
+  if (!warning.empty()) add_warning(response, warning);
+  return response;
 }
 
 Response delete_policy(Call& call) {

@@ -33,6 +33,7 @@ Result<Json> request(Api& api, const char* method, const std::string& path, cons
   }
   std::string reason = reply.reason();
   std::replace(reason.begin(), reason.end(), '\n', ' ');
+  if (reason.starts_with("Not ")) reason += " (the user needs the tag 'administrator')";
   Code code = reply.status >= 500 || reply.status == 429 ? Code::kUnavailable : Code::kInvalid;
   if (reply.status == 404) code = Code::kNotFound;
   return Status(code, fmt::format("{} refuses {} /api/{}: {}", api.where(), method,

@@ -37,7 +37,8 @@ Result<Json> Source::get(const std::string& path, std::uint32_t timeout_ms) {
     failures += (failures.empty() ? "" : "; ") + result.status().text();
     current_ = (current_ + 1) % nodes_.size();
   }
-  return Status(Code::kUnavailable, "the source does not respond: " + failures);
+  return Status(Code::kUnavailable, "the source does not respond: " + failures +
+                                        " (--from needs the management port, usually 15672)");
 }
 
 Result<Json> Source::queues() {
