@@ -22,7 +22,7 @@ def fill(arguments, broker, count, size):
     subprocess.run([perf, '--uri', f'{broker.addresses[1]}:{broker.port}', '--existing',
                     '--queue', 'from', '--consumers', '0', '--confirm', '1000', '--persistent',
                     '--count', str(count), '--size', str(size)],
-                   check=True, stdout=subprocess.DEVNULL)
+                   check=True, capture_output=True)
 
 
 def shovel_rate(arguments, broker, size, protocol):
@@ -59,7 +59,7 @@ def compare_rates(arguments):
             version = rabbit.api('GET', 'overview')['rabbitmq_version']
             for protocol in ['amqp091'] + ['local'] * (not version.startswith('3.')):
                 runs[f'RabbitMQ {version} ({protocol})'] = (rabbit, protocol)
-        for size in 100, 1024:
+        for size in arguments.size or (100, 1024):
             rounds = [[shovel_rate(arguments, broker, size, protocol)
                        for broker, protocol in runs.values()] for _ in range(arguments.rounds)]
             rates = [statistics.median(column) for column in zip(*rounds)]
@@ -83,6 +83,7 @@ def measure_blocked(arguments):
 
 def add_options(parser: argparse.ArgumentParser):
     parser.add_argument('--rabbitmq', action='append', default=[], metavar='DIRECTORY')
+    parser.add_argument('--size', action='append', type=int, help='default: 100 and 1024 bytes')
     parser.add_argument('--messages', type=int, default=50_000,
                         help='per round; Ringtail moves ten times as many')
 
