@@ -63,8 +63,13 @@ class RecordingConsumer(CheckedWorker):
     def __init__(self, cluster: Cluster, number: int, queues: list[str], tolerant: bool) -> None:
         super().__init__(cluster, number, queues, tolerant)
         self.received: dict[str, dict[int, None]] = collections.defaultdict(dict)
+        # First seen as redeliveries after a reconnect. Newer messages can overtake these, because
+        # the earlier connection held them until the master learned that it had closed.
+        self.requeued: set[int] = set()
+        self.connections = 0
 
     def use(self, connection: Any) -> None:
+        self.connections += 1
         channel = connection.channel()
         channel.basic_qos(prefetch_count=50)
         cancelled: list[Any] = []
@@ -81,6 +86,8 @@ class RecordingConsumer(CheckedWorker):
         expect(body, body_of(number), 'a body')
         if number in seen and not method.redelivered:
             raise Wrong(f'{method.routing_key}: {number} came again without the redelivered flag')
+        if number not in seen and method.redelivered and self.connections > 1:
+            self.requeued.add(number)
         seen[number] = None
         channel.basic_ack(method.delivery_tag)
 
@@ -146,5 +153,7 @@ class OrderedLoad:
             wanted = set(numbers)
             found = [number for number in received[queue] if number in wanted]
             expect(sorted(wanted - set(found)), [], f'lost from {queue}')
-            expect(found, numbers, f'the order of {queue}')
+            ordered = [number for number in found if number not in self.consumer.requeued]
+            expect([pair for pair in itertools.pairwise(ordered) if pair[0] > pair[1]], [],
+                   f'delivered out of order from {queue}')
         print(f'# {sum(len(numbers) for _, numbers in streams)} messages checked')
