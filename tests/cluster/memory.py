@@ -28,7 +28,8 @@ def many_backlogs_stay_within_the_budget(arguments):
         cluster.await_mirrors(2, 2)
         cluster.consume(3, consumers=1, prefetch=1)
         logs += map(cluster.log, cluster.addresses)
-        expect(['publishers are blocked' in log for log in logs], [False] * 4, 'memory alarms')
+        expect([line for log in logs for line in log.splitlines() if '[memory]' in line], [],
+               'memory alarms')
         expect(['too many open files' in log for log in logs], [False] * 4, 'lack of descriptors')
 
 
