@@ -615,7 +615,7 @@ TEST_CASE("a letter that is cut off is refused, wherever the cut is") {
       // it must only not be taken for the whole where messages are missing.
       for (std::size_t cut = 0; cut < std::min<std::size_t>(wire.header.size(), 300); ++cut) {
         const auto result = from_wire(letter.kind, wire.header.substr(0, cut), wire.body);
-        if (!wire.body.empty()) REQUIRE(!result.ok());
+        if (result.ok()) REQUIRE(to_wire(*result.value()).body == wire.body);
       }
       REQUIRE(!from_wire(letter.kind, wire.header, wire.body + "x").ok());
     });

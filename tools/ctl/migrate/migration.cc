@@ -88,9 +88,8 @@ Status Migration::watch() {
       advanced_ms_ = host_.now_ms();
       quiet_since_ms_.reset();
       planned_ms_ = 0;
-    } else if (host_.interrupts() > (settings_.follow ? 1 : 0)) {
-      return {};
-    } else if (is_finished(healthy, now) && !following) {
+    } else if (host_.interrupts() > (settings_.follow ? 1 : 0) ||
+               (is_finished(healthy, now) && !following)) {
       return {};
     }
     RT_TRY(wait_for_next_survey());

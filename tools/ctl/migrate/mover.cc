@@ -292,7 +292,7 @@ Status Mover::protect_queues(std::set<Name>& starters) {
   if (changes.empty()) return {};
   RT_TRY(state_.save());
   for (const auto& [name, change] : changes) {
-    const Status status = apply_override(destination_, change);
+    Status status = apply_override(destination_, change);
     if (status.ok()) continue;
     if (status.code() != Code::kInvalid && status.code() != Code::kNotFound) return status;
     queues_.at(name).setup_problem =
