@@ -133,16 +133,18 @@ if(use_mimalloc)
 endif()
 ringtail_layer(rt_simulator DIRS broker/runtime/sim USES rt_runtime)
 ringtail_layer(rt_amqp DIRS broker/amqp_client broker/codec/amqp091 USES rt_runtime)
+ringtail_layer(rt_http_client DIRS broker/http_client USES rt_runtime)
 ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
 ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_queue DIRS queue queue/mirror queue/store USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
-ringtail_layer(rt_broker DIRS broker broker/auth broker/bridge broker/definitions broker/federation
+ringtail_layer(rt_broker DIRS broker broker/auth broker/auth_backends broker/bridge
+                    broker/definitions broker/federation
                     broker/http broker/http/metrics broker/http/routes broker/message broker/move
                     broker/protocol/amqp091 broker/queue_client broker/routing broker/session
                     broker/shard broker/shovel broker/topology
-               USES rt_amqp rt_queue rt_cluster rt_runtime PkgConfig::PROMETHEUS
-                    nlohmann_json::nlohmann_json)
+               USES rt_amqp rt_queue rt_cluster rt_http_client rt_runtime PkgConfig::PROMETHEUS
+                    PkgConfig::LDAP nlohmann_json::nlohmann_json)
 
 # The page for browsers, into share/page beside the programs: the one thing that is built from
 # packages of a network, and that may be missing (tools/page.sh).
@@ -168,7 +170,8 @@ ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)
 ringtail_program(ringtail-perf tools/perf/main.cc rt_perf)
 
 ringtail_layer(rt_ctl DIRS tools/ctl tools/ctl/migrate
-               USES rt_runtime rt_amqp rt_queue rt_cluster nlohmann_json::nlohmann_json)
+               USES rt_runtime rt_amqp rt_http_client rt_queue rt_cluster
+                    nlohmann_json::nlohmann_json)
 ringtail_program(ringtailctl tools/ctl/main.cc rt_ctl)
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
   target_compile_options(rt_ctl PRIVATE -O1)  # it mostly waits for the node
@@ -262,7 +265,7 @@ foreach(source ${fuzz_sources})
     add_executable(${name} ${source} tests/fuzz/replay_main.cc)
   endif()
   target_link_libraries(${name} PRIVATE rt_amqp rt_queue rt_simulator ZLIB::ZLIB)
-  if(name MATCHES "^(http|bridge)_")
+  if(name MATCHES "^(auth|bridge|http)_")
     target_link_libraries(${name} PRIVATE rt_broker)
   endif()
   add_dependencies(fuzz_targets ${name})

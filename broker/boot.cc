@@ -61,7 +61,7 @@ void Boot::recover_queues(bool empty) {
     if (!status.ok()) return end(status);
     if (empty) name_cluster();
     // As RabbitMQ: who brings definitions brings vhosts and users too.
-    if (!empty || !broker_shard_.config().definitions_file.empty()) return import_definitions();
+    if (!empty || !broker_shard_.config().definitions_file.empty()) return declare_event_exchange();
     create_defaults();
   });
 }
@@ -100,7 +100,27 @@ void Boot::create_defaults() {
                               .write = config.default_permissions_write,
                               .read = config.default_permissions_read};
   broker_shard_.propose(PutPermission{std::move(permission)},
-                        [this](const CommandResult&) { import_definitions(); });
+                        [this](const CommandResult&) { declare_event_exchange(); });
+}
+
+// Before the definitions, which may bind to it.
+void Boot::declare_event_exchange() {
+  const std::string& vhost = broker_shard_.events().vhost();
+  if (!broker_shard_.events().enabled() ||
+      broker_shard_.view().exchange(vhost, kEventExchangeName) != nullptr) {
+    return import_definitions();
+  }
+  if (!broker_shard_.view().has_vhost(vhost)) {
+    broker_shard_.propose(
+        PutVhost{{.name = vhost}}, [](const CommandResult&) {}, true);
+  }
+  broker_shard_.propose(
+      cluster::metadata::DeclareExchange{{.vhost = vhost,
+                                          .name = kEventExchangeName,
+                                          .type = "topic",
+                                          .durable = true,
+                                          .internal = true}},
+      [this](const CommandResult&) { import_definitions(); }, true);
 }
 
 // Runs at every start.

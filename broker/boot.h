@@ -28,6 +28,7 @@ class Boot {
   void recover_queues(bool empty);
   void name_cluster();
   void create_defaults();
+  void declare_event_exchange();
   void import_definitions();
   void end(const runtime::Status& status);
 

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/auth_backends/backend_workers.h"
 #include "broker/control_options.h"
 #include "broker/definitions/definitions_loader.h"
 #include "broker/definitions/vhost_defaults.h"
@@ -72,6 +73,7 @@ runtime::Status check_named_files(runtime::Config& config) {
     const auto context = runtime::TlsContext::server(*tls, files.value());
     if (!context.ok()) return context.status().within(tls->keys);
   }
+  RT_TRY(BackendWorkers::create(config.auth, nullptr).status());
   RT_TRY(check_formation(config, {}));
   return check_definitions(config);
 }

@@ -121,6 +121,19 @@ Status Node::read_data_directory() {
   return {};
 }
 
+Status Node::make_auth_backends() {
+  auto made = BackendWorkers::create(
+      config_.auth, [this](ShardId shard, std::uint64_t ticket, BackendReply reply) {
+        shards_[shard.value].call([this, shard, ticket, reply = std::move(reply)](Shard&) {
+          per_shard_[shard.value].broker_shard->authenticator().answered(ticket, reply);
+        });
+      });
+  misconfigured_ = !made.ok();
+  RT_TRY(made.status());
+  auth_backends_ = std::move(made).value();
+  return {};
+}
+
 void Node::make_shards() {
   const NodeId node = data_directory_.identity.node;
   queue::add_codecs(codecs_);
@@ -134,6 +147,7 @@ void Node::make_shards() {
           mine.broker_shard = std::make_unique<BrokerShard>(
               shard, config_, shard_count_, &lease_,
               queue::store::StoreOptions{.node_memory = &node_memory_});
+          mine.broker_shard->authenticator().use(*auth_backends_);
           mine.bus = std::make_unique<cluster::MessageBus>(
               shard, shard_count_, data_directory_.cookie, codecs_, link_tls_.get());
           mine.broker_shard->stores().journal().on_failure([this](const Status& why) {
@@ -175,6 +189,7 @@ void Node::make_shards() {
 Node::~Node() { stop(); }
 
 Status Node::start() {
+  RT_TRY(make_auth_backends());
   RT_TRY(read_data_directory());
   make_shards();
   running_ = true;
@@ -346,6 +361,7 @@ void Node::stop() {
   if (!running_) return;
   running_ = false;
   http_server_.reset();
+  auth_backends_->close();
   if (booted_) {
     shards_.back().call_and_await(
         [this](Shard&, std::function<void()> done) { control_->leave(std::move(done)); });

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/auth_backends/backend_workers.h"
 #include "broker/boot.h"
 #include "broker/http/server.h"
 #include "broker/http/shard_gateway.h"
@@ -75,6 +76,7 @@ class Node {
   runtime::Status read_data_directory();
   void serve_metrics(http::NodeFacts& facts);
   void stop_http();
+  runtime::Status make_auth_backends();
   void make_shards();
 
   struct PerShard {
@@ -94,6 +96,7 @@ class Node {
   cluster::Lease lease_;
   queue::store::NodeMemory node_memory_{shard_count_};
   std::atomic<bool> disk_failed_ = false;
+  std::unique_ptr<BackendWorkers> auth_backends_;
   std::unique_ptr<cluster::ControlPlane> control_;  // on the control shard
   // On shard 0.
   std::unique_ptr<Boot> boot_;

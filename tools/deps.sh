@@ -13,6 +13,7 @@ build_packages=(
   g++:g++ cmake:cmake make:make pkgconf:pkg-config python3:/usr/bin/python3
   libuv1-dev libfmt-dev libspdlog-dev libboost-dev zlib1g-dev doctest-dev libcxxopts-dev
   nlohmann-json3-dev libmimalloc-dev libpcre2-dev libdeflate-dev libssl-dev
+  libldap-dev libcpp-jwt-dev
   libprotobuf-dev protobuf-compiler:protoc 'libraft-dev>=0.22.1' prometheus-cpp-dev
 )
 page_packages=(nodejs:node npm:npm)
@@ -20,6 +21,7 @@ test_packages=(
   python3-pika python3-amqp python3-kombu python3-celery amqp-tools clang-format:clang-format
   python3-yaml chromium:chromium ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
   shellcheck:shellcheck eslint haproxy iproute2 openssl:openssl jq:jq
+  slapd python3-jwt python3-cryptography
 )
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
@@ -162,4 +164,8 @@ for i in "${!missing[@]}"; do
   add_backports_source || give_up
   packages[i]+=/bookworm-backports
 done
+if [[ " ${packages[*]} " == *' slapd '* ]]; then
+  # The tests start their own server; this keeps the package from starting one.
+  echo 'slapd slapd/no_configuration boolean true' | as_root debconf-set-selections || give_up
+fi
 apt_get install --yes --no-install-recommends "${packages[@]}" || give_up

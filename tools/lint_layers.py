@@ -14,8 +14,8 @@ from lint_common import (CPP_SUFFIXES, Report, line_of, read, repo_files, repo_r
 
 # The folders of broker/, from the top. Each may include those behind it.
 BROKER_FOLDERS = ["http", "definitions", "shard", "move", "federation", "shovel", "bridge",
-                  "protocol/amqp091", "session", "topology", "routing", "queue_client", "auth",
-                  "message"]
+                  "protocol/amqp091", "session", "topology", "routing", "queue_client",
+                  "auth_backends", "auth", "message"]
 
 # Longest prefix first: the layer of a file.
 LAYERS = [
@@ -24,6 +24,7 @@ LAYERS = [
     ("broker/runtime/", "runtime"),
     ("broker/codec/amqp091/", "amqp"),
     ("broker/amqp_client/", "amqp_client"),
+    ("broker/http_client/", "http_client"),
     *((f"broker/{folder}/", folder) for folder in BROKER_FOLDERS),
     ("broker/", "broker"),
     ("gm/", "gm"),
@@ -49,6 +50,7 @@ MAY_INCLUDE = {
     "runtime/sim": ["broker/runtime/", "broker/runtime/sim/"],
     "amqp": ["broker/runtime/", "broker/codec/amqp091/"],
     "amqp_client": ["broker/runtime/", "broker/codec/amqp091/", "broker/amqp_client/"],
+    "http_client": ["broker/runtime/", "broker/http_client/"],
     "gm": ["broker/runtime/", "gm/"],
     "cluster": ["broker/runtime/", "cluster/", "gm/directory.h"],
     "queue": ["broker/runtime/", "gm/", "queue/"] + METADATA_READING,
@@ -58,7 +60,8 @@ MAY_INCLUDE = {
        for rank, layer in enumerate(["broker", *BROKER_FOLDERS])},
     "tools/perf": ["broker/runtime/", "broker/codec/amqp091/", "broker/amqp_client/",
                    "tools/perf/"],
-    "tools/ctl": ["broker/runtime/", "broker/codec/amqp091/", "tools/ctl/", "queue/store/"],
+    "tools/ctl": ["broker/runtime/", "broker/codec/amqp091/", "broker/http_client/", "tools/ctl/",
+                  "queue/store/"],
 }
 # Single files that may include more, each with its reason.
 EXTRA = {
@@ -69,6 +72,8 @@ EXTRA = {
     "broker/node.cc": ["broker/runtime/uv/"],
     # The one place where the node is a client of another broker.
     "broker/bridge/remote_endpoint.cc": ["broker/amqp_client/"],
+    # The one place where it calls a web service.
+    "broker/auth_backends/web_service.h": ["broker/http_client/"],
     "tools/perf/main.cc": ["broker/runtime/uv/"],
     # Which queues a node that does not run has.
     "tools/ctl/import_commands.cc": ["queue/mirror/cut_tails.h"],
@@ -113,6 +118,8 @@ TLS_FOLDER = "broker/runtime/tls/"
 L1_EXEMPT = {
     "broker/runtime/uv/": "the door to the real world",
     "broker/http/": "its library brings threads and sockets of its own",
+    "broker/http_client/": "its library brings sockets",
+    "broker/auth_backends/": "its libraries block, so it has threads of its own",
     "broker/app.": "the main thread takes signals while another starts and stops the node",
     "broker/runtime/config.cc": "parses addresses as the system does",
     "broker/runtime/config_file.cc": "reads the configuration file",
@@ -130,7 +137,6 @@ L1_EXEMPT = {
     "broker/runtime/text_file.cc": "reads the files that operators write",
     "broker/runtime/tls/tls_certificate.cc": "prints addresses as the system does",
     "tools/ctl/http_api.cc": "waits between attempts",
-    "tools/ctl/http_client.": "its library brings sockets",
     "tools/ctl/migrate/system_host.cc": "takes signals, reads the clock and measures the terminal",
     "tools/ctl/files.cc": "reads and writes definitions files",
     "tools/ctl/data_disk.cc": "reads the files of a node that does not run",
@@ -191,7 +197,7 @@ def check_l1(path, text, report):
 
 
 def check_tls(path, text, report):
-    if path.startswith((TLS_FOLDER, "broker/http/", "tests/")):
+    if path.startswith((TLS_FOLDER, "broker/http/", "broker/auth_backends/", "tests/")):
         return
     for match in INCLUDE.finditer(strip_comments(text)):
         if TLS_HEADERS.match(match[2]):

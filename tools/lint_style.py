@@ -39,8 +39,8 @@ BANNED = [
     (r"\bstd\s*::\s*shared_ptr\b(?!\s*<\s*const\s+[\w:]*Record\s*>)"
      r"|\bmake_shared\b(?!\s*<\s*(?:const\s+)?[\w:]*Record\s*>)",
      "std::shared_ptr only in broker/runtime/, but for const ...Record of the metadata",
-     # An HTTP thread and a shard share the answer: either may be gone first.
-     ("broker/runtime/", "broker/http/", "cluster/metadata/", "tests/")),
+     # An HTTP or back-end thread and a shard share the answer: either may be gone first.
+     ("broker/runtime/", "broker/http/", "broker/auth_backends/", "cluster/metadata/", "tests/")),
 ]
 BANNED = [(re.compile(pattern), why, allowed) for pattern, why, allowed in BANNED]
 PYTHON_SLEEP = re.compile(r"\btime\.sleep\s*\(|\bfrom time import .*\bsleep\b")

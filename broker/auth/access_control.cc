@@ -13,14 +13,14 @@ bool is_word(char c) {
          static_cast<unsigned char>(c) >= 0x80;
 }
 
+}  // namespace
+
 void append_quoted(std::string& out, std::string_view text) {
   for (const char c : text) {
     if (!is_word(c)) out += '\\';
     out += c;
   }
 }
-
-}  // namespace
 
 NamePattern::NamePattern(std::string_view text) {
   if (text.empty()) {

@@ -80,6 +80,9 @@ class AccessControl {
   std::map<Key, Rules> rules_;
 };
 
+// Appends a pattern that matches just this text.
+void append_quoted(std::string& out, std::string_view text);
+
 // The text of a topic permission's pattern with the variables of RabbitMQ filled in: {username} and
 // {vhost}. Each stands for itself: what it holds is quoted, so that a user's name is no pattern.
 // {client_id} belongs to MQTT and stays as it is for AMQP clients.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include "broker/auth/passwords.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/limits.h"
@@ -12,7 +11,6 @@ namespace ringtail::broker {
 
 using runtime::CertLogin;
 using runtime::Config;
-using Verdict = LoginResult::Verdict;
 
 namespace {
 
@@ -52,15 +50,9 @@ Credentials parse_amqplain(std::string_view response) {
   return {true, std::string(*user->as_text()), std::string(*password->as_text())};
 }
 
-LoginResult by_password(const cluster::metadata::View& view, Credentials given) {
-  if (!given.well_formed) return {Verdict::kMalformed, "", "malformed response"};
-  const auto user = view.user(given.user);
-  // An empty password is none, whatever hash an import may have brought.
-  const bool right = user != nullptr && !given.password.empty()
-                         ? password_matches(*user, given.password)
-                         : no_password_matches(given.password);
-  if (!right) return {Verdict::kRefused, std::move(given.user), "invalid credentials"};
-  return {Verdict::kAccepted, std::move(given.user), ""};
+runtime::Result<LoginRequest> by_password(Credentials given) {
+  if (!given.well_formed) return runtime::Status(runtime::Code::kInvalid, "malformed response");
+  return LoginRequest{std::move(given.user), std::move(given.password)};
 }
 
 std::string alternative_name(const Config& config, const runtime::TlsInfo& tls) {
@@ -85,17 +77,17 @@ std::string name_in_certificate(const Config& config, const runtime::TlsInfo& tl
 }
 
 // The TLS handshake has verified the certificate; the response says nothing.
-LoginResult by_certificate(const Config& config, const cluster::metadata::View& view,
-                           const runtime::TlsInfo& tls) {
+runtime::Result<LoginRequest> by_certificate(const Config& config, const runtime::TlsInfo& tls) {
   if (!tls.has_peer_certificate) {
-    return {Verdict::kRefused, "", "the client showed no certificate that was verified"};
+    return runtime::Status(runtime::Code::kNotFound,
+                           "the client showed no certificate that was verified");
   }
   std::string name = name_in_certificate(config, tls);
   if (name.empty()) {
-    return {Verdict::kRefused, "", "the client's certificate lacks the name that logs in"};
+    return runtime::Status(runtime::Code::kNotFound,
+                           "the client's certificate lacks the name that logs in");
   }
-  if (view.user(name) == nullptr) return {Verdict::kRefused, std::move(name), "no such user"};
-  return {Verdict::kAccepted, std::move(name), ""};
+  return LoginRequest{std::move(name)};
 }
 
 }  // namespace
@@ -110,29 +102,23 @@ std::string offered_mechanisms(const Config& config, bool over_tls) {
   return out;
 }
 
-LoginResult login(const Config& config, const cluster::metadata::View& view,
-                  const LoginAttempt& attempt) {
-  if (!is_offered(config, attempt.mechanism, attempt.tls != nullptr)) {
-    return {Verdict::kUnknownMechanism, "", "unknown mechanism"};
+runtime::Result<LoginRequest> read_sasl(const Config& config, const SaslResponse& given) {
+  if (is_offered(config, given.mechanism, given.tls != nullptr)) {
+    if (given.mechanism == "PLAIN") return by_password(parse_plain(given.response));
+    if (given.mechanism == "AMQPLAIN") return by_password(parse_amqplain(given.response));
+    if (given.mechanism == "EXTERNAL") return by_certificate(config, *given.tls);
+    if (given.mechanism == "ANONYMOUS") {
+      if (config.anonymous_user.empty())
+        return runtime::Status(runtime::Code::kNotFound, "invalid credentials");
+      return by_password({true, config.anonymous_user, config.anonymous_pass});
+    }
   }
-  LoginResult result;
-  if (attempt.mechanism == "PLAIN") {
-    result = by_password(view, parse_plain(attempt.response));
-  } else if (attempt.mechanism == "AMQPLAIN") {
-    result = by_password(view, parse_amqplain(attempt.response));
-  } else if (attempt.mechanism == "EXTERNAL") {
-    result = by_certificate(config, view, *attempt.tls);
-  } else if (attempt.mechanism == "ANONYMOUS") {
-    result = by_password(view, {true, config.anonymous_user, config.anonymous_pass});
-  } else {
-    return {Verdict::kUnknownMechanism, "", "unknown mechanism"};
-  }
-  if (result.verdict != Verdict::kAccepted || attempt.peer_is_loopback) return result;
-  const auto& local = config.loopback_users;
-  if (std::find(local.begin(), local.end(), result.user) != local.end()) {
-    return {Verdict::kRefused, result.user, "user can only connect via localhost"};
-  }
-  return result;
+  return runtime::Status(runtime::Code::kUnsupported, "unknown mechanism");
+}
+
+std::string shown_user(std::string_view name) {
+  const bool is_token = name.starts_with("eyJ") && std::count(name.begin(), name.end(), '.') == 2;
+  return is_token ? "(a token)" : for_log(name);
 }
 
 std::string for_log(std::string_view text) {

@@ -1,14 +1,14 @@
-// Who a client is: the SASL exchanges of connection.start-ok, checked against the users of the
-// metadata. What the user may do then is access_control.h's.
+// The SASL mechanisms: which are offered, and the login that a response asks for. The Authenticator
+// decides on it.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <string_view>
 
+#include "broker/auth/principal.h"
 #include "broker/runtime/config.h"
 #include "broker/runtime/net.h"
-#include "cluster/metadata/view.h"
+#include "broker/runtime/status.h"
 
 namespace ringtail::broker {
 
@@ -16,28 +16,20 @@ namespace ringtail::broker {
 // EXTERNAL only where the client speaks TLS.
 std::string offered_mechanisms(const runtime::Config& config, bool over_tls);
 
-struct LoginResult {
-  enum class Verdict : std::uint8_t { kAccepted, kRefused, kUnknownMechanism, kMalformed };
-  Verdict verdict = Verdict::kRefused;
-  std::string user;    // as the client gave it; for the log when refused
-  std::string reason;  // for the log only: a client is never told which part was wrong
-};
-
-// A start-ok, and what is known of the connection that it came on.
-struct LoginAttempt {
+struct SaslResponse {
   std::string_view mechanism;
   std::string_view response;
   const runtime::TlsInfo* tls = nullptr;  // null: no TLS
-  bool peer_is_loopback = false;
 };
 
-// Checks it. Passwords are compared in constant time; a user that is not there, or has no password,
-// costs the same hash as one that has.
-LoginResult login(const runtime::Config& config, const cluster::metadata::View& view,
-                  const LoginAttempt& attempt);
+// The user and password. kUnsupported: the mechanism is not offered. Any other error is the reason
+// for a refusal.
+runtime::Result<LoginRequest> read_sasl(const runtime::Config& config, const SaslResponse& given);
 
 // A name that came from a client, for a line of the log: control characters (a line break would
 // forge a line) become '?', what is longer than 255 bytes is cut.
 std::string for_log(std::string_view text);
+// The same for the name of a refused login, where clients may put a token by mistake.
+std::string shown_user(std::string_view name);
 
 }  // namespace ringtail::broker

@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "broker/auth/auth.h"
+#include "broker/auth/authenticator.h"
 #include "broker/bridge/endpoint.h"
 #include "broker/session/local_client.h"
 #include "broker/topology/cluster_name.h"
@@ -196,10 +196,7 @@ class LocalEndpoint final : public Endpoint {
   TopologyClient& topology() { return client_->session().topology(); }
 
   bool password_is_right() const {
-    const std::string response = '\0' + *uri_.user + '\0' + *uri_.password;
-    const LoginAttempt attempt{"PLAIN", response, nullptr, true};
-    return login(services_.config, services_.view, attempt).verdict ==
-           LoginResult::Verdict::kAccepted;
+    return check_internal_login(services_.view, {*uri_.user, uri_.password}).allowed();
   }
 
   const SessionServices& services_;

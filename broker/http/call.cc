@@ -62,7 +62,54 @@ bool Call::has_tag(std::string_view tag) const {
   return std::find(user_->tags.begin(), user_->tags.end(), tag) != user_->tags.end();
 }
 
+// Fewer verdicts than questions: the call has failed.
+std::vector<AuthVerdict> Call::ask_backend(const std::vector<AccessQuestion>& questions) {
+  if (failed()) return {};
+  auto verdicts = run_checks(gateway_, external_->permissions.principal(), questions);
+  if (!keep(verdicts.status())) return {};
+  for (const AuthVerdict& one : verdicts.value()) {
+    if (!one.failed()) continue;
+    keep(Status(runtime::Code::kUnavailable, "the authorisation back end has failed; see the log"));
+    return {};
+  }
+  return std::move(verdicts).value();
+}
+
+void Call::ask_about_vhosts(const std::optional<std::string>& only) {
+  if (!authorised_externally() || for_peer_) return;
+  std::vector<AccessQuestion> questions;
+  read([&](const View& view) {
+    view.for_each_vhost([&](const auto& vhost) {
+      if (!only || vhost->name == *only) questions.push_back({.vhost = vhost->name});
+    });
+  });
+  const std::vector<AuthVerdict> verdicts = ask_backend(questions);
+  for (std::size_t at = 0; at < verdicts.size(); ++at) {
+    if (verdicts[at].allowed()) external_->vhosts.insert(questions[at].vhost);
+  }
+}
+
+Refusal Call::check(const std::string& vhost,
+                    const std::function<Refusal(const Declarer&)>& refuse) {
+  // The node that asks has made the same check before.
+  const bool may_all = is_local_operator() || (authorised_externally() && for_peer_);
+  ExternalPermissions* const permissions =
+      authorised_externally() ? &external_->permissions : nullptr;
+  while (true) {
+    Refusal refusal;
+    on_shard(ShardId{0}, [&](BrokerShard& shard) {
+      refusal = refuse({shard.services(), user_->name, vhost, may_all, permissions});
+    });
+    const auto question = permissions == nullptr ? std::nullopt : permissions->take_unanswered();
+    if (!question) return refusal;
+    const std::vector<AuthVerdict> verdicts = ask_backend({*question});
+    if (verdicts.empty()) return refusal;
+    permissions->record(*question, verdicts.front().allowed());
+  }
+}
+
 bool Call::may_enter(const View& view, std::string_view vhost) const {
+  if (authorised_externally()) return external_->vhosts.contains(vhost);
   return is_local_operator() || view.permission(vhost, user_->name) != nullptr;
 }
 
@@ -108,9 +155,9 @@ CommandResult Call::propose(cluster::metadata::Command command) {
   if (const std::string detail = audit_detail(command); !detail.empty()) add_audit_detail(detail);
   const auto result = std::make_shared<CommandResult>();
   const bool answered = keep(gateway_.on_shard_later(
-      ShardId{0}, [result, command = std::move(command)](BrokerShard& shard,
-                                                         const std::function<void()>& done) {
-        shard.propose(command, [result, done](const CommandResult& outcome) {
+      ShardId{0}, [result, user = user_, command = std::move(command)](
+                      BrokerShard& shard, const std::function<void()>& done) {
+        shard.propose_for(user->name, command, [result, done](const CommandResult& outcome) {
           *result = outcome;
           done();
         });
@@ -139,13 +186,14 @@ std::vector<Outcome> Call::propose_all(const std::vector<Command>& commands) {
     const std::size_t size = std::min(kProposalsAtATime, commands.size() - outcomes.size());
     batch->commands.assign(from, from + static_cast<std::ptrdiff_t>(size));
     const bool answered = keep(gateway_.on_shard_later(
-        ShardId{0}, [batch](BrokerShard& shard, const std::function<void()>& done) {
+        ShardId{0}, [batch, user = user_](BrokerShard& shard, const std::function<void()>& done) {
           for (Command& command : batch->commands) {
             // Answers come in the order of the proposals.
-            shard.propose(std::move(command), [batch, done](const CommandResult& result) {
-              batch->outcomes.push_back(result.outcome);
-              if (batch->outcomes.size() == batch->commands.size()) done();
-            });
+            shard.propose_for(user->name, std::move(command),
+                              [batch, done](const CommandResult& result) {
+                                batch->outcomes.push_back(result.outcome);
+                                if (batch->outcomes.size() == batch->commands.size()) done();
+                              });
           }
         }));
     if (!answered) break;
@@ -229,6 +277,11 @@ std::vector<Call::Share> Call::ask_nodes(const std::string& only, const Query& m
   const auto asked = std::make_shared<Asked>();
   asked->request = passed_on(request_, user_->name, more);
   asked->request.local_operator = is_local_operator();
+  if (external_ != nullptr) {
+    // A node that does not know the header must not take it for the internal user of that name.
+    asked->request.user.clear();
+    asked->request.headers[kExternalCallerHeader] = external_->encode();
+  }
   asked->only = only;
   const bool done = keep(gateway_.on_shard_later(
       ShardId{0}, [asked](BrokerShard& shard, const std::function<void()>& all_there) {

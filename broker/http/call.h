@@ -13,10 +13,12 @@
 #include <vector>
 
 #include "broker/codec/amqp091/reply_codes.h"
+#include "broker/http/auth_calls.h"
 #include "broker/http/gateway.h"
 #include "broker/http/message.h"
 #include "broker/http/node_facts.h"
 #include "broker/queue_client/queue_calls.h"
+#include "broker/topology/declarations.h"
 #include "cluster/metadata/commands.h"
 #include "cluster/metadata/view.h"
 
@@ -42,7 +44,15 @@ class Call {
 
   // --- who asks ---
   const cluster::metadata::UserRecord& user() const { return *user_; }
-  void set_user(UserPtr user) { user_ = std::move(user); }
+  // With `external`, the record has only a name and tags.
+  void set_user(UserPtr user, std::shared_ptr<ExternalCaller> external) {
+    user_ = std::move(user);
+    external_ = std::move(external);
+  }
+  const ExternalCaller* external() const { return external_.get(); }
+  bool authorised_externally() const {
+    return external_ != nullptr && external_->authorised_externally();
+  }
   // Who comes through the local door without a login: an administrator who is no user of the
   // cluster, and needs no permission in a vhost.
   static const UserPtr& local_operator();
@@ -52,6 +62,11 @@ class Call {
   bool is_monitor() const { return is_administrator() || has_tag("monitoring"); }
   bool is_policymaker() const { return is_administrator() || has_tag("policymaker"); }
   bool is_manager() const { return is_monitor() || is_policymaker() || has_tag("management"); }
+  // Asks an external back end about this vhost, or about all. may_enter() refuses the others.
+  void ask_about_vhosts(const std::optional<std::string>& only);
+  // Runs `refuse` on a shard, as the user in that vhost. It runs again after each answer of an
+  // external back end, so it must change nothing.
+  Refusal check(const std::string& vhost, const std::function<Refusal(const Declarer&)>& refuse);
   // Whether the user may enter the vhost; on a shard's thread.
   bool may_enter(const cluster::metadata::View& view, std::string_view vhost) const;
   // Whether he is shown what is in it: monitors see all.
@@ -109,6 +124,7 @@ class Call {
 
  private:
   bool keep(const runtime::Status& status);
+  std::vector<AuthVerdict> ask_backend(const std::vector<AccessQuestion>& questions);
   bool agreed(cluster::metadata::Outcome outcome);
   std::vector<Share> ask_nodes(const std::string& only, const Query& more = {});
 
@@ -117,12 +133,16 @@ class Call {
   const NodeFacts& facts_;
   std::vector<std::string> parts_;
   UserPtr user_;
+  std::shared_ptr<ExternalCaller> external_;
   runtime::Status failure_;
   bool for_peer_ = false;
   bool proposed_ = false;
   std::string audit_details_;
   std::vector<std::string> silent_;
 };
+
+// In a request to another node: ExternalCaller::encode().
+inline constexpr const char* kExternalCallerHeader = "x-external-caller";
 
 // What a client's mistake, as a channel would report it, is over HTTP.
 Response amqp_failure(const amqp::AmqpError& error);

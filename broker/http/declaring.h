@@ -13,10 +13,7 @@ namespace ringtail::broker::http {
 // Runs the check on a shard, as the user, in that vhost. None: it may go on.
 template <typename Check>
 std::optional<Response> refusal_of(Call& call, const std::string& vhost, Check check) {
-  Refusal refusal;
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
-    refusal = check(Declarer{shard.services(), call.user().name, vhost, call.is_local_operator()});
-  });
+  const Refusal refusal = call.check(vhost, check);
   if (!refusal) return std::nullopt;
   return amqp_failure(*refusal);
 }

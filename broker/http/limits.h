@@ -9,6 +9,8 @@ namespace ringtail::broker::http {
 // Threads that work on requests. They mostly wait for shards, and what they compute shall leave the
 // cores to them.
 inline constexpr std::size_t kThreads = 8;
+// Further threads if there are external back ends. No more than these wait for them.
+inline constexpr std::size_t kAuthWaitersMax = 32;
 // Those of the local socket, which no client of a port can hold up: a command of the operator that
 // takes long, and a probe beside it.
 inline constexpr std::size_t kLocalThreads = 2;

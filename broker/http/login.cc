@@ -41,20 +41,31 @@ std::string user_at(std::string_view address, std::string_view user) {
   return name;
 }
 
-}  // namespace
-
-std::optional<Credentials> basic_credentials(std::string_view authorization) {
-  constexpr std::string_view kScheme = "basic ";
-  const bool basic =
-      authorization.size() > kScheme.size() &&
-      std::equal(kScheme.begin(), kScheme.end(), authorization.begin(), [](char a, char b) {
+// What follows the scheme, which is given in lower case and with its space.
+std::optional<std::string_view> after_scheme(std::string_view scheme,
+                                             std::string_view authorization) {
+  const bool named =
+      authorization.size() > scheme.size() &&
+      std::equal(scheme.begin(), scheme.end(), authorization.begin(), [](char a, char b) {
         return a == (b >= 'A' && b <= 'Z' ? static_cast<char>(b - 'A' + 'a') : b);
       });
-  if (!basic) return std::nullopt;
-  authorization.remove_prefix(kScheme.size());
+  if (!named) return std::nullopt;
+  authorization.remove_prefix(scheme.size());
   while (authorization.starts_with(' ')) authorization.remove_prefix(1);
   while (authorization.ends_with(' ')) authorization.remove_suffix(1);
-  const auto decoded = base64_decode(authorization);
+  return authorization;
+}
+
+}  // namespace
+
+std::optional<std::string_view> bearer_token(std::string_view authorization) {
+  return after_scheme("bearer ", authorization);
+}
+
+std::optional<Credentials> basic_credentials(std::string_view authorization) {
+  const auto encoded = after_scheme("basic ", authorization);
+  if (!encoded) return std::nullopt;
+  const auto decoded = base64_decode(*encoded);
   if (!decoded) return std::nullopt;
   const std::size_t colon = decoded->find(':');
   if (colon == std::string::npos) return std::nullopt;

@@ -20,6 +20,9 @@ struct Credentials {
 // None: no "Basic" header, or one that is not well formed.
 std::optional<Credentials> basic_credentials(std::string_view authorization);
 
+// None: no "Bearer" header (RFC 6750).
+std::optional<std::string_view> bearer_token(std::string_view authorization);
+
 // What a user's record holds for a new password, with a salt that nobody can guess.
 std::string hash_new_password(std::string_view password,
                               cluster::metadata::PasswordHashing hashing);

@@ -19,14 +19,11 @@ Response access_failure(const amqp::AmqpError& error) {
 std::optional<Response> open_queue(Call& call, amqp::Permission permission, Call::QueuePtr& queue) {
   const std::string& vhost = call.part(0);
   const std::string& name = call.part(1);
-  Refusal refusal;
   bool enabled = false;
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
-    refusal =
-        refuse_permission({shard.services(), call.user().name, vhost, call.is_local_operator()},
-                          permission, "queue", name);
-    queue = shard.view().queue(vhost, name);
-    enabled = shard.view().feature_level() >= runtime::kRelocationLevel;
+  const Refusal refusal = call.check(vhost, [&](const Declarer& who) {
+    queue = who.services.view.queue(vhost, name);
+    enabled = who.services.view.feature_level() >= runtime::kRelocationLevel;
+    return refuse_permission(who, permission, "queue", name);
   });
   if (refusal) return access_failure(*refusal);
   if (queue == nullptr) return amqp_failure(amqp::not_found_queue(vhost, name));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <exception>
 
+#include "broker/auth/auth.h"
 #include "broker/auth/passwords.h"
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/http/app_control.h"
@@ -10,6 +11,7 @@
 #include "broker/runtime/gzip.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -50,6 +52,26 @@ std::optional<Response> refuse_names(const std::vector<std::string>& parts) {
                        std::to_string(runtime::kShortStringMax));
   }
   return std::nullopt;
+}
+
+Call::UserPtr record_of(const Principal& principal) {
+  return std::make_shared<const cluster::metadata::UserRecord>(
+      cluster::metadata::UserRecord{.name = principal.name, .tags = principal.tags});
+}
+
+// Routes check vhosts on a shard, which cannot wait for a back end. So it is asked beforehand about
+// those that the route may check.
+void ask_about_vhosts(const Route& route, Call& call) {
+  const bool is_parameter = route.path.starts_with("/api/parameters");
+  const bool lists = route.access == Access::kManagement && !call.is_monitor() &&
+                     route.path != "/api/whoami" && route.path != "/api/cluster-name";
+  if (lists || (is_parameter && !call.is_administrator()))
+    return call.ask_about_vhosts(std::nullopt);
+  if (route.access == Access::kVhost ||
+      (route.access == Access::kVhostVisible && !call.is_monitor()) ||
+      (route.access == Access::kPolicymaker && !call.is_administrator())) {
+    call.ask_about_vhosts(call.part(0));
+  }
 }
 
 // management.restrictions.*
@@ -94,20 +116,59 @@ const Router::Compiled* Router::find(const Request& request, std::string& allowe
   return found;
 }
 
-// False: nobody knows.
-bool Router::find_user(const std::string& name, Call& call, Call::UserPtr& user) const {
-  if (!stopped_) return call.read([&](const View& view) { user = view.user(name); });
-  for (const Call::UserPtr& known : users_) {
-    if (known->name == name) user = known;
-  }
-  return true;
+// External back ends run with the app, so only internal users can log in without it.
+LoginOutcome Router::log_in_while_stopped(const LoginRequest& login) const {
+  const runtime::Config& config = *facts_.config;
+  const runtime::AuthChain& chain = config.auth.http_chain;
+  const bool admits_internal = std::any_of(chain.begin(), chain.end(), [](const auto& step) {
+    return step.authn.internal() && step.authz.internal();
+  });
+  const auto user = std::find_if(users_.begin(), users_.end(),
+                                 [&login](const auto& one) { return one->name == login.user; });
+  const bool usable =
+      admits_internal && user != users_.end() && login.via == LoginRequest::Via::kHttpPassword;
+  LoginOutcome outcome;
+  outcome.decisions.push_back(
+      {"internal", "authentication", AuthVerdict::deny("invalid credentials")});
+  if (!(usable ? password_matches(**user, *login.password) : no_password_matches(*login.password)))
+    return outcome;
+  const auto& local = config.loopback_users;
+  outcome.loopback_only =
+      !login.loopback && std::find(local.begin(), local.end(), login.user) != local.end();
+  if (!outcome.loopback_only) outcome.principal = Principal{login.user, (*user)->tags};
+  return outcome;
 }
 
-std::optional<Response> Router::log_in(const Request& request, std::uint64_t now_ms, Call& call,
-                                       Call::UserPtr& user) {
+std::optional<Response> Router::authenticate(const LoginRequest& login, Begun& begun) {
+  auto result = stopped_ ? log_in_while_stopped(login) : run_login(gateway_, login);
+  if (!result.ok()) return unavailable(result.status());
+  LoginOutcome& outcome = result.value();
+  if (outcome.loopback_only) return not_authorised("User can only log in via localhost");
+  if (!outcome.principal) {
+    const bool explained = facts_.config->auth.uses_external();
+    runtime::log(runtime::LogLevel::kWarning, "http", "login of user '{}' from {} failed{}{}",
+                 shown_user(login.user), login.address, explained ? ": " : "",
+                 explained ? outcome.refusals() : "");
+    if (!stopped_ && facts_.config->event_exchange) {
+      (void)gateway_.on_shard(runtime::ShardId{0}, [&login](BrokerShard& shard) {
+        shard.events().login(shown_user(login.user), login.address, false);
+      });
+    }
+    begun.guessed = true;
+    if (!outcome.any_failed()) return login_failed();
+    return unavailable(
+        {runtime::Code::kUnavailable, "an authentication back end has failed; see the log"});
+  }
+  begun.user = record_of(*outcome.principal);
+  if (!outcome.principal->internal())
+    begun.external = std::make_shared<ExternalCaller>(std::move(*outcome.principal));
+  return std::nullopt;
+}
+
+std::optional<Response> Router::log_in(const Request& request, std::uint64_t now_ms, Begun& begun) {
   const std::string_view authorization = request.header("authorization");
   if (authorization.empty() && request.local) {
-    user = Call::local_operator();
+    begun.user = Call::local_operator();
     return std::nullopt;
   }
   if (authorization.empty()) {
@@ -115,8 +176,20 @@ std::optional<Response> Router::log_in(const Request& request, std::uint64_t now
     response.body.clear();
     return response;
   }
+  LoginRequest login{.address = request.peer,
+                     .loopback = request.peer_is_loopback,
+                     .via = LoginRequest::Via::kHttpToken};
+  // Tokens cannot be guessed, so they are not throttled.
+  if (const auto token = bearer_token(authorization)) {
+    if (!facts_.config->auth.uses(runtime::AuthBackendKind::kOAuth2)) return login_failed();
+    login.password = *token;
+    return authenticate(login, begun);
+  }
   const auto credentials = basic_credentials(authorization);
   if (!credentials) return login_failed();
+  if (facts_.config->auth.basic_auth_disabled && !request.local) {
+    return not_authorised("HTTP access denied: basic auth disabled");
+  }
   const std::string source = guessing_source(request.peer);
   if (!throttle_.may_try(source, *credentials, now_ms)) {
     Response response = failure(429, "too_many_requests",
@@ -124,24 +197,19 @@ std::optional<Response> Router::log_in(const Request& request, std::uint64_t now
     response.headers.emplace_back("Retry-After", "1");
     return response;
   }
-  if (!find_user(credentials->user, call, user)) return unavailable(call.failure());
-  const bool matches = user == nullptr ? no_password_matches(credentials->password)
-                                       : password_matches(*user, credentials->password);
-  if (!matches) {
-    throttle_.failed(source, credentials->user, now_ms);
-    runtime::log(runtime::LogLevel::kWarning, "http", "login of user '{}' from {} failed",
-                 credentials->user, request.peer);
-    return login_failed();
-  }
-  throttle_.succeeded(source, *credentials);
-  const auto& local = facts_.config->loopback_users;
-  if (!request.peer_is_loopback && std::find(local.begin(), local.end(), user->name) != local.end())
-    return not_authorised("User can only log in via localhost");
-  return std::nullopt;
+  login.user = credentials->user;
+  login.password = credentials->password;
+  login.via = LoginRequest::Via::kHttpPassword;
+  auto refused = authenticate(login, begun);
+  if (begun.guessed) throttle_.failed(source, credentials->user, now_ms);
+  if (!refused) throttle_.succeeded(source, *credentials);
+  return refused;
 }
 
 std::optional<Response> Router::refuse(const Route& route, Call& call) const {
   if (!call.is_manager()) return not_authorised("Not management user");
+  if (call.authorised_externally()) ask_about_vhosts(route, call);
+  if (call.failed()) return unavailable(call.failure());
   switch (route.access) {
     case Access::kEverybody:
     case Access::kManagement:
@@ -211,9 +279,9 @@ Router::Begun Router::begin(const Request& request, std::uint64_t now_ms) {
   if (begun.refused || begun.route->access == Access::kEverybody) return begun;
   Call call(request, gateway_, facts_);
   call.set_parts(begun.parts);
-  begun.refused = log_in(request, now_ms, call, begun.user);
+  begun.refused = log_in(request, now_ms, begun);
   if (begun.refused) return begun;
-  call.set_user(begun.user);
+  call.set_user(begun.user, begun.external);
   begun.refused = refuse(*begun.route, call);
   if (!begun.refused) begun.refused = refuse_restricted(*begun.route, call);
   if (!begun.refused && request.method == "PUT") begun.refused = refuse_names(begun.parts);
@@ -224,7 +292,7 @@ Response Router::finish(const Request& request, Begun begun) {
   if (begun.refused) return *begun.refused;
   Call call(request, gateway_, facts_);
   call.set_parts(std::move(begun.parts));
-  call.set_user(std::move(begun.user));
+  call.set_user(std::move(begun.user), std::move(begun.external));
   Response response = begun.route->handler(call);
   if (call.failed()) {
     const bool invalid = call.failure().code() == runtime::Code::kInvalid;
@@ -256,11 +324,13 @@ PeerReply Router::answer_peer(const PeerRequest& from) {
     Call call(request, gateway_, facts_);
     call.set_for_peer();
     call.set_parts(std::move(begun.parts));
-    const Call::UserPtr user =
-        from.local_operator ? Call::local_operator() : call.user_named(from.user);
+    const auto external = ExternalCaller::decode(request.header(kExternalCallerHeader));
+    const Call::UserPtr user = from.local_operator   ? Call::local_operator()
+                               : external != nullptr ? record_of(external->permissions.principal())
+                                                     : call.user_named(from.user);
     if (call.failed()) return unavailable(call.failure());
     if (user == nullptr) return not_authorised("Login failed");
-    call.set_user(user);
+    call.set_user(user, external);
     if (auto refused = refuse(*begun.route, call)) return *refused;
     Response response = begun.route->handler(call);
     return call.failed() ? unavailable(call.failure()) : response;

@@ -1,6 +1,7 @@
 // Which route answers a request, and whether its sender may use it.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -55,6 +56,8 @@ class Router {
     const Route* route = nullptr;
     std::vector<std::string> parts;
     Call::UserPtr user;
+    std::shared_ptr<ExternalCaller> external;
+    bool guessed = false;  // no back end has accepted its credentials
   };
   Begun begin(const Request& request, std::uint64_t now_ms);
   Response finish(const Request& request, Begun begun);
@@ -71,10 +74,10 @@ class Router {
   Response app_does_not_run() const;
   Begun choose(const Request& request) const;
   const Compiled* find(const Request& request, std::string& allowed) const;
-  std::optional<Response> log_in(const Request& request, std::uint64_t now_ms, Call& call,
-                                 Call::UserPtr& user);
+  std::optional<Response> log_in(const Request& request, std::uint64_t now_ms, Begun& begun);
+  std::optional<Response> authenticate(const LoginRequest& login, Begun& begun);
+  LoginOutcome log_in_while_stopped(const LoginRequest& login) const;
   std::optional<Response> refuse(const Route& route, Call& call) const;
-  bool find_user(const std::string& name, Call& call, Call::UserPtr& user) const;
 
   Gateway& gateway_;
   const NodeFacts& facts_;

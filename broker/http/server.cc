@@ -116,8 +116,9 @@ Status HttpServer::Impl::listen(const Port& wanted) {
 
 Status HttpServer::Impl::start_threads() {
   if (!endpoints.empty()) {
+    const std::size_t workers = kThreads + (config.auth.uses_external() ? kAuthWaitersMax : 0);
     RT_TRY(frontends.emplace_back(*responder)
-               .start(endpoints, of_metrics ? kMetricsThreads : kThreads));
+               .start(endpoints, of_metrics ? kMetricsThreads : workers));
   }
   // With threads and limits of its own, so that no client of a port can hold it up.
   const int local = of_metrics || facts.app == nullptr ? -1 : facts.app->local_socket();

@@ -28,9 +28,8 @@ std::string source_fault(queue::Answer answer) {
 
 }  // namespace
 
-Refusal refuse_move_access(const TopologyServices& services, const MoveRequest& request) {
-  const Declarer who{services, request.user, request.vhost, request.local_operator};
-  if (auto refusal = refuse_permission(who, amqp::Permission::kRead, "queue", request.source)) {
+Refusal refuse_move_access(const Declarer& who, const std::string& source) {
+  if (auto refusal = refuse_permission(who, amqp::Permission::kRead, "queue", source)) {
     return refusal;
   }
   return refuse_permission(who, amqp::Permission::kWrite, "exchange", "");
@@ -121,7 +120,9 @@ void Move::turn_end() noexcept {
 void Move::take_next() {
   if (source() == nullptr) return stop(MoveState::kFailed, source_fault(queue::Answer::kNotFound));
   if (source_is_lost()) return stop(MoveState::kFailed, "the source queue is down");
-  if (const Refusal refusal = refuse_move_access(services_, status_.request)) {
+  const MoveRequest& request = status_.request;
+  if (const Refusal refusal = refuse_move_access(
+          {services_, request.user, request.vhost, request.unchecked}, request.source)) {
     return stop(MoveState::kFailed, refusal->text);
   }
   const SourceLink link = current_link();

@@ -24,7 +24,7 @@
 namespace ringtail::broker {
 
 // Checks that the user may read the source and publish to queues by name.
-Refusal refuse_move_access(const TopologyServices& services, const MoveRequest& request);
+Refusal refuse_move_access(const Declarer& who, const std::string& source);
 
 // An actor on the shard of its Moves, which own it.
 class Move final : public runtime::Actor,

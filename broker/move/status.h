@@ -19,7 +19,7 @@ struct MoveRequest {
   std::optional<std::string> destination;  // none: a redrive
   std::uint64_t limit = kMoveAll;          // counts the messages that are kept, too
   std::string user;
-  bool local_operator = false;  // needs no permissions
+  bool unchecked = false;  // by the local operator, or allowed at its start by an external back end
 };
 
 enum class MoveState : std::uint8_t { kRunning, kBlocked, kFinished, kCancelled, kFailed };

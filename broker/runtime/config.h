@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "broker/runtime/auth_config.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log_output.h"
 #include "broker/runtime/status.h"
@@ -241,6 +242,9 @@ struct Config {
   bool honor_ha_policy_argument = true;
   VhostDefaults vhost_defaults;
   PasswordRules passwords;
+  AuthConfig auth;
+  bool event_exchange = false;
+  std::string event_vhost;               // empty: default_vhost
   std::string anonymous_user = "guest";  // empty: none
   std::string anonymous_pass = "guest";
   ClusterConfig cluster;

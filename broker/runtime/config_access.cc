@@ -99,54 +99,13 @@ Status validator_done(ConfigDraft& draft) {
   return {};
 }
 
-// --- back ends ---
-
-void set_backend(AuthBackend& backend, std::string_view key, std::string_view value) {
-  const std::string_view alias = name_behind(value, "rabbit_auth_backend_");
-  const std::string_view name = alias.empty() ? value : alias;
-  if (key.ends_with(".authn") || (!key.ends_with(".authz") && backend.authn.empty())) {
-    backend.authn = name;
-  }
-  if (key.ends_with(".authz") || backend.authz.empty()) backend.authz = name;
+std::string apply_event_exchange(ConfigDraft& draft, std::string_view value) {
+  return apply_boolean(draft.config.event_exchange, value);
 }
 
-std::string apply_backend(ConfigDraft& draft, std::string_view value) {
-  std::uint64_t position = 0;
-  if (!parse_whole_number(draft.part, position)) return "needs a number in its key";
-  const std::string chain = draft.key.substr(0, draft.key.find("." + draft.part));
-  set_backend(draft.auth_chains[chain][position], draft.key, value);
-  return {};
-}
-
-std::string apply_cached_backend(ConfigDraft& draft, std::string_view value) {
-  set_backend(draft.cached_backend, draft.key, value);
-  return {};
-}
-
-bool is_internal_backend(const std::string& name, const std::string& cached) {
-  const std::string& effective = name == "cache" ? cached : name;
-  return effective.empty() || effective == "internal";
-}
-
-// Only internal users can log in here, with their internal permissions. That is safe if the first
-// back end that checks their passwords also uses those permissions.
-Status chain_done(ConfigDraft& draft, const std::string& key, const AuthChain& chain) {
-  const AuthBackend& cached = draft.cached_backend;
-  const auto first = std::find_if(chain.begin(), chain.end(), [&](const auto& entry) {
-    return is_internal_backend(entry.second.authn, cached.authn);
-  });
-  if (first == chain.end() || !is_internal_backend(first->second.authz, cached.authz)) {
-    return {Code::kInvalid,
-            key +
-                ": external back ends are not supported, and this chain would not admit internal "
-                "users with their internal permissions; add 'internal' to it if that is intended"};
-  }
-  for (const auto& [position, backend] : chain) {
-    if (is_internal_backend(backend.authn, cached.authn)) continue;
-    draft.config.warnings.push_back(key + "." + std::to_string(position) + ": the back end '" +
-                                    backend.authn + "' is not supported: its users cannot log in");
-  }
-  return {};
+std::string apply_event_vhost(ConfigDraft& draft, std::string_view value) {
+  if (value.size() > kShortStringMax) return "is longer than 255 bytes";
+  return apply_text(draft.config.event_vhost, value);
 }
 
 constexpr std::array kAccessKeys = {
@@ -162,18 +121,6 @@ constexpr std::array kAccessKeys = {
             "user for `ANONYMOUS` logins; `none` refuses them (default: `guest`)"),
     applied("anonymous_login_pass", apply_anonymous_pass,
             "password for `ANONYMOUS` logins (default: `guest`)"),
-    applied("auth_backends.* auth_backends.*.authn auth_backends.*.authz "
-            "http_dispatch.auth_backends.* http_dispatch.auth_backends.*.authn "
-            "http_dispatch.auth_backends.*.authz",
-            apply_backend,
-            "must include `internal` for both authentication and authorisation; users of other "
-            "backends cannot log in"),
-    applied("auth_cache.cached_backend auth_cache.cached_backend.authn "
-            "auth_cache.cached_backend.authz",
-            apply_cached_backend,
-            "backend that `cache` refers to in `auth_backends` (default: `internal`)"),
-    ignored("auth_cache.** auth_http.** auth_ldap.** auth_oauth2.**",
-            "external back ends are not used"),
     applied("credential_validator.validation_backend", apply_validator,
             "validator for passwords set through the HTTP API, `ringtailctl` or imported "
             "definitions: `rabbit_credential_validator_min_password_length`, `..._password_regexp` "
@@ -186,6 +133,10 @@ constexpr std::array kAccessKeys = {
     applied("password_hashing_module", apply_hashing,
             "hashing algorithm for new passwords: `rabbit_password_hashing_sha256` (default), "
             "`..._sha512` or `..._md5`"),
+    applied("event_exchange.enabled", apply_event_exchange,
+            "`true` publishes [events](EVENTS.md) to `amq.rabbitmq.event` (default: `false`)"),
+    applied("event_exchange.vhost", apply_event_vhost,
+            "virtual host of that exchange (default: `default_vhost`)"),
     refused("trust_store.directory trust_store.url trust_store.providers.**",
             "certificate allow-lists are not supported; use `ssl_options.cacertfile` with "
             "`verify_peer` and `fail_if_no_peer_cert`"),
@@ -197,7 +148,11 @@ constexpr std::array kAccessKeys = {
 std::span<const ConfigKey> access_keys() { return kAccessKeys; }
 
 Status access_done(ConfigDraft& draft) {
-  for (const auto& [key, chain] : draft.auth_chains) RT_TRY(chain_done(draft, key, chain));
+  RT_TRY(auth_chains_done(draft));
+  if (!draft.config.event_exchange && !draft.config.event_vhost.empty()) {
+    draft.config.warnings.emplace_back(
+        "event_exchange.vhost has no effect without event_exchange.enabled = true");
+  }
   return validator_done(draft);
 }
 

@@ -1,6 +1,7 @@
 // rabbitmq.conf's form (sysctl style): lines of `key = value`; # begins a comment, at the start of
 // a line or behind a value; a value may stand in '...' or "..." and then holds anything but the
 // quote. $(NAME) in a value is that variable of the environment. `include PATH` reads other files.
+// A value of several lines begins with ''' at the end of its line, and ends with a line of '''.
 #include "broker/runtime/config_file.h"
 
 #include <glob.h>
@@ -43,6 +44,14 @@ std::string unquote(std::string_view& value) {
   if (!rest.empty() && rest.front() != '#') return "there is text behind the closing quote";
   value = value.substr(1, end - 1);
   return {};
+}
+
+constexpr std::string_view kLongQuote = "'''";
+
+bool opens_long_value(std::string_view line) {
+  const std::size_t equals = line.find('=');
+  return equals != std::string_view::npos && trimmed(line.substr(equals + 1)) == kLongQuote &&
+         !line.starts_with('#') && !line.starts_with("include");
 }
 
 // Puts the environment's values in the place of $(NAME), once. Returns what is wrong, or nothing.
@@ -116,12 +125,24 @@ class ConfigLines {
   Status add_text(std::string_view text, const std::string& name) {
     // Some editors end lines with a carriage return alone.
     const char separator = text.find('\n') == std::string_view::npos ? '\r' : '\n';
+    Line* continued = nullptr;  // its value has not ended yet
     for (std::size_t number = 1; !text.empty(); ++number) {
       const std::size_t end = std::min(text.find(separator), text.size());
-      RT_TRY(add_line(trimmed(text.substr(0, end)), name, number));
+      const std::string_view line = trimmed(text.substr(0, end));
       text.remove_prefix(std::min(end + 1, text.size()));
+      if (continued == nullptr && opens_long_value(line)) {
+        RT_TRY(add_line(line.substr(0, line.size() - kLongQuote.size()), name, number));
+        continued = &lines_.back();
+      } else if (continued == nullptr) {
+        RT_TRY(add_line(line, name, number));
+      } else if (line == kLongQuote) {
+        continued = nullptr;
+      } else {
+        continued->value.append(continued->value.empty() ? "" : "\n").append(line);
+      }
     }
-    return {};
+    if (continued == nullptr) return {};
+    return {Code::kInvalid, continued->place + continued->key + ": the quote is not closed"};
   }
 
   Status apply(ConfigDraft& draft) const {
@@ -152,7 +173,11 @@ class ConfigLines {
     const std::string key(trimmed(line.substr(0, equals)));
     if (equals == std::string_view::npos || key.empty() ||
         key.find_first_of(" \t#'\"") != std::string::npos) {
-      return {Code::kInvalid, place + in_quotes(line) + " is not of the form key = value"};
+      const std::string_view word = line.substr(0, line.find_first_of(" \t:="));
+      const bool secret = word.find("pass") != std::string_view::npos ||
+                          word.find("secret") != std::string_view::npos;
+      const std::string shown = secret ? std::string(word) + " ..." : std::string(line);
+      return {Code::kInvalid, place + in_quotes(shown) + " is not of the form key = value"};
     }
     std::string_view value = line.substr(equals + 1);
     if (const std::string wrong = unquote(value); !wrong.empty()) {

@@ -151,10 +151,6 @@ constexpr std::array kHttpKeys = {
             apply_http_switch<&HttpConfig::quorum_replicas_locked>,
             "`true` allows adding or removing quorum queue replicas only from `ringtailctl` on the "
             "control socket"),
-    refused(
-        "management.disable_basic_auth",
-        "passwords are the only way to log in to the API; `management.tcp.port = none` closes it",
-        "false"),
     ignored("management.login_session_timeout",
             "the node keeps no sessions: every request carries its password"),
     applied("prometheus.tcp.port", apply_metrics_port, "same as `--metrics-port`"),

@@ -20,6 +20,8 @@ struct KeySection {
 constexpr std::array kKeySections = {
     KeySection{"Listeners, limits and storage", node_keys},
     KeySection{"Authentication", access_keys},
+    KeySection{"Order of back ends", auth_chain_keys},
+    KeySection{"LDAP, OAuth 2 and HTTP back ends", auth_backend_keys},
     KeySection{"Defaults and definitions", default_keys},
     KeySection{"Cluster", cluster_keys},
     KeySection{"Management and metrics", http_keys},

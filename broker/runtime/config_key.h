@@ -37,6 +37,8 @@ constexpr ConfigKey refused(std::string_view patterns, std::string_view note,
 
 std::span<const ConfigKey> node_keys();
 std::span<const ConfigKey> access_keys();
+std::span<const ConfigKey> auth_chain_keys();
+std::span<const ConfigKey> auth_backend_keys();
 std::span<const ConfigKey> default_keys();
 std::span<const ConfigKey> cluster_keys();
 std::span<const ConfigKey> http_keys();

@@ -13,11 +13,11 @@
 
 namespace ringtail::runtime {
 
-struct AuthBackend {
+struct BackendNames {
   std::string authn;
   std::string authz;
 };
-using AuthChain = std::map<std::uint64_t, AuthBackend>;
+using NamedChain = std::map<std::uint64_t, BackendNames>;
 
 // What a file and the flags have said so far. Some keys only make sense together, so they are
 // collected here and resolved at the end (file_done(), all_done()).
@@ -35,10 +35,10 @@ struct ConfigDraft {
   bool mechanisms_given = false;
   bool disk_limit_absolute = false;  // beats a relative one of the same source, as in RabbitMQ
   std::string log_dir;
-  std::string log_file;                          // a name, "true" or "false"
-  bool log_file_tuned = false;                   // any log.file.X
-  std::map<std::string, AuthChain> auth_chains;  // by the prefix of their keys
-  AuthBackend cached_backend;
+  std::string log_file;                           // a name, "true" or "false"
+  bool log_file_tuned = false;                    // any log.file.X
+  std::map<std::string, NamedChain> auth_chains;  // by the prefix of their keys
+  BackendNames cached_backend;
   std::string validator;
   // A plain HTTP listener was configured: it stays open beside one for TLS.
   bool plain_management_given = false;
@@ -82,6 +82,8 @@ Status tls_done(ConfigDraft& draft);
 Status cluster_done(const ConfigDraft& draft);
 Status http_done(ConfigDraft& draft);
 Status access_done(ConfigDraft& draft);
+Status auth_chains_done(ConfigDraft& draft);
+Status auth_backends_done(ConfigDraft& draft);
 Status defaults_done(const Config& config);
 Status link_tls_done(const TlsConfig& tls);
 // `listener` names what uses these options.

@@ -12,6 +12,10 @@ struct BuiltInPlugin {
 };
 
 inline constexpr std::array kBuiltInPlugins = {
+    BuiltInPlugin{"rabbitmq_auth_backend_cache"},
+    BuiltInPlugin{"rabbitmq_auth_backend_http"},
+    BuiltInPlugin{"rabbitmq_auth_backend_ldap"},
+    BuiltInPlugin{"rabbitmq_auth_backend_oauth2"},
     BuiltInPlugin{"rabbitmq_auth_mechanism_ssl"},
     BuiltInPlugin{"rabbitmq_consistent_hash_exchange"},
     BuiltInPlugin{"rabbitmq_delayed_message_exchange"},

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/session/connection_registry.h"
+#include "broker/session/external_access.h"
 #include "broker/session/session.h"
 
 namespace ringtail::broker {
@@ -24,7 +25,7 @@ ClientConnection::~ClientConnection() {
 
 void ClientConnection::receive(runtime::LetterPtr letter) noexcept {
   if (letter->kind == kAdmitted) {
-    if (!leaving_) on_admission(refusal_of(runtime::letter_cast<Admitted>(*letter)));
+    if (!leaving_) admitted(runtime::letter_cast<Admitted>(*letter));
   } else if (letter->kind == queue::kChannelForgotten) {
     notice_received(runtime::letter_cast<queue::ChannelForgotten>(*letter).request,
                     letter->from.node);
@@ -32,6 +33,73 @@ void ClientConnection::receive(runtime::LetterPtr letter) noexcept {
     --deletes_awaited_;
     if (is_released()) on_released();
   }
+}
+
+// --- the user -----------------------------------------------------------------------------------
+
+void ClientConnection::set_principal(Principal principal) {
+  identity_.user = principal.name;
+  if (principal.authorised_by.internal()) {
+    tagged_impersonator_ = !principal.internal() && principal.has_tag("impersonator");
+    return;
+  }
+  external_ = std::make_unique<ExternalAccess>(services_, std::move(principal), [this] {
+    for_each_session([](Session& session) { session.permissions_changed(); });
+  });
+  identity_.external = &external_->permissions();
+}
+
+bool ClientConnection::may_impersonate() const {
+  if (identity_.may_all || tagged_impersonator_) return true;
+  if (external_ != nullptr) return identity_.external->principal().has_tag("impersonator");
+  const auto record = services_.view.user(user());
+  return record != nullptr &&
+         std::find(record->tags.begin(), record->tags.end(), "impersonator") != record->tags.end();
+}
+
+void ClientConnection::ask_permission(std::uint16_t session, const AccessQuestion& question) {
+  external_->ask(question, [this, session](const AuthVerdict& /*verdict*/) {
+    const auto found = sessions_.find(session);
+    if (found != sessions_.end()) found->second->permission_known();
+  });
+}
+
+void ClientConnection::update_secret(std::string secret, const Authenticator::VerdictDone& done) {
+  if (external_ == nullptr || !identity_.external->has_token()) return done(AuthVerdict::allow(""));
+  external_->replace_token(std::move(secret), done);
+}
+
+// --- events -------------------------------------------------------------------------------------
+
+void ClientConnection::publish_event(std::string_view key, amqp::FieldTable headers) const {
+  headers.set("connection", name()).set("user", user()).set("vhost", vhost());
+  services_.events.publish(key, std::move(headers), user());
+}
+
+void ClientConnection::publish_connection_event(std::string_view key) const {
+  if (!services_.events.enabled()) return;
+  const ConnectionInfo about = info();
+  amqp::FieldTable headers;
+  headers.set("name", about.name)
+      .set("peer_host", about.peer_host)
+      .set("peer_port", std::int32_t{about.peer_port})
+      .set("host", about.host)
+      .set("port", std::int32_t{about.port})
+      .set("ssl", about.tls.has_value())
+      .set("auth_mechanism", about.auth_mechanism)
+      .set("connected_at", static_cast<std::int64_t>(about.connected_at_ms))
+      .set("user_provided_name", about.user_provided_name)
+      .set("client_properties", amqp::FieldTable::decode(runtime::as_bytes(about.client_properties))
+                                    .value_or(amqp::FieldTable()));
+  publish_event(key, std::move(headers));
+}
+
+void ClientConnection::publish_session_event(std::string_view key, const Session& session) const {
+  if (!services_.events.enabled()) return;
+  amqp::FieldTable headers;
+  headers.set("name", fmt::format("{} ({})", name(), session.number()))
+      .set("number", std::int32_t{session.number()});
+  publish_event(key, std::move(headers));
 }
 
 // --- admission and the end ----------------------------------------------------------------------
@@ -47,7 +115,17 @@ void ClientConnection::request_admission(std::string vhost) {
   letter->connection = id();
   letter->user = identity_.user;
   letter->vhost = identity_.vhost;
+  letter->external = external_ != nullptr;
   services_.shard.post(address_, ConnectionRegistry::address(address_.node), std::move(letter));
+}
+
+void ClientConnection::admitted(const Admitted& reply) {
+  if (external_ == nullptr || reply.admission != Admission::kYes)
+    return on_admission(refusal_of(reply));
+  external_->ask({.vhost = vhost()}, [this](const AuthVerdict& verdict) {
+    if (!leaving_)
+      on_admission(verdict.allowed() ? Refusal() : amqp::vhost_access_refused(vhost(), user()));
+  });
 }
 
 Refusal ClientConnection::refusal_of(const Admitted& reply) const {
@@ -72,11 +150,15 @@ Refusal ClientConnection::refusal_of(const Admitted& reply) const {
 void ClientConnection::mark_open() {
   open_ = true;
   ++services_.traffic.connections_opened;
+  publish_connection_event("connection.created");
 }
 
 void ClientConnection::begin_close() {
   leaving_ = true;
-  if (std::exchange(open_, false)) ++services_.traffic.connections_closed;
+  if (std::exchange(open_, false)) {
+    ++services_.traffic.connections_closed;
+    publish_connection_event("connection.closed");
+  }
   if (!std::exchange(registered_, false)) return;
   auto letter = std::make_unique<Leave>();
   letter->connection = id();
@@ -98,6 +180,7 @@ void ClientConnection::shut_down() {
 void ClientConnection::add_session(Session& session) {
   sessions_.emplace(session.number(), &session);
   ++services_.traffic.channels_opened;
+  publish_session_event("channel.created", session);
   session_count_changed();
 }
 
@@ -107,6 +190,7 @@ std::uint64_t ClientConnection::close_session(Session& session, bool wait) {
   session_count_changed();
   const std::uint64_t ticket = wait ? ++last_ticket_ : 0;
   QueueClient::Notices notices = session.close(wait ? &address_ : nullptr, ticket);
+  publish_session_event("channel.closed", session);
   std::erase(awaiting_output_, &session.subscriptions());
   if (VhostTraffic* totals = vhost_traffic()) session.report_traffic(*totals);
   if (notices.awaited == 0) return 0;

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -19,6 +20,7 @@
 
 namespace ringtail::broker {
 
+class ExternalAccess;
 class Session;
 class Subscriptions;
 struct Admitted;
@@ -35,6 +37,8 @@ class ClientConnection : public runtime::Actor {
   const std::string& user() const { return identity_.user; }
   const std::string& vhost() const { return identity_.vhost; }
   bool is_open() const { return open_; }
+  // Whether the user may publish with another user's user_id.
+  bool may_impersonate() const;
   bool has_socket() const { return socket_ != nullptr; }
 
   // --- for its shard ---
@@ -69,6 +73,10 @@ class ClientConnection : public runtime::Actor {
 
   // --- for its sessions ---
   void add_session(Session& session);
+  // Asks the user's back end, then calls Session::permission_known() of the session of that number.
+  void ask_permission(std::uint16_t session, const AccessQuestion& question);
+  // An event about this connection. `headers` are added to those that identify it.
+  void publish_event(std::string_view key, amqp::FieldTable headers) const;
   std::uint32_t session_count() const { return static_cast<std::uint32_t>(sessions_.size()); }
   // The time of the last input or delivery, which is exact enough for rates.
   std::uint64_t now_ms() const { return now_ms_; }
@@ -104,6 +112,9 @@ class ClientConnection : public runtime::Actor {
     identity_.user = std::move(user);
     identity_.may_all = may_all;
   }
+  void set_principal(Principal principal);
+  // Replaces the user's token. Other credentials do not expire, so any secret is accepted.
+  void update_secret(std::string secret, const Authenticator::VerdictDone& done);
   // Checks the vhost, then the connection limits, then the user's access, as RabbitMQ does.
   void request_admission(std::string vhost);
   void mark_open();
@@ -134,7 +145,10 @@ class ClientConnection : public runtime::Actor {
     QueueClient::Notices notices;
   };
 
+  void admitted(const Admitted& reply);
   Refusal refusal_of(const Admitted& reply) const;
+  void publish_connection_event(std::string_view key) const;
+  void publish_session_event(std::string_view key, const Session& session) const;
   void session_count_changed();
   void for_each_session(const std::function<void(Session&)>& visit);
   void notice_received(std::uint64_t ticket, runtime::NodeId from);
@@ -145,6 +159,8 @@ class ClientConnection : public runtime::Actor {
   ClientSocket* const socket_;
   const runtime::Address address_;
   ClientIdentity identity_;
+  std::unique_ptr<ExternalAccess> external_;  // null: its permissions are in the metadata
+  bool tagged_impersonator_ = false;          // by a back end that only authenticates
   const std::uint64_t connected_at_ms_;
   std::uint64_t now_ms_ = 0;
   bool registered_ = false;  // the connection registry has been asked to admit it

@@ -58,7 +58,7 @@ Admission ConnectionRegistry::judge(const Admit& letter, std::uint64_t& limit) c
     if (connections_of_vhost(letter.vhost) >= limit) return Admission::kVhostFull;
   }
   const auto user = view_.user(letter.user);
-  if (user == nullptr) return Admission::kNoUser;
+  if (user == nullptr) return letter.external ? Admission::kYes : Admission::kNoUser;
   if (const auto& most = user->limits.max_connections) {
     limit = *most;
     if (connections_of_user(letter.user) >= limit) return Admission::kUserFull;

@@ -38,6 +38,7 @@ struct Admit : runtime::Letter {
   std::uint64_t connection = 0;
   std::string user;
   std::string vhost;
+  bool external = false;  // the user need not exist in the metadata
 };
 
 struct Admitted : runtime::Letter {

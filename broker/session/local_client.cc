@@ -12,6 +12,7 @@ namespace ringtail::broker {
 LocalClient::LocalClient(const SessionServices& services, Login login)
     : ClientConnection(services, nullptr), login_(std::move(login)) {
   set_user(login_.user, login_.may_all);
+  if (login_.principal) set_principal(*login_.principal);
   read_clock();
 }
 

@@ -23,6 +23,8 @@ class LocalClient : public ClientConnection, protected SessionEvents, private ru
     std::string vhost;
     std::string host;      // the address that listings show
     bool may_all = false;  // see ClientIdentity
+    // Of a user whom an external back end has checked; see on_permission_pending().
+    std::optional<Principal> principal = {};
   };
 
   // It fails if it has not finished after `timeout_ms`; 0: never.

@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "broker/auth/external_permissions.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/message/expiration.h"
 #include "broker/routing/delayed_messages.h"
@@ -30,19 +31,24 @@ constexpr std::size_t kGrantsMax = 16;
 
 // --- permissions --------------------------------------------------------------------------------
 
+// A grant of an external back end depends on the exchange's type, which any change may affect.
+inline std::uint64_t Publisher::permissions_version() const {
+  const cluster::metadata::Store& view = context_.services.view;
+  return context_.connection.identity().external == nullptr ? view.access_version()
+                                                            : view.version();
+}
+
 inline bool Publisher::may_publish(RouteView route) {
-  if (last_grant_ != nullptr && grants_version_ == context_.services.view.access_version() &&
-      last_grant_->exchange == route.exchange() && last_grant_->topic == nullptr) [[likely]] {
+  if (last_grant_ != nullptr && grants_version_ == permissions_version() &&
+      last_grant_->exchange == route.exchange() && !last_grant_->checks_keys) [[likely]] {
     return true;
   }
   return check_permission(route);
 }
 
 bool Publisher::check_permission(RouteView route) {
-  const SessionServices& services = context_.services;
-  const ClientIdentity& client = context_.connection.identity();
-  if (grants_version_ != services.view.access_version()) grants_.clear();
-  grants_version_ = services.view.access_version();
+  if (grants_version_ != permissions_version()) grants_.clear();
+  grants_version_ = permissions_version();
   last_grant_ = nullptr;
   const std::string_view exchange = route.exchange();
   const auto known = std::find_if(grants_.begin(), grants_.end(), [exchange](const Grant& grant) {
@@ -51,19 +57,35 @@ bool Publisher::check_permission(RouteView route) {
   if (known != grants_.end()) {
     last_grant_ = &*known;
   } else {
-    if (Refusal refusal = refuse_permission({services, client.user, client.vhost, client.may_all},
-                                            Permission::kWrite, "exchange", exchange)) {
+    const Declarer who = context_.connection.identity().declarer(context_.services);
+    if (Refusal refusal = refuse_permission(who, Permission::kWrite, "exchange", exchange)) {
       queues_.fail(std::move(*refusal));
       return false;
     }
     if (grants_.size() >= kGrantsMax) grants_.clear();
-    last_grant_ = &grants_.emplace_back(Grant{
-        std::string(exchange), client.may_all
-                                   ? nullptr
-                                   : services.access.topic_pattern(client.user, client.vhost,
-                                                                   exchange, Permission::kWrite)});
+    last_grant_ = &grants_.emplace_back(grant_for(exchange));
   }
-  return last_grant_->topic == nullptr || check_exchange(route);
+  return !last_grant_->checks_keys || check_exchange(route);
+}
+
+Publisher::Grant Publisher::grant_for(std::string_view exchange) const {
+  const SessionServices& services = context_.services;
+  const ClientIdentity& client = context_.connection.identity();
+  Grant grant{std::string(exchange)};
+  if (client.external != nullptr) {
+    const Exchange* const found = services.routes.find(client.vhost, exchange);
+    // An exchange that appears while the body arrives would escape the check of the routing key.
+    grant.checks_keys =
+        found == nullptr ||
+        (RouteTable::record(*found).type == "topic" &&
+         !client.external->allows_any_key(
+             {AccessQuestion::About::kTopic, client.vhost, grant.exchange, Permission::kWrite}));
+  } else if (!client.may_all) {
+    grant.topic =
+        services.access.topic_pattern(client.user, client.vhost, exchange, Permission::kWrite);
+    grant.checks_keys = grant.topic != nullptr;
+  }
+  return grant;
 }
 
 const Exchange* Publisher::usable_exchange(std::string_view name, bool report) {
@@ -82,25 +104,20 @@ bool Publisher::check_exchange(RouteView route) {
   const Exchange* exchange = usable_exchange(route.exchange(), true);
   if (exchange == nullptr) return false;
   const NamePattern* topic = last_grant_->topic;
-  if (topic == nullptr || RouteTable::record(*exchange).type != "topic" ||
-      topic->matches(route.routing_key())) {
+  if (!last_grant_->checks_keys || RouteTable::record(*exchange).type != "topic" ||
+      (topic != nullptr && topic->matches(route.routing_key()))) {
     return true;
   }
-  queues_.fail(amqp::topic_access_refused(route.routing_key(), context_.connection.vhost(),
-                                          route.exchange(), context_.connection.user()));
+  Refusal refusal = refuse_topic(context_.connection.identity().declarer(context_.services),
+                                 Permission::kWrite, route.exchange(), route.routing_key());
+  if (!refusal) return true;
+  queues_.fail(std::move(*refusal));
   return false;
 }
 
 // A fault of the exchange is reported before one of the message.
 void Publisher::fail_message(RouteView route, amqp::AmqpError error) {
   if (check_exchange(route)) queues_.fail(std::move(error));
-}
-
-bool Publisher::may_use_user_id(std::string_view user_id) const {
-  if (user_id == context_.connection.user() || context_.connection.identity().may_all) return true;
-  const auto user = context_.services.view.user(context_.connection.user());
-  return user != nullptr &&
-         std::find(user->tags.begin(), user->tags.end(), "impersonator") != user->tags.end();
 }
 
 // --- properties ---------------------------------------------------------------------------------
@@ -132,7 +149,8 @@ queue::MessageRef Publisher::begin(RouteView route, std::span<const std::uint8_t
 
 bool Publisher::check_properties(RouteView route, const amqp::PropertyTraits& given,
                                  queue::Message::Traits& traits) {
-  if (given.has_user_id && !may_use_user_id(given.user_id)) {
+  if (given.has_user_id && given.user_id != context_.connection.user() &&
+      !context_.connection.may_impersonate()) {
     fail_message(route, amqp::wrong_user_id(given.user_id, context_.connection.user()));
     return false;
   }

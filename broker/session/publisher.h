@@ -56,6 +56,10 @@ class Publisher {
   void settled(queue::Settled& letter);
   void publishes_lost(QueueLink& link, std::uint64_t up_to);
   void forget_targets();
+  void forget_grants() {
+    grants_.clear();
+    last_grant_ = nullptr;
+  }
   // Whether a publish was rejected since the last call.
   bool take_rejected() { return std::exchange(rejected_, false); }
   // Call this at the end of a turn.
@@ -65,15 +69,17 @@ class Publisher {
   // An exchange that the user may publish to.
   struct Grant {
     std::string exchange;
-    const NamePattern* topic = nullptr;  // which routing keys must match in a topic exchange
+    bool checks_keys = false;            // in a topic exchange, not every routing key is allowed
+    const NamePattern* topic = nullptr;  // what they must match; null: a back end decides
   };
 
   bool may_publish(RouteView route);
+  std::uint64_t permissions_version() const;
   bool check_permission(RouteView route);
+  Grant grant_for(std::string_view exchange) const;
   const Exchange* usable_exchange(std::string_view name, bool report);
   bool check_exchange(RouteView route);
   void fail_message(RouteView route, amqp::AmqpError error);
-  bool may_use_user_id(std::string_view user_id) const;
   bool check_size(std::uint64_t body_size);
   bool check_properties(RouteView route, const amqp::PropertyTraits& given,
                         queue::Message::Traits& traits);
@@ -102,10 +108,10 @@ class Publisher {
   QueueClient& queues_;
   bool confirming_ = false;
   bool rejected_ = false;
+  std::uint32_t delay_ms_ = 0;  // of the message being published
   Confirms confirms_;
 
   // Of the message being published.
-  std::uint32_t delay_ms_ = 0;
   std::vector<std::string> extra_keys_;  // from the headers CC and BCC
   std::vector<const cluster::metadata::QueueRecord*> routed_;
   std::vector<QueueLink*> targets_;
@@ -114,7 +120,7 @@ class Publisher {
   // `targets_` are those of this route at this version of the metadata; 0: there is no cache.
   std::string cached_route_;
   std::uint64_t cached_version_ = 0;
-  // Valid at this version of the access rules.
+  // Valid at this permissions_version().
   std::vector<Grant> grants_;
   std::uint64_t grants_version_ = 0;
   const Grant* last_grant_ = nullptr;

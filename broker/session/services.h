@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "broker/auth/authenticator.h"
 #include "broker/auth/login_attempts.h"
 #include "broker/queue_client/queue_client.h"
 #include "broker/session/alarms.h"
@@ -19,6 +20,7 @@ namespace ringtail::broker {
 struct SessionServices : TopologyServices {
   QueueClientServices queues;
   Alarms& alarms;
+  Authenticator& authenticator;
   BodyTurns& body_turns;
   ConnectionSet& connections;
   LoginAttempts& login_attempts;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "broker/auth/external_permissions.h"
 #include "broker/runtime/check.h"
 #include "broker/session/connection_registry.h"
 #include "broker/session/direct_reply.h"
@@ -101,6 +102,33 @@ void Session::receive(runtime::LetterPtr letter) noexcept {
 void Session::on_failover_handled() {
   subscriptions_.links_changed();
   finish_commit_if_settled();  // the rest of the commit may have been rejected
+}
+
+// --- external permissions -----------------------------------------------------------------------
+
+void Session::on_error(amqp::AmqpError error, ErrorCause cause) {
+  ExternalPermissions* const external = context_.connection.identity().external;
+  const auto question = external == nullptr ? std::nullopt : external->take_unanswered();
+  if (!question) return context_.events.on_error(std::move(error), cause);
+  context_.awaits_permission = true;
+  context_.events.on_permission_pending();
+  context_.connection.ask_permission(number(), *question);
+}
+
+void Session::permission_known() {
+  if (std::exchange(context_.awaits_permission, false)) context_.events.on_permission_known();
+}
+
+void Session::permissions_changed() {
+  publisher_.forget_grants();
+  const ClientIdentity& client = context_.connection.identity();
+  if (!client.external->has_token()) return;
+  for (const ChannelInfo::Consumer& consumer : subscriptions_.consumer_infos()) {
+    if (Refusal refusal = refuse_permission(client.declarer(context_.services),
+                                            amqp::Permission::kRead, "queue", consumer.queue)) {
+      return queues_.fail(std::move(*refusal), ErrorCause::kBackground);
+    }
+  }
 }
 
 // --- consuming ----------------------------------------------------------------------------------

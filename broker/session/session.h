@@ -35,8 +35,9 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   void open(std::function<void(Refusal)> done);
   std::uint16_t number() const { return context_.number; }
   bool closed() const { return queues_.closed(); }
-  // A request or a commit is in progress.
-  bool busy() const { return pending_requests() > 0 || committing(); }
+  // A request or a commit is in progress, or a permission is being asked for.
+  bool busy() const { return pending_requests() > 0 || committing() || context_.awaits_permission; }
+  bool awaits_permission() const { return context_.awaits_permission; }
   std::size_t pending_requests() const { return queues_.pending_requests(); }
   void after_pending(Done action) { queues_.after_pending(std::move(action)); }
 
@@ -97,6 +98,9 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   // --- for its connection ---
   QueueClient& queues() { return queues_; }
   QueueClient::Notices close(const runtime::Address* notify, queue::RequestId request);
+  void permission_known();
+  // Forgets what the user was allowed, and fails if a token no longer covers a consumer.
+  void permissions_changed();
   ChannelFigures figures() const;
   ChannelInfo info() const;
   // Adds its traffic since the last call to `vhost`, and returns its current rates.
@@ -123,9 +127,7 @@ class Session final : public runtime::Actor, private QueueClientOwner {
 
   // --- QueueClientOwner ---
   void turn_end() noexcept override;
-  void on_error(amqp::AmqpError error, ErrorCause cause) override {
-    context_.events.on_error(std::move(error), cause);
-  }
+  void on_error(amqp::AmqpError error, ErrorCause cause) override;
   void on_reply_handled() override { context_.events.on_reply_handled(); }
   void on_failover_handled() override;
   void on_full_links_changed(int change) override { context_.connection.count_full_links(change); }

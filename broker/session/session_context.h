@@ -34,6 +34,7 @@ struct SessionContext {
   ClientConnection& connection;
   SessionEvents& events;
   const std::uint16_t number;
+  bool awaits_permission = false;                     // of an external back end
   std::unique_ptr<ChannelTraffic> traffic = nullptr;  // null until the first message
 };
 

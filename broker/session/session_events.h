@@ -14,7 +14,8 @@ namespace ringtail::broker {
 using PublishId = std::uint64_t;
 using DeliveryId = std::uint64_t;
 
-// Called on the session's shard. Only on_error() and on_reply_handled() may call the session.
+// Called on the session's shard. Only on_error(), on_reply_handled() and on_permission_known() may
+// call the session.
 class SessionEvents {
  public:
   // Messages for one consumer, with consecutive ids from `first`.
@@ -30,6 +31,10 @@ class SessionEvents {
   virtual void on_error(amqp::AmqpError error, ErrorCause cause) = 0;
   // Session::busy() may have become false.
   virtual void on_reply_handled() {}
+  // The call in progress had no effect, because an external back end must be asked for a
+  // permission. The session is busy until on_permission_known(), after which the call is repeated.
+  virtual void on_permission_pending() {}
+  virtual void on_permission_known() {}
 
  protected:
   ~SessionEvents() = default;

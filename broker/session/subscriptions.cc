@@ -31,6 +31,7 @@ void Subscriptions::subscribe(const QueueRecordPtr& queue, SubscribeOptions opti
   consumer.priority = arguments.priority;
   ++consumer.link->consumers;
   context_.connection.count_consumers(1);
+  publish_event("consumer.created", consumer);
   by_id_[consumer.id] = &consumer;
   by_tag_[consumer.tag] = std::move(owned);
   queues_.request(*consumer.link, subscription(consumer),
@@ -130,6 +131,7 @@ void Subscriptions::remove(Consumer& consumer) {
     share_prefetch_later();
   }
   context_.connection.count_consumers(-1);
+  publish_event("consumer.deleted", consumer);
   by_id_.erase(consumer.id);
   by_tag_.erase(by_tag_.find(consumer.tag));
 }
@@ -142,6 +144,19 @@ void Subscriptions::remove_and_notify(Consumer& consumer) {
 void Subscriptions::close() {
   if (ack_timeout_ != nullptr) ack_timeout_->stop();
   context_.connection.count_consumers(-static_cast<int>(by_id_.size()));
+  for (const auto& [tag, consumer] : by_tag_) publish_event("consumer.deleted", *consumer);
+}
+
+void Subscriptions::publish_event(std::string_view key, const Consumer& consumer) const {
+  if (!context_.services.events.enabled()) return;
+  amqp::FieldTable headers;
+  headers.set("consumer_tag", consumer.tag)
+      .set("queue", consumer.link->record->name)
+      .set("channel", std::int32_t{context_.number})
+      .set("exclusive", consumer.exclusive)
+      .set("ack_required", !consumer.no_ack)
+      .set("prefetch_count", std::int64_t{consumer.prefetch});
+  context_.connection.publish_event(key, std::move(headers));
 }
 
 // The queue's own timeout (0: none) comes before the configured one.

@@ -119,6 +119,7 @@ class Subscriptions {
   Consumer* find(queue::ConsumerId id);
   std::vector<Consumer*> select(const std::function<bool(const Consumer&)>& which) const;
   void remove(Consumer& consumer);
+  void publish_event(std::string_view key, const Consumer& consumer) const;
   void remove_and_notify(Consumer& consumer);
   std::unique_ptr<queue::Consume> subscription(Consumer& consumer);
   void start(const queue::ConsumeOk& reply, const Done& done);

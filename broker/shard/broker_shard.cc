@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "broker/auth/external_permissions.h"
 #include "broker/move/moves.h"
 #include "broker/protocol/amqp091/channel.h"
 #include "broker/protocol/amqp091/connection.h"
@@ -106,6 +107,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       services_{topology_services(),
                 {shard, metadata_.store(), peers_, links_, departures_, traffic_},
                 alarms_,
+                authenticator_,
                 body_turns_,
                 connections_,
                 login_attempts_,
@@ -118,6 +120,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   shard_.add(kBrokerShardActor, *this);
   peers_.set_name(shard_.node(), config.node_name);
   metadata_.store().add_observer(*this);
+  metadata_.store().add_observer(events_);
   const auto holds_lease = [&clock = shard.env().clock(), lease] {
     return lease == nullptr || lease->valid(clock.boot_ms());
   };
@@ -132,8 +135,8 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
 BrokerShard::~BrokerShard() { shard_.remove(kBrokerShardActor); }
 
 TopologyServices BrokerShard::topology_services() {
-  return {shard_,  config_,         metadata_.store(), metadata_, access_,
-          routes_, recent_history_, chance_,           traffic_};
+  return {shard_,  config_, metadata_.store(), metadata_, access_,
+          routes_, events_, recent_history_,   chance_,   traffic_};
 }
 
 void BrokerShard::post_to(ShardId shard, runtime::LetterPtr letter) {
@@ -155,6 +158,15 @@ void BrokerShard::propose(Command command, std::function<void(const CommandResul
   letter->patient = patient;
   proposals_[letter->request] = std::move(done);
   shard_.post(broker_address(shard_.node(), shard_.id()), metadata_.owner(), std::move(letter));
+}
+
+void BrokerShard::propose_for(const std::string& user, Command command,
+                              std::function<void(const CommandResult&)> done) {
+  if (!events_.enabled()) return propose(std::move(command), std::move(done));
+  propose(command, [this, user, command, done = std::move(done)](const CommandResult& result) {
+    events_.command_done(command, result.outcome, user);
+    done(result);
+  });
 }
 
 void BrokerShard::start_bridges() {
@@ -181,8 +193,12 @@ void BrokerShard::vhost_removed(const cluster::metadata::VhostRecord& record) {
 }
 
 void BrokerShard::user_removed(const cluster::metadata::UserRecord& record) {
-  connections_.close_if([&](const ClientConnection& one) { return one.user() == record.name; },
-                        fmt::format("user '{}' is deleted", record.name));
+  const auto is_that_user = [&](const ClientConnection& one) {
+    const ExternalPermissions* const external = one.identity().external;
+    return one.user() == record.name &&
+           (external == nullptr || external->principal().authenticated_by.internal());
+  };
+  connections_.close_if(is_that_user, fmt::format("user '{}' is deleted", record.name));
 }
 
 bool BrokerShard::is_here(const QueueRecord& record) const {
@@ -210,6 +226,11 @@ void BrokerShard::queue_changed(const std::shared_ptr<const QueueRecord>& record
 
 void BrokerShard::queue_removed(const QueueRecord& record) {
   if (is_here(record)) ++traffic_.queues_deleted;
+  if (events_.enabled() && is_here(record) && !stores_.starting() && !record.delays) {
+    amqp::FieldTable headers;
+    headers.set("name", record.name).set("vhost", record.vhost);
+    events_.publish("queue.deleted", std::move(headers), {});
+  }
   links_.for_each(record.qid, [&](QueueClient& client) { client.queue_removed(record.qid); });
   departures_.queue_removed(record.qid);
   queue_calls_.queue_removed(record.qid);
@@ -283,6 +304,7 @@ void BrokerShard::peer_changed(NodeId node, bool up) {
   alarms_.peer_changed(node, up);
   recent_history_.peer_changed(node, up);
   tracer_.peer_changed(node, up);
+  events_.peer_changed(node, up);
   queue_calls_.peer_changed(node, up);
   departures_.peer_changed(node, up);
   if (up) {
@@ -307,6 +329,15 @@ void BrokerShard::link_added() {
 
 void BrokerShard::alarm_changed() {
   connections_.for_each([](ClientConnection& one) { one.alarm_changed(); });
+  publish_alarm("memory", alarms_.memory(), memory_alarm_published_);
+  publish_alarm("disk", alarms_.disk(), disk_alarm_published_);
+}
+
+void BrokerShard::publish_alarm(const char* source, bool on, bool& published) {
+  if (shard_.id().value != 0 || std::exchange(published, on) == on) return;
+  amqp::FieldTable headers;
+  headers.set("source", source);
+  events_.publish(on ? "alarm.set" : "alarm.cleared", std::move(headers), {});
 }
 
 // --- letters ------------------------------------------------------------------------------------

@@ -83,6 +83,8 @@ class BrokerShard : public runtime::Actor,
   const SessionServices& services() const { return services_; }
   RouteTable& routes() { return routes_; }
   AccessControl& access() { return access_; }
+  Authenticator& authenticator() { return authenticator_; }
+  EventExchange& events() { return events_; }
   queue::QueueRegistry& queues() { return queues_; }
   queue::store::StoreShard& stores() { return stores_; }
   queue::Recovery& recovery() { return recovery_; }
@@ -125,6 +127,10 @@ class BrokerShard : public runtime::Actor,
                std::function<void(const cluster::metadata::CommandResult&)> done,
                bool patient = false);
 
+  // The same on behalf of a user, who is named in its events.
+  void propose_for(const std::string& user, cluster::metadata::Command command,
+                   std::function<void(const cluster::metadata::CommandResult&)> done);
+
   // What its clients do.
   Traffic& traffic() { return traffic_; }
   // By vhost, as far as it was reported (ClientConnection::report_traffic()).
@@ -163,6 +169,7 @@ class BrokerShard : public runtime::Actor,
   void post_to(runtime::ShardId shard, runtime::LetterPtr letter);
   bool is_here(const cluster::metadata::QueueRecord& record) const;
   void alarm_changed();
+  void publish_alarm(const char* source, bool on, bool& published);
   void peer_changed(runtime::NodeId node, bool up);
   void use_changed(cluster::metadata::NodeUse use);
   void congestion_changed(runtime::NodeId node, bool congested);
@@ -182,6 +189,8 @@ class BrokerShard : public runtime::Actor,
   std::map<std::string, VhostTraffic> vhost_traffic_;
   RouteTable routes_;
   AccessControl access_;
+  Authenticator authenticator_{shard_, config_, metadata_.store(), access_};
+  EventExchange events_{shard_, config_, routes_};
   std::unique_ptr<ConnectionRegistry> registry_;  // on shard 0
   RecentHistory recent_history_;
   Chance chance_{shard_.env().rng().next()};
@@ -210,6 +219,8 @@ class BrokerShard : public runtime::Actor,
   std::unique_ptr<runtime::Timer> shut_down_timer_;
   std::function<void()> shut_down_done_;
   std::uint16_t shards_shut_down_ = 0;
+  bool memory_alarm_published_ = false;
+  bool disk_alarm_published_ = false;
   std::function<void(runtime::ShardId)> count_ended_;
   // Last: the connections use all of the above until they are destroyed.
   const SessionServices services_;

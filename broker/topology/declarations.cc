@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 
+#include "broker/auth/external_permissions.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/federation_exchange.h"
 #include "broker/topology/channel_names.h"
@@ -72,8 +73,32 @@ Refusal refuse_permission(const Declarer& who, Permission permission, std::strin
                           std::string_view name) {
   if (who.may_all) return std::nullopt;
   const std::string_view asked = kind == "exchange" ? AccessControl::shown_exchange(name) : name;
-  if (who.services.access.allows(who.user, who.vhost, permission, asked)) return std::nullopt;
-  return amqp::access_refused(kind, who.vhost, name, who.user);
+  using About = AccessQuestion::About;
+  const bool allowed =
+      who.external == nullptr
+          ? who.services.access.allows(who.user, who.vhost, permission, asked)
+          : who.external->allows({kind == "exchange" ? About::kExchange : About::kQueue, who.vhost,
+                                  std::string(asked), permission});
+  if (allowed) return std::nullopt;
+  amqp::AmqpError error = amqp::access_refused(kind, who.vhost, name, who.user);
+  if (who.external != nullptr && who.external->expired()) error.text += ": the token has expired";
+  return error;
+}
+
+Refusal refuse_topic(const Declarer& who, Permission permission, std::string_view exchange,
+                     std::string_view routing_key) {
+  if (who.may_all) return std::nullopt;
+  if (who.external != nullptr) {
+    if (who.external->allows({AccessQuestion::About::kTopic, who.vhost, std::string(exchange),
+                              permission, std::string(routing_key)})) {
+      return std::nullopt;
+    }
+  } else {
+    const NamePattern* pattern =
+        who.services.access.topic_pattern(who.user, who.vhost, exchange, permission);
+    if (pattern == nullptr || pattern->matches(routing_key)) return std::nullopt;
+  }
+  return amqp::topic_access_refused(routing_key, who.vhost, exchange, who.user);
 }
 
 // --- exchanges ---
@@ -272,12 +297,9 @@ Refusal refuse_binding(const Declarer& who, const BindingRecord& record, bool un
     return refusal;
   }
   const Exchange* source = who.services.routes.find(record.vhost, record.source);
-  if (!who.may_all && source != nullptr && RouteTable::record(*source).type == "topic") {
-    const NamePattern* pattern =
-        who.services.access.topic_pattern(who.user, who.vhost, record.source, Permission::kRead);
-    if (pattern != nullptr && !pattern->matches(record.routing_key)) {
-      return amqp::topic_access_refused(record.routing_key, who.vhost, record.source, who.user);
-    }
+  if (source != nullptr && RouteTable::record(*source).type == "topic") {
+    if (auto refusal = refuse_topic(who, Permission::kRead, record.source, record.routing_key))
+      return refusal;
   }
   if (unbind) return std::nullopt;
   if (source == nullptr) return amqp::not_found_exchange(record.vhost, record.source);

@@ -14,6 +14,7 @@
 
 namespace ringtail::broker {
 
+class ExternalPermissions;
 struct TopologyServices;
 
 using Refusal = std::optional<amqp::AmqpError>;
@@ -24,10 +25,15 @@ struct Declarer {
   const std::string& user;
   const std::string& vhost;
   bool may_all = false;  // no user, but the operator of the machine: permissions are not asked
+  ExternalPermissions* external = nullptr;  // null: the user's permissions are in the metadata
 };
 
 Refusal refuse_permission(const Declarer& who, amqp::Permission permission, std::string_view kind,
                           std::string_view name);
+
+// For a routing key of a topic exchange.
+Refusal refuse_topic(const Declarer& who, amqp::Permission permission, std::string_view exchange,
+                     std::string_view routing_key);
 
 // Before an exchange is proposed; `wanted.vhost` is that of `who`.
 Refusal refuse_exchange(const Declarer& who, const cluster::metadata::ExchangeRecord& wanted);

@@ -4,6 +4,7 @@
 #include "broker/auth/access_control.h"
 #include "broker/queue_client/traffic.h"
 #include "broker/routing/chance.h"
+#include "broker/routing/event_exchange.h"
 #include "broker/routing/recent_history.h"
 #include "broker/routing/route_table.h"
 #include "broker/runtime/config.h"
@@ -20,6 +21,7 @@ struct TopologyServices {
   cluster::metadata::Service& metadata;
   AccessControl& access;
   RouteTable& routes;
+  EventExchange& events;
   RecentHistory& recent_history;
   Chance& chance;
   Traffic& traffic;

@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "broker/auth/external_permissions.h"
 #include "broker/topology/generated_name.h"
 #include "broker/topology/placement.h"
 
@@ -23,6 +24,12 @@ bool TopologyClient::refused(Refusal refusal) {
 }
 
 void TopologyClient::propose(cluster::metadata::Command command, ResultDone done) {
+  if (services_.events.enabled()) {
+    done = [this, command, done = std::move(done)](const CommandResult& result) {
+      services_.events.command_done(command, result.outcome, client_.user);
+      done(result);
+    };
+  }
   auto letter = std::make_unique<cluster::metadata::Propose>();
   letter->command = std::move(command);
   queues_.call(services_.metadata.owner(), std::move(letter), on_result(std::move(done)));
@@ -98,19 +105,36 @@ void TopologyClient::declare_queue(QueueDeclaration declaration, QueueDone done)
   if (refused(refuse_queue_name(declaration.name))) return;
   auto wanted = std::make_shared<QueueRecord>();
   wanted->vhost = client_.vhost;
-  wanted->name = declaration.name.empty() ? generate_name(services_.shard.env().rng(), "amq.gen-")
-                                          : std::move(declaration.name);
+  const bool generated = declaration.name.empty();
+  const std::unique_ptr<std::string> earlier = std::move(refused_name_);
+  wanted->name = !generated           ? std::move(declaration.name)
+                 : earlier != nullptr ? *earlier
+                                      : generate_name(services_.shard.env().rng(), "amq.gen-");
   wanted->home = services_.shard.node();
   wanted->durable = declaration.durable && !declaration.exclusive;
   wanted->auto_delete = declaration.auto_delete;
   wanted->exclusive_owner = declaration.exclusive ? client_.connection : 0;
   wanted->arguments = std::move(declaration.arguments);
-  if (refused(refuse_queue(declarer(), *wanted))) return;
-  if (const QueueRecordPtr current = services_.view.queue(wanted->vhost, wanted->name)) {
+  Refusal refusal = refuse_queue(declarer(), *wanted);
+  const QueueRecordPtr current = services_.view.queue(wanted->vhost, wanted->name);
+  if (!refusal && current != nullptr) refusal = unknown_permission_to_create(*wanted);
+  if (refusal) {
+    if (generated) refused_name_ = std::make_unique<std::string>(wanted->name);
+    return queues_.fail(std::move(*refusal));
+  }
+  if (current != nullptr) {
     inspect_when_known(current, wanted, std::move(done));
   } else {
     propose_queue(wanted, std::move(done));
   }
+}
+
+// If the queue turns out to be going, it is created anew, and then nothing can wait for a back end.
+Refusal TopologyClient::unknown_permission_to_create(const QueueRecord& wanted) const {
+  if (client_.external == nullptr || wanted.arguments.empty()) return std::nullopt;
+  QueueRecord trial = wanted;
+  Refusal refusal = refuse_new_queue(declarer(), trial);
+  return client_.external->has_unanswered() ? std::move(refusal) : std::nullopt;
 }
 
 void TopologyClient::find_queue(const std::string& name, QueueDone done) {
@@ -161,7 +185,10 @@ void TopologyClient::inspect(const QueueRecordPtr& queue, const QueueRecordPtr& 
     }
     // The queue is being deleted, so the declaration creates a new one.
     const auto again = std::make_shared<QueueRecord>(*wanted);
-    if (!refused(refuse_new_queue(declarer(), *again))) propose_queue(again, done);
+    Refusal refusal = refuse_new_queue(declarer(), *again);
+    // The client's call has returned, so it cannot be repeated: an unknown permission is refused.
+    if (client_.external != nullptr) client_.external->take_unanswered();
+    if (!refused(std::move(refusal))) propose_queue(again, done);
   };
   queues_.request(queues_.link_to(queue), std::make_unique<queue::Inspect>(queue->qid),
                   std::move(inspected));

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <string>
 
 #include "broker/queue_client/queue_client.h"
@@ -19,6 +20,11 @@ struct ClientIdentity {
   std::string user;
   std::string vhost;
   bool may_all = false;  // it acts for the broker itself, so no permission or limit applies
+  ExternalPermissions* external = nullptr;  // null: its permissions are in the metadata
+
+  Declarer declarer(const TopologyServices& services) const {
+    return {services, user, vhost, may_all, external};
+  }
 };
 
 struct QueueDeclaration {
@@ -67,11 +73,12 @@ class TopologyClient {
  private:
   using ResultDone = std::function<void(const cluster::metadata::CommandResult&)>;
 
-  Declarer declarer() const { return {services_, client_.user, client_.vhost, client_.may_all}; }
+  Declarer declarer() const { return client_.declarer(services_); }
   // Fails if there is a refusal, and returns whether there is.
   bool refused(Refusal refusal);
   Refusal refuse_exclusive(const cluster::metadata::QueueRecord& queue) const;
   Refusal refuse_bound_queue(const cluster::metadata::BindingRecord& binding, bool unbind) const;
+  Refusal unknown_permission_to_create(const cluster::metadata::QueueRecord& wanted) const;
   QueueRecordPtr existing_queue(const std::string& name);
   void propose(cluster::metadata::Command command, ResultDone done);
   QueueClient::OnReply on_result(ResultDone done);
@@ -85,6 +92,9 @@ class TopologyClient {
   const TopologyServices& services_;
   const ClientIdentity& client_;
   QueueClient& queues_;
+  // A generated queue name that was refused. The declaration may be repeated once the user's
+  // permission for that name is known.
+  std::unique_ptr<std::string> refused_name_;
 };
 
 }  // namespace ringtail::broker

@@ -52,6 +52,9 @@ class Context {
   // The option's value, if it is given. False: it is no whole number, and the error is printed.
   bool number(std::string_view option, std::uint32_t& value, int& code);
 
+  // The second argument, or a line of the standard input. False: the error is printed.
+  bool password(std::string& text, int& code);
+
   // What is about to be done, "Listing queues ...", unless quiet or not for people.
   void banner(std::string_view text);
   // The same with the node's name in the middle, which is asked for only if anybody sees it.
@@ -132,6 +135,7 @@ inline constexpr std::size_t kAnyNumber = static_cast<std::size_t>(-1);
 // Each file of commands has one of these.
 std::span<const Command> user_commands();
 std::span<const Command> access_commands();
+std::span<const Command> explain_commands();
 std::span<const Command> vhost_commands();
 std::span<const Command> policy_commands();
 std::span<const Command> parameter_commands();

@@ -111,6 +111,12 @@ constexpr std::array kOptions = {
     Option{"skip", 0, true, false},
     Option{"truncate", 0, true, false},
     Option{"within", 0, true, false},
+    Option{"permission", 0, true, false},
+    Option{"queue", 0, true, false},
+    Option{"exchange", 0, true, false},
+    Option{"routing-key", 0, true, false},
+    Option{"no-password", 0, false, false},
+    Option{"http", 0, false, false},
     Option{"to", 0, true, false},
     Option{"unset", 0, true, false},
     Option{"forget-former", 0, false, false},
@@ -240,6 +246,8 @@ class Parser {
         line_.given.find("://") != std::string::npos) {
       hide_passwords();
     }
+    if (line_.command == "explain_access")
+      line_.given = "explain_access (hidden: it may hold a password)";
     if (line_.has("script-name")) line_.program = line_.value("script-name", "");
     line_.program.erase(0, line_.program.rfind('/') + 1);
     return line_;

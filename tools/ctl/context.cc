@@ -76,6 +76,19 @@ int Context::fail(const runtime::Status& status) {
               status.text());
 }
 
+bool Context::password(std::string& text, int& code) {
+  if (line.arguments.size() > 1) {
+    text = argument(1);
+    return true;
+  }
+  if (!line.quiet() && !json()) out << "Password: " << std::flush;
+  std::getline(in, text);
+  if (!line.quiet() && !json()) out << '\n';
+  if (!text.empty()) return true;
+  code = fail(kExitData, "Password is not provided via argument or stdin");
+  return false;
+}
+
 int Context::misused(std::string_view why) {
   err << fmt::format("Error (argument validation): {}\nArguments given:\n\t{}\n\n{}", why,
                      line.given, usage_of(line.program, *find_command(line.command, line.program)));

@@ -7,18 +7,26 @@
 #include <chrono>
 #include <utility>
 
+#include "broker/http_client/http_client.h"
 #include "broker/runtime/base64.h"
 #include "broker/runtime/local_socket.h"
-#include "tools/ctl/http_client.h"
 #include "tools/ctl/named_node.h"
 
 namespace ringtail::ctl {
+
+using http_client::HttpClient;
 
 using runtime::Code;
 using runtime::Result;
 using runtime::Status;
 
 namespace {
+
+runtime::Result<Reply> reply_of(runtime::Result<http_client::Reply> sent) {
+  RT_TRY(sent.status());
+  http_client::Reply& reply = sent.value();
+  return Reply{reply.status, std::move(reply.body), std::move(reply.warning)};
+}
 
 using Clock = std::chrono::steady_clock;
 using std::chrono::milliseconds;
@@ -106,9 +114,9 @@ class HttpApi final : public Api {
               socket.name() + ": another user's; --data-dir says that it is meant"};
     }
     if (ways_.foreign_node.empty()) return {};
-    const auto who =
+    const auto who = reply_of(
         HttpClient({.socket_path = socket.address()})
-            .send({"GET", "/api/app"}, std::clamp(time_left() / 2, milliseconds(1), kNameTimeout));
+            .send({"GET", "/api/app"}, std::clamp(time_left() / 2, milliseconds(1), kNameTimeout)));
     if (who.ok() && name_in(who.value()) == ways_.foreign_node) return {};
     return {Code::kUnavailable, socket.name() + ": not " + ways_.foreign_node};
   }
@@ -119,11 +127,14 @@ class HttpApi final : public Api {
     const HttpClient::Message message = message_of(request);
     const milliseconds limit =
         request.timeout_ms == 0 ? kForever : milliseconds(request.timeout_ms);
-    Result<Reply> result = client_->send(message, std::min(limit, time_left()));
+    const auto send = [&] {
+      return reply_of(client_->send(message, std::min(limit, time_left())));
+    };
+    Result<Reply> result = send();
     if (result.ok() || !local() || request.method != "GET" || time_left() <= milliseconds::zero())
       return result;
     // When the app starts or stops its connections end, and the socket stays.
-    return client_->send(message, std::min(limit, time_left()));
+    return send();
   }
 
   milliseconds time_left() const {

@@ -23,11 +23,7 @@ using Names = std::set<std::string>;
 
 // Behind "rabbitmq_". Charts and playbooks enable them as a matter of course, used or not, and
 // would stop at a refusal; they are listed as enabled, never as running.
-constexpr std::array<std::string_view, 21> kAbsentPlugins = {"amqp1_0",
-                                                             "auth_backend_cache",
-                                                             "auth_backend_http",
-                                                             "auth_backend_ldap",
-                                                             "auth_backend_oauth2",
+constexpr std::array<std::string_view, 17> kAbsentPlugins = {"amqp1_0",
                                                              "event_exchange",
                                                              "message_deduplication",
                                                              "mqtt",
@@ -177,7 +173,10 @@ int list(Context& context) {
 bool all_known(Context& context, int& code) {
   std::vector<std::string> missing;
   for (const std::string& name : context.line.arguments) {
-    if (is_absent_plugin(name)) {
+    if (name == "rabbitmq_event_exchange") {
+      context.err << "Warning: the event exchange is enabled by event_exchange.enabled = true in "
+                     "the configuration, not by this command\n";
+    } else if (is_absent_plugin(name)) {
       context.err << fmt::format("Warning: {} is not in this version: enabling it has no effect\n",
                                  name);
     } else if (find_plugin(name) == nullptr) {

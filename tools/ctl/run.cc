@@ -64,13 +64,13 @@ std::vector<const Command*> all_commands(std::string_view program) {
     return all;
   }
   for (const auto commands :
-       {user_commands(),      access_commands(),     vhost_commands(),     policy_commands(),
-        parameter_commands(), list_commands(),       queue_commands(),     mirror_commands(),
-        replica_commands(),   connection_commands(), admission_commands(), eval_commands(),
-        process_commands(),   node_commands(),       setup_commands(),     log_commands(),
-        cluster_commands(),   check_commands(),      diagnose_commands(),  machine_commands(),
-        report_commands(),    definition_commands(), migrate_commands(),   data_commands(),
-        import_commands()}) {
+       {user_commands(),    access_commands(),    explain_commands(),    vhost_commands(),
+        policy_commands(),  parameter_commands(), list_commands(),       queue_commands(),
+        mirror_commands(),  replica_commands(),   connection_commands(), admission_commands(),
+        eval_commands(),    process_commands(),   node_commands(),       setup_commands(),
+        log_commands(),     cluster_commands(),   check_commands(),      diagnose_commands(),
+        machine_commands(), report_commands(),    definition_commands(), migrate_commands(),
+        data_commands(),    import_commands()}) {
     add(commands);
   }
   add(bridge_commands());

@@ -14,20 +14,6 @@ namespace ringtail::ctl {
 
 namespace {
 
-// The second argument, or a line of the standard input.
-bool password_of(Context& context, std::string& password, int& code) {
-  if (context.line.arguments.size() > 1) {
-    password = context.argument(1);
-    return true;
-  }
-  if (!context.line.quiet() && !context.json()) context.out << "Password: " << std::flush;
-  std::getline(context.in, password);
-  if (!context.line.quiet() && !context.json()) context.out << '\n';
-  if (!password.empty()) return true;
-  code = context.fail(kExitData, "Password is not provided via argument or stdin");
-  return false;
-}
-
 // Changes some members of a user that exists; the others stay. Null removes one.
 int update_user(Context& context, const std::string& name, const Json& changes) {
   int code = kExitOk;
@@ -57,7 +43,7 @@ int add_user(Context& context) {
   context.banner(fmt::format("Adding user \"{}\" ...", name));
   std::string password;
   int code = kExitOk;
-  if (!password_of(context, password, code)) return code;
+  if (!context.password(password, code)) return code;
   Reply reply;
   const std::string path = path_of({"users", name});
   if (!context.send({"GET", path}, reply, code)) return code;
@@ -98,7 +84,7 @@ int change_password(Context& context) {
   context.banner(fmt::format("Changing password for user \"{}\" ...", name));
   std::string password;
   int code = kExitOk;
-  if (!password_of(context, password, code)) return code;
+  if (!context.password(password, code)) return code;
   return update_user(
       context, name,
       {{"password", password}, {"password_hash", nullptr}, {"hashing_algorithm", nullptr}});
@@ -124,7 +110,7 @@ int authenticate_user(Context& context) {
   context.banner(fmt::format("Authenticating user \"{}\" ...", name));
   std::string password;
   int code = kExitOk;
-  if (!password_of(context, password, code)) return code;
+  if (!context.password(password, code)) return code;
   bool accepted = false;
   if (!try_login(context, name, password, accepted, code)) return code;
   if (accepted) return context.done("Success");

@@ -16,7 +16,7 @@ licenses=$root/share/doc/ringtail/licenses
 portable_glibc=2.36
 glibc_files='^(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so'
 # Compiled into the programs, so ldd does not list them.
-compiled_in=(libraft-dev nlohmann-json3-dev libcxxopts-dev)
+compiled_in=(libraft-dev nlohmann-json3-dev libcxxopts-dev libcpp-jwt-dev)
 defaults=libringtail-openssl-defaults.so
 
 fail() {
@@ -58,7 +58,7 @@ cp LICENSE "$root"
 cp tools/packaging/debian/copyright "$licenses/ringtail.txt"
 cp -rL /usr/share/common-licenses "$licenses"
 echo "# component, licence file, Debian source package, its version" >"$licenses/INDEX"
-echo "# Preact and uPlot, in the management page: ringtail.txt" >>"$licenses/INDEX"
+echo "# The libraries in the management page: ringtail.txt" >>"$licenses/INDEX"
 
 resolved=$(ldd "$root"/bin/*)
 [[ $resolved != *'not found'* ]] || fail "libraries are missing: $(grep 'not found' <<<"$resolved")"

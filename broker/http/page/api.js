@@ -3,6 +3,7 @@ import { useCallback, useEffect, useMemo, useState } from 'preact/hooks';
 
 const KEY = 'ringtail-login';
 let login = sessionStorage.getItem(KEY);
+let tokens = null;
 let loggedOut = () => {};
 
 export class ApiError extends Error {
@@ -12,13 +13,18 @@ export class ApiError extends Error {
   }
 }
 
-export const hasLogin = () => login !== null;
+export const hasLogin = () => login !== null || tokens !== null;
+// Requests carry a bearer token from now on: {token(), end()}.
+export const setTokenSource = (source) => {
+  tokens = source;
+};
 export const whenLoggedOut = (callback) => {
   loggedOut = callback;
 };
 
 export function logOut() {
-  login = null;
+  tokens?.end();
+  tokens = login = null;
   sessionStorage.removeItem(KEY);
   loggedOut();
 }
@@ -26,6 +32,8 @@ export function logOut() {
 // The answer of whoami.
 export async function logIn(user, password) {
   const octets = new TextEncoder().encode(`${user}:${password}`);
+  tokens?.end();
+  tokens = null;
   login = btoa(String.fromCharCode(...octets));
   const me = await ask('GET', 'whoami');
   sessionStorage.setItem(KEY, login);
@@ -49,13 +57,14 @@ async function errorOf(response) {
 
 // The Response, if it is a good one. `body` goes as it is.
 export async function send(method, path, body, signal, headers) {
+  const authorization = tokens ? `Bearer ${await tokens.token()}` : `Basic ${login}`;
   let response;
   try {
     response = await fetch(`api/${path}`, {
       method,
       signal,
       body,
-      headers: { ...headers, Authorization: `Basic ${login}` },
+      headers: { ...headers, Authorization: authorization },
       // Otherwise a 401 makes the browser ask with a window of its own.
       credentials: 'omit',
       cache: 'no-store',

@@ -1,29 +1,21 @@
 import { render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 
-import {
-  ask,
-  hasLogin,
-  isAdministrator,
-  isMonitor,
-  logIn,
-  logOut,
-  usePoll,
-  whenLoggedOut,
-} from './api.js';
+import { isAdministrator, isMonitor, logOut, usePoll, whenLoggedOut } from './api.js';
 import { Channel, Channels } from './channels.jsx';
 import { Connection, Connections } from './connections.jsx';
 import { Definitions } from './definitions.jsx';
 import { Exchange, Exchanges } from './exchanges.jsx';
 import { Limits } from './limits.jsx';
 import { Links, maySeeLinks } from './links.jsx';
+import { LogIn, startLogin } from './login.jsx';
 import { Nodes } from './nodes.jsx';
 import { Overview } from './overview.jsx';
 import { Policies } from './policies.jsx';
 import { Queue } from './queue.jsx';
 import { Queues } from './queues.jsx';
 import { href, useRoute } from './route.js';
-import { Field, Notices, SubmitButton } from './ui.jsx';
+import { Notices } from './ui.jsx';
 import { Users } from './users.jsx';
 import { Vhosts } from './vhosts.jsx';
 import './style.css';
@@ -42,40 +34,6 @@ const PAGES = [
   { path: 'limits', title: 'Limits', list: Limits },
   { path: 'definitions', title: 'Definitions', list: Definitions, may: isAdministrator },
 ];
-
-function LogIn({ onDone }) {
-  const [failure, setFailure] = useState('');
-  const submit = async (form) => {
-    setFailure('');
-    try {
-      onDone(await logIn(form.get('user'), form.get('password')));
-    } catch (error) {
-      setFailure(
-        error.status === 401 && error.message === 'Login failed'
-          ? 'Login failed: wrong username or password.'
-          : error.message,
-      );
-    }
-  };
-  return (
-    <main class="login">
-      <h1>Ringtail</h1>
-      <form
-        onSubmit={(event) => {
-          event.preventDefault();
-          submit(new FormData(event.target));
-        }}
-      >
-        <Field label="Username" name="user" autocomplete="username" required autofocus />
-        <Field label="Password" name="password" type="password" autocomplete="current-password" />
-        <p class="failure" role="alert">
-          {failure}
-        </p>
-        <SubmitButton>Log in</SubmitButton>
-      </form>
-    </main>
-  );
-}
 
 const THEMES = { system: 'light dark', light: 'light', dark: 'dark' };
 
@@ -185,18 +143,10 @@ function Page({ me }) {
   );
 }
 
-function App() {
-  const [me, setMe] = useState(null);
-  const [known, setKnown] = useState(!hasLogin());
-  useEffect(() => {
-    whenLoggedOut(() => setMe(null));
-    if (hasLogin())
-      ask('GET', 'whoami')
-        .then(setMe, () => {})
-        .finally(() => setKnown(true));
-  }, []);
-  if (!known) return null;
-  return me ? <Page me={me} /> : <LogIn onDone={setMe} />;
+function App({ start }) {
+  const [me, setMe] = useState(start.me);
+  useEffect(() => whenLoggedOut(() => setMe(null)), []);
+  return me ? <Page me={me} /> : <LogIn start={start} onDone={setMe} />;
 }
 
-render(<App />, document.body);
+startLogin().then((start) => render(<App start={start} />, document.body));

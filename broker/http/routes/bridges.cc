@@ -37,7 +37,8 @@ std::string local_uri_fault(Call& call, const cluster::metadata::View& view, con
     return fmt::format("user '{}' may not connect to vhost '{}'", call.user().name, uri.vhost);
   }
   if (!view.has_vhost(uri.vhost)) return fmt::format("vhost '{}' does not exist", uri.vhost);
-  if (uri.user && !uri.password && *uri.user != call.user().name && !call.is_administrator()) {
+  const bool is_caller = uri.user == call.user().name && !call.authorised_externally();
+  if (uri.user && !uri.password && !is_caller && !call.is_administrator()) {
     return fmt::format("a URI with user '{}' needs that user's password", *uri.user);
   }
   return {};

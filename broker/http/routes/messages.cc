@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -45,7 +46,14 @@ template <typename Client, typename Request>
 Response run(Call& call, Request request) {
   if (call.is_local_operator())
     return not_authorised("Publishing and getting messages require a login");
-  const LocalClient::Login login{call.user().name, call.part(0), call.request().peer};
+  LocalClient::Login login{call.user().name, call.part(0), call.request().peer};
+  if (call.external() != nullptr) login.principal = call.external()->permissions.principal();
+  std::optional<AuthWaiter> waiter;
+  if (call.authorised_externally() && !call.external()->permissions.has_token() &&
+      !waiter.emplace().admitted()) {
+    return failure(503, "service_unavailable",
+                   "too many requests wait for the authorisation back end");
+  }
   // After a timeout the shard may still use both.
   const auto wanted = std::make_shared<Request>(std::move(request));
   const auto response = std::make_shared<Response>();
@@ -87,6 +95,7 @@ class Publishing final : public LocalClient {
     session().enable_confirms();
     publish(message_.exchange, message_.key, message_.properties, message_.payload, true);
   }
+  void on_permission_known() override { on_open(); }
   void on_unroutable(const queue::Message&) override { returned_ = true; }
   void on_confirm(PublishId, bool, bool accepted) override {
     accepted_ = accepted;
@@ -156,6 +165,7 @@ class Getting final : public LocalClient {
 
  private:
   void on_open() override { ask(); }
+  void on_permission_known() override { ask(); }
 
   void ask() {
     if (std::cmp_greater_equal(messages_.size(), wish_.count) || bytes_ > kGotBytesMax) {

@@ -115,9 +115,6 @@ Response cancel_move(Call& call) {
 }
 
 std::optional<Response> refuse_move(BrokerShard& shard, const MoveRequest& request) {
-  if (const Refusal refusal = refuse_move_access(shard.services(), request)) {
-    return access_failure(*refusal);
-  }
   if (!request.destination) return std::nullopt;
   if (request.destination == request.source) {
     return bad_request("the destination must differ from the source");
@@ -148,9 +145,15 @@ Response start_move_job(Call& call, Body& body, std::optional<std::string> desti
   if (!body.ok()) return body.fault();
   Call::QueuePtr source;
   if (auto refusal = open_queue(call, amqp::Permission::kRead, source)) return *refusal;
-  const MoveRequest request{source->vhost,          source->name,
-                            std::move(destination), static_cast<std::uint64_t>(limit),
-                            call.user().name,       call.is_local_operator()};
+  const MoveRequest request{
+      source->vhost,          source->name,
+      std::move(destination), static_cast<std::uint64_t>(limit),
+      call.user().name,       call.is_local_operator() || call.authorised_externally()};
+  if (const Refusal denied = call.check(request.vhost, [&request](const Declarer& who) {
+        return refuse_move_access(who, request.source);
+      })) {
+    return access_failure(*denied);
+  }
   std::optional<Response> refusal;
   call.on_shard(runtime::ShardId{0},
                 [&](BrokerShard& shard) { refusal = refuse_move(shard, request); });

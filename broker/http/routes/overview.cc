@@ -158,6 +158,7 @@ void add_routes(Router& router) {
   add_health_routes(router);
   add_certificate_routes(router);
   add_user_routes(router);
+  add_explain_routes(router);
   add_permission_routes(router);
   add_vhost_routes(router);
   add_policy_routes(router);

@@ -1,12 +1,17 @@
 // The page for browsers: files that `make` has put beside the program, `make install` into
 // share/ringtail.
 // Everybody gets them; what they show they ask of the API, with a login.
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
 #include <filesystem>
 #include <fstream>
+#include <set>
 #include <sstream>
 
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/runtime/web_url.h"
 
 namespace ringtail::broker::http {
 
@@ -18,9 +23,19 @@ constexpr std::string_view kNoPage =
     "reach its registry. The HTTP API is available at /api, and ringtailctl works as usual.\n";
 
 // Nothing but what is built with the page is loaded or run, whatever a name or a message says.
-constexpr const char* kPolicy =
-    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
+std::string page_policy(const runtime::AuthConfig& auth) {
+  std::set<std::string> origins;  // of the issuer, from which the page gets its token
+  for (const auto* url :
+       {&auth.browser.provider_url, &auth.browser.metadata_url, &auth.oauth2.token_endpoint}) {
+    const auto parsed = runtime::parse_web_url(*url);
+    if (parsed && auth.browser.enabled) origins.insert(' ' + parsed->origin());
+  }
+  return fmt::format(
+      "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "
+      "'self'{}; "
+      "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+      fmt::join(origins, ""));
+}
 
 std::filesystem::path folder() {
   std::error_code error;
@@ -44,7 +59,7 @@ bool is_plain(const std::string& name) {
          name.find('\0') == std::string::npos;
 }
 
-std::optional<Response> file_response(const std::string& name) {
+std::optional<Response> file_response(const Call& call, const std::string& name) {
   if (!is_plain(name)) return std::nullopt;
   const std::filesystem::path path = folder() / name;
   std::ifstream file(path, std::ios::binary);
@@ -53,7 +68,7 @@ std::optional<Response> file_response(const std::string& name) {
   Response response;
   response.body = std::move(text).str();
   response.content_type = type_of(path);
-  response.headers = {{"Content-Security-Policy", kPolicy},
+  response.headers = {{"Content-Security-Policy", page_policy(call.config().auth)},
                       {"X-Content-Type-Options", "nosniff"},
                       {"Referrer-Policy", "no-referrer"}};
   return response;
@@ -67,7 +82,7 @@ Response index(Call& call) {
     moved.headers.emplace_back("Location", call.config().http.path_prefix + "/");
     return moved;
   }
-  if (auto page = file_response(kIndex)) return *std::move(page);
+  if (auto page = file_response(call, kIndex)) return *std::move(page);
   Response response;
   response.status = 404;
   response.content_type = "text/plain; charset=utf-8";
@@ -76,16 +91,39 @@ Response index(Call& call) {
 }
 
 Response part(Call& call) {
-  auto file = file_response(call.part(0));
+  auto file = file_response(call, call.part(0));
   if (!file) return not_found();
   // Another content has another name.
   file->headers.emplace_back("Cache-Control", "public, max-age=31536000, immutable");
   return *std::move(file);
 }
 
+// How the page lets users log in. Nothing in it is secret.
+Response login_settings(Call& call) {
+  const runtime::AuthConfig& auth = call.config().auth;
+  const runtime::BrowserLoginConfig& browser = auth.browser;
+  Json settings = {
+      {"password", !auth.basic_auth_disabled && !(browser.enabled && browser.hide_password_form)}};
+  if (!browser.enabled) return json_response(settings);
+  runtime::OAuth2Config issuer = auth.oauth2;
+  issuer.issuer = browser.provider_url;
+  settings["oauth"] = {{"authority", browser.provider_url},
+                       {"metadata_url", browser.metadata_url.empty() ? issuer.discovery_url()
+                                                                     : browser.metadata_url},
+                       {"metadata_parameters", issuer.discovery_parameters},
+                       {"authorization_endpoint", issuer.authorization_endpoint},
+                       {"token_endpoint", issuer.token_endpoint},
+                       {"client_id", browser.client_id},
+                       {"scopes", browser.scopes},
+                       {"authorization_parameters", browser.authorization_parameters},
+                       {"token_parameters", browser.token_parameters}};
+  return json_response(settings);
+}
+
 }  // namespace
 
 void add_page_routes(Router& router) {
+  router.add({"GET", "/api/auth/login-settings", Access::kEverybody, login_settings});
   router.add({"GET", "/", Access::kEverybody, index});
   router.add({"GET", "/page/*", Access::kEverybody, part});
 }

@@ -50,11 +50,9 @@ std::optional<Response> try_argument_change(Call& call, const ArgumentChange& ch
   Call::QueuePtr current;
   if (auto refusal = open_queue(call, amqp::Permission::kConfigure, current)) return refusal;
   cluster::metadata::QueueRecord wanted = *current;
-  Refusal refusal;
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
-    refusal = change_queue_arguments(
-        {shard.services(), call.user().name, wanted.vhost, call.is_local_operator()}, change,
-        wanted);
+  const Refusal refusal = call.check(current->vhost, [&](const Declarer& who) {
+    wanted = *current;
+    return change_queue_arguments(who, change, wanted);
   });
   if (refusal) return access_failure(*refusal);
   const auto result =

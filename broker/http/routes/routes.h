@@ -17,6 +17,7 @@ void add_feature_routes(Router& router);
 void add_health_routes(Router& router);
 void add_certificate_routes(Router& router);
 void add_user_routes(Router& router);
+void add_explain_routes(Router& router);
 void add_permission_routes(Router& router);
 void add_vhost_routes(Router& router);
 void add_policy_routes(Router& router);

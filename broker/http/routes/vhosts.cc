@@ -165,7 +165,7 @@ Response put_vhost(Call& call) {
   call.on_shard(runtime::ShardId{0},
                 [&](BrokerShard& shard) { defaults = vhost_default_commands(shard, record.name); });
   call.propose_all(defaults);
-  if (call.is_local_operator()) return created();
+  if (call.is_local_operator() || call.authorised_externally()) return created();
   // Whoever makes it may use it.
   PermissionRecord permission{record.name, call.user().name, ".*", ".*", ".*"};
   call.propose(PutPermission{std::move(permission)});

@@ -65,6 +65,10 @@ void Channel::handle_frame(const amqp::Frame& frame) {
   } else {
     handle_or_keep(frame);
   }
+  if (repeat_) [[unlikely]] {
+    repeat_ = false;
+    keep(frame);
+  }
 }
 
 // Apart, so that other frames do not pay for it.
@@ -124,8 +128,9 @@ void Channel::handle_kept() {
                       size,
                       header[1] != 0};
     if (!may_handle(frame)) break;
-    at += kKeptHeader + size;
     handle_behind(frame);
+    if (std::exchange(repeat_, false)) break;
+    at += kKeptHeader + size;
   }
   if (session_.closed()) {
     at = kept.size();
@@ -150,7 +155,9 @@ void Channel::on_reply_handled() {
 bool Channel::may_handle(const amqp::Frame& frame) const {
   if (connection_.transport().overflows()) return false;
   if (!session_.busy()) return true;
-  if (broken_ || session_.pending_requests() >= runtime::kPipelinedMethods) return false;
+  if (broken_ || session_.awaits_permission() ||
+      session_.pending_requests() >= runtime::kPipelinedMethods)
+    return false;
   if (frame.type != amqp::FrameType::kMethod || expect_ != Expect::kMethod) return false;
   if (frame.payload.size() < 4) return false;
   // method_class_ and method_id_ are those of what is awaited: nothing else came in between.

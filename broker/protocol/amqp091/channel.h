@@ -108,6 +108,8 @@ class Channel final : private SessionEvents {
   void on_consumer_cancelled(std::string_view consumer_tag) override;
   void on_error(amqp::AmqpError error, ErrorCause cause) override;
   void on_reply_handled() override;
+  void on_permission_pending() override { repeat_ = true; }
+  void on_permission_known() override { on_reply_handled(); }
 
   Connection& connection_;
   Session session_;
@@ -116,6 +118,7 @@ class Channel final : private SessionEvents {
   Expect expect_ = Expect::kMethod;
   bool behind_ = false;             // the method being handled stands behind what is awaited
   bool broken_ = false;             // one of those failed: nothing may follow it
+  bool repeat_ = false;             // the frame being handled must be handled again
   std::uint16_t method_class_ = 0;  // of the method being handled, for error replies
   std::uint16_t method_id_ = 0;
   std::vector<std::uint8_t> kept_frames_;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/auth/auth.h"
+#include "broker/auth/external_permissions.h"
 #include "broker/codec/amqp091/errors.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/protocol/amqp091/channel.h"
@@ -63,6 +64,7 @@ const char* Connection::state_name() const {
   switch (state_) {
     case ConnectionState::kAwaitHeader:
     case ConnectionState::kAwaitStartOk:
+    case ConnectionState::kAwaitLogin:
     case ConnectionState::kRefusing:
       return "starting";
     case ConnectionState::kAwaitTuneOk:
@@ -132,7 +134,7 @@ void Connection::parse(std::span<const std::uint8_t> input) {
   if (state_ == ConnectionState::kAwaitHeader && !take_protocol_header(input)) return;
   const bool alarm = services().alarms.any();
   amqp::Frame frame;
-  while (state_ < ConnectionState::kRefusing && state_ != ConnectionState::kAwaitAdmission) {
+  while (state_ < ConnectionState::kRefusing && !awaits_verdict(state_)) {
     const std::span<const std::uint8_t> unread = input;
     const auto outcome = reader_.next(input, frame);
     if (outcome == amqp::FrameReader::Outcome::kFrame) {
@@ -311,16 +313,22 @@ void Connection::frame_fault() {
 // ----------------------------------------------------------------------------
 
 void Connection::update_reading() {
-  const bool waits =
-      state_ == ConnectionState::kAwaitAdmission || state_ == ConnectionState::kRefusing;
+  const bool waits = awaits_verdict(state_) || state_ == ConnectionState::kRefusing;
   const bool stop = waits || (state_ == ConnectionState::kOpen &&
                               (is_throttled() || pending_frames_ > runtime::kPendingFramesMax ||
-                               blocked_by_alarm_ || socket_.overflows()));
+                               blocked_by_alarm_ || socket_.overflows() || close_deferred_));
   socket_.set_reading(!stop);
 }
 
 void Connection::count_pending(std::ptrdiff_t change) {
   pending_frames_ = static_cast<std::size_t>(static_cast<std::ptrdiff_t>(pending_frames_) + change);
+  if (close_deferred_ && state_ == ConnectionState::kOpen) [[unlikely]] {
+    // Each step of the channels may take a back end's whole timeout.
+    const std::uint64_t step_ms =
+        runtime::kCloseTimeoutMs +
+        services().config.auth.timeout_ms(identity().external->principal().authorised_by.kind);
+    set_timer(pending_frames_ == 0 ? 0 : step_ms, 0, &Connection::begin_client_close);
+  }
   update_reading();
 }
 

@@ -125,8 +125,11 @@ class Connection final : public ClientConnection,
   void handle_open_method(std::uint32_t key, std::span<const std::uint8_t> arguments);
   void fail_method(std::uint32_t key);
   void handle_start_ok(const amqp::ConnectionStartOk& method);
+  void on_login(const std::string& name, LoginOutcome outcome);
+  void count_login(const std::string& name, bool accepted);
+  void on_secret_checked(const AuthVerdict& verdict);
   void read_client_properties(std::span<const std::uint8_t> table);
-  void refuse_login(const std::string& mechanism);
+  void refuse_login(const std::string& name, const std::string& reason);
   void refuse_silently();
   void refuse(std::uint64_t pause_ms, void (Connection::*then)());
   void explain_refusal();
@@ -177,6 +180,7 @@ class Connection final : public ClientConnection,
   BuryTask bury_task_{*this};
   bool close_when_written_ = false;
   bool close_ok_sent_ = false;
+  bool close_deferred_ = false;  // connection.close came while channels kept frames
 
   std::string auth_mechanism_;
   std::string client_properties_;

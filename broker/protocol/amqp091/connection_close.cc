@@ -128,6 +128,7 @@ void Connection::both_close() {
 
 void Connection::begin_client_close() {
   transition(ConnectionState::kDraining);
+  if (close_deferred_) update_reading();
   end_channels();
   delete_exclusive_queues();
   timer_->stop();

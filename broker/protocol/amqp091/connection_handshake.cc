@@ -140,7 +140,9 @@ void Connection::handle_open_method(std::uint32_t key, std::span<const std::uint
         fail(amqp::frame_error("malformed arguments of connection.close"));
         return;
       }
-      begin_client_close();
+      // Publishes that wait for an external back end were sent before it, and must not be lost.
+      close_deferred_ = pending_frames_ > 0 && identity().external != nullptr;
+      close_deferred_ ? count_pending(0) : begin_client_close();
       return;
     }
     case amqp::kMethodKey<amqp::ConnectionUpdateSecret>: {
@@ -149,8 +151,8 @@ void Connection::handle_open_method(std::uint32_t key, std::span<const std::uint
         fail(amqp::frame_error("malformed arguments of connection.update-secret"));
         return;
       }
-      // Passwords do not expire: there is nothing to renew.
-      send(0, amqp::ConnectionUpdateSecretOk{});
+      update_secret(std::string(method.new_secret),
+                    [this](const AuthVerdict& verdict) { on_secret_checked(verdict); });
       return;
     }
     default:
@@ -187,46 +189,71 @@ void Connection::read_client_properties(std::span<const std::uint8_t> table) {
 
 void Connection::handle_start_ok(const amqp::ConnectionStartOk& method) {
   read_client_properties(method.client_properties);
-  const LoginResult result = login(services().config, services().view,
-                                   {.mechanism = method.mechanism,
-                                    .response = method.response,
-                                    .tls = socket_.stream().tls(),
-                                    .peer_is_loopback = socket_.stream().peer_is_loopback()});
-  Traffic& traffic = services().traffic;
-  const bool accepted = result.verdict == LoginResult::Verdict::kAccepted;
-  ++(accepted ? traffic.logins_accepted : traffic.logins_refused);
-  services().login_attempts.count(split_host_port(peer_name()).host, result.user, accepted);
-  switch (result.verdict) {
-    case LoginResult::Verdict::kAccepted:
-      break;
-    case LoginResult::Verdict::kUnknownMechanism:
-      log(LogLevel::kError, "connection", "{}: unknown authentication mechanism '{}'", peer_name(),
-          for_log(method.mechanism));
-      refuse_silently();
-      return;
-    case LoginResult::Verdict::kMalformed:
-    case LoginResult::Verdict::kRefused:
-      log(LogLevel::kError, "connection", "{}: login of user '{}' refused: {}", peer_name(),
-          for_log(result.user), result.reason);
-      refuse_login(std::string(method.mechanism));
-      return;
+  auto read =
+      read_sasl(services().config, {method.mechanism, method.response, socket_.stream().tls()});
+  if (read.status().code() == runtime::Code::kUnsupported) {
+    count_login("", false);
+    log(LogLevel::kError, "connection", "{}: unknown authentication mechanism '{}'", peer_name(),
+        for_log(method.mechanism));
+    return refuse_silently();
   }
-  set_user(result.user);
   auth_mechanism_ = method.mechanism;
+  if (!read.ok()) return refuse_login("", read.status().text());
   client_properties_ = runtime::as_text(method.client_properties);
+  LoginRequest& request = read.value();
+  request.address = split_host_port(peer_name()).host;
+  request.loopback = socket_.stream().peer_is_loopback();
+  transition(ConnectionState::kAwaitLogin);
+  services().authenticator.log_in(request, [&connections = services().connections, own = id(),
+                                            name = request.user](LoginOutcome outcome) {
+    // The connection may have ended while a back end was asked.
+    if (auto* connection = connections.find(own))
+      static_cast<Connection*>(connection)->on_login(name, std::move(outcome));
+  });
+  if (state_ != ConnectionState::kAwaitLogin) return;
+  timer_->stop();  // the back ends have timeouts of their own
+  update_reading();
+}
+
+void Connection::on_login(const std::string& name, LoginOutcome outcome) {
+  if (state_ != ConnectionState::kAwaitLogin) return;
+  if (!outcome.principal) return refuse_login(name, outcome.refusals());
+  count_login(outcome.principal->name, true);
+  set_principal(std::move(*outcome.principal));
   transition(ConnectionState::kAwaitTuneOk);
   const runtime::Config& config = services().config;
   send(0, amqp::ConnectionTune{.channel_max = config.channel_max,
                                .frame_max = config.frame_max,
                                .heartbeat = config.heartbeat_s});
+  if (socket_.reading()) return;  // the answer came at once, inside parse()
+  set_timer(config.handshake_timeout_ms, 0, &Connection::handshake_timed_out);
+  update_reading();
+  parse(std::exchange(leftover_, {}));
 }
 
-void Connection::refuse_login(const std::string& mechanism) {
-  if (!client_.authentication_failure_close) {
-    refuse_silently();
-    return;
-  }
-  auth_mechanism_ = mechanism;
+void Connection::count_login(const std::string& name, bool accepted) {
+  Traffic& traffic = services().traffic;
+  ++(accepted ? traffic.logins_accepted : traffic.logins_refused);
+  const std::string address = split_host_port(peer_name()).host;
+  services().login_attempts.count(address, name, accepted);
+  services().events.login(name, address, accepted);
+}
+
+void Connection::on_secret_checked(const AuthVerdict& verdict) {
+  if (state_ != ConnectionState::kOpen) return;
+  if (verdict.allowed()) return send(0, amqp::ConnectionUpdateSecretOk{});
+  log(LogLevel::kError, "connection", "{}: new token refused: {}{}", peer_name(),
+      for_log(verdict.reason), identity_note());
+  fail({amqp::ReplyCode::kNotAllowed, "New secret was refused by one of the backends",
+        amqp::ConnectionUpdateSecret::kClassId, amqp::ConnectionUpdateSecret::kMethodId});
+}
+
+void Connection::refuse_login(const std::string& name, const std::string& reason) {
+  count_login(shown_user(name), false);
+  log(LogLevel::kError, "connection", "{}: login of user '{}' refused: {}", peer_name(),
+      shown_user(name), reason);
+  std::string().swap(client_properties_);
+  if (!client_.authentication_failure_close) return refuse_silently();
   refuse(runtime::kLoginPauseMs, &Connection::explain_refusal);
 }
 
@@ -279,7 +306,6 @@ void Connection::handle_tune_ok(const amqp::ConnectionTuneOk& method) {
   transition(ConnectionState::kAwaitOpen);
 }
 
-// Until the answer nothing is read: a client may well have sent more.
 void Connection::handle_open(const amqp::ConnectionOpen& method) {
   transition(ConnectionState::kAwaitAdmission);
   request_admission(std::string(method.virtual_host));

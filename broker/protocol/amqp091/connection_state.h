@@ -8,6 +8,7 @@ namespace ringtail::broker {
 enum class ConnectionState : std::uint8_t {
   kAwaitHeader,     // for "AMQP" 0 0 9 1
   kAwaitStartOk,    // connection.start sent
+  kAwaitLogin,      // connection.start-ok came; the back ends are asked
   kAwaitTuneOk,     // connection.tune sent
   kAwaitOpen,       // tuned
   kAwaitAdmission,  // connection.open came; the connection registry is asked
@@ -18,6 +19,11 @@ enum class ConnectionState : std::uint8_t {
   kClosed,    // the stream is closed or closing
 };
 
+// Nothing is read meanwhile: a client may well have sent more.
+constexpr bool awaits_verdict(ConnectionState state) {
+  return state == ConnectionState::kAwaitLogin || state == ConnectionState::kAwaitAdmission;
+}
+
 constexpr bool may_move(ConnectionState from, ConnectionState to) {
   using S = ConnectionState;
   if (to == S::kClosed) return true;
@@ -25,6 +31,8 @@ constexpr bool may_move(ConnectionState from, ConnectionState to) {
     case S::kAwaitHeader:
       return to == S::kAwaitStartOk || to == S::kClosing;
     case S::kAwaitStartOk:
+      return to == S::kAwaitLogin || to == S::kRefusing || to == S::kClosing;
+    case S::kAwaitLogin:
       return to == S::kAwaitTuneOk || to == S::kRefusing || to == S::kClosing;
     case S::kAwaitTuneOk:
       return to == S::kAwaitOpen || to == S::kRefusing || to == S::kClosing;

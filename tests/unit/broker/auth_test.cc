@@ -4,8 +4,10 @@
 
 #include <string>
 
+#include "broker/auth/authenticator.h"
 #include "broker/auth/passwords.h"
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/runtime/sim/sim_shard.h"
 #include "cluster/metadata/store.h"
 
 namespace auth_test {
@@ -13,8 +15,6 @@ namespace auth_test {
 using ringtail::amqp::FieldTable;
 using ringtail::broker::for_log;
 using ringtail::broker::hash_password;
-using ringtail::broker::login;
-using ringtail::broker::LoginResult;
 using ringtail::broker::offered_mechanisms;
 using ringtail::cluster::metadata::PasswordHashing;
 using ringtail::cluster::metadata::PutUser;
@@ -22,9 +22,15 @@ using ringtail::cluster::metadata::Store;
 using ringtail::runtime::CertLogin;
 using ringtail::runtime::Config;
 using ringtail::runtime::TlsInfo;
-using Verdict = ringtail::broker::LoginResult::Verdict;
 
 namespace {
+
+enum class Verdict { kAccepted, kRefused, kUnknownMechanism, kMalformed };
+struct LoginResult {
+  Verdict verdict = Verdict::kRefused;
+  std::string user;
+  std::string reason;
+};
 
 std::string plain(const std::string& identity, const std::string& user,
                   const std::string& password) {
@@ -52,10 +58,28 @@ struct Users {
 
 LoginResult attempt(const Config& config, const std::string& mechanism, const std::string& response,
                     bool loopback = true, const TlsInfo* tls = nullptr) {
+  namespace runtime = ringtail::runtime;
+  auto read = ringtail::broker::read_sasl(config, {mechanism, response, tls});
+  if (!read.ok()) {
+    const runtime::Code code = read.status().code();
+    return {code == runtime::Code::kUnsupported ? Verdict::kUnknownMechanism
+            : code == runtime::Code::kInvalid   ? Verdict::kMalformed
+                                                : Verdict::kRefused,
+            "", read.status().text()};
+  }
   const Users users;
-  return login(
-      config, users.store,
-      {.mechanism = mechanism, .response = response, .tls = tls, .peer_is_loopback = loopback});
+  runtime::SimWorld world(1);
+  runtime::SimHost host(world);
+  runtime::SimNode node(host, runtime::NodeId{1}, 1);
+  ringtail::broker::AccessControl access(users.store);
+  LoginResult result{.user = read.value().user, .reason = ""};
+  read.value().loopback = loopback;
+  ringtail::broker::Authenticator(node.shard(0), config, users.store, access)
+      .log_in(read.value(), [&result](const ringtail::broker::LoginOutcome& outcome) {
+        result.verdict = outcome.principal ? Verdict::kAccepted : Verdict::kRefused;
+        result.reason = outcome.refusals();
+      });
+  return result;
 }
 
 Verdict verdict(const std::string& mechanism, const std::string& response, bool loopback = true) {

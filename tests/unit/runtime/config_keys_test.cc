@@ -27,7 +27,7 @@ Config config_of(const std::string& text) {
 
 }  // namespace
 
-TEST_CASE("a chain of back ends must admit internal users with their own permissions") {
+TEST_CASE("an unusable back end is skipped only if that widens no permission") {
   for (const std::string prefix : {"", "http_dispatch."}) {
     const std::string first = prefix + "auth_backends.1";
     const std::string second = "\n" + prefix + "auth_backends.2";
@@ -38,7 +38,7 @@ TEST_CASE("a chain of back ends must admit internal users with their own permiss
       CHECK_MESSAGE(refusal_of(chain).empty(), chain);
     }
     for (const std::string& chain :
-         {first + " = ldap", first + " = cache\nauth_cache.cached_backend = http",
+         {first + " = ldap", first + " = cache\nauth_cache.cached_backend = mine",
           first + ".authn = ldap\n" + first + ".authz = internal",
           first + ".authz = ldap\n" + first + " = internal",
           first + " = internal\n" + first + ".authz = ldap" + second + " = internal"}) {
@@ -46,6 +46,36 @@ TEST_CASE("a chain of back ends must admit internal users with their own permiss
     }
   }
   CHECK(config_of("auth_backends.1 = internal\nauth_backends.2 = oauth2").warnings.size() == 1);
+}
+
+TEST_CASE("settings of back ends that contradict each other or weaken a check are refused") {
+  const std::string both =
+      "auth_backends.1 = ldap\nauth_backends.2 = oauth2\nauth_ldap.servers.1 = ::1\n"
+      "auth_oauth2.resource_server_id = r\nauth_oauth2.issuer = http://127.0.0.1:8080\n";
+  CHECK(refusal_of(both).empty());
+  for (const std::string line :
+       {"auth_ldap.servers.2 = ldap://h", "auth_ldap.use_ssl = true\nauth_ldap.use_starttls = true",
+        "auth_ldap.dn_lookup_attribute = uid", "auth_ldap.other_bind = me", "auth_ldap.timeout = 0",
+        "auth_ldap.resource_access_query = {constant, false}",
+        "auth_ldap.queries.vhost_acess = {constant, false}",
+        "auth_oauth2.jwks_uri = http://127.0.0.1.example/", "auth_oauth2.algorithms.1 = none",
+        "auth_oauth2.oauth_providers.a.issuer = https://i", "auth_http.user_path = localhost/auth",
+        "management.oauth_enabled = true"}) {
+    CHECK_MESSAGE(refusal_of(both + line).find(line.substr(0, line.find(' '))) != std::string::npos,
+                  line);
+  }
+  CHECK(config_of(both + "auth_ldap.timeout = infinity").auth.ldap.timeout_ms == 60'000);
+  CHECK(refusal_of("auth_ldap.other_bind.password: Hidden").find("Hidden") == std::string::npos);
+  CHECK(config_of("auth_backends.1 = http\nauth_http.user_path = https://a").warnings.size() == 3);
+  CHECK(config_of("auth_ldap.servers.1 = h").warnings.size() == 1);
+}
+
+TEST_CASE("a value in triple quotes has several lines") {
+  const std::string open = "auth_ldap.queries.tags = '''\r\n  [a, # b\r\n  $(c)]\r\n";
+  const Config config = config_of(open + "'''\r\nheartbeat = 7\r\n");
+  CHECK(config.auth.ldap.tag_queries == "[a, # b\n$(c)]");
+  CHECK(config.heartbeat_s == 7);
+  CHECK(refusal_of(open) == "f line 1: auth_ldap.queries.tags: the quote is not closed");
 }
 
 TEST_CASE("a key that restricts access or asks for replicas is refused where it is not applied") {

@@ -451,7 +451,7 @@ TEST_CASE("a file: known keys without effect are warned about") {
                           "log.connection.level",
                           "log.syslog",
                           "log.connection.level",
-                          "auth_ldap.servers.1",
+                          "auth_ldap.log",
                           "reverse_dns_lookups",
                           "collect_statistics_interval",
                           "queue_index_embed_msgs_below",

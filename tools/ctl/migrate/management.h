@@ -26,7 +26,7 @@ struct Name {
   std::string vhost;
   std::string name;
 
-  auto operator<=>(const Name&) const = default;
+  auto operator<=>(const Name&) const = default;  // NOLINT(modernize-use-nullptr)
 };
 
 Name name_of(const Json& object);

@@ -1,11 +1,10 @@
-#include "tools/ctl/http_client.h"
+#include "broker/http_client/http_client.h"
 
 #include <fmt/format.h>
 #include <poll.h>
 
 #include <algorithm>
 #include <array>
-#include <limits>
 #include <optional>
 #include <utility>  // Boost 1.74's Asio needs it first
 #include <vector>
@@ -21,7 +20,7 @@
 #include <boost/beast/http/error.hpp>
 // clang-format on
 
-namespace ringtail::ctl {
+namespace ringtail::http_client {
 
 namespace asio = boost::asio;
 namespace beast = boost::beast;
@@ -36,7 +35,6 @@ using ClientProtocol = asio::generic::stream_protocol;
 // A concrete executor compiles much faster than the default, polymorphic one.
 using ClientSocket = asio::basic_stream_socket<ClientProtocol, asio::io_context::executor_type>;
 
-constexpr std::chrono::seconds kConnectTimeout{5};
 // For an answer after the request could not be sent in full.
 constexpr std::chrono::milliseconds kRefusalWait{500};
 constexpr std::uint32_t kReplyHeadMax = 256 * 1024;
@@ -44,9 +42,9 @@ constexpr std::uint32_t kReplyHeadMax = 256 * 1024;
 // Parses one response straight into a Reply.
 class ReplyParser final : public beast::http::basic_parser<false> {
  public:
-  explicit ReplyParser(bool head_only) {
+  ReplyParser(bool head_only, std::uint64_t body_max) {
     header_limit(kReplyHeadMax);
-    body_limit(std::numeric_limits<std::uint64_t>::max());
+    body_limit(body_max);
     skip(head_only);
     eager(true);
   }
@@ -78,9 +76,8 @@ std::string request_head(const HttpClient::Server& server, const HttpClient::Mes
   const bool ipv6 = server.host.find(':') != std::string::npos;
   std::string host = ipv6 ? "[" + server.host + "]" : server.host;
   if (server.port != (server.tls ? 443 : 80)) host += fmt::format(":{}", server.port);
-  std::string head =
-      fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\nAccept: */*\r\nUser-Agent: ringtailctl\r\n",
-                  message.method, message.target, host);
+  std::string head = fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\nAccept: */*\r\nUser-Agent: {}\r\n",
+                                 message.method, message.target, host, server.user_agent);
   for (auto [name, value] : message.headers) {
     // A header's value cannot contain control characters.
     std::replace_if(
@@ -106,9 +103,9 @@ class HttpClient::Connection {
     for (const ClientProtocol::endpoint& endpoint : endpoints_of(server)) {
       socket_.close(result_.error);
       socket_.async_connect(endpoint, handler());
-      if (await(std::min(deadline_, ClientClock::now() + kConnectTimeout))) continue;
+      if (await(std::min(deadline_, ClientClock::now() + server.connect_timeout))) continue;
       if (server.socket_path.empty()) socket_.set_option(asio::ip::tcp::no_delay(true));
-      return server.tls ? start_tls(server.host) : Status();
+      return server.tls ? start_tls(server) : Status();
     }
     return {Code::kUnavailable, "no connection"};
   }
@@ -119,12 +116,13 @@ class HttpClient::Connection {
     return keep_alive_ && input_.empty() && ::poll(&socket, 1, 0) == 0;
   }
 
-  runtime::Result<Reply> exchange(const std::string& head, const Message& message) {
+  runtime::Result<Reply> exchange(const Server& server, const Message& message) {
+    const std::string head = request_head(server, message);
     // A server that refuses a request may answer, and close, before it has read all of it.
     const bool written = write(head) && write(message.body);
     const auto until = written ? deadline_ : std::min(deadline_, ClientClock::now() + kRefusalWait);
     while (true) {
-      ReplyParser parser(message.method == "HEAD");
+      ReplyParser parser(message.method == "HEAD", server.body_max);
       if (const error_code error = read(parser, until)) {
         return written ? failure("reading the answer", error)
                        : failure("sending the request", asio::error::broken_pipe);
@@ -177,10 +175,20 @@ class HttpClient::Connection {
     return endpoints;
   }
 
-  Status start_tls(const std::string& host) {
+  Status start_tls(const Server& server) {
+    const std::string& host = server.host;
+    const runtime::ClientTlsConfig& options = server.tls_options;
     asio::ssl::context context(asio::ssl::context::tls_client);
-    context.set_default_verify_paths();
-    context.set_verify_mode(asio::ssl::verify_peer);
+    options.ca_file.empty() ? context.set_default_verify_paths()
+                            : context.load_verify_file(options.ca_file);
+    context.set_verify_mode(options.verify ? asio::ssl::verify_peer : asio::ssl::verify_none);
+    if (!options.cert_file.empty()) {
+      // An encrypted key must fail, not prompt on the terminal.
+      SSL_CTX_set_default_passwd_cb(context.native_handle(),
+                                    [](char*, int, int, void*) { return 0; });
+      context.use_certificate_chain_file(options.cert_file);
+      context.use_private_key_file(options.key_file, asio::ssl::context::pem);
+    }
     SSL* const session = tls_.emplace(socket_, context).native_handle();
     SSL_set_min_proto_version(session, TLS1_2_VERSION);
     const bool is_address =
@@ -190,8 +198,10 @@ class HttpClient::Connection {
       return {Code::kUnavailable, "the host name cannot be used with TLS"};
     }
     tls_->async_handshake(asio::ssl::stream_base::client, handler());
-    const error_code error = await(std::min(deadline_, ClientClock::now() + kConnectTimeout));
-    if (const long verdict = SSL_get_verify_result(session); verdict != X509_V_OK) {
+    const error_code error =
+        await(std::min(deadline_, ClientClock::now() + server.connect_timeout));
+    if (const long verdict = SSL_get_verify_result(session);
+        options.verify && verdict != X509_V_OK) {
       return {Code::kInvalid, fmt::format("the server's certificate is refused: {}",
                                           X509_verify_cert_error_string(verdict))};
     }
@@ -247,7 +257,7 @@ runtime::Result<Reply> HttpClient::send(const Message& message, std::chrono::mil
     if (!reused) connection = std::make_unique<Connection>();
     connection->set_deadline(ClientClock::now() + timeout);
     if (!reused) RT_TRY(connection->open(server_));
-    auto reply = connection->exchange(request_head(server_, message), message);
+    auto reply = connection->exchange(server_, message);
     if (reply.ok()) connection_ = std::move(connection);
     return reply;
   } catch (const boost::system::system_error& error) {
@@ -265,4 +275,4 @@ bool HttpClient::connects() {
   }
 }
 
-}  // namespace ringtail::ctl
+}  // namespace ringtail::http_client

@@ -8,10 +8,16 @@
 #include <string>
 #include <string_view>
 
+#include "broker/runtime/auth_config.h"
 #include "broker/runtime/status.h"
-#include "tools/ctl/api.h"
 
-namespace ringtail::ctl {
+namespace ringtail::http_client {
+
+struct Reply {
+  int status = 0;
+  std::string body;
+  std::string warning;  // the header X-Warning
+};
 
 // Connects at the first request and keeps the connection for as long as the server does.
 class HttpClient {
@@ -19,8 +25,12 @@ class HttpClient {
   struct Server {
     std::string host = "localhost";
     std::uint16_t port = 80;
-    bool tls = false;  // the certificate must name `host` and lead to an authority of this machine
+    bool tls = false;
     std::string socket_path = {};  // not empty: a Unix socket instead of host and port
+    runtime::ClientTlsConfig tls_options = {};
+    std::chrono::milliseconds connect_timeout{5000};
+    std::uint64_t body_max = UINT64_MAX;  // a longer reply is a failure
+    std::string user_agent = "ringtailctl";
   };
   struct Message {
     std::string method;
@@ -44,4 +54,4 @@ class HttpClient {
   std::unique_ptr<Connection> connection_;  // null: not connected
 };
 
-}  // namespace ringtail::ctl
+}  // namespace ringtail::http_client

@@ -1,0 +1,42 @@
+#include "broker/auth/external_permissions.h"
+
+#include <iterator>
+
+namespace ringtail::broker {
+
+bool ExternalPermissions::allows(const AccessQuestion& question) {
+  if (has_token()) return !expired_ && principal_.scopes.allowing(question) != nullptr;
+  if (question.about == AccessQuestion::About::kTopic && principal_.any_routing_key) return true;
+  const auto found = answers_.find(question);
+  if (found == answers_.end()) {
+    unanswered_ = question;
+    return false;
+  }
+  found->second.used = true;
+  return found->second.allowed;
+}
+
+bool ExternalPermissions::allows_any_key(const AccessQuestion& question) const {
+  return has_token() ? !expired_ && principal_.scopes.allows_any_key(question)
+                     : principal_.any_routing_key;
+}
+
+// Evicting the next entry leaves the few answers that one operation needs together.
+void ExternalPermissions::record(const AccessQuestion& question, bool allowed) {
+  const auto at = answers_.insert_or_assign(question, Answer{allowed, false}).first;
+  if (answers_.size() <= kAnswersMax) return;
+  answers_.erase(std::next(at) == answers_.end() ? answers_.begin() : std::next(at));
+}
+
+std::vector<AccessQuestion> ExternalPermissions::keep_used() {
+  std::erase_if(answers_, [](const auto& entry) { return !entry.second.used; });
+  std::vector<AccessQuestion> kept;
+  kept.reserve(answers_.size());
+  for (auto& [question, answer] : answers_) {
+    answer.used = false;
+    kept.push_back(question);
+  }
+  return kept;
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,71 @@
+#include "broker/auth_backends/answer_cache.h"
+
+#include <fmt/format.h>
+#include <openssl/rand.h>
+
+#include <iterator>
+#include <string_view>
+
+#include "broker/auth/passwords.h"
+#include "broker/runtime/check.h"
+
+namespace ringtail::broker {
+
+AnswerCache::AnswerCache(const runtime::AuthConfig& config)
+    : ttl_(config.cache_ttl_ms), keeps_refusals_(config.cache_refusals), salt_(32, '\0') {
+  RT_CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(salt_.data()),
+                      static_cast<int>(salt_.size())) == 1,
+           "no randomness");
+}
+
+std::string AnswerCache::key_of(const BackendRequest& request) const {
+  std::string text(name_of(request.source.kind));
+  const auto add = [&text](std::string_view field) {
+    text += fmt::format(" {}:{}", field.size(), field);
+  };
+  if (const auto& question = request.question) {
+    const Principal& user = request.principal;
+    add(question->resource_word());
+    add(question->permission_word());
+    for (const auto* field :
+         {&question->vhost, &question->name, &question->routing_key, &user.name, &user.dn}) {
+      add(*field);
+    }
+    // Only the HTTP back end is told the address, and only for virtual hosts.
+    const bool by_address = request.source.kind == runtime::AuthBackendKind::kHttp &&
+                            question->about == AccessQuestion::About::kVhost;
+    add(by_address ? user.address : "");
+    for (const std::string& tag : user.tags) add(tag);
+  } else {
+    add("login");
+    add(request.login.user);
+    if (request.login.password) add(*request.login.password);
+  }
+  return hash_password(cluster::metadata::PasswordHashing::kSha256, text, salt_)
+      .substr(salt_.size());
+}
+
+void AnswerCache::drop_oldest() {
+  by_key_.erase(entries_.front().key);
+  entries_.pop_front();
+}
+
+std::optional<BackendReply> AnswerCache::find(const std::string& key, Deadline now) {
+  const std::lock_guard lock(mutex_);
+  while (!entries_.empty() && entries_.front().expires <= now) drop_oldest();
+  const auto found = by_key_.find(key);
+  if (found == by_key_.end()) return std::nullopt;
+  return found->second->reply;
+}
+
+void AnswerCache::keep(const std::string& key, const BackendReply& reply, Deadline now) {
+  if (reply.verdict.failed() || (!reply.verdict.allowed() && !keeps_refusals_)) return;
+  const std::lock_guard lock(mutex_);
+  if (by_key_.contains(key)) return;
+  if (entries_.size() == kEntriesMax) drop_oldest();
+  entries_.push_back({key, reply, now + ttl_});
+  entries_.back().reply.verdict.reason += " (cached)";
+  by_key_.emplace(key, std::prev(entries_.end()));
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,45 @@
+// The `cache` back end: the latest answers of the other back ends. Thread-safe.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <list>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <unordered_map>
+
+#include "broker/auth_backends/backend.h"
+
+namespace ringtail::broker {
+
+class AnswerCache {
+ public:
+  static constexpr std::size_t kEntriesMax = 10'000;
+
+  explicit AnswerCache(const runtime::AuthConfig& config);
+
+  // A salted digest, so that no password is kept.
+  std::string key_of(const BackendRequest& request) const;
+  std::optional<BackendReply> find(const std::string& key, Deadline now);
+  // Failures are never kept. The oldest entry makes room.
+  void keep(const std::string& key, const BackendReply& reply, Deadline now);
+
+ private:
+  struct Entry {
+    std::string key;
+    BackendReply reply;
+    Deadline expires;
+  };
+
+  void drop_oldest();
+
+  const std::chrono::milliseconds ttl_;
+  const bool keeps_refusals_;
+  std::string salt_;
+  std::mutex mutex_;
+  std::list<Entry> entries_;  // oldest first
+  std::unordered_map<std::string, std::list<Entry>::iterator> by_key_;
+};
+
+}  // namespace ringtail::broker

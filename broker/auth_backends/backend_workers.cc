@@ -1,0 +1,147 @@
+#include "broker/auth_backends/backend_workers.h"
+
+#include <array>
+#include <atomic>
+#include <exception>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "broker/auth_backends/answer_cache.h"
+#include "broker/auth_backends/http_backend.h"
+#include "broker/auth_backends/ldap_backend.h"
+#include "broker/auth_backends/oauth2_backend.h"
+#include "broker/runtime/text_file.h"
+#include "broker/runtime/worker_threads.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+constexpr std::size_t kBackendKinds = 4;
+constexpr std::size_t kBackendThreads = 16;
+// What may wait for one back end: about 8,000 requests with ordinary passwords.
+constexpr std::size_t kBackendQueueBytes = 16 * 1024 * 1024;
+constexpr std::size_t kBackendRequestBytes = 2048;
+
+// They last as long as the process, so a restarted app uses them again.
+runtime::WorkerThreads& backend_threads(runtime::AuthBackendKind kind,
+                                        const runtime::AuthConfig& config) {
+  static std::mutex mutex;
+  static std::array<runtime::WorkerThreads*, kBackendKinds> pools{};
+  const std::lock_guard lock(mutex);
+  runtime::WorkerThreads*& pool = pools[static_cast<std::size_t>(kind)];
+  if (pool == nullptr) {
+    pool = new runtime::WorkerThreads(
+        kind == runtime::AuthBackendKind::kLdap ? config.ldap.pool_size : kBackendThreads);
+  }
+  return *pool;
+}
+
+runtime::Status check_client_tls(const runtime::ClientTlsConfig& tls) {
+  if (tls.cert_file.empty() != tls.key_file.empty()) {
+    return {runtime::Code::kInvalid, "certfile and keyfile must be set together"};
+  }
+  for (const std::string* file : {&tls.ca_file, &tls.cert_file, &tls.key_file}) {
+    if (!file->empty()) RT_TRY(runtime::read_whole_file(*file, "PEM file", 16).status());
+  }
+  return {};
+}
+
+}  // namespace
+
+struct BackendWorkers::State {
+  struct Lane {
+    std::unique_ptr<AuthBackend> backend;
+    std::atomic<std::size_t> waiting_bytes = 0;
+  };
+
+  State(runtime::AuthConfig settings, Deliver to)
+      : config(std::move(settings)), deliver(std::move(to)) {}
+
+  Lane& lane(runtime::AuthBackendKind kind) { return lanes[static_cast<std::size_t>(kind)]; }
+
+  runtime::Status add(
+      runtime::AuthBackendKind kind, const char* tls_keys, const runtime::ClientTlsConfig& tls,
+      runtime::Result<std::unique_ptr<AuthBackend>> (*make)(const runtime::AuthConfig&)) {
+    if (!config.uses(kind)) return {};
+    RT_TRY(check_client_tls(tls).within(tls_keys));
+    auto made = make(config);
+    RT_TRY(made.status());
+    lane(kind).backend = std::move(made).value();
+    return {};
+  }
+
+  // The cache is asked again, because an identical request may have been answered meanwhile.
+  BackendReply answer(const BackendRequest& request, const std::string& key, Deadline deadline) {
+    if (auto known = key.empty() ? std::nullopt : cache.find(key, BackendClock::now()))
+      return *known;
+    if (closed || BackendClock::now() >= deadline) {
+      return {AuthVerdict::failure("timed out behind earlier requests")};
+    }
+    try {
+      BackendReply reply = lane(request.source.kind).backend->answer(request, deadline);
+      if (!key.empty()) cache.keep(key, reply, BackendClock::now());
+      return reply;
+    } catch (const std::exception&) {  // of a library; its text may quote a secret
+      return {AuthVerdict::failure("its answer could not be processed")};
+    }
+  }
+
+  void reply(runtime::ShardId shard, std::uint64_t ticket, BackendReply answered) {
+    const std::lock_guard lock(mutex);
+    if (!closed) deliver(shard, ticket, std::move(answered));
+  }
+
+  const runtime::AuthConfig config;
+  const Deliver deliver;
+  AnswerCache cache{config};
+  std::array<Lane, kBackendKinds> lanes;
+  std::mutex mutex;  // held while delivering
+  std::atomic<bool> closed = false;
+};
+
+BackendWorkers::BackendWorkers(std::shared_ptr<State> state) : state_(std::move(state)) {}
+
+runtime::Result<std::unique_ptr<BackendWorkers>> BackendWorkers::create(
+    const runtime::AuthConfig& config, Deliver deliver) {
+  using Kind = runtime::AuthBackendKind;
+  auto state = std::make_shared<State>(config, std::move(deliver));
+  RT_TRY(state->add(Kind::kLdap, "auth_ldap.ssl_options", config.ldap.tls, make_ldap_backend));
+  RT_TRY(state->add(Kind::kOAuth2, "auth_oauth2.https", config.oauth2.tls, make_oauth2_backend));
+  RT_TRY(state->add(Kind::kHttp, "auth_http.ssl_options", config.http.tls, make_http_backend));
+  return std::unique_ptr<BackendWorkers>(new BackendWorkers(std::move(state)));
+}
+
+void BackendWorkers::close() {
+  const std::lock_guard lock(state_->mutex);
+  state_->closed = true;
+}
+
+void BackendWorkers::submit(runtime::ShardId shard, std::uint64_t ticket, BackendRequest request) {
+  const Deadline now = BackendClock::now();
+  std::string key = request.source.cached ? state_->cache.key_of(request) : "";
+  if (auto known = key.empty() ? std::nullopt : state_->cache.find(key, now)) {
+    return state_->reply(shard, ticket, std::move(*known));
+  }
+  const runtime::AuthBackendKind kind = request.source.kind;
+  std::atomic<std::size_t>& waiting = state_->lane(kind).waiting_bytes;
+  const std::size_t bytes = kBackendRequestBytes + request.principal.password.size() +
+                            (request.login.password ? request.login.password->size() : 0);
+  if (waiting + bytes > kBackendQueueBytes) {
+    return state_->reply(shard, ticket, {AuthVerdict::failure("too many requests wait for it")});
+  }
+  waiting += bytes;
+  // Slightly before the shard gives up, so that the log gets the cause.
+  const Deadline deadline =
+      now + std::chrono::milliseconds(state_->config.timeout_ms(kind) * 19 / 20);
+  backend_threads(kind, state_->config)
+      .submit([state = state_, request = std::move(request), key = std::move(key), &waiting, shard,
+               ticket, bytes, deadline] {
+        state->reply(shard, ticket, state->answer(request, key, deadline));
+        waiting -= bytes;
+      });
+}
+
+}  // namespace ringtail::broker
