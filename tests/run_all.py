@@ -299,6 +299,11 @@ def run_outages(runner):
                                      ("stored_data", "stored_data.py", "1")))
 
 
+def run_auth(runner):
+    run_clusters(runner, "auth", [(name, f"../auth/{name}.py", "1") for name in (
+        "verdicts", "ldap_logins", "tokens", "http_logins", "events", "examples", "browser_login")])
+
+
 def run_page(runner):
     """The page for browsers, in one. Without npm there is no page."""
     for file in ("ringtail", "share/page/index.html"):
@@ -313,9 +318,9 @@ def run_page(runner):
 GROUPS = {"lint": run_lint, "unit": run_unit, "formats": run_formats,
           "packaging": run_packaging, "sim": run_sim, "fuzz": run_fuzz,
           "conformance": run_conformance, "crash": run_crash, "cluster": run_cluster,
-          "outages": run_outages, "page": run_page}
+          "outages": run_outages, "auth": run_auth, "page": run_page}
 # Clusters wait more than they work: these lanes go on at the same time.
-SIDE_BY_SIDE = (("cluster",), ("outages", "page"))
+SIDE_BY_SIDE = (("cluster", "auth"), ("outages", "page"))
 
 
 def run_side_by_side(runner, lanes):

@@ -104,7 +104,7 @@ class RabbitCluster(Cluster):
             'RABBITMQ_NODENAME': self.name(number),
             'RABBITMQ_DIST_PORT': str(self.distribution_ports[number]),
             'RABBITMQ_CONFIG_FILE': self.path(f'node{number}.conf'),
-            'RABBITMQ_ADVANCED_CONFIG_FILE': self.path('absent.config'),
+            'RABBITMQ_ADVANCED_CONFIG_FILE': self.path('advanced.config'),
             'RABBITMQ_CONF_ENV_FILE': self.path('absent-env.conf'),
             'RABBITMQ_ENABLED_PLUGINS_FILE': self.path('plugins'),
             'RABBITMQ_MNESIA_BASE': self.path(f'data{number}'),

@@ -16,6 +16,7 @@ import threading
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), 'cluster'))
 from cluster import DURABLE, Publisher, arguments_of  # noqa: E402
+from npm_packages import installed_packages  # noqa: E402
 from operating import Operated  # noqa: E402
 
 SIZE = 3
@@ -25,23 +26,6 @@ TESTS = ['forms_test.mjs', 'views_test.mjs', 'messages_test.mjs', 'links_test.mj
 QUEUES = ['orders', 'invoices', 'emails', 'payments', 'payments.retry', 'search.index',
           'thumbnails']
 MANY = 120  # more than the list shows at once
-
-
-def packages(build):
-    """The folder that has Playwright."""
-    folder = os.path.join(build, 'page-tests')
-    lock = os.path.join(HERE, 'package-lock.json')
-    installed = os.path.join(folder, 'installed.json')
-    os.makedirs(folder, exist_ok=True)
-    with open(lock, 'rb') as file:
-        wanted = file.read()
-    if not os.path.exists(installed) or open(installed, 'rb').read() != wanted:
-        for name in ('package.json', 'package-lock.json'):
-            shutil.copy(os.path.join(HERE, name), folder)
-        subprocess.run(['npm', 'ci', '--prefix', folder, '--ignore-scripts', '--no-audit',
-                        '--no-fund', '--silent', '--prefer-offline'], check=True, timeout=120)
-        shutil.copy(lock, installed)
-    return os.path.join(folder, 'node_modules')
 
 
 def fill(cluster):
@@ -90,7 +74,8 @@ def answer(cluster, order):
 def run_browser(cluster, arguments, script, totals):
     build = os.path.dirname(arguments.broker_binary)
     chromium = os.environ.get('CHROMIUM') or shutil.which('chromium') or ''
-    environment = dict(os.environ, PAGE_PACKAGES=packages(build), PAGE_CHROMIUM=chromium,
+    packages = installed_packages(HERE, os.path.join(build, 'page-tests'))
+    environment = dict(os.environ, PAGE_PACKAGES=packages, PAGE_CHROMIUM=chromium,
                        PAGE_SLOW=str(arguments.slow), PAGE_SCREENS=arguments.screens or '',
                        PAGE_NODES=json.dumps([
                            {'name': cluster.name(number), 'number': number,

@@ -1,0 +1,54 @@
+#!/usr/bin/python3
+"""The example of each back end in docs/AUTHENTICATION.md, with only its addresses replaced."""
+import pathlib
+import re
+import sys
+
+sys.dont_write_bytecode = True
+from support import (TESTS, Ringtail, arguments_of, basic, expect, expect_in,  # noqa: E402
+                     explain, request, run_cases)
+from directory import Directory, password_of  # noqa: E402
+from issuer import Issuer  # noqa: E402
+from web_backend import WebBackend  # noqa: E402
+
+MANUAL = pathlib.Path(TESTS).parent / 'docs/AUTHENTICATION.md'
+WRITE = ('--permission', 'write', '--exchange', 'orders')
+
+
+def example(heading, authority, *replacements):
+    section = MANUAL.read_text(encoding='utf-8').split(f'\n## {heading}\n')[1]
+    text = re.search(r'```ini\n(.*?)```', section, re.DOTALL)[1]
+    for old, new in ('/etc/ringtail/ca.pem', authority.path('ca.pem')), *replacements:
+        expect_in(old, text)
+        text = text.replace(old, new)
+    return text
+
+
+def each_example_admits_a_writer_and_refuses_a_reader(arguments):
+    def decide(kind, fields):
+        if kind == 'user':
+            return 'allow management'
+        return 'allow' if kind == 'vhost' or fields['username'] == 'writer' else 'deny'
+
+    def token(user):
+        scope = 'rabbitmq.write:%2F/orders' if user == 'writer' else 'rabbitmq.read:%2F/orders-*'
+        return issuer.token([scope, 'rabbitmq.tag:management'], preferred_username=user)
+
+    with Issuer(arguments) as issuer, Directory(issuer.authority, 'issuer') as directory, \
+            WebBackend(decide, issuer.authority, 'issuer') as service:
+        for heading, secret_of, *replacements in (
+                ('LDAP', password_of, ('ldap.example.org', '127.0.0.1'),
+                 ('389\n', f'{directory.port}\n')),
+                ('OAuth 2', token, ('https://login.example.org', issuer.url)),
+                ('HTTP', password_of, ('auth.example.org', f'127.0.0.1:{service.server_port}'))):
+            settings = example(heading, issuer.authority, *replacements)
+            with Ringtail(arguments, settings=settings) as node:
+                explain(node, 'writer', secret_of('writer'), *WRITE)
+                expect_in("'orders' in vhost '/'\tdenied",
+                          explain(node, 'reader', secret_of('reader'), *WRITE, code=65))
+                me = request(node, basic('reader', secret_of('reader')), 'whoami')[1]
+                expect((me['name'], me['tags']), ('reader', ['management']), heading)
+
+
+if __name__ == '__main__':
+    sys.exit(run_cases([each_example_admits_a_writer_and_refuses_a_reader], arguments_of(__doc__)))

@@ -1,0 +1,111 @@
+#!/usr/bin/python3
+"""Compares publishers that an external back end authorises with an internal one, and measures an
+established client while 1,000 logins wait for a hung back end."""
+
+import argparse
+import concurrent.futures
+import contextlib
+import json
+import os
+import re
+import resource
+import statistics
+import subprocess
+import sys
+import urllib.parse
+from collections.abc import Callable
+
+sys.dont_write_bytecode = True
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'auth'))
+from support import Ringtail, arguments_of, chain  # noqa: E402
+from cluster import wait  # noqa: E402
+from directory import GROUPS, Directory, password_of, query_settings  # noqa: E402
+from http_logins import allow, start_login  # noqa: E402
+from issuer import Issuer  # noqa: E402
+from web_backend import WebBackend  # noqa: E402
+
+WAITING_LOGINS = 1000
+
+
+class Counted(Ringtail):
+    def command(self, number: int) -> list[str]:
+        return ['valgrind', '--tool=cachegrind', '--cache-sim=no', '--branch-sim=no',
+                '--cachegrind-out-file=' + self.path('counts'), self.binary]
+
+    def shard_flags(self, number: int) -> list[str]:
+        return ['--shards', '1']
+
+
+def perf(node: Ringtail, login: tuple[str, str], *options: str) -> float:
+    """Messages per second."""
+    uri = node.uri(login=':'.join(urllib.parse.quote(part, safe='') for part in login))
+    done = subprocess.run(
+        [os.path.join(os.path.dirname(node.binary), 'ringtail-perf'), '--json', '--uri', uri,
+         '--size', '16', '--auto-ack', '--confirm', '1000', '--exchange', 'bench', *options],
+        capture_output=True, check=True)
+    return float(json.loads(done.stdout)['consume']['rate'])
+
+
+def instructions(arguments: argparse.Namespace, settings: str, login: tuple[str, str],
+                 kind: str) -> float:
+    """Per message: the difference between a long and a short run."""
+    totals = []
+    for count in 1000, 201_000:
+        with Counted(arguments, settings=settings) as node:
+            perf(node, login, '--count', str(count), '--exchange-type', kind)
+            node.stop(1)
+            with open(node.path('counts'), encoding='utf-8') as counts:
+                totals.append(int(re.findall(r'^summary: (\d+)', counts.read(), re.MULTILINE)[0]))
+    return (totals[1] - totals[0]) / 200_000
+
+
+def paired(rounds: int, measure: Callable[[], float], reference: Callable[[], float]) -> str:
+    ratios = [measure() / reference() for _ in range(rounds)]
+    return f'{statistics.median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})'
+
+
+def rate_while_hung(node: Ringtail, login: tuple[str, str], service: WebBackend,
+                    hung: bool) -> float:
+    """Of the last two seconds of three. The logins come in the first."""
+    with concurrent.futures.ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as clients:
+        rate = pool.submit(perf, node, login, '--duration', '2', '--warmup', '1')
+        wait(0.4)
+        if hung:
+            service.answering.clear()
+            clients.callback(service.answering.set)
+            for number in range(WAITING_LOGINS):
+                clients.enter_context(start_login(node, f'u{number}', 'p'))
+        result = rate.result()
+    node.await_that('the logins have ended', lambda: not node.api('GET', 'connections'))
+    return result
+
+
+def main() -> None:
+    arguments = arguments_of(__doc__, lambda parser: parser.set_defaults(slow=10.0, rounds=5))
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with Directory() as directory, Issuer(arguments) as issuer, WebBackend(allow) as service:
+        settings = (chain('internal', 'oauth2', 'ldap', 'http') + directory.settings() +
+                    query_settings(resource_access=f'{{in_group, "cn=admins,{GROUPS}"}}') +
+                    issuer.settings() + service.settings())
+        logins = {'internal': ('guest', 'guest'), 'oauth2': ('token', issuer.token()),
+                  'ldap': ('admin', password_of('admin')), 'http': ('web', 'p')}
+        for kind in ('direct', 'topic') if arguments.only in 'instructions' else ():
+            counts = {name: instructions(arguments, settings, login, kind)
+                      for name, login in logins.items()}
+            print(f'{kind} exchange, instructions per message:', ', '.join(
+                f'{name} {count:.0f} ({count / counts["internal"]:.3f})'
+                for name, count in counts.items()), flush=True)
+        if arguments.only not in 'hung':
+            return
+        with Ringtail(arguments, settings=settings) as node:
+            rate_while_hung(node, logins['http'], service, False)
+            before = node.peak_mib()
+            ratio = paired(arguments.rounds,
+                           lambda: rate_while_hung(node, logins['http'], service, True),
+                           lambda: rate_while_hung(node, logins['http'], service, False))
+            print(f'rate while {WAITING_LOGINS} logins wait, against none: {ratio}; '
+                  f'peak RSS {before:.0f} MiB before, {node.peak_mib():.0f} MiB after')
+
+
+if __name__ == '__main__':
+    main()
