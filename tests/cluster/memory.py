@@ -17,6 +17,15 @@ class SmallNodes(Backlogs):
         return ['prlimit', '--nofile=800', *super().command(number)]
 
 
+def alarms_after_start(log):
+    """A start reads the journals into memory, outside the budget. Their size depends on the moment
+    of the crash, so a node may start with an alarm, which must clear."""
+    starting, _, running = log.partition('[node] ready')
+    if 'publishers are blocked' in starting:
+        expect('publishers go on' in log, True, 'the alarm of the start clears')
+    return [line for line in running.splitlines() if 'publishers are blocked' in line]
+
+
 def many_backlogs_stay_within_the_budget(arguments):
     with SmallNodes(arguments, queues=900, each=30) as cluster:
         cluster.start_stopped()
@@ -28,8 +37,7 @@ def many_backlogs_stay_within_the_budget(arguments):
         cluster.await_mirrors(2, 2)
         cluster.consume(3, consumers=1, prefetch=1)
         logs += map(cluster.log, cluster.addresses)
-        expect([line for log in logs for line in log.splitlines() if '[memory]' in line], [],
-               'memory alarms')
+        expect([line for log in logs for line in alarms_after_start(log)], [], 'memory alarms')
         expect(['too many open files' in log for log in logs], [False] * 4, 'lack of descriptors')
 
 
