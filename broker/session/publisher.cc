@@ -40,7 +40,9 @@ inline std::uint64_t Publisher::permissions_version() const {
 
 inline bool Publisher::may_publish(RouteView route) {
   if (last_grant_ != nullptr && grants_version_ == permissions_version() &&
-      last_grant_->exchange == route.exchange() && !last_grant_->checks_keys) [[likely]] {
+      last_grant_->exchange == route.exchange() &&
+      (!last_grant_->checks_keys || last_grant_->allowed_keys.contains(route.routing_key())))
+      [[likely]] {
     return true;
   }
   return check_permission(route);
@@ -110,9 +112,12 @@ bool Publisher::check_exchange(RouteView route) {
   }
   Refusal refusal = refuse_topic(context_.connection.identity().declarer(context_.services),
                                  Permission::kWrite, route.exchange(), route.routing_key());
-  if (!refusal) return true;
-  queues_.fail(std::move(*refusal));
-  return false;
+  if (refusal) {
+    queues_.fail(std::move(*refusal));
+    return false;
+  }
+  last_grant_->allowed_keys.add(route.routing_key());
+  return true;
 }
 
 // A fault of the exchange is reported before one of the message.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/codec/amqp091/content_header.h"
+#include "broker/session/allowed_keys.h"
 #include "broker/session/confirms.h"
 #include "broker/session/session_context.h"
 
@@ -71,6 +72,7 @@ class Publisher {
     std::string exchange;
     bool checks_keys = false;            // in a topic exchange, not every routing key is allowed
     const NamePattern* topic = nullptr;  // what they must match; null: a back end decides
+    AllowedKeys allowed_keys = {};
   };
 
   bool may_publish(RouteView route);
@@ -123,7 +125,7 @@ class Publisher {
   // Valid at this permissions_version().
   std::vector<Grant> grants_;
   std::uint64_t grants_version_ = 0;
-  const Grant* last_grant_ = nullptr;
+  Grant* last_grant_ = nullptr;
 };
 
 }  // namespace ringtail::broker

@@ -203,6 +203,29 @@ def a_recheck_revokes_but_an_outage_does_not(arguments):
         node.await_that('the permission is revoked', lambda: not publishes())
 
 
+def an_allowed_routing_key_allows_no_other_and_can_be_revoked(arguments):
+    keys = {'good', 'fine'}
+
+    def decide(kind, fields):
+        return allow(kind, fields) if kind != 'topic' or fields['routing_key'] in keys else 'deny'
+    with WebBackend(decide) as service, Ringtail(arguments, settings=(
+            chain('http') + service.settings() + 'auth_recheck_interval = 1000\n')) as node, \
+            connect(node, *LOGIN) as connection:
+        def publishes(channel, key):
+            with contextlib.suppress(pika.exceptions.ChannelClosedByBroker):
+                channel.basic_publish('amq.topic', key, b'')
+            return channel.is_open
+        first, second, third = channels = [connection.channel() for _ in range(3)]
+        for channel in channels:
+            channel.confirm_delivery()
+            expect([publishes(channel, 'good') for _ in range(3)], [True] * 3, 'the allowed key')
+        expect(publishes(first, 'bad'), False, 'another key')
+        expect([publishes(second, key) for key in ('fine', 'good', 'fine', '')],
+               [True, True, True, False], 'several keys')
+        keys.clear()
+        node.await_that('the key is revoked', lambda: not publishes(third, 'good'))
+
+
 def a_hung_service_holds_up_nobody_else(arguments):
     with WebBackend(allow) as service, Ringtail(arguments, settings=(
             chain('internal', 'http') + service.settings() + 'auth_http.request_timeout = 9000\n'
@@ -256,6 +279,7 @@ CASES = [requests_have_the_fields_of_rabbitmq, waiting_operations_keep_their_ord
          deleting_an_internal_user_ends_its_external_permissions, a_listing_asks_about_each_vhost,
          malformed_answers_deny, tls_verifies_the_service_by_default,
          the_cache_hits_on_reconnects_and_expires, a_recheck_revokes_but_an_outage_does_not,
+         an_allowed_routing_key_allows_no_other_and_can_be_revoked,
          a_hung_service_holds_up_nobody_else, a_stopped_app_admits_only_users_of_the_chain]
 
 if __name__ == '__main__':

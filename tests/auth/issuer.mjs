@@ -39,8 +39,9 @@ const commands = {
 };
 
 async function main() {
+  const { issuer } = server;
   await server.start(Number(port), '127.0.0.1');
-  server.issuer.url = `https://127.0.0.1:${port}`;
+  issuer.url = `https://127.0.0.1:${port}`;
   for await (const line of createInterface({ input: process.stdin })) {
     const [name, ...values] = JSON.parse(line);
     console.log(JSON.stringify(await commands[name](...values)));

@@ -25,6 +25,9 @@ from issuer import Issuer  # noqa: E402
 from web_backend import WebBackend  # noqa: E402
 
 WAITING_LOGINS = 1000
+ROUTES = {'direct exchange': ['--exchange-type', 'direct'],
+          'topic exchange, one key': ['--exchange-type', 'topic'],
+          'topic exchange, 8 keys in turn': ['--exchange-type', 'topic', '--queues', '8']}
 
 
 class Counted(Ringtail):
@@ -42,17 +45,19 @@ def perf(node: Ringtail, login: tuple[str, str], *options: str) -> float:
     done = subprocess.run(
         [os.path.join(os.path.dirname(node.binary), 'ringtail-perf'), '--json', '--uri', uri,
          '--size', '16', '--auto-ack', '--confirm', '1000', '--exchange', 'bench', *options],
-        capture_output=True, check=True)
-    return float(json.loads(done.stdout)['consume']['rate'])
+        capture_output=True, check=False)
+    if done.returncode != 0:
+        raise RuntimeError(f'ringtail-perf failed: {done.stdout!r} {done.stderr!r}')
+    return float(json.loads(done.stdout)['consume_rate'])
 
 
 def instructions(arguments: argparse.Namespace, settings: str, login: tuple[str, str],
-                 kind: str) -> float:
+                 route: list[str]) -> float:
     """Per message: the difference between a long and a short run."""
     totals = []
     for count in 1000, 201_000:
         with Counted(arguments, settings=settings) as node:
-            perf(node, login, '--count', str(count), '--exchange-type', kind)
+            perf(node, login, '--count', str(count), *route)
             node.stop(1)
             with open(node.path('counts'), encoding='utf-8') as counts:
                 totals.append(int(re.findall(r'^summary: (\d+)', counts.read(), re.MULTILINE)[0]))
@@ -68,7 +73,7 @@ def rate_while_hung(node: Ringtail, login: tuple[str, str], service: WebBackend,
                     hung: bool) -> float:
     """Of the last two seconds of three. The logins come in the first."""
     with concurrent.futures.ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as clients:
-        rate = pool.submit(perf, node, login, '--duration', '2', '--warmup', '1')
+        rate = pool.submit(perf, node, login, '--duration', '3', '--warmup', '1', '--keep')
         wait(0.4)
         if hung:
             service.answering.clear()
@@ -89,10 +94,10 @@ def main() -> None:
                     issuer.settings() + service.settings())
         logins = {'internal': ('guest', 'guest'), 'oauth2': ('token', issuer.token()),
                   'ldap': ('admin', password_of('admin')), 'http': ('web', 'p')}
-        for kind in ('direct', 'topic') if arguments.only in 'instructions' else ():
-            counts = {name: instructions(arguments, settings, login, kind)
+        for kind, route in ROUTES.items() if arguments.only in 'instructions' else ():
+            counts = {name: instructions(arguments, settings, login, route)
                       for name, login in logins.items()}
-            print(f'{kind} exchange, instructions per message:', ', '.join(
+            print(f'{kind}, instructions per message:', ', '.join(
                 f'{name} {count:.0f} ({count / counts["internal"]:.3f})'
                 for name, count in counts.items()), flush=True)
         if arguments.only not in 'hung':
