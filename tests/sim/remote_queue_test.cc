@@ -563,10 +563,13 @@ TEST_CASE("dead letters for another node are there once, whenever the links end"
   sim.peers.set_delay_ns(100 * kMillisecondNs);
   std::uint64_t rejected = 0;
   // The letter is under way, or the answer to it.
-  for (const std::uint64_t wait_ms : {0, 150}) {
+  for (const bool arrived : {false, true}) {
     reject_one();
-    sim.world.run_for(wait_ms * kMillisecondNs);
-    CHECK(sim.ready(far) == (wait_ms == 0 ? rejected : rejected + 1));
+    // Each direction takes 100 to 200 ms.
+    for (int step = 0; arrived && step < 20 && sim.ready(far) == rejected; ++step) {
+      sim.world.run_for(10 * kMillisecondNs);
+    }
+    CHECK(sim.ready(far) == (arrived ? rejected + 1 : rejected));
     ++rejected;
     sim.cut();
     reject_one();
