@@ -118,7 +118,7 @@ runtime::Result<LoginRequest> read_sasl(const Config& config, const SaslResponse
 
 std::string shown_user(std::string_view name) {
   const bool is_token = name.starts_with("eyJ") && std::count(name.begin(), name.end(), '.') == 2;
-  return is_token ? "(a token)" : for_log(name);
+  return is_token ? "(a token)" : std::string(name.substr(0, runtime::kShortStringMax));
 }
 
 std::string for_log(std::string_view text) {

@@ -29,7 +29,7 @@ runtime::Result<LoginRequest> read_sasl(const runtime::Config& config, const Sas
 // A name that came from a client, for a line of the log: control characters (a line break would
 // forge a line) become '?', what is longer than 255 bytes is cut.
 std::string for_log(std::string_view text);
-// The same for the name of a refused login, where clients may put a token by mistake.
+// The name of a refused login, cut to 255 bytes. A token that was sent as the name is hidden.
 std::string shown_user(std::string_view name);
 
 }  // namespace ringtail::broker

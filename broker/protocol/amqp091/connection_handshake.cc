@@ -251,7 +251,7 @@ void Connection::on_secret_checked(const AuthVerdict& verdict) {
 void Connection::refuse_login(const std::string& name, const std::string& reason) {
   count_login(shown_user(name), false);
   log(LogLevel::kError, "connection", "{}: login of user '{}' refused: {}", peer_name(),
-      shown_user(name), reason);
+      for_log(shown_user(name)), reason);
   std::string().swap(client_properties_);
   if (!client_.authentication_failure_close) return refuse_silently();
   refuse(runtime::kLoginPauseMs, &Connection::explain_refusal);
