@@ -86,6 +86,11 @@ class Cluster:
             log.seek(self._begins[number])
             return log.read().decode(errors='replace')
 
+    def await_log(self, number, text):
+        """Another thread writes the log, so a line may follow the reply that it tells of."""
+        self.await_that('%r in the log of node %d' % (text, number),
+                        lambda: text in self.log(number))
+
     def ready(self, number):
         return '[node] ready' in self.log(number)
 

@@ -87,7 +87,7 @@ def hang_one(arguments, leads_raft):
         print('# confirms and declarations resumed after %.1f s' % took)
         if took > 10:
             raise Wrong('%.1f s' % took)
-        expect('the disk has failed' in cluster.log(victim), True, 'the log')
+        cluster.await_log(victim, 'the disk has failed')
         expect('disk' in cluster.ctl(victim, 'check_local_alarms', code=69), True, 'the check')
         expect('ringtail' in cluster.ctl(victim, 'status').lower(), True, 'the status')
         cluster.resume()

@@ -50,8 +50,8 @@ def a_move_keeps_order_route_and_properties(cluster: Moving) -> None:
     expect_move(cluster.move('from', 'to'), 'finished', 0)
     expect([line.split('\t')[3:6] for line in cluster.ctl(2, 'list_moves', 'from').splitlines()],
            [['finished', count, count] for count in ('0', '2503', '1500')], 'on another node')
-    expect_text(cluster.log(1), "of up to 1500 messages to queue 'to'")
-    expect_text(cluster.log(1), "from queue 'from' in vhost '/' finished: 2503 moved")
+    cluster.await_log(1, "of up to 1500 messages to queue 'to'")
+    cluster.await_log(1, "from queue 'from' in vhost '/' finished: 2503 moved")
 
 
 def a_move_never_overflows_its_destination(cluster: Moving) -> None:

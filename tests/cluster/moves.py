@@ -227,7 +227,7 @@ def new_features_wait_for_their_flag(arguments: Any) -> None:
         unpack(cluster, 'level-2')
         cluster.add(1, 2)
         flag = 'feature flag relocation'
-        expect_in(flag, cluster.log(2))
+        cluster.await_log(2, flag)
         expect(cluster.api('GET', 'nodes/' + cluster.name(2))['zone'], None, 'the zone')
         expect_in(flag, cluster.ctl(1, 'decommission', cluster.name(2), code=69))
         expect_in(flag, cluster.ctl(1, 'rebalance', 'all', '--concurrency', '2', code=69))

@@ -465,8 +465,7 @@ def a_copy_that_lacks_messages_leads_where_it_may(arguments):
         cluster.kill(1)
         columns = ('name', 'master', 'epoch', 'lossy_epoch', 'state', 'messages')
         cluster.await_rows(3, columns, {'q': [cluster.name(2), '2', '2', 'running', '10']})
-        if 'others are lost (epoch 2)' not in cluster.log(2):
-            raise Wrong('the log does not say that messages are lost')
+        cluster.await_log(2, 'others are lost (epoch 2)')
         cluster.start(1)
         cluster.await_ready(1)
         cluster.ctl(3, 'sync_queue', 'q')

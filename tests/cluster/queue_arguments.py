@@ -52,7 +52,7 @@ def a_running_queue_follows_its_arguments(cluster: Moving) -> None:
     for node in cluster.addresses:
         expect(cluster.queue('live', node)['arguments'],
                {**dead_letters_to('dropped'), 'x-custom': 'kept', 'x-message-ttl': 50_000}, node)
-    expect_text(cluster.log(1), 'arguments changed from {"x-custom":"kept"} to {')
+    cluster.await_log(1, 'arguments changed from {"x-custom":"kept"} to {')
     change(cluster, 'live', {'x-expires': 100})
     cluster.await_that('it expires', lambda: not cluster.queue('live'))
 

@@ -163,8 +163,7 @@ def a_node_without_its_disk_is_replaced(arguments):
         cluster.await_ready(2)
         if time.monotonic() - begin > 20 * arguments.slow:
             raise Wrong('it took %.1f s' % (time.monotonic() - begin))
-        if "without messages, 1 of them: 'mine' in vhost '/'" not in cluster.log(2):
-            raise Wrong('nothing is said of its queue: ' + cluster.log(2))
+        cluster.await_log(2, "without messages, 1 of them: 'mine' in vhost '/'")
         cluster.await_one()
         for number in cluster.addresses:
             if 'wrong node' in cluster.log(number):

@@ -80,7 +80,7 @@ class TlsNode(Node):
 
     def wait_accepting(self):
         seconds = super().wait_accepting()
-        logged(self, '[node] ready')
+        self.await_log('[node] ready')
         return seconds
 
 
@@ -142,13 +142,6 @@ def refused(node, with_context):
     raise AssertionError('the client was let in')
 
 
-def logged(node, text):
-    deadline = time.monotonic() + 10 * SLOW
-    while text not in node.log():
-        assert time.monotonic() < deadline, 'not in the log: %s\n%s' % (text, node.log()[-1500:])
-        pause()
-
-
 def pause():
     select.select([], [], [], 0.05)
 
@@ -175,7 +168,7 @@ def versions_that_are_not_allowed_are_refused():
     with start(config='ssl_options.versions.1 = tlsv1.3\n') as node:
         tls_connect(node, context(versions=ssl.TLSVersion.TLSv1_3))
         refused(node, context(versions=ssl.TLSVersion.TLSv1_2))
-        logged(node, 'TLS handshake failed: unsupported protocol')
+        node.await_log('TLS handshake failed: unsupported protocol')
     with start() as node:
         old = context()
         old.set_ciphers('DEFAULT@SECLEVEL=0')
@@ -191,11 +184,11 @@ def client_certificates_are_verified():
     with start(config=VERIFY) as node:
         tls_connect(node, context(show='client'))
         refused(node, context())
-        logged(node, 'peer did not return a certificate')
+        node.await_log('peer did not return a certificate')
         refused(node, context(show='expired'))
-        logged(node, 'certificate has expired')
+        node.await_log('certificate has expired')
         refused(node, context(show='foreign'))
-        logged(node, 'certificate verify failed')
+        node.await_log('certificate verify failed')
         tls_connect(node, context(show='client'))
 
 
@@ -222,20 +215,20 @@ def the_wrong_protocol_on_a_port_is_named_in_the_log():
         conn = dial(port=node.tls_port)
         conn.send(HEADER)
         conn.rest(5 * SLOW)
-        logged(node, 'AMQP without TLS on the port for TLS')
+        node.await_log('AMQP without TLS on the port for TLS')
         conn = dial(port=node.tls_port)
         conn.send(b'GET / HTTP/1.1\r\n\r\n')
         conn.rest(5 * SLOW)
-        logged(node, 'HTTP without TLS')
+        node.await_log('HTTP without TLS')
         conn = dial(port=node.tls_port)
         conn.send(b'\x16\x03\x01\x00\x50' + b'\x7f' * 80)
         conn.rest(5 * SLOW)
-        logged(node, 'TLS handshake failed: ')
+        node.await_log('TLS handshake failed: ')
         try:
             TlsConn(node.port, context())
         except (ssl.SSLError, OSError):
             pass
-        logged(node, 'the beginning of TLS on the port without it')
+        node.await_log('the beginning of TLS on the port without it')
         tls_connect(node)
         connect(port=node.port)
 
@@ -308,11 +301,11 @@ def a_renewed_certificate_is_used_without_a_restart():
         assert shown('server'), 'the node shows another certificate than its first'
         # Half of a change: the old one stays.
         install('renewed', ['key'])
-        logged(node, 'does not belong to the certificate')
+        node.await_log('does not belong to the certificate')
         assert shown('server'), 'a broken pair replaced the certificate'
         # By itself.
         install('renewed')
-        logged(node, 'TLS certificate: CN=renewed,O=Example')
+        node.await_log('TLS certificate: CN=renewed,O=Example')
         assert shown('renewed'), 'the new certificate is not shown'
         # At the signal.
         install('server')
@@ -326,7 +319,7 @@ def a_renewed_certificate_is_used_without_a_restart():
         old.consume(1, queue, no_ack=True)
         old.deliver(1, body=b'still here')
         node.process.send_signal(signal.SIGHUP)
-        logged(node, 'have not changed')
+        node.await_log('have not changed')
         equal(node.stop(), 0, 'exit code')
 
 
@@ -365,7 +358,7 @@ def a_handshake_has_a_deadline():
         slow.send(client_hello()[:50])
         silent.rest(5 * SLOW)
         slow.rest(5 * SLOW)
-        logged(node, 'TLS handshake not done within 500 ms')
+        node.await_log('TLS handshake not done within 500 ms')
         tls_connect(node)
 
 
@@ -395,7 +388,7 @@ def half_open_handshakes_leave_the_node_to_others():
         grown = node.rss_kib() - before
         assert worst < 2 * SLOW, 'served others within %.1f s' % worst
         assert grown < 200 * 1024 * SLOW, 'grew by %d KiB' % grown
-        logged(node, 'given up for newer ones')
+        node.await_log('given up for newer ones')
         for conn in flood:
             conn.close()
         tls_connect(node)

@@ -63,8 +63,8 @@ def behind_haproxy_the_clients_address_counts():
                     equal({one['peer_host'] for one in node.get('/connections')}, {'192.0.2.9'},
                           'the listed address')
                     conn.close()
-        assert 'user can only connect via localhost' in node.log()
-        assert '[connection] 192.0.2.9:' in node.log()
+        node.await_log('user can only connect via localhost')
+        node.await_log('[connection] 192.0.2.9:')
 
 
 @case(only=HAVE)

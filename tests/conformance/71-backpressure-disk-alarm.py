@@ -79,7 +79,7 @@ def publishers_wait_and_consumers_go_on_until_the_limit_is_lowered():
         equal((facts(node)['disk_free_alarm'], facts(node)['disk_free_limit']), (False, 1000000),
               'after')
         for line in ('free space is low: ', 'publishers are blocked', 'publishers go on'):
-            assert line in node.log(), node.log()[-1500:]
+            node.await_log(line)
 
 
 @case(only=HAVE)

@@ -222,7 +222,7 @@ def damage_of_a_segment_is_that_of_its_queue_alone():
         conn.expect('basic.nack', 1)
         equal(bodies(take_all(conn, 1, 'good')), ['body %d' % number for number in range(300)],
               'the other queue')
-        lines = [line for line in kept.log().splitlines() if segment in line]
+        lines = [line for line in kept.node.await_log(segment).splitlines() if segment in line]
         assert any('offset' in line and "'bad'" in line for line in lines), \
             'the log does not say where: %s' % lines
         conn.rpc(1, 'queue.delete', queue='bad')

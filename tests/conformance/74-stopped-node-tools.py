@@ -106,6 +106,7 @@ def a_journal_that_was_lost_is_missed():
             code, out, _ = ctl('check_data', kept.path)
             assert code == 1 and 'damage: ' + wanted in out and '1 damage\n' in out, out
             kept.start()
+            kept.node.await_log(wanted)
             assert any('error' in line and wanted in line for line in kept.log().splitlines()), \
                 kept.log()
             conn = kept.connect()

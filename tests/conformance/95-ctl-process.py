@@ -65,10 +65,10 @@ def file_and_console_have_their_own_level_and_form():
                  % path.parent) as node:
         node.mention('a"\\\n2030-01-01 [info] forged\x1b\u2028é')
         shown = 'a"\\\\x0a2030-01-01 [info] forged\\x1b\\xe2\\x80\\xa8é'
-        lines = [json.loads(line) for line in path.read_text('utf-8').splitlines()]
+        lines = [json.loads(line) for line in node.await_log('é', path).splitlines()]
         equal([line['level'] for line in lines if shown in line['msg']], ['warning'], 'the name')
         equal(lines[0]['level'], 'info', 'the first line of the file')
-        assert shown in node.log() and 'AMQP on' not in node.log(), node.log()
+        assert 'AMQP on' not in node.await_log(shown), node.log()
         equal(node.ctl('log_location'), '%s\n' % path, 'log_location')
         equal(node.ctl('log_location', '--all'), '%s\n<stderr>\n' % path, 'all locations')
 
@@ -85,10 +85,11 @@ def a_file_that_was_moved_is_opened_anew():
         path.mkdir()
         assert 'Is a directory' in node.ctl('rotate_logs', code=69)
         node.mention('early')
+        node.await_log('early', moved)
         path.rmdir()
         node.ctl('rotate_logs')
         node.mention('late')
-        assert 'early' in moved.read_text() and 'late' in path.read_text()
+        assert 'early' not in node.await_log('late', path)
 
 
 @case(only=HAVE)
@@ -98,6 +99,7 @@ def files_are_rotated_by_size_and_by_date():
     with Watched(rotation + 'size = 400\nlog.file.rotation.count = 2\n') as node:
         for letter in 'abcd':
             node.mention(letter * 200)
+        eventually(lambda: path.exists() and 'd' * 200 in path.read_text(), True, 'the last line')
     kept = sorted(path.parent.glob(path.name + '*'))
     equal([re.findall(r'(\w)\1{199}', each.read_text()) for each in kept], [['d'], ['c'], ['b']],
           'what %r hold' % kept)
@@ -115,10 +117,10 @@ def a_file_that_cannot_be_opened_stops_the_start_and_a_full_disk_nothing():
     path.symlink_to('/dev/full')
     with Watched('log.file = %s\nlog.console = false\n' % path) as node:
         connect(port=node.port)
-        equal(node.log().count('No space left on device'), 1, 'complaints')
+        equal(node.await_log('No space left').count('No space left on device'), 1, 'complaints')
         path.unlink()
         node.ctl('rotate_logs')
-        assert re.search(r'\d+ lines are missing here', path.read_text()), path.read_text()
+        assert re.search(r'\d+ lines are missing here', node.await_log('missing here', path))
 
 
 @case(only=HAVE)

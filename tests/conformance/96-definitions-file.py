@@ -48,7 +48,7 @@ def all_that_can_be_honoured_is_there_before_the_first_client():
             conn = connect(port=node.port, user=user, password=password, vhost='shop')
             equal(conn.rpc(1, 'queue.declare', queue='q', passive=True).message_count, 0, 'queue')
             conn.close()
-        log = node.log()
+        log = node.await_log('[node] ready')
         for line in ("queue 'log' in vhost 'shop': ", "queue 'old' in vhost 'shop': ",
                      "permissions of user 'app' in vhost 'nowhere': there is no such vhost",
                      "binding of queue 'log' to exchange 'x' with key '' in vhost 'shop': there is "

@@ -57,6 +57,14 @@ class Node:
         with open(self.log_path, encoding='utf-8', errors='replace') as log:
             return log.read()
 
+    def await_log(self, text, path=None):
+        """The log, or the file at `path`, once it has the text. Another thread writes the log."""
+        deadline = time.monotonic() + 10 * self.slow
+        while text not in (log := path.read_text('utf-8') if path else self.log()):
+            assert time.monotonic() < deadline, 'not in the log: %s\n%s' % (text, log[-1500:])
+            self._pause()
+        return log
+
     def _pause(self):
         """Waits 10 ms; fails with the end of the log if the node has exited."""
         try:
