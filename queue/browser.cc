@@ -17,8 +17,8 @@ constexpr std::size_t kBrowseRequestsMax = 64;
 
 MessageRef truncated_copy(const MessageRef& message, std::uint64_t body_limit) {
   if (message->body_released() || message->body_size() <= body_limit) return message;
-  MessageRef copy(
-      Message::create(message->route(), message->properties(), body_limit, message->traits()));
+  MessageRef copy(Message::create(message->route(), message->properties(), body_limit,
+                                  message->traits(), message->blind_keys()));
   const auto append = [&copy](std::span<const std::uint8_t> part) {
     part = part.first(std::min<std::uint64_t>(part.size(), copy->body_missing()));
     if (!part.empty()) copy->append_body(part);

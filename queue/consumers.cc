@@ -10,6 +10,7 @@ namespace ringtail::queue {
 Consumer::Consumer(ChannelLink& link, const Consume& letter)
     : link_(link),
       no_ack_(letter.no_ack),
+      numbered_(letter.numbered),
       id_(letter.consumer),
       unacked_limit_(letter.no_ack ? 0 : letter.prefetch),
       delivery_limit_(letter.delivery_limit),

@@ -35,6 +35,7 @@ class Consumer : public boost::intrusive::list_base_hook<> {
   ConsumerId id() const { return id_; }
   const std::string& tag() const { return tag_; }
   bool no_ack() const { return no_ack_; }
+  bool numbered() const { return numbered_; }
   bool cancelled() const { return level_ == nullptr; }
   // Deliveries it was sent and has not settled; always 0 with no_ack.
   std::uint32_t unacked() const { return unacked_; }
@@ -59,6 +60,7 @@ class Consumer : public boost::intrusive::list_base_hook<> {
   PriorityLevel* level_ = nullptr;  // none: cancelled
   bool paused_ = false;
   const bool no_ack_;
+  const bool numbered_;
   const ConsumerId id_;
   std::uint32_t unacked_limit_;   // 0: none
   std::uint64_t delivery_limit_;  // total since Consume
@@ -104,6 +106,8 @@ class Consumers {
   std::uint32_t count() const { return count_; }
   // Whether there ever was one.
   bool had_any() const { return had_any_; }
+  // Null: there is none.
+  const Consumer* exclusive() const { return exclusive_; }
   bool is_exclusive(const Consumer& consumer) const { return exclusive_ == &consumer; }
   // Not cancelled, and not waiting behind the single active one.
   bool is_active(const Consumer& consumer) const {

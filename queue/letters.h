@@ -104,6 +104,7 @@ struct Consume : QueueLetter {
   std::string tag;  // for statistics
   bool no_ack = false;
   bool exclusive = false;
+  bool numbered = false;       // see Delivery::number; from runtime::kContainerLevel on
   std::int32_t priority = 0;   // argument x-priority; higher first
   std::uint32_t prefetch = 0;  // unacknowledged deliveries this consumer may have; 0: any
   // As in Credit.
@@ -274,6 +275,8 @@ struct Delivery {
   std::uint16_t delivery_count = 0;
   DeliveryToken token = 0;  // 0 for no-ack consumers
   MessageRef message;
+  // The message's number in its queue, on every replica. 0 unless the consumer has asked for it.
+  std::uint64_t number = 0;
 };
 
 struct Deliver : QueueLetter {

@@ -28,8 +28,8 @@ namespace {
 
 constexpr Fault kNoMessage = "a message that is cut off or breaks a rule";
 
-enum : std::uint8_t { kRedelivered = 1, kHasCount = 2, kAllDeliveryFlags = 3 };
-constexpr std::size_t kDeliveryHeadMax = 1 + 3 * store::ByteBuffer::kVarintMax + kMessageHeadMax;
+enum : std::uint8_t { kRedelivered = 1, kHasCount = 2, kHasNumber = 4, kAllDeliveryFlags = 7 };
+constexpr std::size_t kDeliveryHeadMax = 1 + 4 * store::ByteBuffer::kVarintMax + kMessageHeadMax;
 constexpr std::size_t kDeliveryHeadMin = 3 + kMessageHeadMin;
 
 runtime::Status corrupt(const char* why) {
@@ -72,6 +72,7 @@ void put(const Consume& letter, wire::Consume& header) {
   header.set_tag(letter.tag);
   header.set_no_ack(letter.no_ack);
   header.set_exclusive(letter.exclusive);
+  header.set_numbered(letter.numbered);
   header.set_priority(letter.priority);
   header.set_prefetch(letter.prefetch);
   put_limits(letter, header);
@@ -83,6 +84,7 @@ Fault take(const wire::Consume& header, Consume& letter) {
   letter.tag = header.tag();
   letter.no_ack = header.no_ack();
   letter.exclusive = header.exclusive();
+  letter.numbered = header.numbered();
   letter.priority = header.priority();
   letter.prefetch = header.prefetch();
   take_limits(header, letter);
@@ -347,10 +349,12 @@ void put_deliveries(const LetterType& letter, Header& header, runtime::OutChain&
   for (const Delivery& delivery : letter.deliveries) {
     std::uint8_t* at = head;
     *at++ = static_cast<std::uint8_t>((delivery.redelivered ? kRedelivered : 0) |
-                                      (delivery.delivery_count != 0 ? kHasCount : 0));
+                                      (delivery.delivery_count != 0 ? kHasCount : 0) |
+                                      (delivery.number != 0 ? kHasNumber : 0));
     at = write_varint(at, delivery.consumer);
     at = write_varint(at, delivery.token);
     if (delivery.delivery_count != 0) at = write_varint(at, delivery.delivery_count);
+    if (delivery.number != 0) at = write_varint(at, delivery.number);
     at = write_message_head(at, *delivery.message);
     heads.append(reinterpret_cast<const char*>(head), static_cast<std::size_t>(at - head));
     put_message_octets(*delivery.message, octets);
@@ -363,6 +367,7 @@ Fault take_delivery(ByteReader& heads, ByteReader& octets, Delivery& delivery) {
   const std::uint64_t consumer = heads.get_varint();
   delivery.token = heads.get_varint();
   const std::uint64_t count = (flags & kHasCount) != 0 ? heads.get_varint() : 0;
+  if ((flags & kHasNumber) != 0) delivery.number = heads.get_varint();
   if (consumer > std::numeric_limits<ConsumerId>::max()) return "a consumer's id is too large";
   if (count > std::numeric_limits<std::uint16_t>::max()) return "a delivery count is too large";
   delivery.consumer = static_cast<ConsumerId>(consumer);

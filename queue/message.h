@@ -6,6 +6,9 @@
 // a body of up to kInlineBodyMax bytes. A larger body is a chain of blocks beside it. Routing keys
 // that no receiver may see (the header BCC) come last.
 //
+// In other formats than AMQP 0-9-1, the properties are whatever precedes the body, and the broker's
+// annotations take the place of the hidden keys (broker/message/container.h).
+//
 // Built on one shard by the channel that received it, then read on any. The queue layer never looks
 // into the protocol's bytes: the few properties it needs are decoded into fields at build time.
 #pragma once
@@ -25,6 +28,10 @@ namespace ringtail::queue {
 
 inline constexpr std::uint64_t kNoExpiration = std::numeric_limits<std::uint64_t>::max();
 
+// What properties() and blind_keys() hold. The numbers are stored. Formats other than kAmqp091 need
+// runtime::kContainerLevel.
+enum class Format : std::uint8_t { kAmqp091 = 0, kAmqp10 = 1, kMqtt = 2 };
+
 class Message {
  public:
   // The decoded properties.
@@ -32,6 +39,7 @@ class Message {
     bool persistent = false;
     std::uint8_t priority = 0;
     bool has_priority = false;
+    Format format = Format::kAmqp091;
     std::uint64_t expiration_ms = kNoExpiration;  // the `expiration` property
   };
 
@@ -57,6 +65,7 @@ class Message {
   std::uint64_t body_missing() const { return body_size_ - body_received_; }
 
   const Traits& traits() const { return traits_; }
+  Format format() const { return traits_.format; }
   std::span<const std::uint8_t> route() const { return {tail(), route_size_}; }
   std::string_view exchange() const;
   std::string_view routing_key() const;

@@ -5,6 +5,7 @@
 
 #include "broker/runtime/check.h"
 #include "queue/store/format_parts.h"
+#include "queue/store/message_flags.h"
 
 namespace ringtail::queue {
 
@@ -13,14 +14,6 @@ using store::write_bytes;
 using store::write_varint;
 
 namespace {
-
-enum : std::uint8_t {
-  kPersistent = 1,
-  kHasPriority = 2,
-  kHasExpiration = 4,
-  kHasBlindKeys = 8,
-  kAllFlags = 15,
-};
 
 // Exchange and routing key, as two short strings; a message that was built without has none.
 bool is_route(std::span<const std::uint8_t> route) {
@@ -32,14 +25,8 @@ bool is_route(std::span<const std::uint8_t> route) {
 }  // namespace
 
 std::uint8_t* write_message_head(std::uint8_t* at, const Message& message) {
-  const Message::Traits& traits = message.traits();
-  const bool expires = traits.expiration_ms != kNoExpiration;
   const bool blind = !message.blind_keys().empty();
-  *at++ = static_cast<std::uint8_t>((traits.persistent ? kPersistent : 0) |
-                                    (traits.has_priority ? kHasPriority : 0) |
-                                    (expires ? kHasExpiration : 0) | (blind ? kHasBlindKeys : 0));
-  if (traits.has_priority) *at++ = traits.priority;
-  if (expires) at = write_varint(at, traits.expiration_ms);
+  at = store::write_traits(at, message);
   at = write_varint(at, message.route().size());
   at = write_varint(at, message.properties().size());
   if (blind) at = write_varint(at, message.blind_keys().size());
@@ -69,16 +56,12 @@ void put_message_octets(const Message& message, runtime::OutChain& out) {
 }
 
 MessageRef take_message(ByteReader& heads, ByteReader& octets) {
-  const std::uint8_t flags = heads.get_octet();
-  if ((flags & ~kAllFlags) != 0) return {};
   Message::Traits traits;
-  traits.persistent = (flags & kPersistent) != 0;
-  traits.has_priority = (flags & kHasPriority) != 0;
-  if (traits.has_priority) traits.priority = heads.get_octet();
-  if ((flags & kHasExpiration) != 0) traits.expiration_ms = heads.get_varint();
+  bool blind = false;
+  if (!store::read_traits(heads, traits, blind)) return {};
   const std::uint64_t route_size = heads.get_varint();
   const std::uint64_t properties_size = heads.get_varint();
-  const std::uint64_t blind_size = (flags & kHasBlindKeys) != 0 ? heads.get_varint() : 0;
+  const std::uint64_t blind_size = blind ? heads.get_varint() : 0;
   const std::uint64_t body_size = heads.get_varint();
   if (!heads.ok()) return {};
   const std::span<const std::uint8_t> route = octets.take(route_size);

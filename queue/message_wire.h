@@ -12,7 +12,7 @@
 namespace ringtail::queue {
 
 // What write_message_head() writes at most, and any head has at least.
-inline constexpr std::size_t kMessageHeadMax = 2 + 5 * store::ByteBuffer::kVarintMax;
+inline constexpr std::size_t kMessageHeadMax = 3 + 5 * store::ByteBuffer::kVarintMax;
 inline constexpr std::size_t kMessageHeadMin = 4;
 
 // Returns what is behind the head.

@@ -163,6 +163,7 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   // --- what a former run has written down: before anything else, the messages in any order ---
   void restore(const std::vector<OutboxRun>& runs);
   // Nothing is sent as long as some of these messages are missing.
+  bool empty() const { return letters_.empty() && awaited_.empty(); }
   bool awaits() const { return !awaited_.empty(); }
   bool awaits(std::uint8_t lane) const;
   bool awaits(Position position) const { return awaited_.contains(position); }

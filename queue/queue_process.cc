@@ -114,11 +114,19 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
 
 // --- publishing and delivering ----------------------------------------------------------------
 
+bool QueueProcess::is_fenced(const runtime::Address& channel) const {
+  const Consumer* const owner = consumers_.exclusive();
+  return record_->is_mqtt_log() && (owner == nullptr || owner->link().address != channel);
+}
+
 void QueueProcess::on_publish(Publish& letter) {
   ChannelLink& link = links_.find_or_add(letter.from);
   const std::uint64_t from = letter.first_number;
   const std::uint64_t up_to = from + letter.messages.size() - 1;
-  if (going_ || (letter.source != Qid{} && drop_repeats(letter)) ||
+  const bool fenced = is_fenced(letter.from);
+  for (std::uint64_t number = from; fenced && number <= up_to; ++number)
+    link.rejected.push_back(number);
+  if (going_ || fenced || (letter.source != Qid{} && drop_repeats(letter)) ||
       (keeps_ && refuses_for_damage(letter, link))) {
     settle_publishes(link, from, up_to);
     return;
@@ -189,6 +197,7 @@ void QueueProcess::deliver(Consumer& consumer, Entry entry, Terms terms, bool ke
   Delivery& delivery = links_.add_delivery(link);
   delivery.consumer = consumer.id();
   delivery.redelivered = entry.redelivered();
+  if (consumer.numbered()) delivery.number = store::number_of(entry.position());
   if (terms.returns() != 0) delivery.delivery_count = delivery_count(terms);
   if (consumer.no_ack()) {
     if (kept) {

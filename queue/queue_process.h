@@ -146,7 +146,10 @@ class QueueProcess final : public runtime::Actor,
   bool give_up(Contents& contents, std::uint64_t purged_up_to = 0);
   // Whether a message would go above a limit and is to be refused, while `held` others are on
   // their way to the queue.
-  bool would_refuse(const Message& message, std::uint64_t held, std::uint64_t held_bytes);
+  bool would_refuse(const Publish& letter, const Message& message, std::uint64_t held,
+                    std::uint64_t held_bytes);
+  // The channel is that of an MQTT connection which no longer owns its session's log.
+  bool is_fenced(const runtime::Address& channel) const;
   // The channel's publish of that number is refused; the message may go to the dead letters.
   void refuse_publish(const runtime::Address& channel, std::uint64_t number, MessageRef message);
   // For the master to settle and reject what it has taken.
@@ -290,6 +293,7 @@ class QueueProcess final : public runtime::Actor,
   void apply_options();
   void look_at_publishes();
   void publish_by_rules(Publish& letter, ChannelLink& link, std::size_t from);
+  bool may_refuse(const Publish& letter, const Message& message) const;
   bool would_pass_limit(const Message& message) const;
   void refuse(MessageRef message, ChannelLink& link, std::uint64_t number);
   // `may_pass`: to a consumer, before the disk has it.
@@ -334,6 +338,8 @@ class QueueProcess final : public runtime::Actor,
   // The queue is used now; looks again when it may have been unused for too long.
   void watch_use();
   void look_at_use();
+  // Returns whether the queue must stay for now.
+  bool publish_left_over();
 
   // --- queue_process_store.cc ---
   // Publishes of a durable queue without rules.

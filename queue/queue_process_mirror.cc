@@ -152,10 +152,10 @@ void QueueProcess::give_up_memory(Contents& contents, Contents::OnDisk& on_disk)
 
 // --- publishing ---------------------------------------------------------------------------------
 
-bool QueueProcess::would_refuse(const Message& message, std::uint64_t held,
+bool QueueProcess::would_refuse(const Publish& letter, const Message& message, std::uint64_t held,
                                 std::uint64_t held_bytes) {
   if (keeps_ && backing_ != nullptr && !backing_->damage.ok()) return true;
-  if (rules_ == nullptr || !rules_->refuses) return false;
+  if (rules_ == nullptr || !rules_->refuses || !may_refuse(letter, message)) return false;
   return state_.ready() + held + 1 > rules_->max_length ||
          state_.ready_bytes() + held_bytes + message.body_size() > rules_->max_bytes;
 }

@@ -13,7 +13,7 @@ using store::JournalPosition;
 
 bool QueueProcess::has_targets(DeathReason reason, const Message& message) {
   const bool has_exchange = rules_ != nullptr && rules_->options.dead_letter_exchange.has_value();
-  if (!record_->delays) {  // where messages do not die, but leave in their time
+  if (!record_->internal()) {  // where messages do not die, but leave in their time
     DeathCounts& deaths = outboxes_.deaths(*record_);
     ++(has_exchange ? deaths.dead_lettered : deaths.dropped)[static_cast<std::size_t>(reason)];
   }
@@ -92,7 +92,7 @@ void QueueProcess::store_outbox(const OutboxRun& run) {
 }
 
 void QueueProcess::left_outbox(const store::CountedMessage& message) {
-  if (!record_->delays) ++outboxes_.deaths(*record_).arrived;
+  if (!record_->internal()) ++outboxes_.deaths(*record_).arrived;
   resumed_letters_.erase(message.position);
   if (ring_ != nullptr) ring_->removed(message);
   if (store_ == nullptr) return;

@@ -19,6 +19,7 @@ using cluster::metadata::QueueRecord;
 namespace {
 
 constexpr std::uint64_t kAskAgainMs = 50;
+constexpr std::uint64_t kLeftOverMs = 500;
 
 // Of a policy only limits concern a queue that delays, and above these it refuses: what it has let
 // in is delivered when it is due.
@@ -28,6 +29,15 @@ QueueOptions options_of_delays(const QueueRecord& record, const QueueOptions& as
   options.max_length_bytes = asked.max_length_bytes;
   options.overflow = Overflow::kRejectPublish;
   options.dead_letter_exchange = std::string(record.delayed_exchange());
+  return options;
+}
+
+// No policy may drop MQTT state or change where it goes.
+QueueOptions options_of_mqtt_state(const QueueRecord& record) {
+  QueueOptions options;
+  options.expires_ms = record.options.expires_ms;
+  if (record.name != cluster::metadata::kRetainedQueue)
+    options.dead_letter_exchange = std::string();
   return options;
 }
 
@@ -56,6 +66,7 @@ void QueueProcess::apply_options() {
   options.mirrors.reset();
   options.min_in_sync.reset();
   if (record_->delays) options = options_of_delays(*record_, options);
+  if (record_->holds_mqtt_state()) options = options_of_mqtt_state(*record_);
   if (rules_ == nullptr && options == QueueOptions()) return;
   rules().set(std::move(options));
   look_at_publishes();
@@ -81,7 +92,7 @@ void QueueProcess::publish_by_rules(Publish& letter, ChannelLink& link, std::siz
   const bool may_pass = !keeps_ || letter.source == Qid{};
   for (std::size_t at = from; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
-    if (rule.refuses && would_pass_limit(*message)) {
+    if (rule.refuses && would_pass_limit(*message) && may_refuse(letter, *message)) {
       refuse(std::move(message), link, letter.first_number + at);
     } else {
       const Terms terms = terms_of(*message);
@@ -90,6 +101,12 @@ void QueueProcess::publish_by_rules(Publish& letter, ChannelLink& link, std::siz
   }
   if (store_ != nullptr) store_->end_publish();
   dispatch();
+}
+
+// An MQTT message that comes from its publisher's session has been acknowledged already.
+bool QueueProcess::may_refuse(const Publish& letter, const Message& message) const {
+  return letter.source == Qid{} || message.format() != Format::kMqtt ||
+         !record_->name.starts_with(cluster::metadata::kMqttSubscriptionPrefix);
 }
 
 bool QueueProcess::would_pass_limit(const Message& message) const {
@@ -234,12 +251,21 @@ void QueueProcess::look_at_use() {
   rule.unused_running = false;
   if (going_ || consumers_.count() > 0) return;  // the last one's end is the next use
   const std::uint64_t unused = now_ms() - rule.last_used_ms;
-  if (unused >= rule.unused_ms) {
+  if (unused >= rule.unused_ms && !publish_left_over()) {
     remove_self();
     return;
   }
   rule.unused_running = true;
-  rule.unused_timer->start(rule.unused_ms - unused);
+  rule.unused_timer->start(unused < rule.unused_ms ? rule.unused_ms - unused : kLeftOverMs);
+}
+
+// An MQTT session that expires may have accepted messages that it has not published.
+bool QueueProcess::publish_left_over() {
+  if (!record_->holds_mqtt_state() || is_unreadable()) return false;
+  const bool any = state_.ready() > 0 || (outbox_ != nullptr && !outbox_->empty());
+  while (!held_ && state_.can_take() && drop_head(DeathReason::kExpired)) {
+  }
+  return any;
 }
 
 }  // namespace ringtail::queue

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "broker/codec/amqp091/content_header.h"
+#include "broker/message/container.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/limits.h"
 
@@ -17,7 +18,7 @@ namespace {
 
 constexpr std::string_view kExcusedDeaths = "x-deaths-before-move";
 
-amqp::ArrayWalk walk_deaths(const queue::Message& message) {
+amqp::ArrayWalk walk_deaths(const BasicView& message) {
   const auto headers = amqp::PropertiesView(message.properties()).headers();
   const auto value = headers ? amqp::find_in_table(*headers, "x-death") : std::nullopt;
   const auto items = value ? value->as_array() : std::nullopt;
@@ -52,8 +53,9 @@ std::map<std::string_view, std::uint64_t> deaths_by_queue(const amqp::FieldTable
 }  // namespace
 
 std::optional<DeathOrigin> last_death(const queue::Message& message) {
+  const BasicView view(message);
   amqp::ValueView death;
-  if (!walk_deaths(message).next(death)) return std::nullopt;
+  if (!walk_deaths(view).next(death)) return std::nullopt;
   const auto queue = short_text_of(death_field(death, "queue"));
   if (!queue || queue->empty()) return std::nullopt;
   const auto exchange = short_text_of(death_field(death, "exchange"));
@@ -76,7 +78,8 @@ queue::MessageRef with_original_route(const queue::Message& message, const Death
 }
 
 bool may_look_like_cycle(const queue::Message& message, std::string_view destination) {
-  amqp::ArrayWalk deaths = walk_deaths(message);
+  const BasicView view(message);
+  amqp::ArrayWalk deaths = walk_deaths(view);
   for (amqp::ValueView death; deaths.next(death);) {
     const auto queue = short_text_of(death_field(death, "queue"));
     const auto reason = short_text_of(death_field(death, "reason"));
@@ -86,15 +89,15 @@ bool may_look_like_cycle(const queue::Message& message, std::string_view destina
 }
 
 queue::MessageRef with_deaths_excused(const queue::Message& message) {
-  amqp::BasicProperties properties = *amqp::BasicProperties::decode(message.properties());
+  const BasicView view(message);
+  amqp::BasicProperties properties = *amqp::BasicProperties::decode(view.properties());
   amqp::FieldTable counts;
   for (const auto& [queue, count] : deaths_by_queue(*properties.headers)) {
     counts.entries().push_back({std::string(queue), static_cast<std::int64_t>(count)});
   }
   properties.headers->set(kExcusedDeaths, std::move(counts));
-  return queue::MessageRef(queue::Message::create_around(message, message.route(),
-                                                         runtime::as_bytes(properties.encode()),
-                                                         message.traits(), message.blind_keys()));
+  return with_basic_properties(message, message.route(), runtime::as_bytes(properties.encode()),
+                               message.traits(), view.blind_keys());
 }
 
 // Only an exact match excuses, so a forged header delays the detection of a cycle by one round.

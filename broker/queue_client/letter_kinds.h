@@ -31,6 +31,13 @@ enum BrokerLetterKind : runtime::LetterKind {
   kPeerQuestion,  // peer_calls.h
   kPeerAnswer,
   kStartBridges,  // listener -> shard: the node serves
+  // mqtt_cluster/letters.h; from runtime::kContainerLevel on.
+  kClaimClientId,
+  kEvictClientId,
+  kClientIdFree,
+  kReleaseClientId,
+  kFetchRetained,
+  kRetainedPage,
 };
 
 // Beside the metadata service's well-known id; invented ids have the highest bit, qids are small.

@@ -54,6 +54,7 @@ QueueLink& QueueClient::link_to(const QueueRecordPtr& record) {
 
 QueueLink& QueueClient::add_link(const QueueRecordPtr& record) {
   if (links_.size() >= sweep_at_) schedule_flush();
+  if (links_.bucket_count() == 1) links_.rehash(2);  // most sessions use one queue
   auto& link = links_[record->qid];
   // The record may have changed while a request was pending.
   const QueueRecordPtr current = current_record(*record);
@@ -327,6 +328,9 @@ void QueueClient::finish_moves(Moves& moves) {
 
 // Sends the masters of these links what has been waiting for them.
 void QueueClient::attach(const std::vector<QueueLink*>& links) {
+  // Such a queue takes publishes only from its consumer.
+  if (std::ranges::any_of(links, [](const QueueLink* link) { return link->record->is_mqtt_log(); }))
+    owner_.resubscribe();
   for (QueueLink* link : links) {
     if (link->down || link->waiting()) continue;
     link->kept.resend(services_.shard, address_, link->address, link->record->qid, link->epoch);
@@ -510,7 +514,6 @@ void QueueClient::end_link(QueueLink& link) {
     // Numbering continues, because the next master may have received the rejected publishes.
     if (own->publishes != nullptr) own->mark_batch();
     own->settle(own->next_number - 1);
-    if (own->confirm_from != 0) own->confirm_from = own->next_number;
     QueueLink& successor = add_link(own->record);
     successor.first_consumer = next_consumer_;
     successor.take_publishes(*own);

@@ -10,12 +10,12 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <string>
 
 #include "broker/queue_client/resend_buffer.h"
 #include "broker/runtime/credit.h"
+#include "broker/runtime/fifo.h"
 #include "broker/runtime/ids.h"
 #include "broker/runtime/limits.h"
 #include "cluster/metadata/records.h"
@@ -65,10 +65,10 @@ struct QueueLink {
     std::uint64_t number;
     std::uint64_t bytes;
   };
-  std::deque<Mark> marks;
-  // Confirm sequence of each unsettled publish from number `confirm_from` on: a channel that
-  // confirms once confirms for ever, so there is no gap.
-  std::deque<std::uint64_t> confirm_sequences;
+  runtime::BusyFifo<Mark> marks;
+  // Confirm sequence of each unsettled publish from number `confirm_from` on; 0 for one that
+  // needs no confirm.
+  runtime::BusyFifo<std::uint64_t> confirm_sequences;
   std::uint64_t confirm_from = 0;
   ResendBuffer kept;  // to a mirrored queue
   bool full = false;  // counted as full at the connection

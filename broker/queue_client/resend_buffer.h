@@ -4,8 +4,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 
+#include "broker/runtime/fifo.h"
 #include "broker/runtime/shard.h"
 #include "queue/letters.h"
 
@@ -21,7 +21,7 @@ class ResendBuffer {
   // The batch must follow the buffered messages without a gap.
   void add(const queue::Publish& batch) {
     if (messages_.empty()) first_number_ = batch.first_number;
-    messages_.insert(messages_.end(), batch.messages.begin(), batch.messages.end());
+    for (const queue::MessageRef& message : batch.messages) messages_.push_back(message);
   }
   void release(std::uint64_t up_to) {
     for (; !messages_.empty() && first_number_ <= up_to; ++first_number_) messages_.pop_front();
@@ -33,7 +33,7 @@ class ResendBuffer {
               runtime::Qid qid, std::uint64_t epoch) const;
 
  private:
-  std::deque<queue::MessageRef> messages_;
+  runtime::BusyFifo<queue::MessageRef> messages_;
   std::uint64_t first_number_ = 0;
 };
 

@@ -44,7 +44,8 @@ void Traffic::add(const Traffic& other) {
                            &Traffic::logins_accepted,
                            &Traffic::logins_refused,
                            &Traffic::publishers,
-                           &Traffic::consumers}) {
+                           &Traffic::consumers,
+                           &Traffic::amqp10_sessions}) {
     this->*total += other.*total;
   }
 }

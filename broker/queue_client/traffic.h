@@ -1,5 +1,6 @@
 // What clients have done on one shard since it began: plain numbers that are added to where it
-// happens, and that only rise, but for the last two. Whoever shows them adds up the node's shards.
+// happens, and that only rise, but for the last three. Whoever shows them adds up the node's
+// shards.
 #pragma once
 
 #include <array>
@@ -47,6 +48,7 @@ struct Traffic {
 
   std::uint64_t publishers = 0;  // channels that are open and have published
   std::uint64_t consumers = 0;
+  std::uint64_t amqp10_sessions = 0;
 
   void count_publish(std::uint64_t size, bool to_confirm) {
     ++published;

@@ -99,7 +99,7 @@ class ConsistentHashIndex : public BindingIndex {
   }
 
   std::uint64_t hash_of(const Routable& message) const {
-    const amqp::PropertiesView properties(message.properties);
+    const amqp::PropertiesView properties(message.basic_properties());
     switch (source_) {
       case Source::kRoutingKey:
         return stable_hash(message.routing_key);

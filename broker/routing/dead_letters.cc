@@ -6,9 +6,10 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/message/container.h"
 #include "broker/message/death.h"
+#include "broker/message/mqtt_message.h"
 #include "broker/routing/delayed_messages.h"
-#include "broker/runtime/limits.h"
 #include "broker/runtime/log.h"
 
 namespace ringtail::broker {
@@ -36,29 +37,26 @@ void append_keys(const amqp::FieldValue* array, std::vector<std::string>& keys) 
   }
 }
 
-// Exchange and routing key as two short strings. A dead letter routing key may be longer than a
-// short string can be; receivers see its beginning.
-std::string route_of(std::string_view exchange, std::string_view routing_key) {
-  std::string route;
-  for (std::string_view text : {exchange, routing_key}) {
-    text = text.substr(0, runtime::kShortStringMax);
-    route += static_cast<char>(text.size());
-    route += text;
-  }
-  return route;
+// Replaces the routing key if it was cut.
+void add_extra_keys(const queue::Message& message, std::string& key,
+                    std::vector<std::string>& further) {
+  ExtraKeys extra = extra_keys_of(message);
+  if (!extra.full_key.empty()) key = std::move(extra.full_key);
+  further.insert(further.end(), extra.further.begin(), extra.further.end());
 }
 
 }  // namespace
 
 DeadLetters::DeadLetters(runtime::Shard& shard, cluster::metadata::View& view,
                          const RouteTable& routes, RecentHistory& history, Traffic& traffic)
-    : shard_(shard), routes_(routes), history_(history), traffic_(traffic) {
+    : shard_(shard), view_(view), routes_(routes), history_(history), traffic_(traffic) {
   view.add_observer(*this);
 }
 
 void DeadLetters::route(const std::shared_ptr<const QueueRecord>& queue,
                         const QueueOptions& options, DeathReason reason, const queue::Message& dead,
                         queue::DeadLetter& letter) {
+  if (queue->holds_mqtt_state()) return publish_mqtt(*queue, dead, letter);
   const Exchange* exchange = routes_.find(queue->vhost, *options.dead_letter_exchange);
   if (exchange == nullptr) {
     ++traffic_.dead_letters_unroutable;
@@ -82,6 +80,7 @@ void DeadLetters::route(const std::shared_ptr<const QueueRecord>& queue,
 queue::MessageRef DeadLetters::make_again(const QueueRecord& queue, const QueueOptions& options,
                                           DeathReason reason, const queue::Message& dead) {
   if (queue.delays) return after_waiting(dead);
+  if (queue.holds_mqtt_state()) return released_mqtt(dead);
   const Exchange* const exchange = options.dead_letter_exchange
                                        ? routes_.find(queue.vhost, *options.dead_letter_exchange)
                                        : nullptr;
@@ -94,22 +93,50 @@ void DeadLetters::let_go(const Exchange& exchange, const queue::Message& due,
   letter.message = after_waiting(due);
   Letter prepared;
   prepared.routing_key = due.routing_key();
-  prepared.properties = runtime::as_text(letter.message->properties());
-  const auto headers = amqp::PropertiesView(letter.message->properties()).headers();
+  const BasicView view(*letter.message);
+  prepared.properties = runtime::as_text(view.properties());
+  const auto headers = amqp::PropertiesView(view.properties()).headers();
   const auto copies = headers ? amqp::find_in_table(*headers, kCc) : std::nullopt;
   const auto further = copies ? copies->as_array() : std::nullopt;
   if (further) append_keys(*further, prepared.further_keys);
-  append_keys(due.blind_keys(), prepared.further_keys);
+  append_keys(view.blind_keys(), prepared.further_keys);
+  add_extra_keys(due, prepared.routing_key, prepared.further_keys);
   find_targets(exchange, prepared, letter.targets);
   if (letter.targets.empty()) ++traffic_.dropped;
   if (!remembering_.empty()) history_.remember(remembering_, letter.message);
 }
 
+// A QoS 2 message or a delayed will leaves its publisher's session.
+void DeadLetters::publish_mqtt(const QueueRecord& queue, const queue::Message& stored,
+                               queue::DeadLetter& letter) {
+  const Exchange* const exchange = routes_.find(queue.vhost, stored.exchange());
+  if (stored.format() != queue::Format::kMqtt || exchange == nullptr) return;
+  letter.message = released_mqtt(stored);
+  Letter prepared;
+  prepared.routing_key = stored.routing_key();
+  prepared.properties = runtime::as_text(BasicView(stored).properties());
+  add_extra_keys(stored, prepared.routing_key, prepared.further_keys);
+  find_targets(*exchange, prepared, letter.targets);
+  if (letter.targets.empty()) ++traffic_.dropped;
+  if (!remembering_.empty()) history_.remember(remembering_, letter.message);
+  if (!read_mqtt(stored).retain) return;
+  if (const auto retained = view_.queue(queue.vhost, cluster::metadata::kRetainedQueue)) {
+    letter.targets.push_back(retained.get());
+  }
+}
+
+queue::MessageRef DeadLetters::released_mqtt(const queue::Message& stored) const {
+  Annotations annotations = Annotations::of(stored);
+  annotations.sequence = annotations.packet_id = 0;
+  return with_remaining_expiry(stored, annotations, shard_.env().clock().wall_ms());
+}
+
 DeadLetters::Letter DeadLetters::prepare(const QueueRecord& queue, const QueueOptions& options,
                                          const Exchange* exchange, DeathReason reason,
                                          const queue::Message& dead) const {
+  const BasicView view(dead);
   auto properties =
-      amqp::BasicProperties::decode(dead.properties()).value_or(amqp::BasicProperties());
+      amqp::BasicProperties::decode(view.properties()).value_or(amqp::BasicProperties());
   record_death({.reason = reason,
                 .queue = queue.name,
                 .exchange = dead.exchange(),
@@ -122,9 +149,10 @@ DeadLetters::Letter DeadLetters::prepare(const QueueRecord& queue, const QueueOp
     letter.routing_key = *options.dead_letter_routing_key;
   } else {
     append_keys(properties.headers->find(kCc), letter.further_keys);
-    letter.blind_keys = dead.blind_keys();
+    letter.blind_keys = view.blind_keys();
     append_keys(letter.blind_keys, letter.further_keys);
     letter.routing_key = dead.routing_key();
+    add_extra_keys(dead, letter.routing_key, letter.further_keys);
   }
   letter.properties = properties.encode();
   if (exchange != nullptr && RouteTable::record(*exchange).delays()) {
@@ -142,10 +170,9 @@ queue::MessageRef DeadLetters::make(const QueueOptions& options, const Letter& l
   // The queue may have lost its exchange since the letter was routed.
   const std::string_view exchange =
       options.dead_letter_exchange ? std::string_view(*options.dead_letter_exchange) : "";
-  const std::string where = route_of(exchange, letter.routing_key);
-  return queue::MessageRef(queue::Message::create_around(dead, runtime::as_bytes(where),
-                                                         runtime::as_bytes(letter.properties),
-                                                         traits, letter.blind_keys));
+  const std::string where = encode_route(exchange, letter.routing_key);
+  return with_basic_properties(dead, runtime::as_bytes(where), runtime::as_bytes(letter.properties),
+                               traits, letter.blind_keys);
 }
 
 void DeadLetters::find_targets(const Exchange& exchange, const Letter& letter, Targets& targets) {
@@ -178,7 +205,7 @@ void DeadLetters::queue_removed(const QueueRecord& record) {
 }
 
 std::uint64_t DeadLetters::timestamp_of(const queue::Message& message) const {
-  return amqp::PropertiesView(message.properties()).timestamp().value_or(0);
+  return amqp::PropertiesView(BasicView(message).properties()).timestamp().value_or(0);
 }
 
 }  // namespace ringtail::broker

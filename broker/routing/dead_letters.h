@@ -51,7 +51,7 @@ class DeadLetters final : public queue::DeadLetterRouter, public cluster::metada
     amqp::FieldTable headers;
     std::string properties;
     std::vector<std::string> further_keys;  // of CC and BCC
-    std::string_view routing_key;
+    std::string routing_key;
     std::span<const std::uint8_t> blind_keys;
     std::uint64_t delay_ms = 0;  // by the dead letter exchange; 0: none
   };
@@ -64,10 +64,14 @@ class DeadLetters final : public queue::DeadLetterRouter, public cluster::metada
                                 const Letter& letter, const queue::Message& dead);
   void find_targets(const Exchange& exchange, const Letter& letter, Targets& targets);
   void let_go(const Exchange& exchange, const queue::Message& due, queue::DeadLetter& letter);
+  void publish_mqtt(const cluster::metadata::QueueRecord& queue, const queue::Message& stored,
+                    queue::DeadLetter& letter);
+  queue::MessageRef released_mqtt(const queue::Message& stored) const;
   void drop_circles(const cluster::metadata::QueueRecord& queue, const amqp::FieldTable& headers,
                     Targets& targets);
 
   runtime::Shard& shard_;
+  const cluster::metadata::View& view_;
   const RouteTable& routes_;
   RecentHistory& history_;
   Traffic& traffic_;

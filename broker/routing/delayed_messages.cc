@@ -3,6 +3,7 @@
 #include <string>
 
 #include "broker/codec/amqp091/content_header.h"
+#include "broker/message/container.h"
 #include "broker/message/expiration.h"
 #include "broker/routing/delay.h"
 #include "broker/runtime/bytes.h"
@@ -25,15 +26,16 @@ MessageRef to_wait(const Message& message, std::uint64_t delay_ms) {
 }
 
 MessageRef after_waiting(const Message& waited) {
+  const BasicView view(waited);
   auto properties =
-      amqp::BasicProperties::decode(waited.properties()).value_or(amqp::BasicProperties());
+      amqp::BasicProperties::decode(view.properties()).value_or(amqp::BasicProperties());
   turn_delay(properties);
   Message::Traits traits = waited.traits();
   traits.persistent = properties.delivery_mode == 2;
   traits.expiration_ms = queue::kNoExpiration;
   if (properties.expiration) read_expiration(*properties.expiration, traits.expiration_ms);
-  return MessageRef(Message::create_around(
-      waited, waited.route(), runtime::as_bytes(properties.encode()), traits, waited.blind_keys()));
+  return with_basic_properties(waited, waited.route(), runtime::as_bytes(properties.encode()),
+                               traits, view.blind_keys());
 }
 
 }  // namespace ringtail::broker

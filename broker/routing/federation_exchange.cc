@@ -42,7 +42,7 @@ class FederationIndex : public BindingIndex {
 
  private:
   bool may_travel(const Routable& message) const {
-    const auto headers = amqp::PropertiesView(message.properties).headers();
+    const auto headers = amqp::PropertiesView(message.basic_properties()).headers();
     const auto value = headers ? amqp::find_in_table(*headers, kReceivedFromHeader) : std::nullopt;
     const auto hops = value ? value->as_array() : std::nullopt;
     if (!hops) return true;

@@ -126,7 +126,7 @@ class HeadersIndex : public BindingIndex {
 
   void match(const Routable& message, Matches& matches) const override {
     headers_.clear();
-    if (const auto table = amqp::PropertiesView(message.properties).headers()) {
+    if (const auto table = amqp::PropertiesView(message.basic_properties()).headers()) {
       read_table(*table, headers_);
     }
     try_shelf(kUnconditional, matches);

@@ -69,7 +69,7 @@ Address RecentHistory::address_on(ShardId shard) const {
 
 void RecentHistory::remember(const std::vector<const Exchange*>& exchanges,
                              const queue::MessageRef& message) {
-  if (!may_be_remembered(message->properties())) return;
+  if (!may_be_remembered(BasicView(*message).properties())) return;
   for (const Exchange* exchange : exchanges) {
     const ExchangePtr& record = RouteTable::shared_record(*exchange);
     const Name name{record->vhost, record->name};
@@ -247,7 +247,7 @@ void RecentHistory::deliver_through(const Exchange& exchange, const queue::Messa
   std::vector<const Exchange*> remembering;
   routes_.route(exchange,
                 {.routing_key = message->routing_key(),
-                 .properties = message->properties(),
+                 .properties = BasicView(*message).properties(),
                  .chance = shard_.env().rng().next()},
                 targets, &remembering);
   for (const QueueRecord* target : targets) publisher_.publish(*target, message);

@@ -115,7 +115,7 @@ void RouteTable::State::match(const Exchange& exchange, const Routable& message,
   }
   for_each_key(message, [&exchange, &matches](std::string_view key) {
     const QueueTarget* queue = exchange.vhost().queue(key);
-    if (queue != nullptr && !queue->record->delays) matches.reach(*queue);
+    if (queue != nullptr && !queue->record->internal()) matches.reach(*queue);
   });
 }
 
@@ -132,7 +132,7 @@ void RouteTable::route(const Exchange& exchange, const Routable& message,
     const auto& current = static_cast<const Exchange&>(*exchanges[next]);
     const QueueTarget* const delay_queue = delay == nullptr ? nullptr : current.delay_queue();
     if (delay_queue != nullptr) [[unlikely]] {
-      *delay = delay_of(message.properties);
+      *delay = delay_of(message.basic_properties());
       if (delay->ms != 0) {
         matches.reach(*delay_queue);
         continue;

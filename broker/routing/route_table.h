@@ -11,6 +11,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/message/container.h"
 #include "broker/queue_client/traffic.h"
 #include "broker/routing/delay.h"
 #include "cluster/metadata/view.h"
@@ -26,6 +27,11 @@ struct Routable {
   // A number that differs from message to message: what exchanges that choose by chance choose by,
   // so that routing itself has none.
   std::uint64_t chance = 0;
+  const BasicView* view = nullptr;  // replaces `properties`, and converts them only on demand
+
+  std::span<const std::uint8_t> basic_properties() const {
+    return view == nullptr ? properties : view->properties();
+  }
 };
 
 // What exchange.declare may name, and what RabbitMQ says of it.

@@ -53,9 +53,11 @@ std::optional<Mirrors> mirrors_of(const EffectivePolicy& policy) {
 
 std::optional<Mirrors> wanted_mirrors(const QueueOptions& arguments,
                                       const EffectivePolicy* policy) {
-  if (arguments.mirrors) return *arguments.mirrors;
+  if (arguments.mirrors && !arguments.mirrors->is_default()) return *arguments.mirrors;
   if (arguments.type == QueueType::kQuorum) return Mirrors{.mode = MirrorMode::kMajority};
-  return policy == nullptr ? std::nullopt : mirrors_of(*policy);
+  std::optional<Mirrors> wanted = policy == nullptr ? std::nullopt : mirrors_of(*policy);
+  if (!wanted && arguments.mirrors) wanted = *arguments.mirrors;
+  return wanted;
 }
 
 std::uint64_t wanted_in_sync(const QueueOptions& arguments, const EffectivePolicy* policy) {

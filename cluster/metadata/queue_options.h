@@ -38,6 +38,9 @@ struct Mirrors {
   bool promote_unsynced_on_shutdown = false;
   bool promote_unsynced_on_failure = false;
   std::uint64_t sync_batch_size = 0;  // messages; 0: not set
+  // Among a queue's own options. No argument gives this mode: the broker has chosen it for an MQTT
+  // session, and a policy overrides it.
+  bool is_default() const { return mode == MirrorMode::kExactly; }
   bool promotes_unsynced(bool after_shutdown) const {
     return after_shutdown ? promote_unsynced_on_shutdown : promote_unsynced_on_failure;
   }

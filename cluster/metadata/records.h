@@ -150,6 +150,14 @@ struct ParameterRecord {
 inline constexpr std::string_view kDelayingType = "x-delayed-message";
 inline constexpr std::string_view kDelayedPrefix = "amq.delayed.";
 
+// Queues with this prefix hold MQTT state, from runtime::kContainerLevel on. No client can use
+// them. What they drop is published by its own route, if it is an MQTT message.
+inline constexpr std::string_view kMqttStatePrefix = "amq.mqtt.";
+inline constexpr std::string_view kMqttSubscriptionPrefix = "mqtt-subscription-";
+// These accept publishes only from the channel of their exclusive consumer.
+inline constexpr std::string_view kMqttLogPrefix = "amq.mqtt.session.";
+inline constexpr std::string_view kRetainedQueue = "amq.mqtt.retained";
+
 struct ExchangeRecord {
   std::string vhost = {};
   std::string name = {};
@@ -324,6 +332,10 @@ struct QueueRecord {
   std::string_view delayed_exchange() const {
     return std::string_view(name).substr(kDelayedPrefix.size());
   }
+  bool holds_mqtt_state() const { return name.starts_with(kMqttStatePrefix); }
+  bool is_mqtt_log() const { return name.starts_with(kMqttLogPrefix); }
+  // The broker has declared it for itself.
+  bool internal() const { return delays || holds_mqtt_state(); }
   std::uint64_t epoch() const { return view == nullptr ? 0 : view->epoch; }
   bool exclusive() const { return exclusive_owner != 0; }
   bool owned_by(NodeId node, ConnectionId connection) const {

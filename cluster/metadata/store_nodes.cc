@@ -78,7 +78,8 @@ NodeEntry* Store::State::home_of(const QueueRecord& record, bool fewest_queues) 
   if (record.exclusive()) return best;
   const std::optional<Mirrors> wish = wanted_mirrors(record.options, record.policy.get());
   const bool named = wish && wish->mode == MirrorMode::kNodes && !wish->nodes.empty();
-  if (named && record.options.mirrors) return up_node(node_named(wish->nodes.front()));
+  if (named && record.options.mirrors && !record.options.mirrors->is_default())
+    return up_node(node_named(wish->nodes.front()));
   std::vector<NodeEntry*> choice;
   if (named) {
     for (const std::string& name : wish->nodes) {

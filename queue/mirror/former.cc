@@ -87,7 +87,8 @@ std::uint64_t digest_of(const Message& message) {
     for (const runtime::Bytes& piece : message.large_body().pieces()) digest.add(piece.span());
   }
   digest.end_part();
-  return digest.value();
+  const auto format = static_cast<std::uint64_t>(message.format());
+  return format == 0 ? digest.value() : mixed(digest.value(), format);
 }
 
 void Digest::add(Position position, const Message& message) {

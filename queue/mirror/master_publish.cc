@@ -129,12 +129,15 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
   change.messages.reserve(letter.messages.size() - skip);
   batch.messages.reserve(letter.messages.size() - skip);
   const store::StoreShard* const stores = copy_.services.stores;
+  const bool refuses_all = too_few_ || process_->is_fenced(letter.from);
   for (std::size_t at = skip; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
     const std::uint64_t number = letter.first_number + at;
-    if (too_few_ || process_->would_refuse(*message, under_way_.messages(), under_way_.bytes())) {
+    if (refuses_all ||
+        process_->would_refuse(letter, *message, under_way_.messages(), under_way_.bytes())) {
       change.refused.push_back(number);
-      process_->refuse_publish(letter.from, number, too_few_ ? MessageRef() : std::move(message));
+      process_->refuse_publish(letter.from, number,
+                               refuses_all ? MessageRef() : std::move(message));
       continue;
     }
     const Terms terms = process_->terms_now(*message);

@@ -3,18 +3,12 @@
 #include <limits>
 
 #include "queue/store/format_parts.h"
+#include "queue/store/message_flags.h"
 
 namespace ringtail::queue::store {
 
 namespace {
 
-enum : std::uint8_t {
-  kPersistent = 1,
-  kHasPriority = 2,
-  kHasExpiration = 4,
-  kHasBlindKeys = 8,
-  kAllFlags = 15,
-};
 // A message that was built without a route has two empty names.
 constexpr std::size_t kEmptyRouteSize = 2;
 
@@ -38,16 +32,11 @@ struct Content {
 };
 
 bool read_content(ByteReader& in, Content& content) {
-  const std::uint8_t flags = in.get_octet();
-  if ((flags & ~kAllFlags) != 0) return false;
-  Message::Traits& traits = content.traits;
-  traits.persistent = (flags & kPersistent) != 0;
-  traits.has_priority = (flags & kHasPriority) != 0;
-  if (traits.has_priority) traits.priority = in.get_octet();
-  if ((flags & kHasExpiration) != 0) traits.expiration_ms = in.get_varint();
+  bool blind = false;
+  if (!read_traits(in, content.traits, blind)) return false;
   content.route = take_route(in);
   content.properties = in.take(in.get_varint());
-  if ((flags & kHasBlindKeys) != 0) content.blind_keys = in.take(in.get_varint());
+  if (blind) content.blind_keys = in.take(in.get_varint());
   content.body = in.take(in.get_varint());
   constexpr std::size_t kMost = std::numeric_limits<std::uint32_t>::max();  // of a message's parts
   return in.ok() && content.properties.size() <= kMost && content.blind_keys.size() <= kMost;
@@ -56,23 +45,16 @@ bool read_content(ByteReader& in, Content& content) {
 }  // namespace
 
 std::size_t content_size_max(const Message& message) {
-  constexpr std::size_t kFlagsAndPriority = 2;
-  constexpr std::size_t kVarints = 4;
-  return kFlagsAndPriority + kVarints * ByteBuffer::kVarintMax + kEmptyRouteSize +
+  constexpr std::size_t kVarints = 3;
+  return kTraitsSizeMax + kVarints * ByteBuffer::kVarintMax + kEmptyRouteSize +
          message.route().size() + message.properties().size() + message.blind_keys().size() +
          static_cast<std::size_t>(message.body_size());
 }
 
 std::uint8_t* write_content(std::uint8_t* at, const Message& message) {
   RT_DCHECK(message.body_complete(), "the body is still coming");
-  const Message::Traits& traits = message.traits();
   const std::span<const std::uint8_t> blind_keys = message.blind_keys();
-  const bool expires = traits.expiration_ms != kNoExpiration;
-  *at++ = static_cast<std::uint8_t>(
-      (traits.persistent ? kPersistent : 0) | (traits.has_priority ? kHasPriority : 0) |
-      (expires ? kHasExpiration : 0) | (blind_keys.empty() ? 0 : kHasBlindKeys));
-  if (traits.has_priority) *at++ = traits.priority;
-  if (expires) at = write_varint(at, traits.expiration_ms);
+  at = write_traits(at, message);
   if (message.route().empty()) {
     for (std::size_t i = 0; i < kEmptyRouteSize; ++i) *at++ = 0;
   } else {

@@ -1,9 +1,9 @@
 // A message as bytes: the same in the journal and in the segments (docs/FORMATS.md, "Messages").
 //
-//   content  = flags:octet [priority:octet] [expiration:varint] route
+//   content  = flags:octet [format:octet] [priority:octet] [expiration:varint] route
 //              properties-size:varint properties [blind-size:varint blind-keys]
 //              body-size:varint body
-//   flags    = 1 persistent | 2 has priority | 4 has expiration | 8 has blind keys
+//   flags    = 1 persistent | 2 has priority | 4 has expiration | 8 has blind keys | 16 has format
 //   route    = exchange:short-string routing-key:short-string
 //
 // `properties` and `blind-keys` are the protocol's own bytes, kept as they came.
