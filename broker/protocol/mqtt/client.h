@@ -1,0 +1,64 @@
+// What the parts of an MQTT connection share.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "broker/codec/mqtt/wire.h"
+#include "broker/session/session.h"
+#include "broker/session/stream_connection.h"
+
+namespace ringtail::broker {
+
+class MqttClient : public StreamConnection {
+ public:
+  // What CONNECT has settled.
+  struct Terms {
+    mqtt::Version version = mqtt::Version::kV311;
+    std::uint16_t keep_alive_s = 0;
+    // Of the client.
+    std::uint16_t receive_maximum = UINT16_MAX;
+    std::uint16_t topic_alias_maximum = 0;
+    std::uint32_t packet_size_max = mqtt::kVarintMax;
+    std::uint32_t session_expiry_s = 0;  // UINT32_MAX: never
+    bool stored = false;                 // the session's queues outlast the connection
+  };
+
+  const runtime::MqttConfig& config() const { return services().config.mqtt; }
+  const std::string& client_id() const { return identity().client_id; }
+  Terms& terms() { return terms_; }
+  const Terms& terms() const { return terms_; }
+  mqtt::Version version() const { return terms_.version; }
+  Session& session() { return *session_; }
+  std::uint64_t wall_ms() const { return services().shard.env().clock().wall_ms(); }
+  void post(const runtime::Address& to, runtime::LetterPtr letter) {
+    services().shard.post(address(), to, std::move(letter));
+  }
+  QueueRecordPtr find_queue(std::string_view name) const {
+    return services().view.queue(vhost(), name);
+  }
+  // Check Session::awaits_permission() afterwards.
+  Refusal refuse(amqp::Permission permission, std::string_view kind, std::string_view name) {
+    return checked(refuse_permission(session_->declarer(), permission, kind, name));
+  }
+  Refusal checked(Refusal refusal) {
+    return session_->attempt([&] { session_->require(std::move(refusal)); });
+  }
+
+  // Ends the connection, with the reason if its version has a packet for that.
+  virtual void disconnect(mqtt::Reason reason, std::string_view text) = 0;
+
+ protected:
+  using StreamConnection::StreamConnection;
+
+  std::optional<Session> session_;
+
+ private:
+  Terms terms_;
+};
+
+}  // namespace ringtail::broker

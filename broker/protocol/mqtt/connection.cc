@@ -1,0 +1,465 @@
+#include "broker/protocol/mqtt/connection.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <vector>
+
+#include "broker/auth/auth.h"
+#include "broker/codec/amqp091/utf8.h"
+#include "broker/codec/mqtt/properties.h"
+#include "broker/codec/mqtt/topics.h"
+#include "broker/codec/mqtt/writer.h"
+#include "broker/mqtt_cluster/client_ids.h"
+#include "broker/protocol/mqtt/login.h"
+#include "broker/topology/generated_name.h"
+
+namespace ringtail::broker {
+
+using mqtt::PacketType;
+using mqtt::PropertyId;
+using mqtt::Reason;
+using mqtt::Version;
+
+namespace {
+
+constexpr std::size_t kReasonStringMax = 255;
+constexpr std::size_t kReasonPacketOverhead = 16;
+
+}  // namespace
+
+// --- packets ------------------------------------------------------------------------------------
+
+bool MqttConnection::accepts(mqtt::Fault fault) {
+  if (fault) disconnect(fault.reason, fault.text);
+  return !fault;
+}
+
+std::size_t MqttConnection::handle_next(std::string_view input) {
+  mqtt::FixedHeader header;
+  if (!accepts(mqtt::read_fixed_header(input, version(), header)) || header.header_size == 0)
+    return 0;
+  const bool connected = stage_ == Stage::kConnected;
+  if (connected == (header.type == PacketType::kConnect)) {
+    accepts(
+        mqtt::protocol_error(connected ? "a second CONNECT" : "the first packet is not CONNECT"));
+    return 0;
+  }
+  const std::uint64_t limit =
+      connected ? config().max_packet_size_authenticated : config().max_packet_size_unauthenticated;
+  if (header.packet_size > limit) {
+    disconnect(Reason::kPacketTooLarge, fmt::format("a packet of {} bytes exceeds the limit of {}",
+                                                    header.packet_size, limit));
+    return 0;
+  }
+  const bool complete = input.size() >= header.packet_size;
+  if ((header.type == PacketType::kPublish && !admit_publish(complete)) || !complete) return 0;
+  return handle(header, input.substr(header.header_size, header.packet_size - header.header_size))
+             ? header.packet_size
+             : 0;
+}
+
+// False: it must be offered again.
+bool MqttConnection::handle(const mqtt::FixedHeader& header, std::string_view body) {
+  switch (header.type) {
+    case PacketType::kPublish:
+      return on_publish(header.flags, body);
+    case PacketType::kPuback:
+    case PacketType::kPubrec:
+    case PacketType::kPubrel:
+    case PacketType::kPubcomp:
+      return on_acknowledgement(header.type, body);
+    case PacketType::kConnect:
+      on_connect(body);
+      break;
+    case PacketType::kSubscribe:
+      on_subscribe(body);
+      break;
+    case PacketType::kUnsubscribe:
+      on_unsubscribe(body);
+      break;
+    case PacketType::kDisconnect:
+      on_disconnect(body);
+      break;
+    case PacketType::kPingreq:
+      if (accepts(body.empty() ? mqtt::Fault() : mqtt::malformed("PINGREQ has a body")))
+        mqtt::write_pingresp(out());
+      break;
+    default:
+      accepts(mqtt::protocol_error("a client may not send this type of packet"));
+  }
+  return true;
+}
+
+MqttInbound& MqttConnection::inbound() {
+  if (inbound_ == nullptr) inbound_ = std::make_unique<MqttInbound>(*this);
+  return *inbound_;
+}
+
+MqttOutbound& MqttConnection::outbound() {
+  if (outbound_ == nullptr)
+    outbound_ = std::make_unique<MqttOutbound>(*this, stored_.filters(), helpers_);
+  return *outbound_;
+}
+
+// False: the log is being opened.
+bool MqttConnection::has_log() {
+  if (helpers_.log != nullptr) return true;
+  helpers_.log = std::make_unique<MqttSessionLog>(*this);
+  if (!terms().stored) return true;
+  if (const QueueRecordPtr queue = stored_.queue(true))
+    helpers_.log->state().queue = queue->qid.value;
+  helpers_.log->open(false);
+  return false;
+}
+
+bool MqttConnection::on_publish(std::uint8_t flags, std::string_view body) {
+  mqtt::Publish packet;
+  if (!accepts(mqtt::read_publish(flags, body, version(), packet))) return true;
+  if (packet.qos == 2 && !has_log()) return false;
+  return inbound().publish(packet, helpers_.log.get(), stored_.filters().has_no_local());
+}
+
+bool MqttConnection::on_acknowledgement(PacketType type, std::string_view body) {
+  mqtt::Acknowledgement packet;
+  if (!accepts(mqtt::read_acknowledgement(type, body, version(), packet))) return true;
+  if (type == PacketType::kPuback) {
+    outbound().on_puback(packet);
+  } else if (!has_log()) {
+    return false;
+  } else if (type == PacketType::kPubrec) {
+    outbound().on_pubrec(packet);
+  } else if (type == PacketType::kPubrel) {
+    inbound().release(packet.packet_id, *helpers_.log);
+  } else {
+    outbound().on_pubcomp(packet.packet_id);
+  }
+  return true;
+}
+
+void MqttConnection::on_subscribe(std::string_view body) {
+  using Retained = mqtt::SubscriptionOptions::Retained;
+  mqtt::FilterList packet;
+  if (!accepts(mqtt::read_filters(PacketType::kSubscribe, body, version(), packet))) return;
+  subscribing_ = std::make_unique<Subscribing>();
+  Subscribing* const progress = subscribing_.get();
+  for (const mqtt::FilterList::Entry& entry : packet.entries) {
+    const std::string filter(entry.filter);
+    const bool fetches =
+        !mqtt::is_shared(filter) && entry.retained != Retained::kNever &&
+        (entry.retained == Retained::kAlways || stored_.filters().find(filter) == nullptr);
+    stored_.subscribe({filter, entry.options}, [progress, filter, fetches](Reason code) {
+      // Paho's interoperability suite expects 0x80 for this in every version.
+      const bool unauthorised = code == Reason::kNotAuthorized;
+      progress->unauthorised |= unauthorised;
+      progress->codes += static_cast<char>(unauthorised ? Reason::kUnspecifiedError : code);
+      if (fetches && code < Reason::kUnspecifiedError) progress->fetches.push_back(filter);
+    });
+  }
+  steps().add([this, packet_id = packet.packet_id] {
+    const std::unique_ptr<Subscribing> result = std::move(subscribing_);
+    const bool refused =
+        std::ranges::any_of(result->codes, [](char code) { return (code & 0x80) != 0; });
+    // MQTT 3.1 has no code for a refusal.
+    if (!refused || version() != Version::kV31)
+      mqtt::write_filter_reply(out(), version(), PacketType::kSuback, packet_id, result->codes);
+    if ((result->unauthorised && config().disconnect_on_unauthorized) ||
+        (refused && version() == Version::kV31)) {
+      return disconnect(Reason::kNotAuthorized, "a subscription was refused");
+    }
+    for (const std::string& filter : result->fetches) fetch_retained(filter);
+  });
+}
+
+void MqttConnection::fetch_retained(const std::string& filter) {
+  if (find_queue(cluster::metadata::kRetainedQueue) == nullptr) return;
+  if (helpers_.retained == nullptr)
+    helpers_.retained = std::make_unique<MqttRetainedFetch>(*this, stored_);
+  helpers_.retained->add(filter);
+}
+
+void MqttConnection::on_unsubscribe(std::string_view body) {
+  mqtt::FilterList packet;
+  if (!accepts(mqtt::read_filters(PacketType::kUnsubscribe, body, version(), packet))) return;
+  std::string codes;
+  for (const mqtt::FilterList::Entry& entry : packet.entries) {
+    codes += static_cast<char>(stored_.unsubscribe(std::string(entry.filter))
+                                   ? Reason::kSuccess
+                                   : Reason::kNoSubscriptionExisted);
+  }
+  steps().add([this, codes, packet_id = packet.packet_id] {
+    mqtt::write_filter_reply(out(), version(), PacketType::kUnsuback, packet_id, codes);
+  });
+}
+
+void MqttConnection::on_disconnect(std::string_view body) {
+  mqtt::Disconnect packet;
+  if (!accepts(mqtt::read_disconnect(body, version(), packet))) return;
+  if (packet.session_expiry_s.value_or(0) != 0 && terms().session_expiry_s == 0) {
+    return disconnect(Reason::kProtocolError,
+                      "DISCONNECT sets a session expiry interval, but CONNECT had none");
+  }
+  if (packet.session_expiry_s) terms().session_expiry_s = limited_expiry(*packet.session_expiry_s);
+  if (packet.discards_will) will_.reset();
+  log(runtime::LogLevel::kInfo, "closed by the client");
+  end();
+}
+
+// --- opening ------------------------------------------------------------------------------------
+
+void MqttConnection::on_connect(std::string_view body) {
+  mqtt::Connect packet;
+  const mqtt::Fault fault = mqtt::read_connect(body, packet);
+  terms().version = packet.version.value_or(Version::kV311);
+  // Before MQTT 5.0, only some faults have a return code.
+  const bool has_code = fault.reason == Reason::kUnsupportedProtocolVersion ||
+                        fault.reason == Reason::kClientIdentifierNotValid;
+  if (!fault || has_code || version() == Version::kV5) stage_ = Stage::kConnecting;
+  if (!accepts(fault)) return;
+  opening_ = std::make_unique<Opening>();
+  agree_on_terms(packet);
+  if (mqtt::find_property(packet.properties, PropertyId::kAuthenticationMethod)) {
+    return disconnect(Reason::kBadAuthenticationMethod, "extended authentication is not supported");
+  }
+  if (packet.client_id.empty() && version() != Version::kV5 &&
+      (!packet.clean_start || version() == Version::kV31)) {
+    return disconnect(Reason::kClientIdentifierNotValid,
+                      "an empty client id needs MQTT 3.1.1 and a clean session");
+  }
+  if (services().view.feature_level() < runtime::kContainerLevel) {
+    return disconnect(
+        Reason::kServerUnavailable,
+        "MQTT needs the feature flag message_containers: run enable_feature_flag all");
+  }
+  MqttLogin login = read_mqtt_login(services(), packet, stream());
+  if (login.refusal == Reason::kBadUserNameOrPassword)
+    return refuse_login(login.request.user, login.reason);
+  if (login.refusal != Reason::kSuccess) return disconnect(login.refusal, login.reason);
+  login.request.client_id = packet.client_id;
+  if (packet.client_id.empty()) {
+    login.request.client_id = generate_name(services().shard.env().rng(), "");
+    mqtt::append_property(opening_->properties, PropertyId::kAssignedClientId,
+                          login.request.client_id);
+  }
+  if (packet.will) will_ = std::make_unique<MqttWill>(*this, *packet.will);
+  opening_->vhost = login.request.vhost;
+  opening_->mechanism = login.mechanism;
+  opening_->clean_start = packet.clean_start;
+  log_in(std::move(login.request));
+}
+
+std::uint32_t MqttConnection::limited_expiry(std::uint32_t wanted_s) const {
+  return static_cast<std::uint32_t>(
+      std::min<std::uint64_t>(wanted_s, config().max_session_expiry_s));
+}
+
+void MqttConnection::agree_on_terms(const mqtt::Connect& packet) {
+  const auto asked = [&packet](PropertyId id, std::uint32_t otherwise) {
+    return mqtt::number_property(packet.properties, id).value_or(otherwise);
+  };
+  const auto announce = [this](PropertyId id, std::uint64_t value) {
+    mqtt::append_property(opening_->properties, id, static_cast<std::uint32_t>(value));
+  };
+  Terms& agreed = terms();
+  const std::uint32_t expiry_s = asked(
+      PropertyId::kSessionExpiry, version() == Version::kV5 || packet.clean_start ? 0 : UINT32_MAX);
+  agreed.session_expiry_s = limited_expiry(expiry_s);
+  if (agreed.session_expiry_s != expiry_s)
+    announce(PropertyId::kSessionExpiry, agreed.session_expiry_s);
+  agreed.keep_alive_s = packet.keep_alive_s;
+  const auto longest_s = static_cast<std::uint16_t>(config().max_keep_alive_s);
+  if (version() == Version::kV5 && longest_s != 0 &&
+      (packet.keep_alive_s == 0 || packet.keep_alive_s > longest_s)) {
+    agreed.keep_alive_s = longest_s;
+    announce(PropertyId::kServerKeepAlive, longest_s);
+  }
+  agreed.receive_maximum =
+      static_cast<std::uint16_t>(asked(PropertyId::kReceiveMaximum, UINT16_MAX));
+  agreed.packet_size_max =
+      std::min(asked(PropertyId::kMaximumPacketSize, UINT32_MAX), mqtt::kVarintMax);
+  agreed.topic_alias_maximum = static_cast<std::uint16_t>(std::min<std::uint64_t>(
+      asked(PropertyId::kTopicAliasMaximum, 0), config().topic_alias_maximum));
+  announce(PropertyId::kReceiveMaximum, config().receive_maximum);
+  announce(PropertyId::kTopicAliasMaximum, config().topic_alias_maximum);
+  announce(PropertyId::kMaximumPacketSize, config().max_packet_size_authenticated);
+}
+
+void MqttConnection::on_login_refused(const std::string& /*user*/) {
+  mqtt::write_connack(out(), version(), Reason::kBadUserNameOrPassword, false, {});
+}
+
+void MqttConnection::on_admission(Refusal refusal) {
+  if (refusal) {
+    const bool limited = refusal->text.find("limit") != std::string::npos;
+    return disconnect(limited ? Reason::kQuotaExceeded : Reason::kNotAuthorized, refusal->text);
+  }
+  open(opening_->mechanism);
+  SessionEvents& events = *this;
+  session_.emplace(*this, events, 1);
+  const std::uint64_t prefetch =
+      std::min<std::uint64_t>(terms().receive_maximum, config().prefetch);
+  session_->subscriptions().set_consumer_prefetch(static_cast<std::uint16_t>(prefetch), false);
+  claimed_ = opening_->claiming = true;
+  post(ClientIds::address_for(address()),
+       std::make_unique<ClientIdLetter>(kClaimClientId, client_id_key()));
+  steps().add([this] { open_session(); });
+  steps().add([this] {
+    if (will_ != nullptr && !will_->is_permitted()) will_.reset();
+  });
+  steps().add([this] { accept(); });
+}
+
+void MqttConnection::open_session() {
+  const bool present = opening_->session_present = stored_.open(opening_->clean_start);
+  MqttWill::settle_earlier(*this, !present);
+  if (!terms().stored || find_queue(mqtt_log_queue(client_id())) == nullptr) return;
+  helpers_.log = std::make_unique<MqttSessionLog>(*this);
+  helpers_.log->open(present);
+}
+
+void MqttConnection::accept() {
+  mqtt::write_connack(out(), version(), Reason::kSuccess, opening_->session_present,
+                      opening_->properties);
+  opening_.reset();
+  stage_ = Stage::kConnected;
+  set_timeouts(std::uint64_t{terms().keep_alive_s} * 1500, 0);
+  if (const QueueRecordPtr queue = helpers_.log == nullptr ? nullptr : stored_.queue(true)) {
+    MqttExactlyOnce& state = helpers_.log->state();
+    state.follow_queue(queue->qid.value);
+    for (const std::uint16_t id : state.releasing)
+      mqtt::write_acknowledgement(out(), version(), PacketType::kPubrel, id);
+  }
+  stored_.start_deliveries();
+}
+
+// --- events -------------------------------------------------------------------------------------
+
+bool MqttConnection::is_busy() const {
+  return session_ && (session_->busy() || (opening_ != nullptr && opening_->claiming) ||
+                      (helpers_.log != nullptr && helpers_.log->loading()));
+}
+
+void MqttConnection::do_work() {
+  if (!session_) return;
+  if (inbound_ != nullptr) inbound_->acknowledge(helpers_.log.get());
+  if (outbound_ != nullptr) outbound_->do_work();
+  if (helpers_.log != nullptr) helpers_.log->do_work();
+  if (helpers_.retained != nullptr && helpers_.retained->idle()) helpers_.retained.reset();
+}
+
+void MqttConnection::on_letter(runtime::Letter& letter) {
+  if (ending()) return;
+  if (letter.kind == kEvictClientId)
+    return disconnect(Reason::kSessionTakenOver, "another connection has taken over the client id");
+  if (letter.kind == kClientIdFree && opening_ != nullptr) opening_->claiming = false;
+  if (letter.kind == kRetainedPage && helpers_.retained != nullptr)
+    helpers_.retained->on_page(runtime::letter_cast<RetainedPage>(letter));
+  resume();
+}
+
+void MqttConnection::on_deliveries(std::string_view tag,
+                                   std::span<const queue::Delivery> deliveries, DeliveryId first) {
+  if (ending()) return;
+  tag == kMqttLogTag ? helpers_.log->on_deliveries(deliveries, first)
+                     : outbound().on_deliveries(tag, deliveries, first);
+}
+
+void MqttConnection::on_confirm(PublishId id, bool multiple, bool accepted) {
+  inbound().on_confirm(id, multiple, accepted);
+  if (helpers_.log != nullptr) helpers_.log->on_confirm(id, multiple, accepted);
+}
+
+void MqttConnection::on_consumer_cancelled(std::string_view tag) {
+  disconnect(Reason::kUnspecifiedError,
+             fmt::format("the session's queue for '{}' was deleted or is down", tag));
+}
+
+void MqttConnection::on_error(amqp::AmqpError error, ErrorCause /*cause*/) {
+  if (leaving_) {
+    log(runtime::LogLevel::kWarning,
+        fmt::format("the will or the end of the session was not stored: {}", for_log(error.text)));
+    return close_session_now();
+  }
+  // The consumer of an earlier connection is still there if its node is unreachable.
+  const bool in_use = error.text.ends_with("in exclusive use");
+  disconnect(error.code == amqp::ReplyCode::kAccessRefused && !in_use ? Reason::kNotAuthorized
+             : stage_ == Stage::kConnecting                           ? Reason::kServerUnavailable
+                                                                      : Reason::kUnspecifiedError,
+             error.text);
+}
+
+void MqttConnection::describe(ConnectionInfo& info) const {
+  StreamConnection::describe(info);
+  info.protocol = fmt::format("{}MQTT {}", stream().is_websocket() ? "Web " : "",
+                              version() == Version::kV5     ? "5-0"
+                              : version() == Version::kV311 ? "3-1-1"
+                                                            : "3-1-0");
+  info.timeout_s = terms().keep_alive_s;
+  info.user_provided_name = client_id();
+  amqp::FieldTable properties;
+  properties.set("client_id", client_id())
+      .set("session_expiry_interval", std::int64_t{terms().session_expiry_s});
+  properties.set("subscriptions", static_cast<std::int64_t>(stored_.filters().size()))
+      .set("will", will_ != nullptr);
+  info.client_properties = properties.encode();
+}
+
+// --- ending -------------------------------------------------------------------------------------
+
+void MqttConnection::close_forced(const std::string& reason) {
+  disconnect(Reason::kAdministrativeAction, reason);
+}
+
+void MqttConnection::disconnect(Reason reason, std::string_view text) {
+  if (ending()) return;
+  log(reason == Reason::kServerShuttingDown ? runtime::LogLevel::kInfo
+                                            : runtime::LogLevel::kWarning,
+      fmt::format("closing the connection: {}", for_log(text)));
+  std::string properties;
+  text = amqp::utf8_prefix(text, kReasonStringMax);
+  if (mqtt::is_mqtt_text(text) && text.size() + kReasonPacketOverhead <= terms().packet_size_max) {
+    mqtt::append_property(properties, PropertyId::kReasonString, text);
+  }
+  if (stage_ == Stage::kConnecting) {
+    const bool is_connack_code =
+        reason != Reason::kServerShuttingDown && reason != Reason::kSessionTakenOver &&
+        reason != Reason::kAdministrativeAction && reason != Reason::kMaximumConnectTime;
+    mqtt::write_connack(out(), version(), is_connack_code ? reason : Reason::kServerUnavailable,
+                        false, properties);
+  } else if (stage_ == Stage::kConnected && version() == Version::kV5) {
+    mqtt::write_disconnect(out(), reason, properties);
+  }
+  end();
+  const bool floods =
+      reason == Reason::kReceiveMaximumExceeded || reason == Reason::kPacketTooLarge;
+  if (floods && version() == Version::kV5) linger();
+}
+
+void MqttConnection::on_ending() {
+  if (!session_) return;
+  if (stage_ != Stage::kConnected) return void(close_session(*session_, true));
+  if (outbound_ != nullptr) outbound_->settle_pending();
+  leaving_ = true;
+  steps().hold();
+  const Session::Done store_end = [this] {
+    if (!leaving_) return;
+    if (helpers_.log != nullptr) helpers_.log->close();
+    stored_.close([this] { close_session_now(); });
+  };
+  will_ == nullptr ? store_end() : will_->publish(store_end);
+}
+
+void MqttConnection::close_session_now() {
+  if (!std::exchange(leaving_, false)) return;
+  close_session(*session_, true);
+  steps().release();
+  resume();
+}
+
+void MqttConnection::on_ended() {
+  if (claimed_)
+    post(ClientIds::address_for(address()),
+         std::make_unique<ClientIdLetter>(kReleaseClientId, client_id_key()));
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,114 @@
+// One connection of MQTT 3.1, 3.1.1 or 5.0: reads its packets, opens its session and ends it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/protocol/mqtt/client.h"
+#include "broker/protocol/mqtt/inbound.h"
+#include "broker/protocol/mqtt/outbound.h"
+#include "broker/protocol/mqtt/stored_session.h"
+#include "broker/protocol/mqtt/will.h"
+
+namespace ringtail::broker {
+
+class MqttConnection final : public MqttClient, private SessionEvents {
+ public:
+  MqttConnection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream)
+      : MqttClient(services, std::move(stream)) {}
+
+  void disconnect(mqtt::Reason reason, std::string_view text) override;
+  void close_forced(const std::string& reason) override;
+  void shut_down() override {
+    disconnect(mqtt::Reason::kServerShuttingDown, "the node is shutting down");
+  }
+
+ private:
+  enum class Stage : std::uint8_t { kSilent, kConnecting, kConnected };
+  // What is needed between CONNECT and CONNACK only.
+  struct Opening {
+    std::string vhost;
+    std::string properties = {};  // of CONNACK
+    const char* mechanism = "";
+    bool clean_start = false;
+    bool session_present = false;
+    bool claiming = false;
+  };
+  // The results of the SUBSCRIBE in progress.
+  struct Subscribing {
+    std::string codes;
+    std::vector<std::string> fetches;
+    bool unauthorised = false;
+  };
+
+  // --- packets ---
+  std::size_t handle_next(std::string_view input) override;
+  bool handle(const mqtt::FixedHeader& header, std::string_view body);
+  bool accepts(mqtt::Fault fault);
+  void on_connect(std::string_view body);
+  void agree_on_terms(const mqtt::Connect& packet);
+  bool on_publish(std::uint8_t flags, std::string_view body);
+  bool on_acknowledgement(mqtt::PacketType type, std::string_view body);
+  void on_subscribe(std::string_view body);
+  void on_unsubscribe(std::string_view body);
+  void on_disconnect(std::string_view body);
+  MqttInbound& inbound();
+  MqttOutbound& outbound();
+  bool has_log();
+  void fetch_retained(const std::string& filter);
+
+  // --- opening and ending ---
+  void on_logged_in() override { admit_to(opening_->vhost); }
+  void on_login_refused(const std::string& user) override;
+  void on_admission(Refusal refusal) override;
+  void open_session();
+  void accept();
+  std::uint32_t limited_expiry(std::uint32_t wanted_s) const;
+  std::string client_id_key() const { return vhost() + '\0' + client_id(); }
+  void on_ending() override;
+  void close_session_now();
+  void on_ended() override;
+
+  // --- StreamConnection ---
+  bool is_busy() const override;
+  bool awaits_permission() const override { return session_ && session_->awaits_permission(); }
+  void do_work() override;
+  bool holds_deliveries() const override {
+    return outbound_ != nullptr && outbound_->holds_deliveries();
+  }
+  void on_idle_timeout() override {
+    disconnect(mqtt::Reason::kKeepAliveTimeout, "the client has missed its keep alive");
+  }
+  void on_token_expired() override {
+    disconnect(mqtt::Reason::kMaximumConnectTime, "the token has expired");
+  }
+  void on_letter(runtime::Letter& letter) override;
+  void describe(ConnectionInfo& info) const override;
+
+  // --- SessionEvents ---
+  void on_deliveries(std::string_view tag, std::span<const queue::Delivery> deliveries,
+                     DeliveryId first) override;
+  void on_confirm(PublishId id, bool multiple, bool accepted) override;
+  void on_unroutable(const queue::Message& /*message*/) override { inbound().on_unroutable(); }
+  void on_consumer_cancelled(std::string_view tag) override;
+  void on_error(amqp::AmqpError error, ErrorCause cause) override;
+  void on_reply_handled() override { resume(); }
+  void on_permission_known() override { resume_now(); }
+
+  MqttStoredSession stored_{*this};
+  MqttOutbound::Helpers helpers_;
+  // Null until they are needed, because most connections are idle.
+  std::unique_ptr<MqttInbound> inbound_;
+  std::unique_ptr<MqttOutbound> outbound_;
+  std::unique_ptr<MqttWill> will_;
+  std::unique_ptr<Opening> opening_;
+  std::unique_ptr<Subscribing> subscribing_;
+  Stage stage_ = Stage::kSilent;
+  bool claimed_ = false;  // its client id
+  bool leaving_ = false;  // its will and its session's end are being written
+};
+
+}  // namespace ringtail::broker

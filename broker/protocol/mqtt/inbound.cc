@@ -1,0 +1,166 @@
+#include "broker/protocol/mqtt/inbound.h"
+
+#include <fmt/format.h>
+
+#include "broker/auth/auth.h"
+#include "broker/codec/mqtt/properties.h"
+#include "broker/codec/mqtt/writer.h"
+#include "broker/message/mqtt_message.h"
+#include "broker/protocol/mqtt/queues.h"
+
+namespace ringtail::broker {
+
+using cluster::metadata::kRetainedQueue;
+using mqtt::PacketType;
+using mqtt::Reason;
+
+Annotations mqtt_annotations(const MqttClient& client, const mqtt::ApplicationMessage& given) {
+  Annotations annotations;
+  if (const auto seconds =
+          mqtt::number_property(given.properties, mqtt::PropertyId::kMessageExpiry)) {
+    annotations.expires_at_ms = client.wall_ms() + std::uint64_t{*seconds} * 1000;
+  }
+  if (given.qos == 2) annotations.received_at_ms = client.wall_ms();
+  return annotations;
+}
+
+void ensure_retained_queue(MqttClient& client, const Session::Done& done) {
+  ensure_mqtt_queue(client, {std::string(kRetainedQueue)},
+                    [done](const QueueRecordPtr&) { done(); });
+}
+
+bool MqttInbound::resolve_alias(mqtt::Publish& packet) {
+  const std::uint64_t highest = client_.config().topic_alias_maximum;
+  if (*packet.alias == 0 || *packet.alias > highest) {
+    client_.disconnect(Reason::kTopicAliasInvalid,
+                       fmt::format("topic alias {} is not from 1 to {}", *packet.alias, highest));
+    return false;
+  }
+  std::string& topic = aliases_[*packet.alias];
+  if (!packet.topic.empty()) topic = packet.topic;
+  if (topic.empty())
+    client_.disconnect(Reason::kProtocolError,
+                       fmt::format("topic alias {} has not been set", *packet.alias));
+  packet.topic = topic;
+  return !topic.empty();
+}
+
+bool MqttInbound::exceeds_receive_maximum(const MqttSessionLog* log) {
+  const std::uint64_t limit = client_.config().receive_maximum;
+  if (client_.version() != mqtt::Version::kV5 ||
+      unacknowledged_ + (log == nullptr ? 0 : log->held()) < limit)
+    return false;
+  client_.disconnect(Reason::kReceiveMaximumExceeded,
+                     fmt::format("more than {} publishes are unacknowledged", limit));
+  return true;
+}
+
+bool MqttInbound::publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_own) {
+  if (packet.alias && !resolve_alias(packet)) return true;
+  if (packet.qos == 2 && log->state().held.contains(packet.packet_id)) {
+    await(packet, Reason::kSuccess, true);
+    return true;
+  }
+  if (packet.qos > 0 && exceeds_receive_maximum(log)) return true;
+  const bool plain = packet.qos < 2 && packet.properties.empty() && !mark_own;
+  const std::string& exchange = client_.config().exchange;
+  queue::MessageRef message = make_mqtt_message(exchange, packet);
+  Session& session = client_.session();
+  const Refusal refusal = session.attempt([&] { session.publisher().may_publish(*message); });
+  if (session.awaits_permission()) return false;
+  if (refusal) {
+    refuse(packet, *refusal);
+    return true;
+  }
+  if (packet.retain && client_.find_queue(kRetainedQueue) == nullptr) {
+    ensure_retained_queue(client_, [] {});
+    return false;
+  }
+  if (!plain) {
+    Annotations annotations = mqtt_annotations(client_, packet);
+    if (mark_own) annotations.publisher = client_.client_id();
+    if (packet.qos == 2) log->hold(packet.packet_id, annotations);
+    if (const std::string encoded = annotations.encode(); !encoded.empty()) {
+      message = make_mqtt_message(exchange, packet, encoded);
+    }
+  }
+  if (packet.qos < 2 || !log->is_stored()) {
+    route(packet, message);
+  } else {
+    log->store(without_expiration(*message));
+    await(packet, Reason::kSuccess, false);
+  }
+  return true;
+}
+
+void MqttInbound::refuse(const mqtt::Publish& packet, const amqp::AmqpError& error) {
+  const bool unauthorised = error.code == amqp::ReplyCode::kAccessRefused;
+  if (!unauthorised || client_.config().disconnect_on_unauthorized) {
+    const bool too_large = packet.payload.size() > client_.services().config.max_message_size;
+    return client_.disconnect(unauthorised ? Reason::kNotAuthorized
+                              : too_large  ? Reason::kPacketTooLarge
+                                           : Reason::kUnspecifiedError,
+                              error.text);
+  }
+  client_.log(runtime::LogLevel::kWarning, fmt::format("publish dropped: {}", for_log(error.text)));
+  if (packet.qos > 0) await(packet, Reason::kNotAuthorized, true);
+}
+
+void MqttInbound::route(const mqtt::Publish& packet, const queue::MessageRef& message) {
+  Publisher& publisher = client_.session().publisher();
+  publisher.set_confirming(packet.qos > 0);
+  if (packet.retain) {
+    publisher.enqueue_unchecked(without_expiration(*message), client_.find_queue(kRetainedQueue));
+    if (packet.qos > 0) pending_.push_back({publisher.last_id()});
+  }
+  unroutable_ = false;
+  publisher.publish_unchecked(message, packet.qos > 0 && client_.version() == mqtt::Version::kV5);
+  if (packet.qos > 0 && !client_.ending())
+    await(packet, unroutable_ ? Reason::kNoMatchingSubscribers : Reason::kSuccess, false);
+}
+
+void MqttInbound::await(const mqtt::Publish& packet, Reason reason, bool settled) {
+  pending_.push_back({client_.session().publisher().last_id(), packet.packet_id,
+                      packet.qos == 1 ? PacketType::kPuback : PacketType::kPubrec, reason,
+                      settled});
+  if (packet.qos == 1) ++unacknowledged_;
+  if (settled) client_.resume();
+}
+
+void MqttInbound::on_confirm(PublishId id, bool multiple, bool accepted) {
+  std::size_t at = multiple ? 0 : runtime::partition_index(pending_, [id](const Pending& one) {
+    return one.id < id;
+  });
+  for (; at < pending_.size() && pending_[at].id <= id; ++at) {
+    if (!std::exchange(pending_[at].settled, true) && !accepted)
+      pending_[at].reason = Reason::kImplementationSpecificError;
+  }
+  client_.resume();
+}
+
+void MqttInbound::acknowledge(MqttSessionLog* log) {
+  for (; !pending_.empty() && pending_.front().settled; pending_.pop_front()) {
+    const Pending& due = pending_.front();
+    part_failed_ |= due.reason == Reason::kImplementationSpecificError;
+    if (due.reply == PacketType::kReserved) continue;
+    const bool failed = std::exchange(part_failed_, false);
+    const bool exactly_once = due.reply == PacketType::kPubrec;
+    // Only MQTT 5.0 can refuse a publish, and a stored one may still turn up.
+    if (failed && (client_.version() != mqtt::Version::kV5 || (exactly_once && log->is_stored()))) {
+      return client_.disconnect(Reason::kImplementationSpecificError,
+                                "a queue has refused a publish, or is down");
+    }
+    if (failed && exactly_once) log->release(due.packet_id);
+    if (!exactly_once) --unacknowledged_;
+    mqtt::write_acknowledgement(client_.out(), client_.version(), due.reply, due.packet_id,
+                                failed ? Reason::kImplementationSpecificError : due.reason);
+  }
+}
+
+void MqttInbound::release(std::uint16_t packet_id, MqttSessionLog& log) {
+  const bool held = log.release(packet_id);
+  log.reply_when_safe(PacketType::kPubcomp, packet_id,
+                      held ? Reason::kSuccess : Reason::kPacketIdentifierNotFound);
+}
+
+}  // namespace ringtail::broker

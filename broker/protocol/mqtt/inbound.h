@@ -1,0 +1,57 @@
+// What an MQTT client publishes: topic aliases, retaining, and acknowledgements in order.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include "broker/codec/mqtt/packets.h"
+#include "broker/message/annotations.h"
+#include "broker/protocol/mqtt/client.h"
+#include "broker/protocol/mqtt/session_log.h"
+#include "broker/runtime/fifo.h"
+
+namespace ringtail::broker {
+
+// The annotations that a message gets when it is published.
+Annotations mqtt_annotations(const MqttClient& client, const mqtt::ApplicationMessage& given);
+// Creates the vhost's queue of retained messages if it is missing.
+void ensure_retained_queue(MqttClient& client, const Session::Done& done);
+
+class MqttInbound {
+ public:
+  explicit MqttInbound(MqttClient& client) : client_(client) {}
+
+  // False: the packet must be offered again. `log` is needed for QoS 2 only. With `mark_own`, the
+  // message names its publisher.
+  bool publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_own);
+  void release(std::uint16_t packet_id, MqttSessionLog& log);
+  void on_confirm(PublishId id, bool multiple, bool accepted);
+  void on_unroutable() { unroutable_ = true; }
+  // Writes the acknowledgements that are due. `log` may be null.
+  void acknowledge(MqttSessionLog* log);
+
+ private:
+  struct Pending {
+    PublishId id = 0;  // the latest one when it was added
+    std::uint16_t packet_id = 0;
+    mqtt::PacketType reply = mqtt::PacketType::kReserved;  // kReserved: it belongs to the next one
+    mqtt::Reason reason = mqtt::Reason::kSuccess;
+    bool settled = false;
+  };
+
+  bool resolve_alias(mqtt::Publish& packet);
+  bool exceeds_receive_maximum(const MqttSessionLog* log);
+  void refuse(const mqtt::Publish& packet, const amqp::AmqpError& error);
+  void route(const mqtt::Publish& packet, const queue::MessageRef& message);
+  void await(const mqtt::Publish& packet, mqtt::Reason reason, bool settled);
+
+  MqttClient& client_;
+  runtime::BusyFifo<Pending> pending_;
+  std::map<std::uint32_t, std::string> aliases_;
+  std::uint32_t unacknowledged_ = 0;  // of QoS 1
+  bool unroutable_ = false;
+  bool part_failed_ = false;
+};
+
+}  // namespace ringtail::broker

@@ -1,0 +1,83 @@
+#include "broker/protocol/mqtt/retained_fetch.h"
+
+#include "broker/mqtt_cluster/retained_indexes.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+constexpr std::uint64_t kFetchRetryMs = 500;
+constexpr std::uint64_t kThrottledRetryMs = 10;
+constexpr std::size_t kOvertakenMax = 10'000;
+
+}  // namespace
+
+// Its numbers differ from those of earlier connections, whose copies may still be queued.
+MqttRetainedFetch::MqttRetainedFetch(MqttClient& client, const MqttStoredSession& session)
+    : client_(client),
+      session_(session),
+      timer_(client.services().shard.env().timers().make([this] { ask(); })),
+      first_number_(client.wall_ms() << 16),
+      last_number_(first_number_),
+      request_(client.services().shard.env().rng().next()) {}
+
+void MqttRetainedFetch::add(const std::string& filter) {
+  std::erase_if(fetches_, [&](const Fetch& one) {
+    return one.filter == filter && &one != &fetches_.front();
+  });
+  fetches_.push_back({filter, ++last_number_});
+  if (fetches_.size() == 1) ask();
+}
+
+void MqttRetainedFetch::ask() {
+  const QueueRecordPtr queue = client_.find_queue(cluster::metadata::kRetainedQueue);
+  if (queue == nullptr || client_.ending()) fetches_.clear();
+  if (fetches_.empty()) return timer_->stop();
+  if (client_.session().is_throttled()) return timer_->start(kThrottledRetryMs);
+  client_.session().flush();  // what this client has just retained counts
+  auto request = std::make_unique<FetchRetained>();
+  request->request = request_;
+  request->vhost = client_.vhost();
+  request->filter = fetches_.front().filter;
+  request->after = fetches_.front().after;
+  client_.post(RetainedIndexes::address_for(*queue), std::move(request));
+  timer_->start(kFetchRetryMs);
+}
+
+void MqttRetainedFetch::on_page(const RetainedPage& page) {
+  if (page.request != request_ || fetches_.empty()) return;
+  ++request_;
+  Fetch& fetch = fetches_.front();
+  const MqttFilterTable::Entry* const entry = session_.filters().find(fetch.filter);
+  const QueueRecordPtr queue = entry == nullptr ? nullptr : session_.queue(entry->options.qos > 0);
+  Publisher& publisher = client_.session().publisher();
+  publisher.set_confirming(false);
+  for (const queue::MessageRef& message : page.messages) {
+    if (queue == nullptr) break;
+    Annotations annotations = Annotations::of(*message);
+    annotations.retained_for = fetch.filter;
+    annotations.fetch = fetch.number;
+    annotations.received_at_ms = client_.wall_ms();
+    publisher.enqueue_unchecked(with_remaining_expiry(*message, annotations, client_.wall_ms()),
+                                queue);
+    ++undelivered_;
+  }
+  fetch.after = page.next_after;
+  if (queue == nullptr || fetch.after.empty()) fetches_.pop_front();
+  ask();
+}
+
+bool MqttRetainedFetch::is_outdated(const MqttView& delivery) {
+  const std::uint64_t fetch = delivery.annotations().fetch;
+  if (fetch == 0) {
+    if (delivery.retain() && overtaken_.size() < kOvertakenMax)
+      overtaken_[std::string(delivery.topic())] = last_number_;
+    return false;
+  }
+  if (fetch <= first_number_) return false;
+  if (undelivered_ > 0 && --undelivered_ == 0) client_.resume();
+  const auto found = overtaken_.find(delivery.topic());
+  return found != overtaken_.end() && fetch <= found->second;
+}
+
+}  // namespace ringtail::broker

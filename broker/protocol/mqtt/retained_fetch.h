@@ -1,0 +1,49 @@
+// Brings the retained messages of new subscriptions, page by page. Their copies go through the
+// session's own queues, so they are stored, limited and acknowledged like any other message.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "broker/message/mqtt_message.h"
+#include "broker/mqtt_cluster/letters.h"
+#include "broker/protocol/mqtt/client.h"
+#include "broker/protocol/mqtt/stored_session.h"
+
+namespace ringtail::broker {
+
+class MqttRetainedFetch {
+ public:
+  MqttRetainedFetch(MqttClient& client, const MqttStoredSession& session);
+
+  // Nothing is being fetched, and every copy has been delivered.
+  bool idle() const { return fetches_.empty() && undelivered_ == 0; }
+  void add(const std::string& filter);
+  void on_page(const RetainedPage& page);
+  // Call this for each delivery. True: it is a copy, and a newer retained message has overtaken it.
+  bool is_outdated(const MqttView& delivery);
+
+ private:
+  struct Fetch {
+    std::string filter;
+    std::uint64_t number = 0;
+    std::string after = {};
+  };
+
+  void ask();
+
+  MqttClient& client_;
+  const MqttStoredSession& session_;
+  std::deque<Fetch> fetches_;
+  std::unique_ptr<runtime::Timer> timer_;
+  const std::uint64_t first_number_;
+  std::uint64_t last_number_;
+  std::uint64_t request_;  // the same for every attempt at one page
+  std::uint64_t undelivered_ = 0;
+  std::map<std::string, std::uint64_t, std::less<>> overtaken_;  // by topic: the latest fetch then
+};
+
+}  // namespace ringtail::broker

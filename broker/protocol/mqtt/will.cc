@@ -1,0 +1,97 @@
+#include "broker/protocol/mqtt/will.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "broker/auth/auth.h"
+#include "broker/codec/mqtt/properties.h"
+#include "broker/message/mqtt_message.h"
+#include "broker/protocol/mqtt/inbound.h"
+#include "broker/protocol/mqtt/queues.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+// The queue outlasts its will by this much.
+constexpr std::uint32_t kWillQueueMarginS = 5;
+
+}  // namespace
+
+MqttWill::MqttWill(MqttClient& client, const mqtt::ApplicationMessage& given)
+    : client_(client), message_(make_mqtt_message(client.config().exchange, given)) {}
+
+void MqttWill::settle_earlier(MqttClient& client, bool session_ended) {
+  const QueueRecordPtr queue = client.find_queue(mqtt_will_queue(client.client_id()));
+  if (queue == nullptr) return;
+  client.steps().add([&client, queue, session_ended] {
+    if (!session_ended) return delete_mqtt_queue(client, *queue, [] {});
+    client.session().subscriptions().get(
+        queue, false, [&client](const queue::GetResult&, DeliveryId id) {
+          if (id != 0) client.session().settle(id, false, Settlement::kReject);
+        });
+  });
+}
+
+bool MqttWill::is_permitted() {
+  Session& session = client_.session();
+  const Refusal refusal = session.attempt([&] { session.publisher().may_publish(*message_); });
+  if (refusal)
+    client_.log(runtime::LogLevel::kWarning,
+                fmt::format("the will is dropped: {}", for_log(refusal->text)));
+  return !refusal;
+}
+
+// Its expiry interval counts from when it is published.
+queue::MessageRef MqttWill::stamped(std::uint32_t delay_s) const {
+  Annotations annotations = mqtt_annotations(client_, read_mqtt(*message_));
+  queue::Message::Traits traits = message_->traits();
+  if (delay_s != 0) {
+    traits.persistent = true;
+    traits.expiration_ms = std::uint64_t{delay_s} * 1000;
+    if (annotations.expires_at_ms != 0) annotations.expires_at_ms += traits.expiration_ms;
+  }
+  return annotated(*message_, annotations, traits);
+}
+
+// An external back end cannot be asked any more, so its answer at CONNECT counts.
+void MqttWill::publish(const Session::Done& done) {
+  if (client_.identity().external == nullptr && !is_permitted()) return done();
+  const mqtt::ApplicationMessage given = read_mqtt(*message_);
+  const std::uint32_t delay_s =
+      std::min(mqtt::number_property(given.properties, mqtt::PropertyId::kWillDelay).value_or(0),
+               client_.terms().session_expiry_s);
+  const Session::Done go_on = [this, delay_s, done] {
+    if (delay_s != 0) return publish_later(delay_s, done);
+    publish_now();
+    done();
+  };
+  given.retain ? ensure_retained_queue(client_, go_on) : go_on();
+}
+
+void MqttWill::publish_now() {
+  Publisher& publisher = client_.session().publisher();
+  const queue::MessageRef message = stamped(0);
+  publisher.set_confirming(false);
+  const QueueRecordPtr retained = client_.find_queue(cluster::metadata::kRetainedQueue);
+  if (read_mqtt(*message).retain && retained != nullptr)
+    publisher.enqueue_unchecked(without_expiration(*message), retained);
+  publisher.publish_unchecked(message, false);
+}
+
+void MqttWill::publish_later(std::uint32_t delay_s, const Session::Done& done) {
+  const std::uint32_t expiry_s =
+      std::min(delay_s, UINT32_MAX - kWillQueueMarginS) + kWillQueueMarginS;
+  const MqttQueue wanted{mqtt_will_queue(client_.client_id()), MqttQueue::Use::kState, true,
+                         expiry_s};
+  ensure_mqtt_queue(client_, wanted, [this, delay_s, done](const QueueRecordPtr& queue) {
+    Session& session = client_.session();
+    session.publisher().set_confirming(false);
+    session.publisher().enqueue_unchecked(stamped(delay_s), queue);
+    session.subscriptions().count_ready(queue,
+                                        [done](std::uint64_t) { done(); });  // it renews the queue
+  });
+}
+
+}  // namespace ringtail::broker
