@@ -1,0 +1,59 @@
+// What the parts of a STOMP connection share, and its receipts.
+#pragma once
+
+#include <initializer_list>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "broker/codec/stomp/frame.h"
+#include "broker/protocol/stomp/destination.h"
+#include "broker/runtime/fifo.h"
+#include "broker/session/session.h"
+#include "broker/session/stream_connection.h"
+
+namespace ringtail::broker {
+
+class StompClient : public StreamConnection {
+ public:
+  const runtime::StompConfig& config() const { return services().config.stomp; }
+  stomp::Version version() const { return version_; }
+  const std::string& session_id() const { return session_id_; }
+  Session& session() { return *session_; }
+
+  // Sends ERROR and ends the connection, as the standard requires.
+  void fail(const StompError& error, std::optional<stomp::Frame::Header> extra = {});
+  bool accepts(const StompRefusal& refusal) {
+    if (refusal) fail(*refusal);
+    return !refusal;
+  }
+  // Receipts go out in order. With `confirmed`, this one waits for the latest publish.
+  void add_receipt(const std::optional<std::string>& id, bool confirmed = false);
+
+ protected:
+  using StreamConnection::StreamConnection;
+
+  void write_frame(std::string_view command, std::initializer_list<stomp::Frame::Header> headers,
+                   std::string_view body = {});
+  void confirm_receipts(PublishId id, bool multiple, bool accepted);
+  bool owes_receipts() const { return !receipts_.empty(); }
+
+  std::optional<Session> session_;
+  stomp::Version version_ = stomp::Version::kV10;
+  std::string session_id_;
+  std::optional<std::string> receipt_;  // of the frame in progress
+
+ private:
+  struct Receipt {
+    PublishId publish = 0;  // the latest one when it was added
+    std::optional<std::string> id = {};
+    bool settled = false;
+    bool accepted = true;
+  };
+
+  void write_receipts();
+
+  runtime::Fifo<Receipt, 16> receipts_;
+};
+
+}  // namespace ringtail::broker
