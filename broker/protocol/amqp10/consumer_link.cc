@@ -1,0 +1,181 @@
+#include "broker/protocol/amqp10/consumer_link.h"
+
+#include <fmt/format.h>
+
+#include "broker/message/amqp10_delivery.h"
+#include "broker/message/amqp10_values.h"
+#include "broker/session/direct_reply.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+constexpr std::string_view kVolatileQueue = "rabbitmq:volatile-queue";
+constexpr std::size_t kHeldRepliesMax = 1024;
+constexpr std::uint64_t kDrainPauseMs = 20;
+// The queue's messages may be for other consumers, as with a single active consumer.
+constexpr std::uint32_t kDrainIdleRoundsMax = 50;
+
+}  // namespace
+
+Amqp10Refusal Amqp10ConsumerLink::read_source(const amqp10::Source& source,
+                                              Amqp10Terminus& terminus) {
+  if (amqp10::Items(source.filter).left() != 0)
+    return Amqp10Error{"amqp:not-implemented",
+                       "filters need a stream, and streams are not supported"};
+  if (source.distribution_mode && source.distribution_mode->text != "move") {
+    return Amqp10Error{"amqp:not-implemented",
+                       fmt::format("distribution mode '{}' is not supported, only 'move'",
+                                   source.distribution_mode->text)};
+  }
+  if (source.dynamic.value_or(false)) {
+    const bool valid = sends_settled() || !amqp10::has_symbol(source.capabilities, kVolatileQueue);
+    return valid ? Amqp10Refusal()
+                 : Amqp10Error{"amqp:invalid-field",
+                               "direct reply-to needs the sender settle mode 'settled'"};
+  }
+  if (source.address.is_text()) address_ = source.address.data;
+  if (Amqp10Refusal refusal = terminus.parse(address_, client().config().permit_v1_addresses))
+    return refusal;
+  if (terminus.is_queue || (terminus.is_v1 && !terminus.exchange.empty())) return std::nullopt;
+  return Amqp10Error{"amqp:invalid-field",
+                     fmt::format("a source is /queues/NAME, not '{}'", address_)};
+}
+
+void Amqp10ConsumerLink::attach(const amqp10::Attach& attach) {
+  amqp10::Source source;
+  Amqp10Terminus terminus;
+  if (attach.source.descriptor != amqp10::Source::kDescriptor)
+    return detach({"amqp:invalid-field", "the link has no source"});
+  if (!accepts(decode_fields(attach.source, source)) || !accepts(read_source(source, terminus)) ||
+      !open_session())
+    return;
+  SubscribeOptions options{
+      .tag = name(), .no_ack = sends_settled(), .cancel_on_failover = false, .credit = 0};
+  if (const auto priority = field_of(amqp10::find_in_map(attach.properties, "rabbitmq:priority"));
+      priority && priority->type() != amqp::FieldType::kVoid) {
+    options.arguments = amqp::FieldTable().set("x-priority", *priority).encode();
+  }
+  const bool dynamic = source.dynamic.value_or(false);
+  const bool replies = dynamic && amqp10::has_symbol(source.capabilities, kVolatileQueue);
+  if (!replies)
+    dynamic ? add_temporary_queue_step()
+            : add_queue_steps(terminus, source.durable.value_or(0) != 0);
+  add_step([this, options, replies, dynamic, queue = terminus.key, durable = source.durable,
+            capabilities = std::string(dynamic ? source.capabilities.encoded : "")] {
+    subscribe(replies                     ? std::string(kReplyTo)
+              : temporary_queue().empty() ? queue
+                                          : temporary_queue(),
+              options);
+    if (closed() || session().awaits_permission()) return;
+    client().await(nullptr);  // the queue's answer is for this link alone to wait for
+    std::string address;
+    amqp10::Encoder(address).put(address_);
+    const std::string released = amqp10::encoded(amqp10::Released{});
+    accept(amqp10::encoded(amqp10::Source{.address = amqp10::value_of(address),
+                                          .durable = durable,
+                                          .dynamic = dynamic,
+                                          .default_outcome = amqp10::value_of(released),
+                                          .capabilities = amqp10::value_of(capabilities)}));
+  });
+}
+
+void Amqp10ConsumerLink::add_queue_steps(const Amqp10Terminus& terminus, bool durable) {
+  if (terminus.declares &&
+      client().services().view.queue(client().vhost(), terminus.key) == nullptr) {
+    add_step([this, name = terminus.key, durable] {
+      session().topology().declare_queue({name, durable}, [](const QueueStatus&) {});
+    });
+  }
+  if (terminus.is_queue) return;
+  add_temporary_queue_step();
+  add_step([this, terminus] {
+    session().topology().bind(
+        {client().vhost(), terminus.exchange, cluster::metadata::DestinationKind::kQueue,
+         temporary_queue(), terminus.key},
+        [] {});
+  });
+}
+
+void Amqp10ConsumerLink::subscribe(const std::string& queue, const SubscribeOptions& options) {
+  queue_ = client().services().view.queue(client().vhost(), queue);
+  session().subscribe(queue, options, [] {});
+  if (queue == kReplyTo && !closed()) address_ = address_text({true, session().reply_name()});
+}
+
+void Amqp10ConsumerLink::on_deliveries(std::string_view /*tag*/,
+                                       std::span<const queue::Delivery> deliveries,
+                                       DeliveryId first) {
+  if (client().ending() || (queue_ == nullptr && held() >= kHeldRepliesMax)) return;
+  thread_local std::string head;
+  for (const queue::Delivery& delivery : deliveries) {
+    head.clear();
+    append_amqp10_head(head, delivery, client().services().config.mqtt.exchange);
+    send(head, delivery.message, first++);
+  }
+  idle_rounds_ = 0;
+  if (draining()) client().schedule(*this);
+}
+
+void Amqp10ConsumerLink::on_consumer_cancelled(std::string_view /*tag*/) {
+  cancelled_ = true;
+  client().schedule(*this);
+}
+
+// A newer flow starts the drain anew.
+void Amqp10ConsumerLink::on_credit_changed() {
+  credit_due_ = true;
+  drain_ = Drain::kNone;
+  ++drain_round_;
+  idle_rounds_ = 0;
+}
+
+void Amqp10ConsumerLink::do_work() {
+  Amqp10OutgoingLink::do_work();
+  if (closed()) return;
+  if (cancelled_)
+    return detach({"amqp:resource-deleted",
+                   fmt::format("the queue behind '{}' was deleted or is down", address_)});
+  // The queue sends nothing while messages wait here.
+  const bool pause = held() > 0 || drain_ >= Drain::kStopping;
+  const bool changed = std::exchange(paused_, pause) != pause;
+  if (std::exchange(credit_due_, false) || changed)
+    session().subscriptions().set_credit(name(), pause ? 0 : credit());
+  if (draining()) continue_drain();
+}
+
+void Amqp10ConsumerLink::continue_drain() {
+  if (held() > 0 && !flow().may_send()) return;
+  if (credit() == 0 || queue_ == nullptr || drain_ == Drain::kStopped) {
+    finish_drain();
+    on_credit_changed();
+    return client().schedule(*this);
+  }
+  if (drain_ != Drain::kNone) return;
+  drain_ = Drain::kAsking;
+  session().subscriptions().count_ready(queue_, [this, round = drain_round_](std::uint64_t ready) {
+    if (round == drain_round_) on_ready_counted(ready);
+  });
+}
+
+void Amqp10ConsumerLink::on_ready_counted(std::uint64_t ready) {
+  if (ready > 0 && (!client().output_has_room() || ++idle_rounds_ <= kDrainIdleRoundsMax)) {
+    drain_ = Drain::kPausing;
+    if (drain_timer_ == nullptr) {
+      drain_timer_ = client().services().shard.env().timers().make([this] {
+        if (drain_ == Drain::kPausing) drain_ = Drain::kNone;
+        client().schedule(*this);
+      });
+    }
+    return drain_timer_->start(kDrainPauseMs);
+  }
+  drain_ = Drain::kStopping;
+  paused_ = true;
+  session().subscriptions().set_credit(name(), 0);
+  session().subscriptions().count_ready(queue_, [this, round = drain_round_](std::uint64_t) {
+    if (round == drain_round_) drain_ = Drain::kStopped;
+    client().schedule(*this);
+  });
+}
+
+}  // namespace ringtail::broker

@@ -1,0 +1,48 @@
+// A link on which the client consumes a queue or direct replies. The queue gets the link's credit,
+// and the session layer gives it to a new master after a failover.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "broker/protocol/amqp10/outgoing_link.h"
+#include "broker/protocol/amqp10/terminus.h"
+
+namespace ringtail::broker {
+
+class Amqp10ConsumerLink final : public Amqp10OutgoingLink {
+ public:
+  Amqp10ConsumerLink(Amqp10SessionFlow& flow, const amqp10::Attach& attach)
+      : Amqp10OutgoingLink(flow, attach) {}
+
+  void attach(const amqp10::Attach& attach) override;
+  void do_work() override;
+
+ private:
+  // A drain waits until the queue is empty, then takes the credit back, and then waits for the
+  // deliveries that were on their way.
+  enum class Drain : std::uint8_t { kNone, kAsking, kPausing, kStopping, kStopped };
+
+  Amqp10Refusal read_source(const amqp10::Source& source, Amqp10Terminus& terminus);
+  void add_queue_steps(const Amqp10Terminus& terminus, bool durable);
+  void subscribe(const std::string& queue, const SubscribeOptions& options);
+  void continue_drain();
+  void on_ready_counted(std::uint64_t ready);
+  void on_credit_changed() override;
+  void on_deliveries(std::string_view tag, std::span<const queue::Delivery> deliveries,
+                     DeliveryId first) override;
+  void on_consumer_cancelled(std::string_view tag) override;
+
+  QueueRecordPtr queue_;  // null: it consumes direct replies
+  std::unique_ptr<runtime::Timer> drain_timer_;
+  Drain drain_ = Drain::kNone;
+  std::uint32_t drain_round_ = 0;
+  std::uint32_t idle_rounds_ = 0;
+  bool credit_due_ = false;
+  bool paused_ = false;
+  bool cancelled_ = false;
+};
+
+}  // namespace ringtail::broker

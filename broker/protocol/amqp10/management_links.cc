@@ -1,0 +1,90 @@
+#include "broker/protocol/amqp10/management_links.h"
+
+#include <fmt/format.h>
+
+#include "broker/codec/amqp10/sections.h"
+#include "broker/protocol/amqp10/terminus.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+constexpr std::size_t kHeldResponsesMax = 1024;
+constexpr std::size_t kManagementRequestMax = 128 * 1024;
+
+}  // namespace
+
+void Amqp10ResponseLink::attach(const amqp10::Attach& attach) {
+  address_ = kManagementAddress;
+  accept(std::string(attach.source.encoded));
+}
+
+void Amqp10ResponseLink::do_work() {
+  Amqp10OutgoingLink::do_work();
+  if (!closed() && draining() && (held() == 0 || flow().may_send())) finish_drain();
+}
+
+void Amqp10ResponseLink::respond(std::string_view message) {
+  if (held() < kHeldResponsesMax) return send(message, {}, 0);
+  detach({"amqp:resource-limit-exceeded",
+          fmt::format("{} responses wait for link credit", kHeldResponsesMax)});
+}
+
+void Amqp10RequestLink::attach(const amqp10::Attach& attach) {
+  address_ = kManagementAddress;
+  if (open_session())
+    add_step([this, target = std::string(attach.target.encoded)] { accept(target); });
+}
+
+void Amqp10RequestLink::on_message(std::string_view bytes, Delivery delivery) {
+  amqp10::Sections sections;
+  amqp10::Properties properties;
+  if (bytes.size() > kManagementRequestMax) {
+    return refuse(delivery, {"amqp:link:message-size-exceeded",
+                             fmt::format("a management request has at most {} bytes",
+                                         kManagementRequestMax)});
+  }
+  if (const char* const fault = amqp10::read_message(bytes, sections))
+    return refuse(delivery, {"amqp:decode-error", fault});
+  if (amqp10::decode(sections.properties, properties) != nullptr || !properties.to.is_text() ||
+      !properties.subject) {
+    return refuse(delivery,
+                  {"amqp:invalid-field",
+                   "a management request needs a path in 'to' and a method in 'subject'"});
+  }
+  if (find_partner_(name()) == nullptr)
+    return detach(
+        {"amqp:precondition-failed", "no link of the same name receives from /management"});
+  if (!delivery.settled)
+    send_disposition(delivery.id, delivery.id, amqp10::encoded(amqp10::Accepted{}));
+  const bool has_value = sections.body_kind == amqp10::Sections::Body::kEncoded;
+  answered_ = false;
+  request_ = std::make_unique<ManagementRequest>(
+      client(), session(), *properties.subject, properties.to.data,
+      has_value ? amqp10::value_of(sections.body) : amqp10::Value(),
+      [this, id = std::string(properties.message_id.encoded)](int status, std::string_view body) {
+        respond(id, status, body);
+      });
+  add_step([this] { request_->run(); });
+}
+
+void Amqp10RequestLink::respond(const std::string& request_id, int status, std::string_view body) {
+  if (std::exchange(answered_, true) || closed() || client().ending()) return;
+  const std::string subject = std::to_string(status);
+  std::string message = amqp10::encoded(
+      amqp10::Properties{.subject = subject, .correlation_id = amqp10::value_of(request_id)});
+  amqp10::Encoder(message).descriptor(amqp10::kApplicationProperties);
+  amqp10::MapEncoder map(message);
+  map.key("http:response").put("1.1");
+  map.end();
+  amqp10::Encoder(message).descriptor(amqp10::kAmqpValue);
+  if (Amqp10ResponseLink* const partner = find_partner_(name()))
+    partner->respond(message.append(body));
+}
+
+void Amqp10RequestLink::on_error(amqp::AmqpError error, ErrorCause /*cause*/) {
+  answered_ ? detach(Amqp10Error::of(error)) : request_->refuse(error);
+  client().resume();
+}
+
+}  // namespace ringtail::broker

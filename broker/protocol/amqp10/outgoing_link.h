@@ -1,0 +1,57 @@
+// A link on which the client receives: its credit, and cutting deliveries into frames.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "broker/protocol/amqp10/link.h"
+
+namespace ringtail::broker {
+
+class Amqp10OutgoingLink : public Amqp10Link {
+ public:
+  void on_flow(const amqp10::Flow& flow) final;
+  void do_work() override;
+
+ protected:
+  // A message is its head and the body of `body`, which may be null.
+  struct Outgoing {
+    std::string head;
+    queue::MessageRef body = {};
+    DeliveryId id = 0;
+  };
+
+  Amqp10OutgoingLink(Amqp10SessionFlow& flow, const amqp10::Attach& attach);
+
+  bool sends_settled() const { return sends_settled_; }
+  std::uint32_t credit() const { return credit_; }
+  bool draining() const { return draining_; }
+  // Messages that wait for credit or for the session's window.
+  std::size_t held() const { return held_.size(); }
+  // Sends attach.
+  void accept(const std::string& source);
+  // Sends it now, or holds it. It never calls the broker session.
+  void send(std::string_view head, const queue::MessageRef& body, DeliveryId id);
+  // Uses up the credit and tells the client.
+  void finish_drain();
+  virtual void on_credit_changed() {}
+
+ private:
+  bool write(std::string_view head, const queue::Message* body, DeliveryId id);
+  void write_transfer(std::size_t payload_size, bool more);
+  void send_flow();
+
+  std::string target_;  // the client's, until attach is answered
+  const std::uint64_t message_size_max_;
+  const bool sends_settled_;
+  const std::uint8_t receiver_settle_mode_;
+  bool draining_ = false;
+  std::uint32_t delivery_count_;
+  std::uint32_t credit_ = 0;
+  runtime::Fifo<Outgoing> held_;
+  // Of the first held message, if some of it is sent.
+  std::uint64_t sent_bytes_ = 0;
+  std::uint32_t delivery_id_ = 0;
+};
+
+}  // namespace ringtail::broker
