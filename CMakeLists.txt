@@ -66,11 +66,15 @@ function(ringtail_unity_groups target)
   get_target_property(sources ${target} SOURCES)
   foreach(source ${sources})
     file(RELATIVE_PATH path ${CMAKE_SOURCE_DIR} ${source})
-    if(path MATCHES "^broker/(protocol|session)/")
+    if(path MATCHES "^broker/(protocol/amqp091|session)/")
       set(group sessions)
+    elseif(path MATCHES "^broker/mqtt_cluster/")
+      set(group mqtt)
+    elseif(path MATCHES "^broker/protocol/websocket/")
+      set(group stomp)
     elseif(path MATCHES "^broker/(bridge|federation|shovel)/")
       set(group bridges)
-    elseif(path MATCHES "^broker/(auth/|message/|move/|queue_client/|shard/|topology/|node\\.cc)")
+    elseif(path MATCHES "^broker/(auth/|move/|queue_client/|shard/|topology/|node\\.cc)")
       set(group services)
     elseif(path MATCHES "^broker/(definitions/|[a-z_]+\\.cc)")
       set(group startup)
@@ -138,13 +142,17 @@ ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
 ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_queue DIRS queue queue/mirror queue/store USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
+ringtail_layer(rt_message DIRS broker/codec/amqp10 broker/codec/mqtt broker/codec/stomp broker/message
+               USES rt_amqp rt_queue nlohmann_json::nlohmann_json)
 ringtail_layer(rt_broker DIRS broker broker/auth broker/auth_backends broker/bridge
                     broker/definitions broker/federation
-                    broker/http broker/http/metrics broker/http/routes broker/message broker/move
-                    broker/protocol/amqp091 broker/queue_client broker/routing broker/session
+                    broker/http broker/http/metrics broker/http/routes broker/move broker/mqtt_cluster
+                    broker/protocol/amqp091 broker/protocol/amqp10 broker/protocol/mqtt
+                    broker/protocol/stomp broker/protocol/websocket
+                    broker/queue_client broker/routing broker/session
                     broker/shard broker/shovel broker/topology
-               USES rt_amqp rt_queue rt_cluster rt_http_client rt_runtime PkgConfig::PROMETHEUS
-                    PkgConfig::LDAP nlohmann_json::nlohmann_json)
+               USES rt_message rt_cluster rt_http_client rt_runtime PkgConfig::PROMETHEUS
+                    PkgConfig::LDAP ${WSLAY_LIBRARY})
 
 # The page for browsers, into share/page beside the programs: the one thing that is built from
 # packages of a network, and that may be missing (tools/page.sh).
@@ -170,8 +178,7 @@ ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)
 ringtail_program(ringtail-perf tools/perf/main.cc rt_perf)
 
 ringtail_layer(rt_ctl DIRS tools/ctl tools/ctl/migrate
-               USES rt_runtime rt_amqp rt_http_client rt_queue rt_cluster
-                    nlohmann_json::nlohmann_json)
+               USES rt_runtime rt_message rt_http_client rt_cluster)
 ringtail_program(ringtailctl tools/ctl/main.cc rt_ctl)
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
   target_compile_options(rt_ctl PRIVATE -O1)  # it mostly waits for the node
@@ -264,8 +271,8 @@ foreach(source ${fuzz_sources})
   else()
     add_executable(${name} ${source} tests/fuzz/replay_main.cc)
   endif()
-  target_link_libraries(${name} PRIVATE rt_amqp rt_queue rt_simulator ZLIB::ZLIB)
-  if(name MATCHES "^(auth|bridge|http)_")
+  target_link_libraries(${name} PRIVATE rt_message rt_simulator ZLIB::ZLIB)
+  if(name MATCHES "^(auth|bridge|http|mqtt|stomp|websocket)_")
     target_link_libraries(${name} PRIVATE rt_broker)
   endif()
   add_dependencies(fuzz_targets ${name})

@@ -20,6 +20,13 @@ namespace {
 std::vector<const runtime::TlsConfig*> tls_in_use(const runtime::Config& config) {
   std::vector<const runtime::TlsConfig*> used;
   if (config.amqps_port != 0 || !config.extra_amqps_listeners.empty()) used.push_back(&config.tls);
+  for (std::size_t at = 0; at < config.services.size(); ++at) {
+    const runtime::TlsConfig* const tls = &runtime::tls_of_service(config, at);
+    if (!config.services.at(at).tls_listeners.empty() &&
+        std::find(used.begin(), used.end(), tls) == used.end()) {
+      used.push_back(tls);
+    }
+  }
   if (config.http.tls_port != 0) used.push_back(&config.http.tls);
   if (config.http.metrics_tls_port != 0) used.push_back(&config.http.metrics_tls);
   if (!config.cluster.tls.cert_file.empty()) used.push_back(&config.cluster.tls);

@@ -269,7 +269,7 @@ Status Node::serve_http() {
   shards_[0].call_and_wait([&](Shard& shard) {
     facts.started_ms = shard.env().clock().wall_ms();
     for (Listener::Open& open : listener_->listening()) {
-      add_listener(std::move(open.protocol), open.name);
+      if (open.service == nullptr) add_listener(std::move(open.protocol), open.name);
     }
   });
   shards_.back().call_and_wait([&](Shard&) {

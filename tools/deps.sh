@@ -13,7 +13,7 @@ build_packages=(
   g++:g++ cmake:cmake make:make pkgconf:pkg-config python3:/usr/bin/python3
   libuv1-dev libfmt-dev libspdlog-dev libboost-dev zlib1g-dev doctest-dev libcxxopts-dev
   nlohmann-json3-dev libmimalloc-dev libpcre2-dev libdeflate-dev libssl-dev
-  libldap-dev libcpp-jwt-dev
+  libldap-dev libcpp-jwt-dev libwslay-dev
   libprotobuf-dev protobuf-compiler:protoc 'libraft-dev>=0.22.1' prometheus-cpp-dev
 )
 page_packages=(nodejs:node npm:npm)
@@ -22,6 +22,7 @@ test_packages=(
   python3-yaml chromium:chromium ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
   shellcheck:shellcheck eslint haproxy iproute2 openssl:openssl jq:jq
   slapd python3-jwt python3-cryptography
+  python3-paho-mqtt python3-stomp python3-qpid-proton python3-websocket amqp-specs
 )
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)

@@ -14,8 +14,12 @@ from lint_common import (CPP_SUFFIXES, Report, line_of, read, repo_files, repo_r
 
 # The folders of broker/, from the top. Each may include those behind it.
 BROKER_FOLDERS = ["http", "definitions", "shard", "move", "federation", "shovel", "bridge",
-                  "protocol/amqp091", "session", "topology", "routing", "queue_client",
-                  "auth_backends", "auth", "message"]
+                  "protocol/amqp091", "protocol/amqp10", "protocol/mqtt", "protocol/stomp",
+                  "protocol/websocket", "mqtt_cluster", "session", "topology", "routing",
+                  "queue_client", "auth_backends", "auth", "message"]
+
+# The codecs beside that of AMQP 0-9-1, whose helpers they use.
+CODECS = ["broker/codec/amqp10/", "broker/codec/mqtt/", "broker/codec/stomp/"]
 
 # Longest prefix first: the layer of a file.
 LAYERS = [
@@ -23,6 +27,7 @@ LAYERS = [
     ("broker/runtime/sim/", "runtime/sim"),
     ("broker/runtime/", "runtime"),
     ("broker/codec/amqp091/", "amqp"),
+    *((folder, folder) for folder in CODECS),
     ("broker/amqp_client/", "amqp_client"),
     ("broker/http_client/", "http_client"),
     *((f"broker/{folder}/", folder) for folder in BROKER_FOLDERS),
@@ -49,19 +54,20 @@ MAY_INCLUDE = {
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],
     "runtime/sim": ["broker/runtime/", "broker/runtime/sim/"],
     "amqp": ["broker/runtime/", "broker/codec/amqp091/"],
+    **{folder: ["broker/runtime/", "broker/codec/amqp091/", folder] for folder in CODECS},
     "amqp_client": ["broker/runtime/", "broker/codec/amqp091/", "broker/amqp_client/"],
     "http_client": ["broker/runtime/", "broker/http_client/"],
     "gm": ["broker/runtime/", "gm/"],
     "cluster": ["broker/runtime/", "cluster/", "gm/directory.h"],
     "queue": ["broker/runtime/", "gm/", "queue/"] + METADATA_READING,
-    **{layer: ["broker/runtime/", "broker/codec/amqp091/", "cluster/", "gm/directory.h",
+    **{layer: ["broker/runtime/", "broker/codec/amqp091/", *CODECS, "cluster/", "gm/directory.h",
                "broker/" if layer == "broker" else f"broker/{layer}/", *QUEUE_FOR_BROKER,
                *(f"broker/{below}/" for below in BROKER_FOLDERS[rank:])]
        for rank, layer in enumerate(["broker", *BROKER_FOLDERS])},
     "tools/perf": ["broker/runtime/", "broker/codec/amqp091/", "broker/amqp_client/",
                    "tools/perf/"],
     "tools/ctl": ["broker/runtime/", "broker/codec/amqp091/", "broker/http_client/", "tools/ctl/",
-                  "queue/store/"],
+                  "broker/message/", "queue/store/"],
 }
 # Single files that may include more, each with its reason.
 EXTRA = {

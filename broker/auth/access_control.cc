@@ -8,6 +8,8 @@ using amqp::Permission;
 
 namespace {
 
+constexpr std::string_view kClientIdVariable = "{client_id}";
+
 bool is_word(char c) {
   return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_' ||
          static_cast<unsigned char>(c) >= 0x80;
@@ -55,8 +57,8 @@ bool NamePattern::matches(std::string_view name) const {
   return false;
 }
 
-std::string with_variables(std::string_view pattern, std::string_view user,
-                           std::string_view vhost) {
+std::string with_variables(std::string_view pattern, std::string_view user, std::string_view vhost,
+                           std::string_view client_id) {
   static constexpr std::string_view kUser = "{username}";
   static constexpr std::string_view kVhost = "{vhost}";
   std::string out;
@@ -67,6 +69,9 @@ std::string with_variables(std::string_view pattern, std::string_view user,
     } else if (pattern.starts_with(kVhost)) {
       append_quoted(out, vhost);
       pattern.remove_prefix(kVhost.size());
+    } else if (!client_id.empty() && pattern.starts_with(kClientIdVariable)) {
+      append_quoted(out, client_id);
+      pattern.remove_prefix(kClientIdVariable.size());
     } else {
       out += pattern.front();
       pattern.remove_prefix(1);
@@ -129,6 +134,19 @@ const NamePattern* AccessControl::topic_pattern(std::string_view user, std::stri
     found = known.topics.emplace(exchange, std::move(compiled)).first;
   }
   return permission == Permission::kWrite ? &found->second->write : &found->second->read;
+}
+
+// A pattern for one client is not cached: there may be a hundred thousand clients.
+bool AccessControl::allows_key(const TopicVariables& client, std::string_view exchange,
+                               Permission permission, std::string_view key) {
+  const NamePattern* const shared = topic_pattern(client.user, client.vhost, exchange, permission);
+  if (shared == nullptr) return true;
+  if (client.client_id.empty()) return shared->matches(key);
+  const auto record = view_.topic_permission(client.vhost, client.user, exchange);
+  const std::string& text = permission == Permission::kWrite ? record->write : record->read;
+  if (text.find(kClientIdVariable) == std::string::npos) return shared->matches(key);
+  return NamePattern(with_variables(text, client.user, client.vhost, client.client_id))
+      .matches(key);
 }
 
 }  // namespace ringtail::broker

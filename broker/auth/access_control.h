@@ -33,6 +33,13 @@ class NamePattern {
   std::optional<runtime::Pattern> pattern_;
 };
 
+// What {username}, {vhost} and {client_id} stand for. Only MQTT clients have a client id.
+struct TopicVariables {
+  std::string_view user;
+  std::string_view vhost;
+  std::string_view client_id = {};
+};
+
 class AccessControl {
  public:
   explicit AccessControl(const cluster::metadata::View& view) : view_(view) {}
@@ -52,6 +59,10 @@ class AccessControl {
   // in; null: any key will do. Valid until version() changes. `permission` is kWrite or kRead.
   const NamePattern* topic_pattern(std::string_view user, std::string_view vhost,
                                    std::string_view exchange, amqp::Permission permission);
+
+  // The same check with {client_id} filled in too.
+  bool allows_key(const TopicVariables& client, std::string_view exchange,
+                  amqp::Permission permission, std::string_view key);
 
   // "amq.default" for the default exchange, as which permissions know it.
   static std::string_view shown_exchange(std::string_view exchange) {
@@ -86,6 +97,7 @@ void append_quoted(std::string& out, std::string_view text);
 // The text of a topic permission's pattern with the variables of RabbitMQ filled in: {username} and
 // {vhost}. Each stands for itself: what it holds is quoted, so that a user's name is no pattern.
 // {client_id} belongs to MQTT and stays as it is for AMQP clients.
-std::string with_variables(std::string_view pattern, std::string_view user, std::string_view vhost);
+std::string with_variables(std::string_view pattern, std::string_view user, std::string_view vhost,
+                           std::string_view client_id = {});
 
 }  // namespace ringtail::broker

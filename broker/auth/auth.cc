@@ -76,8 +76,10 @@ std::string name_in_certificate(const Config& config, const runtime::TlsInfo& tl
   return {};
 }
 
-// The TLS handshake has verified the certificate; the response says nothing.
-runtime::Result<LoginRequest> by_certificate(const Config& config, const runtime::TlsInfo& tls) {
+}  // namespace
+
+runtime::Result<LoginRequest> login_by_certificate(const Config& config,
+                                                   const runtime::TlsInfo& tls) {
   if (!tls.has_peer_certificate) {
     return runtime::Status(runtime::Code::kNotFound,
                            "the client showed no certificate that was verified");
@@ -89,8 +91,6 @@ runtime::Result<LoginRequest> by_certificate(const Config& config, const runtime
   }
   return LoginRequest{std::move(name)};
 }
-
-}  // namespace
 
 std::string offered_mechanisms(const Config& config, bool over_tls) {
   std::string out;
@@ -106,7 +106,7 @@ runtime::Result<LoginRequest> read_sasl(const Config& config, const SaslResponse
   if (is_offered(config, given.mechanism, given.tls != nullptr)) {
     if (given.mechanism == "PLAIN") return by_password(parse_plain(given.response));
     if (given.mechanism == "AMQPLAIN") return by_password(parse_amqplain(given.response));
-    if (given.mechanism == "EXTERNAL") return by_certificate(config, *given.tls);
+    if (given.mechanism == "EXTERNAL") return login_by_certificate(config, *given.tls);
     if (given.mechanism == "ANONYMOUS") {
       if (config.anonymous_user.empty())
         return runtime::Status(runtime::Code::kNotFound, "invalid credentials");

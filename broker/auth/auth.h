@@ -26,6 +26,10 @@ struct SaslResponse {
 // for a refusal.
 runtime::Result<LoginRequest> read_sasl(const runtime::Config& config, const SaslResponse& given);
 
+// The user that a client certificate names. The TLS handshake has verified it.
+runtime::Result<LoginRequest> login_by_certificate(const runtime::Config& config,
+                                                   const runtime::TlsInfo& tls);
+
 // A name that came from a client, for a line of the log: control characters (a line break would
 // forge a line) become '?', what is longer than 255 bytes is cut.
 std::string for_log(std::string_view text);

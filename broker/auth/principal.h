@@ -22,6 +22,9 @@ struct LoginRequest {
   bool loopback = false;
   Via via = Via::kMessaging;
   bool may_wait = true;  // false: external back ends fail at once
+  // Of an MQTT client, which names its vhost before it logs in.
+  std::string client_id = {};
+  std::string vhost = {};
 };
 
 // A user who has logged in.
@@ -31,6 +34,7 @@ struct Principal {
   runtime::AuthSource authenticated_by = {};
   runtime::AuthSource authorised_by = {};
   std::string address = {};
+  std::string client_id = {};  // of an MQTT client
 
   // LDAP.
   std::string dn = {};

@@ -27,8 +27,8 @@ std::string AnswerCache::key_of(const BackendRequest& request) const {
     const Principal& user = request.principal;
     add(question->resource_word());
     add(question->permission_word());
-    for (const auto* field :
-         {&question->vhost, &question->name, &question->routing_key, &user.name, &user.dn}) {
+    for (const auto* field : {&question->vhost, &question->name, &question->routing_key, &user.name,
+                              &user.dn, &user.client_id}) {
       add(*field);
     }
     // Only the HTTP back end is told the address, and only for virtual hosts.
@@ -39,6 +39,8 @@ std::string AnswerCache::key_of(const BackendRequest& request) const {
   } else {
     add("login");
     add(request.login.user);
+    add(request.login.client_id);
+    add(request.login.vhost);
     if (request.login.password) add(*request.login.password);
   }
   return hash_password(cluster::metadata::PasswordHashing::kSha256, text, salt_)

@@ -31,6 +31,10 @@ FormFields fields_of(const Principal& user, const AccessQuestion& question) {
                                  {"variable_map.username", user.name},
                                  {"variable_map.vhost", question.vhost}});
   }
+  if (!user.client_id.empty()) {
+    const bool topic = question.about == AccessQuestion::About::kTopic;
+    fields.emplace_back(topic ? "variable_map.client_id" : "client_id", user.client_id);
+  }
   return fields;
 }
 
@@ -47,6 +51,10 @@ class HttpBackend final : public AuthBackend {
     const auto& question = request.question;
     FormFields fields = {{"username", request.login.user}};
     if (request.login.password) fields.emplace_back("password", *request.login.password);
+    if (!request.login.client_id.empty()) {
+      fields.insert(fields.end(),
+                    {{"vhost", request.login.vhost}, {"client_id", request.login.client_id}});
+    }
     if (question) fields = fields_of(request.principal, *question);
     const auto body = (question ? service_for(*question) : user_).call(post_, fields, deadline);
     if (!body.ok()) return {AuthVerdict::failure(body.status().text())};

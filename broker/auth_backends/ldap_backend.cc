@@ -31,6 +31,7 @@ LdapVariables ldap_variables(const Principal& user, const std::optional<AccessQu
   variables.insert({{"routing_key", question->routing_key},
                     {"variable_map.username", user.name},
                     {"variable_map.vhost", question->vhost}});
+  if (!user.client_id.empty()) variables["variable_map.client_id"] = user.client_id;
   return variables;
 }
 

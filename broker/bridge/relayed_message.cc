@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "broker/message/container.h"
 #include "broker/message/expiration.h"
 #include "broker/runtime/limits.h"
 
@@ -48,14 +49,13 @@ queue::MessageRef rewritten(const queue::Message& message, std::string_view exch
                             std::string_view routing_key,
                             std::span<const std::uint8_t> properties) {
   const auto traits = traits_of_properties(properties);
-  return queue::MessageRef(
-      queue::Message::create_around(message, EncodedRoute(exchange, routing_key).bytes(),
-                                    properties, traits.value_or(message.traits())));
+  return with_basic_properties(message, EncodedRoute(exchange, routing_key).bytes(), properties,
+                               traits.value_or(message.traits()), {});
 }
 
 amqp::BasicProperties properties_with_headers(const queue::Message& message) {
-  auto properties =
-      amqp::BasicProperties::decode(message.properties()).value_or(amqp::BasicProperties());
+  auto properties = amqp::BasicProperties::decode(BasicView(message).properties())
+                        .value_or(amqp::BasicProperties());
   if (!properties.headers) properties.headers.emplace();
   return properties;
 }

@@ -7,6 +7,7 @@
 #include "broker/bridge/dial.h"
 #include "broker/bridge/endpoint.h"
 #include "broker/bridge/relayed_message.h"
+#include "broker/message/container.h"
 #include "broker/topology/generated_name.h"
 
 namespace ringtail::broker {
@@ -124,8 +125,9 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
   void enable_confirms(Done done) override {
     call<amqp::ConfirmSelectOk>(amqp::ConfirmSelect{}, std::move(done));
   }
-  void publish(const queue::MessageRef& message, bool mandatory) override {
+  void publish(const queue::MessageRef& stored, bool mandatory) override {
     if (!usable()) return;
+    const queue::MessageRef message = as_basic(stored);
     amqp::write_method(client_.out(), amqp::kChannel,
                        amqp::BasicPublish{.exchange = message->exchange(),
                                           .routing_key = message->routing_key(),

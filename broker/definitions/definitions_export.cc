@@ -196,7 +196,7 @@ void Definitions::read_heads(const View& view, const std::string& vhost) {
 }
 
 void Definitions::add_queue(QueuePtr record) {
-  if (!record->exclusive() && !record->delays) queues.push_back(std::move(record));
+  if (!record->exclusive() && !record->internal()) queues.push_back(std::move(record));
 }
 
 std::string export_definitions(const Definitions& definitions, const ExportNames& names) {

@@ -78,7 +78,7 @@ class VhostUpstreams {
 
 // The queue of another broker's link would otherwise be federated in turn.
 bool may_federate(const cluster::metadata::QueueRecord& queue) {
-  return !queue.exclusive() && !queue.delays &&
+  return !queue.exclusive() && !queue.internal() &&
          !amqp::find_in_table(runtime::as_bytes(queue.arguments), "x-internal-purpose");
 }
 

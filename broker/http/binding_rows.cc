@@ -13,7 +13,7 @@ namespace {
 
 // Every queue is bound to the default exchange, but for those that delay.
 void add_implied(const cluster::metadata::QueueRecord& queue, Bindings& bindings) {
-  if (queue.delays) return;
+  if (queue.internal()) return;
   bindings.push_back({queue.vhost, "", DestinationKind::kQueue, queue.name, queue.name, ""});
 }
 

@@ -79,7 +79,7 @@ Json connection_json(Call& call, const ConnectionInfo& info) {
                {"pid", pid_text(call.config().node_name, call.facts().started_ms, info.id, 0)},
                {"node", call.config().node_name},
                {"type", "network"},
-               {"protocol", "AMQP 0-9-1"},
+               {"protocol", info.protocol},
                {"user", info.user},
                {"user_who_performed_action", info.user},
                {"vhost", info.vhost},
@@ -98,6 +98,7 @@ Json connection_json(Call& call, const ConnectionInfo& info) {
                {"recv_cnt", info.recv_count},
                {"send_cnt", info.send_count},
                {"send_pend", info.send_pending}};
+  if (info.sessions) json["sessions"] = *info.sessions;
   if (!info.user_provided_name.empty()) json["user_provided_name"] = info.user_provided_name;
   put_count(json, "recv_oct", info.recv_octets, info.recv_rate);
   put_count(json, "send_oct", info.send_octets, info.send_rate);
@@ -114,6 +115,7 @@ Json channel_json(Call& call, const ConnectionInfo& connection, const ChannelInf
   const std::string& node = call.config().node_name;
   return {{"name", channel_name(connection, channel)},
           {"number", channel.number},
+          {"link", channel.description},
           {"pid", pid_text(node, call.facts().started_ms, connection.id, channel.number)},
           {"node", node},
           {"vhost", connection.vhost},

@@ -3,6 +3,8 @@
 #include <array>
 
 #include "broker/routing/route_table.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/shard/listener.h"
 
 namespace ringtail::broker::http {
 
@@ -35,9 +37,21 @@ Json exchange_types() {
   return types;
 }
 
+std::vector<ListenerFact> all_listeners(Call& call) {
+  std::vector<ListenerFact> listeners = call.facts().listeners;
+  call.on_shard(runtime::ShardId{0}, [&listeners](BrokerShard& shard) {
+    if (shard.listener() == nullptr) return;
+    for (const Listener::Open& open : shard.listener()->listening()) {
+      const HostPort where = split_host_port(open.name);
+      if (open.service != nullptr) listeners.push_back({open.protocol, where.host, where.port});
+    }
+  });
+  return listeners;
+}
+
 Json listeners_json(Call& call) {
   Json listeners = Json::array();
-  for (const ListenerFact& listener : call.facts().listeners) {
+  for (const ListenerFact& listener : all_listeners(call)) {
     listeners.push_back({{"node", call.config().node_name},
                          {"protocol", listener.protocol},
                          {"ip_address", listener.address},

@@ -9,6 +9,8 @@ namespace ringtail::broker::http {
 Json exchange_types();
 // Its sockets; those of other nodes are theirs to say.
 Json listeners_json(Call& call);
+// With the open listeners of MQTT, STOMP and WebSocket, which may change while the node runs.
+std::vector<ListenerFact> all_listeners(Call& call);
 // Those of HTTP, as the pages of the management would be reached.
 Json contexts_json(Call& call);
 

@@ -27,7 +27,7 @@ std::optional<Response> open_queue(Call& call, amqp::Permission permission, Call
   });
   if (refusal) return access_failure(*refusal);
   if (queue == nullptr) return amqp_failure(amqp::not_found_queue(vhost, name));
-  if (const Refusal internal = refuse_delay_queue(*queue)) return bad_request(internal->text);
+  if (const Refusal internal = refuse_internal_queue(*queue)) return bad_request(internal->text);
   if (queue->exclusive()) return amqp_failure(amqp::resource_locked(vhost, name));
   if (enabled) return std::nullopt;
   return bad_request(

@@ -93,7 +93,7 @@ void ask_for_figures(Call& call, std::span<QueueRow* const> rows) {
 void for_each_queue(Call& call,
                     const std::function<void(const QueueRecord&, const QueueStats&)>& visit) {
   for_each_queue_row(call, [&](const QueueRow& row) {
-    if (!row.record->delays) visit(*row.record, row.stats);
+    if (!row.record->internal()) visit(*row.record, row.stats);
   });
 }
 

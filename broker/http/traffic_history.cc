@@ -177,7 +177,7 @@ HistoryPoint read_point(Call& call, const QueueTotals& in_queues) {
   HistoryPoint point;
   Traffic traffic;
   call.on_every_shard([&](BrokerShard& shard) {
-    traffic.add(shard.traffic());
+    for (const Traffic& of_protocol : shard.traffic()) traffic.add(of_protocol);
     const auto journal = shard.stores().journal().statistics();
     point.totals[kJournalAt] += journal.batches;
     point.totals[kJournalAt + 1] += journal.octets;
@@ -312,7 +312,7 @@ void TrafficHistory::take_points(std::uint64_t at_ms) {
   Call call(nobody, gateway_, facts_);
   QueueTotals in_queues;
   for_each_queue_row(call, [&](const QueueRow& row) {
-    if (!row.record->delays) in_queues.add(row.stats);
+    if (!row.record->internal()) in_queues.add(row.stats);
     const std::lock_guard lock(mutex_);
     queues_.record(row.record->qid, at_ms, row.stats);
   });

@@ -200,7 +200,7 @@ MoveDestination* Move::destination_named(const std::string& name) {
   const auto known = destinations_.find(name);
   if (known != destinations_.end()) return &known->second;
   auto queue = services_.view.queue(status_.request.vhost, name);
-  if (queue == nullptr || queue->delays) return nullptr;
+  if (queue == nullptr || queue->internal()) return nullptr;
   MoveDestination::Owner& owner = *this;
   return &destinations_.try_emplace(name, services_, calls_, owner, std::move(queue)).first->second;
 }

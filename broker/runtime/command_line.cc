@@ -94,6 +94,7 @@ void fit_to_witness(Config& config) {
   config.amqps_port = 0;
   config.extra_amqp_listeners.clear();
   config.extra_amqps_listeners.clear();
+  for (ServiceConfig& service : config.services) service = {.no_default_listener = true};
   if (config.shards == 0) config.shards = 1;
 }
 
@@ -172,6 +173,12 @@ Result<CommandLine> read_flags(int argc, const char* const* argv) {
   if (parsed.count("config") > 0) RT_TRY(apply_file(draft, parsed["config"].as<std::string>()));
   RT_TRY(apply_flags(draft, parsed.arguments()));
   RT_TRY(all_done(draft));
+  Result<PluginNames> plugins = read_enabled_plugins();
+  if (plugins.ok()) {
+    draft.config.plugins = std::move(plugins).value();
+  } else {
+    draft.config.warnings.push_back(plugins.status().text() + "; it enables no listener");
+  }
   if (draft.config.cluster.witness) fit_to_witness(draft.config);
   fill_defaults(draft.config, read_machine());
   log_done(draft);

@@ -136,7 +136,7 @@ constexpr std::array kSettings = {
             apply_log_level},
     Setting{"bind", kListenGroup, "ADDRESSES", "comma-separated IPs, or * for all", "127.0.0.1,::1",
             apply_bind},
-    Setting{"amqp-port", kListenGroup, "PORT", "AMQP 0-9-1; 0 picks a free port", "5672",
+    Setting{"amqp-port", kListenGroup, "PORT", "AMQP 0-9-1 and 1.0; 0 picks a free port", "5672",
             apply_amqp_port},
     Setting{"amqps-port", kListenGroup, "PORT|none", "AMQP over TLS; needs the ssl_options.* keys",
             "none", apply_amqps_port},
@@ -407,6 +407,7 @@ Status all_done(ConfigDraft& draft) {
   if (draft.disk_limit_absolute) config.disk_free_limit_relative = 0;
   RT_TRY(cluster_done(draft));
   RT_TRY(http_done(draft));
+  RT_TRY(protocols_done(draft));
   RT_TRY(access_done(draft));
   RT_TRY(defaults_done(config));
   return tls_done(draft);

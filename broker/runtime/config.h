@@ -3,6 +3,7 @@
 // the value and the rule.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -15,6 +16,7 @@
 #include "broker/runtime/auth_config.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log_output.h"
+#include "broker/runtime/protocols.h"
 #include "broker/runtime/status.h"
 
 namespace ringtail::runtime {
@@ -94,6 +96,18 @@ struct HttpConfig {
   // management.restrictions.*; they do not bind the local socket.
   bool operator_policies_locked = false;
   bool quorum_replicas_locked = false;
+};
+
+// The listeners of one of kServices. An empty address stands for every address of `bind`.
+struct ServiceConfig {
+  std::vector<ListenAddress> listeners = {};
+  std::vector<ListenAddress> tls_listeners = {};
+  bool no_default_listener = false;  // which its plug-in opens if `listeners` is empty
+  bool proxy_protocol = false;
+  // --- WebSocket ---
+  TlsConfig tls = {};  // without a certificate, ssl_options apply
+  std::string path = "/ws";
+  std::vector<std::string> origins = {};  // empty: any
 };
 
 // cluster_formation.*, beyond the fixed list.
@@ -187,6 +201,15 @@ struct Config {
   std::string cert_login_san_type;  // empty: dns, or email where a certificate has no DNS name
   std::uint64_t cert_login_san_index = 0;
   bool proxy_protocol = false;  // AMQP connections begin with a PROXY header
+  std::array<ServiceConfig, kServices.size()> services = {{{},
+                                                           {},
+                                                           {.tls = {.keys = "web_mqtt.ssl"}},
+                                                           {.tls = {.keys = "web_stomp.ssl"}},
+                                                           {.tls = {.keys = "web_amqp.ssl"}}}};
+  PluginNames plugins;  // enabled when the node started
+  MqttConfig mqtt;
+  StompConfig stomp;
+  Amqp10Config amqp10;
   // HTTP, on every address of `bind`; kept apart from 0, which is any free port.
   std::uint16_t management_port = 15672;
   bool management_enabled = true;
@@ -255,6 +278,9 @@ struct Config {
   std::string cluster_name;           // empty: the node name
   std::vector<std::string> warnings;  // known keys that this node does not act on, to be logged
 };
+
+// The options of the TLS listeners of kServices[service].
+const TlsConfig& tls_of_service(const Config& config, std::size_t service);
 
 struct CommandLine {
   enum class Action { kRun, kCheck, kSayVersion, kSayHelp };

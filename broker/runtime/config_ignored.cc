@@ -11,9 +11,9 @@ namespace {
 
 constexpr std::array kIgnoredKeys = {
     refused("nodename distributed_cookie", "use `node_name` and `cookie_file`"),
-    ignored("amqp1_0.** mqtt.** stomp.** stream.** web_mqtt.** web_stomp.** link_max_per_session "
-            "session_max_per_connection",
-            "only AMQP 0-9-1 is served"),
+    ignored("stream.**", "streams are not supported"),
+    ignored("amqp1_0.** mqtt.** stomp.** web_amqp.** web_mqtt.** web_stomp.**",
+            "it tunes RabbitMQ's sockets or HTTP server, has no equivalent here, or is misspelt"),
     ignored("consistent_hashing.** event_exchange.** exchange_types.** federation.** shovel.** "
             "tracing.** message_interceptors.** channel_interceptor.priorities.*",
             "the plug-in or feature does not exist here, or has no settings"),

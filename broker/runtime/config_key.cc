@@ -19,6 +19,7 @@ struct KeySection {
 
 constexpr std::array kKeySections = {
     KeySection{"Listeners, limits and storage", node_keys},
+    KeySection{"MQTT, STOMP, AMQP 1.0 and WebSocket", protocol_keys},
     KeySection{"Authentication", access_keys},
     KeySection{"Order of back ends", auth_chain_keys},
     KeySection{"LDAP, OAuth 2 and HTTP back ends", auth_backend_keys},
@@ -43,7 +44,8 @@ the warnings.
 
 The first matching row applies. `*` matches one dot-separated segment of a key, and `**` matches
 all remaining segments. `TLS` stands for `ssl_options`, `management.ssl`,
-`management.listener.ssl_opts`, `prometheus.ssl` or `cluster_ssl_options`.
+`management.listener.ssl_opts`, `prometheus.ssl`, `web_mqtt.ssl`, `web_stomp.ssl`, `web_amqp.ssl` or
+`cluster_ssl_options`.
 )";
 
 // Removes the text up to the next separator. "\." is a dot within a part of a key.
@@ -80,6 +82,9 @@ TlsConfig* tls_of_key(ConfigDraft& draft, std::string_view key) {
   for (TlsConfig* tls : {&config.tls, &config.http.tls, &draft.legacy_http_tls,
                          &config.http.metrics_tls, &config.cluster.tls}) {
     if (key.starts_with(tls->keys + '.')) return tls;
+  }
+  for (ServiceConfig& service : config.services) {
+    if (key.starts_with(service.tls.keys + '.')) return &service.tls;
   }
   return nullptr;
 }

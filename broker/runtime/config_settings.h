@@ -81,6 +81,7 @@ Status all_done(ConfigDraft& draft);
 Status tls_done(ConfigDraft& draft);
 Status cluster_done(const ConfigDraft& draft);
 Status http_done(ConfigDraft& draft);
+Status protocols_done(ConfigDraft& draft);
 Status access_done(ConfigDraft& draft);
 Status auth_chains_done(ConfigDraft& draft);
 Status auth_backends_done(ConfigDraft& draft);

@@ -16,7 +16,9 @@ inline constexpr FeatureLevel kDiskFaultLevel = 1;
 inline constexpr FeatureLevel kPolicySyntaxLevel = 2;
 // Shovels and federation, browsing, queue argument changes, replica moves, zones, witnesses.
 inline constexpr FeatureLevel kRelocationLevel = 3;
+// Messages in other formats than AMQP 0-9-1, and the cluster-wide state of MQTT.
+inline constexpr FeatureLevel kContainerLevel = 4;
 // The highest level that this build supports.
-inline constexpr FeatureLevel kSupportedLevel = kRelocationLevel;
+inline constexpr FeatureLevel kSupportedLevel = kContainerLevel;
 
 }  // namespace ringtail::runtime

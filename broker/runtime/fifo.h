@@ -14,7 +14,8 @@
 
 namespace ringtail::runtime {
 
-template <typename T>
+// It keeps room for up to `kRoomKept` elements once it has had it.
+template <typename T, std::uint32_t kRoomKept = 0>
 class Fifo {
   struct Iterator {
     T& operator*() const { return (*fifo)[at]; }
@@ -43,7 +44,10 @@ class Fifo {
     std::swap(room_, taken.room_);
     return *this;
   }
-  ~Fifo() { clear(); }
+  ~Fifo() {
+    clear();
+    if (slots_ != nullptr) std::allocator<T>().deallocate(slots_, room_);
+  }
 
   bool empty() const { return size_ == 0; }
   std::size_t size() const { return size_; }
@@ -97,6 +101,7 @@ class Fifo {
     room_ = room;
   }
   void give_back() {
+    if (room_ <= kRoomKept) return;
     std::allocator<T>().deallocate(std::exchange(slots_, nullptr), std::exchange(room_, 0));
     first_ = 0;
   }
@@ -106,5 +111,25 @@ class Fifo {
   std::uint32_t size_ = 0;
   std::uint32_t room_ = 0;
 };
+
+// For the message path, where it is filled and emptied all the time.
+template <typename T>
+using BusyFifo = Fifo<T, 256>;
+
+// The index of the first element for which `before` is false. Those for which it is true come
+// first.
+template <typename Sequence, typename Before>
+std::size_t partition_index(const Sequence& sequence, const Before& before) {
+  std::size_t low = 0;
+  for (std::size_t high = sequence.size(); low < high;) {
+    const std::size_t middle = low + (high - low) / 2;
+    if (before(sequence[middle])) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
+  }
+  return low;
+}
 
 }  // namespace ringtail::runtime

@@ -79,6 +79,7 @@ class Stream {
   virtual bool peer_is_loopback() const = 0;
   // Null: no TLS, or its handshake is not done.
   virtual const TlsInfo* tls() const { return nullptr; }
+  virtual bool is_websocket() const { return false; }
 };
 
 // A connection on its way from the shard that accepted or detached it to the one that will own it.

@@ -12,6 +12,7 @@ struct BuiltInPlugin {
 };
 
 inline constexpr std::array kBuiltInPlugins = {
+    BuiltInPlugin{"rabbitmq_amqp1_0"},
     BuiltInPlugin{"rabbitmq_auth_backend_cache"},
     BuiltInPlugin{"rabbitmq_auth_backend_http"},
     BuiltInPlugin{"rabbitmq_auth_backend_ldap"},

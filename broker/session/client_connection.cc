@@ -32,6 +32,8 @@ void ClientConnection::receive(runtime::LetterPtr letter) noexcept {
   } else if (letter->kind == queue::kDeleteResult && deletes_awaited_ > 0) {
     --deletes_awaited_;
     if (is_released()) on_released();
+  } else {
+    on_letter(*letter);
   }
 }
 
@@ -39,11 +41,13 @@ void ClientConnection::receive(runtime::LetterPtr letter) noexcept {
 
 void ClientConnection::set_principal(Principal principal) {
   identity_.user = principal.name;
+  identity_.client_id = principal.client_id;
   if (principal.authorised_by.internal()) {
     tagged_impersonator_ = !principal.internal() && principal.has_tag("impersonator");
     return;
   }
   external_ = std::make_unique<ExternalAccess>(services_, std::move(principal), [this] {
+    if (identity_.external->expired()) on_token_expired();
     for_each_session([](Session& session) { session.permissions_changed(); });
   });
   identity_.external = &external_->permissions();
@@ -86,6 +90,7 @@ void ClientConnection::publish_connection_event(std::string_view key) const {
       .set("host", about.host)
       .set("port", std::int32_t{about.port})
       .set("ssl", about.tls.has_value())
+      .set("protocol", about.protocol)
       .set("auth_mechanism", about.auth_mechanism)
       .set("connected_at", static_cast<std::int64_t>(about.connected_at_ms))
       .set("user_provided_name", about.user_provided_name)
@@ -366,6 +371,7 @@ std::vector<ChannelInfo> ClientConnection::channel_infos() const {
   std::vector<ChannelInfo> all;
   all.reserve(sessions_.size());
   for (const auto& [number, session] : sessions_) all.push_back(session->info());
+  describe_channels(all);
   return all;
 }
 

@@ -39,7 +39,7 @@ class ClientConnection : public runtime::Actor {
   bool is_open() const { return open_; }
   // Whether the user may publish with another user's user_id.
   bool may_impersonate() const;
-  bool has_socket() const { return socket_ != nullptr; }
+  bool has_socket() const { return socket_ != nullptr && socket_->has_stream(); }
 
   // --- for its shard ---
   // Closes it on behalf of the node or an operator.
@@ -102,16 +102,21 @@ class ClientConnection : public runtime::Actor {
   virtual void on_session_closed(std::uint16_t /*number*/) {}
   // is_released() has become true.
   virtual void on_released() = 0;
+  virtual void on_token_expired() {}
+  // Any letter that this class does not know.
+  virtual void on_letter(runtime::Letter& /*letter*/) {}
   // "address:port" of both ends.
   virtual std::string peer_name() const { return socket_->stream().peer_name(); }
   virtual std::string local_name() const { return socket_->stream().local_name(); }
   // Adds the state and what only the protocol knows.
   virtual void describe(ConnectionInfo& info) const = 0;
+  virtual void describe_channels(std::vector<ChannelInfo>& /*channels*/) const {}
 
   void set_user(std::string user, bool may_all = false) {
     identity_.user = std::move(user);
     identity_.may_all = may_all;
   }
+  const runtime::Address& address() const { return address_; }
   void set_principal(Principal principal);
   // Replaces the user's token. Other credentials do not expire, so any secret is accepted.
   void update_secret(std::string secret, const Authenticator::VerdictDone& done);

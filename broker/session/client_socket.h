@@ -23,6 +23,9 @@ class ClientSocket {
       : stream_(std::move(stream)), traffic_(traffic) {}
 
   runtime::Stream& stream() const { return *stream_; }
+  // For another connection. Only has_stream() and the counters may be used afterwards.
+  std::unique_ptr<runtime::Stream> release_stream() { return std::move(stream_); }
+  bool has_stream() const { return stream_ != nullptr; }
   bool closed() const { return closed_; }
   bool reading() const { return reading_; }
   void set_reading(bool reading);
@@ -54,7 +57,7 @@ class ClientSocket {
     if (rates_.due(now_ms)) rates_.note(now_ms, bytes_);
   }
 
-  const std::unique_ptr<runtime::Stream> stream_;
+  std::unique_ptr<runtime::Stream> stream_;
   Traffic& traffic_;
   runtime::OutChain out_;
   std::size_t writing_ = 0;  // bytes that the stream is still writing

@@ -7,9 +7,10 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <vector>
+
+#include "broker/runtime/fifo.h"
 
 namespace ringtail::broker {
 
@@ -30,6 +31,8 @@ class Confirms {
   std::size_t report(const std::function<void(std::uint64_t, bool)>& ack,
                      const std::function<void(std::uint64_t)>& nack);
 
+  std::uint64_t last() const { return first_ + entries_.size() - 1; }
+
   // Publishes not yet reported.
   std::size_t outstanding() const { return entries_.size(); }
 
@@ -44,7 +47,7 @@ class Confirms {
   }
   bool head_can_go() const;
 
-  std::deque<Entry> entries_;  // of first_, first_ + 1, ...
+  runtime::BusyFifo<Entry> entries_;  // of first_, first_ + 1, ...
   std::uint64_t first_ = 1;
   std::vector<std::uint64_t> settled_;  // since the last report, in the order of settling
 };

@@ -37,6 +37,8 @@ struct ConnectionInfo : ConnectionFigures {
   // RabbitMQ's words: "starting", "tuning", "opening", "running", "blocking" (the memory alarm is
   // on, it has not published since), "blocked", "flow" (a queue is behind), "closing", "closed".
   const char* state = "";
+  std::string protocol = "AMQP 0-9-1";
+  std::optional<std::uint32_t> sessions;  // of AMQP 1.0, whose links are listed as channels
   std::uint32_t frame_max = 0;
   std::uint32_t channel_max = 0;
   std::uint16_t timeout_s = 0;  // heartbeat
@@ -61,6 +63,7 @@ struct ChannelFigures {
 };
 
 struct ChannelInfo : ChannelFigures {
+  std::string description;        // of an AMQP 1.0 link
   const char* state = "running";  // "flow": a queue that it publishes to is behind
   bool confirm = false;
   bool transactional = false;

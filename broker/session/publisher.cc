@@ -9,6 +9,8 @@
 
 #include "broker/auth/external_permissions.h"
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/message/amqp10_message.h"
+#include "broker/message/container.h"
 #include "broker/message/expiration.h"
 #include "broker/routing/delayed_messages.h"
 #include "broker/session/direct_reply.h"
@@ -38,21 +40,20 @@ inline std::uint64_t Publisher::permissions_version() const {
                                                             : view.version();
 }
 
-inline bool Publisher::may_publish(RouteView route) {
+inline bool Publisher::may_publish(PublishTarget route) {
   if (last_grant_ != nullptr && grants_version_ == permissions_version() &&
-      last_grant_->exchange == route.exchange() &&
-      (!last_grant_->checks_keys || last_grant_->allowed_keys.contains(route.routing_key())))
-      [[likely]] {
+      last_grant_->exchange == route.exchange &&
+      (!last_grant_->checks_keys || last_grant_->allowed_keys.contains(route.key))) [[likely]] {
     return true;
   }
   return check_permission(route);
 }
 
-bool Publisher::check_permission(RouteView route) {
+bool Publisher::check_permission(PublishTarget route) {
   if (grants_version_ != permissions_version()) grants_.clear();
   grants_version_ = permissions_version();
   last_grant_ = nullptr;
-  const std::string_view exchange = route.exchange();
+  const std::string_view exchange = route.exchange;
   const auto known = std::find_if(grants_.begin(), grants_.end(), [exchange](const Grant& grant) {
     return grant.exchange == exchange;
   });
@@ -86,6 +87,7 @@ Publisher::Grant Publisher::grant_for(std::string_view exchange) const {
     grant.topic =
         services.access.topic_pattern(client.user, client.vhost, exchange, Permission::kWrite);
     grant.checks_keys = grant.topic != nullptr;
+    if (!client.client_id.empty()) grant.topic = nullptr;  // it lacks {client_id}
   }
   return grant;
 }
@@ -102,26 +104,26 @@ const Exchange* Publisher::usable_exchange(std::string_view name, bool report) {
 }
 
 // RabbitMQ checks these before it looks at the properties.
-bool Publisher::check_exchange(RouteView route) {
-  const Exchange* exchange = usable_exchange(route.exchange(), true);
+bool Publisher::check_exchange(PublishTarget route) {
+  const Exchange* exchange = usable_exchange(route.exchange, true);
   if (exchange == nullptr) return false;
   const NamePattern* topic = last_grant_->topic;
   if (!last_grant_->checks_keys || RouteTable::record(*exchange).type != "topic" ||
-      (topic != nullptr && topic->matches(route.routing_key()))) {
+      (topic != nullptr && topic->matches(route.key))) {
     return true;
   }
   Refusal refusal = refuse_topic(context_.connection.identity().declarer(context_.services),
-                                 Permission::kWrite, route.exchange(), route.routing_key());
+                                 Permission::kWrite, route.exchange, route.key);
   if (refusal) {
     queues_.fail(std::move(*refusal));
     return false;
   }
-  last_grant_->allowed_keys.add(route.routing_key());
+  last_grant_->allowed_keys.add(route.key);
   return true;
 }
 
 // A fault of the exchange is reported before one of the message.
-void Publisher::fail_message(RouteView route, amqp::AmqpError error) {
+void Publisher::fail_message(PublishTarget route, amqp::AmqpError error) {
   if (check_exchange(route)) queues_.fail(std::move(error));
 }
 
@@ -230,6 +232,10 @@ void Publisher::publish(const DeferredPublish& deferred) {
 }
 
 void Publisher::republish(const queue::MessageRef& message, bool mandatory) {
+  if (message->format() != queue::Format::kAmqp091) {
+    if (may_publish(*message)) publish_unchecked(message, mandatory);
+    return;
+  }
   if (!check_size(message->body_size())) return;
   const queue::MessageRef head = begin({message->route()}, message->properties(), 0, {});
   if (!head) return;
@@ -242,11 +248,42 @@ void Publisher::republish(const queue::MessageRef& message, bool mandatory) {
           mandatory);
 }
 
+bool Publisher::may_publish(const queue::Message& message) {
+  PublishTarget target(RouteView{message.route()});
+  std::string full_key;
+  if (target.key.size() + 4 > runtime::kShortStringMax) {
+    full_key = extra_keys_of(message).full_key;
+    if (!full_key.empty()) target.key = full_key;
+  }
+  if (!check_size(message.body_size()) || !may_publish(target)) return false;
+  if (message.format() != queue::Format::kAmqp10) return true;
+  const std::optional<std::string_view> claimed = claimed_user(message);
+  const ClientConnection& client = context_.connection;
+  if (!claimed || *claimed == client.user() || client.may_impersonate()) return true;
+  queues_.fail(amqp::wrong_user_id(*claimed, client.user()));
+  return false;
+}
+
+void Publisher::publish_unchecked(const queue::MessageRef& message, bool mandatory) {
+  const ExtraKeys keys = extra_keys_of(*message);
+  if (keys.full_key.empty() ? find_targets(*message, keys.further, mandatory, true)
+                            : route(*message, keys.further, mandatory, true, keys.full_key)) {
+    send(message, mandatory);
+  }
+}
+
+// It is neither traced nor counted as a client's publish.
+void Publisher::enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue) {
+  QueueLink& link = queues_.link_to(queue);
+  const PublishId id = confirming_ ? confirms_.open(1) : 0;
+  link.down ? reject(id) : enqueue(link, message, id);
+}
+
 void Publisher::forward(const queue::MessageRef& message, const std::string& queue) {
   static constexpr std::array<std::uint8_t, 2> kDefaultExchange = {0, 0};
-  if (!check_size(message->body_size()) || !may_publish({kDefaultExchange})) return;
+  if (!check_size(message->body_size()) || !may_publish(RouteView{kDefaultExchange})) return;
   const QueueRecordPtr record = context_.services.view.queue(context_.connection.vhost(), queue);
-  if (Refusal refusal = record == nullptr ? std::nullopt : refuse_delay_queue(*record)) {
+  if (Refusal refusal = record == nullptr ? std::nullopt : refuse_internal_queue(*record)) {
     return queues_.fail(std::move(*refusal));
   }
   QueueLink* const link = record == nullptr ? nullptr : &queues_.link_to(record);
@@ -265,7 +302,7 @@ void Publisher::forget_targets() {
 }
 
 bool Publisher::route(const queue::Message& message, const std::vector<std::string>& extra_keys,
-                      bool mandatory, bool report) {
+                      bool mandatory, bool report, std::string_view full_key) {
   const SessionServices& services = context_.services;
   forget_targets();
   remembering_.clear();
@@ -275,8 +312,9 @@ bool Publisher::route(const queue::Message& message, const std::vector<std::stri
   if (exchange == nullptr) return false;
   routed_.clear();
   const std::vector<std::string_view> keys(extra_keys.begin(), extra_keys.end());
-  const Routable routable{message.routing_key(), message.properties(), keys,
-                          services.chance.next()};
+  const BasicView view(message);
+  const Routable routable{
+      full_key.empty() ? message.routing_key() : full_key, {}, keys, services.chance.next(), &view};
   Delay delay;
   services.routes.route(*exchange, routable, routed_, &remembering_, &delay);
   delay_ms_ = delay.ms;
@@ -312,7 +350,7 @@ Refusal Publisher::refuse_route(const queue::Message& message, const Delay& dela
   if (!message.exchange().empty()) return std::nullopt;
   const auto queue =
       context_.services.view.queue(context_.connection.vhost(), message.routing_key());
-  return queue == nullptr ? std::nullopt : refuse_delay_queue(*queue);
+  return queue == nullptr ? std::nullopt : refuse_internal_queue(*queue);
 }
 
 // --- sending ------------------------------------------------------------------------------------
@@ -338,13 +376,17 @@ void Publisher::send(const queue::MessageRef& message, bool mandatory) {
   for (QueueLink* link : targets_) {
     if (!link->down) [[likely]] {
       enqueue(*link, delayed && link->record->delays ? delayed : message, id);
-      continue;
+    } else {
+      reject(id);
     }
-    rejected_ = true;
-    if (id == 0) continue;
-    confirms_.settle(id, true);
-    queues_.schedule_flush();
   }
+}
+
+void Publisher::reject(PublishId id) {
+  rejected_ = true;
+  if (id == 0) return;
+  confirms_.settle(id, true);
+  queues_.schedule_flush();
 }
 
 void Publisher::send_unrouted(const queue::MessageRef& message, bool mandatory) {
@@ -372,8 +414,8 @@ void Publisher::enqueue(QueueLink& link, queue::MessageRef message, PublishId id
   link.messages.sent(1);
   link.bytes.sent(message->footprint());
   link.publishes->messages.push_back(std::move(message));
-  if (id != 0) {
-    if (link.confirm_from == 0) link.confirm_from = link.next_number;
+  if (id != 0 || !link.confirm_sequences.empty()) {
+    if (link.confirm_sequences.empty()) link.confirm_from = link.next_number;
     link.confirm_sequences.push_back(id);
   }
   ++link.next_number;
@@ -405,7 +447,7 @@ void Publisher::settled(queue::Settled& letter) {
   for (; link->confirm_from <= up_to && !link->confirm_sequences.empty(); ++link->confirm_from) {
     const bool is_rejected = rejected != letter.rejected.end() && *rejected == link->confirm_from;
     if (is_rejected) ++rejected;
-    confirms_.settle(link->confirm_sequences.front(), is_rejected);
+    if (const PublishId id = link->confirm_sequences.front()) confirms_.settle(id, is_rejected);
     link->confirm_sequences.pop_front();
   }
   queues_.reopen(*link);
@@ -414,7 +456,7 @@ void Publisher::settled(queue::Settled& letter) {
 void Publisher::publishes_lost(QueueLink& link, std::uint64_t up_to) {
   rejected_ = true;
   for (; link.confirm_from <= up_to && !link.confirm_sequences.empty(); ++link.confirm_from) {
-    confirms_.settle(link.confirm_sequences.front(), true);
+    if (const PublishId id = link.confirm_sequences.front()) confirms_.settle(id, true);
     link.confirm_sequences.pop_front();
   }
 }

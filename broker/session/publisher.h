@@ -23,6 +23,17 @@ struct RouteView {
   std::span<const std::uint8_t> bytes;
 };
 
+// The same as plain names. The key of an MQTT message may be longer than 255 bytes.
+struct PublishTarget {
+  PublishTarget(std::string_view exchange_name, std::string_view routing_key)
+      : exchange(exchange_name), key(routing_key) {}
+  PublishTarget(RouteView route)
+      : exchange(route.exchange()), key(route.routing_key()) {}  // NOLINT
+
+  std::string_view exchange;
+  std::string_view key;
+};
+
 // A complete message whose transaction has not been committed.
 struct DeferredPublish {
   queue::MessageRef message;
@@ -35,8 +46,10 @@ class Publisher {
  public:
   Publisher(SessionContext& context, QueueClient& queues) : context_(context), queues_(queues) {}
 
-  // Publishes are confirmed from now on.
-  void enable_confirms() { confirming_ = true; }
+  // Whether the next publishes are confirmed.
+  void set_confirming(bool confirming) { confirming_ = confirming; }
+  // Of the latest publish that is confirmed.
+  PublishId last_id() const { return confirms_.last(); }
   bool confirming() const { return confirming_; }
   std::size_t unconfirmed() const { return confirms_.outstanding(); }
 
@@ -53,6 +66,11 @@ class Publisher {
   // See Session.
   void republish(const queue::MessageRef& message, bool mandatory);
   void forward(const queue::MessageRef& message, const std::string& queue);
+  // For a complete message in another format than AMQP 0-9-1: the checks, and then the rest.
+  bool may_publish(const queue::Message& message);
+  void publish_unchecked(const queue::MessageRef& message, bool mandatory);
+  // Puts a message into a queue, even an internal one, on the broker's own authority.
+  void enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue);
 
   void settled(queue::Settled& letter);
   void publishes_lost(QueueLink& link, std::uint64_t up_to);
@@ -75,13 +93,13 @@ class Publisher {
     AllowedKeys allowed_keys = {};
   };
 
-  bool may_publish(RouteView route);
+  bool may_publish(PublishTarget route);
   std::uint64_t permissions_version() const;
-  bool check_permission(RouteView route);
+  bool check_permission(PublishTarget route);
   Grant grant_for(std::string_view exchange) const;
   const Exchange* usable_exchange(std::string_view name, bool report);
-  bool check_exchange(RouteView route);
-  void fail_message(RouteView route, amqp::AmqpError error);
+  bool check_exchange(PublishTarget route);
+  void fail_message(PublishTarget route, amqp::AmqpError error);
   bool check_size(std::uint64_t body_size);
   bool check_properties(RouteView route, const amqp::PropertyTraits& given,
                         queue::Message::Traits& traits);
@@ -99,9 +117,10 @@ class Publisher {
     return cached || route(message, extra_keys, mandatory, report);
   }
   bool route(const queue::Message& message, const std::vector<std::string>& extra_keys,
-             bool mandatory, bool report);
+             bool mandatory, bool report, std::string_view full_key = {});
   Refusal refuse_route(const queue::Message& message, const Delay& delay) const;
   void send(const queue::MessageRef& message, bool mandatory);
+  void reject(PublishId id);
   void send_unrouted(const queue::MessageRef& message, bool mandatory);
   void enqueue(QueueLink& link, queue::MessageRef message, PublishId id);
   void trace(const queue::Message& message);

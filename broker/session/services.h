@@ -18,6 +18,7 @@ namespace ringtail::broker {
 
 // Owned by the shard, and used on its thread only.
 struct SessionServices : TopologyServices {
+  runtime::Protocol protocol;  // whose counters `traffic` and `login_attempts` are
   QueueClientServices queues;
   Alarms& alarms;
   Authenticator& authenticator;

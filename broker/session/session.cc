@@ -109,6 +109,7 @@ void Session::on_failover_handled() {
 void Session::on_error(amqp::AmqpError error, ErrorCause cause) {
   ExternalPermissions* const external = context_.connection.identity().external;
   const auto question = external == nullptr ? std::nullopt : external->take_unanswered();
+  if (!question && caught_ != nullptr) return void(*caught_ = std::move(error));
   if (!question) return context_.events.on_error(std::move(error), cause);
   context_.awaits_permission = true;
   context_.events.on_permission_pending();
@@ -202,7 +203,7 @@ void Session::find_reply_consumer(const std::string& name, Done done) {
 // --- confirms and transactions ------------------------------------------------------------------
 
 bool Session::enable_confirms() {
-  if (transaction_ == nullptr) publisher_.enable_confirms();
+  if (transaction_ == nullptr) publisher_.set_confirming(true);
   return transaction_ == nullptr;
 }
 

@@ -42,6 +42,22 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   void after_pending(Done action) { queues_.after_pending(std::move(action)); }
 
   TopologyClient& topology() { return topology_; }
+  Declarer declarer() const { return context_.connection.identity().declarer(context_.services); }
+  // Fails if there is a refusal, which may only mean that a back end must be asked first.
+  bool require(Refusal refusal) {
+    if (refusal) queues_.fail(std::move(*refusal));
+    return !refusal;
+  }
+  // Returns the error of the calls in `action` instead of reporting it, so that the session can go
+  // on. Check awaits_permission() afterwards.
+  template <typename Action>
+  Refusal attempt(const Action& action) {
+    Refusal refusal;
+    caught_ = &refusal;
+    action();
+    caught_ = nullptr;
+    return refusal;
+  }
 
   // --- publishing ---
   // False: it is transactional.
@@ -70,6 +86,13 @@ class Session final : public runtime::Actor, private QueueClientOwner {
     publisher_.forward(message, queue);
   }
 
+  // A queue that it publishes to is behind.
+  bool is_throttled() const { return queues_.has_full_link(); }
+  // Sends what would otherwise wait for the end of the turn.
+  void flush() { queues_.send_batches(); }
+  // For what a protocol confirms per message, and for messages in other formats than AMQP 0-9-1.
+  Publisher& publisher() { return publisher_; }
+
   // --- consuming ---
   bool has_consumer(const std::string& tag) const;
   // The queue may be kReplyTo, for direct replies.
@@ -85,6 +108,8 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   void requeue_all() { subscriptions_.settle(0, true, Settlement::kRequeue, nullptr); }
   // For the prefetch.
   Subscriptions& subscriptions() { return subscriptions_; }
+  // The direct reply-to name of its consumer of kReplyTo. Empty: it has none.
+  std::string reply_name() const { return replies_ == nullptr ? std::string() : replies_->name; }
   // Succeeds if a session still consumes the replies to this direct reply-to name.
   void find_reply_consumer(const std::string& name, Done done);
 
@@ -155,6 +180,7 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   TopologyClient topology_;
   std::unique_ptr<Transaction> transaction_;  // null: it is not transactional
   std::unique_ptr<ReplyConsumer> replies_;    // null: it consumes no direct replies
+  Refusal* caught_ = nullptr;                 // during attempt()
 };
 
 }  // namespace ringtail::broker

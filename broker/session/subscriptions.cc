@@ -32,6 +32,10 @@ void Subscriptions::subscribe(const QueueRecordPtr& queue, SubscribeOptions opti
   ++consumer.link->consumers;
   context_.connection.count_consumers(1);
   publish_event("consumer.created", consumer);
+  if (by_id_.empty()) {  // most sessions have one consumer, and the default is 13 buckets
+    by_id_.rehash(2);
+    by_tag_.rehash(2);
+  }
   by_id_[consumer.id] = &consumer;
   by_tag_[consumer.tag] = std::move(owned);
   queues_.request(*consumer.link, subscription(consumer),
@@ -51,6 +55,7 @@ std::unique_ptr<queue::Consume> Subscriptions::subscription(Consumer& consumer) 
   request->tag = consumer.tag;
   request->no_ack = consumer.no_ack;
   request->exclusive = consumer.exclusive;
+  request->numbered = consumer.numbered;
   request->prefetch =
       consumer.no_ack ? 0 : prefetch_.override_of(consumer.prefetch).value_or(consumer.prefetch);
   request->window_bytes = new_window(consumer);
@@ -163,6 +168,7 @@ void Subscriptions::publish_event(std::string_view key, const Consumer& consumer
 void Subscriptions::set_ack_timeout(QueueLink& link, std::uint64_t queue_timeout_ms) {
   link.ack_timeout_ms =
       queue_timeout_ms != 0 ? queue_timeout_ms : context_.services.config.consumer_timeout_ms;
+  if (link.record->internal()) link.ack_timeout_ms = 0;
   if (link.ack_timeout_ms == 0) return;
   if (ack_timeout_ == nullptr) {
     ack_timeout_ = std::make_unique<AckTimeout>(
@@ -223,6 +229,9 @@ std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::D
   }
   next_id_ += count;
   consumer->written_messages += count;
+  if (consumer->credit)
+    *consumer->credit -=
+        static_cast<std::uint32_t>(std::min<std::size_t>(count, *consumer->credit));
   if (!consumer->no_ack) {
     link.received += count;
     link.unacked += count;
@@ -233,7 +242,7 @@ std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::D
                  count);
   if (redelivered != 0) context_.count(link, MessageEvent::kRedeliver, redelivered);
   const std::span<const queue::Delivery> run = deliveries.first(count);
-  if (context_.services.tracer.may_trace()) [[unlikely]] {
+  if (context_.services.tracer.may_trace() && !link.record->internal()) [[unlikely]] {
     for (const queue::Delivery& one : run) trace(link, *one.message, one.redelivered);
   }
   context_.events.on_deliveries(consumer->tag, run, first);
@@ -337,6 +346,27 @@ void Subscriptions::send_settlement(const Unacked::Entry& entry, Settlement how)
 
 // --- credit -------------------------------------------------------------------------------------
 
+void Subscriptions::set_credit(const std::string& tag, std::optional<std::uint32_t> credit) {
+  const auto found = by_tag_.find(tag);
+  if (found == by_tag_.end()) return;
+  Consumer& consumer = *found->second;
+  consumer.credit = credit;
+  // A credit also reports what is written, so it waits if the output is full.
+  if (context_.connection.output_has_room()) return send_credit(consumer);
+  consumer.held_back = true;
+  want_credit(consumer);
+}
+
+void Subscriptions::count_ready(const QueueRecordPtr& queue,
+                                std::function<void(std::uint64_t)> done) {
+  queues_.request(queues_.link_to(queue), std::make_unique<queue::Inspect>(queue->qid),
+                  [this, queue, done = std::move(done)](runtime::Letter& letter) {
+                    const auto& reply = runtime::letter_cast<queue::Inspected>(letter);
+                    if (reply.answer == queue::Answer::kOk) return done(reply.messages_ready);
+                    queues_.fail(unusable_queue(reply.answer, *queue));
+                  });
+}
+
 void Subscriptions::want_credit(Consumer& consumer) {
   if (std::exchange(consumer.credit_due, true)) return;
   if (credit_due_.empty()) context_.connection.await_output(*this);
@@ -402,7 +432,8 @@ std::uint64_t Subscriptions::session_limit(const QueueLink& link) const {
 // As in RabbitMQ, a consumer without acknowledgements waits while the session is at its limit.
 std::uint64_t Subscriptions::delivery_limit(const Consumer& consumer) const {
   const bool waits = consumer.held_back || (consumer.no_ack && prefetch_.is_full());
-  return waits ? 0 : queue::kNoDeliveryLimit;
+  if (waits) return 0;
+  return consumer.credit ? consumer.written_messages + *consumer.credit : queue::kNoDeliveryLimit;
 }
 
 // The queue stops delivering to this session. Deliveries in flight are returned, or they would

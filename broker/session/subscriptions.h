@@ -28,6 +28,9 @@ struct SubscribeOptions {
   // was declared with x-ha-policy.
   std::optional<bool> cancel_on_failover = std::nullopt;
   std::string arguments = {};  // an encoded field table
+  bool numbered = false;       // see queue::Delivery::number
+  // How many deliveries it may get until set_credit(). Unset: any number.
+  std::optional<std::uint32_t> credit = std::nullopt;
 };
 
 enum class Settlement : std::uint8_t { kAccept, kReject, kRequeue };
@@ -55,6 +58,11 @@ class Subscriptions {
   // No delivery follows `done`. An unknown tag is no error.
   void cancel(const std::string& tag, Done done);
   void get(const QueueRecordPtr& queue, bool no_ack, GetDone done);
+  // Allows this many deliveries beyond those reported so far. More may be on their way already.
+  void set_credit(const std::string& tag, std::optional<std::uint32_t> credit);
+  // The number of ready messages. Deliveries that the queue has sent until then come first.
+  void count_ready(const QueueRecordPtr& queue, std::function<void(std::uint64_t)> done);
+  bool is_unacked(DeliveryId id) const { return unacked_.contains(id); }
   DeliveryId new_delivery_id() { return next_id_++; }
 
   // See prefetch.h. 0 means no limit.

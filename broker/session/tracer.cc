@@ -5,6 +5,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/utf8.h"
+#include "broker/message/container.h"
 #include "broker/runtime/log.h"
 
 namespace ringtail::broker {
@@ -69,7 +70,9 @@ std::string properties_of_copy(amqp::FieldTable headers) {
 bool is_trace_copy(const queue::Message& message) {
   if (message.exchange() == kTraceExchange) return true;
   amqp::PropertyTraits traits;
-  if (!amqp::decode_traits(message.properties(), traits) || !traits.has_headers) return false;
+  if (message.format() != queue::Format::kAmqp091 ||
+      !amqp::decode_traits(message.properties(), traits) || !traits.has_headers)
+    return false;
   const auto first = amqp::find_in_table(traits.headers, "x-first-death-exchange");
   return first && first->as_text() == kTraceExchange;
 }
@@ -110,6 +113,8 @@ void Tracer::copy(const Place& place, const queue::Message& message, std::string
                   amqp::FieldTable headers) {
   const Exchange* exchange = services_.routes.find(place.vhost, kTraceExchange);
   if (exchange == nullptr || !has_room()) return;
+  if (message.format() != queue::Format::kAmqp091)
+    return copy(place, *to_basic(message), key, std::move(headers));
   const auto own =
       amqp::BasicProperties::decode(message.properties()).value_or(amqp::BasicProperties());
   headers.set("exchange_name", message.exchange())

@@ -1,31 +1,32 @@
 #include "broker/session/unacked.h"
 
-#include <algorithm>
+#include <utility>
 
 namespace ringtail::broker {
 
 std::size_t Unacked::search(std::uint64_t tag) const {
-  const auto at =
-      std::lower_bound(entries_.begin(), entries_.end(), tag,
-                       [](const Entry& entry, std::uint64_t wanted) { return entry.tag < wanted; });
-  if (at == entries_.end() || at->tag != tag || at->link == nullptr) return kNone;
-  return static_cast<std::size_t>(at - entries_.begin());
+  const std::size_t at =
+      runtime::partition_index(entries_, [tag](const Entry& entry) { return entry.tag < tag; });
+  const bool found =
+      at < entries_.size() && entries_[at].tag == tag && entries_[at].link != nullptr;
+  return found ? at : kNone;
 }
 
 void Unacked::squeeze() {
-  std::erase_if(entries_, [](const Entry& entry) { return entry.link == nullptr; });
+  for (const Entry& entry : std::exchange(entries_, {})) {
+    if (entry.link != nullptr) entries_.push_back(entry);
+  }
 }
 
 void Unacked::restore(const Entry& entry) {
-  const auto at =
-      std::lower_bound(entries_.begin(), entries_.end(), entry.tag,
-                       [](const Entry& other, std::uint64_t wanted) { return other.tag < wanted; });
+  const std::size_t at = runtime::partition_index(
+      entries_, [&entry](const Entry& other) { return other.tag < entry.tag; });
   ++count_;
-  if (at != entries_.end() && at->tag == entry.tag) {
-    *at = entry;
-  } else {
-    entries_.insert(at, entry);
+  if (at == entries_.size() || entries_[at].tag != entry.tag) {
+    entries_.push_back(entry);
+    for (std::size_t to = entries_.size() - 1; to > at; --to) entries_[to] = entries_[to - 1];
   }
+  entries_[at] = entry;
 }
 
 }  // namespace ringtail::broker

@@ -1,6 +1,6 @@
 // Deliveries that a channel has sent and its client has not yet acknowledged, by delivery tag.
 //
-// Tags rise by one per delivery, so the entries lie in a deque in tag order and a tag is an index
+// Tags rise by one per delivery, so the entries lie in a ring in tag order and a tag is an index
 // into it. What is taken out of the middle leaves a hole; when holes outnumber entries they are
 // squeezed out, so that one message held for ever does not keep the memory of a billion
 // acknowledged ones; from then on a tag in the squeezed part is found by binary search. Lives in
@@ -9,8 +9,8 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 
+#include "broker/runtime/fifo.h"
 #include "queue/letters.h"
 
 namespace ringtail::broker {
@@ -71,8 +71,8 @@ class Unacked {
   // Visits the entries in tag order while `visit` returns true.
   template <typename Visit>
   void look(Visit visit) const {
-    for (const Entry& entry : entries_) {
-      if (entry.link != nullptr && !visit(entry)) return;
+    for (std::size_t at = 0; at < entries_.size(); ++at) {
+      if (entries_[at].link != nullptr && !visit(entries_[at])) return;
     }
   }
   // Stamps all there are.
@@ -102,7 +102,7 @@ class Unacked {
   }
   void squeeze();
 
-  std::deque<Entry> entries_;
+  runtime::BusyFifo<Entry> entries_;
   std::size_t count_ = 0;  // entries that are not holes
 };
 

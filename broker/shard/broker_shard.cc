@@ -6,12 +6,12 @@
 
 #include "broker/auth/external_permissions.h"
 #include "broker/move/moves.h"
-#include "broker/protocol/amqp091/channel.h"
-#include "broker/protocol/amqp091/connection.h"
+#include "broker/mqtt_cluster/client_ids.h"
+#include "broker/mqtt_cluster/retained_indexes.h"
 #include "broker/runtime/allocator.h"
 #include "broker/runtime/log.h"
-#include "broker/runtime/proxy_stream.h"
 #include "broker/shard/bridge_runner.h"
+#include "broker/shard/client_intake.h"
 #include "broker/shard/listener.h"
 #include "broker/shard/memory_monitor.h"
 #include "broker/topology/placement.h"
@@ -24,6 +24,7 @@ using cluster::metadata::DeleteQueue;
 using cluster::metadata::Proposed;
 using cluster::metadata::QueueRecord;
 using runtime::NodeId;
+using runtime::Protocol;
 using runtime::ShardId;
 
 namespace {
@@ -104,16 +105,10 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
               : [&clock = shard.env().clock(), lease] { return lease->valid(clock.boot_ms()); }),
       recovery_(shard, shards, metadata_.store(), queues_, stores_),
       tls_handshakes_(shard.env(), config.tls.handshake_timeout_ms, runtime::kTlsHandshakesMax),
-      services_{topology_services(),
-                {shard, metadata_.store(), peers_, links_, departures_, traffic_},
-                alarms_,
-                authenticator_,
-                body_turns_,
-                connections_,
-                login_attempts_,
-                replies_,
-                tracer_,
-                vhost_traffic_},
+      services_by_protocol_{session_services(Protocol::kAmqp091), session_services(Protocol::kMqtt),
+                            session_services(Protocol::kStomp),
+                            session_services(Protocol::kAmqp10)},
+      intake_(std::make_unique<ClientIntake>(services_by_protocol_, tls_handshakes_)),
       moves_(std::make_unique<Moves>(services_, queue_calls_)) {
   set_memory_limits(stores_.memory(), config_, alarms_.memory_limit());
   if (config.cluster.witness) alarms_.keep_local();  // blocking publishers would not relieve it
@@ -127,16 +122,35 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   bridges_ = std::make_unique<BridgeRunner>(
       *this, BridgeServices{services_, tls_handshakes_, holds_lease});
   metadata_.store().add_observer(*bridges_);
+  retained_ = std::make_unique<RetainedIndexes>(shard);
+  metadata_.store().add_observer(*retained_);
   if (shard.id().value == 0) {
+    client_ids_ = std::make_unique<ClientIds>(shard, peers_);
     registry_ = std::make_unique<ConnectionRegistry>(shard, config, metadata_.store());
   }
 }
 
 BrokerShard::~BrokerShard() { shard_.remove(kBrokerShardActor); }
 
-TopologyServices BrokerShard::topology_services() {
-  return {shard_,  config_, metadata_.store(), metadata_, access_,
-          routes_, events_, recent_history_,   chance_,   traffic_};
+TopologyServices BrokerShard::topology_services(Protocol protocol) {
+  return {
+      shard_,  config_, metadata_.store(), metadata_, access_,
+      routes_, events_, recent_history_,   chance_,   traffic_by_protocol_.at(index_of(protocol))};
+}
+
+SessionServices BrokerShard::session_services(Protocol protocol) {
+  const TopologyServices topology = topology_services(protocol);
+  return {topology,
+          protocol,
+          {shard_, metadata_.store(), peers_, links_, departures_, topology.traffic},
+          alarms_,
+          authenticator_,
+          body_turns_,
+          connections_,
+          login_attempts_.at(index_of(protocol)),
+          replies_,
+          tracer_,
+          vhost_traffic_};
 }
 
 void BrokerShard::post_to(ShardId shard, runtime::LetterPtr letter) {
@@ -226,7 +240,7 @@ void BrokerShard::queue_changed(const std::shared_ptr<const QueueRecord>& record
 
 void BrokerShard::queue_removed(const QueueRecord& record) {
   if (is_here(record)) ++traffic_.queues_deleted;
-  if (events_.enabled() && is_here(record) && !stores_.starting() && !record.delays) {
+  if (events_.enabled() && is_here(record) && !stores_.starting() && !record.internal()) {
     amqp::FieldTable headers;
     headers.set("name", record.name).set("vhost", record.vhost);
     events_.publish("queue.deleted", std::move(headers), {});
@@ -345,11 +359,9 @@ void BrokerShard::publish_alarm(const char* source, bool on, bool& published) {
 void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
   switch (letter->kind) {
     case kAdopt:
-      adopt(runtime::letter_cast<Adopt>(*letter));
-      break;
+      return intake_->adopt(runtime::letter_cast<Adopt>(*letter));
     case kUseCertificate:
-      tls_context_ = std::move(runtime::letter_cast<UseCertificate>(*letter).context);
-      break;
+      return intake_->use_certificate(runtime::letter_cast<UseCertificate>(*letter));
     case kConnectionEnded:
       if (count_ended_) count_ended_(letter->from.shard);
       break;
@@ -408,26 +420,6 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
     default:
       RT_CHECK(false, "a letter that a BrokerShard does not know");
   }
-}
-
-void BrokerShard::adopt(Adopt& letter) {
-  auto stream = shard_.env().net().adopt(std::move(letter.socket));
-  if (!stream || !connections_.accepts_clients()) {
-    if (!stream) {
-      runtime::log(runtime::LogLevel::kError, "listener", "cannot take a connection: {}",
-                   stream.status().text());
-    }
-    return connections_.report_socket_closed();
-  }
-  if (config_.proxy_protocol) {
-    stream.value() = std::make_unique<runtime::ProxyStream>(std::move(stream.value()));
-  }
-  if (letter.tls) {
-    stream.value() =
-        std::make_unique<runtime::TlsStream>(std::move(stream.value()), tls_context_,
-                                             tls_handshakes_, runtime::TlsStream::Side::kServer);
-  }
-  connections_.add(std::make_unique<Connection>(services_, std::move(stream).value())).start();
 }
 
 void BrokerShard::shut_down() {

@@ -3,6 +3,7 @@
 // Made on the shard's thread when it starts, destroyed there when it stops.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -32,21 +33,14 @@
 namespace ringtail::broker {
 
 class BridgeRunner;
+class ClientIds;
+class ClientIntake;
 class DiskMonitor;
 class Listener;
 class MemoryMonitor;
 class Moves;
+class RetainedIndexes;
 
-struct Adopt : runtime::Letter {
-  Adopt() : Letter(kAdopt) {}
-  std::unique_ptr<runtime::AcceptedSocket> socket;
-  bool tls = false;  // it came to a listener for TLS
-};
-struct UseCertificate : runtime::Letter {
-  explicit UseCertificate(runtime::TlsContext own)
-      : Letter(kUseCertificate), context(std::move(own)) {}
-  runtime::TlsContext context;
-};
 struct TrimMemory : runtime::Letter {
   TrimMemory() : Letter(kTrimMemory) {}
 };
@@ -98,7 +92,8 @@ class BrokerShard : public runtime::Actor,
   BridgeRunner& bridges() { return *bridges_; }
   // For shard 0: starts the shovels and federation links of all shards.
   void start_bridges();
-  LoginAttempts& login_attempts() { return login_attempts_; }
+  // By protocol.
+  std::array<LoginAttempts, runtime::kProtocols>& login_attempts() { return login_attempts_; }
   // On shard 0: who is connected; null on the others.
   const ConnectionRegistry* registry() const { return registry_.get(); }
   // On shard 0, from the boot to the end: the monitors; null otherwise.
@@ -131,8 +126,8 @@ class BrokerShard : public runtime::Actor,
   void propose_for(const std::string& user, cluster::metadata::Command command,
                    std::function<void(const cluster::metadata::CommandResult&)> done);
 
-  // What its clients do.
-  Traffic& traffic() { return traffic_; }
+  // What its clients do, by protocol. The broker's own work counts as AMQP 0-9-1.
+  const std::array<Traffic, runtime::kProtocols>& traffic() const { return traffic_by_protocol_; }
   // By vhost, as far as it was reported (ClientConnection::report_traffic()).
   const std::map<std::string, VhostTraffic>& vhost_traffic() const { return vhost_traffic_; }
 
@@ -165,7 +160,8 @@ class BrokerShard : public runtime::Actor,
   void node_removed(const cluster::metadata::NodeRecord& record) override;
 
  private:
-  TopologyServices topology_services();
+  TopologyServices topology_services(runtime::Protocol protocol = runtime::Protocol::kAmqp091);
+  SessionServices session_services(runtime::Protocol protocol);
   void post_to(runtime::ShardId shard, runtime::LetterPtr letter);
   bool is_here(const cluster::metadata::QueueRecord& record) const;
   void alarm_changed();
@@ -176,7 +172,6 @@ class BrokerShard : public runtime::Actor,
   void reach_changed(runtime::NodeId node, bool reached);
   void cut_off_changed(bool cut_off);
   void link_added();
-  void adopt(Adopt& letter);
   void shut_down();
   void report_shut_down_if_done();
 
@@ -185,7 +180,8 @@ class BrokerShard : public runtime::Actor,
   const std::uint16_t shards_;
   Peers peers_{shard_.node()};
   cluster::metadata::Service metadata_;
-  Traffic traffic_;
+  std::array<Traffic, runtime::kProtocols> traffic_by_protocol_;
+  Traffic& traffic_ = traffic_by_protocol_[0];
   std::map<std::string, VhostTraffic> vhost_traffic_;
   RouteTable routes_;
   AccessControl access_;
@@ -206,7 +202,9 @@ class BrokerShard : public runtime::Actor,
   Departures departures_{shard_, metadata_.store(), peers_};
   LinkIndex links_{[this] { link_added(); }};
   ReplyRouter replies_{shard_, shards_, peers_};
-  LoginAttempts login_attempts_;
+  std::array<LoginAttempts, runtime::kProtocols> login_attempts_;
+  std::unique_ptr<ClientIds> client_ids_;  // on shard 0
+  std::unique_ptr<RetainedIndexes> retained_;
   HandOver hand_over_;
   MemoryMonitor* memory_monitor_ = nullptr;
   DiskMonitor* disk_monitor_ = nullptr;
@@ -214,7 +212,6 @@ class BrokerShard : public runtime::Actor,
   std::uint64_t next_request_ = 1;
   std::unordered_map<std::uint64_t, std::function<void(const cluster::metadata::CommandResult&)>>
       proposals_;
-  runtime::TlsContext tls_context_;
   runtime::TlsHandshakes tls_handshakes_;
   std::unique_ptr<runtime::Timer> shut_down_timer_;
   std::function<void()> shut_down_done_;
@@ -223,7 +220,9 @@ class BrokerShard : public runtime::Actor,
   bool disk_alarm_published_ = false;
   std::function<void(runtime::ShardId)> count_ended_;
   // Last: the connections use all of the above until they are destroyed.
-  const SessionServices services_;
+  const std::array<SessionServices, runtime::kProtocols> services_by_protocol_;
+  const SessionServices& services_ = services_by_protocol_[0];
+  std::unique_ptr<ClientIntake> intake_;
   std::unique_ptr<Moves> moves_;
   ConnectionSet connections_{shard_, [this] { report_shut_down_if_done(); }};
   std::unique_ptr<BridgeRunner> bridges_;  // they use connections

@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "broker/mqtt_cluster/letters.h"
 #include "broker/runtime/letter_header.h"
 #include "broker/session/direct_reply.h"
 #include "broker/shard/letters.pb.h"
@@ -129,6 +130,69 @@ Result<LetterPtr> decode_answer(std::string_view bytes, Octets body) {
   return LetterPtr(std::move(letter));
 }
 
+void encode_client_id(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const ClientIdLetter&>(letter);
+  wire::ClientId header;
+  header.set_request(own.request);
+  header.set_key(own.key);
+  runtime::write_header(header, out);
+}
+template <BrokerLetterKind kKind>
+Result<LetterPtr> decode_client_id(std::string_view bytes, Octets body) {
+  wire::ClientId header;
+  if (!runtime::read_header(bytes, header) || !body.empty()) return corrupt("an invalid header");
+  return LetterPtr(std::make_unique<ClientIdLetter>(kKind, header.key(), header.request()));
+}
+
+void encode_fetch(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const FetchRetained&>(letter);
+  wire::FetchRetained header;
+  header.set_request(own.request);
+  header.set_vhost(own.vhost);
+  header.set_filter(own.filter);
+  header.set_after(own.after);
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_fetch(std::string_view bytes, Octets body) {
+  wire::FetchRetained header;
+  if (!runtime::read_header(bytes, header) || !body.empty()) return corrupt("an invalid header");
+  auto letter = std::make_unique<FetchRetained>();
+  letter->request = header.request();
+  letter->vhost = header.vhost();
+  letter->filter = header.filter();
+  letter->after = header.after();
+  return LetterPtr(std::move(letter));
+}
+
+void encode_page(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const RetainedPage&>(letter);
+  wire::RetainedPage header;
+  header.set_request(own.request);
+  header.set_next_after(own.next_after);
+  for (const queue::MessageRef& message : own.messages) {
+    const std::size_t before = out.body.size();
+    queue::encode_message(*message, *header.add_heads(), out.body);
+    header.add_sizes(out.body.size() - before);
+  }
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_page(std::string_view bytes, Octets body) {
+  wire::RetainedPage header;
+  if (!runtime::read_header(bytes, header) || header.heads_size() != header.sizes_size())
+    return corrupt("an invalid header");
+  auto letter = std::make_unique<RetainedPage>();
+  letter->request = header.request();
+  letter->next_after = header.next_after();
+  for (int at = 0; at < header.heads_size(); ++at) {
+    if (header.sizes(at) > body.size()) return corrupt("a message is cut off");
+    auto message = queue::decode_message(header.heads(at), body.first(header.sizes(at)));
+    if (!message.ok()) return message.status();
+    letter->messages.push_back(std::move(message).value());
+    body = body.subspan(header.sizes(at));
+  }
+  return LetterPtr(std::move(letter));
+}
+
 }  // namespace
 
 void add_codecs(runtime::LetterCodecs& codecs) {
@@ -138,6 +202,10 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kPeerAlarm, {&encode_alarm, &decode_alarm});
   codecs.add(kPeerQuestion, {&encode_question, &decode_question});
   codecs.add(kPeerAnswer, {&encode_answer, &decode_answer});
+  codecs.add(kEvictClientId, {&encode_client_id, &decode_client_id<kEvictClientId>});
+  codecs.add(kClientIdFree, {&encode_client_id, &decode_client_id<kClientIdFree>});
+  codecs.add(kFetchRetained, {&encode_fetch, &decode_fetch});
+  codecs.add(kRetainedPage, {&encode_page, &decode_page});
 }
 
 }  // namespace ringtail::broker

@@ -1,12 +1,11 @@
-// The node's AMQP listeners: one exclusive accept socket per address and port. Each connection goes
-// to the shard that has the fewest. With listeners for TLS: the certificate too, which all shards
-// get before the first connection, and again when its files have changed. One that cannot be used
-// is logged, and the last good one stays in use; connections keep what they began with.
+// The node's listeners for clients: one exclusive accept socket per address and port. Each
+// connection goes to the shard that has the fewest.
 //
 // Lives on shard 0, as long as the node accepts connections.
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -15,8 +14,7 @@
 #include "broker/runtime/net.h"
 #include "broker/runtime/shard.h"
 #include "broker/runtime/status.h"
-#include "broker/runtime/timer.h"
-#include "broker/runtime/tls/tls_context.h"
+#include "broker/shard/listener_certificate.h"
 
 namespace ringtail::broker {
 
@@ -42,39 +40,52 @@ class Listener {
   // The node was drained or revived: one of the two, and an error is logged.
   void drain_changed();
 
+  // Opens and closes the default listeners of services. One that cannot be opened is an error.
+  runtime::Status set_plugins(runtime::PluginNames plugins);
+  const runtime::PluginNames& plugins() const { return plugins_; }
+
   // The port of the first listener: what port 0 became.
   std::uint16_t first_port() const;
   struct Open {
-    std::string protocol;  // "amqp", "amqp/ssl"
-    std::string name;      // "127.0.0.1:5672"
+    std::string protocol;             // "amqp", "amqp/ssl", "mqtt"
+    std::string name;                 // "127.0.0.1:5672"
+    const runtime::Service* service;  // null: AMQP
   };
   std::vector<Open> listening() const;
 
-  // Looks now whether the certificate's files have changed, and says so in any case.
+  // Looks now whether the certificates' files have changed, and says so in any case.
   void reload_certificate();
 
  private:
-  bool has_tls() const;
-  runtime::Status load_certificate();
+  struct Purpose {
+    const runtime::Service* service = nullptr;  // null: AMQP
+    const runtime::TlsConfig* tls = nullptr;
+    bool by_plugin = false;
+  };
+  struct Socket {
+    std::unique_ptr<runtime::Listener> listener;
+    Purpose purpose;
+  };
+
+  runtime::Status load_certificate(const runtime::TlsConfig& config);
   runtime::Status open_all();
   runtime::Status open_plain();
-  runtime::Status open_tls();
-  // An address of `bind`; adds what may be passed over to `skipped`.
-  runtime::Status open_bound(const std::string& address, std::uint16_t port, bool tls,
-                             runtime::Status& skipped);
-  runtime::Status open_one(const std::string& address, std::uint16_t port, bool tls);
-  void accepted(std::unique_ptr<runtime::AcceptedSocket> socket, bool tls);
-  runtime::Status use_certificate(const runtime::TlsFiles& files);
-  void check_certificate(bool asked);
+  runtime::Status open_configured(const std::vector<runtime::ListenAddress>& addresses,
+                                  Purpose purpose);
+  runtime::Status open_defaults();
+  // On every address of `bind`. With port 0 they share the port that the first one gets.
+  runtime::Status open_bound(std::uint16_t port, Purpose purpose);
+  runtime::Status open_one(const std::string& address, std::uint16_t port, Purpose purpose);
+  void log_opened(std::size_t first) const;
+  void accepted(std::unique_ptr<runtime::AcceptedSocket> socket, Purpose purpose);
 
   BrokerShard& broker_shard_;
   std::vector<std::uint32_t> connections_;  // by shard
-  std::vector<std::unique_ptr<runtime::Listener>> listeners_;
-  std::vector<std::string> protocols_;   // of each
-  runtime::TlsFiles certificate_files_;  // the last that were tried
-  std::string certificate_trouble_;      // the last that was logged; empty: none
-  std::uint16_t former_port_ = 0;        // first_port() when it was suspended
-  std::unique_ptr<runtime::Timer> certificate_timer_;
+  std::vector<Socket> listeners_;
+  runtime::PluginNames plugins_;
+  std::map<const runtime::TlsConfig*, ListenerCertificate> certificates_;
+  std::uint16_t former_port_ = 0;  // first_port() when it was suspended
+  bool suspended_ = false;
 };
 
 }  // namespace ringtail::broker

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "broker/bridge/relayed_message.h"
+#include "broker/message/container.h"
 #include "broker/topology/cluster_name.h"
 
 namespace ringtail::broker {
@@ -110,7 +111,7 @@ queue::MessageRef Shovel::transform(const queue::MessageRef& message, bool /*red
   }
   if (!changes_properties_) {
     const bool same = exchange == message->exchange() && key == message->routing_key();
-    return same ? message : rewritten(*message, exchange, key, message->properties());
+    return same ? message : rewritten(*message, exchange, key, BasicView(*message).properties());
   }
   amqp::BasicProperties properties = properties_with_headers(*message);
   override_properties(properties, to.properties);

@@ -113,6 +113,7 @@ Refusal change_queue_arguments(const Declarer& who, const ArgumentChange& change
   }
   const std::string arguments = table.encode();
   const auto group_size = queue.options.group_size;  // it may come from the configuration
+  const auto mirrors = queue.options.mirrors;
   const QueueArgumentsContext context{queue.vhost, queue.name, true,
                                       who.services.config.honor_ha_policy_argument};
   if (amqp::AmqpError error;
@@ -120,6 +121,7 @@ Refusal change_queue_arguments(const Declarer& who, const ArgumentChange& change
     return error;
   }
   queue.options.group_size = group_size;
+  if (!queue.options.mirrors && mirrors && mirrors->is_default()) queue.options.mirrors = mirrors;
   if (sets_either(change, "x-dead-letter-exchange", "x-dead-letter-routing-key")) {
     if (auto refusal = refuse_dead_letter_access(who, queue)) return refusal;
   }

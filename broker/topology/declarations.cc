@@ -93,10 +93,9 @@ Refusal refuse_topic(const Declarer& who, Permission permission, std::string_vie
                               permission, std::string(routing_key)})) {
       return std::nullopt;
     }
-  } else {
-    const NamePattern* pattern =
-        who.services.access.topic_pattern(who.user, who.vhost, exchange, permission);
-    if (pattern == nullptr || pattern->matches(routing_key)) return std::nullopt;
+  } else if (who.services.access.allows_key({who.user, who.vhost, who.client_id}, exchange,
+                                            permission, routing_key)) {
+    return std::nullopt;
   }
   return amqp::topic_access_refused(routing_key, who.vhost, exchange, who.user);
 }
@@ -265,12 +264,18 @@ Refusal refuse_other_queue(const runtime::Config& config, const QueueRecord& cur
   return amqp::precondition_failed(*difference);
 }
 
-Refusal refuse_delay_queue(const QueueRecord& queue) {
+Refusal refuse_internal_queue(const QueueRecord& queue) {
+  if (queue.holds_mqtt_state()) {
+    return amqp::AmqpError{amqp::ReplyCode::kAccessRefused,
+                           amqp::queue_text(queue.vhost, queue.name) +
+                               " holds MQTT state: it can only be deleted, by an operator"};
+  }
   if (!queue.delays) return std::nullopt;
   return amqp::delay_queue_refused(queue.vhost, queue.name, queue.delayed_exchange());
 }
 
 Refusal refuse_purge(const Declarer& who, const QueueRecord& queue) {
+  if (queue.holds_mqtt_state()) return refuse_internal_queue(queue);
   if (!queue.delays) return refuse_permission(who, Permission::kRead, "queue", queue.name);
   return refuse_permission(who, Permission::kConfigure, "exchange", queue.delayed_exchange());
 }
@@ -290,7 +295,7 @@ Refusal refuse_binding(const Declarer& who, const BindingRecord& record, bool un
   }
   if (!to_exchange) {
     const auto queue = who.services.view.queue(record.vhost, record.destination);
-    auto refusal = queue == nullptr ? std::nullopt : refuse_delay_queue(*queue);
+    auto refusal = queue == nullptr ? std::nullopt : refuse_internal_queue(*queue);
     if (refusal) return refusal;
   }
   if (auto refusal = refuse_permission(who, Permission::kRead, "exchange", record.source)) {

@@ -26,6 +26,7 @@ struct Declarer {
   const std::string& vhost;
   bool may_all = false;  // no user, but the operator of the machine: permissions are not asked
   ExternalPermissions* external = nullptr;  // null: the user's permissions are in the metadata
+  std::string_view client_id = {};          // of an MQTT client
 };
 
 Refusal refuse_permission(const Declarer& who, amqp::Permission permission, std::string_view kind,
@@ -56,8 +57,8 @@ Refusal refuse_other_queue(const runtime::Config& config,
                            const cluster::metadata::QueueRecord& current,
                            const cluster::metadata::QueueRecord& wanted);
 
-// The queue of an exchange that delays: nobody uses it by itself. None: it is another one.
-Refusal refuse_delay_queue(const cluster::metadata::QueueRecord& queue);
+// No client uses the queue of a delayed exchange, or one with MQTT state. None: it is another one.
+Refusal refuse_internal_queue(const cluster::metadata::QueueRecord& queue);
 // That of an exchange that delays may be purged by who may configure the exchange.
 Refusal refuse_purge(const Declarer& who, const cluster::metadata::QueueRecord& queue);
 

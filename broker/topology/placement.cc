@@ -22,7 +22,7 @@ std::string locator_of(const TopologyServices& services, const QueueRecord& reco
       amqp::find_in_table(runtime::as_bytes(record.arguments), "x-queue-master-locator");
   if (argument) return std::string(argument->as_text().value_or(""));
   // x-ha-policy is older than any locator: the master is where the client is.
-  if (record.options.mirrors) return "client-local";
+  if (record.options.mirrors && !record.options.mirrors->is_default()) return "client-local";
   const auto policy = services.view.effective_policy(record);
   if (policy != nullptr) {
     const auto found = policy->definition.find("queue-master-locator");

@@ -89,7 +89,7 @@ QueueRecordPtr TopologyClient::existing_queue(const std::string& name) {
   QueueRecordPtr queue = services_.view.queue(client_.vhost, name);
   if (queue == nullptr) {
     queues_.fail(amqp::not_found_queue(client_.vhost, name));
-  } else if (refused(refuse_delay_queue(*queue)) || refused(refuse_exclusive(*queue))) {
+  } else if (refused(refuse_internal_queue(*queue)) || refused(refuse_exclusive(*queue))) {
     queue = nullptr;
   }
   return queue;
@@ -234,6 +234,19 @@ void TopologyClient::delete_queue(const std::string& name, bool if_unused, bool 
                       done(reply.messages);
                     }
                   });
+}
+
+std::vector<std::string> TopologyClient::nodes_of(const QueueRecord& queue) const {
+  std::vector<std::string> names;
+  const auto add = [&](runtime::NodeId id) {
+    if (const auto node = services_.view.node(id)) names.push_back(node->name);
+  };
+  add(queue.home);
+  if (queue.view == nullptr) return names;
+  for (const cluster::metadata::QueueMember& member : queue.view->members) {
+    if (member.node != queue.home) add(member.node);
+  }
+  return names;
 }
 
 // --- bindings -----------------------------------------------------------------------------------

@@ -8,6 +8,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "broker/queue_client/queue_client.h"
 #include "broker/topology/declarations.h"
@@ -21,9 +22,10 @@ struct ClientIdentity {
   std::string vhost;
   bool may_all = false;  // it acts for the broker itself, so no permission or limit applies
   ExternalPermissions* external = nullptr;  // null: its permissions are in the metadata
+  std::string client_id = {};               // of an MQTT client
 
   Declarer declarer(const TopologyServices& services) const {
-    return {services, user, vhost, may_all, external};
+    return {services, user, vhost, may_all, external, client_id};
   }
 };
 
@@ -45,6 +47,7 @@ class TopologyClient {
  public:
   using Done = std::function<void()>;
   using CountDone = std::function<void(std::uint64_t messages)>;
+  using ResultDone = std::function<void(const cluster::metadata::CommandResult&)>;
   using QueueDone = std::function<void(const QueueStatus&)>;
 
   TopologyClient(const TopologyServices& services, const ClientIdentity& client,
@@ -69,10 +72,12 @@ class TopologyClient {
 
   // The queue, if it exists and the client may read it. Otherwise this fails and returns null.
   QueueRecordPtr readable_queue(const std::string& name);
+  // The names of the nodes that hold it, the master's first.
+  std::vector<std::string> nodes_of(const cluster::metadata::QueueRecord& queue) const;
+  // On the broker's own authority: nothing is checked.
+  void propose(cluster::metadata::Command command, ResultDone done);
 
  private:
-  using ResultDone = std::function<void(const cluster::metadata::CommandResult&)>;
-
   Declarer declarer() const { return client_.declarer(services_); }
   // Fails if there is a refusal, and returns whether there is.
   bool refused(Refusal refusal);
@@ -80,7 +85,6 @@ class TopologyClient {
   Refusal refuse_bound_queue(const cluster::metadata::BindingRecord& binding, bool unbind) const;
   Refusal unknown_permission_to_create(const cluster::metadata::QueueRecord& wanted) const;
   QueueRecordPtr existing_queue(const std::string& name);
-  void propose(cluster::metadata::Command command, ResultDone done);
   QueueClient::OnReply on_result(ResultDone done);
   void propose_queue(const QueueRecordPtr& wanted, QueueDone done);
   // `wanted` is null for a passive declaration.

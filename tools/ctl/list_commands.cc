@@ -251,6 +251,10 @@ constexpr std::array kConnectionColumns = {
     Column{"peer_cert_validity", "peer_cert_validity"},
     Column{"state", "state"},
     Column{"channels", "channels"},
+    Column{"sessions", "sessions"},
+    Column{"client_id", "client_properties.client_id"},
+    Column{"session_id", "client_properties.session_id"},
+    Column{"conn_name", "name"},
     Column{"protocol", "protocol"},
     Column{"auth_mechanism", "auth_mechanism"},
     Column{"user", "user"},
@@ -268,17 +272,34 @@ constexpr std::array kConnectionColumns = {
     Column{"node", "node"},
 };
 
-int list_connections(Context& context) {
+// An empty `protocol` stands for all.
+int list_connections_of(Context& context, std::string_view protocol,
+                        std::initializer_list<std::string_view> defaults) {
   Columns columns;
   int code = kExitOk;
-  if (!choose_columns(context, kConnectionColumns, {"user", "peer_host", "peer_port", "state"},
-                      columns, code)) {
-    return code;
-  }
+  if (!choose_columns(context, kConnectionColumns, defaults, columns, code)) return code;
   context.banner("Listing connections ...");
   Json connections;
   if (!context.get({"connections"}, connections, code)) return code;
-  return context.print(table_of(columns, connections));
+  Json chosen = Json::array();
+  for (Json& one : connections) {
+    if (text_in(one, "protocol").find(protocol) != std::string::npos)
+      chosen.push_back(std::move(one));
+  }
+  return context.print(table_of(columns, chosen));
+}
+
+int list_connections(Context& context) {
+  return list_connections_of(context, "", {"user", "peer_host", "peer_port", "state"});
+}
+int list_mqtt_connections(Context& context) {
+  return list_connections_of(context, "MQTT", {"client_id", "conn_name"});
+}
+int list_stomp_connections(Context& context) {
+  return list_connections_of(context, "STOMP", {"session_id", "conn_name"});
+}
+int list_amqp10_connections(Context& context) {
+  return list_connections_of(context, "AMQP 1-0", {"conn_name", "sessions", "channels"});
 }
 
 constexpr std::array kChannelColumns = {
@@ -286,6 +307,7 @@ constexpr std::array kChannelColumns = {
     Column{"connection", "", connection_of_channel},
     Column{"name", "name"},
     Column{"number", "number"},
+    Column{"link", "link"},
     Column{"user", "user"},
     Column{"vhost", "vhost"},
     Column{"transactional", "transactional"},
@@ -350,6 +372,8 @@ constexpr std::string_view kOfNode = "[--no-table-headers] [<column> ...]";
 std::span<const Command> list_commands() {
   static constexpr std::string_view kGroup = "Monitoring, observability and health checks";
   static constexpr std::array kCommands = {
+      Command{kGroup, "list_amqp10_connections", kOfNode, "Lists AMQP 1.0 connections", 0,
+              kAnyNumber, "", list_amqp10_connections},
       Command{kGroup, "list_bindings", kInVhost, "Lists bindings in a virtual host", 0, kAnyNumber,
               "vhost", list_bindings},
       Command{kGroup, "list_channels", kOfNode, "Lists channels", 0, kAnyNumber, "", list_channels},
@@ -361,11 +385,15 @@ std::span<const Command> list_commands() {
               kAnyNumber, "vhost", list_exchanges},
       Command{kGroup, "list_hashes", "", "Lists the supported password hashing algorithms", 0, 0,
               "", list_hashes},
+      Command{kGroup, "list_mqtt_connections", kOfNode, "Lists MQTT connections", 0, kAnyNumber, "",
+              list_mqtt_connections},
       Command{kGroup, "list_queues",
               "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column> "
               "...] [--timeout <timeout>]",
               "Lists queues in a virtual host and their message counts", 0, kAnyNumber,
               "vhost online offline local", list_queues},
+      Command{kGroup, "list_stomp_connections", kOfNode, "Lists STOMP connections", 0, kAnyNumber,
+              "", list_stomp_connections},
       Command{kGroup, "list_unresponsive_queues", kInVhost,
               "Lists running queues that do not respond in time", 0, kAnyNumber, "vhost local",
               list_unresponsive_queues},

@@ -9,6 +9,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/codec/amqp091/table_json.h"
 #include "broker/codec/amqp091/utf8.h"
+#include "broker/message/container.h"
 #include "broker/runtime/base64.h"
 #include "broker/runtime/bytes.h"
 
@@ -58,12 +59,13 @@ Json json_of_properties(std::span<const std::uint8_t> encoded) {
 
 Json json_of_message(const queue::store::StoredMessage& stored) {
   const Message& message = *stored.message;
+  const broker::BasicView view(message);
   Json object = {{"number", queue::store::number_of(stored.position)},
                  {"redelivered", stored.delivered},
                  {"exchange", text_or_base64(message.exchange())},
                  {"routing_key", text_or_base64(message.routing_key())},
-                 {"properties", json_of_properties(message.properties())}};
-  if (!message.blind_keys().empty()) {
+                 {"properties", json_of_properties(view.properties())}};
+  if (!view.blind_keys().empty()) {
     const auto keys = FieldArray::decode(message.blind_keys());
     object["bcc"] = keys ? amqp::value_to_json<Json>(FieldValue(*keys), kNames)
                          : Json(base64_encode(runtime::as_text(message.blind_keys())));
@@ -75,7 +77,11 @@ Json json_of_message(const queue::store::StoredMessage& stored) {
   object["payload"] = readable ? body : base64_encode(body);
   object["payload_encoding"] = readable ? "string" : "base64";
   // JSON loses the types of headers, and bytes that are not UTF-8.
-  object["properties_base64"] = base64_encode(runtime::as_text(message.properties()));
+  object["properties_base64"] = base64_encode(runtime::as_text(view.properties()));
+  if (message.format() == queue::Format::kAmqp091) return object;
+  object["format"] = broker::format_name(message.format());
+  object["head_base64"] = base64_encode(runtime::as_text(message.properties()));
+  object["annotations_base64"] = base64_encode(runtime::as_text(message.blind_keys()));
   return object;
 }
 

@@ -5,13 +5,19 @@
 #include <charconv>
 #include <ostream>
 
+#include "broker/runtime/protocols.h"
+
 namespace ringtail::ctl {
 
 namespace {
 
-const char* purpose_of(const std::string& protocol) {
-  if (protocol == "amqp") return "AMQP 0-9-1";
-  if (protocol == "amqp/ssl") return "AMQP 0-9-1 over TLS";
+std::string purpose_of(const std::string& protocol) {
+  if (protocol == "amqp") return "AMQP 0-9-1 and AMQP 1.0";
+  if (protocol == "amqp/ssl") return "AMQP 0-9-1 and AMQP 1.0 over TLS";
+  for (const runtime::Service& service : runtime::kServices) {
+    if (protocol == service.plain_name) return std::string(service.title);
+    if (protocol == service.tls_name) return std::string(service.title) + " over TLS";
+  }
   if (protocol == "http") return "HTTP API";
   if (protocol == "https") return "HTTP API over TLS (HTTPS)";
   if (protocol == "http/prometheus") return "Prometheus exporter API over HTTP";

@@ -1,5 +1,6 @@
 // rabbitmq-plugins. What is built in runs whatever anybody enables; but configuration management
-// wants to find what it has enabled, so that is kept in RabbitMQ's file.
+// wants to find what it has enabled, so that is kept in RabbitMQ's file. The plug-ins of
+// runtime::kServices open their default listeners.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -10,6 +11,7 @@
 
 #include "broker/runtime/pattern.h"
 #include "broker/runtime/plugins.h"
+#include "broker/runtime/protocols.h"
 #include "tools/ctl/command.h"
 #include "tools/ctl/files.h"
 
@@ -23,23 +25,18 @@ using Names = std::set<std::string>;
 
 // Behind "rabbitmq_". Charts and playbooks enable them as a matter of course, used or not, and
 // would stop at a refusal; they are listed as enabled, never as running.
-constexpr std::array<std::string_view, 17> kAbsentPlugins = {"amqp1_0",
-                                                             "event_exchange",
+constexpr std::array<std::string_view, 12> kAbsentPlugins = {"event_exchange",
                                                              "message_deduplication",
-                                                             "mqtt",
                                                              "peer_discovery_aws",
                                                              "peer_discovery_common",
                                                              "peer_discovery_consul",
                                                              "peer_discovery_etcd",
                                                              "peer_discovery_k8s",
                                                              "sharding",
-                                                             "stomp",
                                                              "stream",
                                                              "stream_management",
                                                              "top",
-                                                             "tracing",
-                                                             "web_mqtt",
-                                                             "web_stomp"};
+                                                             "tracing"};
 
 bool is_absent_plugin(std::string_view name) {
   return std::any_of(kAbsentPlugins.begin(), kAbsentPlugins.end(), [name](std::string_view absent) {
@@ -69,14 +66,8 @@ bool read_enabled(Context& context, Names& names, int& code) {
     code = context.fail(kExitUnavailable, text.status().text());
     return false;
   }
-  std::string word;
-  for (const char c : text.value()) {
-    if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_') {
-      word += c;
-    } else if (!word.empty()) {
-      names.insert(std::exchange(word, {}));
-    }
-  }
+  const runtime::PluginNames found = runtime::parse_plugin_names(text.value());
+  names.insert(found.begin(), found.end());
   return true;
 }
 
@@ -86,6 +77,9 @@ Names with_implied(const Names& enabled) {
   for (const BuiltInPlugin& plugin : kBuiltInPlugins) {
     const std::string name(plugin.name);
     if (enabled.contains(name) || (plugin.implicit && !enabled.empty())) all.insert(name);
+  }
+  for (const runtime::Service& service : runtime::kServices) {
+    if (enabled.contains(service.plugin())) all.insert(service.plugin());
   }
   return all;
 }
@@ -97,16 +91,23 @@ const char* state_of(const BuiltInPlugin& plugin, const Names& enabled) {
   return plugin.implicit && !enabled.empty() ? "implicit" : "not_enabled";
 }
 
-// Empty: no node says, so none runs them.
-std::string running_version(Context& context) {
-  const auto reply = context.api.call({"GET", "overview"});
-  return reply.ok() ? cell_text(field(reply.value().json(), "rabbitmq_version")) : "";
+bool listens_for(const Json& listeners, const runtime::Service& service, const Json& node) {
+  return std::any_of(listeners.begin(), listeners.end(), [&](const Json& one) {
+    const std::string protocol = cell_text(field(one, "protocol"));
+    return (node.is_null() || field(one, "node") == node) &&
+           (protocol == service.plain_name || protocol == service.tls_name);
+  });
 }
 
 void print_plugins(Context& context, const std::vector<const BuiltInPlugin*>& plugins,
                    const Names& enabled) {
-  const std::string version = running_version(context);
-  const auto runs = [&version](const BuiltInPlugin& plugin) {
+  const auto reply = context.api.call({"GET", "overview"});
+  const Json overview = reply.ok() ? reply.value().json() : Json();
+  const std::string version = reply.ok() ? cell_text(field(overview, "rabbitmq_version")) : "";
+  const auto runs = [&](const BuiltInPlugin& plugin) {
+    const runtime::Service* const service = runtime::service_of_plugin(plugin.name);
+    if (service != nullptr)
+      return listens_for(field(overview, "listeners"), *service, field(overview, "node"));
     return !version.empty() && !is_absent_plugin(plugin.name);
   };
   if (context.json()) {
@@ -150,6 +151,10 @@ int list(Context& context) {
   Names enabled;
   if (!read_enabled(context, enabled, code)) return code;
   std::vector<BuiltInPlugin> listed(kBuiltInPlugins.begin(), kBuiltInPlugins.end());
+  std::array<std::string, runtime::kServices.size()> services;
+  std::ranges::transform(runtime::kServices, services.begin(), &runtime::Service::plugin);
+  for (const std::string& name : services) listed.push_back({name});
+  std::ranges::sort(listed, {}, &BuiltInPlugin::name);
   for (const std::string& name : enabled) {
     if (is_absent_plugin(name)) listed.push_back({name});
   }
@@ -179,17 +184,46 @@ bool all_known(Context& context, int& code) {
     } else if (is_absent_plugin(name)) {
       context.err << fmt::format("Warning: {} is not in this version: enabling it has no effect\n",
                                  name);
-    } else if (find_plugin(name) == nullptr) {
+    } else if (find_plugin(name) == nullptr && runtime::service_of_plugin(name) == nullptr) {
       missing.push_back(name);
     }
   }
   if (missing.empty()) return true;
-  std::vector<std::string_view> present;
-  for (const BuiltInPlugin& plugin : kBuiltInPlugins) present.push_back(plugin.name);
+  Names present;
+  for (const BuiltInPlugin& plugin : kBuiltInPlugins) present.emplace(plugin.name);
+  for (const runtime::Service& service : runtime::kServices) present.insert(service.plugin());
   code = context.fail(kExitSoftware,
                       fmt::format("plugins_not_found: {} not in this version. Built in are {}",
                                   fmt::join(missing, ", "), fmt::join(present, ", ")));
   return false;
+}
+
+// False: the node could not open a listener, and the error is printed.
+bool apply_to_node(Context& context, const Names& before, const Names& wanted, int& code) {
+  const auto is_named = [&](const runtime::Service& one) {
+    return before.contains(one.plugin()) || wanted.contains(one.plugin());
+  };
+  if (context.line.has("offline") || std::ranges::none_of(runtime::kServices, is_named))
+    return true;
+  const auto reply = context.api.call({"PUT", "app/plugins", json_line(Json(wanted))});
+  if (reply.ok() && reply.value().status == 400) {
+    code = context.fail(kExitSoftware, cell_text(field(reply.value().json(), "reason")));
+    return false;
+  }
+  if (!reply.ok() || reply.value().status != 200) {
+    context.err << fmt::format(
+        "Warning: node {} has not applied the change; it does so when it starts\n", context.node());
+    return true;
+  }
+  for (const runtime::Service& service : runtime::kServices) {
+    const bool listens = listens_for(reply.value().json(), service, {});
+    if (!is_named(service) || listens == wanted.contains(service.plugin())) continue;
+    context.err << fmt::format("Warning: {} {}\n", service.plugin(),
+                               listens ? "keeps the listeners that the configuration file names"
+                                       : "has no listener: the node is drained or a witness, or "
+                                         "its configuration turns it off");
+  }
+  return true;
 }
 
 int keep(Context& context, const Names& before, const Names& wanted) {
@@ -201,6 +235,7 @@ int keep(Context& context, const Names& before, const Names& wanted) {
       return context.fail(kExitUnavailable, status.text());
     }
   }
+  if (int code = kExitOk; !apply_to_node(context, before, wanted, code)) return code;
   if (context.json()) {
     context.out << json_line(Json{{"set", with_implied(wanted)}}) << '\n';
     return kExitOk;
@@ -211,9 +246,10 @@ int keep(Context& context, const Names& before, const Names& wanted) {
   if (!context.line.has("offline")) {
     context.out << fmt::format("Applying plugin configuration to {}...\n", context.node());
   }
-  context.out << (wanted == before ? "Plugin configuration unchanged.\n"
-                                   : "Plugin configuration changed. What is built in runs "
-                                     "whether it is enabled or not.\n");
+  context.out << (wanted == before
+                      ? "Plugin configuration unchanged.\n"
+                      : "Plugin configuration changed. Except for protocol listeners, what is "
+                        "built in runs whether it is enabled or not.\n");
   return kExitOk;
 }
 

@@ -66,6 +66,7 @@ void add_message(Line& line, const StoredMessage& stored) {
   line["lane"] = queue::store::lane_of(stored.position);
   if (stored.expires_at_ms != queue::kNoExpiration) line["expires-at"] = stored.expires_at_ms;
   line["delivered"] = stored.delivered;
+  if (traits.format != queue::Format::kAmqp091) line["format"] = static_cast<int>(traits.format);
   line["persistent"] = traits.persistent;
   if (traits.has_priority) line["priority"] = traits.priority;
   if (traits.expiration_ms != queue::kNoExpiration) line["expiration"] = traits.expiration_ms;

@@ -85,7 +85,7 @@ glibc=$(readelf --version-info --wide "$root"/bin/* "$libraries"/* |
   sed -n 's/.*Name: GLIBC_\([0-9.]*\) .*/\1/p; s/.*Name: GLIBC_ABI_DT_RELR .*/2.36/p' |
   cat - <(echo "$portable_glibc") | sort --version-sort | tail -n 1)
 cat >"$root/README" <<TEXT
-Ringtail $version, an AMQP 0-9-1 message broker. It needs Linux with glibc $glibc or later.
+Ringtail $version, a message broker. It needs Linux with glibc $glibc or later.
 
 This directory can be anywhere. To start a node on 127.0.0.1:5672:
 

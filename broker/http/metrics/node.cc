@@ -21,7 +21,32 @@ using queue::MessageEvent;
 
 namespace {
 
-constexpr const char* kProtocol = "amqp091";
+// AMQP 0-9-1 always, and the others once a client has tried them.
+template <typename Write>
+void for_each_protocol(const NodeSample& node, const Write& write) {
+  for (std::size_t at = 0; at < runtime::kProtocols; ++at) {
+    const Traffic& traffic = node.by_protocol.at(at);
+    if (at == 0 || traffic.logins_accepted + traffic.logins_refused > 0)
+      write(runtime::kProtocolLabels.at(at), traffic);
+  }
+}
+
+using TrafficCount = std::uint64_t (*)(const Traffic&);
+
+void write_by_protocol(MetricsText& text, const NodeSample& node, const char* name,
+                       const char* help, TrafficCount count,
+                       MetricType type = MetricType::Counter) {
+  text.begin_detailed(name, help, type);
+  for_each_protocol(node, [&](const char* protocol, const Traffic& traffic) {
+    text.add(static_cast<double>(count(traffic)), {{"protocol", protocol}});
+  });
+}
+
+template <std::uint64_t Traffic::*kCount>
+std::uint64_t count_of(const Traffic& traffic) {
+  return traffic.*kCount;
+}
+
 constexpr std::array<const char*, Traffic::kQueueTypes> kQueueTypeNames = {"rabbit_classic_queue",
                                                                            "rabbit_quorum_queue"};
 
@@ -215,15 +240,14 @@ void write_links(MetricsText& text, const ClusterNodes& nodes) {
   }
 }
 
-void write_logins(MetricsText& text, const Traffic& traffic) {
-  const auto write = [&text](const char* name, const char* help, std::uint64_t count) {
-    text.begin_detailed(name, help, MetricType::Counter);
-    text.add(static_cast<double>(count), {{"protocol", kProtocol}});
-  };
-  write("rabbitmq_auth_attempts_total", "Logins tried",
-        traffic.logins_accepted + traffic.logins_refused);
-  write("rabbitmq_auth_attempts_succeeded_total", "Logins accepted", traffic.logins_accepted);
-  write("rabbitmq_auth_attempts_failed_total", "Logins refused", traffic.logins_refused);
+void write_logins(MetricsText& text, const NodeSample& node) {
+  write_by_protocol(
+      text, node, "rabbitmq_auth_attempts_total", "Logins tried",
+      [](const Traffic& traffic) { return traffic.logins_accepted + traffic.logins_refused; });
+  write_by_protocol(text, node, "rabbitmq_auth_attempts_succeeded_total", "Logins accepted",
+                    count_of<&Traffic::logins_accepted>);
+  write_by_protocol(text, node, "rabbitmq_auth_attempts_failed_total", "Logins refused",
+                    count_of<&Traffic::logins_refused>);
 }
 
 }  // namespace
@@ -259,7 +283,7 @@ void write_node(MetricsText& text, Call& call, const NodeSample& node, std::size
     text.add(family.value(figures));
   }
   if (text.wants(kNode)) write_links(text, nodes);
-  if (text.wants("auth_attempt_metrics")) write_logins(text, node.traffic);
+  if (text.wants("auth_attempt_metrics")) write_logins(text, node);
   if (text.wants(kPersister)) {
     constexpr double kMicroseconds = 1e6;  // in a second
     const auto& times = node.journal.write_times;
@@ -274,36 +298,52 @@ void write_node(MetricsText& text, Call& call, const NodeSample& node, std::size
 
 namespace {
 
-void write_publishing(MetricsText& text, const Traffic& traffic) {
-  const Labels protocol = {{"protocol", kProtocol}};
-  const auto write = [&](const char* name, const char* help, std::uint64_t value,
+void write_publishing(MetricsText& text, const NodeSample& node) {
+  const auto write = [&](const char* name, const char* help, TrafficCount count,
                          MetricType type = MetricType::Counter) {
-    text.begin_detailed(name, help, type);
-    text.add(static_cast<double>(value), protocol);
+    write_by_protocol(text, node, name, help, count, type);
   };
-  std::uint64_t routed = 0;
-  for (const queue::QueueCounts& counts : traffic.of_queues) {
-    routed += counts[MessageEvent::kPublish];
-  }
   write("rabbitmq_global_messages_received_total", "Messages that clients published",
-        traffic.published);
+        count_of<&Traffic::published>);
   write("rabbitmq_global_messages_received_confirm_total", "Messages published with confirms",
-        traffic.published_to_confirm);
-  write("rabbitmq_global_messages_confirmed_total", "Messages confirmed", traffic.confirmed);
-  write("rabbitmq_global_messages_routed_total", "Copies of messages that went to queues", routed);
+        count_of<&Traffic::published_to_confirm>);
+  write("rabbitmq_global_messages_confirmed_total", "Messages confirmed",
+        count_of<&Traffic::confirmed>);
+  write("rabbitmq_global_messages_routed_total", "Copies of messages that went to queues",
+        [](const Traffic& traffic) {
+          std::uint64_t routed = 0;
+          for (const queue::QueueCounts& counts : traffic.of_queues)
+            routed += counts[MessageEvent::kPublish];
+          return routed;
+        });
   write("rabbitmq_global_messages_unroutable_dropped_total",
-        "Messages that no queue was bound for, dropped", traffic.dropped);
+        "Messages that no queue was bound for, dropped", count_of<&Traffic::dropped>);
   write("rabbitmq_global_messages_unroutable_returned_total",
-        "Messages that no queue was bound for, returned", traffic.returned);
-  write("rabbitmq_global_publishers", "Open channels that have published", traffic.publishers,
-        MetricType::Gauge);
-  write("rabbitmq_global_consumers", "Consumers", traffic.consumers, MetricType::Gauge);
+        "Messages that no queue was bound for, returned", count_of<&Traffic::returned>);
+  write("rabbitmq_global_publishers", "Open channels that have published",
+        count_of<&Traffic::publishers>, MetricType::Gauge);
+  write("rabbitmq_global_consumers", "Consumers", count_of<&Traffic::consumers>, MetricType::Gauge);
+  write(
+      "ringtail_protocol_connections", "Open connections by protocol",
+      [](const Traffic& traffic) {
+        return traffic.connections_opened - traffic.connections_closed;
+      },
+      MetricType::Gauge);
+  write(
+      "ringtail_protocol_channels", "Open channels by protocol; for AMQP 1.0, attached links",
+      [](const Traffic& traffic) { return traffic.channels_opened - traffic.channels_closed; },
+      MetricType::Gauge);
+  text.begin_detailed("ringtail_amqp10_sessions", "Open AMQP 1.0 sessions", MetricType::Gauge);
+  text.add(static_cast<double>(node.traffic.amqp10_sessions));
   text.begin_detailed("rabbitmq_message_size_bytes", "Bodies of messages that clients published",
                       MetricType::Histogram);
-  text.add_histogram(kMessageSizes, traffic.sizes.counts, traffic.sizes.sum, 1, protocol);
+  for_each_protocol(node, [&text](const char* protocol, const Traffic& traffic) {
+    text.add_histogram(kMessageSizes, traffic.sizes.counts, traffic.sizes.sum, 1,
+                       {{"protocol", protocol}});
+  });
 }
 
-void write_consuming(MetricsText& text, const Traffic& traffic) {
+void write_consuming(MetricsText& text, const NodeSample& node) {
   struct Family {
     const char* name;
     const char* help;
@@ -323,12 +363,14 @@ void write_consuming(MetricsText& text, const Traffic& traffic) {
   for (const Family& family : kFamilies) {
     text.begin_detailed(fmt::format("rabbitmq_global_messages_{}_total", family.name), family.help,
                         MetricType::Counter);
-    for (std::size_t type = 0; type < kQueueTypeNames.size(); ++type) {
-      std::uint64_t sum = 0;
-      for (const MessageEvent event : family.events) sum += traffic.of_queues[type][event];
-      text.add(static_cast<double>(sum),
-               {{"protocol", kProtocol}, {"queue_type", kQueueTypeNames[type]}});
-    }
+    for_each_protocol(node, [&](const char* protocol, const Traffic& traffic) {
+      for (std::size_t type = 0; type < kQueueTypeNames.size(); ++type) {
+        std::uint64_t sum = 0;
+        for (const MessageEvent event : family.events) sum += traffic.of_queues[type][event];
+        text.add(static_cast<double>(sum),
+                 {{"protocol", protocol}, {"queue_type", kQueueTypeNames[type]}});
+      }
+    });
   }
 }
 
@@ -361,8 +403,8 @@ void write_deaths(MetricsText& text, const std::array<queue::DeathCounts, 2>& de
 
 void write_global(MetricsText& text, const NodeSample& node) {
   if (!text.wants("global_counters")) return;
-  write_publishing(text, node.traffic);
-  write_consuming(text, node.traffic);
+  write_publishing(text, node);
+  write_consuming(text, node);
   write_deaths(text, node.deaths);
 }
 

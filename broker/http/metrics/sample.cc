@@ -62,7 +62,10 @@ NodeSample sample_node(Call& call) {
   for (const TroubledQueue& one : troubled_queues(call))
     ++sample.troubled[static_cast<std::size_t>(one.trouble)];
   call.on_every_shard([&](BrokerShard& shard) {
-    sample.traffic.add(shard.traffic());
+    for (std::size_t protocol = 0; protocol < runtime::kProtocols; ++protocol) {
+      sample.traffic.add(shard.traffic().at(protocol));
+      sample.by_protocol.at(protocol).add(shard.traffic().at(protocol));
+    }
     const queue::QueueRegistry& queues = shard.queues();
     for (std::size_t type = 0; type < sample.deaths.size(); ++type) {
       const queue::DeathCounts& deaths = queues.deaths()[type];

@@ -37,6 +37,7 @@ struct ConnectionSample {
 // Sums over the shards, but for the limits.
 struct NodeSample {
   Traffic traffic;
+  std::array<Traffic, runtime::kProtocols> by_protocol;
   std::array<queue::DeathCounts, 2> deaths;
   queue::Promotions promotions;
   std::uint64_t octets_kept_aside = 0;

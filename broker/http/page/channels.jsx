@@ -26,9 +26,10 @@ export const CHANNEL_COLUMNS = [
   {
     title: 'Channel',
     sort: 'name',
-    cell: ({ name }) => (
+    cell: ({ name, link }) => (
       <a class="name" href={href(['channels', name])}>
         {name}
+        {link && <small> {link}</small>}
       </a>
     ),
   },

@@ -24,6 +24,7 @@ export function Connections({ query }) {
     { title: 'User name', sort: 'user', cell: ({ user }) => user },
     { title: 'Virtual host', sort: 'vhost', cell: ({ vhost }) => vhost },
     { title: 'Node', sort: 'node', cell: ({ node }) => <span title={node}>{nodeName(node)}</span> },
+    { title: 'Protocol', sort: 'protocol', cell: ({ protocol }) => protocol },
     { title: 'TLS', cell: ({ ssl }) => (ssl ? 'yes' : 'no') },
     { title: 'Channels', sort: 'channels', number: true, cell: ({ channels }) => count(channels) },
     {
@@ -94,6 +95,8 @@ export function Connection({ names: [name] }) {
         of={[
           ['State', <State of={connection} />],
           ['Name', <span class="long">{name}</span>],
+          ['Protocol', connection.protocol],
+          ['Sessions', connection.sessions !== undefined && count(connection.sessions)],
           ['User name', connection.user],
           ['Virtual host', connection.vhost],
           ['Node', connection.node],
@@ -106,7 +109,7 @@ export function Connection({ names: [name] }) {
           ['Client properties', Object.keys(others).length > 0 && <Arguments of={others} />],
         ]}
       />
-      <Section title="Channels">
+      <Section title={connection.sessions === undefined ? 'Channels' : 'Links'}>
         <Table
           label="Channels"
           columns={CHANNEL_COLUMNS}

@@ -1,5 +1,6 @@
 // Whether a node takes new clients, and who has tried to log in.
 #include "broker/http/cluster_nodes.h"
+#include "broker/http/node_description.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/shard/broker_shard.h"
@@ -24,6 +25,22 @@ Response resume_listeners(Call& call) {
   return status.ok() ? no_content() : bad_request(status.text());
 }
 
+// Until the node restarts, when it reads the file of enabled plug-ins again.
+Response set_plugins(Call& call) {
+  const runtime::Result<Json> body = parse_client_json(call.request().body);
+  const auto is_text = [](const Json& name) { return name.is_string(); };
+  if (!body.ok() || !body.value().is_array() ||
+      !std::all_of(body.value().begin(), body.value().end(), is_text)) {
+    return bad_request("the body must be a JSON array of plug-in names");
+  }
+  runtime::Status status;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    if (shard.listener() != nullptr)
+      status = shard.listener()->set_plugins(body.value().get<runtime::PluginNames>());
+  });
+  return status.ok() ? json_response(listeners_json(call)) : bad_request(status.text());
+}
+
 // The answer of the node that the path names, if that is not this one.
 std::optional<Response> answer_of_named_node(Call& call) {
   const std::string& name = call.part(0);
@@ -34,8 +51,8 @@ std::optional<Response> answer_of_named_node(Call& call) {
   return share->json.is_null() ? no_content() : json_response(share->json, share->status);
 }
 
-Json attempts_json(Json row, const LoginAttempts::Counts& counts) {
-  row["protocol"] = "amqp091";
+Json attempts_json(Json row, std::size_t protocol, const LoginAttempts::Counts& counts) {
+  row["protocol"] = runtime::kProtocolLabels.at(protocol);
   row["auth_attempts"] = counts.succeeded + counts.failed;
   row["auth_attempts_failed"] = counts.failed;
   row["auth_attempts_succeeded"] = counts.succeeded;
@@ -44,23 +61,29 @@ Json attempts_json(Json row, const LoginAttempts::Counts& counts) {
 
 Response get_attempts(Call& call) {
   if (auto answer = answer_of_named_node(call)) return *answer;
-  LoginAttempts::Counts total;
-  call.on_every_shard([&total](BrokerShard& shard) { total.add(shard.login_attempts().total); });
   Json rows = Json::array();
-  if (total.succeeded + total.failed > 0) rows.push_back(attempts_json({}, total));
+  for (std::size_t protocol = 0; protocol < runtime::kProtocols; ++protocol) {
+    LoginAttempts::Counts total;
+    call.on_every_shard(
+        [&](BrokerShard& shard) { total.add(shard.login_attempts().at(protocol).total); });
+    if (total.succeeded + total.failed > 0) rows.push_back(attempts_json({}, protocol, total));
+  }
   return json_response(rows);
 }
 
 Response get_attempts_by_source(Call& call) {
   if (auto answer = answer_of_named_node(call)) return *answer;
-  std::map<LoginAttempts::Source, LoginAttempts::Counts> sources;
-  call.on_every_shard([&sources](BrokerShard& shard) {
-    for (const auto& [source, counts] : shard.login_attempts().sources) sources[source].add(counts);
-  });
   Json rows = Json::array();
-  for (const auto& [source, counts] : sources) {
-    rows.push_back(
-        attempts_json({{"remote_address", source.first}, {"username", source.second}}, counts));
+  for (std::size_t protocol = 0; protocol < runtime::kProtocols; ++protocol) {
+    std::map<LoginAttempts::Source, LoginAttempts::Counts> sources;
+    call.on_every_shard([&](BrokerShard& shard) {
+      for (const auto& [source, counts] : shard.login_attempts().at(protocol).sources)
+        sources[source].add(counts);
+    });
+    for (const auto& [source, counts] : sources) {
+      rows.push_back(attempts_json({{"remote_address", source.first}, {"username", source.second}},
+                                   protocol, counts));
+    }
   }
   return json_response(rows);
 }
@@ -68,15 +91,19 @@ Response get_attempts_by_source(Call& call) {
 Response reset_attempts(Call& call) {
   if (auto answer = answer_of_named_node(call)) return *answer;
   call.on_every_shard([](BrokerShard& shard) {
-    shard.login_attempts().total = {};
-    shard.login_attempts().sources.clear();
+    for (LoginAttempts& attempts : shard.login_attempts()) {
+      attempts.total = {};
+      attempts.sources.clear();
+    }
   });
   return no_content();
 }
 
 Response track_sources(Call& call) {
   const bool on = call.request().method == "PUT";
-  call.on_every_shard([on](BrokerShard& shard) { shard.login_attempts().tracks_sources = on; });
+  call.on_every_shard([on](BrokerShard& shard) {
+    for (LoginAttempts& attempts : shard.login_attempts()) attempts.tracks_sources = on;
+  });
   return no_content();
 }
 
@@ -86,6 +113,7 @@ void add_admission_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
   router.add({"POST", "/api/app/listeners/suspend", kAdmin, suspend_listeners});
   router.add({"POST", "/api/app/listeners/resume", kAdmin, resume_listeners});
+  router.add({"PUT", "/api/app/plugins", kAdmin, set_plugins});
   router.add({"GET", "/api/auth/attempts/*", Access::kMonitoring, get_attempts});
   router.add({"GET", "/api/auth/attempts/*/source", Access::kMonitoring, get_attempts_by_source});
   router.add({"DELETE", "/api/auth/attempts/*", kAdmin, reset_attempts});

@@ -12,6 +12,7 @@
 #include "broker/http/queue_access.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/message/container.h"
 
 namespace ringtail::broker::http {
 
@@ -57,11 +58,13 @@ std::optional<Response> read_browse_query(const Request& request, BrowseQuery& q
 }
 
 Json browsed_json(const queue::BrowsedMessage& one, bool base64) {
-  const queue::Message& message = *one.message;
-  const bool truncated = message.body_size() < one.body_size;
+  const queue::MessageRef converted = as_basic(one.message);
+  const queue::Message& message = *converted;
+  const bool truncated = one.message->body_size() < one.body_size;
   // Positions exceed the integers that JavaScript can hold.
   Json json = {{"position", std::to_string(one.position)},
                {"payload_bytes", one.body_size},
+               {"format", format_name(one.message->format())},
                {"truncated", truncated},
                {"redelivered", one.redelivered},
                {"delivery_count", one.delivery_count},

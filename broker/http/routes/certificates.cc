@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "broker/http/machine_facts.h"
+#include "broker/http/node_description.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/runtime/tls/tls_context.h"
@@ -67,6 +68,10 @@ std::pair<Json, Json> troubles(const runtime::TlsConfig& config, std::int64_t un
 // Null: it speaks no TLS to clients.
 const runtime::TlsConfig* tls_of(Call& call, const ListenerFact& listener) {
   if (listener.protocol == "amqp/ssl") return &call.config().tls;
+  for (const runtime::Service& service : runtime::kServices) {
+    if (listener.protocol == service.tls_name)
+      return &runtime::tls_of_service(call.config(), index_of(service));
+  }
   if (listener.protocol == "https/prometheus") return &call.config().http.metrics_tls;
   return listener.protocol == "https" ? &call.config().http.tls : nullptr;
 }
@@ -92,7 +97,7 @@ Response certificate_expiration(Call& call) {
   }
   Json expired = Json::array();
   const auto now = static_cast<std::int64_t>(machine_facts(call.config().data_dir).now_ms / 1000);
-  for (const ListenerFact& listener : call.facts().listeners) {
+  for (const ListenerFact& listener : all_listeners(call)) {
     const runtime::TlsConfig* const tls = tls_of(call, listener);
     if (tls == nullptr) continue;
     const auto found = troubles(*tls, now + within * unit * kDay / 12, now);
@@ -110,7 +115,7 @@ Response certificate_expiration(Call& call) {
 // As the files are now.
 Response list_certificates(Call& call) {
   Json rows = Json::array();
-  for (const ListenerFact& listener : call.facts().listeners) {
+  for (const ListenerFact& listener : all_listeners(call)) {
     const runtime::TlsConfig* const tls = tls_of(call, listener);
     if (tls == nullptr) continue;
     const auto files = runtime::read_tls_files(*tls);

@@ -36,6 +36,8 @@ constexpr std::array kFlags = {
                 "Shovels, federation, browsing, queue argument changes, replica moves, zones and "
                 "witness nodes",
                 runtime::kRelocationLevel},
+    FeatureFlag{"message_containers", "Messages keep their format; needed by MQTT and AMQP 1.0",
+                runtime::kContainerLevel},
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {

@@ -5,6 +5,7 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
+#include "broker/http/node_description.h"
 #include "broker/http/queue_health.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
@@ -108,7 +109,7 @@ bool takes_clients(Call& call) {
 }
 
 std::vector<ListenerFact> open_listeners(Call& call) {
-  std::vector<ListenerFact> listeners = call.facts().listeners;
+  std::vector<ListenerFact> listeners = all_listeners(call);
   if (takes_clients(call)) return listeners;
   std::erase_if(listeners, [](const auto& one) { return one.protocol.starts_with("amqp"); });
   return listeners;
@@ -134,6 +135,8 @@ std::string plain_protocol(const std::string& name) {
   for (const char* alias : {"amqp091", "amqp0.9.1", "amqp0-9-1", "amqp10", "amqp1.0", "amqp1-0"}) {
     if (name == alias) return "amqp";
   }
+  if (name == "mqtts" || name == "stomps") return name.substr(0, name.size() - 1) + "/ssl";
+  if (name.starts_with("web-")) return "http/" + name;
   if (name == "amqps") return "amqp/ssl";
   return name == "http/management" ? "http" : name;
 }

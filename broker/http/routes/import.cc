@@ -5,6 +5,7 @@
 #include "broker/http/message_properties.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/message/container.h"
 #include "broker/message/expiration.h"
 #include "broker/runtime/base64.h"
 #include "broker/shard/broker_shard.h"
@@ -48,7 +49,25 @@ runtime::Status import_traits(const std::string& properties, queue::Message::Tra
   return fault.empty() ? runtime::Status() : import_fault("expiration: " + fault);
 }
 
-runtime::Result<queue::MessageRef> import_message(const Json& object, std::uint64_t size_max) {
+runtime::Result<queue::MessageRef> import_container(const Json& object, const std::string& route,
+                                                    const std::string& body) {
+  const auto format = import_text(object, "format");
+  const auto head = import_text(object, "head_base64");
+  const auto annotations = import_text(object, "annotations_base64");
+  for (const auto* part : {&format, &head, &annotations}) RT_TRY(part->status());
+  const auto head_bytes = base64_decode(head.value());
+  const auto annotation_bytes = base64_decode(annotations.value());
+  if (!head_bytes || !annotation_bytes)
+    return import_fault("head_base64 or annotations_base64 is not base64");
+  queue::MessageRef message = imported_message(format.value(), runtime::as_bytes(route),
+                                               *head_bytes, *annotation_bytes, body);
+  if (message) return message;
+  return import_fault("it is not a valid message of format '" + format.value() +
+                      "' (mqtt or amqp10)");
+}
+
+runtime::Result<queue::MessageRef> import_message(const Json& object, std::uint64_t size_max,
+                                                  bool containers) {
   std::string route;
   for (const std::string name : {"exchange", "routing_key"}) {
     const auto part = import_text(object, name);
@@ -68,6 +87,10 @@ runtime::Result<queue::MessageRef> import_message(const Json& object, std::uint6
       encoding.value() == "base64" ? base64_decode(payload.value()) : payload.value();
   if (!body) return import_fault("payload is not base64");
   if (body->size() > size_max) return import_fault("payload is larger than max_message_size");
+  if (object.contains("format")) {
+    if (containers) return import_container(object, route, *body);
+    return import_fault("a message with a format needs the feature flag message_containers");
+  }
   queue::Message::Traits traits;
   RT_TRY(import_traits(properties.value(), traits));
   queue::MessageRef message(queue::Message::create(
@@ -86,17 +109,19 @@ Response import_messages(Call& call) {
   }
   Call::QueuePtr record;
   bool blocked = false;
+  bool containers = false;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     record = shard.view().queue(call.part(0), call.part(1));
     blocked = shard.alarms().any();
+    containers = shard.view().feature_level() >= runtime::kContainerLevel;
   });
   if (record == nullptr) return not_found();
-  if (record->delays || record->exclusive())
+  if (record->internal() || record->exclusive())
     return bad_request("the queue is exclusive or internal");
   if (blocked) return failure(503, "service_unavailable", "publishers are blocked by an alarm");
   QueueQuestion question{.what = QueueQuestion::What::kPublish};
   for (const Json& one : *list) {
-    auto message = import_message(one, call.config().max_message_size);
+    auto message = import_message(one, call.config().max_message_size, containers);
     if (!message.ok()) {
       return json_response({{"error", "bad_request"},
                             {"reason", message.status().text()},

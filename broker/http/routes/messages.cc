@@ -13,6 +13,7 @@
 #include "broker/http/message_properties.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/message/container.h"
 #include "broker/message/delivery_count.h"
 #include "broker/runtime/base64.h"
 #include "broker/session/local_client.h"
@@ -179,7 +180,8 @@ class Getting final : public LocalClient {
   }
 
   void take(const queue::GetResult& got) {
-    const queue::Message& message = *got.message;
+    const queue::MessageRef converted = as_basic(got.message);
+    const queue::Message& message = *converted;
     bytes_ += message.body_size();
     const std::string properties =
         got.delivery_count == 0 ? std::string(runtime::as_text(message.properties()))

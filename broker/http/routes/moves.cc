@@ -123,7 +123,8 @@ std::optional<Response> refuse_move(BrokerShard& shard, const MoveRequest& reque
   if (destination == nullptr) {
     return amqp_failure(amqp::not_found_queue(request.vhost, *request.destination));
   }
-  if (const Refusal internal = refuse_delay_queue(*destination)) return bad_request(internal->text);
+  if (const Refusal internal = refuse_internal_queue(*destination))
+    return bad_request(internal->text);
   return std::nullopt;
 }
 

@@ -78,10 +78,17 @@ Json partitions_json(const ClusterNodes& nodes) {
   return names;
 }
 
-Json plugins_json() {
+Json plugins_json(Call& call) {
   Json names = Json::array();
   for (const runtime::BuiltInPlugin& plugin : runtime::kBuiltInPlugins)
     names.push_back(plugin.name);
+  const std::vector<ListenerFact> listeners = all_listeners(call);
+  for (const runtime::Service& service : runtime::kServices) {
+    const auto serves = [&service](const ListenerFact& one) {
+      return one.protocol == service.plain_name || one.protocol == service.tls_name;
+    };
+    if (std::any_of(listeners.begin(), listeners.end(), serves)) names.push_back(service.plugin());
+  }
   return names;
 }
 
@@ -109,7 +116,7 @@ Json own_node_json(Call& call, const ClusterNodes& nodes) {
                                     ? Json::array()
                                     : Json::array({call.config().config_file})},
                {"db_dir", call.config().data_dir},
-               {"enabled_plugins", plugins_json()},
+               {"enabled_plugins", plugins_json(call)},
                {"ra_open_file_metrics", Json::object()},
                {"cluster_links", Json::array()},
                {"metrics_gc_queue_length", Json::object()}};

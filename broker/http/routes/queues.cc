@@ -453,7 +453,7 @@ bool is_led_by_nobody(Call& call, const QueueRecord& queue) {
 Response delete_queue(Call& call) {
   const auto queue = find(call);
   if (queue == nullptr) return not_found();
-  if (const auto refusal = refuse_delay_queue(*queue)) return bad_request(refusal->text);
+  if (queue->delays) return bad_request(refuse_internal_queue(*queue)->text);
   const auto refused = refusal_of(call, queue->vhost, [&](const Declarer& who) {
     auto refusal = refuse_permission(who, amqp::Permission::kConfigure, "queue", queue->name);
     return refusal ? refusal : refuse_exclusive(*queue);

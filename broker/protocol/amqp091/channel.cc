@@ -9,6 +9,7 @@
 #include "broker/codec/amqp091/frame_writer.h"
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/codec/amqp091/wire.h"
+#include "broker/message/container.h"
 #include "broker/message/delivery_count.h"
 #include "broker/session/direct_reply.h"
 #include "broker/topology/generated_name.h"
@@ -32,11 +33,16 @@ amqp::Content content_of(const queue::Message& message) {
 // Calls `write` with the content of a delivery.
 template <typename Write>
 void with_content(const queue::Message& message, std::uint16_t delivery_count, const Write& write) {
-  if (delivery_count == 0) [[likely]]
+  const bool is_basic = message.format() == queue::Format::kAmqp091;
+  if (delivery_count == 0 && is_basic) [[likely]]
     return write(content_of(message));
-  amqp::Content content = content_of(message);
-  const std::string counted = with_delivery_count(content.properties, delivery_count);
-  content.properties = runtime::as_bytes(counted);
+  const queue::MessageRef converted = is_basic ? queue::MessageRef() : to_basic(message);
+  amqp::Content content = content_of(is_basic ? message : *converted);
+  std::string counted;
+  if (delivery_count != 0) {
+    counted = with_delivery_count(content.properties, delivery_count);
+    content.properties = runtime::as_bytes(counted);
+  }
   write(content);
 }
 

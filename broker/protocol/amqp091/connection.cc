@@ -21,6 +21,8 @@ namespace {
 constexpr std::uint8_t kProtocolHeader[8] = {'A', 'M', 'Q', 'P', 0, 0, 9, 1};
 // That of 0-9, which RabbitMQ answers with 0-9-1.
 constexpr std::uint8_t kOlderProtocolHeader[8] = {'A', 'M', 'Q', 'P', 1, 1, 0, 9};
+constexpr std::uint8_t kAmqp10Header[8] = {'A', 'M', 'Q', 'P', 0, 1, 0, 0};
+constexpr std::uint8_t kAmqp10SaslHeader[8] = {'A', 'M', 'Q', 'P', 3, 1, 0, 0};
 
 // The first byte of a TLS client.
 constexpr std::uint8_t kTlsHandshakeRecord = 22;
@@ -35,9 +37,11 @@ bool is_publish(const amqp::Frame& frame) {
 
 }  // namespace
 
-Connection::Connection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream)
+Connection::Connection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream,
+                       Amqp10Intake& amqp10)
     : ClientConnection(services, &socket_),
       shard_(services.shard),
+      amqp10_(amqp10),
       socket_(std::move(stream), services.traffic),
       frame_max_(services.config.frame_max),
       channel_max_(services.config.channel_max) {}
@@ -160,7 +164,16 @@ void Connection::parse(std::span<const std::uint8_t> input) {
 
 bool Connection::take_protocol_header(std::span<const std::uint8_t>& input) {
   const std::size_t seen = std::min(input.size(), sizeof kProtocolHeader);
-  if (std::memcmp(input.data(), kProtocolHeader, seen) != 0 &&
+  const bool amqp10 = std::memcmp(input.data(), kAmqp10SaslHeader, seen) == 0 ||
+                      std::memcmp(input.data(), kAmqp10Header, seen) == 0;
+  if (amqp10 && seen == sizeof kProtocolHeader) {
+    transition(ConnectionState::kClosed);
+    timer_->stop();
+    amqp10_.start_amqp10(socket_.release_stream(), runtime::as_text(input));
+    remove();
+    return false;
+  }
+  if (!amqp10 && std::memcmp(input.data(), kProtocolHeader, seen) != 0 &&
       std::memcmp(input.data(), kOlderProtocolHeader, seen) != 0) {
     // 4.2.2: anything else is answered with the header we speak, and the end.
     log(LogLevel::kError, "connection", "{}: no AMQP 0-9-1 protocol header{}", peer_name(),

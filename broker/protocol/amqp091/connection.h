@@ -28,11 +28,21 @@ namespace ringtail::broker {
 
 class Channel;
 
+// Takes over the stream of a client whose protocol header is that of AMQP 1.0.
+class Amqp10Intake {
+ public:
+  virtual void start_amqp10(std::unique_ptr<runtime::Stream> stream, std::string_view received) = 0;
+
+ protected:
+  ~Amqp10Intake() = default;
+};
+
 class Connection final : public ClientConnection,
                          public runtime::StreamEvents,
                          public BodyTurns::Reader {
  public:
-  Connection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream);
+  Connection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream,
+             Amqp10Intake& amqp10);
   ~Connection() override;
 
   void start();
@@ -165,6 +175,7 @@ class Connection final : public ClientConnection,
   void handshake_timed_out();
 
   runtime::Shard& shard_;
+  Amqp10Intake& amqp10_;
   ClientSocket socket_;
   ConnectionState state_ = ConnectionState::kAwaitHeader;
   bool overflowed_ = false;  // channels keep frames because too much output was waiting

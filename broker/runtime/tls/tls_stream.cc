@@ -165,8 +165,7 @@ void TlsStream::transition(State to) {
 }
 
 void TlsStream::start(StreamEvents& events) {
-  RT_CHECK(events_ == nullptr, "a stream started twice");
-  events_ = &events;
+  if (std::exchange(events_, &events) != nullptr) return;  // it has only a new owner
   const bool closed = state_ != State::kNew;
   if (!closed) {
     transition(State::kHandshaking);

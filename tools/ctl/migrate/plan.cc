@@ -283,7 +283,9 @@ class Planner {
 
   void select_messages(const Name& name, const Json& queue) {
     plan_.listed_queues.insert(name);
-    if (!settings_.selects_vhost(name.vhost) || queue.contains("delayed_exchange")) return;
+    if (!settings_.selects_vhost(name.vhost) || queue.contains("delayed_exchange") ||
+        name.name.starts_with("amq.mqtt."))
+      return;
     const std::uint64_t messages = count_at(queue, "messages").value_or(0);
     const bool selected = settings_.selects_queue(name.name);
     const std::string subject = "queue " + describe(name);

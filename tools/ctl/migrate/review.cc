@@ -252,10 +252,13 @@ void review_clusters(const Snapshot& snapshot, const Settings& settings, Plan& p
   std::set<std::string> protocols;
   for (const Json& listener : field(snapshot.source.overview, "listeners")) {
     const std::string protocol = text_at(listener, "protocol");
-    for (const char* absent : {"mqtt", "stomp", "stream"}) {
-      if (protocol.find(absent) != std::string::npos && protocols.insert(absent).second) {
-        plan.add(Kind::kNote, "The source serves protocols that Ringtail lacks", absent);
-      }
+    for (const std::string_view name : {"mqtt", "stomp", "stream"}) {
+      if (protocol.find(name) == std::string::npos || !protocols.emplace(name).second) continue;
+      plan.add(Kind::kNote,
+               name == "stream"
+                   ? "The source serves protocols that Ringtail lacks"
+                   : "The source serves protocols whose listeners you must enable here",
+               std::string(name));
     }
   }
   if (flag_at(snapshot.source.overview, "disable_stats")) {
