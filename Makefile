@@ -65,6 +65,7 @@ soak: ## run long tests: disk faults, chaos, partitions, RabbitMQ as a peer, upg
 	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
 	@$(PYTHON) tests/cluster/hung_disk.py --broker-binary $(BUILD)/ringtail
 	@$(PYTHON) tests/cluster/chaos.py --broker-binary $(BUILD)/ringtail --rounds 40
+	@$(PYTHON) tests/protocols/failover.py --broker-binary $(BUILD)/ringtail --rounds 20
 	@$(PYTHON) tests/cluster/witness_cuts.py --broker-binary $(BUILD)/ringtail --partitions 63
 	@$(PYTHON) tests/cluster/move.py --broker-binary $(BUILD)/ringtail --million
 	@$(PYTHON) tests/cluster/interoperation.py --broker-binary $(BUILD)/ringtail

@@ -2,7 +2,7 @@
 """Runs the tests of a build and adds them up: `make test`, `make unit`, `make asan`, `make tsan`.
 
   tests/run_all.py --build DIR [--only lint,unit,formats,packaging,sim,fuzz,conformance,
-                              crash,cluster,outages,page]
+                              crash,cluster,outages,auth,protocols,page]
 
 The last line is "N passed, N failed" (", N skipped" where some were), also written to
 DIR/test-summary.txt. Every child has a deadline and a process group of its own; whatever a child
@@ -184,6 +184,7 @@ class Runner:
 def run_lint(runner):
     for tool in ("lint_layers", "lint_style", "lint_new_code"):
         runner.run(tool, [sys.executable, f"tools/{tool}.py"], 900)
+    runner.run("gen_amqp10", [sys.executable, "tools/gen_amqp10.py", "--check"], 60)
     for test in ("lint_test", "run_all_test", "ports_test", "new_code_test"):
         runner.run(test, [sys.executable, f"tests/lint/{test}.py"], 300, tally_of_unittest)
 
@@ -304,6 +305,13 @@ def run_auth(runner):
         "verdicts", "ldap_logins", "tokens", "http_logins", "events", "examples", "browser_login")])
 
 
+def run_protocols(runner):
+    run_clusters(runner, "protocols", [(name, f"../protocols/{name}.py", "1") for name in (
+        "mqtt_malformed", "mqtt_sessions", "stomp_frames", "amqp10_links", "matrix", "transports",
+        "logins")]
+        + [("protocol_failover", "../protocols/failover.py", "2")])
+
+
 def run_page(runner):
     """The page for browsers, in one. Without npm there is no page."""
     for file in ("ringtail", "share/page/index.html"):
@@ -318,9 +326,10 @@ def run_page(runner):
 GROUPS = {"lint": run_lint, "unit": run_unit, "formats": run_formats,
           "packaging": run_packaging, "sim": run_sim, "fuzz": run_fuzz,
           "conformance": run_conformance, "crash": run_crash, "cluster": run_cluster,
-          "outages": run_outages, "auth": run_auth, "page": run_page}
+          "outages": run_outages, "auth": run_auth, "protocols": run_protocols,
+          "page": run_page}
 # Clusters wait more than they work: these lanes go on at the same time.
-SIDE_BY_SIDE = (("cluster", "auth"), ("outages", "page"))
+SIDE_BY_SIDE = (("cluster", "auth", "protocols"), ("outages", "page"))
 
 
 def run_side_by_side(runner, lanes):

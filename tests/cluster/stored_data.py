@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """Data directories of every feature level open whole, and those of a later one are refused.
 With --write NAME, the given broker writes a new fixture."""
 
@@ -10,13 +10,18 @@ import zlib
 
 from cluster import arguments_of, run_cases
 from damage import make_snapshots
-from replicated import MIRRORED, QUORUM, Replicated, expect
+from replicated import MIRRORED, QUORUM, expect
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'protocols'))
+from amqp10_wire import Amqp10, data_section, described, encode  # noqa: E402
+from mqtt_wire import PUBCOMP, PUBREC, Mqtt, packet  # noqa: E402
+from support import Nodes  # noqa: E402
 
 FIXTURES = pathlib.Path(__file__).resolve().parent / 'fixtures'
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
 
 
-class Single(Replicated):
+class Single(Nodes):
     def __init__(self, arguments):
         super().__init__(arguments, 1)
 
@@ -24,10 +29,44 @@ class Single(Replicated):
         return {1: '127.0.0.1'}  # a part of the node's name
 
 
+BARE_MESSAGE = encode(described(0x73, 'id')) + data_section(b'one') * 2
+
+
+def write_other_protocols(node):
+    node.declare(1, 'amqp10')
+    with Amqp10(node.at('amqp')) as client:
+        client.attach(0, '/queues/amqp10')
+        client.publish(0, encode(described(0x70, True)) + BARE_MESSAGE)
+    with Mqtt(node.at('mqtt'), 'device', expiry=2**32 - 1) as client:
+        client.publish('kept', b'retained', retain=True)
+        client.subscribe('a.b/+', 2)
+        for identifier in (b'id', b'up'):
+            client.send(client.publish_packet('a.b/c', identifier, 2, identifier))
+            client.reply(PUBREC)
+        client.send(packet(0x62, b'up'))
+        client.reply(PUBCOMP)
+        client.disconnect()
+
+
+def check_other_protocols(node):
+    with Amqp10(node.at('amqp')) as client:
+        client.attach(0, '/queues/amqp10', receives=True)
+        client.flow(0, 1)
+        expect(client.receive()[1].endswith(BARE_MESSAGE), True, 'the AMQP 1.0 message')
+    with Mqtt(node.at('mqtt'), 'device', expiry=60) as client:
+        expect(client.receive()[:3], ('a.b/c', b'up', 2), 'the released message')
+        client.send(packet(0x62, b'id'))
+        client.reply(PUBCOMP)
+        expect(client.receive()[:3], ('a.b/c', b'id', 2), 'the held message')
+        client.subscribe('kept')
+        expect(client.receive().payload, b'retained', 'the retained message')
+
+
 def write_fixture(arguments):
     with Single(arguments) as node:
         with open(node.path('cluster.conf'), 'a', encoding='ascii') as settings:
-            settings.write('node_tags.zone = east\n')
+            settings.write('node_tags.zone = east\n'
+                           'mqtt.max_session_expiry_interval_seconds = infinity\n')
         node.start_stopped()
         node.ctl(1, 'rebalance', 'all', '--concurrency', '2')  # stores the limit on moves
         node.ctl(1, 'add_user', 'shop', 'secret')
@@ -47,6 +86,7 @@ def write_fixture(arguments):
                 connection.channel().basic_get(name, auto_ack=True)
         for name in QUEUES:
             node.publish(1, name, range(100, 120))
+        write_other_protocols(node)
         node.stop(1)
         with tarfile.open(FIXTURES / (arguments.write + '.tar.xz'), 'w:xz') as archive:
             archive.add(node.data(1), '.')
@@ -60,11 +100,11 @@ def unpack(node, name):
 def every_fixture_opens_whole(arguments):
     for name, enables in (('level-0', False), ('level-0', True), ('level-1', False),
                           ('level-1', True), ('level-2', False), ('level-2', True),
-                          ('level-3', False)):
+                          ('level-3', False), ('level-3', True), ('level-4', False)):
         with Single(arguments) as node:
             unpack(node, name)
             node.start_stopped()
-            expect('enable_feature_flag all' in node.log(1), name != 'level-3', 'the reminder')
+            expect('enable_feature_flag all' in node.log(1), name != 'level-4', 'the reminder')
             expect('disk faults is off' in node.log(1), name == 'level-0', 'the warning')
             if name == 'level-0':
                 node.ctl(1, 'grow', node.name(1), 'all', code=69)
@@ -73,12 +113,14 @@ def every_fixture_opens_whole(arguments):
                 node.kill(1)
                 node.start_stopped()
             expect('disabled' in node.ctl(1, 'list_feature_flags'),
-                   name != 'level-3' and not enables, 'a disabled flag')
+                   name != 'level-4' and not enables, 'a disabled flag')
             node.ctl(1, 'authenticate_user', 'shop', 'secret')
             expect(node.queue('plain')['policy'], 'limit', 'the policy')
             expect(node.get(1, 'exchanges/%2F/later')['type'], 'x-delayed-message', 'the exchange')
             for queue in QUEUES:
                 expect(node.drain(1, queue), list(range(1, 120)), queue)
+            if name == 'level-4':
+                check_other_protocols(node)
 
 
 def later_versions_are_refused_and_left_alone(arguments):

@@ -4,7 +4,7 @@ from raw import *
 
 @case
 def a_wrong_protocol_header_is_answered_with_ours():
-    headers = [b'AMQP\x00\x01\x00\x00', b'AMQP\x03\x01\x00\x00', b'AMQP\x00\x00\x09\x02',
+    headers = [b'AMQP\x00\x01\x01\x00', b'AMQP\x02\x01\x00\x00', b'AMQP\x00\x00\x09\x02',
                b'AMQP\x00\x00\x08\x01', b'GET / HTTP/1.1\r\n\r\n',
                b'\x16\x03\x01\x02\x00\x01\x00\x01', b'\0' * 8, b'amqp\x00\x00\x09\x01']
     # RabbitMQ still speaks 0-8; we do not.

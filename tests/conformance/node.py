@@ -22,6 +22,7 @@ def _has_ipv6():
 
 
 IPV6 = _has_ipv6()
+READY = re.compile(r'\[node\] ready|"ready"')  # as text or as JSON
 
 
 def free_port():
@@ -76,11 +77,11 @@ class Node:
     def management_url(self):
         """Where its HTTP listener is, as its log says, for it was told to take any free port."""
         begin, said = time.monotonic(), ''
-        while 'ready' not in said and time.monotonic() - begin < 20 * self.slow:
+        while not READY.search(said) and time.monotonic() - begin < 20 * self.slow:
             with open(self.log_path, 'rb') as log:
                 log.seek(self._log_begins)
                 said = log.read().decode(errors='replace')
-            if 'ready' not in said:
+            if not READY.search(said):
                 self._pause()
         found = re.search(r'HTTP on 127\.0\.0\.1:(\d+)', said)
         return 'http://guest:guest@127.0.0.1:' + found[1] if found else ''

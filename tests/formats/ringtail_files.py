@@ -79,9 +79,13 @@ def header(data, magic, size, versions=(1,)):
 
 def read_content(reader):
     flags = reader.octet()
-    if flags & ~15:
+    if flags & ~31:
         raise Wrong("unknown flags")
     found = {"persistent": bool(flags & 1)}
+    if flags & 16:
+        found["format"] = reader.octet()
+        if found["format"] not in (1, 2):
+            raise Wrong("unknown format")
     if flags & 2:
         found["priority"] = reader.octet()
     if flags & 4:

@@ -41,7 +41,7 @@ TEST_CASE("the status of a cluster lists all nodes, and of each what it says its
         "\nAlarms\n\nMemory alarm on node a@h\n"
         "\nNetwork Partitions\n\n(none)\n"
         "\nListeners\n\n"
-        "Node: a@h, interface: [::], port: 5, protocol: amqp, purpose: AMQP 0-9-1\n"
+        "Node: a@h, interface: [::], port: 5, protocol: amqp, purpose: AMQP 0-9-1 and AMQP 1.0\n"
         "\nFeature flags\n\n");
   const Json json = Json::parse(run(api, {"cluster_status", "--formatter", "json"}).out);
   CHECK(json["cluster_name"] == "many");

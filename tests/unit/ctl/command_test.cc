@@ -387,7 +387,8 @@ TEST_CASE("health checks") {
   CHECK(run(api, {"-q", "check_local_alarms"}).code == kExitUnavailable);
   CHECK(run(api, {"-q", "check_local_alarms"}).err == "Error:\nmemory\n");
   CHECK(run(api, {"-q", "status"})
-            .out.find("Interface: [::], port: 5, protocol: amqp, purpose: AMQP 0-9-1\n") !=
+            .out.find(
+                "Interface: [::], port: 5, protocol: amqp, purpose: AMQP 0-9-1 and AMQP 1.0\n") !=
         std::string::npos);
   CHECK(run(api, {"-q", "cluster_status"}).out.find("Running Nodes\n\nn@h\n") != std::string::npos);
 }

@@ -445,7 +445,6 @@ TEST_CASE("a file: known keys without effect are warned about") {
                           "mirroring_sync_batch_size",
                           "channel_max_per_node",
                           "initial_frame_max",
-                          "session_max_per_connection",
                           "tcp_listen_options.linger.on",
                           "num_acceptors.tcp",
                           "log.connection.level",

@@ -1,0 +1,54 @@
+// AMQP 1.0 values as performatives and as messages. An accepted message converts to the other
+// protocols, and its bare message reaches an AMQP 1.0 consumer unchanged.
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "broker/codec/amqp10/composite.h"
+#include "broker/codec/amqp10/definitions.h"
+#include "broker/codec/mqtt/properties.h"
+#include "broker/message/amqp10_delivery.h"
+#include "broker/message/amqp10_message.h"
+#include "broker/message/container.h"
+#include "broker/message/mqtt_message.h"
+#include "broker/runtime/check.h"
+
+namespace {
+
+using namespace ringtail;
+
+template <typename... Composites>
+void decode_as(const amqp10::Value& value) {
+  const auto one = [&value](auto composite) {
+    if (amqp10::decode(value, composite) != nullptr) return;
+    const std::string again = amqp10::encoded(composite);
+    RT_CHECK(amqp10::decode(amqp10::value_of(again), composite) == nullptr, "it is not read back");
+  };
+  (one(Composites()), ...);
+}
+
+}  // namespace
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
+  const std::string_view input(reinterpret_cast<const char*>(data), size);
+  if (const amqp10::Value value = amqp10::value_of(input); amqp10::is_valid(value)) {
+    decode_as<amqp10::Open, amqp10::Attach, amqp10::Flow, amqp10::Transfer, amqp10::Disposition,
+              amqp10::Source, amqp10::SaslInit>(value);
+  }
+  amqp10::Sections sections;
+  if (amqp10::read_message(input, sections) != nullptr) return 0;
+  const queue::MessageRef message = broker::make_amqp10_message(
+      runtime::as_bytes(broker::encode_route("x", "k")), input, sections);
+  RT_CHECK(amqp::BasicProperties::decode(broker::to_basic(*message)->properties()).has_value(),
+           "invalid properties");
+  std::string bytes;
+  broker::MqttView(message, "x").append_properties(bytes, 0);
+  RT_CHECK(!mqtt::check_properties(bytes, mqtt::PropertyPlace::kPublish),
+           "invalid MQTT properties");
+  bytes.clear();
+  broker::append_amqp10_head(bytes, {.message = message}, "x");
+  bytes += message->copy_body();
+  RT_CHECK(bytes.ends_with(sections.from_properties), "the bare message has changed");
+  RT_CHECK(amqp10::read_message(bytes, sections) == nullptr, "an invalid delivery");
+  return 0;
+}

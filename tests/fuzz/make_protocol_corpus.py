@@ -1,0 +1,55 @@
+#!/usr/bin/python3
+"""Writes the fuzz seeds of MQTT, STOMP, AMQP 1.0 and WebSocket into corpus/<target>/.
+Files under other names, such as inputs that once failed, stay."""
+
+import pathlib
+import sys
+import uuid
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.dont_write_bytecode = True
+sys.path.append(str(HERE.parent / 'protocols'))
+from proton import (UNDESCRIBED, Array, Data, Described, symbol, timestamp, ubyte,  # noqa: E402
+                    uint, ulong)
+from amqp10_wire import data_section, described, encode  # noqa: E402
+from mqtt_wire import connect_packet, number_property, packet, sized, text  # noqa: E402
+from stomp_wire import frame  # noqa: E402
+
+PROPERTIES = (b'\1\1' + number_property(2, 9) + b'\3' + text('text/plain') + b'\x08' + text('r/t')
+              + b'\x09' + text(b'\xff') + b'\x26' + text('x-k') + text('v'))
+VALUES = {'list': [1, None, 2.5], 'map': {'a': b'b'}, 'time': timestamp(1), 'id': uuid.UUID(int=1),
+          'array': Array(UNDESCRIBED, Data.SYMBOL, symbol('s'))}
+UPGRADE = (b'GET /ws HTTP/1.1\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n'
+           b'Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n')
+SEEDS = {
+    'mqtt_packet_fuzz': {
+        'connect': connect_packet('c', 5, False, number_property(17, 1), ('w', 'p', 8, PROPERTIES),
+                                  ('user', 'secret')),
+        'publish': packet(0x35, text('a/b.c') + b'\0\1' + sized(PROPERTIES) + b'body'),
+        'subscribe': packet(0x82, b'\0\1\2\x0b\1' + text('$share/g/+/#') + b'\1'),
+        'puback': packet(0x40, b'\0\1\x80' + sized(b'\x1f' + text('why'))),
+        'disconnect': packet(0xe0, b'\4' + sized(number_property(17, 1))),
+        'record': b'\1' + bytes(32) + b'\1\0\7' + bytes(8) + b'\0\1\0\3'},
+    'stomp_frame_fuzz': {
+        'send': frame('SEND', b'a\0b', destination='/exchange/x/k%2F', content_length=3, priority=1,
+                      persistent='true', reply_to='q', timestamp=5, odd=r'a\c\n\\'),
+        'subscribe': frame('SUBSCRIBE', id=1, destination='/topic/a', x_expires=5, durable='true'),
+        'crlf': b'\nSEND\r\ndestination: q\r\n\r\nbody\0'},
+    'amqp10_value_fuzz': {
+        'message': encode(described(0x70, True, ubyte(3), uint(9)),
+                          Described(ulong(0x72), {symbol('x-cc'): ['k'], symbol('x-a'): VALUES}),
+                          described(0x73, ulong(1), b'user', '/queues/q', 's', '/exchanges/x/k'),
+                          Described(ulong(0x74), {'n': 1, 'x-reply-to-topic': 't'}))
+        + data_section(b'a') * 2,
+        'value': encode(Described(symbol('amqp:amqp-value:*'), VALUES), Described(ulong(0x78), {})),
+        'attach': encode(described(0x12, 'l', uint(0), True, None, None, described(0x28, 'a')))},
+    'websocket_fuzz': {
+        'frames': UPGRADE + b'\x02\x82maskab\x89\x81maskp\x80\xfe\0\x80mask' + bytes(128),
+        'close': UPGRADE + b'\x81\x81\0\0\0\0t\x88\x82\0\0\0\0\x03\xe8'},
+}
+
+if __name__ == '__main__':
+    for target, inputs in SEEDS.items():
+        (HERE / 'corpus' / target).mkdir(exist_ok=True)
+        for name, data in inputs.items():
+            (HERE / 'corpus' / target / name).write_bytes(data)
