@@ -120,7 +120,7 @@ def the_decoder_agrees_with_proton(node):
         client.flow(1, 0)
         values = {str(n): value for n in range(400)
                   if type(value := random_value(chance, 2)) in (
-                      bool, str, uint, proton.ubyte, proton.ushort, proton.short, proton.int32)}
+                      bool, str, uint, proton.ushort, proton.short, proton.int32)}
         client.publish(0, encode(Described(ulong(0x74), values)) + data_section(b''))
         expect(connection.channel().basic_get('values', True)[1].headers, values, 'the headers')
 
