@@ -108,7 +108,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       services_by_protocol_{session_services(Protocol::kAmqp091), session_services(Protocol::kMqtt),
                             session_services(Protocol::kStomp),
                             session_services(Protocol::kAmqp10)},
-      intake_(std::make_unique<ClientIntake>(services_by_protocol_, tls_handshakes_)),
+      intake_(std::make_unique<ClientIntake>(services_by_protocol_, tls_handshakes_, shards)),
       moves_(std::make_unique<Moves>(services_, queue_calls_)) {
   set_memory_limits(stores_.memory(), config_, alarms_.memory_limit());
   if (config.cluster.witness) alarms_.keep_local();  // blocking publishers would not relieve it

@@ -59,7 +59,9 @@ void ClientIntake::adopt(Adopt& letter) {
                                             static_cast<Amqp10Intake&>(*this)))
           .start();
     case Protocol::kMqtt:
-      return connections.add(std::make_unique<MqttConnection>(services, std::move(stream)))
+      return connections
+          .add(
+              std::make_unique<MqttConnection>(services, std::move(stream), pending_subscriptions_))
           .start(config.mqtt.login_timeout_ms);
     case Protocol::kStomp:
       return connections.add(std::make_unique<StompConnection>(services, std::move(stream)))

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/mqtt_cluster/pending_subscriptions.h"
 #include "broker/protocol/amqp091/connection.h"
 #include "broker/runtime/tls/tls_stream.h"
 #include "broker/session/services.h"
@@ -31,8 +32,10 @@ class ClientIntake final : private Amqp10Intake {
  public:
   using Services = std::array<SessionServices, runtime::kProtocols>;
 
-  ClientIntake(const Services& services, runtime::TlsHandshakes& handshakes)
-      : services_(services), handshakes_(handshakes) {}
+  ClientIntake(const Services& services, runtime::TlsHandshakes& handshakes, std::uint16_t shards)
+      : services_(services),
+        handshakes_(handshakes),
+        pending_subscriptions_(services[0].shard, shards) {}
 
   void use_certificate(UseCertificate& letter) {
     contexts_[letter.config] = std::move(letter.context);
@@ -47,6 +50,7 @@ class ClientIntake final : private Amqp10Intake {
 
   const Services& services_;
   runtime::TlsHandshakes& handshakes_;
+  PendingSubscriptions pending_subscriptions_;
   std::map<const runtime::TlsConfig*, runtime::TlsContext> contexts_;
 };
 

@@ -4,7 +4,8 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from mqtt_wire import PUBCOMP, PUBREC, PUBREL, Mqtt, number_property, packet, sized  # noqa: E402
+from mqtt_wire import (PUBCOMP, PUBREC, PUBREL, SUBACK, Mqtt, number_property,  # noqa: E402
+                       packet, sized, text)
 from support import Nodes, arguments_of, expect, expect_part, run_cases  # noqa: E402
 
 
@@ -46,6 +47,20 @@ def overlapping_subscriptions_get_one_message(nodes):
                (2, 3_000_000, [1, 2]), 'the message')
         expect((one.unsubscribe('o/#'), one.unsubscribe('o/#')), (0, 0x11), 'UNSUBACK')
         expect(one.publish('nobody'), 0x10, 'PUBACK without a subscriber')
+
+
+def a_publish_goes_on_when_a_subscription_cannot_be_written(nodes):
+    with client(nodes, 1) as early, client(nodes, 1) as late, client(nodes, 1) as sender:
+        early.subscribe('race')
+        for number in (2, 3):
+            nodes.freeze(number)
+        try:
+            late.send(packet(0x82, b'id\0' + text('race') + b'\1'))
+            expect((sender.publish('race'), early.receive().topic), (0, 'race'), 'the message')
+        finally:
+            for number in (2, 3):
+                nodes.thaw(number)
+        late.reply(SUBACK)
 
 
 def a_session_is_resumed_on_another_node(nodes):
@@ -211,5 +226,6 @@ if __name__ == '__main__':
             a_full_queue_loses_no_acknowledged_message,
             retained_messages_match_wildcards_on_every_node, members_share_a_subscription,
             a_reconnect_cancels_a_delayed_will, the_clients_limits_are_kept,
-            permissions_name_queues_and_topics, operators_see_and_close_connections], NODES)
+            permissions_name_queues_and_topics, operators_see_and_close_connections,
+            a_publish_goes_on_when_a_subscription_cannot_be_written], NODES)
     sys.exit(CODE)

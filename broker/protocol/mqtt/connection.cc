@@ -113,10 +113,18 @@ bool MqttConnection::has_log() {
   return false;
 }
 
+// At most once a second, so that subscribers cannot throttle a publisher.
+bool MqttConnection::awaits_subscription(std::string_view topic) {
+  if (pending_.empty() || topic.empty() || now_ms() < may_wait_from_ms_) return false;
+  awaits_subscription_ = pending_.await(address(), vhost(), topic);
+  if (awaits_subscription_) may_wait_from_ms_ = now_ms() + 1000;
+  return awaits_subscription_;
+}
+
 bool MqttConnection::on_publish(std::uint8_t flags, std::string_view body) {
   mqtt::Publish packet;
   if (!accepts(mqtt::read_publish(flags, body, version(), packet))) return true;
-  if (packet.qos == 2 && !has_log()) return false;
+  if (awaits_subscription(packet.topic) || (packet.qos == 2 && !has_log())) return false;
   return inbound().publish(packet, helpers_.log.get(), stored_.filters().has_no_local());
 }
 
@@ -145,6 +153,7 @@ void MqttConnection::on_subscribe(std::string_view body) {
   Subscribing* const progress = subscribing_.get();
   for (const mqtt::FilterList::Entry& entry : packet.entries) {
     const std::string filter(entry.filter);
+    pending_.begin(id(), vhost(), mqtt::is_shared(filter) ? *mqtt::shared_filter(filter) : filter);
     const bool fetches =
         !mqtt::is_shared(filter) && entry.retained != Retained::kNever &&
         (entry.retained == Retained::kAlways || stored_.filters().find(filter) == nullptr);
@@ -158,6 +167,7 @@ void MqttConnection::on_subscribe(std::string_view body) {
   }
   steps().add([this, packet_id = packet.packet_id] {
     const std::unique_ptr<Subscribing> result = std::move(subscribing_);
+    pending_.end(id());
     const bool refused =
         std::ranges::any_of(result->codes, [](char code) { return (code & 0x80) != 0; });
     // MQTT 3.1 has no code for a refusal.
@@ -335,8 +345,9 @@ void MqttConnection::accept() {
 // --- events -------------------------------------------------------------------------------------
 
 bool MqttConnection::is_busy() const {
-  return session_ && (session_->busy() || (opening_ != nullptr && opening_->claiming) ||
-                      (helpers_.log != nullptr && helpers_.log->loading()));
+  return session_ &&
+         (session_->busy() || awaits_subscription_ || (opening_ != nullptr && opening_->claiming) ||
+          (helpers_.log != nullptr && helpers_.log->loading()));
 }
 
 void MqttConnection::do_work() {
@@ -351,6 +362,7 @@ void MqttConnection::on_letter(runtime::Letter& letter) {
   if (ending()) return;
   if (letter.kind == kEvictClientId)
     return disconnect(Reason::kSessionTakenOver, "another connection has taken over the client id");
+  if (letter.kind == kSubscriptionSettled) awaits_subscription_ = false;
   if (letter.kind == kClientIdFree && opening_ != nullptr) opening_->claiming = false;
   if (letter.kind == kRetainedPage && helpers_.retained != nullptr)
     helpers_.retained->on_page(runtime::letter_cast<RetainedPage>(letter));

@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/mqtt_cluster/pending_subscriptions.h"
 #include "broker/protocol/mqtt/client.h"
 #include "broker/protocol/mqtt/inbound.h"
 #include "broker/protocol/mqtt/outbound.h"
@@ -17,8 +18,9 @@ namespace ringtail::broker {
 
 class MqttConnection final : public MqttClient, private SessionEvents {
  public:
-  MqttConnection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream)
-      : MqttClient(services, std::move(stream)) {}
+  MqttConnection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream,
+                 PendingSubscriptions& pending)
+      : MqttClient(services, std::move(stream)), pending_(pending) {}
 
   void disconnect(mqtt::Reason reason, std::string_view text) override;
   void close_forced(const std::string& reason) override;
@@ -57,6 +59,7 @@ class MqttConnection final : public MqttClient, private SessionEvents {
   void on_disconnect(std::string_view body);
   MqttInbound& inbound();
   MqttOutbound& outbound();
+  bool awaits_subscription(std::string_view topic);
   bool has_log();
   void fetch_retained(const std::string& filter);
 
@@ -98,6 +101,8 @@ class MqttConnection final : public MqttClient, private SessionEvents {
   void on_reply_handled() override { resume(); }
   void on_permission_known() override { resume_now(); }
 
+  PendingSubscriptions& pending_;
+  std::uint64_t may_wait_from_ms_ = 0;  // for a pending subscription
   MqttStoredSession stored_{*this};
   MqttOutbound::Helpers helpers_;
   // Null until they are needed, because most connections are idle.
@@ -107,6 +112,7 @@ class MqttConnection final : public MqttClient, private SessionEvents {
   std::unique_ptr<Opening> opening_;
   std::unique_ptr<Subscribing> subscribing_;
   Stage stage_ = Stage::kSilent;
+  bool awaits_subscription_ = false;
   bool claimed_ = false;  // its client id
   bool leaving_ = false;  // its will and its session's end are being written
 };
