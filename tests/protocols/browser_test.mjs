@@ -19,7 +19,7 @@ async function main() {
       (brokerURL) =>
         new Promise((resolve, reject) => {
           const found = [];
-          const stomp = new globalThis.StompJs.Client({ brokerURL, onStompError: reject });
+          const stomp = new window.StompJs.Client({ brokerURL, onStompError: reject });
           stomp.onWebSocketClose = () => reject(new Error('the connection has ended'));
           stomp.onConnect = () => {
             stomp.subscribe('/topic/chat', ({ binaryBody }) => {
