@@ -60,6 +60,11 @@ inline constexpr std::size_t kOutboxesBytes = 128 * 1024 * 1024;
 inline constexpr std::size_t kOutboxesPagedMessages = 1'000'000;
 // A target that can be reached is stalled when it has taken nothing for this long.
 inline constexpr std::uint64_t kOutboxStallMs = 1000;
+// The annotations that consumers may add to one message, and to all messages of a queue. The second
+// limit counts an overhead for each message.
+inline constexpr std::size_t kMessageAnnotationBytes = 16 * 1024;
+inline constexpr std::size_t kQueueAnnotationBytes = 16 * 1024 * 1024;
+inline constexpr std::size_t kAnnotationOverheadBytes = 128;
 // Deliveries a queue may have sent to one consumer that its connection has not yet written.
 inline constexpr std::uint64_t kDeliverWindowMessages = 16 * 1024;
 inline constexpr std::uint64_t kDeliverWindowBytes = 1024 * 1024;

@@ -111,6 +111,16 @@ def certificates_and_ports_select_user_and_vhost(arguments):
         Mqtt(node.at('mqtt'), code=0x86).socket.close()
 
 
+def a_refusal_names_its_cause_whatever_the_names_are(arguments):
+    with Nodes(arguments) as node:
+        node.start_stopped()
+        node.ctl(1, 'add_user', 'unlimited', 'secret')
+        Mqtt(node.at('mqtt'), login=('unlimited', 'secret'), code=0x87).socket.close()
+        node.ctl(1, 'set_vhost_limits', '{"max-connections":0}')
+        Mqtt(node.at('mqtt'), code=0x97).socket.close()
+
+
 if __name__ == '__main__':
     sys.exit(run_cases([a_web_service_decides_for_every_protocol, a_connection_ends_with_its_token,
-                        certificates_and_ports_select_user_and_vhost], arguments_of(__doc__)))
+                        certificates_and_ports_select_user_and_vhost,
+                        a_refusal_names_its_cause_whatever_the_names_are], arguments_of(__doc__)))

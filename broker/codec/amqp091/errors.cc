@@ -4,6 +4,8 @@
 #include <initializer_list>
 #include <utility>
 
+#include "broker/runtime/limits.h"
+
 namespace ringtail::amqp {
 
 namespace {
@@ -26,6 +28,13 @@ AmqpError error(ReplyCode code, std::string text) {
 
 AmqpError error(ReplyCode code, std::initializer_list<std::string_view> parts) {
   return error(code, join(parts));
+}
+
+AmqpError error(ReplyCode code, AmqpError::Cause cause,
+                std::initializer_list<std::string_view> parts) {
+  AmqpError out = error(code, parts);
+  out.cause = cause;
+  return out;
 }
 
 std::string number(std::uint64_t value) { return std::to_string(value); }
@@ -123,7 +132,8 @@ AmqpError delay_queue_refused(std::string_view vhost, std::string_view queue,
 }
 
 AmqpError queue_in_exclusive_use(std::string_view vhost, std::string_view queue) {
-  return error(ReplyCode::kAccessRefused, {queue_text(vhost, queue), " in exclusive use"});
+  return error(ReplyCode::kAccessRefused, AmqpError::Cause::kExclusiveUse,
+               {queue_text(vhost, queue), " in exclusive use"});
 }
 
 AmqpError login_refused(std::string_view mechanism) {
@@ -227,23 +237,31 @@ AmqpError vhost_access_refused(std::string_view vhost, std::string_view user) {
 
 AmqpError vhost_connection_limit(std::string_view vhost, std::string_view user,
                                  std::uint64_t limit) {
-  return error(ReplyCode::kNotAllowed, {"access to vhost '", vhost, "' refused for user '", user,
-                                        "': connection limit (", number(limit), ") is reached"});
+  return error(ReplyCode::kNotAllowed, AmqpError::Cause::kLimit,
+               {"access to vhost '", vhost, "' refused for user '", user, "': connection limit (",
+                number(limit), ") is reached"});
 }
 
 AmqpError user_connection_limit(std::string_view user, std::uint64_t limit) {
-  return error(ReplyCode::kNotAllowed,
+  return error(ReplyCode::kNotAllowed, AmqpError::Cause::kLimit,
                {"connection refused for user '", user, "': user connection limit (", number(limit),
                 ") is reached"});
 }
 
 AmqpError node_connection_limit(std::uint64_t limit) {
-  return error(ReplyCode::kNotAllowed,
+  return error(ReplyCode::kNotAllowed, AmqpError::Cause::kLimit,
                {"connection refused: node connection limit (", number(limit), ") is reached"});
 }
 
+AmqpError annotations_too_large() {
+  return error(
+      ReplyCode::kResourceError, AmqpError::Cause::kLimit,
+      {"the annotations of consumers may have at most ", number(runtime::kMessageAnnotationBytes),
+       " bytes for a message and ", number(runtime::kQueueAnnotationBytes), " bytes for a queue"});
+}
+
 AmqpError user_channel_limit(std::string_view user, std::uint64_t limit) {
-  return error(ReplyCode::kNotAllowed,
+  return error(ReplyCode::kNotAllowed, AmqpError::Cause::kLimit,
                {"number of channels opened for user '", user,
                 "' has reached the maximum allowed user limit of (", number(limit), ")"});
 }

@@ -90,6 +90,9 @@ AmqpError too_many_channels(std::uint64_t open, std::uint64_t channel_max);
 AmqpError tuned_too_high(std::string_view what, std::uint64_t value, std::uint64_t max);
 AmqpError tuned_too_low(std::string_view what, std::uint64_t value, std::uint64_t min);
 
+// --- 506 ---
+AmqpError annotations_too_large();
+
 // --- 540 ---
 AmqpError not_implemented(std::string text);
 AmqpError prefetch_size_not_implemented(std::uint32_t prefetch_size);

@@ -41,6 +41,9 @@ struct AmqpError {
   std::string text;
   std::uint16_t class_id = 0;  // the method that failed; 0, 0 when there is none
   std::uint16_t method_id = 0;
+  // What other protocols have a code for, and `code` does not tell apart.
+  enum class Cause : std::uint8_t { kOther, kLimit, kExclusiveUse };
+  Cause cause = Cause::kOther;
 };
 
 // "NOT_FOUND - no queue 'q' in vhost '/'": UTF-8, cut to 255 bytes that end in "..." as RabbitMQ's.

@@ -8,11 +8,12 @@
 namespace ringtail::broker {
 
 Amqp10Error Amqp10Error::of(const amqp::AmqpError& error) {
+  using Cause = amqp::AmqpError::Cause;
+  if (error.cause == Cause::kLimit) return {"amqp:resource-limit-exceeded", error.text};
+  if (error.cause == Cause::kExclusiveUse) return {"amqp:resource-locked", error.text};
   switch (error.code) {
     case amqp::ReplyCode::kAccessRefused:
-      return {error.text.ends_with("in exclusive use") ? "amqp:resource-locked"
-                                                       : "amqp:unauthorized-access",
-              error.text};
+      return {"amqp:unauthorized-access", error.text};
     case amqp::ReplyCode::kNotFound:
       return {"amqp:not-found", error.text};
     case amqp::ReplyCode::kResourceLocked:

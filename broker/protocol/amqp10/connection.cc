@@ -192,7 +192,7 @@ void Amqp10Connection::on_open(const amqp10::Value& value) {
 
 void Amqp10Connection::on_admission(Refusal refusal) {
   if (refusal) {
-    const bool limited = refusal->text.find("limit") != std::string::npos;
+    const bool limited = refusal->cause == amqp::AmqpError::Cause::kLimit;
     return fail({limited ? "amqp:resource-limit-exceeded" : "amqp:not-allowed", refusal->text});
   }
   stage_ = Stage::kSessions;

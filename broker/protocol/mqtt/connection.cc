@@ -300,7 +300,7 @@ void MqttConnection::on_login_refused(const std::string& /*user*/) {
 
 void MqttConnection::on_admission(Refusal refusal) {
   if (refusal) {
-    const bool limited = refusal->text.find("limit") != std::string::npos;
+    const bool limited = refusal->cause == amqp::AmqpError::Cause::kLimit;
     return disconnect(limited ? Reason::kQuotaExceeded : Reason::kNotAuthorized, refusal->text);
   }
   open(opening_->mechanism);
@@ -393,7 +393,7 @@ void MqttConnection::on_error(amqp::AmqpError error, ErrorCause /*cause*/) {
     return close_session_now();
   }
   // The consumer of an earlier connection is still there if its node is unreachable.
-  const bool in_use = error.text.ends_with("in exclusive use");
+  const bool in_use = error.cause == amqp::AmqpError::Cause::kExclusiveUse;
   disconnect(error.code == amqp::ReplyCode::kAccessRefused && !in_use ? Reason::kNotAuthorized
              : stage_ == Stage::kConnecting                           ? Reason::kServerUnavailable
                                                                       : Reason::kUnspecifiedError,

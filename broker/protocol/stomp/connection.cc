@@ -137,7 +137,7 @@ void StompConnection::on_login_refused(const std::string& user) {
 
 void StompConnection::on_admission(Refusal refusal) {
   if (refusal) {
-    const bool limited = refusal->text.find("limit") != std::string::npos;
+    const bool limited = refusal->cause == amqp::AmqpError::Cause::kLimit;
     return fail({"Bad CONNECT", limited ? refusal->text
                                         : fmt::format("Virtual host '{}' access denied", vhost())});
   }

@@ -9,6 +9,8 @@
 #include <charconv>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/runtime/base64.h"
+#include "broker/runtime/bytes.h"
 
 namespace ringtail::broker {
 
@@ -126,9 +128,7 @@ std::string subscription_queue_name(const StompDestination& destination,
   append_erlang_string(term, frame.find("id").value_or(""));
   std::array<unsigned char, 16> digest{};
   EVP_Digest(term.data(), term.size(), digest.data(), nullptr, EVP_md5(), nullptr);
-  std::array<unsigned char, 25> encoded{};
-  EVP_EncodeBlock(encoded.data(), digest.data(), digest.size());
-  std::string name(encoded.begin(), encoded.begin() + 22);
+  std::string name = base64_encode(runtime::as_text(digest)).substr(0, 22);
   std::ranges::replace(name, '+', '-');
   std::ranges::replace(name, '/', '_');
   return "stomp-subscription-" + name;

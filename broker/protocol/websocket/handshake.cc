@@ -11,6 +11,8 @@
 #include <boost/beast/http/rfc7230.hpp>
 
 #include "broker/auth/auth.h"
+#include "broker/runtime/base64.h"
+#include "broker/runtime/bytes.h"
 
 namespace ringtail::broker {
 
@@ -45,9 +47,7 @@ std::string accept_value(std::string_view key) {
   const std::string text = fmt::format("{}258EAFA5-E914-47DA-95CA-C5AB0DC85B11", key);
   std::array<unsigned char, 20> digest{};
   EVP_Digest(text.data(), text.size(), digest.data(), nullptr, EVP_sha1(), nullptr);
-  std::array<unsigned char, 29> encoded{};
-  EVP_EncodeBlock(encoded.data(), digest.data(), digest.size());
-  return {encoded.begin(), encoded.end() - 1};
+  return base64_encode(runtime::as_text(digest));
 }
 
 }  // namespace
