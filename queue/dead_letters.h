@@ -6,6 +6,8 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "cluster/metadata/records.h"
@@ -32,6 +34,16 @@ struct DeadLetter {
   std::vector<const cluster::metadata::QueueRecord*> targets;
 };
 
+// Reads the annotations that consumers add (annotation_table.h).
+class MessageAnnotator {
+ public:
+  virtual std::string merge(std::string_view earlier, std::string_view added) const = 0;
+  virtual MessageRef apply(const Message& message, std::string_view annotations) const = 0;
+
+ protected:
+  ~MessageAnnotator() = default;
+};
+
 // One per shard, on its thread; outlives the queues. Never acts inside a call on any queue.
 class DeadLetterRouter {
  public:
@@ -48,6 +60,8 @@ class DeadLetterRouter {
   // The time that its publisher gave it, for listings; 0: none. Asked here because a queue has
   // nobody else who can read a message's properties.
   virtual std::uint64_t timestamp_of(const Message&) const { return 0; }
+  // Null: its queues refuse annotations.
+  virtual const MessageAnnotator* annotator() const { return nullptr; }
 };
 
 }  // namespace ringtail::queue

@@ -53,11 +53,13 @@ enum QueueLetterKind : runtime::LetterKind {
   kTake,
   kBrowsed,
   kTaken,
+  kAnnotate,  // from runtime::kAnnotationLevel on
 };
 
 // Whether queues receive letters of this kind.
 inline bool is_for_queue(runtime::LetterKind kind) {
-  return (kind >= kPublish && kind <= kChannelGone) || kind == kBrowse || kind == kTake;
+  return (kind >= kPublish && kind <= kChannelGone) || kind == kBrowse || kind == kTake ||
+         kind == kAnnotate;
 }
 
 // A consumer, for its queue: unique on its channel for the channel's life (the channel's counter,
@@ -143,6 +145,14 @@ struct Requeue : QueueLetter {
   explicit Requeue(Qid queue) : QueueLetter(kRequeue, queue) {}
   bool redelivered = true;
   std::vector<DeliveryToken> tokens;
+};
+
+// Adds annotations to the message of a delivery, before its Ack or Requeue. If they exceed a limit,
+// the message is requeued without them and its channel gets Cancelled.
+struct Annotate : QueueLetter {
+  explicit Annotate(Qid queue) : QueueLetter(kAnnotate, queue) {}
+  DeliveryToken token = 0;
+  std::string annotations;  // for MessageAnnotator
 };
 
 // How far the channel's connection has written this consumer's deliveries: totals since Consume.
@@ -374,6 +384,7 @@ struct DeleteResult : QueueLetter {
 struct Cancelled : QueueLetter {
   explicit Cancelled(Qid queue) : QueueLetter(kCancelled, queue) {}
   ConsumerId consumer = 0;
+  bool annotations_refused = false;  // instead: an Annotate exceeded a limit; the channel must end
 };
 
 // Answer to the Credit that ended a pause: deliveries for this consumer from here on were chosen

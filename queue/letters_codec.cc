@@ -94,10 +94,16 @@ Fault take(const wire::Consume& header, Consume& letter) {
 template <typename LetterType>
 void put(const LetterType& letter, wire::OfConsumer& header) {
   if constexpr (requires { letter.request; }) header.set_request(letter.request);
+  if constexpr (requires { letter.annotations_refused; }) {
+    header.set_annotations_refused(letter.annotations_refused);
+  }
   header.set_consumer(letter.consumer);
 }
 template <typename LetterType>
 Fault take(const wire::OfConsumer& header, LetterType& letter) {
+  if constexpr (requires { letter.annotations_refused; }) {
+    letter.annotations_refused = header.annotations_refused();
+  }
   if constexpr (requires { letter.request; }) letter.request = header.request();
   letter.consumer = header.consumer();
   return nullptr;
@@ -129,6 +135,16 @@ template <typename LetterType>
 Fault take(const wire::Tokens& header, LetterType& letter) {
   letter.*kFlag<LetterType> = header.flag();
   letter.tokens.assign(header.tokens().begin(), header.tokens().end());
+  return nullptr;
+}
+
+void put(const Annotate& letter, wire::Annotate& header) {
+  header.set_token(letter.token);
+  header.set_annotations(letter.annotations);
+}
+Fault take(const wire::Annotate& header, Annotate& letter) {
+  letter.token = header.token();
+  letter.annotations = header.annotations();
   return nullptr;
 }
 
@@ -569,6 +585,7 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kTake, kCodec<Take, wire::Take>);
   codecs.add(kBrowsed, kCodec<Browsed, wire::Browsed>);
   codecs.add(kTaken, kCodec<Taken, wire::Taken>);
+  codecs.add(kAnnotate, kCodec<Annotate, wire::Annotate>);
   add_mirror_codecs(codecs);
   gm::add_codecs(codecs);
 }

@@ -462,7 +462,7 @@ void Outbox::page_in(std::vector<store::StoredMessage>& messages) {
     if (found.empty()) continue;  // its targets have gone meanwhile
     --shared_.paged_;
     const PagedLetter& paged = found.mapped();
-    MessageRef letter = owner_.letter_of(*one.message, paged.reason);
+    MessageRef letter = owner_.letter_of(one.message, one.position, paged.reason);
     insert(found.key(), {Entry(std::move(one.message), one.position, true), paged.terms,
                          std::move(letter), paged.reason, paged.noted, paged.missing});
   }
@@ -526,7 +526,7 @@ bool Outbox::awaits(std::uint8_t lane) const {
 
 void Outbox::resume(Entry entry, Terms terms) {
   const Awaited awaited = awaited_.extract(entry.position()).mapped();
-  MessageRef letter = owner_.letter_of(*entry.message(), awaited.reason);
+  MessageRef letter = owner_.letter_of(entry.message(), entry.position(), awaited.reason);
   insert(awaited.number,
          {std::move(entry), terms, std::move(letter), awaited.reason, true, awaited.missing});
   go_on();

@@ -114,7 +114,7 @@ class OutboxOwner {
   virtual std::optional<std::uint64_t> write_for_outbox(std::uint64_t wanted) = 0;
   // Reads these messages, which ascend; Outbox::page_in() follows.
   virtual void read_for_outbox(std::vector<Position> positions) = 0;
-  virtual MessageRef letter_of(const Message& dead, DeathReason reason) = 0;
+  virtual MessageRef letter_of(const MessageRef& dead, Position position, DeathReason reason) = 0;
   // It may be less busy now, or stuck.
   virtual void outbox_moved() = 0;
 

@@ -82,6 +82,8 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
       return on_ack(letter_cast<Ack>(*letter));
     case kRequeue:
       return on_requeue(letter_cast<Requeue>(*letter));
+    case kAnnotate:
+      return on_annotate(letter_cast<Annotate>(*letter));
     case kCredit:
       return on_credit(letter_cast<Credit>(*letter));
     case kPurge:
@@ -191,7 +193,10 @@ Entry QueueProcess::take_first(Terms& terms) {
 
 void QueueProcess::deliver(Consumer& consumer, Entry entry, Terms terms, bool kept) {
   ChannelLink& link = consumer.link();
-  consumers_.sent(consumer, entry.message()->footprint());
+  MessageRef changed;
+  if (!annotations_.empty()) [[unlikely]]
+    changed = annotated(entry.message(), entry.position());
+  consumers_.sent(consumer, (changed ? changed : entry.message())->footprint());
   count_delivery(consumer.no_ack() ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver, entry);
   order_.sent_to(consumer, entry.position());
   Delivery& delivery = links_.add_delivery(link);
@@ -210,6 +215,8 @@ void QueueProcess::deliver(Consumer& consumer, Entry entry, Terms terms, bool ke
     delivery.message = entry.message();
     delivery.token = unacked_.hold(std::move(entry), terms, link, &consumer);
   }
+  if (changed) [[unlikely]]
+    delivery.message = std::move(changed);
 }
 
 void QueueProcess::count_delivery(MessageEvent event, const Entry& entry) {
@@ -284,7 +291,7 @@ void QueueProcess::give(const WaitingGet& get) {
     order_.sent_to_get(entry.position());
     result->redelivered = entry.redelivered();
     result->delivery_count = delivery_count(terms);
-    result->message = entry.message();
+    result->message = annotated(entry.message(), entry.position());
     result->messages_ready = state_.ready();
     result->consumer_timeout_ms = consumer_timeout();
     if (get.no_ack) {
@@ -333,7 +340,7 @@ void QueueProcess::fill_batch(const WaitingGet& take, Taken& batch) {
     Entry entry = take_first(terms);
     order_.sent_to_get(entry.position());
     bytes += entry.message()->footprint();
-    Delivery delivery{.message = entry.message()};
+    Delivery delivery{.message = annotated(entry.message(), entry.position())};
     delivery.token = unacked_.hold(std::move(entry), terms, link, nullptr);
     if (newer) {
       ++batch.passed;
@@ -357,7 +364,12 @@ void QueueProcess::on_browse(const Browse& letter) {
     owner.store = [this] { return store_.get(); };
     owner.describe = [this](BrowsedMessage& one, Terms terms) { return describe(one, terms); };
     owner.terms_of = [this](const store::StoredMessage& one) { return stored_terms(one); };
-    owner.reply = [this](const auto& to, LetterPtr reply) { links_.reply(to, std::move(reply)); };
+    owner.reply = [this](const auto& to, LetterPtr reply) {
+      for (BrowsedMessage& one : runtime::letter_cast<Browsed>(*reply).page.messages) {
+        one.message = annotated(one.message, one.position);
+      }
+      links_.reply(to, std::move(reply));
+    };
     browser_ = std::make_unique<Browser>(state_, std::move(owner));
   }
   browser_->browse(letter);
@@ -414,6 +426,45 @@ void QueueProcess::on_requeue(const Requeue& letter) {
     settle(held.consumer);
   }
   settled();
+}
+
+void QueueProcess::on_annotate(const Annotate& letter) {
+  ChannelLink* const link = links_.find(letter.from);
+  const UnackedSlot* const slot = link == nullptr ? nullptr : unacked_.find(letter.token, *link);
+  if (slot == nullptr || going_) return;
+  const MessageAnnotator* const annotator = outboxes_.router().annotator();
+  if (annotator == nullptr) return refuse_annotations(letter.token, *link);
+  const Annotated* const earlier = annotations_.find(slot->entry.position());
+  Annotated wanted{.position = slot->entry.position(),
+                   .persistent = slot->entry.message()->traits().persistent,
+                   .encoded = earlier == nullptr
+                                  ? letter.annotations
+                                  : annotator->merge(earlier->encoded, letter.annotations)};
+  if (!annotations_.has_room_for(wanted)) return refuse_annotations(letter.token, *link);
+  const Annotated& current = annotations_.replace(std::move(wanted));
+  if (store_ != nullptr) store_->annotate(current);
+  if (ring_ != nullptr) ring_->annotated(current);
+}
+
+// The settlement that follows finds no delivery, so the message is not dead-lettered without them.
+void QueueProcess::refuse_annotations(DeliveryToken token, ChannelLink& link) {
+  Unacked::Held held = unacked_.release(token, link);
+  auto notice = std::make_unique<Cancelled>(qid_);
+  notice->annotations_refused = true;
+  links_.reply(link.address, std::move(notice));
+  state_.put_back(std::move(held.entry), held.terms, true);
+  settle(held.consumer);
+  settled();
+}
+
+MessageRef QueueProcess::annotated(const MessageRef& message, Position position) const {
+  const Annotated* const found = annotations_.find(position);
+  const MessageAnnotator* const annotator = found ? outboxes_.router().annotator() : nullptr;
+  return annotator == nullptr ? message : annotator->apply(*message, found->encoded);
+}
+
+void QueueProcess::forget_annotations(Position position) {
+  annotations_.erase(store::number_of(position), store::number_of(position));
 }
 
 void QueueProcess::take_back(Unacked::Held& held) {
@@ -563,6 +614,11 @@ void QueueProcess::on_purge(const Purge& letter) {
     reader_.reset();
     for (EntryFifo& entries : state_.take_all()) discard_.add(std::move(entries));
     if (rules_ != nullptr) rules_->returned_before.clear();
+    if (!annotations_.empty()) {
+      std::set<Position> spared;
+      for (const store::CountedMessage& one : busy_messages()) spared.insert(one.position);
+      annotations_.erase_if([&](const Annotated& one) { return !spared.contains(one.position); });
+    }
     if (ring_ != nullptr) purge_ring();
     if (store_ != nullptr) purge_store();
   }

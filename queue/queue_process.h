@@ -27,6 +27,7 @@
 #include "broker/runtime/rates.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/records.h"
+#include "queue/annotation_table.h"
 #include "queue/channel_links.h"
 #include "queue/consumers.h"
 #include "queue/delivery_order.h"
@@ -196,6 +197,7 @@ class QueueProcess final : public runtime::Actor,
   bool has_older(std::uint64_t number) const;
   // Of all that are there: those that were handed out and came back, ascending, and how often.
   void visit_returned(const std::function<void(std::uint64_t, std::uint16_t)>& visit) const;
+  const AnnotationTable& annotations() const override { return annotations_; }
   // Of an auto-delete queue that had consumers under another master: while they may come back it
   // stays, whoever leaves. False: it goes if nobody consumes.
   void await_consumers(bool wait);
@@ -229,6 +231,11 @@ class QueueProcess final : public runtime::Actor,
   bool describe(BrowsedMessage& message, Terms terms) const;
   void on_ack(const Ack& letter);
   void on_requeue(const Requeue& letter);
+  void on_annotate(const Annotate& letter);
+  void refuse_annotations(DeliveryToken token, ChannelLink& link);
+  // The message as others see it, with the annotations of consumers.
+  MessageRef annotated(const MessageRef& message, Position position) const;
+  void forget_annotations(Position position);
   void on_credit(const Credit& letter);
   void on_purge(const Purge& letter);
   std::uint64_t head_timestamp() const;
@@ -356,6 +363,8 @@ class QueueProcess final : public runtime::Actor,
   store::QueueStore& make_store(Qid stored);
   // A message has left the queue for good.
   void gone(const Entry& entry, Terms terms) {
+    if (!annotations_.empty()) [[unlikely]]
+      forget_annotations(entry.position());
     if (store_ != nullptr) [[unlikely]]
       gone_from_store(entry, terms);
     if (ring_ != nullptr) [[unlikely]]
@@ -394,7 +403,7 @@ class QueueProcess final : public runtime::Actor,
   void left_outbox(const store::CountedMessage& message) override;
   std::optional<std::uint64_t> write_for_outbox(std::uint64_t wanted) override;
   void read_for_outbox(std::vector<Position> positions) override;
-  MessageRef letter_of(const Message& dead, DeathReason reason) override;
+  MessageRef letter_of(const MessageRef& dead, Position position, DeathReason reason) override;
   void outbox_moved() override;
 
   void store_kept() noexcept override;
@@ -433,6 +442,7 @@ class QueueProcess final : public runtime::Actor,
   std::vector<runtime::LetterPtr> early_;  // that came until then, and purges that wait
   QueueState state_;
   Unacked unacked_;
+  AnnotationTable annotations_;
   Consumers consumers_;
   QueueCounts counts_;  // since the queue began
   runtime::Rates<kQueueEvents + 2> rates_;

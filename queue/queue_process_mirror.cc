@@ -41,6 +41,7 @@ void QueueProcess::delivered_elsewhere(std::uint64_t number) {
 
 void QueueProcess::take_over(Contents& contents, std::uint64_t delivered,
                              const std::vector<OutboxRun>& letters) {
+  annotations_ = contents.take_annotations();
   if (!letters.empty()) outbox().restore(letters);
   std::vector<KeptMessage> dead;
   state_.restore_next(contents.next());
@@ -100,6 +101,7 @@ bool QueueProcess::give_up(Contents& contents, std::uint64_t purged_up_to) {
   visit_returned([&contents](std::uint64_t number, std::uint16_t times) {
     contents.came_back(number, times);
   });
+  contents.merge_annotations(std::exchange(annotations_, {}));
   give_up_memory(contents, on_disk);
   Contents::Purge purge{purged_up_to, {}};
   visit_above(0, [&](const Entry& entry, Terms terms, Whereabouts) {

@@ -35,7 +35,10 @@ void QueueProcess::die(DeathReason reason, Entry entry, Terms terms) {
 }
 
 void QueueProcess::dead_letter(DeathReason reason, Entry entry, Terms terms) {
-  if (!has_targets(reason, *entry.message())) return gone(entry, terms);
+  const bool routed = rules_ != nullptr && rules_->options.dead_letter_exchange.has_value();
+  if (!has_targets(reason,
+                   routed ? *annotated(entry.message(), entry.position()) : *entry.message()))
+    return gone(entry, terms);
   const bool noted = ring_ != nullptr || is_kept(*entry.message());
   outbox().add(std::move(entry), terms, reason, outboxes_.letter(), noted);
   look_at_publishes();
@@ -94,6 +97,7 @@ void QueueProcess::store_outbox(const OutboxRun& run) {
 void QueueProcess::left_outbox(const store::CountedMessage& message) {
   if (!record_->internal()) ++outboxes_.deaths(*record_).arrived;
   resumed_letters_.erase(message.position);
+  forget_annotations(message.position);
   if (ring_ != nullptr) ring_->removed(message);
   if (store_ == nullptr) return;
   store_->removed(message.position, message.facts);
@@ -114,8 +118,9 @@ void QueueProcess::read_for_outbox(std::vector<Position> positions) {
   });
 }
 
-MessageRef QueueProcess::letter_of(const Message& dead, DeathReason reason) {
-  return outboxes_.router().make_again(*record_, rules().options, reason, dead);
+MessageRef QueueProcess::letter_of(const MessageRef& dead, Position position, DeathReason reason) {
+  return outboxes_.router().make_again(*record_, rules().options, reason,
+                                       *annotated(dead, position));
 }
 
 void QueueProcess::outbox_moved() {

@@ -326,6 +326,7 @@ void QueueProcess::take_restored(QueueStore::Restored& restored) {
   for (const auto& [lane, found] : restored.lanes) {
     state_.restore_paged(lane, found.count, found.bytes, found.expiring);
   }
+  annotations_ = std::move(restored.annotations);
   if (!restored.outbox.empty()) outbox().restore(restored.outbox);
   sources_ = store_->sources();
   for (store::StoredMessage& one : restored.messages) {
@@ -337,6 +338,7 @@ void QueueProcess::take_restored(QueueStore::Restored& restored) {
   if (state_.ready_expiring() > 0) rules();
   survey(written());
   look_at_outbox();
+  if (state_.ready() == 0 && outbox_ == nullptr) annotations_ = {};
   backing_->idle = state_.ready() == 0 && store_->empty() && !store_->is_salvaged() &&
                    sources_.empty() && outbox_ == nullptr;
   dispatch();

@@ -65,6 +65,7 @@ runtime::LetterPtr answer_of_missing(const runtime::Letter& letter) {
       return not_found<Taken, Take>(letter);
     case kAck:
     case kRequeue:
+    case kAnnotate:
     case kCredit:
     case kChannelGone:
     case kSettled:

@@ -42,12 +42,16 @@ DeliveryToken Unacked::hold(Entry entry, Terms terms, ChannelLink& link, Consume
   return slot.token;
 }
 
-Unacked::Held Unacked::release(DeliveryToken token, ChannelLink& link) {
+UnackedSlot* Unacked::find(DeliveryToken token, const ChannelLink& link) {
   const std::size_t index = token & kIndexMask;
-  if (index >> kChunkBits >= chunks_.size()) return {};
+  if (index >> kChunkBits >= chunks_.size()) return nullptr;
   UnackedSlot& slot = (*chunks_[index >> kChunkBits])[index & (kChunkSlots - 1)];
-  if (slot.link != &link || slot.token != token) return {};
-  return release(slot, link);
+  return slot.link == &link && slot.token == token ? &slot : nullptr;
+}
+
+Unacked::Held Unacked::release(DeliveryToken token, ChannelLink& link) {
+  UnackedSlot* const slot = find(token, link);
+  return slot == nullptr ? Held() : release(*slot, link);
 }
 
 Unacked::Held Unacked::release_first(ChannelLink& link) {

@@ -50,6 +50,8 @@ class Unacked {
 
   // Keeps an entry for a channel (and its consumer, if it was not got). The token is never 0.
   DeliveryToken hold(Entry entry, Terms terms, ChannelLink& link, Consumer* consumer);
+  // Null: the token is unknown, old, or another channel's.
+  UnackedSlot* find(DeliveryToken token, const ChannelLink& link);
   // Ends a delivery. Nothing happens when the token is unknown, old, or another channel's.
   Held release(DeliveryToken token, ChannelLink& link);
   // Ends the channel's oldest delivery.

@@ -6,6 +6,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/message/consumer_annotations.h"
 #include "broker/message/container.h"
 #include "broker/message/death.h"
 #include "broker/message/mqtt_message.h"
@@ -207,5 +208,7 @@ void DeadLetters::queue_removed(const QueueRecord& record) {
 std::uint64_t DeadLetters::timestamp_of(const queue::Message& message) const {
   return amqp::PropertiesView(BasicView(message).properties()).timestamp().value_or(0);
 }
+
+const queue::MessageAnnotator* DeadLetters::annotator() const { return &consumer_annotator(); }
 
 }  // namespace ringtail::broker

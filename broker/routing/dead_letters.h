@@ -40,6 +40,7 @@ class DeadLetters final : public queue::DeadLetterRouter, public cluster::metada
                                const cluster::metadata::QueueOptions& options,
                                queue::DeathReason reason, const queue::Message& dead) override;
   std::uint64_t timestamp_of(const queue::Message& message) const override;
+  const queue::MessageAnnotator* annotator() const override;
 
   void queue_removed(const cluster::metadata::QueueRecord& record) override;
 

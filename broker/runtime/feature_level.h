@@ -18,7 +18,9 @@ inline constexpr FeatureLevel kPolicySyntaxLevel = 2;
 inline constexpr FeatureLevel kRelocationLevel = 3;
 // Messages in other formats than AMQP 0-9-1, and the cluster-wide state of MQTT.
 inline constexpr FeatureLevel kContainerLevel = 4;
+// Annotations that consumers add to messages in a queue.
+inline constexpr FeatureLevel kAnnotationLevel = 5;
 // The highest level that this build supports.
-inline constexpr FeatureLevel kSupportedLevel = kContainerLevel;
+inline constexpr FeatureLevel kSupportedLevel = kAnnotationLevel;
 
 }  // namespace ringtail::runtime

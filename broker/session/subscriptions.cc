@@ -105,6 +105,7 @@ void Subscriptions::cancel(const std::string& tag, Done done) {
 }
 
 void Subscriptions::cancelled(const queue::Cancelled& letter) {
+  if (letter.annotations_refused) return queues_.fail(amqp::annotations_too_large());
   if (Consumer* consumer = find(letter.consumer)) remove_and_notify(*consumer);
 }
 
@@ -312,6 +313,15 @@ void Subscriptions::settle(DeliveryId id, bool multiple, Settlement how,
   } else {
     queues_.fail(amqp::unknown_delivery_tag(id));
   }
+}
+
+void Subscriptions::annotate(DeliveryId id, std::string_view annotations) {
+  const Unacked::Entry* const entry = unacked_.entry_of(id);
+  if (entry == nullptr || entry->link->lost || entry->link->waiting()) return;
+  auto letter = std::make_unique<queue::Annotate>(entry->link->record->qid);
+  letter->token = entry->token;
+  letter->annotations = annotations;
+  queues_.post(*entry->link, std::move(letter));
 }
 
 void Subscriptions::send_settlement(const Unacked::Entry& entry, Settlement how) {

@@ -74,6 +74,8 @@ class Subscriptions {
   // settlements are added there instead of being sent.
   void settle(DeliveryId id, bool multiple, Settlement how,
               std::vector<DeferredSettlement>* deferred);
+  // Adds annotations to the message of a delivery, which is settled next.
+  void annotate(DeliveryId id, std::string_view annotations);
   void commit(const DeferredSettlement& deferred) { send_settlement(deferred.entry, deferred.how); }
   void roll_back(const DeferredSettlement& deferred) { unacked_.restore(deferred.entry); }
 

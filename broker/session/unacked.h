@@ -65,6 +65,10 @@ class Unacked {
     return taken;
   }
 
+  // Null when `tag` is not outstanding.
+  const Entry* entry_of(std::uint64_t tag) const {
+    return contains(tag) ? &entries_[find(tag)] : nullptr;
+  }
   // True when `tag` is outstanding.
   bool contains(std::uint64_t tag) const { return !entries_.empty() && find(tag) != kNone; }
 

@@ -22,7 +22,8 @@ enum : std::uint8_t {
   kChangeProducerGone = 4,
   kChangeConsumed = 5,
   kChangeCameBack = 6,
-  kChangeOutbox = 7
+  kChangeOutbox = 7,
+  kChangeAnnotated = 8  // from runtime::kAnnotationLevel on
 };
 enum : std::uint8_t { kRunPersistent = 1, kRunExpires = 2, kRunHasLane = 4 };
 // A count is looked at before room is made for it: each takes an octet at least.
@@ -261,6 +262,11 @@ void ChangesWriter::came_back(std::uint64_t number, std::uint16_t times) {
   changes_.put_varint(times);
 }
 
+void ChangesWriter::annotated(const Annotated& annotated) {
+  changes_.put(static_cast<std::uint8_t>(kChangeAnnotated));
+  put_annotated(changes_, annotated);
+}
+
 void ChangesWriter::outbox(const OutboxRun& run) {
   put_removed();
   changes_.put(static_cast<std::uint8_t>(kChangeOutbox));
@@ -337,6 +343,12 @@ bool read_changes(const gm::Entry& entry, ChangesReader& reader) {
         OutboxRun run;
         if (!take_outbox(in, run)) return false;
         reader.outbox(run);
+        break;
+      }
+      case kChangeAnnotated: {
+        Annotated annotated;
+        if (!take_annotated(in, annotated)) return false;
+        reader.annotated(annotated);
         break;
       }
       default:

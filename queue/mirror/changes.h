@@ -10,6 +10,7 @@
 //             | 5:octet                                            ; somebody consumes, or did
 //             | 6:octet number:varint times:varint        ; was handed out and came back so often
 //             | 7:octet outbox                                     ; dead letters on their way
+//             | 8:octet annotated                                  ; queue/store/journal_format.h
 //   producer  = node:varint process:varint shard:varint actor:varint
 //   outbox    = reason:octet first:varint targets:varint (qid:varint name:short-string)*
 //               count:varint (position:varint)*
@@ -31,6 +32,7 @@
 
 #include "broker/runtime/ids.h"
 #include "gm/entry.h"
+#include "queue/annotation_table.h"
 #include "queue/message.h"
 #include "queue/outbox_marks.h"
 #include "queue/store/byte_buffer.h"
@@ -99,6 +101,7 @@ class ChangesWriter {
   void producer_gone(const Producer& producer);
   void consumed();
   void came_back(std::uint64_t number, std::uint16_t times);
+  void annotated(const Annotated& annotated);
   // Messages are on their way to other queues (queue/outbox.h).
   void outbox(const OutboxRun& run);
 
@@ -129,6 +132,7 @@ class ChangesReader {
   virtual void consumed() = 0;
   // A message was handed out and came back, so often by now: told where there is a limit for that.
   virtual void came_back(std::uint64_t number, std::uint16_t times) = 0;
+  virtual void annotated(Annotated& annotated) = 0;
   virtual void outbox(const OutboxRun& run) = 0;
 
  protected:

@@ -140,6 +140,7 @@ void Contents::forget(NumberRange numbers) {
   erase_from(absent_);
   erase_from(purged_.kept);
   erase_from(returns_);
+  annotations_.erase(numbers.first, numbers.last);
 }
 
 void Contents::remove_from_memory(NumberRange numbers) {
@@ -178,6 +179,23 @@ void Contents::remove_from_disk(const MessageRun& run) {
 void Contents::came_back(std::uint64_t number, std::uint16_t times) {
   std::uint16_t& known = returns_[number];
   known = std::max(known, times);
+}
+
+void Contents::annotate(Annotated annotated, bool stored) {
+  const Annotated& current = annotations_.replace(std::move(annotated));
+  if (stored && store_ != nullptr && is_kept()) store_->annotate(current);
+}
+
+void Contents::merge_annotations(const AnnotationTable& annotations) {
+  for (const auto& [number, one] : annotations.all()) {
+    if (!gone_.contains(number)) annotations_.merge(one);
+  }
+}
+
+void Contents::store_annotations() {
+  if (annotations_.empty() || store_ == nullptr || !is_kept()) return;
+  for (const auto& [number, one] : annotations_.all()) store_->annotate(one);
+  store_->published_again();
 }
 
 bool Contents::purge(std::uint64_t up_to, const std::vector<MessageRun>& kept, bool remember) {
@@ -438,6 +456,7 @@ void Contents::erase() {
   absent_.clear();
   purged_ = {};
   returns_.clear();
+  annotations_ = {};
   on_disk_ = {};
   next_ = 1;
   stored_up_to_ = 0;

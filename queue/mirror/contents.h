@@ -22,6 +22,7 @@
 
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/records.h"
+#include "queue/annotation_table.h"
 #include "queue/message.h"
 #include "queue/mirror/changes.h"
 #include "queue/store/queue_store.h"
@@ -80,6 +81,11 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   void remove(const MessageRun& run, bool remember);
   // It was handed out and came back so often.
   void came_back(std::uint64_t number, std::uint16_t times);
+  // `stored`: the store has all messages, so that it takes their annotations.
+  void annotate(Annotated annotated, bool stored);
+  // Those of messages that have left are skipped. The store takes them with store_annotations().
+  void merge_annotations(const AnnotationTable& annotations);
+  void store_annotations();
   // False: it spares what is on the disk alone, against what note_sure() was told.
   bool purge(std::uint64_t up_to, const std::vector<MessageRun>& kept, bool remember);
   // A copy that joins has all up to there.
@@ -174,6 +180,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   // How often messages came back, by number, of those that did.
   using Returns = std::map<std::uint64_t, std::uint16_t>;
   Returns take_returns() { return std::exchange(returns_, {}); }
+  AnnotationTable take_annotations() { return std::exchange(annotations_, {}); }
   // All of it goes, on the disk too.
   void erase();
   // Of a durable queue: see QueueStore. `owner` has the contents from then on.
@@ -221,6 +228,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   void visit_outbox(const std::function<void(const OutboxRun&)>& visit) const override {
     owner_->visit_outbox(visit);
   }
+  const AnnotationTable& annotations() const override { return annotations_; }
   void store_kept() noexcept override { owner_->contents_kept(); }
   void store_moved() noexcept override { owner_->contents_kept(); }
   void store_loaded(std::uint8_t, std::vector<store::StoredMessage>&) noexcept override {}
@@ -245,6 +253,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   Absent absent_;
   Purge purged_;
   Returns returns_;
+  AnnotationTable annotations_;
   std::size_t size_ = 0;     // in memory,
   std::uint64_t bytes_ = 0;  // as the memory budget counts them
   OnDisk on_disk_;

@@ -32,6 +32,7 @@ class PublishesReader final : public ChangesReader {
   void producer_gone(const Producer&) override {}
   void consumed() override {}
   void came_back(std::uint64_t, std::uint16_t) override {}
+  void annotated(Annotated&) override {}
   void outbox(const OutboxRun&) override {}
 
   std::vector<store::StoredMessage> found;

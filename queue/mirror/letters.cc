@@ -134,6 +134,9 @@ void put_older(const Older& letter, mirror::wire::Older& header, runtime::OutCha
   known.clear();
   for (const OutboxRun& run : letter.outbox) put_outbox(known, run);
   header.set_outboxes(std::string(runtime::as_text(known.span())));
+  known.clear();
+  for (const auto& [number, one] : letter.annotations.all()) put_annotated(known, one);
+  header.set_annotations(std::string(runtime::as_text(known.span())));
 }
 
 Fault take_messages(const mirror::wire::Older& header, Octets body, Older& letter) {
@@ -176,6 +179,11 @@ Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) 
   ByteReader outboxes(runtime::as_bytes(header.outboxes()));
   while (!outboxes.at_end()) {
     if (!take_outbox(outboxes, letter.outbox.emplace_back())) return "dead letters that are none";
+  }
+  for (ByteReader annotations(runtime::as_bytes(header.annotations())); !annotations.at_end();) {
+    Annotated one;
+    if (!take_annotated(annotations, one)) return "invalid annotations";
+    letter.annotations.merge(std::move(one));
   }
   return take_messages(header, body, letter);
 }

@@ -76,6 +76,7 @@ struct Older : MirrorLetter {
   bool had_consumers = false;  // of an auto-delete queue
   std::vector<Known> producers;
   std::vector<OutboxRun> outbox;
+  AnnotationTable annotations;
 };
 
 // A codec for each kind. Stateless; called on any shard.

@@ -39,6 +39,7 @@ class AbsentReader final : public ChangesReader {
   void producer_gone(const Producer&) override {}
   void consumed() override {}
   void came_back(std::uint64_t, std::uint16_t) override {}
+  void annotated(Annotated&) override {}
   void outbox(const OutboxRun&) override {}
 
   std::uint64_t purged_up_to = 0;
@@ -259,6 +260,12 @@ void Master::returned(std::uint64_t number, std::uint16_t times) {
   copy_.ask_turn();
 }
 
+void Master::annotated(const Annotated& annotated) {
+  if (copy_.view().members.size() == 1) return;
+  writer_.annotated(annotated);
+  copy_.ask_turn();
+}
+
 bool Master::note_outbox(const OutboxRun& run) {
   if (copy_.view().members.size() == 1 && !gate_.is_provisional()) {
     copy_.outbox.add(run);
@@ -340,6 +347,7 @@ void Master::send_older(const Missing& question, std::unique_ptr<Older> older) {
       older->producers.push_back({producer, state.applied});
     }
     older->outbox = copy_.outbox.runs();
+    older->annotations = process_->annotations();
   }
   copy_.post(question.sender, std::move(older));
   copy_.ask_turn();

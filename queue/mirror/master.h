@@ -128,6 +128,7 @@ class Master final : private MasterRing {
   void removed(const store::CountedMessage& message) override;
   void purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) override;
   void returned(std::uint64_t number, std::uint16_t times) override;
+  void annotated(const Annotated& annotated) override;
   bool note_outbox(const OutboxRun& run) override;
   bool may_deliver(std::uint64_t number) override;
   std::uint64_t synced_messages() const override;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "queue/annotation_table.h"
 #include "queue/outbox_marks.h"
 #include "queue/store/segment_table.h"
 
@@ -18,6 +19,8 @@ class MasterRing {
   virtual void purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) = 0;
   // The message was handed out and came back, so often by now; told where that is limited.
   virtual void returned(std::uint64_t number, std::uint16_t times) = 0;
+  // A consumer has changed the annotations of a message.
+  virtual void annotated(const Annotated& annotated) = 0;
   // Messages are on their way to other queues. False: nobody else has them; true:
   // QueueProcess::outbox_is_safe() when all know.
   virtual bool note_outbox(const OutboxRun& run) = 0;

@@ -43,6 +43,9 @@ class Slave final : private ChangesReader {
   void came_back(std::uint64_t number, std::uint16_t times) override {
     contents_->came_back(number, times);
   }
+  void annotated(Annotated& annotated) override {
+    contents_->annotate(std::move(annotated), joining_.is_stored());
+  }
   void outbox(const OutboxRun& run) override;
 
   Copy& copy_;

@@ -144,6 +144,15 @@ JournalPosition Journal::source(JournalUser& user, Qid qid, Qid source, std::uin
   return record_appended();
 }
 
+JournalPosition Journal::annotated(JournalUser& user, Qid qid, const Annotated& annotated,
+                                   bool carried) {
+  appends(user);
+  const std::size_t before = batch_.size();
+  batch_.annotated(qid, annotated);
+  if (carried) file_carried_bytes_ += batch_.size() - before;
+  return record_appended();
+}
+
 void Journal::use_checkpoints() {
   checkpointed_ = true;
   files_->use_version(kJournalVersionMax);
@@ -190,6 +199,7 @@ void Journal::turn_end() noexcept {
 }
 
 bool Journal::is_full_at(std::uint64_t offset) const {
+  offset -= std::min(offset, file_carried_bytes_);
   return offset >= options_.file_size_max ||
          (offset >= options_.file_size && file_messages_ >= options_.file_messages);
 }
@@ -198,6 +208,7 @@ void Journal::begin_batch() {
   if (is_full_at(offset_)) {
     files_->begin_next();
     file_messages_ = 0;
+    file_carried_bytes_ = 0;
     previous_end_ = offset_;
     offset_ = kJournalHeaderSize;
     index_ = 0;

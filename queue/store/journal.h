@@ -136,6 +136,8 @@ class Journal : private runtime::TurnTask {
   JournalPosition deleted(Qid qid);
   JournalPosition outbox(JournalUser& user, Qid qid, const OutboxRun& run);
   JournalPosition source(JournalUser& user, Qid qid, Qid source, std::uint64_t up_to);
+  // `carried`: it is repeated from a file that is being given up.
+  JournalPosition annotated(JournalUser& user, Qid qid, const Annotated& annotated, bool carried);
 
   // From here on it writes version 3, in which a start can tell what is missing.
   void use_checkpoints();
@@ -224,7 +226,10 @@ class Journal : private runtime::TurnTask {
   std::uint64_t index_ = 0;
   std::uint64_t offset_ = 0;
   std::uint64_t file_messages_ = 0;  // added since the current file began
-  JournalPosition begun_ = 0;        // what was appended before it
+  // Of annotations carried into the current file. If they counted towards its size, many of them
+  // would fill each next file, and an idle journal would never stop writing.
+  std::uint64_t file_carried_bytes_ = 0;
+  JournalPosition begun_ = 0;  // what was appended before it
   JournalPosition appended_ = 0;
   JournalPosition kept_ = 0;
   // Oldest first. The first is being written (writing_) or waits for its file or for room.

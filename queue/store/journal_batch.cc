@@ -167,6 +167,12 @@ void BatchWriter::source(Qid qid, Qid source, std::uint64_t up_to) {
   end_record();
 }
 
+void BatchWriter::annotated(Qid qid, const Annotated& annotated) {
+  begin_record(RecordType::kAnnotated, qid);
+  put_annotated(out_, annotated);
+  end_record();
+}
+
 void BatchWriter::checkpoints(std::uint64_t previous_end, const Checkpoints& queues) {
   begin_record(RecordType::kCheckpoint, Qid{});
   out_.put_varint(previous_end);

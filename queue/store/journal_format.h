@@ -4,7 +4,7 @@
 //   header   = "RTJOURNL" version:long shard:short 0:short number:longlong salt:longlong crc:long
 //   batch    = size:long records:long index:longlong crc:long record*    ; size of the records
 //   record   = size:long type:octet qid:longlong head-crc:long crc:long payload(size bytes)
-//   payload  = publish | remove | delivered | outbox | source | checkpoint | (nothing)
+//   payload  = publish | remove | delivered | outbox | source | checkpoint | annotated | (nothing)
 //   publish  = (head:octet gap:varint [lane:octet] [expires-at:varint] (content | at:varint))*
 //   remove   = (lane:octet first:varint more:varint)*
 //   delivered= lane:octet up-to:varint
@@ -12,6 +12,7 @@
 //              (lane:octet number:varint)*
 //   source   = qid:varint up-to:varint
 //   checkpoint = previous-end:varint (qid:varint covered:varint next:varint damaged:octet)*
+//   annotated = lane:octet number:varint revision:varint persistent:octet size:varint bytes
 //
 // A batch is what one write brought; the next one was written after it was synced. Its crc is that
 // of salt, size, records and index. The top bit of `records` says that the next file is there and
@@ -33,6 +34,7 @@
 
 #include "broker/runtime/ids.h"
 #include "broker/runtime/status.h"
+#include "queue/annotation_table.h"
 #include "queue/entry.h"
 #include "queue/outbox_marks.h"
 #include "queue/store/byte_buffer.h"
@@ -92,8 +94,10 @@ enum class RecordType : std::uint8_t {
   // Of any number of queues; the record's qid is 0. The first batch of a file has all of them, and
   // says where the file before it ends (otherwise 0).
   kCheckpoint = 7,
+  // The annotations that consumers have added to a message; from runtime::kAnnotationLevel on.
+  kAnnotated = 8,
 };
-inline constexpr RecordType kLastRecordType = RecordType::kCheckpoint;
+inline constexpr RecordType kLastRecordType = RecordType::kAnnotated;
 // Of a message in a publish record.
 enum : std::uint8_t {
   kHeadLane = 1,       // a lane follows; else it is 0
@@ -133,6 +137,7 @@ class BatchWriter {
   void deleted(Qid qid);
   void outbox(Qid qid, const OutboxRun& run);
   void source(Qid qid, Qid source, std::uint64_t up_to);
+  void annotated(Qid qid, const Annotated& annotated);
   void checkpoints(std::uint64_t previous_end, const Checkpoints& queues);
 
   // The whole batch, valid until the next begin() or trim(). Only when not empty(). `goes_on`: it
@@ -212,6 +217,7 @@ runtime::Status read_publish(const JournalRecord& record, std::span<const std::u
 runtime::Status read_remove(const JournalRecord& record, std::vector<PositionRange>& ranges);
 runtime::Result<Position> read_delivered(const JournalRecord& record);
 runtime::Status read_outbox(const JournalRecord& record, OutboxRun& run);
+runtime::Status read_annotated(const JournalRecord& record, Annotated& annotated);
 runtime::Status read_checkpoints(const JournalRecord& record, std::uint64_t& previous_end,
                                  Checkpoints& queues);
 runtime::Status read_source(const JournalRecord& record, Qid& source, std::uint64_t& up_to);

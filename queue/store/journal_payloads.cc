@@ -118,6 +118,12 @@ Status read_outbox(const JournalRecord& record, OutboxRun& run) {
   return in.ok() ? Status() : bad("outbox", in.offset(), "it is cut off");
 }
 
+Status read_annotated(const JournalRecord& record, Annotated& annotated) {
+  ByteReader in(record.payload);
+  const bool valid = take_annotated(in, annotated) && in.at_end();
+  return valid ? Status() : bad("annotated", 0, "not a message and its annotations");
+}
+
 Status read_checkpoints(const JournalRecord& record, std::uint64_t& previous_end,
                         Checkpoints& queues) {
   ByteReader in(record.payload);

@@ -114,16 +114,17 @@ class RemovedWalk {
   std::map<std::uint8_t, std::pair<RangeSet::Iterator, RangeSet::Iterator>> at_;
 };
 
+bool has_left(const JournaledQueue& queue, Position position) {
+  const auto removed = queue.removed.find(lane_of(position));
+  return removed != queue.removed.end() && removed->second.contains(number_of(position));
+}
+
 // Dead letters whose messages have left are with their targets.
 void settle_outbox(JournaledQueue& queue) {
-  const auto has_left = [&queue](Position position) {
-    const auto removed = queue.removed.find(lane_of(position));
-    return removed != queue.removed.end() && removed->second.contains(number_of(position));
-  };
   std::erase_if(queue.outbox, [&](OutboxRun& run) {
     bool alive = run.is_end();
     for (Position& position : run.positions) {
-      if (position != 0 && has_left(position)) position = 0;
+      if (position != 0 && has_left(queue, position)) position = 0;
       alive |= position != 0;
     }
     return !alive;
@@ -137,11 +138,13 @@ void settle(JournaledQueue& queue) {
     queue.delivered.clear();
     queue.outbox.clear();
     queue.sources.clear();
+    queue.annotations = {};
     return;
   }
   put_in_order(queue.published);
   if (queue.removed.empty()) return;
   settle_outbox(queue);
+  queue.annotations.erase_if([&](const Annotated& one) { return has_left(queue, one.position); });
   RemovedWalk removed(queue.removed);
   std::erase_if(queue.published,
                 [&](const StoredMessage& message) { return removed.has(message.position); });
@@ -169,6 +172,7 @@ void JournaledQueue::merge(JournaledQueue other) {
   outbox.insert(outbox.end(), std::make_move_iterator(other.outbox.begin()),
                 std::make_move_iterator(other.outbox.end()));
   for (const auto& [source, up_to] : other.sources) add_source(*this, source, up_to);
+  for (const auto& [number, one] : other.annotations.all()) annotations.merge(one);
   deleted |= other.deleted;
   checkpoint.merge(other.checkpoint);
   if (damage.empty()) damage = std::move(other.damage);
@@ -201,6 +205,12 @@ Status add_record(const JournalRecord& record, std::span<const std::uint8_t> con
       OutboxRun run;
       RT_TRY(read_outbox(record, run));
       queue.outbox.push_back(std::move(run));
+      return {};
+    }
+    case RecordType::kAnnotated: {
+      Annotated annotated;
+      RT_TRY(read_annotated(record, annotated));
+      queue.annotations.merge(std::move(annotated));
       return {};
     }
     case RecordType::kCheckpoint:
@@ -255,6 +265,7 @@ ByteBuffer own_journal(const JournaledQueue& journaled, Qid qid, runtime::ShardI
   }
   for (const OutboxRun& run : journaled.outbox) batch.outbox(qid, run);
   for (const auto& [source, up_to] : journaled.sources) batch.source(qid, source, up_to);
+  for (const auto& [number, one] : journaled.annotations.all()) batch.annotated(qid, one);
   if (!batch.empty()) out.append(batch.finish());
   return out;
 }

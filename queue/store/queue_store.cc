@@ -122,6 +122,12 @@ JournalPosition QueueStore::outbox(const OutboxRun& run) {
   return position;
 }
 
+void QueueStore::annotate(const Annotated& annotated) {
+  if (!durable_ || !annotated.persistent) return;
+  end_publish();
+  shared_.journal().annotated(*this, qid_, annotated, false);
+}
+
 // What stands nowhere but in the journal, for as long as the queue needs it.
 void QueueStore::write_tables() {
   if (!durable_) return;
@@ -131,6 +137,9 @@ void QueueStore::write_tables() {
   owner_->visit_outbox([this](const OutboxRun& run) {
     leaving_.tables = shared_.journal().outbox(*this, qid_, run);
   });
+  for (const auto& [number, one] : owner_->annotations().all()) {
+    if (one.persistent) leaving_.tables = shared_.journal().annotated(*this, qid_, one, true);
+  }
 }
 
 bool QueueStore::removed(Position position, const MessageFacts& facts) {

@@ -299,6 +299,8 @@ void QueueStore::end_restore(const Status& damage) {
     // While former journals speak of the queue, its index counts only once it is written anew.
     checkpoint.merge({former_ ? 0 : covered_, restored.next});
     restored.outbox = std::move(restoring->journaled.outbox);
+    restored.annotations = std::move(restoring->journaled.annotations);
+    restored.annotations.erase(restored.next, kNumberMask);  // these numbers will be assigned again
     sources_ = std::move(restoring->journaled.sources);
   } else {
     failure_ = damage_ = damage;

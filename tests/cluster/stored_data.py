@@ -2,6 +2,7 @@
 """Data directories of every feature level open whole, and those of a later one are refused.
 With --write NAME, the given broker writes a new fixture."""
 
+import itertools
 import pathlib
 import struct
 import sys
@@ -13,11 +14,13 @@ from damage import make_snapshots
 from replicated import MIRRORED, QUORUM, expect
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'protocols'))
-from amqp10_wire import Amqp10, data_section, described, encode  # noqa: E402
+from amqp10_wire import (DETACH, MODIFIED, Amqp10, annotations_of, data_section,  # noqa: E402
+                         described, encode)
 from mqtt_wire import PUBCOMP, PUBREC, Mqtt, packet  # noqa: E402
 from support import Nodes  # noqa: E402
 
 FIXTURES = pathlib.Path(__file__).resolve().parent / 'fixtures'
+NEWEST = 5  # feature level
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
 
 
@@ -32,11 +35,20 @@ class Single(Nodes):
 BARE_MESSAGE = encode(described(0x73, 'id')) + data_section(b'one') * 2
 
 
+def annotate(client):
+    client.attach(1, '/queues/amqp10', receives=True)
+    client.flow(1, 1)
+    client.settle(client.receive()[0], MODIFIED, False, False, {'x-tries': 1})
+
+
 def write_other_protocols(node):
     node.declare(1, 'amqp10')
     with Amqp10(node.at('amqp')) as client:
         client.attach(0, '/queues/amqp10')
         client.publish(0, encode(described(0x70, True)) + BARE_MESSAGE)
+        annotate(client)
+        client.flow(1, 1)
+        client.receive()
     with Mqtt(node.at('mqtt'), 'device', expiry=2**32 - 1) as client:
         client.publish('kept', b'retained', retain=True)
         client.subscribe('a.b/+', 2)
@@ -48,11 +60,16 @@ def write_other_protocols(node):
         client.disconnect()
 
 
-def check_other_protocols(node):
+def check_other_protocols(node, level, enabled):
     with Amqp10(node.at('amqp')) as client:
+        if enabled < 5:
+            annotate(client)
+            expect('flag modified_annotations' in client.reply(DETACH)[2].value[1], True, 'refusal')
         client.attach(0, '/queues/amqp10', receives=True)
         client.flow(0, 1)
-        expect(client.receive()[1].endswith(BARE_MESSAGE), True, 'the AMQP 1.0 message')
+        message = client.receive()[1]
+        expect(message.endswith(BARE_MESSAGE), True, 'the AMQP 1.0 message')
+        expect(annotations_of(message).get('x-tries'), 1 if level >= 5 else None, 'the annotation')
     with Mqtt(node.at('mqtt'), 'device', expiry=60) as client:
         expect(client.receive()[:3], ('a.b/c', b'up', 2), 'the released message')
         client.send(packet(0x62, b'id'))
@@ -98,13 +115,12 @@ def unpack(node, name):
 
 
 def every_fixture_opens_whole(arguments):
-    for name, enables in (('level-0', False), ('level-0', True), ('level-1', False),
-                          ('level-1', True), ('level-2', False), ('level-2', True),
-                          ('level-3', False), ('level-3', True), ('level-4', False)):
+    for level, enables in (*itertools.product(range(NEWEST), (False, True)), (NEWEST, False)):
+        name = 'level-%d' % level
         with Single(arguments) as node:
             unpack(node, name)
             node.start_stopped()
-            expect('enable_feature_flag all' in node.log(1), name != 'level-4', 'the reminder')
+            expect('enable_feature_flag all' in node.log(1), level < NEWEST, 'the reminder')
             expect('disk faults is off' in node.log(1), name == 'level-0', 'the warning')
             if name == 'level-0':
                 node.ctl(1, 'grow', node.name(1), 'all', code=69)
@@ -113,14 +129,14 @@ def every_fixture_opens_whole(arguments):
                 node.kill(1)
                 node.start_stopped()
             expect('disabled' in node.ctl(1, 'list_feature_flags'),
-                   name != 'level-4' and not enables, 'a disabled flag')
+                   level < NEWEST and not enables, 'a disabled flag')
             node.ctl(1, 'authenticate_user', 'shop', 'secret')
             expect(node.queue('plain')['policy'], 'limit', 'the policy')
             expect(node.get(1, 'exchanges/%2F/later')['type'], 'x-delayed-message', 'the exchange')
             for queue in QUEUES:
                 expect(node.drain(1, queue), list(range(1, 120)), queue)
-            if name == 'level-4':
-                check_other_protocols(node)
+            if level >= 4:
+                check_other_protocols(node, level, NEWEST if enables else level)
 
 
 def later_versions_are_refused_and_left_alone(arguments):

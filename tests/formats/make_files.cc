@@ -83,6 +83,10 @@ class Maker {
         batch.outbox(qid(), run);
         break;
       }
+      case 5:
+        batch.annotated(qid(), {position_at(lane(), random_.any_size() & kNumberMask),
+                                random_.any_size(), true, random_.text(random_.below(300))});
+        break;
       default: {
         batch.begin_publish(qid());
         std::uint64_t number = random_.any_size() & (kNumberMask >> 1);

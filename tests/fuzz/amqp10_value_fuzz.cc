@@ -9,6 +9,7 @@
 #include "broker/codec/mqtt/properties.h"
 #include "broker/message/amqp10_delivery.h"
 #include "broker/message/amqp10_message.h"
+#include "broker/message/consumer_annotations.h"
 #include "broker/message/container.h"
 #include "broker/message/mqtt_message.h"
 #include "broker/runtime/check.h"
@@ -27,6 +28,25 @@ void decode_as(const amqp10::Value& value) {
   (one(Composites()), ...);
 }
 
+// Whatever is accepted as a consumer's annotations leaves a valid message in every format.
+void annotate_with(const amqp10::Value& field, const queue::MessageRef& message) {
+  const runtime::Result<std::string> read = broker::read_consumer_annotations(field);
+  if (!read.ok() || read.value().empty()) return;
+  const queue::MessageAnnotator& annotator = broker::consumer_annotator();
+  RT_CHECK(annotator.merge(read.value(), read.value()) == read.value(), "a key is there twice");
+  for (const queue::MessageRef& plain : {message, broker::to_basic(*message)}) {
+    const queue::MessageRef changed = annotator.apply(*plain, read.value());
+    RT_CHECK(amqp::BasicProperties::decode(broker::BasicView(*changed).properties()).has_value(),
+             "invalid properties");
+    std::string bytes;
+    broker::append_amqp10_head(bytes, {.message = changed}, "x");
+    bytes += changed->copy_body();
+    amqp10::Sections sections;
+    RT_CHECK(plain.get() != message.get() || amqp10::read_message(bytes, sections) == nullptr,
+             "an invalid delivery");
+  }
+}
+
 }  // namespace
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
@@ -41,6 +61,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       runtime::as_bytes(broker::encode_route("x", "k")), input, sections);
   RT_CHECK(amqp::BasicProperties::decode(broker::to_basic(*message)->properties()).has_value(),
            "invalid properties");
+  annotate_with(sections.delivery_annotations, message);
+  annotate_with(sections.message_annotations, message);
   std::string bytes;
   broker::MqttView(message, "x").append_properties(bytes, 0);
   RT_CHECK(!mqtt::check_properties(bytes, mqtt::PropertyPlace::kPublish),

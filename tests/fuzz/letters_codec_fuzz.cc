@@ -47,7 +47,7 @@ Wire wire_of(const runtime::LetterCodec& codec, const runtime::Letter& letter) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size < 2) return 0;
-  constexpr unsigned kKinds = queue::kTaken - queue::kPublish + 1;
+  constexpr unsigned kKinds = queue::kAnnotate - queue::kPublish + 1;
   const auto kind = static_cast<runtime::LetterKind>(queue::kPublish + data[0] % kKinds);
   const runtime::LetterCodec* const codec = codecs().find(kind);
   RT_CHECK(codec != nullptr, "a kind without a codec");

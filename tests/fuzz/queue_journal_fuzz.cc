@@ -37,6 +37,10 @@ Status read(const JournalRecord& record, std::span<const std::uint8_t> file,
       ringtail::queue::OutboxRun run;
       return read_outbox(record, run);
     }
+    case RecordType::kAnnotated: {
+      ringtail::queue::Annotated annotated;
+      return read_annotated(record, annotated);
+    }
     case RecordType::kCheckpoint: {
       std::uint64_t previous_end = 0;
       ringtail::queue::store::Checkpoints queues;

@@ -36,6 +36,11 @@ def data_section(body):
     return encode(Described(ulong(0x75), body))
 
 
+def annotations_of(message):
+    """Of a delivery, which begins with a header."""
+    return decode(decode(message)[1])[0].value
+
+
 def serial(number):
     return uint(number % 2**32)
 

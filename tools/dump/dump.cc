@@ -160,6 +160,17 @@ Status dump_record(const JournalRecord& record, Content file, const Sink& out) {
       return {};
     case RecordType::kOutbox:
       return dump_outbox(record, out);
+    case RecordType::kAnnotated: {
+      queue::Annotated annotated;
+      RT_TRY(read_annotated(record, annotated));
+      Line line = record_line(record, "annotated");
+      line["lane"] = queue::store::lane_of(annotated.position);
+      line["number"] = queue::store::number_of(annotated.position);
+      line["revision"] = annotated.revision;
+      line["annotations"] = printable(annotated.encoded);
+      out(line);
+      return {};
+    }
     case RecordType::kCheckpoint:
       return dump_checkpoints(record, out);
     case RecordType::kSource: {

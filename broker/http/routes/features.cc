@@ -38,6 +38,8 @@ constexpr std::array kFlags = {
                 runtime::kRelocationLevel},
     FeatureFlag{"message_containers", "Messages keep their format; needed by MQTT and AMQP 1.0",
                 runtime::kContainerLevel},
+    FeatureFlag{"modified_annotations", "AMQP 1.0 consumers can annotate messages",
+                runtime::kAnnotationLevel},
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {

@@ -3,11 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <vector>
 
 #include "broker/auth/auth.h"
+#include "broker/codec/amqp091/errors.h"
+#include "broker/message/consumer_annotations.h"
 #include "broker/protocol/amqp10/consumer_link.h"
 #include "broker/protocol/amqp10/management_links.h"
 #include "broker/protocol/amqp10/publisher_link.h"
+#include "broker/runtime/feature_level.h"
 
 namespace ringtail::broker {
 
@@ -32,6 +36,23 @@ std::optional<Settlement> settlement_of(const amqp10::Value& state) {
     default:
       return std::nullopt;
   }
+}
+
+// Of the outcome `modified`; any other state has none.
+Amqp10Refusal read_annotations(const amqp10::Value& state, runtime::FeatureLevel level,
+                               std::string& annotations) {
+  if (state.descriptor != amqp10::Modified::kDescriptor) return std::nullopt;
+  amqp10::Modified modified;
+  if (Amqp10Refusal refusal = decode_fields(state, modified)) return refusal;
+  runtime::Result<std::string> read = read_consumer_annotations(modified.message_annotations);
+  if (!read.ok()) return Amqp10Error{"amqp:invalid-field", read.status().text()};
+  annotations = std::move(read.value());
+  if (annotations.size() > runtime::kMessageAnnotationBytes)
+    return Amqp10Error::of(amqp::annotations_too_large());
+  if (annotations.empty() || level >= runtime::kAnnotationLevel) return std::nullopt;
+  return Amqp10Error{"amqp:precondition-failed",
+                     "annotations in an outcome need the feature flag modified_annotations: run "
+                     "enable_feature_flag all"};
 }
 
 }  // namespace
@@ -177,12 +198,27 @@ void Amqp10Session::on_disposition(const amqp10::Value& value) {
   const std::optional<Settlement> how = settlement_of(disposition.state);
   const bool settled = disposition.settled.value_or(false);
   if (!how && !settled) return;
-  flow_.unsettled().take(first, last, [&how](Amqp10Link& link, DeliveryId id) {
-    link.settle(id, how.value_or(Settlement::kRequeue));
+  std::string annotations;
+  if (const Amqp10Refusal refusal = read_annotations(
+          disposition.state, client_.services().view.feature_level(), annotations)) {
+    return refuse_disposition(first, last, *refusal);
+  }
+  flow_.unsettled().take(first, last, [&](Amqp10Link& link, DeliveryId id) {
+    link.settle(id, how.value_or(Settlement::kRequeue), annotations);
   });
   if (!settled)
     client_.send(flow_.channel(),
                  amqp10::Disposition{false, first, disposition.last, true, disposition.state});
+}
+
+// Ends the links of these deliveries, which requeues their messages.
+void Amqp10Session::refuse_disposition(std::uint32_t first, std::uint32_t last,
+                                       const Amqp10Error& error) {
+  std::vector<Amqp10Link*> links;
+  flow_.unsettled().take(first, last, [&links](Amqp10Link& link, DeliveryId) {
+    if (std::ranges::find(links, &link) == links.end()) links.push_back(&link);
+  });
+  for (Amqp10Link* const link : links) link->detach(error);
 }
 
 void Amqp10Session::on_detach(const amqp10::Value& value) {

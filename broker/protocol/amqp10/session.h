@@ -34,6 +34,7 @@ class Amqp10Session {
   void on_flow(const amqp10::Value& value);
   void on_transfer(const amqp10::Value& value, std::string_view payload);
   void on_disposition(const amqp10::Value& value);
+  void refuse_disposition(std::uint32_t first, std::uint32_t last, const Amqp10Error& error);
   void on_detach(const amqp10::Value& value);
   // Null: the session has failed.
   Amqp10Link* find(std::uint32_t handle);

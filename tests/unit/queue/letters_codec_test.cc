@@ -354,6 +354,15 @@ void check(const Take& got, const Take& sent) {
   CHECK(got.up_to == sent.up_to);
 }
 
+void fill(Chance& chance, Annotate& letter) {
+  letter.token = chance.number();
+  letter.annotations = std::string(1, '\0') + std::to_string(chance.number()) + "\xff";
+}
+void check(const Annotate& got, const Annotate& sent) {
+  CHECK(got.token == sent.token);
+  CHECK(got.annotations == sent.annotations);
+}
+
 void fill(Chance& chance, Taken& letter) {
   Deliver batch(letter.qid);
   fill(chance, batch);
@@ -520,7 +529,8 @@ void each_letter(Chance& chance, Visit visit) {
       static_cast<Inspected*>(nullptr), static_cast<DeleteResult*>(nullptr),
       static_cast<Cancelled*>(nullptr), static_cast<Resumed*>(nullptr),
       static_cast<ChannelForgotten*>(nullptr), static_cast<Browse*>(nullptr),
-      static_cast<Take*>(nullptr), static_cast<Browsed*>(nullptr), static_cast<Taken*>(nullptr));
+      static_cast<Take*>(nullptr), static_cast<Browsed*>(nullptr), static_cast<Taken*>(nullptr),
+      static_cast<Annotate*>(nullptr));
 }
 
 }  // namespace
@@ -536,7 +546,7 @@ TEST_CASE("every letter comes out as it went in") {
       CHECK(got->qid == letter.qid);
       check(*got, letter);
     });
-    CHECK(letters == kTaken - kPublish + 1);  // none was left out
+    CHECK(letters == kAnnotate - kPublish + 1);  // none was left out
   }
 }
 

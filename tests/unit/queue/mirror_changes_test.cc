@@ -40,6 +40,7 @@ class Reader final : public ChangesReader {
   void producer_gone(const Producer&) override {}
   void consumed() override {}
   void came_back(std::uint64_t, std::uint16_t) override {}
+  void annotated(Annotated&) override {}
   void outbox(const OutboxRun& run) override { dying.push_back(run); }
 
   std::vector<std::uint64_t> head;

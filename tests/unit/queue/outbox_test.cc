@@ -101,7 +101,7 @@ TEST_CASE_FIXTURE(FarFixture, "numbers ascend where the log stands still for bil
     void left_outbox(const store::CountedMessage&) override {}
     std::optional<std::uint64_t> write_for_outbox(std::uint64_t) override { return std::nullopt; }
     void read_for_outbox(std::vector<Position>) override {}
-    MessageRef letter_of(const Message&, DeathReason) override { return {}; }
+    MessageRef letter_of(const MessageRef&, Position, DeathReason) override { return {}; }
     void outbox_moved() override {}
     std::vector<OutboxRun> noted;
   };

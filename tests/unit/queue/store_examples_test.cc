@@ -93,6 +93,18 @@ TEST_CASE("the journal in docs/FORMATS.md") {
   CHECK(hex(out.span()) == example("Example: journal"));
 }
 
+TEST_CASE("the annotations in docs/FORMATS.md") {
+  const Annotated written{position_at(0, 7), 2, true, "\xc1\x07\x02\xa3\x03x-aA"};
+  ByteBuffer out;
+  put_annotated(out, written);
+  CHECK(hex(out.span()) == example("Example: the second revision"));
+  for (std::size_t size = 0; size <= out.size(); ++size) {
+    ByteReader in(out.span().first(size));
+    Annotated read;
+    CHECK((take_annotated(in, read) && read == written) == (size == out.size()));
+  }
+}
+
 TEST_CASE("the segment in docs/FORMATS.md") {
   ByteBuffer out;
   put_segment_header(out, {kOrders, 0, 1, kSalt});

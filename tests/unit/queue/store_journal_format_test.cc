@@ -90,6 +90,7 @@ runtime::Status read_record(const JournalRecord& record, std::span<const std::ui
       for (const Position position : run.positions) text += " " + std::to_string(position);
       return {};
     }
+    case RecordType::kAnnotated:
     case RecordType::kCheckpoint:
       break;
     case RecordType::kSource: {
