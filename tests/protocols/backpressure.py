@@ -101,7 +101,36 @@ def a_memory_alarm_blocks_publishers_until_it_ends(arguments):
             node.await_messages('all', 3)
 
 
+def an_incomplete_delivery_does_not_bypass_an_alarm(arguments):
+    message = data_section(b'in two parts')
+    with Nodes(arguments) as node:
+        node.start_stopped()
+        node.declare(1, 'all')
+        with Amqp10(node.at('amqp')) as client:
+            client.attach(0, '/queues/all')
+            client.attach(1, '/queues/all')
+            incomplete = client.transfer(0, message[:8], more=True)
+            client.next_delivery += 1
+            credit_of(client, 0)
+            node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', '1')
+            expect(client.reply(FLOW)[1], 1, 'the window for the incomplete delivery')
+            sent = 0
+            while credit_of(client, 1) > 0 and sent < 1000:
+                client.publish(1, message)
+                sent += 1
+            expect(sent, 512, 'messages on the other link')
+            node.ctl(1, 'set_vm_memory_high_watermark', '0.9')
+            while (fields := client.reply(FLOW))[4] != 1:
+                pass
+            expect(fields[6], 512, 'the credit after the alarm')
+            node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', '1')
+            expect(client.reply(FLOW)[1], 1, 'the window in the second alarm')
+            client.next_delivery = incomplete
+            expect(client.publish(0, message[8:]).descriptor, ACCEPTED, 'the incomplete delivery')
+
+
 if __name__ == '__main__':
     sys.exit(run_cases([a_slow_queue_holds_up_only_its_own_link,
                         a_client_that_does_not_read_leaves_its_messages_in_the_queue,
-                        a_memory_alarm_blocks_publishers_until_it_ends], arguments_of(__doc__)))
+                        a_memory_alarm_blocks_publishers_until_it_ends,
+                        an_incomplete_delivery_does_not_bypass_an_alarm], arguments_of(__doc__)))

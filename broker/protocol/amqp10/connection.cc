@@ -128,6 +128,7 @@ void Amqp10Connection::on_begin(std::uint16_t channel, const amqp10::Value& valu
 void Amqp10Connection::alarm_changed() {
   if (ending()) return;
   for (auto& [channel, session] : sessions_) session.alarm_changed();
+  resume();  // for the links that wait to renew their credit
 }
 
 // --- opening ------------------------------------------------------------------------------------

@@ -41,7 +41,7 @@ void Amqp10IncomingLink::send_flow() {
 
 void Amqp10IncomingLink::renew_credit() {
   if (closed() || credit_ > kLinkCredit / 2) return;
-  if (session().is_throttled()) return client().schedule_later(*this);
+  if (session().is_throttled() || flow().withholds_credit()) return client().schedule_later(*this);
   credit_ = kLinkCredit;
   send_flow();
 }

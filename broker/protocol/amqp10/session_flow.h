@@ -33,6 +33,9 @@ class Amqp10SessionFlow {
   bool count_received_frame();
   // Links with an incomplete delivery, which may finish it during an alarm.
   void count_incomplete(int change) { incomplete_ += change; }
+  // During an alarm the window stays open for incomplete deliveries, so new ones need to be stopped
+  // by link credit.
+  bool withholds_credit() const { return incomplete_ > 0 && client_.services().alarms.any(); }
   // Sends a flow if the window is half used, or if an alarm has begun or ended.
   void renew_window();
 
