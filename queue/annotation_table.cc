@@ -43,11 +43,24 @@ const Annotated* AnnotationTable::find(Position position) const {
   return found == by_number_.end() ? nullptr : &found->second;
 }
 
-bool AnnotationTable::has_room_for(const Annotated& annotated) const {
-  const Annotated* const known = find(annotated.position);
+MessageRef AnnotationTable::apply(const MessageRef& message, Position position,
+                                  const MessageAnnotator* annotator) const {
+  const Annotated* const known = find(position);
+  if (known == nullptr || annotator == nullptr) return message;
+  return annotator->apply(*message, known->encoded);
+}
+
+const Annotated* AnnotationTable::add(const Entry& entry, const std::string& added,
+                                      const MessageAnnotator* annotator) {
+  if (annotator == nullptr) return nullptr;
+  const Annotated* const known = find(entry.position());
+  Annotated wanted{.position = entry.position(),
+                   .persistent = entry.message()->traits().persistent,
+                   .encoded = known == nullptr ? added : annotator->merge(known->encoded, added)};
   const std::size_t others = bytes_ - (known == nullptr ? 0 : counted_size(*known));
-  return annotated.encoded.size() <= runtime::kMessageAnnotationBytes &&
-         others + counted_size(annotated) <= runtime::kQueueAnnotationBytes;
+  const bool fits = wanted.encoded.size() <= runtime::kMessageAnnotationBytes &&
+                    others + counted_size(wanted) <= runtime::kQueueAnnotationBytes;
+  return fits ? &replace(std::move(wanted)) : nullptr;
 }
 
 const Annotated& AnnotationTable::replace(Annotated annotated) {
@@ -66,7 +79,11 @@ void AnnotationTable::merge(Annotated annotated) {
   if (known == nullptr || known->revision < annotated.revision) replace(std::move(annotated));
 }
 
-void AnnotationTable::erase(std::uint64_t first, std::uint64_t last) {
+void AnnotationTable::erase(Position position) {
+  erase_numbers(store::number_of(position), store::number_of(position));
+}
+
+void AnnotationTable::erase_numbers(std::uint64_t first, std::uint64_t last) {
   for (auto at = by_number_.lower_bound(first); at != by_number_.end() && at->first <= last;) {
     at = erase(at);
   }

@@ -6,11 +6,10 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <string>
-#include <string_view>
 #include <vector>
 
 #include "cluster/metadata/records.h"
+#include "queue/annotation_table.h"
 #include "queue/message.h"
 
 namespace ringtail::queue {
@@ -32,16 +31,6 @@ struct DeadLetter {
   MessageRef message;
   // None: nobody is to have it. Valid as long as the metadata stays as it is.
   std::vector<const cluster::metadata::QueueRecord*> targets;
-};
-
-// Reads the annotations that consumers add (annotation_table.h).
-class MessageAnnotator {
- public:
-  virtual std::string merge(std::string_view earlier, std::string_view added) const = 0;
-  virtual MessageRef apply(const Message& message, std::string_view annotations) const = 0;
-
- protected:
-  ~MessageAnnotator() = default;
 };
 
 // One per shard, on its thread; outlives the queues. Never acts inside a call on any queue.

@@ -281,7 +281,7 @@ struct CancelOk : QueueLetter {
 struct Delivery {
   ConsumerId consumer = 0;
   bool redelivered = false;
-  // How often it came back before; always 0 where the queue has no delivery limit.
+  // How often it came back before; always 0 in a classic queue without a delivery limit.
   std::uint16_t delivery_count = 0;
   DeliveryToken token = 0;  // 0 for no-ack consumers
   MessageRef message;

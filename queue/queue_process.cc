@@ -20,6 +20,12 @@ std::unique_ptr<AnswerLetter> reply_to(const Request& request) {
   return reply;
 }
 
+// As in RabbitMQ, a quorum queue reports delivery counts even without a limit.
+bool counts_returns(const Rules* rules) {
+  return rules != nullptr && (rules->options.delivery_limit ||
+                              rules->options.type == cluster::metadata::QueueType::kQuorum);
+}
+
 }  // namespace
 
 QueueProcess::QueueProcess(runtime::Shard& shard,
@@ -233,7 +239,7 @@ runtime::Rates<kQueueEvents + 2>::Totals QueueProcess::rated() const {
 }
 
 std::uint16_t QueueProcess::delivery_count(Terms terms) const {
-  return rules_ != nullptr && rules_->options.delivery_limit ? terms.returns() : std::uint16_t{0};
+  return counts_returns(rules_.get()) ? terms.returns() : std::uint16_t{0};
 }
 
 std::uint64_t QueueProcess::consumer_timeout() const {
@@ -381,7 +387,7 @@ bool QueueProcess::describe(BrowsedMessage& message, Terms terms) const {
   const std::uint64_t number = store::number_of(message.position);
   message.redelivered = message.redelivered || number <= redelivered_up_to_;
   message.delivery_count = delivery_count(terms);
-  if (rules_ != nullptr && rules_->options.delivery_limit) {
+  if (counts_returns(rules_.get())) {
     const auto before = rules_->returned_before.find(number);
     if (before != rules_->returned_before.end()) message.delivery_count = before->second;
   }
@@ -432,44 +438,25 @@ void QueueProcess::on_annotate(const Annotate& letter) {
   ChannelLink* const link = links_.find(letter.from);
   const UnackedSlot* const slot = link == nullptr ? nullptr : unacked_.find(letter.token, *link);
   if (slot == nullptr || going_) return;
-  const MessageAnnotator* const annotator = outboxes_.router().annotator();
-  if (annotator == nullptr) return refuse_annotations(letter.token, *link);
-  const Annotated* const earlier = annotations_.find(slot->entry.position());
-  Annotated wanted{.position = slot->entry.position(),
-                   .persistent = slot->entry.message()->traits().persistent,
-                   .encoded = earlier == nullptr
-                                  ? letter.annotations
-                                  : annotator->merge(earlier->encoded, letter.annotations)};
-  if (!annotations_.has_room_for(wanted)) return refuse_annotations(letter.token, *link);
-  const Annotated& current = annotations_.replace(std::move(wanted));
-  if (store_ != nullptr) store_->annotate(current);
-  if (ring_ != nullptr) ring_->annotated(current);
-}
-
-// The settlement that follows finds no delivery, so the message is not dead-lettered without them.
-void QueueProcess::refuse_annotations(DeliveryToken token, ChannelLink& link) {
-  Unacked::Held held = unacked_.release(token, link);
+  if (const Annotated* const added =
+          annotations_.add(slot->entry, letter.annotations, outboxes_.router().annotator())) {
+    if (store_ != nullptr) store_->annotate(*added);
+    if (ring_ != nullptr) ring_->annotated(*added);
+    return;
+  }
+  // The settlement that follows finds no delivery, so it cannot dead-letter the message.
+  Unacked::Held held = unacked_.release(letter.token, *link);
   auto notice = std::make_unique<Cancelled>(qid_);
   notice->annotations_refused = true;
-  links_.reply(link.address, std::move(notice));
+  links_.reply(letter.from, std::move(notice));
   state_.put_back(std::move(held.entry), held.terms, true);
   settle(held.consumer);
   settled();
 }
 
-MessageRef QueueProcess::annotated(const MessageRef& message, Position position) const {
-  const Annotated* const found = annotations_.find(position);
-  const MessageAnnotator* const annotator = found ? outboxes_.router().annotator() : nullptr;
-  return annotator == nullptr ? message : annotator->apply(*message, found->encoded);
-}
-
-void QueueProcess::forget_annotations(Position position) {
-  annotations_.erase(store::number_of(position), store::number_of(position));
-}
-
 void QueueProcess::take_back(Unacked::Held& held) {
   if (may_return(held.terms)) {
-    if (ring_ != nullptr && rules_ != nullptr && rules_->options.delivery_limit) {
+    if (ring_ != nullptr && counts_returns(rules_.get())) {
       ring_->returned(store::number_of(held.entry.position()), held.terms.returns());
     }
     state_.put_back(std::move(held.entry), held.terms, true);

@@ -232,10 +232,10 @@ class QueueProcess final : public runtime::Actor,
   void on_ack(const Ack& letter);
   void on_requeue(const Requeue& letter);
   void on_annotate(const Annotate& letter);
-  void refuse_annotations(DeliveryToken token, ChannelLink& link);
   // The message as others see it, with the annotations of consumers.
-  MessageRef annotated(const MessageRef& message, Position position) const;
-  void forget_annotations(Position position);
+  MessageRef annotated(const MessageRef& message, Position position) const {
+    return annotations_.apply(message, position, outboxes_.router().annotator());
+  }
   void on_credit(const Credit& letter);
   void on_purge(const Purge& letter);
   std::uint64_t head_timestamp() const;
@@ -364,7 +364,7 @@ class QueueProcess final : public runtime::Actor,
   // A message has left the queue for good.
   void gone(const Entry& entry, Terms terms) {
     if (!annotations_.empty()) [[unlikely]]
-      forget_annotations(entry.position());
+      annotations_.erase(entry.position());
     if (store_ != nullptr) [[unlikely]]
       gone_from_store(entry, terms);
     if (ring_ != nullptr) [[unlikely]]

@@ -35,10 +35,9 @@ void QueueProcess::die(DeathReason reason, Entry entry, Terms terms) {
 }
 
 void QueueProcess::dead_letter(DeathReason reason, Entry entry, Terms terms) {
-  const bool routed = rules_ != nullptr && rules_->options.dead_letter_exchange.has_value();
-  if (!has_targets(reason,
-                   routed ? *annotated(entry.message(), entry.position()) : *entry.message()))
+  if (!has_targets(reason, *annotated(entry.message(), entry.position()))) {
     return gone(entry, terms);
+  }
   const bool noted = ring_ != nullptr || is_kept(*entry.message());
   outbox().add(std::move(entry), terms, reason, outboxes_.letter(), noted);
   look_at_publishes();
@@ -97,7 +96,7 @@ void QueueProcess::store_outbox(const OutboxRun& run) {
 void QueueProcess::left_outbox(const store::CountedMessage& message) {
   if (!record_->internal()) ++outboxes_.deaths(*record_).arrived;
   resumed_letters_.erase(message.position);
-  forget_annotations(message.position);
+  annotations_.erase(message.position);
   if (ring_ != nullptr) ring_->removed(message);
   if (store_ == nullptr) return;
   store_->removed(message.position, message.facts);

@@ -46,7 +46,7 @@ LAYERS = [
 METADATA_READING = ["cluster/metadata/view.h", "cluster/metadata/records.h",
                     "cluster/metadata/queue_options.h"]
 QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.h",
-                    "queue/letters_codec.h",
+                    "queue/letters_codec.h", "queue/annotation_table.h",
                     "queue/dead_letters.h", "queue/queue_process.h", "queue/queue_registry.h",
                     "queue/recovery.h", "queue/store/store_shard.h"]
 MAY_INCLUDE = {

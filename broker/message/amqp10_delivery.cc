@@ -86,8 +86,11 @@ void put_header_annotations(MapEncoder& map, const amqp::FieldTable& headers) {
 }
 
 // `given` are the publisher's, which `headers` override.
-void append_message_annotations(std::string& out, const queue::Message& message,
-                                const amqp10::Value& given, const amqp::FieldTable& headers) {
+void append_message_annotations(std::string& out, const queue::Delivery& delivery,
+                                const amqp10::Value& given, amqp::FieldTable headers) {
+  const queue::Message& message = *delivery.message;
+  if (delivery.delivery_count != 0)
+    headers.set("x-delivery-count", std::int64_t{delivery.delivery_count});
   Encoder(out).descriptor(amqp10::kMessageAnnotations);
   MapEncoder map(out);
   amqp10::Items items(given);
@@ -183,7 +186,7 @@ void append_converted_head(std::string& out, const queue::Delivery& delivery,
   if (basic.reply_to) basic.reply_to = address_text({true, *basic.reply_to});
   if (from_mqtt) restore_mqtt_properties(message, mqtt_exchange, basic);
   append_header_section(out, delivery, basic.delivery_mode == 2, 0);
-  append_message_annotations(out, message, {}, *basic.headers);
+  append_message_annotations(out, delivery, {}, *basic.headers);
   append_properties_section(out, basic, from_mqtt);
   append_application_properties(out, *basic.headers);
   if (!has_encoded_body(message, basic))
@@ -202,7 +205,7 @@ void append_amqp10_head(std::string& out, const queue::Delivery& delivery,
   amqp10::decode(sections.header, given);
   append_header_section(out, delivery, given.durable.value_or(false),
                         given.delivery_count.value_or(0));
-  append_message_annotations(out, message, sections.message_annotations,
+  append_message_annotations(out, delivery, sections.message_annotations,
                              Annotations::of(message).headers);
   out += sections.from_properties;
 }

@@ -130,7 +130,7 @@ class ChangesReader {
   virtual void producer_gone(const Producer& producer) = 0;
   // Somebody consumes, or did: told once, of an auto-delete queue.
   virtual void consumed() = 0;
-  // A message was handed out and came back, so often by now: told where there is a limit for that.
+  // A message was handed out and came back, so often by now: told where consumers see the count.
   virtual void came_back(std::uint64_t number, std::uint16_t times) = 0;
   virtual void annotated(Annotated& annotated) = 0;
   virtual void outbox(const OutboxRun& run) = 0;

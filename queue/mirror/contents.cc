@@ -140,7 +140,7 @@ void Contents::forget(NumberRange numbers) {
   erase_from(absent_);
   erase_from(purged_.kept);
   erase_from(returns_);
-  annotations_.erase(numbers.first, numbers.last);
+  annotations_.erase_numbers(numbers.first, numbers.last);
 }
 
 void Contents::remove_from_memory(NumberRange numbers) {

@@ -17,7 +17,7 @@ class MasterRing {
   virtual void removed(const store::CountedMessage& message) = 0;
   // All messages up to `up_to` have left but these, in no order.
   virtual void purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) = 0;
-  // The message was handed out and came back, so often by now; told where that is limited.
+  // The message was handed out and came back, so often by now; told where consumers see that.
   virtual void returned(std::uint64_t number, std::uint16_t times) = 0;
   // A consumer has changed the annotations of a message.
   virtual void annotated(const Annotated& annotated) = 0;

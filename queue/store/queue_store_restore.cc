@@ -300,7 +300,8 @@ void QueueStore::end_restore(const Status& damage) {
     checkpoint.merge({former_ ? 0 : covered_, restored.next});
     restored.outbox = std::move(restoring->journaled.outbox);
     restored.annotations = std::move(restoring->journaled.annotations);
-    restored.annotations.erase(restored.next, kNumberMask);  // these numbers will be assigned again
+    // These numbers will be assigned again.
+    restored.annotations.erase_numbers(restored.next, kNumberMask);
     sources_ = std::move(restoring->journaled.sources);
   } else {
     failure_ = damage_ = damage;

@@ -169,11 +169,31 @@ def a_waiting_dead_letter_keeps_them_across_a_restart(arguments):
         expect(annotations_of_all(nodes, 2, 'dead', 1), [{'x-my-reason': 'poison'}], 'dead letter')
 
 
-def refusal_of(client):
+def a_quorum_queue_counts_deliveries_across_a_failover(arguments):
+    with Nodes(arguments, 3) as nodes:
+        nodes.start_stopped()
+        nodes.declare(1, 'counted', {'x-queue-type': 'quorum'})
+        nodes.await_replicas('counted')
+        nodes.publish(1, 'counted', [1])
+        with linked(nodes, 2, 'counted') as client:
+            for count in (None, 1, 2):
+                (first, message), = take(client)
+                expect(annotations_of(message).get('x-delivery-count'), count, 'the count')
+                modify(client, first, {'x-delivery-count': 7})
+            nodes.await_that('it is requeued', lambda: nodes.queue('counted')['messages_ready'])
+            client.publish(0, DURABLE + data_section(b'later'))
+        nodes.kill(1)
+        with nodes.connect(3) as connection:
+            expect(connection.channel().basic_get('counted')[1].headers, {'x-delivery-count': 3},
+                   'the headers after the failover')
+
+
+def refusal_of(client, queue):
+    """The condition and the text with which link 1 is detached. It is attached again."""
     error = client.reply(DETACH)[2]
     client.put(DETACH, uint(1), True)
     client.early.clear()
-    client.attach(1, client.queue, receives=True)
+    client.attach(1, '/queues/' + queue, receives=True)
     return condition_of(error), error.value[1]
 
 
@@ -185,7 +205,6 @@ def a_refusal_ends_the_link_and_requeues_the_message(arguments):
         nodes.publish(1, 'work', [1])
         kept = {'x-my-kept': 'k' * 10_000}
         with linked(nodes, 2, 'work') as client:
-            client.queue = '/queues/work'
             modify(client, take(client)[0][0], kept)
             for annotations, condition, text in (
                     ({symbol('reason'): 1}, 'invalid-field', "unlike 'reason'"),
@@ -197,7 +216,7 @@ def a_refusal_ends_the_link_and_requeues_the_message(arguments):
                 (first, message), = take(client)
                 expect(own(message), kept, 'the earlier annotations')
                 client.settle(first, MODIFIED, False, True, annotations)
-                found = refusal_of(client)
+                found = refusal_of(client, 'work')
                 expect(found[0], 'amqp:' + condition, 'the condition for %.50r' % annotations)
                 expect_part(text, found[1], 'the description')
             expect((own(take(client)[0][1]), nodes.queue('dead')['messages']), (kept, 0), 'at last')
@@ -212,10 +231,9 @@ def full_queues_refuse_more_and_their_journal_comes_to_rest(arguments):
             node.declare(1, name)
             node.backlog(1, name, 1100, 20, '--persistent')
             with linked(node, 1, name) as client:
-                client.queue = '/queues/' + name
                 found = take(client, 1100)
                 modify(client, found[0][0], large, last=found[-1][0])
-                expect(refusal_of(client)[0], 'amqp:resource-limit-exceeded', 'a full queue')
+                expect(refusal_of(client, name)[0], 'amqp:resource-limit-exceeded', 'a full queue')
         node.ctl(1, 'purge_queue', 'd')
         node.publish(1, 'd', [1])
         with linked(node, 1, 'd') as client:
@@ -238,5 +256,6 @@ if __name__ == '__main__':
         every_reader_sees_them_and_the_bare_message_stays,
         messages_of_other_protocols_take_them_as_headers, they_survive_failovers_syncs_and_restarts,
         a_waiting_dead_letter_keeps_them_across_a_restart,
+        a_quorum_queue_counts_deliveries_across_a_failover,
         a_refusal_ends_the_link_and_requeues_the_message,
         full_queues_refuse_more_and_their_journal_comes_to_rest], arguments_of(__doc__)))
