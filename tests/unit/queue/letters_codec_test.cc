@@ -562,7 +562,7 @@ TEST_CASE("a letter to a mirrored queue names its epoch, and so does the answer 
     CHECK(crossed(letter)->epoch == letter.epoch);
     ++with_epoch;
   });
-  CHECK(with_epoch == kSettled - kPublish + 3);
+  CHECK(with_epoch == kSettled - kPublish + 4);
   Inspect plain(Qid{7});
   CHECK(to_wire(plain).header.size() == 4);  // the qid and counts_as_use
 }
