@@ -9,8 +9,8 @@ namespace ringtail::sim {
 
 DiskWorld::DiskWorld(std::uint64_t seed, std::uint64_t scrub_interval_s, Sizes size)
     : brokers(seed, 3, 1, false) {
-  if (environment_number("RINGTAIL_SIM_LOG", 0) != 0)
-    runtime::set_log_level(runtime::LogLevel::kInfo);
+  const bool logs = environment_number("RINGTAIL_SIM_LOG", 0) != 0;
+  runtime::set_log_level(logs ? runtime::LogLevel::kInfo : runtime::LogLevel::kNone);
   queue::store::StoreOptions& sizes = brokers.sizes;
   const std::size_t scale = size == Sizes::kSmall ? 1 : 200;
   sizes.journal = {.file_size = 6000 * scale, .file_size_max = 6000 * scale, .user_bytes = 0};
