@@ -25,6 +25,10 @@ def linked(node, queue, arguments=None, **options):
 
 def credit_drain_and_echo_survive_wrap_around(node):
     with linked(node, 'credit') as client:
+        expect(client.counts[1], 0, 'the first delivery count')
+        for credit in (2**31 - 1, 2**31 - 4):  # a drain advances the count, to 5 before the end
+            client.flow(1, credit, drain=True)
+            client.counts[1] = client.reply(FLOW)[5]
         for number in range(10):
             expect(client.publish(0, data_section(b'%d' % number)).descriptor, ACCEPTED, 'outcome')
         client.flow(1, 7)

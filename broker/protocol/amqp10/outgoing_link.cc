@@ -11,7 +11,8 @@ namespace ringtail::broker {
 
 namespace {
 
-constexpr std::uint32_t kFirstDeliveryCount = UINT32_MAX - 4;  // as in RabbitMQ
+// Some clients count from 0 whatever the attach says, and would get more than their credit.
+constexpr std::uint32_t kFirstDeliveryCount = 0;
 constexpr std::size_t kTransferSize = 25;
 
 }  // namespace
