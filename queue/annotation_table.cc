@@ -10,6 +10,10 @@ namespace ringtail::queue {
 
 namespace {
 
+// Annotations become part of a dead letter or a moved message, where a consumer can add more. In
+// all, they must still fit into one frame of AMQP 0-9-1.
+constexpr std::size_t kAnnotatedPropertiesBytes = 64 * 1024;
+
 std::size_t counted_size(const Annotated& annotated) {
   return runtime::kAnnotationOverheadBytes + annotated.encoded.size();
 }
@@ -58,7 +62,10 @@ const Annotated* AnnotationTable::add(const Entry& entry, const std::string& add
                    .persistent = entry.message()->traits().persistent,
                    .encoded = known == nullptr ? added : annotator->merge(known->encoded, added)};
   const std::size_t others = bytes_ - (known == nullptr ? 0 : counted_size(*known));
+  const std::size_t own =
+      entry.message()->properties().size() + entry.message()->blind_keys().size();
   const bool fits = wanted.encoded.size() <= runtime::kMessageAnnotationBytes &&
+                    own + wanted.encoded.size() <= kAnnotatedPropertiesBytes &&
                     others + counted_size(wanted) <= runtime::kQueueAnnotationBytes;
   return fits ? &replace(std::move(wanted)) : nullptr;
 }

@@ -105,7 +105,9 @@ runtime::Result<std::string> read_consumer_annotations(const amqp10::Value& fiel
   std::set<std::string_view> seen;
   amqp10::Items items(field);
   for (amqp10::Value key, value; items.next(key) && items.next(value);) {
-    const std::string_view name = key.is_text() ? key.data : "";
+    if (!key.is_text())
+      return runtime::Status(runtime::Code::kInvalid, "an annotation's key must be a symbol");
+    const std::string_view name = key.data;
     if (!name.starts_with("x-") || !is_ascii(name) || name.size() > runtime::kShortStringMax ||
         !seen.insert(name).second) {
       return runtime::Status(

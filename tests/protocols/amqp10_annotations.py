@@ -208,7 +208,7 @@ def a_refusal_ends_the_link_and_requeues_the_message(arguments):
             modify(client, take(client)[0][0], kept)
             for annotations, condition, text in (
                     ({symbol('reason'): 1}, 'invalid-field', "unlike 'reason'"),
-                    ({ulong(1): 1}, 'invalid-field', "begin with 'x-'"),
+                    ({ulong(1): 1}, 'invalid-field', 'must be a symbol'),
                     ({symbol('x-' + 'k' * 254): 1}, 'invalid-field', 'at most 255'),
                     (['x-a', 1], 'invalid-field', 'not a well-formed map'),
                     ({symbol('x-a'): 'a' * 17_000}, 'resource-limit-exceeded', '16384 bytes'),
@@ -220,6 +220,18 @@ def a_refusal_ends_the_link_and_requeues_the_message(arguments):
                 expect(found[0], 'amqp:' + condition, 'the condition for %.50r' % annotations)
                 expect_part(text, found[1], 'the description')
             expect((own(take(client)[0][1]), nodes.queue('dead')['messages']), (kept, 0), 'at last')
+
+
+def dead_lettering_does_not_lift_the_limit(arguments):
+    with Nodes(arguments) as node:
+        node.start_stopped()
+        node.declare(1, 'dead', TO_DEAD)
+        node.publish(1, 'dead', [1])
+        with linked(node, 1, 'dead') as client:
+            for number in range(7):
+                modify(client, take(client)[0][0], {'x-my-%d' % number: 'a' * 10_000}, dead=True)
+            expect_part('64 KiB', refusal_of(client, 'dead')[1], 'the description')
+            expect(len(own(take(client)[0][1])), 6, 'annotations')
 
 
 def full_queues_refuse_more_and_their_journal_comes_to_rest(arguments):
@@ -257,5 +269,5 @@ if __name__ == '__main__':
         messages_of_other_protocols_take_them_as_headers, they_survive_failovers_syncs_and_restarts,
         a_waiting_dead_letter_keeps_them_across_a_restart,
         a_quorum_queue_counts_deliveries_across_a_failover,
-        a_refusal_ends_the_link_and_requeues_the_message,
+        a_refusal_ends_the_link_and_requeues_the_message, dead_lettering_does_not_lift_the_limit,
         full_queues_refuse_more_and_their_journal_comes_to_rest], arguments_of(__doc__)))

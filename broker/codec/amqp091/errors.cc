@@ -257,7 +257,8 @@ AmqpError annotations_too_large() {
   return error(
       ReplyCode::kResourceError, AmqpError::Cause::kLimit,
       {"the annotations of consumers may have at most ", number(runtime::kMessageAnnotationBytes),
-       " bytes for a message and ", number(runtime::kQueueAnnotationBytes), " bytes for a queue"});
+       " bytes for a message, 64 KiB together with its properties, and ",
+       number(runtime::kQueueAnnotationBytes), " bytes for a queue"});
 }
 
 AmqpError user_channel_limit(std::string_view user, std::uint64_t limit) {
