@@ -126,7 +126,9 @@ void LeaderWatch::set_reached(NodeId node) {
 // A majority of the voters has heard nothing of the former leader since the latest moment that one
 // of them names; of all majorities the one that says most.
 std::uint64_t LeaderWatch::silent_since_ms(NodeId id, const Node& node) const {
-  if (id != former_ || node.heard) return node.heard_ms;
+  // Its first heartbeat may have come before this node led, but an acknowledged round shows life
+  // too.
+  if (id != former_ || node.heard || acknowledged_.contains(id)) return node.heard_ms;
   std::vector<std::uint64_t> moments;
   for (const NodeId voter : electors_) {
     const auto found = former_ms_.find(voter);

@@ -172,6 +172,16 @@ TEST_CASE_FIXTURE(Leading, "a former leader that comes back is not blamed for it
   CHECK(watch.dead(12'000 + times.down_ms).size() == 2);
 }
 
+TEST_CASE_FIXTURE(Leading, "a former leader that acknowledges a round gets the full time") {
+  watch.end();
+  watch.begin(kA, kB, 0, 9000);
+  watch.set_voters({kA, kB, kC});
+  const std::uint64_t number = watch.begin_round(9010);
+  for (const NodeId voter : {kA, kB, kC}) watch.round_acknowledged(voter, number, 7000);
+  CHECK(watch.dead(9000 + times.down_ms - 1).empty());
+  CHECK(watch.dead(9000 + times.down_ms).size() == 2);
+}
+
 TEST_CASE_FIXTURE(Leading, "of all majorities the one that says most of the former leader counts") {
   watch.end();
   watch.begin(kA, kB, 0, 9000);
