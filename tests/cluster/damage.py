@@ -3,11 +3,15 @@
 the cluster must heal without an operator. Runs a sample, or with --all every cell."""
 
 import itertools
+import pathlib
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster import ERRORS, Wrong, arguments_of
 from replicated import MIRRORED, QUORUM, Replicated, expect, flip
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'formats'))
+from ringtail_files import directory_name  # noqa: E402
 
 FILES = {'journal': 'journal/*', 'marks': 'journal_oldest/*', 'segment': 'queues/*/*.seg',
          'index': 'queues/*/index', 'queue': 'queues/*/queue', 'node': 'node',
@@ -71,6 +75,7 @@ def flush_journals(cluster, victim):
     def indexes():
         return {path.read_bytes() for path in cluster.data(victim).glob(FILES['index'])}
     before = indexes()
+    directories = {directory_name(b'/', name.encode()) for name in QUEUES}
     fillers = ['filler%d' % one for one in range(4)]
     for _ in range(5):  # how much it takes depends on how the writes were batched
         for name in fillers:
@@ -78,8 +83,8 @@ def flush_journals(cluster, victim):
         for name in fillers:
             cluster.backlog(victim, name, 40, 1_000_000, '--persistent', '--consumers', '1')
             cluster.ctl(victim, 'delete_queue', name)
-        cluster.await_that('the fillers are gone',
-                           lambda: not any(cluster.data(victim).glob('queues/*.gone*')))
+        cluster.await_that('the fillers are gone', lambda: directories >= {
+            path.name for path in cluster.data(victim).glob('queues/*')})
         if len(indexes() - before) >= len(QUEUES):
             return
     raise Wrong('the indexes are not written')
