@@ -138,6 +138,11 @@ endif()
 ringtail_layer(rt_simulator DIRS broker/runtime/sim USES rt_runtime)
 ringtail_layer(rt_amqp DIRS broker/amqp_client broker/codec/amqp091 USES rt_runtime)
 ringtail_layer(rt_http_client DIRS broker/http_client USES rt_runtime)
+if(RINGTAIL_SANITIZE STREQUAL "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+  # g++ warns that ThreadSanitizer does not see the fences around Asio's handlers. That could only
+  # add reports, never hide one.
+  target_compile_options(rt_http_client PUBLIC -Wno-tsan)
+endif()
 ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
 ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
