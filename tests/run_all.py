@@ -218,8 +218,13 @@ def run_packaging(runner):
 
 
 def run_sim(runner):
+    """Sanitizers slow the simulator far more than the tests that wait for real processes."""
+    sanitizer = sanitizer_of(runner.build)
+    # It has one thread, so further seeds show ThreadSanitizer nothing new.
+    one_seed = ["env", "RINGTAIL_SIM_FACTOR=0"] if sanitizer == "thread" else []
     for program in runner.programs("sim_*"):
-        runner.run(os.path.basename(program), [program, "--no-colors=true"], 300, tally_of_doctest)
+        runner.run(os.path.basename(program), [*one_seed, program, "--no-colors=true"],
+                   900 if sanitizer else 300, tally_of_doctest)
 
 
 def run_fuzz(runner):
