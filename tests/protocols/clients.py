@@ -89,7 +89,7 @@ class Mqtt:
         self.events = queue.Queue()
 
     def connect(self, name):
-        client = paho.mqtt.client.Client(name, protocol=paho.mqtt.client.MQTTv5)
+        client = paho.mqtt.client.Client(client_id=name, protocol=paho.mqtt.client.MQTTv5)
         client.on_subscribe = lambda *_: self.events.put('subscribed')
         client.on_message = lambda _client, _data, message: self.events.put(message)
         client.on_publish = lambda *_: self.events.put('published')
