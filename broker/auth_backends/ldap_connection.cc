@@ -91,7 +91,7 @@ runtime::Status LdapConnection::connect() {
   RT_TRY(status_of(ldap_connect(handle_), "connecting"));
   Sockbuf* buffer = nullptr;
   ber_len_t most = kLdapMessageMax;
-  ldap_get_option(handle_, LDAP_OPT_SOCKBUF, &buffer);
+  ldap_get_option(handle_, LDAP_OPT_SOCKBUF, static_cast<void*>(&buffer));
   ber_sockbuf_ctrl(buffer, LBER_SB_OPT_SET_MAX_INCOMING, &most);
   return {};
 }

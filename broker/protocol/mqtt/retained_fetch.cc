@@ -75,7 +75,10 @@ bool MqttRetainedFetch::is_outdated(const MqttView& delivery) {
     return false;
   }
   if (fetch <= first_number_) return false;
-  if (undelivered_ > 0 && --undelivered_ == 0) client_.resume();
+  if (undelivered_ > 0) {
+    --undelivered_;
+    if (undelivered_ == 0) client_.resume();
+  }
   const auto found = overtaken_.find(delivery.topic());
   return found != overtaken_.end() && fetch <= found->second;
 }

@@ -17,7 +17,7 @@ constexpr std::array<std::string_view, 13> kPropertyHeaders = {
     "content-type",   "content-encoding", "",           "persistent",      "priority",
     "correlation-id", "reply-to",         "expiration", "amqp-message-id", "timestamp",
     "type",           "user-id",          "app-id"};
-enum : std::size_t {
+enum : std::uint8_t {
   kTable = 2,
   kPersistent = 3,
   kPriority = 4,
