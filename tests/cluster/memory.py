@@ -2,6 +2,8 @@
 """Backlogs over many mirrored queues are filled, failed over, synchronised and drained on nodes
 whose high watermark and descriptor limit are far too low to keep them in memory, or open."""
 
+import glob
+import os
 import sys
 
 from backlogs import Backlogs
@@ -17,13 +19,19 @@ class SmallNodes(Backlogs):
         return ['prlimit', '--nofile=800', *super().command(number)]
 
 
-def alarms_after_start(log):
-    """A start reads the journals into memory, outside the budget. Their size depends on the moment
-    of the crash, so a node may start with an alarm, which must clear."""
-    starting, _, running = log.partition('[node] ready')
-    if 'publishers are blocked' in starting:
-        expect('publishers go on' in log, True, 'the alarm of the start clears')
-    return [line for line in running.splitlines() if 'publishers are blocked' in line]
+def restart(cluster, number):
+    """Returns the log up to the end of the recovery. A start reads the journals into memory,
+    outside the budget, and pages them out while it already serves. That may raise an alarm, which
+    must clear."""
+    journals = glob.glob(cluster.path('data%d/journal/0*' % number))
+    expect(bool(journals), True, 'journals to recover')
+    cluster.start_stopped()
+    cluster.await_that('the old journals are removed',
+                       lambda: not any(map(os.path.exists, journals)), 60)
+    recovery = cluster.log(number)
+    if 'publishers are blocked' in recovery:
+        cluster.await_log(number, 'publishers go on')
+    return recovery
 
 
 def many_backlogs_stay_within_the_budget(arguments):
@@ -33,11 +41,12 @@ def many_backlogs_stay_within_the_budget(arguments):
         logs = [cluster.log(1)]
         cluster.kill(1)
         cluster.await_mirrors(2, 1)
-        cluster.start_stopped()
+        recovery = restart(cluster, 1)
         cluster.await_mirrors(2, 2)
         cluster.consume(3, consumers=1, prefetch=1)
         logs += map(cluster.log, cluster.addresses)
-        expect([line for log in logs for line in alarms_after_start(log)], [], 'memory alarms')
+        lines = [line for log in logs for line in log.removeprefix(recovery).splitlines()]
+        expect([line for line in lines if 'publishers are blocked' in line], [], 'memory alarms')
         expect(['too many open files' in log for log in logs], [False] * 4, 'lack of descriptors')
 
 
