@@ -85,9 +85,9 @@ void put_header_annotations(MapEncoder& map, const amqp::FieldTable& headers) {
   }
 }
 
-// `given` are the publisher's, which `headers` override.
+// `given` are the publisher's, which `headers` override. Sets the delivery count in `headers`.
 void append_message_annotations(std::string& out, const queue::Delivery& delivery,
-                                const amqp10::Value& given, amqp::FieldTable headers) {
+                                const amqp10::Value& given, amqp::FieldTable& headers) {
   const queue::Message& message = *delivery.message;
   if (delivery.delivery_count != 0)
     headers.set("x-delivery-count", std::int64_t{delivery.delivery_count});
@@ -205,8 +205,8 @@ void append_amqp10_head(std::string& out, const queue::Delivery& delivery,
   amqp10::decode(sections.header, given);
   append_header_section(out, delivery, given.durable.value_or(false),
                         given.delivery_count.value_or(0));
-  append_message_annotations(out, delivery, sections.message_annotations,
-                             Annotations::of(message).headers);
+  Annotations annotations = Annotations::of(message);
+  append_message_annotations(out, delivery, sections.message_annotations, annotations.headers);
   out += sections.from_properties;
 }
 
