@@ -145,7 +145,9 @@ std::vector<LeaderWatch::Verdict> LeaderWatch::dead(std::uint64_t now_ms) {
   if (!leads_) return verdicts;
   for (auto& [id, node] : nodes_) {
     if (id == self_) continue;
+    // After a slow election the former leader's time is over before it could answer.
     const bool silent =
+        now_ms - node.heard_ms >= times_.heartbeat_ms &&
         now_ms - silent_since_ms(id, node) >= std::max(times_.down_ms, times_.longest_lease_ms());
     node.condemned = node.condemned || node.gone || silent;
     if (node.condemned) verdicts.push_back({id, node.life, node.gone});

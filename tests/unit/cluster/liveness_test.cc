@@ -164,8 +164,8 @@ TEST_CASE_FIXTURE(Leading, "a former leader that comes back is not blamed for it
   const std::uint64_t number = watch.begin_round(9010);
   watch.round_acknowledged(kA, number, 7000);
   watch.round_acknowledged(kC, number, 7000);
-  REQUIRE(watch.dead(9100).size() == 1);
-  watch.set_nodes({{kA, 1}, {kC, 1}}, 9110);
+  REQUIRE(watch.dead(9300).size() == 1);
+  watch.set_nodes({{kA, 1}, {kC, 1}}, 9310);
   watch.heard(kC, 1, 0, 12'000);
   watch.set_nodes({{kA, 1}, {kB, 2}, {kC, 1}}, 12'000);
   CHECK(watch.dead(12'100).empty());
@@ -180,6 +180,20 @@ TEST_CASE_FIXTURE(Leading, "a former leader that acknowledges a round gets the f
   for (const NodeId voter : {kA, kB, kC}) watch.round_acknowledged(voter, number, 7000);
   CHECK(watch.dead(9000 + times.down_ms - 1).empty());
   CHECK(watch.dead(9000 + times.down_ms).size() == 2);
+}
+
+TEST_CASE_FIXTURE(Leading, "after a slow election the former leader has one heartbeat to answer") {
+  watch.end();
+  watch.begin(kA, kB, 0, 9000);
+  watch.set_voters({kA, kB, kC});
+  const std::uint64_t number = watch.begin_round(9010);
+  for (const NodeId voter : {kA, kC}) watch.round_acknowledged(voter, number, 5000);
+  CHECK(watch.dead(9000 + times.heartbeat_ms - 1).empty());
+  SUBCASE("and answers") {
+    watch.round_acknowledged(kB, number, 5000);
+    CHECK(watch.dead(9000 + times.heartbeat_ms).empty());
+  }
+  SUBCASE("and stays silent") { CHECK(watch.dead(9000 + times.heartbeat_ms).size() == 1); }
 }
 
 TEST_CASE_FIXTURE(Leading, "of all majorities the one that says most of the former leader counts") {
