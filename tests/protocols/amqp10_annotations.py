@@ -153,6 +153,26 @@ def they_survive_failovers_syncs_and_restarts(arguments):
             check(1, 'after a restart with %d shards' % shards)
 
 
+def messages_that_were_paged_out_while_unsettled_take_them(arguments):
+    bare = encode(described(0x73, 'i' * 1000)) + data_section(bytes(100_000))
+    small = 'queue_memory_budget = 1MiB\nvm_memory_high_watermark.absolute = 16MiB\n'
+    with Nodes(arguments, settings=small) as node:
+        node.start_stopped()
+        node.declare(1, 'large')
+        with linked(node, 1, 'large') as client:
+            found = []
+            for _ in range(200):
+                client.publish(0, DURABLE + bare)
+                found += take(client)
+            expect('publishers are blocked' in node.log(1), False, 'an alarm with 20 MB unsettled')
+            modify(client, found[0][0], {'x-my-a': 2}, last=found[-1][0])
+            node.await_that('all are back', lambda: node.queue('large')['messages_ready'] == 200)
+            browsed = json.dumps(node.get(1, 'queues/%2F/large/messages?count=10'))
+            expect(browsed.count('"x-my-a": 2'), 10, 'annotated messages in ' + browsed[:300])
+            expect([(own(message), message.endswith(bare)) for _, message in take(client, 200)],
+                   [({'x-my-a': 2}, True)] * 200, 'the redeliveries')
+
+
 def a_waiting_dead_letter_keeps_them_across_a_restart(arguments):
     with Nodes(arguments, 3) as nodes:
         nodes.start_stopped()
@@ -267,6 +287,7 @@ if __name__ == '__main__':
     sys.exit(run_cases([
         every_reader_sees_them_and_the_bare_message_stays,
         messages_of_other_protocols_take_them_as_headers, they_survive_failovers_syncs_and_restarts,
+        messages_that_were_paged_out_while_unsettled_take_them,
         a_waiting_dead_letter_keeps_them_across_a_restart,
         a_quorum_queue_counts_deliveries_across_a_failover,
         a_refusal_ends_the_link_and_requeues_the_message, dead_lettering_does_not_lift_the_limit,
