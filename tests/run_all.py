@@ -6,7 +6,7 @@
 
 The last line is "N passed, N failed" (", N skipped" where some were), also written to
 DIR/test-summary.txt. Every child has a deadline and a process group of its own; whatever a child
-leaves running is ended and counts as a failure.
+leaves running is ended and counts as a failure, as does a sanitizer report from any process.
 """
 
 import argparse
@@ -20,6 +20,9 @@ import subprocess
 import sys
 import tempfile
 import time
+
+sys.dont_write_bytecode = True
+from sanitizers.reports import Reports  # noqa: E402
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 OUTPUT_SHOWN = 16000  # characters of a failing child's output
@@ -137,6 +140,7 @@ class Runner:
         self.total = Tally()
         self.failures = []  # what failed, to be said once more at the end
         self.environment = dict(os.environ, PYTHONDONTWRITEBYTECODE="1")
+        self.reports = Reports(self.environment)
 
     def run(self, name, command, timeout_s, tally_of=tally_of_exit):
         """Runs one child to its end or deadline, prints one line (and its output if it failed)."""
@@ -161,6 +165,11 @@ class Runner:
         if left:
             output += f"\n{name} left running: {left}\n"
             tally.failed += 1
+        reports = self.reports.take()
+        if reports:
+            output += (f"\nERROR: {len(reports)} processes wrote a sanitizer report; the first:\n"
+                       + reports[0][:OUTPUT_SHOWN // 2])
+            tally.failed = max(tally.failed, 1)
         self.total.add(tally)
         mark = "FAIL" if tally.failed else "ok"
         print(f"{mark:4}  {name:32} {tally.text()}  ({time.monotonic() - start:.1f} s)")
@@ -395,9 +404,6 @@ def main():
     become_subreaper()
 
     runner = Runner(build, slow=5 if sanitizer else 1)
-    runner.environment.setdefault("ASAN_OPTIONS", "detect_stack_use_after_return=1")
-    runner.environment.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
-    runner.environment.setdefault("TSAN_OPTIONS", "second_deadlock_stack=1")
     asked = arguments.only.split(",")
     lanes = [[group for group in lane if group in asked] for lane in SIDE_BY_SIDE]
     lanes = [] if arguments.lane or [] in lanes else lanes

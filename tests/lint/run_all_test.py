@@ -56,6 +56,15 @@ class RunAll(unittest.TestCase):
         self.assertEqual((last, code), ("3 passed, 1 failed, 1 skipped", 1))
         self.assertIn("unit_a left running", output)
 
+    def test_a_sanitizer_report_fails_its_test_whatever_the_exit_code(self):
+        for options, text, failed in (("TSAN_OPTIONS", "WARNING: ThreadSanitizer: data race", 1),
+                                      ("ASAN_OPTIONS", "ERROR: AddressSanitizer: overflow", 1),
+                                      ("ASAN_OPTIONS", "WARNING: ASan ignores a request", 0)):
+            write = f"read -r path _ <<<${{{options}#*log_path=}}; echo '{text}' >$path.$$\n"
+            last, code, output = self.run_all(unit_a=write + PASSES, unit_b=PASSES)
+            self.assertEqual((last, code), (f"6 passed, {failed} failed, 2 skipped", failed))
+            self.assertEqual(text in output, bool(failed))
+
 
 if __name__ == "__main__":
     unittest.main()
