@@ -263,7 +263,7 @@ TEST_CASE("raft: the successor of a leader that is seen dead is there within som
     CHECK(took_ms <= 2 * 7 * 5 + 3 + 3 * 9);
     if (took_ms <= 15 + 3 + 2 * 9) ++fast;
   }
-  CHECK(fast * 10 >= seeds(20) * 7);
+  if (seeds(20) > 1) CHECK(fast * 10 >= seeds(20) * 7);  // one seed has no distribution
 }
 
 TEST_CASE("raft: a split vote after a leader's death is repeated before the election timeout") {

@@ -68,7 +68,9 @@ struct Work {
 
 TEST_CASE("a crash of a server that is alone takes its last transient proposals and nothing else") {
   std::uint64_t lost = 0;
-  for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(60); ++seed) {
+  // Not every seed loses a proposal, so a run of one seed goes on until one does.
+  const auto end = [&] { return first_seed() + (lost == 0 ? 60 : seeds(60)); };
+  for (std::uint64_t seed = first_seed(); seed < end(); ++seed) {
     CAPTURE(seed);
     RaftCluster cluster(seed, options());
     cluster.world().set_buggify(seed % 2 == 0);
