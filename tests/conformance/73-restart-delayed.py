@@ -27,7 +27,7 @@ def the_disk_space_is_given_back():
     count = 2000
     with Delaying('--memory-high-watermark', '48MB') as node:
         conn = node.begin(capabilities={})  # it waits without being told when memory is short
-        delay(conn, count, lambda at: 3000 + at % 1000, 'x' * 32000)
+        delay(conn, count, lambda at: int(3000 * SLOW) + at % 1000, 'x' * 32000)
         assert sizes(node) > 32 * MIB, 'only %d bytes are on the disk' % sizes(node)
         conn.consume(1, 'q', no_ack=True)
         for _ in range(count):
