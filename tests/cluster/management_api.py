@@ -234,7 +234,8 @@ def record(programs):
 def large_and_small_changes_reach_a_node_that_was_down(arguments):
     """On a link, a small message can overtake a large one."""
     # A sanitizer needs seconds for 3 MB of JSON, and the node's deadline for a change is fixed.
-    large = int(6_000_000 / max(arguments.slow, 2))
+    # A link treats anything above 64 KiB as large.
+    large = 3_000_000 if arguments.slow <= 2 else 100_000
     values = {'p%d' % one: str(one % 10) * (large if one % 3 == 0 else 10) for one in range(24)}
 
     def put(name):
