@@ -55,7 +55,7 @@ class Amqp091:
 class Amqp10(Amqp091):
     def link(self):
         return proton.utils.BlockingConnection('amqp://guest:guest@%s:%d' % self.at('amqp'),
-                                               TIMEOUT_S, allowed_mechs='PLAIN')
+                                               TIMEOUT_S)
 
     def publish(self, key):
         message = proton.Message(

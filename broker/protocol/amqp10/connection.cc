@@ -80,8 +80,11 @@ std::size_t Amqp10Connection::read_protocol_header(std::string_view input) {
     stage_ = Stage::kOpen;
   } else {
     stage_ = Stage::kSaslInit;
-    const std::vector<std::string> offered =
+    std::vector<std::string> offered =
         words_of(offered_mechanisms(services().config, stream().tls() != nullptr));
+    // Qpid Proton does not find PLAIN if AMQPLAIN comes before it.
+    std::stable_partition(offered.begin(), offered.end(),
+                          [](const auto& name) { return name != "AMQPLAIN"; });
     std::string mechanisms;
     amqp10::Encoder(mechanisms)
         .texts(amqp10::Type::kSymbol,
