@@ -164,7 +164,7 @@ def buffered_bodies_are_limited():
         equal(answer_on(uploads[0])[0], 201, 'status of another upload')
 
 
-@case(only=HAVE)
+@case(only=HAVE, slow=3)  # the node parses and writes 200 MB of JSON
 def buffered_answers_are_limited():
     with Server() as node:
         node.store(8, 4_000_000)

@@ -14,6 +14,7 @@ The broker under test comes from the environment (run.py sets it):
   CONFORMANCE_BUILD   where fetched client libraries lie
   CONFORMANCE_SLOW    factor for every deadline (sanitizers), default 1
 """
+import functools
 import select
 import os
 import signal
@@ -671,13 +672,14 @@ def unique(stem):
 _cases = []
 
 
-def case(function=None, only=None, lacks=''):
+def case(function=None, only=None, lacks='', slow=1):
     """Marks a case; `only` names the broker that it is for. One that `lacks` something is skipped,
-    and says so: that is neither passed nor failed."""
+    and says so: that is neither passed nor failed. `slow` multiplies its deadline."""
     def add(f):
         if only in (None, BROKER):
             _cases.append(f)
             f.lacks = lacks
+            f.deadline = CASE_DEADLINE * slow
         return f
     return add(function) if function else add
 
@@ -709,8 +711,8 @@ def _why(error):
     return text + (' (line %d)' % where[-1].lineno if where else '')
 
 
-def _out_of_time(*_):
-    raise AssertionError('the case took longer than %d s' % CASE_DEADLINE)
+def _out_of_time(seconds, *_):
+    raise AssertionError('the case took longer than %d s' % seconds)
 
 
 def send_whole(conn, data):
@@ -729,7 +731,6 @@ def send_whole(conn, data):
 
 def run_cases():
     """Runs the cases, or those whose names hold an argument of the command line; exits."""
-    signal.signal(signal.SIGALRM, _out_of_time)
     failed = 0
     if not _cases:
         print('# nothing here is for this broker')
@@ -740,7 +741,8 @@ def run_cases():
         if function.lacks:
             print('skip %s: %s' % (title, function.lacks), flush=True)
             continue
-        signal.setitimer(signal.ITIMER_REAL, CASE_DEADLINE)
+        signal.signal(signal.SIGALRM, functools.partial(_out_of_time, function.deadline))
+        signal.setitimer(signal.ITIMER_REAL, function.deadline)
         try:
             function()
             print('ok %s' % title, flush=True)

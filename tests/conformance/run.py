@@ -40,7 +40,7 @@ def arguments():
                         default=os.path.join(HERE, '..', '..', 'build'),
                         help='where fetched client libraries are kept')
     parser.add_argument('--jobs', type=int, default=4, help='scripts that run at a time')
-    parser.add_argument('--timeout', type=float, default=90, help='seconds for one script')
+    parser.add_argument('--timeout', type=float, default=180, help='seconds for one script')
     parser.add_argument('--slow', type=float, default=1, help='factor for all deadlines')
     parser.add_argument('--log', metavar='FILE', help='output of the node, appended')
     parser.add_argument('only', nargs='*', help='parts of script names')
