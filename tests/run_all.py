@@ -6,7 +6,7 @@
 
 The last line is "N passed, N failed" (", N skipped" where some were), also written to
 DIR/test-summary.txt. Every child has a deadline and a process group of its own; whatever a child
-leaves running is ended and counts as a failure, as does a sanitizer report from any process.
+leaves running is ended and counts as a failure, as does an ASan or TSan report of any process.
 """
 
 import argparse

@@ -1,5 +1,5 @@
 """Collects the sanitizer reports of every process that a test starts. Exit codes are not enough:
-tests kill most of their nodes."""
+tests kill most of their nodes. Combined with ASan, g++'s UBSan ignores log_path."""
 
 import os
 import re
