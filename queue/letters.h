@@ -199,6 +199,7 @@ struct Delete : QueueLetter {
   RequestId request = 0;
   bool if_unused = false;
   bool if_empty = false;
+  bool by_operator = false;  // through the HTTP API
 };
 
 // The sending channel has ended: its consumers go, what it had unacknowledged from this queue is

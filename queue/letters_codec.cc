@@ -190,11 +190,13 @@ void put(const Delete& letter, wire::Delete& header) {
   header.set_request(letter.request);
   header.set_if_unused(letter.if_unused);
   header.set_if_empty(letter.if_empty);
+  header.set_by_operator(letter.by_operator);
 }
 Fault take(const wire::Delete& header, Delete& letter) {
   letter.request = header.request();
   letter.if_unused = header.if_unused();
   letter.if_empty = header.if_empty();
+  letter.by_operator = header.by_operator();
   return nullptr;
 }
 

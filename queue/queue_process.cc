@@ -8,6 +8,7 @@
 
 namespace ringtail::queue {
 
+using cluster::metadata::DeletionCause;
 using runtime::LetterPtr;
 
 namespace {
@@ -51,6 +52,7 @@ QueueProcess::QueueProcess(runtime::Shard& shard,
 }
 
 QueueProcess::~QueueProcess() {
+  if (going_) removals_.process_ended(qid_);
   if (stores_ != nullptr) stores_->memory().report(*this, 0, false);
   reader_.reset();
   outbox_reader_.reset();
@@ -134,7 +136,7 @@ void QueueProcess::on_publish(Publish& letter) {
   const bool fenced = is_fenced(letter.from);
   for (std::uint64_t number = from; fenced && number <= up_to; ++number)
     link.rejected.push_back(number);
-  if (going_ || fenced || (letter.source != Qid{} && drop_repeats(letter)) ||
+  if (fenced || (letter.source != Qid{} && drop_repeats(letter)) ||
       (keeps_ && refuses_for_damage(letter, link))) {
     settle_publishes(link, from, up_to);
     return;
@@ -584,7 +586,9 @@ void QueueProcess::forget(std::span<ChannelLink* const> going) {
 }
 
 void QueueProcess::consumer_left() {
-  if (record_->auto_delete && consumers_.count() == 0 && !awaits_consumers_) remove_self();
+  if (record_->auto_delete && consumers_.count() == 0 && !awaits_consumers_) {
+    remove_self(DeletionCause::kAutoDelete);
+  }
   watch_use();
 }
 
@@ -705,7 +709,7 @@ void QueueProcess::on_delete(const Delete& letter) {
     reply->answer = Answer::kInUse;
   } else {
     reply->messages = state_.ready();
-    remove_self();
+    remove_self(letter.by_operator ? DeletionCause::kOperator : DeletionCause::kClient);
   }
   if (going_) {
     removals_.owe(qid_, letter.from, std::move(reply));
@@ -714,10 +718,16 @@ void QueueProcess::on_delete(const Delete& letter) {
   }
 }
 
-void QueueProcess::remove_self() {
+// Publishes are still stored meanwhile, because the removal may turn out to be void.
+void QueueProcess::remove_self(DeletionCause cause) {
   if (going_) return;
   going_ = true;
-  removals_.start(record_);
+  look_at_publishes();
+  removals_.start(record_, cause, [this] {
+    going_ = false;
+    look_at_publishes();
+    changed(record_);  // restarts the timers and the deliveries
+  });
   refuse_gets();
   if (rules_ == nullptr) return;
   if (rules_->head_timer != nullptr) rules_->head_timer->stop();
@@ -726,6 +736,7 @@ void QueueProcess::remove_self() {
 
 void QueueProcess::removed() {
   going_ = true;
+  removals_.queue_removed(qid_);
   if (outbox_ != nullptr) outbox_->end(true);
   refuse_gets();
   // To whoever answers in the place of queues that are gone.

@@ -292,7 +292,7 @@ class QueueProcess final : public runtime::Actor,
   void settled();
   // Starts the removal if this is an auto-delete queue and its last consumer has just gone.
   void consumer_left();
-  void remove_self();
+  void remove_self(cluster::metadata::DeletionCause cause);
 
   // --- queue_process_rules.cc ---
   std::uint64_t now_ms() const;

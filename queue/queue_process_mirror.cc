@@ -180,11 +180,6 @@ Terms QueueProcess::terms_now(const Message& message) {
 
 void QueueProcess::publish_committed(std::vector<MessageRef>& messages,
                                      std::span<const Terms> terms) {
-  if (going_) {
-    // Nobody gets it, but it has its number, as everywhere.
-    for (MessageRef& message : messages) state_.push(std::move(message), Terms(), 0);
-    return;
-  }
   look_at_rates();
   counts_[MessageEvent::kPublish] += messages.size();
   if (!terms.empty()) rules();

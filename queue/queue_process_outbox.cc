@@ -110,7 +110,7 @@ std::optional<std::uint64_t> QueueProcess::write_for_outbox(std::uint64_t wanted
 }
 
 void QueueProcess::read_for_outbox(std::vector<Position> positions) {
-  if (going_ || store_ == nullptr) return;
+  if (store_ == nullptr) return;
   if (outbox_reader_ == nullptr) outbox_reader_ = std::make_unique<store::ScatteredReader>(*store_);
   outbox_reader_->read(std::move(positions), [this](std::vector<store::StoredMessage>& messages) {
     outbox_->page_in(messages);

@@ -76,8 +76,8 @@ void QueueProcess::apply_options() {
 }
 
 void QueueProcess::look_at_publishes() {
-  plain_ =
-      (rules_ == nullptr || !rules_->looks_at_publishes()) && !outbox_is_full() && !record_->delays;
+  plain_ = (rules_ == nullptr || !rules_->looks_at_publishes()) && !outbox_is_full() &&
+           !record_->delays && !going_;
 }
 
 // --- publishing ---------------------------------------------------------------------------------
@@ -124,7 +124,7 @@ void QueueProcess::refuse(MessageRef message, ChannelLink& link, std::uint64_t n
 
 void QueueProcess::enqueue(MessageRef message, Terms terms, bool may_pass) {
   const std::uint8_t priority = message->traits().has_priority ? message->traits().priority : 0;
-  if (may_pass && state_.ready() == 0 && !outbox_is_full()) {
+  if (may_pass && state_.ready() == 0 && !outbox_is_full() && !going_) {
     Consumer* const consumer = consumers_.next();
     if (consumer != nullptr && (ring_ == nullptr || ring_->may_deliver(state_.next_number()))) {
       const bool kept = is_kept(*message) && !consumer->no_ack();
@@ -252,7 +252,7 @@ void QueueProcess::look_at_use() {
   if (going_ || consumers_.count() > 0) return;  // the last one's end is the next use
   const std::uint64_t unused = now_ms() - rule.last_used_ms;
   if (unused >= rule.unused_ms && !publish_left_over()) {
-    remove_self();
+    remove_self(cluster::metadata::DeletionCause::kExpired);
     return;
   }
   rule.unused_running = true;

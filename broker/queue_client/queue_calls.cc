@@ -62,6 +62,7 @@ void QueueCalls::send(const cluster::metadata::QueueRecord& queue, queue::Reques
     letter->request = request;
     letter->if_unused = question.if_unused;
     letter->if_empty = question.if_empty;
+    letter->by_operator = true;
     post(queue, std::move(letter));
   }
 }

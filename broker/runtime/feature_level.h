@@ -20,7 +20,9 @@ inline constexpr FeatureLevel kRelocationLevel = 3;
 inline constexpr FeatureLevel kContainerLevel = 4;
 // Annotations that consumers add to messages in a queue.
 inline constexpr FeatureLevel kAnnotationLevel = 5;
+// Fenced queue deletions, and further protection against the loss of messages (docs/FORMATS.md).
+inline constexpr FeatureLevel kLossProtectionLevel = 6;
 // The highest level that this build supports.
-inline constexpr FeatureLevel kSupportedLevel = kAnnotationLevel;
+inline constexpr FeatureLevel kSupportedLevel = kLossProtectionLevel;
 
 }  // namespace ringtail::runtime

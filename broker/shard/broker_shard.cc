@@ -21,6 +21,7 @@ namespace ringtail::broker {
 using cluster::metadata::Command;
 using cluster::metadata::CommandResult;
 using cluster::metadata::DeleteQueue;
+using cluster::metadata::DeletionCause;
 using cluster::metadata::Proposed;
 using cluster::metadata::QueueRecord;
 using runtime::NodeId;
@@ -75,6 +76,15 @@ cluster::metadata::ChangeView view_command(const QueueRecord& record,
   return command;
 }
 
+// For a deletion that the queue's master decides, given the record and view that it decided on.
+DeleteQueue fenced_deletion(const QueueRecord& record, DeletionCause cause,
+                            const cluster::metadata::View& view) {
+  const auto home = view.node(record.home);
+  return {record.vhost, record.name, record.qid, cause,
+          cluster::metadata::Fence{record.home, home == nullptr ? 0 : home->life,
+                                   record.latest_epoch()}};
+}
+
 }  // namespace
 
 BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, std::uint16_t shards,
@@ -91,9 +101,10 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       stores_(shard, config.data_dir, configured(sizes, config, shards, shard.env().disk())),
       queues_(
           shard, metadata_.store(),
-          [this](std::shared_ptr<const QueueRecord> record, std::function<void()> done) {
+          [this](const std::shared_ptr<const QueueRecord>& record, DeletionCause cause,
+                 std::function<void()> done) {
             propose(
-                DeleteQueue{record->vhost, record->name, record->qid},
+                fenced_deletion(*record, cause, view()),
                 [done = std::move(done)](const CommandResult&) { done(); }, true);
           },
           dead_letters_, &stores_,
@@ -229,7 +240,8 @@ void BrokerShard::queue_added(const std::shared_ptr<const QueueRecord>& record) 
   ClientConnection* owner = connections_.find(record->exclusive_owner);
   if (owner != nullptr && owner->own_queue(record)) return;
   propose(
-      DeleteQueue{record->vhost, record->name, record->qid}, [](const CommandResult&) {}, true);
+      fenced_deletion(*record, DeletionCause::kSessionEnded, view()), [](const CommandResult&) {},
+      true);
 }
 
 void BrokerShard::queue_changed(const std::shared_ptr<const QueueRecord>& record) {

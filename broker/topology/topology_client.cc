@@ -32,6 +32,7 @@ void TopologyClient::propose(cluster::metadata::Command command, ResultDone done
   }
   auto letter = std::make_unique<cluster::metadata::Propose>();
   letter->command = std::move(command);
+  if (const auto own = services_.view.node(services_.shard.node())) letter->life = own->life;
   queues_.call(services_.metadata.owner(), std::move(letter), on_result(std::move(done)));
 }
 

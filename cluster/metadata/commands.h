@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <variant>
 #include <vector>
@@ -132,12 +133,26 @@ struct SetQueueArguments {
   std::string expected_arguments;
 };
 
+// Identifies the master that made a decision about its queue.
+struct Fence {
+  NodeId node;
+  Life life = 0;
+  std::uint64_t epoch = 0;  // QueueRecord::latest_epoch
+
+  bool holds(const QueueRecord& queue, const NodeRecord& home) const {
+    return queue.home == node && queue.latest_epoch() == epoch && home.up && home.life == life;
+  }
+};
+
 // Removes the queue and its bindings. Compares the qid, so that a late delete cannot remove the
-// queue's successor.
+// queue's successor. kUnavailable: the fence no longer holds, and the queue stays. The log carries
+// the cause and the fence from runtime::kLossProtectionLevel on.
 struct DeleteQueue {
   std::string vhost;
   std::string name;
   Qid qid;
+  DeletionCause cause = DeletionCause::kUnknown;
+  std::optional<Fence> fence = {};
 };
 
 // Of a mirrored queue, by its master. kAdmit: a member that joins is in sync from here on. kEvict:

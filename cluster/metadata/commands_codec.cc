@@ -84,10 +84,19 @@ struct CommandEncoder {
     queue.set_fewest_queues(c.fewest_queues);
   }
   void operator()(const DeleteQueue& c) const {
-    wire::Queue& name = *to.mutable_delete_queue();
+    const bool plain = c.cause == DeletionCause::kUnknown && !c.fence;
+    wire::Queue& name =
+        plain ? *to.mutable_delete_queue() : *to.mutable_delete_queue_with_cause()->mutable_queue();
     name.set_vhost(c.vhost);
     name.set_name(c.name);
     name.set_qid(c.qid.value);
+    if (plain) return;
+    wire::DeleteQueue& deletion = *to.mutable_delete_queue_with_cause();
+    deletion.set_cause(static_cast<std::uint32_t>(c.cause));
+    if (!c.fence) return;
+    deletion.mutable_fence()->set_node(c.fence->node.value);
+    deletion.mutable_fence()->set_life(c.fence->life);
+    deletion.mutable_fence()->set_epoch(c.fence->epoch);
   }
   void operator()(const Bind& c) const { encode(c.record, *to.mutable_bind()); }
   void operator()(const Unbind& c) const { encode(c.record, *to.mutable_unbind()); }
@@ -221,6 +230,17 @@ DeclareQueue declaration_of(const wire::DeclareQueue& from) {
           from.fewest_queues()};
 }
 
+DeleteQueue deletion_of(const wire::DeleteQueue& from) {
+  DeleteQueue to{from.queue().vhost(), from.queue().name(), Qid{from.queue().qid()}};
+  if (from.cause() <= static_cast<std::uint32_t>(DeletionCause::kNodeDown)) {
+    to.cause = static_cast<DeletionCause>(from.cause());
+  }
+  if (from.has_fence()) {
+    to.fence = Fence{NodeId{from.fence().node()}, from.fence().life(), from.fence().epoch()};
+  }
+  return to;
+}
+
 ChangeLink change_of(const wire::ChangeLink& from) {
   const wire::Parameter& link = from.link();
   return {link.component(), link.vhost(), link.name(), link.run(), from.next_run(), from.remove()};
@@ -347,6 +367,8 @@ std::optional<Command> decode_command(const wire::Command& from) {
     case wire::Command::kDeleteQueue:
       return DeleteQueue{from.delete_queue().vhost(), from.delete_queue().name(),
                          Qid{from.delete_queue().qid()}};
+    case wire::Command::kDeleteQueueWithCause:
+      return deletion_of(from.delete_queue_with_cause());
     case wire::Command::kSetQueueArguments:
       return SetQueueArguments{decode(from.set_queue_arguments().record()),
                                from.set_queue_arguments().expected_arguments()};

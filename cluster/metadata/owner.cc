@@ -18,6 +18,20 @@ using runtime::Result;
 using runtime::ShardId;
 using runtime::Status;
 
+namespace {
+
+// Leaves out what the nodes of a cluster at that level might not be able to read.
+Command at_level(Command command, runtime::FeatureLevel level) {
+  auto* const deletion = std::get_if<DeleteQueue>(&command);
+  if (deletion != nullptr && level < runtime::kLossProtectionLevel) {
+    deletion->cause = DeletionCause::kUnknown;
+    deletion->fence.reset();
+  }
+  return command;
+}
+
+}  // namespace
+
 Owner::Owner(runtime::Shard& control, std::uint16_t data_shards, ProposalLog& log,
              LifeWatcher& watcher)
     : shard_(control),
@@ -37,7 +51,7 @@ void Owner::receive(runtime::LetterPtr letter) noexcept {
     case kPropose: {
       auto& propose = runtime::letter_cast<Propose>(*letter);
       return add({propose.from, propose.request, nullptr}, std::move(propose.command),
-                 propose.patient);
+                 propose.patient, propose.life);
     }
     case kApplied:
       return applied_by(runtime::letter_cast<Applied>(*letter));
@@ -51,20 +65,53 @@ void Owner::receive(runtime::LetterPtr letter) noexcept {
 }
 
 void Owner::propose(Command command, std::function<void(const CommandResult&)> done, bool patient) {
-  add({{}, 0, std::move(done)}, std::move(command), patient);
+  add({{}, 0, std::move(done)}, std::move(command), patient, 0);
 }
 
 // --- to the log ----------------------------------------------------------------------------------
 
-void Owner::add(Proposer proposer, Command command, bool patient) {
+void Owner::add(Proposer proposer, Command command, bool patient, Life decided_in) {
+  const std::uint64_t deadline_ms = patient ? kNoDeadline : new_deadline_ms();
+  if ((decided_in != 0 && decided_in != life_) || fence_is_broken(command)) {
+    return answer_void(std::move(proposer), deadline_ms);
+  }
   Pending pending;
   pending.number = ++last_number_;
   pending.proposer = std::move(proposer);
   pending.bytes = encoded_size(command);
   pending.command = std::make_shared<const Command>(std::move(command));
-  if (!patient) pending.deadline_ms = new_deadline_ms();
+  pending.deadline_ms = deadline_ms;
   pending_.push_back(std::move(pending));
   shard_.flush_batches_at_turn_end(*this);
+}
+
+// The store makes the same check when the log carries the fence. This one holds at every level.
+bool Owner::fence_is_broken(const Command& command) const {
+  const auto* const deletion = std::get_if<DeleteQueue>(&command);
+  if (deletion == nullptr || !deletion->fence) return false;
+  const auto queue = store_.queue(deletion->vhost, deletion->name);
+  if (queue == nullptr || queue->qid != deletion->qid) return false;  // it changes nothing
+  const auto home = store_.node(queue->home);
+  return home == nullptr || !deletion->fence->holds(*queue, *home);
+}
+
+// The proposer hears of it after its shard has seen what made the command void.
+void Owner::answer_void(Proposer proposer, std::uint64_t deadline_ms) {
+  answers_.push_back(
+      {index_, std::move(proposer), {Outcome::kUnavailable, nullptr, nullptr}, deadline_ms});
+  shard_.flush_batches_at_turn_end(*this);
+}
+
+// The incarnation has ended, so the log accepts none of the submitted commands any more.
+void Owner::void_pending() {
+  for (Pending& one : std::exchange(pending_, {})) {
+    const auto* const deletion = std::get_if<DeleteQueue>(one.command.get());
+    if (one.deadline_ms == kNoDeadline && (deletion == nullptr || !deletion->fence)) {
+      pending_.push_back(std::move(one));
+    } else {
+      answer_void(std::move(one.proposer), one.deadline_ms);
+    }
+  }
 }
 
 std::uint64_t Owner::new_deadline_ms() const {
@@ -119,7 +166,7 @@ void Owner::submit() {
     bytes += pending_[at].bytes;
     const Command& command = *pending_[at].command;
     transient = transient && is_transient(command, store_, shard_.node());
-    proposal.commands.push_back(command);
+    proposal.commands.push_back(at_level(command, store_.feature_level()));
   }
   log_.submit(encode(proposal), transient);
   submitted_ = at;
@@ -253,6 +300,7 @@ void Owner::look_at_own_life() {
   if (life_ != 0 && (!up || own->life != life_)) {
     life_ = 0;
     submitted_ = 0;
+    void_pending();
     watcher_.life_ended();
   }
   if (life_ == 0 && up && wanted_.boot != 0 && own->boot == wanted_.boot) {

@@ -8,6 +8,8 @@
 // be said.
 // What has waited for kProposalTimeoutMs, to be agreed on or to be in force everywhere, is answered
 // with kUnavailable; it may happen yet.
+// A command is void once the incarnation in which it was decided has ended. Only patient commands
+// without a fence are carried into the next one.
 #pragma once
 
 #include <cstdint>
@@ -45,7 +47,7 @@ class LifeWatcher {
   // The log says that the node's present life has begun: asked for with begin_life().
   virtual void life_begun(const NodeRecord& record) = 0;
   // The log says that it has ended: the others think that this node is gone. Nothing is applied of
-  // what it proposes until the next has begun; what waits is given to the log then.
+  // what it proposes until the next has begun.
   virtual void life_ended() = 0;
   // The log says that the cluster has forgotten this node: it has no life any more and gets none.
   // May be told more than once.
@@ -137,7 +139,10 @@ class Owner final : public runtime::Actor, private runtime::TurnTask {
 
   void turn_end() noexcept override;
   std::uint64_t new_deadline_ms() const;
-  void add(Proposer proposer, Command command, bool patient);
+  void add(Proposer proposer, Command command, bool patient, Life decided_in);
+  bool fence_is_broken(const Command& command) const;
+  void answer_void(Proposer proposer, std::uint64_t deadline_ms);
+  void void_pending();
   void await_in_force(Proposer proposer);
   void submit_new();
   void submit_again();

@@ -337,11 +337,27 @@ struct QueueRecord {
   // The broker has declared it for itself.
   bool internal() const { return delays || holds_mqtt_state(); }
   std::uint64_t epoch() const { return view == nullptr ? 0 : view->epoch; }
+  // The current epoch, or the last one if the queue is no longer mirrored.
+  std::uint64_t latest_epoch() const { return view == nullptr ? last_epoch : view->epoch; }
   bool exclusive() const { return exclusive_owner != 0; }
   bool owned_by(NodeId node, ConnectionId connection) const {
     return exclusive_owner == connection && home == node;
   }
   runtime::Address address() const { return {home, shard, runtime::ActorId{qid.value}}; }
+};
+
+// Why a queue was deleted. The values are stored.
+enum class DeletionCause : std::uint8_t {
+  kUnknown = 0,  // a command from below runtime::kLossProtectionLevel, or a restored snapshot
+  kClient = 1,
+  kOperator = 2,  // the HTTP API, and so the CLI and the UI
+  kExpired = 3,
+  kAutoDelete = 4,
+  kSessionEnded = 5,  // the connection, link or MQTT session that owned it
+  kVhostDeleted = 6,
+  kNodeForgotten = 7,
+  kExchangeDeleted = 8,  // the queue of a delaying exchange
+  kNodeDown = 9,         // it was not durable
 };
 
 // A change of the nodes that hold a queue. New replicas are synchronised before old ones leave.

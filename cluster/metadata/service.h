@@ -36,6 +36,9 @@ struct Propose : runtime::Letter {
   ~Propose() override;
   std::uint64_t request = 0;
   bool patient = false;
+  // The incarnation of this node in which the command was decided. In any other it is void, and
+  // answered with kUnavailable. 0: the incarnation that is current when the owner receives it.
+  Life life = 0;
   Command command;
 };
 

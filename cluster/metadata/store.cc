@@ -92,6 +92,8 @@ void Store::State::assign_links() {
 
 Qid Store::next_qid() const { return Qid{state_->next_qid}; }
 
+DeletionCause Store::deletion_cause() const { return state_->deletion_cause; }
+
 bool Store::has_vhost(std::string_view vhost) const { return state_->vhost(vhost) != nullptr; }
 
 std::shared_ptr<const VhostRecord> Store::vhost(std::string_view name) const {
@@ -289,7 +291,7 @@ CommandResult Store::State::apply(const DeleteVhost& command) {
   Vhost* where = vhost(command.name);
   if (where == nullptr) return {Outcome::kNoVhost, nullptr, nullptr};
   const std::shared_ptr<const VhostRecord> record = where->record;
-  drop_vhost(*where);
+  drop_vhost(*where, DeletionCause::kVhostDeleted);
   const CommandResult result = access_result(Outcome::kDone);
   for (Observer* observer : observers) observer->vhost_removed(*record);
   return result;
@@ -386,7 +388,11 @@ CommandResult Store::State::apply(const DeleteQueue& command) {
   QueueEntry* entry = where->queues.find(command.name);
   if (entry == nullptr) return {Outcome::kUnchanged, nullptr, nullptr};
   if (entry->record->qid != command.qid) return {Outcome::kUnchanged, entry->record, nullptr};
-  drop_queue(*where, *entry);
+  const NodeEntry* home = node(entry->record->home);
+  if (command.fence && (home == nullptr || !command.fence->holds(*entry->record, *home->record))) {
+    return {Outcome::kUnavailable, entry->record, nullptr};
+  }
+  drop_queue(*where, *entry, command.cause);
   drop_orphans();
   return {};
 }
@@ -541,7 +547,7 @@ void Store::State::drop_exchange(Vhost& where, ExchangeEntry& entry) {
   for (Observer* observer : observers) observer->exchange_removed(*record);
   if (!record->delays()) return;
   QueueEntry* const queue = where.queues.find(record->delay_queue());
-  if (queue != nullptr) drop_queue(where, *queue);
+  if (queue != nullptr) drop_queue(where, *queue, DeletionCause::kExchangeDeleted);
 }
 
 // Removing one may orphan those bound to it; they join the end of the line.
@@ -553,8 +559,9 @@ void Store::State::drop_orphans() {
   orphans.clear();
 }
 
-void Store::State::drop_queue(Vhost& where, QueueEntry& entry) {
+void Store::State::drop_queue(Vhost& where, QueueEntry& entry, DeletionCause cause) {
   ++version;
+  deletion_cause = cause;
   while (!entry.bindings_to.empty()) drop_binding(entry.bindings_to.front());
   const std::shared_ptr<const QueueRecord> record = entry.record;
   tally(*record, false);
@@ -564,12 +571,14 @@ void Store::State::drop_queue(Vhost& where, QueueEntry& entry) {
   for (Observer* observer : observers) observer->queue_removed(*record);
 }
 
-void Store::State::drop_vhost(Vhost& where) {
+void Store::State::drop_vhost(Vhost& where, DeletionCause cause) {
   ++version;
   // Every exchange goes in its turn, so that none is removed as an orphan in between.
   std::vector<ExchangeEntry*> exchanges = entries_by_age<ExchangeEntry>(where.exchanges);
   for (ExchangeEntry* entry : exchanges) entry->going = true;
-  for (QueueEntry* entry : entries_by_age<QueueEntry>(where.queues)) drop_queue(where, *entry);
+  for (QueueEntry* entry : entries_by_age<QueueEntry>(where.queues)) {
+    drop_queue(where, *entry, cause);
+  }
   for (ExchangeEntry* entry : exchanges) drop_exchange(where, *entry);
   const std::shared_ptr<const VhostRecord> record = where.record;
   access.remove_vhost(record->name);

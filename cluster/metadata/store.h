@@ -71,6 +71,7 @@ class Store final : public View {
   std::uint64_t access_version() const override { return access_version_; }
   Qid next_qid() const override;
   runtime::FeatureLevel feature_level() const override;
+  DeletionCause deletion_cause() const override;
   bool has_vhost(std::string_view vhost) const override;
   std::shared_ptr<const VhostRecord> vhost(std::string_view name) const override;
   std::shared_ptr<const UserRecord> user(std::string_view name) const override;

@@ -136,7 +136,8 @@ void Store::State::drop_queues(NodeId home, bool durable_too) {
   for (const auto& [where, entry] : unmirrored_at(home)) {
     const QueueRecord& record = *entry->record;
     if (record.durable && !record.exclusive() && !durable_too) continue;
-    drop_queue(*where, *entry);
+    drop_queue(*where, *entry,
+               durable_too ? DeletionCause::kNodeForgotten : DeletionCause::kNodeDown);
   }
   drop_orphans();
 }

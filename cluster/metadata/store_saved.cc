@@ -140,7 +140,7 @@ void Store::State::drop_unsaved_access(const SavedState& saved) {
   }
   for (const std::string& name : going) {
     const std::shared_ptr<const VhostRecord> record = vhost(name)->record;
-    drop_vhost(*vhost(name));
+    drop_vhost(*vhost(name), DeletionCause::kVhostDeleted);
     for (Observer* observer : observers) observer->vhost_removed(*record);
   }
   wanted.clear();
@@ -177,7 +177,7 @@ void Store::State::drop_unsaved_resources(const SavedState& saved) {
     for (QueueEntry* entry : entries_by_age<QueueEntry>(where.queues)) {
       const auto kept = queues.find(NamePair(name, entry->record->name));
       if (kept == queues.end() || kept->second->qid != entry->record->qid) {
-        drop_queue(where, *entry);
+        drop_queue(where, *entry, DeletionCause::kUnknown);
       }
     }
     for (ExchangeEntry* entry : entries_by_age<ExchangeEntry>(where.exchanges)) {

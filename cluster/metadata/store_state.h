@@ -204,6 +204,7 @@ struct Store::State {
   std::uint64_t& version;         // the store's
   std::uint64_t& access_version;  // the store's
   runtime::FeatureLevel feature_level = runtime::kBaseLevel;
+  DeletionCause deletion_cause = DeletionCause::kUnknown;  // of the queue that was dropped last
   AccessRecords access;
   Policies policies;
   MoveSchedule moves;
@@ -282,9 +283,9 @@ struct Store::State {
   void drop_exchange(Vhost& vhost, ExchangeEntry& entry);
   // Not while somebody walks over queues: an exchange that delays takes its own with it.
   void drop_orphans();
-  void drop_queue(Vhost& vhost, QueueEntry& entry);
+  void drop_queue(Vhost& vhost, QueueEntry& entry, DeletionCause cause);
   // All that is in it, and what names it; the vhost's own entry too.
-  void drop_vhost(Vhost& vhost);
+  void drop_vhost(Vhost& vhost, DeletionCause cause);
 
   EffectivePolicyPtr policy_of(const QueueRecord& record) const;
   // Gives every queue and exchange of the vhost the policy that `recompute` says.

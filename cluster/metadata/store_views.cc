@@ -408,7 +408,7 @@ void Store::State::fail_over(Vhost& where, QueueEntry& entry, QueueView view) {
   const auto next = static_cast<std::size_t>(first_joining(view) - view.members.begin());
   const bool goes = view.vacant() && !entry.record->durable &&
                     (next == view.members.size() || !lead_unsynced(*entry.record, view, next));
-  if (goes) return drop_queue(where, entry);
+  if (goes) return drop_queue(where, entry, DeletionCause::kNodeDown);
   set_view(where, entry, std::move(view));
   place(where, entry);
 }
@@ -428,7 +428,7 @@ void Store::State::lose_memberships(NodeId id, const NodeEntry* successor) {
     reinstate_complete_formers(view);
     if (tracks_formers() && !anybody_in_sync(view)) await_promotion(view, successor);
     if (!anybody_in_sync(view) && successor == nullptr) {
-      drop_queue(*where, *entry);
+      drop_queue(*where, *entry, DeletionCause::kNodeForgotten);
       continue;
     }
     if (!anybody_in_sync(view)) {

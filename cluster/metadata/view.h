@@ -61,6 +61,8 @@ class View {
   virtual Qid next_qid() const = 0;
   // The level that the cluster has enabled. It never falls.
   virtual runtime::FeatureLevel feature_level() const = 0;
+  // Why the queue was deleted. Valid only during Observer::queue_removed().
+  virtual DeletionCause deletion_cause() const = 0;
   virtual bool has_vhost(std::string_view vhost) const = 0;
   // Null when there is none.
   virtual std::shared_ptr<const VhostRecord> vhost(std::string_view name) const = 0;

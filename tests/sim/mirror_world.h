@@ -73,7 +73,7 @@ class MirrorWorld {
       }
       registry = std::make_unique<QueueRegistry>(
           shard, replica,
-          [this](const std::shared_ptr<const metadata::QueueRecord>& record, const auto&) {
+          [this](const std::shared_ptr<const metadata::QueueRecord>& record, auto, const auto&) {
             world.log.push_back(metadata::DeleteQueue{record->vhost, record->name, record->qid});
           },
           dead_letters, stores.get(),

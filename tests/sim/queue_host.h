@@ -118,9 +118,7 @@ class QueueHost {
         : metadata(shards),
           stores(shard, "/data", options),
           registry(
-              shard, metadata,
-              [](std::shared_ptr<const cluster::metadata::QueueRecord>, std::function<void()>) {},
-              dead_letters, &stores),
+              shard, metadata, [](const auto&, auto, const auto&) {}, dead_letters, &stores),
           recovery(shard, shards, metadata, registry, stores) {}
 
     cluster::metadata::Store metadata;

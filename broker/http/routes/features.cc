@@ -40,6 +40,8 @@ constexpr std::array kFlags = {
                 runtime::kContainerLevel},
     FeatureFlag{"modified_annotations", "AMQP 1.0 consumers can annotate messages",
                 runtime::kAnnotationLevel},
+    FeatureFlag{"loss_protection", "Further protection against the loss of confirmed messages",
+                runtime::kLossProtectionLevel},
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {

@@ -467,7 +467,8 @@ Response delete_queue(Call& call) {
   if (answer.node_down) {
     // How many messages it has nobody can say; a queue that nobody leads is one that nobody uses.
     if (question.if_empty || !is_led_by_nobody(call, *queue)) return home_down(call, *queue);
-    call.propose(cluster::metadata::DeleteQueue{queue->vhost, queue->name, queue->qid});
+    call.propose(cluster::metadata::DeleteQueue{queue->vhost, queue->name, queue->qid,
+                                                cluster::metadata::DeletionCause::kOperator});
     return no_content();
   }
   switch (answer.answer) {

@@ -97,7 +97,9 @@ void Amqp10Link::close() {
                                : client_.services().view.queue(client_.vhost(), temporary_queue_);
   if (queue != nullptr && !client_.ending()) {
     session_->topology().propose(
-        cluster::metadata::DeleteQueue{queue->vhost, queue->name, queue->qid}, [](const auto&) {});
+        cluster::metadata::DeleteQueue{queue->vhost, queue->name, queue->qid,
+                                       cluster::metadata::DeletionCause::kSessionEnded},
+        [](const auto&) {});
   }
   client_.release_session(*session_);
 }

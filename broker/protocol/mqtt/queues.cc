@@ -127,7 +127,8 @@ void ensure_mqtt_queue(MqttClient& client, const MqttQueue& wanted, MqttQueueDon
 
 void delete_mqtt_queue(MqttClient& client, const QueueRecord& queue, Session::Done done) {
   client.session().topology().propose(
-      cluster::metadata::DeleteQueue{queue.vhost, queue.name, queue.qid},
+      cluster::metadata::DeleteQueue{queue.vhost, queue.name, queue.qid,
+                                     cluster::metadata::DeletionCause::kSessionEnded},
       [done = std::move(done)](const CommandResult&) { done(); });
 }
 

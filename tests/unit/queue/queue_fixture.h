@@ -159,9 +159,9 @@ class Fixture {
   Fixture() {
     registry = std::make_unique<QueueRegistry>(
         shard, store,
-        [this](std::shared_ptr<const cluster::metadata::QueueRecord> record,
-               std::function<void()> done) {
-          removals.push_back({std::move(record), std::move(done)});
+        [this](const std::shared_ptr<const cluster::metadata::QueueRecord>& record,
+               cluster::metadata::DeletionCause cause, std::function<void()> done) {
+          removals.push_back({record, cause, std::move(done)});
         },
         dead_letters);
   }
@@ -207,6 +207,7 @@ class Fixture {
 
   struct Removal {
     std::shared_ptr<const cluster::metadata::QueueRecord> record;
+    cluster::metadata::DeletionCause cause;
     std::function<void()> done;
   };
 
