@@ -123,6 +123,7 @@ constexpr std::array kOptions = {
     Option{"concurrency", 0, true, false},
     Option{"masters-only", 0, false, false},
     Option{"cancel", 0, false, false},
+    Option{"force", 0, false, false},
     Option{"from", 0, true, false},
     Option{"from-amqp", 0, true, false},
     Option{"password-file", 0, true, false},
