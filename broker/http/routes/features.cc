@@ -28,7 +28,7 @@ constexpr std::array kFlags = {
     FeatureFlag{"user_limits", "Limits of connections and channels for a user"},
     FeatureFlag{"virtual_host_metadata", "Descriptions and tags of virtual hosts"},
     FeatureFlag{"disk_fault_recovery",
-                "Recovery from disk faults; quorum queues confirm on a majority",
+                "Recovery from disk faults; quorum queues need a majority in sync",
                 runtime::kDiskFaultLevel},
     FeatureFlag{"policy_syntax", "Policies take RabbitMQ's patterns and negative delivery limits",
                 runtime::kPolicySyntaxLevel},
