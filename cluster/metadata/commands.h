@@ -278,9 +278,21 @@ struct UseNode {
 };
 
 // Forgets a node that is down, and the queues of which nobody else has a whole copy. Its number is
-// kept, so that it is never used again.
+// kept, so that it is never used again. From runtime::kLossProtectionLevel on, kInUse: a mirrored
+// queue would lose messages (node_removal.h), and the cluster has other nodes.
 struct ForgetNode {
   NodeId node;
+  bool force = false;  // accepts that loss; needs runtime::kLossProtectionLevel
+};
+
+// An operator has taken note of a possible loss. Needs runtime::kLossProtectionLevel. kUnchanged:
+// it is acknowledged already. kNoDestination: there is no such queue, or it has another
+// QueueView::lossy_epoch.
+struct AcknowledgeLoss {
+  std::string vhost;
+  std::string name;
+  Qid qid;
+  std::uint64_t lossy_epoch = 0;
 };
 
 // Schedules moves for queues that have none, and sets how many run at once. A move that is
@@ -313,7 +325,7 @@ using Command =
                  DeleteExchange, DeclareQueue, DeleteQueue, Bind, Unbind, NodeUp, NodeDown,
                  ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
                  PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments,
-                 MoveReplicas, DecommissionNode, SetNodeZone>;
+                 MoveReplicas, DecommissionNode, SetNodeZone, AcknowledgeLoss>;
 
 // Whether this is a verdict of a leader in an entry of another leader's term.
 inline bool is_void(const Command& command, std::uint64_t term) {

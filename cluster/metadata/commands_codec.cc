@@ -110,7 +110,16 @@ struct CommandEncoder {
     down.set_in_order(c.in_order);
     down.set_term(c.term);
   }
-  void operator()(const ForgetNode& c) const { to.set_forget_node(c.node.value); }
+  void operator()(const ForgetNode& c) const {
+    c.force ? to.set_force_forget_node(c.node.value) : to.set_forget_node(c.node.value);
+  }
+  void operator()(const AcknowledgeLoss& c) const {
+    wire::AcknowledgeLoss& loss = *to.mutable_acknowledge_loss();
+    loss.set_vhost(c.vhost);
+    loss.set_name(c.name);
+    loss.set_qid(c.qid.value);
+    loss.set_lossy_epoch(c.lossy_epoch);
+  }
   void operator()(const ChangeView& c) const {
     const int event = static_cast<int>(c.kind) - kFirstReplicaEvent;
     if (event >= 0) {
@@ -328,6 +337,10 @@ std::optional<Command> decode_mirroring(const wire::Command& from) {
       return change_of(from.change_replica());
     case wire::Command::kPromoteReplica:
       return promotion_of(from.promote_replica());
+    case wire::Command::kAcknowledgeLoss:
+      return AcknowledgeLoss{from.acknowledge_loss().vhost(), from.acknowledge_loss().name(),
+                             Qid{from.acknowledge_loss().qid()},
+                             from.acknowledge_loss().lossy_epoch()};
     case wire::Command::kResizeQuorum:
       return resize_of(from.resize_quorum());
     case wire::Command::kLeadQueues:
@@ -387,6 +400,8 @@ std::optional<Command> decode_command(const wire::Command& from) {
                       from.node_down().in_order(), from.node_down().term()};
     case wire::Command::kForgetNode:
       return ForgetNode{NodeId{from.forget_node()}};
+    case wire::Command::kForceForgetNode:
+      return ForgetNode{NodeId{from.force_forget_node()}, true};
     default:
       return decode_mirroring(from);
   }

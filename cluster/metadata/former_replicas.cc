@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 namespace ringtail::cluster::metadata {
 
@@ -49,12 +50,31 @@ void reinstate(QueueView& view, const FormerReplica& replica) {
   view.members.insert(joining, {replica.node, 0, replica.shard, replica.joined, true, true});
 }
 
+void add_placeholder(QueueView& view, const QueueMember& empty) {
+  FormerReplica& replica = remember_former(view, empty);
+  replica.fault = ReplicaFault::kDamaged;
+  reinstate(view, replica);
+}
+
 // MR16
 void reinstate_complete_formers(QueueView& view) {
   if (!view.needs_promotion()) return;
   for (const FormerReplica& replica : view.former) {
     if (replica.fault == ReplicaFault::kNone) reinstate(view, replica);
   }
+}
+
+void record_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel level) {
+  const bool pending = level >= runtime::kLossProtectionLevel && view.has_unacknowledged_loss();
+  view.earlier_lossy_epoch = pending ? view.lossy_epoch : 0;
+  view.lossy_epoch = epoch;
+  view.loss_acknowledged = false;
+}
+
+void withdraw_loss(QueueView& view) {
+  view.lossy_epoch = std::exchange(view.earlier_lossy_epoch, 0);
+  view.lossy_revision = 0;
+  view.lossy_joined = 0;
 }
 
 // A disk can be stale without showing it. With one bad disk the winner is certain only if a second

@@ -22,8 +22,15 @@ void supersede_formers(QueueView& view, NodeId kept);
 
 // Makes a former replica an ended in-sync member again, in place of the one joining on its node.
 void reinstate(QueueView& view, const FormerReplica& replica);
+// Adds an empty replica that cannot lead, so that a queue without any other can await promotion.
+void add_placeholder(QueueView& view, const QueueMember& empty);
 // If no member is eligible, reinstates the former replicas that have every confirmed message.
 void reinstate_complete_formers(QueueView& view);
+
+// The queue may lack confirmed messages from that epoch on.
+void record_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel level);
+// The promotion that the last record_loss() was for did not take place.
+void withdraw_loss(QueueView& view);
 
 // Records the outcome of an election. The members' offers must still be in the view.
 void record_election(QueueView& view, const QueueMember& winner);

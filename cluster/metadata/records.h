@@ -258,6 +258,12 @@ struct QueueView {
   std::uint32_t quorum = 0;
   std::vector<NodeId> excluded = {};
 
+  // --- from runtime::kLossProtectionLevel on ---
+  bool loss_acknowledged = false;  // an operator has acknowledged `lossy_epoch`
+  // The unacknowledged `lossy_epoch` that the present one replaced; 0: none. It returns if the
+  // promotion behind the present one is undone.
+  std::uint64_t earlier_lossy_epoch = 0;
+
   // Null: there is none.
   const QueueMember* member_on(NodeId node) const {
     for (const QueueMember& member : members) {
@@ -294,8 +300,12 @@ struct QueueView {
   bool has_lost(std::uint64_t copy_joined) const {
     return copy_joined < lossy_revision && copy_joined != lossy_joined;
   }
-  // Nobody can lead.
-  bool vacant() const { return members.empty() || members.front().ended; }
+  bool has_unacknowledged_loss() const { return lossy_epoch != 0 && !loss_acknowledged; }
+  // Nobody can lead. From runtime::kLossProtectionLevel on, only joining members may be left after
+  // the node of the last in-sync one was forgotten.
+  bool vacant() const {
+    return members.empty() || members.front().ended || !members.front().in_sync;
+  }
   // The master has said, since it became that and since a member in sync ended, that it lives.
   bool led() const {
     if (elects && !former.empty()) return false;

@@ -112,6 +112,8 @@ void encode(const QueueView& from, wire::QueueView& to) {
   to.set_lossy_epoch(from.lossy_epoch);
   to.set_lossy_revision(from.lossy_revision);
   to.set_lossy_joined(from.lossy_joined);
+  to.set_loss_acknowledged(from.loss_acknowledged);
+  to.set_earlier_lossy_epoch(from.earlier_lossy_epoch);
   for (const QueueMember& member : from.members) {
     wire::QueueMember& one = *to.add_members();
     one.set_node(member.node.value);
@@ -346,6 +348,8 @@ std::shared_ptr<const QueueView> view_of(const wire::QueueView& from) {
   to->lossy_epoch = from.lossy_epoch();
   to->lossy_revision = from.lossy_revision();
   to->lossy_joined = from.lossy_joined();
+  to->loss_acknowledged = from.loss_acknowledged();
+  to->earlier_lossy_epoch = from.earlier_lossy_epoch();
   to->members.reserve(static_cast<std::size_t>(from.members_size()));
   for (const wire::QueueMember& one : from.members()) {
     to->members.push_back({NodeId{one.node()}, one.life(),

@@ -106,6 +106,12 @@ CommandResult Store::State::apply(const DecommissionNode& command) {
       const bool from_here = std::count(holders.begin(), holders.end(), command.node) > 0;
       if (move.evacuation && from_here) moves.remove(move.qid);
     }
+  } else if (guards_losses()) {
+    // Mirrors that already replace a replica of this node belong to no move.
+    const Found replaced = queues_if([&command](const QueueRecord& queue) {
+      return queue.view != nullptr && queue.view->former_on(command.node) != nullptr;
+    });
+    for (const auto& [where, queue] : replaced) let_wait(*where, *queue, false);
   }
   settle_queues();
   return {Outcome::kDone, nullptr, nullptr, entry->record};

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/metadata/former_replicas.h"
+#include "cluster/metadata/node_removal.h"
 #include "cluster/metadata/store_state.h"
 
 namespace ringtail::cluster::metadata {
@@ -276,6 +277,13 @@ CommandResult Store::State::apply(const ForgetNode& command) {
   NodeEntry* entry = node(command.node);
   if (entry == nullptr) return {Outcome::kNoNode, nullptr, nullptr};
   if (entry->record->up) return {Outcome::kNodeUp, nullptr, nullptr, entry->record};
+  // Resetting a single node is meant to delete everything.
+  if (guards_losses() && !command.force && nodes.size() > 1) {
+    const Found endangered = queues_if([&](const QueueRecord& record) {
+      return loses_mirrored_messages(record, command.node, feature_level);
+    });
+    if (!endangered.empty()) return {Outcome::kInUse, nullptr, nullptr, entry->record};
+  }
   drop_queues(command.node, true);
   lose_memberships(command.node, nullptr);
   forget(*entry);

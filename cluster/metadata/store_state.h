@@ -260,6 +260,7 @@ struct Store::State {
   CommandResult apply(const MoveReplicas& command);
   CommandResult apply(const DecommissionNode& command);
   CommandResult apply(const SetNodeZone& command);
+  CommandResult apply(const AcknowledgeLoss& command);
   // Gives shovels and federation upstreams owners among the nodes that are in service.
   void assign_links();
 
@@ -340,6 +341,7 @@ struct Store::State {
   // Whether every eligible member has made its offer, or every one whose node is up.
   bool offers_are_in(const QueueView& view, bool of_down_nodes_too) const;
   bool tracks_formers() const { return feature_level >= runtime::kDiskFaultLevel; }
+  bool guards_losses() const { return feature_level >= runtime::kLossProtectionLevel; }
   bool is_up(NodeId id) const { return nodes.at(id).record->up; }
   // Members have ended: finds the next master, and stores the view or drops the queue.
   void fail_over(Vhost& where, QueueEntry& entry, QueueView view);

@@ -187,7 +187,7 @@ void Store::State::lead_with_loss(QueueView& view, std::size_t at) {
   forget_former(view, next.node);
   next.in_sync = true;
   next.waits = false;
-  view.lossy_epoch = view.epoch + 1;
+  record_loss(view, view.epoch + 1, feature_level);
   view.lossy_revision = view.revision + 1;
   view.lossy_joined = next.joined;
   for (QueueMember& member : view.members) {
@@ -279,13 +279,19 @@ bool Store::State::take_step(Vhost& where, QueueEntry& entry, const PlacementSte
     case PlacementStepKind::kNone:
       return false;
     case PlacementStepKind::kUnmirror:
-      end_view(where, entry);
+      // The view holds the record of the loss.
+      if (!guards_losses() || !view.has_unacknowledged_loss()) end_view(where, entry);
       return false;
     case PlacementStepKind::kJoin: {
       const std::optional<Mirrors> wish = wish_of(*entry.record);
       view.members.push_back(new_member(step.node, view.revision + 1, false));
-      view.members.back().waits =
-          wish && !wish->automatic_sync && moves.running(entry.record->qid) == nullptr;
+      // A node that crashes while it is decommissioned leaves a former replica, and no move.
+      const bool evacuates =
+          guards_losses() && std::any_of(view.former.begin(), view.former.end(), [this](auto& one) {
+            return nodes.at(one.node).record->decommissioning;
+          });
+      view.members.back().waits = wish && !wish->automatic_sync && !evacuates &&
+                                  moves.running(entry.record->qid) == nullptr;
       if (const FormerReplica* replica = view.former_on(step.node)) {
         view.members.back().shard = replica->shard;  // where its messages are
         if (replica->fault == ReplicaFault::kDamaged) view.members.back().waits = false;
@@ -388,13 +394,14 @@ void Store::State::end_memberships(NodeId id) {
     // Who was to lead with less than others had, and certainly never did, leaves it as it was.
     const bool nothing_lost =
         view.revision == view.lossy_revision && view.lossy_joined == member->joined && !view.led();
-    if (nothing_lost) view.lossy_epoch = view.lossy_revision = view.lossy_joined = 0;
+    if (nothing_lost) withdraw_loss(view);
     if (member->in_sync && !nothing_lost) {
       member->ended = true;
       if (tracks_formers()) remember_former(view, *member);
       mark(view);
     } else {
       view.members.erase(member);
+      if (view.members.empty()) add_placeholder(view, new_member(id, view.revision + 1, true));
     }
     fail_over(*where, *entry, std::move(view));
   }
@@ -437,26 +444,24 @@ void Store::State::lose_memberships(NodeId id, const NodeEntry* successor) {
       view.members.insert(view.members.begin(), new_member(next, view.revision + 1, true));
       lead(view, 0);
       view.delivered_below = 0;
-      if (tracks_formers()) view.lossy_epoch = view.epoch;
+      if (tracks_formers()) record_loss(view, view.epoch, feature_level);
     }
     set_view(*where, *entry, std::move(view));
   }
   drop_orphans();
 }
 
-// A view needs a first member that was in sync, even if that one cannot lead.
+// Below kLossProtectionLevel a view needs a first member that was in sync, even if that one cannot
+// lead.
 void Store::State::await_promotion(QueueView& view, const NodeEntry* successor) {
   if (view.members.empty() && view.former.empty()) return;
   if (successor != nullptr) {
-    FormerReplica& empty =
-        remember_former(view, new_member(successor->record->id, view.revision + 1, true));
-    empty.fault = ReplicaFault::kDamaged;
-    reinstate(view, empty);
+    add_placeholder(view, new_member(successor->record->id, view.revision + 1, true));
   } else if (!view.former.empty()) {
     reinstate(view, view.former.back());
   } else {
     view.delivered_below = 0;
-    lead_with_loss(view, 0);
+    if (!guards_losses()) lead_with_loss(view, 0);
   }
 }
 
@@ -466,7 +471,7 @@ void Store::State::note_forced_boot(NodeId id) {
   });
   for (const auto& [where, entry] : shared) {
     QueueView view = *entry->record->view;
-    view.lossy_epoch = view.epoch + 1;
+    record_loss(view, view.epoch + 1, feature_level);
     set_view(*where, *entry, std::move(view));
   }
 }
@@ -506,7 +511,7 @@ bool Store::State::take_report(QueueView& view, const ChangeView& report) {
   // MR17: the master restarted from a disk that had lost its end.
   if (replica->fault != ReplicaFault::kNone) {
     replica->fault = ReplicaFault::kSuperseded;
-    view.lossy_epoch = view.epoch;
+    record_loss(view, view.epoch, feature_level);
     return true;
   }
   const std::uint64_t shared_below = replica->shared_below;
@@ -542,7 +547,7 @@ Outcome Store::State::promote(QueueView& view, std::optional<NodeId>& chosen) {
   if (readable) {
     reinstate(view, *view.former_on(*chosen));
     view.delivered_below = UINT64_MAX;
-    view.lossy_epoch = view.epoch + 1;
+    record_loss(view, view.epoch + 1, feature_level);
     return Outcome::kDone;
   }
   if (member->in_sync) {  // damaged: an empty replica takes its place
@@ -681,6 +686,23 @@ CommandResult Store::State::apply(const PromoteReplica& command) {
   if (outcome == Outcome::kNoNode) return {outcome, entry->record, nullptr};
   if (outcome == Outcome::kDone) fail_over(*where, *entry, std::move(view));
   return {outcome, entry->record, nullptr, nodes.at(*chosen).record};
+}
+
+CommandResult Store::State::apply(const AcknowledgeLoss& command) {
+  Vhost* where = vhost(command.vhost);
+  QueueEntry* entry = mirrored_queue(where, command.name, command.qid);
+  if (entry == nullptr || entry->record->view->lossy_epoch != command.lossy_epoch) {
+    return {Outcome::kNoDestination, nullptr, nullptr};
+  }
+  QueueView view = *entry->record->view;
+  if (!guards_losses() || !view.has_unacknowledged_loss()) {
+    return {Outcome::kUnchanged, entry->record, nullptr};
+  }
+  view.loss_acknowledged = true;
+  view.earlier_lossy_epoch = 0;
+  set_view(*where, *entry, std::move(view));
+  place(*where, *entry);
+  return {Outcome::kDone, entry->record, nullptr};
 }
 
 CommandResult Store::State::apply(const ResizeQuorum& command) {
