@@ -21,6 +21,14 @@ groups:
           description: >-
             No synchronised replica was available, so an unsynchronised one became master. The log
             names the queues. Nodes that return save the missing messages in the cut/ directory.
+      - alert: RingtailLossUnacknowledged
+        expr: max by (job) (ringtail_queues_with_possible_loss) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $value }} queues may have lost confirmed messages"
+          description: >-
+            Run ringtailctl check_queues to list the queues. The alert lasts until you run
+            ringtailctl acknowledge_loss.
       - alert: RingtailQueuesWithOneCopy
         expr: ringtail_queues_with_one_copy > 0
         for: 5m

@@ -3,6 +3,24 @@ rule_files: [../../docs/monitoring/alerts.yml]
 evaluation_interval: 1m
 
 tests:
+  - name: a possible loss alerts once for the cluster, until it is acknowledged
+    interval: 1m
+    input_series:
+      - {series: 'ringtail_queues_with_possible_loss{job="r",instance="a"}', values: '0 2x60 0x5'}
+      - {series: 'ringtail_queues_with_possible_loss{job="r",instance="b"}', values: '0 2x60 0x5'}
+    alert_rule_test:
+      - {alertname: RingtailLossUnacknowledged, eval_time: 0m}
+      - alertname: RingtailLossUnacknowledged
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: page, job: r}
+            exp_annotations:
+              summary: 2 queues may have lost confirmed messages
+              description: >-
+                Run ringtailctl check_queues to list the queues. The alert lasts until you run
+                ringtailctl acknowledge_loss.
+      - {alertname: RingtailLossUnacknowledged, eval_time: 63m}
+
   - name: copies are lost, and come back
     interval: 1m
     input_series:

@@ -20,9 +20,9 @@ from npm_packages import installed_packages  # noqa: E402
 from operating import Operated  # noqa: E402
 
 SIZE = 3
-# The last one kills nodes.
+# The last two kill nodes.
 TESTS = ['forms_test.mjs', 'views_test.mjs', 'messages_test.mjs', 'links_test.mjs',
-         'charts_test.mjs', 'page_test.mjs']
+         'charts_test.mjs', 'page_test.mjs', 'losses_test.mjs']
 QUEUES = ['orders', 'invoices', 'emails', 'payments', 'payments.retry', 'search.index',
           'thumbnails']
 MANY = 120  # more than the list shows at once

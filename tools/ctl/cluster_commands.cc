@@ -133,6 +133,24 @@ int cluster_status(Context& context) {
   return kExitOk;
 }
 
+// The whole list, which a refusal or a warning may abbreviate. Older nodes have no such list.
+void print_endangered_queues(Context& context, const std::string& node) {
+  const auto reply = context.api.call({"GET", path_of({"nodes", node, "removal"})});
+  if (!reply.ok() || !reply.value().good()) return;
+  const Json removal = reply.value().json();
+  if (field(removal, "unfinished_decommission") == true) {
+    context.err << fmt::format("The decommission of {} has not finished.\n", node);
+  }
+  if (field(removal, "queues").empty()) return;
+  context.err << fmt::format("Queues that have no complete replica outside {}:\n", node);
+  Table table{{"vhost", "name", "mirrored", "consequence"}, {}};
+  for (const Json& queue : field(removal, "queues")) {
+    table.add({field(queue, "vhost"), field(queue, "name"), field(queue, "mirrored"),
+               field(queue, "consequence")});
+  }
+  print_table(table, {Formatter::kTable, true}, context.err);
+}
+
 int forget_cluster_node(Context& context) {
   const std::string& node = context.argument(0);
   if (context.line.has("offline")) {
@@ -142,7 +160,9 @@ int forget_cluster_node(Context& context) {
   context.banner(fmt::format("Removing node {} from the cluster", node));
   int code = kExitOk;
   Reply reply;
-  if (!context.send({"DELETE", path_of({"nodes", node})}, reply, code)) return code;
+  print_endangered_queues(context, node);
+  const std::string query = context.line.has("force") ? "?force=true" : "";
+  if (!context.send({"DELETE", path_of({"nodes", node}) + query}, reply, code)) return code;
   if (!reply.warning.empty()) context.err << "Warning: " << reply.warning << '\n';
   if (reply.good()) return context.done();
   if (reply.status == 404) {
@@ -349,16 +369,22 @@ std::span<const Command> cluster_commands() {
       Command{kGroup, "force_reset", "",
               "Deletes all of the node's data without contacting the cluster", 0, 0, "",
               force_reset,
-              "Run stop_app first. Afterwards, run forget_cluster_node on a remaining member."},
-      Command{kGroup, "forget_cluster_node", "<node>", "Removes a stopped node from the cluster", 1,
-              1, "offline", forget_cluster_node,
-              "Queues whose only replica is on that node are deleted with their messages. To keep\n"
-              "them, run decommission first."},
+              "Run stop_app first. Messages that no other node has are lost without a check.\n"
+              "Afterwards, run forget_cluster_node on a remaining member."},
+      Command{
+          kGroup, "forget_cluster_node", "<node> [--force]",
+          "Removes a stopped node from the cluster", 1, 1, "offline force", forget_cluster_node,
+          "Unmirrored queues on that node are listed, and deleted with their messages. To keep\n"
+          "them, run decommission first. If a mirrored queue would lose messages, the command\n"
+          "names it and exits with 69; --force accepts the loss."},
       Command{kGroup, "join_cluster", "<node>",
               "Deletes the node's data and joins the cluster of <node>", 1, 1, "disc disk ram",
               join_cluster, "Run stop_app first. The node joins at the next start_app or restart."},
-      Command{kGroup, "reset", "", "Removes the node from its cluster and deletes all of its data",
-              0, 0, "", reset, "Run stop_app first."},
+      Command{
+          kGroup, "reset", "", "Removes the node from its cluster and deletes all of its data", 0,
+          0, "", reset,
+          "Run stop_app first. The node's unmirrored queues are deleted with their messages; to\n"
+          "keep them, run decommission before. Refuses if a mirrored queue would lose messages."},
       Command{kGroup, "set_cluster_name", "<name>", "Sets the cluster name", 1, 1, "",
               set_cluster_name},
       Command{kGroup, "start_app", "", "Starts the broker application after stop_app", 0, 0, "",

@@ -113,6 +113,7 @@ constexpr std::array kQueueColumns = {
     Column{"recoverable_slaves", "recoverable_slaves"},
     Column{"epoch", "epoch"},
     Column{"lossy_epoch", "lossy_epoch"},
+    Column{"loss_acknowledged", "loss_acknowledged"},
     Column{"trouble", "trouble"},
     Column{"former_replicas", "former_replicas"},
     Column{"delayed_exchange", "delayed_exchange"},

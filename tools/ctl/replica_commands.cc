@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <ostream>
 
 #include "tools/ctl/command.h"
 
@@ -45,7 +46,8 @@ int promote_replica(Context& context) {
   }
   return context.done(
       fmt::format("Promoted the replica on {}.\n{}\nThe other replicas are moved to set_aside/ on "
-                  "their nodes; import_messages reads them.",
+                  "their nodes; import_messages reads them.\nRun acknowledge_loss when you have "
+                  "dealt with the loss.",
                   string_in(answer, "node"), loss));
 }
 
@@ -96,8 +98,13 @@ int check_queue_health(Context& context) {
   Reply reply;
   int code = kExitOk;
   if (!context.send({"GET", "health/checks/queues"}, reply, code)) return code;
-  if (reply.good()) return context.done("No queue is down, damaged or under repair");
   const Json answer = reply.json();
+  for (const Json& row : field(answer, "warnings")) {
+    context.err << fmt::format("Warning: queue '{}' in vhost '{}' may have lost messages\n",
+                               cell_text(field(row, "name")),
+                               cell_text(field(row, "virtual_host")));
+  }
+  if (reply.good()) return context.done("No queue is down, damaged or under repair");
   if (!field(answer, "queues").is_array()) return context.refused(reply);
   Table table;
   table.columns = {"vhost", "name", "trouble"};
@@ -108,6 +115,29 @@ int check_queue_health(Context& context) {
   return kExitUnavailable;
 }
 
+int acknowledge_loss(Context& context) {
+  const bool all = context.line.has("all");
+  if (all != context.line.arguments.empty()) return context.misused("Give a queue or --all.");
+  if (all && context.line.has("vhost")) {
+    return context.misused("--all covers every virtual host, so it takes no --vhost.");
+  }
+  context.banner("Acknowledging possible message loss ...");
+  Json rows;
+  int code = kExitOk;
+  if (all) {
+    if (!context.ask({"POST", "queues/acknowledge-losses"}, rows, code)) return code;
+  } else {
+    const std::string path =
+        path_of({"queues", context.line.vhost(), context.argument(0), "acknowledge-loss"});
+    if (!ask_of_queue(context, {"POST", path}, rows, code)) return code;
+  }
+  Table table{{"vhost", "name", "lossy_epoch"}, {}};
+  for (const Json& row : rows) {
+    table.add({field(row, "vhost"), field(row, "name"), field(row, "lossy_epoch")});
+  }
+  return context.print(table);
+}
+
 }  // namespace
 
 std::span<const Command> replica_commands() {
@@ -115,7 +145,13 @@ std::span<const Command> replica_commands() {
   static constexpr std::array kCommands = {
       Command{kGroup, "check_queues", "",
               "Lists queues that are down, damaged or under repair; fails if any", 0, 0, "",
-              check_queue_health},
+              check_queue_health,
+              "Also fails for a queue that may have lost messages, until acknowledge_loss."},
+      Command{kGroup, "acknowledge_loss", "[--vhost <vhost>] <queue> | --all",
+              "Acknowledges that a queue may have lost messages", 0, 1, "vhost all",
+              acknowledge_loss,
+              "check_queues passes again and the alert ends; the queue keeps its lossy_epoch.\n"
+              "--all covers all queues of all virtual hosts. Lists the queues that it changed."},
       Command{
           kGroup, "promote_replica", "[--vhost <vhost>] <queue> [<node>]",
           "Promotes a replica of a queue that is down; may lose messages", 1, 2, "vhost",

@@ -4,6 +4,7 @@
 
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/connection_rows.h"
+#include "broker/http/losses.h"
 #include "broker/session/client_connection.h"
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/broker_shard.h"
@@ -61,6 +62,7 @@ NodeSample sample_node(Call& call) {
   sample.disk_failed = call.facts().disk_failed != nullptr && *call.facts().disk_failed;
   for (const TroubledQueue& one : troubled_queues(call))
     ++sample.troubled[static_cast<std::size_t>(one.trouble)];
+  sample.unacknowledged_losses = unacknowledged_losses(call).size();
   call.on_every_shard([&](BrokerShard& shard) {
     for (std::size_t protocol = 0; protocol < runtime::kProtocols; ++protocol) {
       sample.traffic.add(shard.traffic().at(protocol));

@@ -43,6 +43,7 @@ struct NodeSample {
   std::uint64_t octets_kept_aside = 0;
   queue::store::JournalStatistics journal;
   std::array<std::uint64_t, kTroubleNames.size()> troubled{};  // queues, by QueueTrouble
+  std::uint64_t unacknowledged_losses = 0;
   std::uint64_t bridges = 0;
   std::uint64_t stalled_bridges = 0;
   std::uint64_t damage_found = 0;

@@ -1,4 +1,5 @@
-import { api, ask, isAdministrator, usePoll } from './api.js';
+import { ask, isAdministrator, usePoll } from './api.js';
+import { ForgetNode } from './forget_node.jsx';
 import { DialogButton, Facts, PollState, notify, Section, Status, Table } from './ui.jsx';
 import { bytes, count, duration, many } from './words.js';
 
@@ -121,22 +122,6 @@ export function NodeTable({ nodes, queues }) {
   return <Table label="Nodes" columns={columns} rows={nodes} keyOf={({ name }) => name} />;
 }
 
-function Forget({ node, done }) {
-  const forget = async () => {
-    await ask('DELETE', api`nodes/${node.name}`);
-    notify(`${node.name} was removed from the cluster.`);
-    done();
-  };
-  return (
-    <DialogButton label="Forget node" danger title={`Forget ${node.name}?`} onSubmit={forget}>
-      <p>
-        Its unmirrored queues and their messages will be deleted. Do this only if the node will
-        never return. A repaired node rejoins the cluster automatically.
-      </p>
-    </DialogButton>
-  );
-}
-
 function Rebalance() {
   const rebalance = async () => {
     const rows = await ask('POST', 'rebalance/queues');
@@ -179,7 +164,7 @@ export function Nodes({ me }) {
         <Section
           key={node.name}
           title={node.name}
-          actions={admin && !node.running && <Forget node={node} done={poll.reload} />}
+          actions={admin && !node.running && <ForgetNode node={node} done={poll.reload} />}
         >
           <Facts
             of={[

@@ -18,6 +18,8 @@ const QUEUE_FIELDS = [
   'sync_messages',
   'exclusive',
   'delayed_exchange',
+  'lossy_epoch',
+  'loss_acknowledged',
 ].join(',');
 
 const FIRST = 5;
@@ -52,9 +54,10 @@ function Trouble({ level, title, advice, links }) {
   );
 }
 
-function headline({ unsafe }, troubles, queues) {
+function headline({ unsafe, lossy }, troubles, queues) {
   const all = many(queues.length, 'queue');
   if (unsafe > 0) return `${count(unsafe)} of ${all} ${unsafe === 1 ? 'is' : 'are'} at risk`;
+  if (lossy > 0) return `${count(lossy)} of ${all} may have lost messages`;
   if (troubles.some(({ level }) => level === 'bad'))
     return 'The cluster needs attention; no queue is at risk';
   if (queues.length === 0) return 'No queues';

@@ -1,9 +1,10 @@
 // The section of a queue's page that shows its master and mirrors.
 import { useEffect, useRef, useState } from 'preact/hooks';
 
+import { api, ask } from './api.js';
 import { awaitedBy, copiesOf, safetyOf, STATE_LABELS } from './copies.js';
 import { Ring } from './ring.jsx';
-import { Section, Status, Table } from './ui.jsx';
+import { DialogButton, notify, Section, Status, Table } from './ui.jsx';
 import { clock, count, many } from './words.js';
 
 const LEVELS = {
@@ -95,6 +96,41 @@ const SyncButtons = ({ copies, act }) =>
     ),
   );
 
+function AcknowledgeLoss({ queue: { vhost, name, lossy_epoch: epoch } }) {
+  const acknowledge = async () => {
+    await ask('POST', api`queues/${vhost}/${name}/acknowledge-loss`, { lossy_epoch: epoch });
+    notify('Possible loss acknowledged.');
+  };
+  return (
+    <DialogButton
+      label="Acknowledge loss"
+      title={`Acknowledge the possible loss in ${name}?`}
+      submit="Acknowledge"
+      onSubmit={acknowledge}
+    >
+      <p>
+        The alert ends and the queue passes health checks again. No message is restored: check the
+        nodes' set_aside and cut directories for messages to import.
+      </p>
+    </DialogButton>
+  );
+}
+
+function Loss({ queue, admin }) {
+  const { lossy_epoch: epoch, loss_acknowledged: acknowledged } = queue;
+  return (
+    <div>
+      <p>
+        <Status level={acknowledged ? 'plain' : 'bad'}>
+          Confirmed messages may have been lost in epoch {epoch}
+          {acknowledged && ' (acknowledged)'}.
+        </Status>
+      </p>
+      {admin && !acknowledged && <AcknowledgeLoss key={epoch} queue={queue} />}
+    </div>
+  );
+}
+
 // `act(body, notice)` posts a queue action.
 export function Replicas({ queue, nodes, at, admin, act }) {
   const { copies, inSync, wanted, minimum, mirrored } = copiesOf(queue, nodes);
@@ -115,11 +151,7 @@ export function Replicas({ queue, nodes, at, admin, act }) {
               <span title="The epoch increases with each change of master."> (epoch {epoch})</span>
             )}
           </p>
-          {lossy !== undefined && (
-            <p>
-              <Status level="warn">Messages were lost in the failover to epoch {lossy}.</Status>
-            </p>
-          )}
+          {lossy !== undefined && <Loss queue={queue} admin={admin} />}
           <ReplicaTable queue={queue} copies={copies} mirrored={mirrored} admin={admin} act={act} />
           <Changes now={{ copies, epoch, node, state }} at={at} />
         </div>

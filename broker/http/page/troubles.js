@@ -67,6 +67,19 @@ export function queueTroubles(queues, nodes, lows, at) {
   }
   const present = Object.keys(KINDS).filter((kind) => kinds.has(kind));
   const troubles = present.map((kind) => trouble(kind, kinds.get(kind), nodes));
+  const lossy = queues.filter((queue) => queue.lossy_epoch && !queue.loss_acknowledged);
+  if (lossy.length > 0) {
+    troubles.push({
+      level: 'bad',
+      title: `${many(lossy.length, 'queue')} may have lost confirmed messages`,
+      advice: "Recover what you can, then acknowledge the loss on the queue's page.",
+      links: lossy.map(({ vhost, name, lossy_epoch: epoch }) => ({
+        parts: ['queues', vhost, name],
+        text: name,
+        more: `in epoch ${epoch}`,
+      })),
+    });
+  }
   const grown = growing(queues, lows, at);
   if (grown.length > 0) {
     troubles.push({
@@ -82,6 +95,7 @@ export function queueTroubles(queues, nodes, lows, at) {
   }
   return {
     troubles,
+    lossy: lossy.length,
     unsafe: present.reduce((sum, kind) => sum + kinds.get(kind).length, 0),
     single: queues.filter((queue) => !copiesOf(queue, nodes).mirrored).length,
   };

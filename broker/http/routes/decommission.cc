@@ -14,6 +14,7 @@
 #include "broker/http/replica_moves.h"
 #include "broker/http/router.h"
 #include "cluster/metadata/move_rules.h"
+#include "cluster/metadata/node_removal.h"
 
 namespace ringtail::broker::http {
 
@@ -31,17 +32,6 @@ struct DecommissionBlock {
   const char* reason;
   std::string advice;
 };
-
-bool holds_queue(runtime::NodeId node, const QueueRecord& queue) {
-  return queue.view == nullptr ? queue.home == node : queue.view->member_on(node) != nullptr;
-}
-
-// A former replica matters until the queue's other replicas are in sync.
-bool is_needed_by(runtime::NodeId node, const QueueRecord& queue) {
-  if (holds_queue(node, queue)) return true;
-  return queue.view != nullptr && queue.view->former_on(node) != nullptr &&
-         (!queue.view->led() || !queue.view->members.back().in_sync);
-}
 
 std::optional<DecommissionBlock> block_of(const QueueRecord& queue, runtime::NodeId node,
                                           std::span<const PlacementNode> nodes,

@@ -5,6 +5,7 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
+#include "broker/http/losses.h"
 #include "broker/http/node_description.h"
 #include "broker/http/queue_health.h"
 #include "broker/http/queue_rows.h"
@@ -69,8 +70,21 @@ Response queue_health(Call& call) {
     if (!share.json.contains("queues")) continue;
     for (const Json& one : share.json["queues"]) queues.push_back(one);
   }
-  if (queues.empty()) return ok();
-  return unhealthy("There are queues that are down, damaged or under repair", {{"queues", queues}});
+  const char* const reason = queues.empty()
+                                 ? "There are queues that may have lost messages"
+                                 : "There are queues that are down, damaged or under repair";
+  // A check that no operator can clear would block the upgrade that brings acknowledgements.
+  Json warnings = Json::array();
+  Json& losses = has_loss_protection(call) ? queues : warnings;
+  for (const Call::QueuePtr& queue : unacknowledged_losses(call)) {
+    losses.push_back(
+        {{"name", queue->name}, {"virtual_host", queue->vhost}, {"trouble", "possible_loss"}});
+  }
+  Json details = Json::object();
+  if (!warnings.empty()) details["warnings"] = warnings;
+  if (queues.empty()) return ok(details);
+  details["queues"] = queues;
+  return unhealthy(reason, details);
 }
 
 Response local_alarms(Call& call) {

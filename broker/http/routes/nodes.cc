@@ -2,11 +2,11 @@
 // metadata knows.
 #include <algorithm>
 #include <map>
-#include <set>
 
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/connection_rows.h"
 #include "broker/http/listing.h"
+#include "broker/http/losses.h"
 #include "broker/http/machine_facts.h"
 #include "broker/http/metrics/sample.h"
 #include "broker/http/node_description.h"
@@ -22,9 +22,6 @@
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
-
-using cluster::metadata::ForgetNode;
-using cluster::metadata::Outcome;
 
 namespace {
 
@@ -172,46 +169,6 @@ Response get_node(Call& call) {
   return object_response(call.request(), told ? std::move(share->json) : silent_node_json(*node));
 }
 
-Response report_deleted_queues(Call& call, const std::string& node,
-                               const std::vector<Call::QueuePtr>& before) {
-  std::set<runtime::Qid> left;
-  for (const auto& queue : queue_records(call, "")) left.insert(queue->qid);
-  std::string names;
-  for (const auto& queue : before) {
-    if (call.failed() || !queue->durable || left.contains(queue->qid)) continue;
-    const std::string name = amqp::queue_text(queue->vhost, queue->name);
-    runtime::log(runtime::LogLevel::kWarning, "cluster",
-                 "{} was deleted with its messages: its only replica was on {}", name, node);
-    names += (names.empty() ? "" : ", ") + name;
-  }
-  Response response = no_content();
-  if (!names.empty()) add_warning(response, "deleted with the node: " + names);
-  return response;
-}
-
-// The metadata has the last word on who runs: a node that is only not reached from here may serve
-// others.
-Response forget_node(Call& call) {
-  const ClusterNodes nodes(call);
-  const std::string& name = call.part(0);
-  const ClusterNode* const node = nodes.named(name);
-  if (node == nullptr) return not_found();
-  if (node->own) {
-    return bad_request("node " + name +
-                       " is the one that was asked: ask another one, once it has "
-                       "stopped");
-  }
-  const std::vector<Call::QueuePtr> before = queue_records(call, "");
-  switch (call.propose(ForgetNode{node->id}).outcome) {
-    case Outcome::kNoNode:
-      return not_found();
-    case Outcome::kNodeUp:
-      return bad_request("node " + name + " is running: stop it first");
-    default:
-      return report_deleted_queues(call, name, before);
-  }
-}
-
 Response get_node_memory(Call& call) {
   if (call.part(0) != call.config().node_name) {
     if (ClusterNodes(call).named(call.part(0)) == nullptr) return not_found();
@@ -282,10 +239,10 @@ Response reset_samples_of_node(Call& call) {
 void add_node_routes(Router& router) {
   router.add({"GET", "/api/nodes", Access::kMonitoring, list_nodes});
   router.add({"GET", "/api/nodes/*", Access::kMonitoring, get_node});
-  router.add({"DELETE", "/api/nodes/*", Access::kAdministrator, forget_node});
   router.add({"GET", "/api/nodes/*/memory", Access::kMonitoring, get_node_memory});
   router.add({"DELETE", "/api/reset", Access::kAdministrator, reset_all_samples});
   router.add({"DELETE", "/api/reset/*", Access::kAdministrator, reset_samples_of_node});
+  add_node_removal_routes(router);
 }
 
 }  // namespace ringtail::broker::http

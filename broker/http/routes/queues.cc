@@ -72,7 +72,10 @@ void put_mirrors(Json& json, const QueueRecord& queue, const ClusterNodes& nodes
   if (queue.view == nullptr) return;
   json["recoverable_slaves"] = Json::array();
   json["epoch"] = queue.view->epoch;
-  if (queue.view->lossy_epoch != 0) json["lossy_epoch"] = queue.view->lossy_epoch;
+  if (queue.view->lossy_epoch != 0) {
+    json["lossy_epoch"] = queue.view->lossy_epoch;
+    json["loss_acknowledged"] = queue.view->loss_acknowledged;
+  }
   if (!queue.view->former.empty())
     json["former_replicas"] = former_replicas_json(*queue.view, nodes);
   if (const QueueTrouble trouble = trouble_of(queue, nodes); trouble != QueueTrouble::kNone)

@@ -1,5 +1,6 @@
 // Promoting a replica of a queue that is down, and changing the replicas of quorum queues.
 #include "broker/http/body.h"
+#include "broker/http/losses.h"
 #include "broker/http/queue_health.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
@@ -180,6 +181,7 @@ void add_replica_routes(Router& router) {
               at_disk_fault_level<grow_quorum_queues>});
   router.add({"DELETE", "/api/queues/quorum/replicas/on/*/shrink", kAdmin,
               at_disk_fault_level<shrink_quorum_queues>});
+  add_loss_routes(router);
 }
 
 }  // namespace ringtail::broker::http
