@@ -71,6 +71,11 @@ runtime::Status read_lines(const std::string& path,
   return {runtime::Code::kIo, "cannot read " + path + ": " + std::strerror(errno)};
 }
 
+bool is_stream(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::is_other(path, error);
+}
+
 runtime::Status make_empty_directory(const std::string& path) {
   std::error_code error;
   std::filesystem::remove_all(path, error);

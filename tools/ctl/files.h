@@ -21,6 +21,9 @@ runtime::Status write_file(const std::string& path, std::string_view text,
 runtime::Status read_lines(const std::string& path,
                            const std::function<bool(const std::string&)>& visit);
 
+// Whether it is a pipe, socket or device, which may be readable only once.
+bool is_stream(const std::string& path);
+
 // An empty directory, in place of whatever had that name.
 runtime::Status make_empty_directory(const std::string& path);
 // `fresh` takes the place of `directory` in one durable step, with the owner of its parent. The old

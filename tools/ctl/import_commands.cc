@@ -1,9 +1,12 @@
 // import_messages: appends exported or set-aside messages to a queue of a running cluster.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <ostream>
+#include <span>
 
+#include "broker/message/exported_payload.h"
 #include "queue/mirror/cut_tails.h"
 #include "tools/ctl/command.h"
 #include "tools/ctl/files.h"
@@ -17,10 +20,16 @@ namespace {
 constexpr std::size_t kImportBatchMessages = 500;
 constexpr std::size_t kImportBatchBytes = 1'000'000;
 
-// Sends messages in batches, each confirmed before the next. Stops at the first failure.
+enum class ImportPass : std::uint8_t { kCheck, kSend };
+
+// Sends messages in batches, each confirmed before the next. Stops at the first failure. With
+// ImportPass::kCheck it reads the same, and sends nothing.
 class Importer final : public Findings {
  public:
-  Importer(Context& context, std::uint64_t skip) : context_(context), skip_(skip), done_(skip) {}
+  Importer(Context& context, std::uint64_t skip, ImportPass pass)
+      : context_(context), sends_(pass == ImportPass::kSend), skip_(skip), done_(skip) {}
+
+  int code() const { return code_; }
 
   void read(const std::string& path) {
     DataDirectory files(path);
@@ -35,7 +44,8 @@ class Importer final : public Findings {
       const std::string where = fmt::format("{}, line {}", path, number);
       const Json message = Json::parse(line, nullptr, false);
       if (!message.is_object())
-        check({runtime::Code::kInvalid, where + ": not a JSON object in UTF-8"});
+        check({runtime::Code::kInvalid,
+               where + ": not a JSON object in UTF-8; the file may be cut short"});
       add(message, where);
       return code_ == kExitOk;
     }));
@@ -55,7 +65,9 @@ class Importer final : public Findings {
     return code_;
   }
 
-  void damage(const std::string& text) override { context_.err << "damage: " << text << '\n'; }
+  void damage(const std::string& text) override {
+    if (sends_) context_.err << "damage: " << text << '\n';
+  }
   void note(const std::string&) override {}
 
  private:
@@ -95,6 +107,10 @@ class Importer final : public Findings {
       return;
     }
     if (code_ != kExitOk) return;
+    if (const auto payload = broker::complete_payload(message); !payload.ok()) {
+      return check({runtime::Code::kInvalid, where + ": " + payload.status().text()});
+    }
+    if (!sends_) return;
     const std::string text = json_line(message);
     if (sources_.size() == kImportBatchMessages || batch_.size() + text.size() > kImportBatchBytes)
       flush();
@@ -135,6 +151,7 @@ class Importer final : public Findings {
   }
 
   Context& context_;
+  const bool sends_;
   std::uint64_t skip_;
   std::uint64_t done_;  // skipped, or in a batch that was taken whole
   std::uint64_t imported_ = 0;
@@ -148,9 +165,18 @@ int import_messages(Context& context) {
   std::uint32_t skip = 0;
   int code = kExitOk;
   if (!context.number("skip", skip, code)) return code;
-  Importer importer(context, skip);
-  for (std::size_t at = 1; at < context.line.arguments.size(); ++at)
-    importer.read(context.argument(at));
+  const auto paths = std::span(context.line.arguments).subspan(1);
+  // A pipe can be read only once, so its records are checked as they are sent.
+  if (std::none_of(paths.begin(), paths.end(), is_stream)) {
+    Importer checker(context, skip, ImportPass::kCheck);
+    for (const std::string& path : paths) checker.read(path);
+    if (checker.code() != kExitOk) {
+      if (!context.json()) context.err << "Nothing was imported\n";
+      return checker.code();
+    }
+  }
+  Importer importer(context, skip, ImportPass::kSend);
+  for (const std::string& path : paths) importer.read(path);
   return importer.finish();
 }
 
@@ -165,7 +191,7 @@ std::span<const Command> import_commands() {
           import_messages,
           "The node must be running. Each path is the output of export_messages, a file in cut/\n"
           "or a queue directory in set_aside/. --skip omits the first <count> messages, to resume\n"
-          "an import that failed."},
+          "an import that failed. Nothing is imported if a file has an incomplete record."},
   };
   return kCommands;
 }

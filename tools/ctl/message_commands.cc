@@ -156,6 +156,7 @@ int browse_queue(Context& context) {
   TableStyle style{*context.line.formatter(), context.line.headers()};
   const bool streams = style.formatter == Formatter::kTable || style.formatter == Formatter::kCsv ||
                        style.formatter == Formatter::kJsonStream;
+  bool truncated = false;
   for (Json after = "0"; left > 0 && !after.is_null();) {
     const std::string query =
         fmt::format("messages?after={}&skip={}&count={}&truncate={}", cell_text(after), skip,
@@ -167,10 +168,17 @@ int browse_queue(Context& context) {
     skip -= page.at("skipped").get<std::uint32_t>();
     left -= static_cast<std::uint32_t>(page.at("messages").size());
     add_rows(table, page.at("messages"));
+    for (const Json& message : page.at("messages"))
+      truncated |= field(message, "truncated") == true;
     if (!streams || table.rows.empty()) continue;
     print_table(table, style, context.out);
     table.rows.clear();
     style.headers = false;
+  }
+  if (truncated && context.json() && !context.line.has("truncate")) {
+    context.err << fmt::format(
+        "Warning: payloads were truncated to {} bytes and cannot be imported; see --truncate\n",
+        truncate);
   }
   return context.print(table);
 }

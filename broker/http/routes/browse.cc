@@ -63,7 +63,7 @@ Json browsed_json(const queue::BrowsedMessage& one, bool base64) {
   const bool truncated = one.message->body_size() < one.body_size;
   // Positions exceed the integers that JavaScript can hold.
   Json json = {{"position", std::to_string(one.position)},
-               {"payload_bytes", one.body_size},
+               {"payload_bytes", truncated ? one.body_size : message.body_size()},
                {"format", format_name(one.message->format())},
                {"truncated", truncated},
                {"redelivered", one.redelivered},

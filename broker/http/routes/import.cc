@@ -7,6 +7,7 @@
 #include "broker/http/routes/routes.h"
 #include "broker/message/container.h"
 #include "broker/message/expiration.h"
+#include "broker/message/exported_payload.h"
 #include "broker/runtime/base64.h"
 #include "broker/shard/broker_shard.h"
 
@@ -76,26 +77,20 @@ runtime::Result<queue::MessageRef> import_message(const Json& object, std::uint6
       return import_fault(name + " is longer than 255 bytes");
     route += static_cast<char>(part.value().size()) + part.value();
   }
-  const auto payload = import_text(object, "payload");
-  const auto encoding = import_text(object, "payload_encoding");
+  const auto payload = complete_payload(object);
   const auto properties = import_properties(object);
-  for (const auto* part : {&payload, &encoding, &properties}) RT_TRY(part->status());
-  if (encoding.value() != "string" && encoding.value() != "base64") {
-    return import_fault("payload_encoding '" + encoding.value() + "' is neither string nor base64");
-  }
-  const std::optional<std::string> body =
-      encoding.value() == "base64" ? base64_decode(payload.value()) : payload.value();
-  if (!body) return import_fault("payload is not base64");
-  if (body->size() > size_max) return import_fault("payload is larger than max_message_size");
+  for (const auto* part : {&payload, &properties}) RT_TRY(part->status());
+  const std::string& body = payload.value();
+  if (body.size() > size_max) return import_fault("payload is larger than max_message_size");
   if (object.contains("format")) {
-    if (containers) return import_container(object, route, *body);
+    if (containers) return import_container(object, route, body);
     return import_fault("a message with a format needs the feature flag message_containers");
   }
   queue::Message::Traits traits;
   RT_TRY(import_traits(properties.value(), traits));
   queue::MessageRef message(queue::Message::create(
-      runtime::as_bytes(route), runtime::as_bytes(properties.value()), body->size(), traits));
-  if (!body->empty()) message->append_body(runtime::as_bytes(*body));
+      runtime::as_bytes(route), runtime::as_bytes(properties.value()), body.size(), traits));
+  if (!body.empty()) message->append_body(runtime::as_bytes(body));
   return message;
 }
 
