@@ -142,12 +142,16 @@ class Kubernetes(unittest.TestCase):
         policy = self.parts["NetworkPolicy", "ringtail"]["spec"]
         self.assertEqual(policy["podSelector"]["matchLabels"], labels)
 
+    def test_applying_it_again_keeps_the_number_of_pods(self):
+        self.assertNotIn("replicas", self.set)
+        self.assertIn("kubectl scale statefulset ringtail --replicas=3", read("docs/INSTALLING.md"))
+
     def test_the_list_names_the_first_pods_as_they_name_themselves(self):
         listed = re.findall(r"= (\S+)", self.parts["ConfigMap", "ringtail"]["data"]["cluster.conf"])
         name = next(one["value"] for one in self.container["env"]
                     if one["name"] == "RABBITMQ_NODENAME")
         self.assertEqual(listed, [name.replace("$(POD_NAME)", f"ringtail-{number}")
-                                  for number in range(self.set["replicas"])])
+                                  for number in range(3)])
         self.assertIn("." + self.set["serviceName"], name)
 
     def test_variables_are_there_before_they_are_used(self):

@@ -82,7 +82,9 @@ metadata:
   labels: {app.kubernetes.io/name: ringtail}
 spec:
   serviceName: ringtail-nodes
-  replicas: 3
+  # There is no `replicas`, so that applying this file never undoes `kubectl scale`. Scale a new
+  # cluster to three or more. If you have applied a version of this file that had `replicas`, run
+  # `kubectl apply set-last-applied -f` with this one first, or the cluster shrinks to one pod.
   # Each node waits for a majority, so pods started one at a time would never become ready.
   podManagementPolicy: Parallel
   selector:
