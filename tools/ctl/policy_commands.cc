@@ -67,6 +67,7 @@ int clear(Context& context, const Kind& kind) {
   if (!context.send({"DELETE", path_of({kind.path, vhost, context.argument(0)})}, reply, code)) {
     return code;
   }
+  if (!reply.warning.empty()) context.err << "Warning: " << reply.warning << '\n';
   if (reply.good()) return context.done();
   if (reply.status != 404) return context.refused(reply);
   return context.not_in_vhost(kExitUnavailable, "Parameter does not exist",

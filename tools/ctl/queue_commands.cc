@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <ostream>
 
 #include "queue/store/directory_name.h"
 #include "tools/ctl/command.h"
@@ -45,6 +46,14 @@ int delete_queue(Context& context) {
   if (if_unused) query += query.empty() ? "?if-unused=true" : "&if-unused=true";
   if (!context.send({"DELETE", path + query}, reply, code)) return code;
   if (!reply.good()) return context.refused(reply);
+  if (field(present, "state") == "down") {
+    return context.done(
+        "Queue was successfully deleted; it was down, so its messages were not counted");
+  }
+  if (const Json& held = field(present, "messages_unacknowledged"); held.is_number() && held != 0) {
+    context.err << fmt::format("Warning: {} unacknowledged messages were deleted too\n",
+                               cell_text(held));
+  }
   return context.done(fmt::format("Queue was successfully deleted with {} ready messages",
                                   present.value("messages_ready", 0)));
 }

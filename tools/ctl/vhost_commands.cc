@@ -103,9 +103,29 @@ int set_tracing(Context& context, bool on) {
 int trace_on(Context& context) { return set_tracing(context, true); }
 int trace_off(Context& context) { return set_tracing(context, false); }
 
+void warn_of_messages(Context& context, const std::string& vhost) {
+  const auto reply = context.api.call({"GET", path_of({"queues", vhost}) + "?columns=messages"});
+  if (!reply.ok() || !reply.value().good()) return;
+  std::uint64_t messages = 0;
+  std::size_t uncounted = 0;
+  for (const Json& queue : reply.value().json()) {
+    if (const Json& count = field(queue, "messages"); count.is_number_unsigned()) {
+      messages += count.get<std::uint64_t>();
+    } else {
+      ++uncounted;
+    }
+  }
+  if (messages > 0) context.err << fmt::format("Warning: its queues hold {} messages\n", messages);
+  if (uncounted > 0) {
+    context.err << fmt::format("Warning: {} of its queues are down and may hold messages\n",
+                               uncounted);
+  }
+}
+
 int delete_vhost(Context& context) {
   const std::string& vhost = context.argument(0);
   context.banner(fmt::format("Deleting vhost \"{}\" ...", vhost));
+  warn_of_messages(context, vhost);
   int code = kExitOk;
   Reply reply;
   if (!context.send({"DELETE", path_of({"vhosts", vhost})}, reply, code)) return code;

@@ -128,6 +128,9 @@ export function Exchange({ names: [vhost, key] }) {
         {!predeclared && (
           <DialogButton label="Delete" danger title={`Delete ${exchange.name}?`} onSubmit={remove}>
             <p>Its bindings will be deleted. Channels that publish to it will be closed.</p>
+            {exchange.type === 'x-delayed-message' && (
+              <p>The messages that it is delaying will be deleted too.</p>
+            )}
           </DialogButton>
         )}
       </div>

@@ -68,6 +68,8 @@ function Details({ vhost, queue, at, actions }) {
 function Remove({ queue, path, reload }) {
   const content =
     queue.messages === undefined ? 'all its messages' : many(queue.messages, 'message');
+  const { messages_ready: ready } = queue;
+  const purged = ready === undefined ? 'All ready messages' : many(ready, 'ready message');
   const purge = async () => {
     await ask('DELETE', `${path}/contents`);
     notify('Queue purged.');
@@ -80,7 +82,7 @@ function Remove({ queue, path, reload }) {
   return (
     <div class="buttons">
       <DialogButton label="Purge" danger title={`Purge ${queue.name}?`} onSubmit={purge}>
-        <p>{many(queue.messages_ready ?? 0, 'ready message')} will be deleted permanently.</p>
+        <p>{purged} will be deleted permanently.</p>
       </DialogButton>
       {queue.delayed_exchange === undefined && (
         <DialogButton label="Delete" danger title={`Delete ${queue.name}?`} onSubmit={remove}>

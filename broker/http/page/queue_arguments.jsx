@@ -68,6 +68,7 @@ function ArgumentFields({ queue }) {
         </>
       )}
       <Select label="Overflow" options={OVERFLOWS} {...bound('x-overflow')} />
+      <p>A lower length limit or TTL also removes messages that are already in the queue.</p>
       {former ? (
         <Check label="Refuse clients that declare former arguments" name="forget" />
       ) : (
@@ -83,7 +84,7 @@ export function EditArguments({ queue, path, reload }) {
     if (Object.keys(change.set).length + change.unset.length === 0 && !change.forget_former) return;
     const response = await send('POST', `${path}/arguments`, JSON.stringify(change));
     const warning = response.headers.get('X-Warning');
-    if (warning) notify(`Arguments changed, but ${warning}.`, 'warn');
+    if (warning) notify(`Arguments changed. Warning: ${warning}.`, 'warn');
     else notify('Arguments changed.');
     reload();
   };

@@ -2,7 +2,7 @@ import { api, ask, isAdministrator, usePoll } from './api.js';
 import { refuseExisting } from './forms.js';
 import { href } from './route.js';
 import { DialogButton, PollState, Field, notify, Table } from './ui.jsx';
-import { count } from './words.js';
+import { count, many } from './words.js';
 
 function Add({ done }) {
   const submit = async (form) => {
@@ -38,6 +38,7 @@ function Remove({ vhost, done }) {
       <p>
         All its queues, messages, exchanges, bindings, policies and permissions will be deleted. Its
         connections will be closed.
+        {vhost.messages > 0 && ` It holds ${many(vhost.messages, 'message')}.`}
       </p>
       <Field
         label={`Type ${vhost.name} to confirm`}

@@ -4,6 +4,8 @@
 #include "broker/definitions/definitions_checks.h"
 #include "broker/http/body.h"
 #include "broker/http/listing.h"
+#include "broker/http/losses.h"
+#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/bridges.h"
 #include "broker/http/routes/routes.h"
@@ -105,17 +107,25 @@ Response put_policy(Call& call) {
   runtime::FeatureLevel level = runtime::kBaseLevel;
   call.read([&level](const auto& view) { level = view.feature_level(); });
   if (const auto fault = fault_of_policy(policy, level)) return bad_request(invalid(*fault));
-  const std::string warning = missing_upstream(call, policy);
+  std::string warning = missing_upstream(call, policy);
+  const auto before = queue_records(call, call.part(0));
   const auto result = call.propose(PutPolicy{std::move(policy)});
   if (result.outcome == Outcome::kNoVhost) return failure(404, "not_found", "vhost_not_found");
   Response response = result.outcome == Outcome::kDone ? created() : no_content();
+  const std::string risks = describe_new_risks(before, queue_records(call, call.part(0)));
+  warning += (warning.empty() || risks.empty() ? "" : "; ") + risks;
   if (!warning.empty()) add_warning(response, warning);
   return response;
 }
 
 Response delete_policy(Call& call) {
+  const auto before = queue_records(call, call.part(0));
   const auto result = call.propose(DeletePolicy{call.part(0), call.part(1), of_operator(call)});
-  return result.outcome == Outcome::kDone ? no_content() : not_found();
+  if (result.outcome != Outcome::kDone) return not_found();
+  Response response = no_content();
+  const std::string risks = describe_new_risks(before, queue_records(call, call.part(0)));
+  if (!risks.empty()) add_warning(response, risks);
+  return response;
 }
 
 }  // namespace

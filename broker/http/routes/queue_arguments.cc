@@ -1,12 +1,16 @@
 // Changes the arguments of a queue that exists.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "broker/http/body.h"
+#include "broker/http/losses.h"
 #include "broker/http/queue_access.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
@@ -31,7 +35,7 @@ ArgumentChange read_argument_change(Body& body) {
 
 // Of an argument and a policy, the smaller number applies.
 void warn_of_lower_policy(const cluster::metadata::QueueRecord& queue, const ArgumentChange& change,
-                          Response& response) {
+                          std::vector<std::string>& warnings) {
   if (queue.policy == nullptr) return;
   for (const amqp::FieldEntry& entry : change.set.entries()) {
     const std::string_view key = std::string_view(entry.name).substr(2);
@@ -39,8 +43,8 @@ void warn_of_lower_policy(const cluster::metadata::QueueRecord& queue, const Arg
     const auto ours = entry.value.as_int();
     if (key == "ha-min-in-sync" || !theirs || !ours || std::cmp_less_equal(*ours, *theirs))
       continue;
-    add_warning(response, fmt::format("a policy sets {} to {}, which is lower and applies instead",
-                                      key, *theirs));
+    warnings.push_back(
+        fmt::format("a policy sets {} to {}, which is lower and applies instead", key, *theirs));
   }
 }
 
@@ -65,7 +69,12 @@ std::optional<Response> try_argument_change(Call& call, const ArgumentChange& ch
       json_text(arguments), change.forget_former ? ", former ones forgotten" : ""));
   Response response = json_response(
       {{"arguments", arguments}, {"former_arguments", former_arguments_json(wanted)}});
-  warn_of_lower_policy(wanted, change, response);
+  std::vector<std::string> warnings;
+  warn_of_lower_policy(wanted, change, warnings);
+  const std::string risks =
+      describe_new_risks({current}, {std::make_shared<cluster::metadata::QueueRecord>(wanted)});
+  if (!risks.empty()) warnings.push_back(risks);
+  if (!warnings.empty()) add_warning(response, fmt::format("{}", fmt::join(warnings, "; ")));
   return response;
 }
 
