@@ -13,7 +13,8 @@ ARGS ?=
 URL ?= amqp://guest:guest@127.0.0.1:5672
 # And its HTTP API: without it the cases that need one are skipped.
 MANAGEMENT ?=
-# `make sim SEED=n` runs everything in the simulator with that seed alone.
+# `make sim SEED=n` runs everything in the simulator with that seed alone; `make soak SEED=n`
+# gives it to the feature mix.
 SEED ?=
 # How long `make fuzz` runs each target.
 SECONDS ?= 60
@@ -21,12 +22,17 @@ SECONDS ?= 60
 DESTDIR ?=
 PREFIX ?= /usr/local
 CMAKE_FLAGS ?=
-# The commit that `make soak` upgrades from.
+# The commits that `make soak` upgrades from: 0.1.0 and 0.2.0.
 FIRST_RELEASE := aef13f4
+LAST_RELEASE := cfb5e0a
+# How long `make soak` injects faults in each run of the feature mix, in seconds.
+SOAK_SECONDS ?= 600
 
 SANITIZED := BUILD_TYPE=Debug
 # The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
 FIXED_ADDRESSES = $(shell setarch -R true 2>/dev/null && echo setarch -R)
+FEATURE_MIX = $(PYTHON) tests/soak/run.py --broker-binary $(BUILD)/ringtail \
+  --seconds $(SOAK_SECONDS) $(if $(SEED),--seed $(SEED))
 CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -name '*.h' 2>/dev/null)
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
@@ -58,10 +64,16 @@ test: ## run all CI tests: lint, unit, simulation, fuzz corpora, real clients
 	@$(MAKE) everything
 	@$(PYTHON) tests/run_all.py --build $(BUILD)
 
-soak: ## run long tests: disk faults, chaos, partitions, RabbitMQ as a peer, upgrade
-	@tools/deps.sh test
+soak: ## run long tests: all features under faults, bad disks, RabbitMQ as a peer, upgrades
+	@tools/deps.sh soak
 	@$(MAKE) everything
 	@RINGTAIL_SIM_FACTOR=20 $(BUILD)/sim_tests -tc="one bad disk*"
+	@RINGTAIL_SIM_FACTOR=100 $(BUILD)/sim_product
+	@$(FEATURE_MIX)
+	@$(FEATURE_MIX) --clock-skew 7200 --shards 3
+	@$(FEATURE_MIX) --nodes 1
+	@tools/build_release.sh $(LAST_RELEASE) $(BUILD)/last-release
+	@$(FEATURE_MIX) --old-binary $(BUILD)/last-release/build/ringtail
 	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
 	@$(PYTHON) tests/cluster/hung_disk.py --broker-binary $(BUILD)/ringtail
 	@$(PYTHON) tests/cluster/chaos.py --broker-binary $(BUILD)/ringtail --rounds 40

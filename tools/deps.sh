@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Installs the packages of Debian 12 or 13 that are missing or too old; at once and without a
 # network when none is.
-#   tools/deps.sh [--check] build|page|test|package|fuzz|model
+#   tools/deps.sh [--check] build|page|test|soak|package|fuzz|model
 # build: what compiles and runs the node; page: what builds the page for browsers; test: both and
-# what `make test` needs; package: what `make deb` and `make dist` need; fuzz: that of build and
-# clang; model: what `make model` needs.
+# what `make test` needs; soak: that of test and libfaketime; package: what `make deb` and
+# `make dist` need; fuzz: that of build and clang; model: what `make model` needs.
 # --check installs nothing and fails when something is missing.
 set -euo pipefail
 
@@ -24,12 +24,13 @@ test_packages=(
   slapd python3-jwt python3-cryptography
   python3-paho-mqtt python3-stomp python3-qpid-proton python3-websocket amqp-specs
 )
+soak_packages=(libfaketime)
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
 model_packages=(spin gcc:gcc python3:/usr/bin/python3)
 
 usage() {
-  echo "usage: tools/deps.sh [--check] build|page|test|package|fuzz|model" >&2
+  echo "usage: tools/deps.sh [--check] build|page|test|soak|package|fuzz|model" >&2
   exit 2
 }
 
@@ -102,9 +103,10 @@ fi
 case ${1:-} in
   build) wanted=("${build_packages[@]}") ;;
   page) wanted=("${page_packages[@]}") ;;
-  test)
+  test | soak)
     wanted=("${build_packages[@]}" "${page_packages[@]}" "${package_packages[@]}"
       "${test_packages[@]}")
+    if [[ $1 == soak ]]; then wanted+=("${soak_packages[@]}"); fi
     ;;
   package) wanted=("${build_packages[@]}" "${page_packages[@]}" "${package_packages[@]}") ;;
   fuzz) wanted=("${build_packages[@]}" "${fuzz_packages[@]}") ;;
