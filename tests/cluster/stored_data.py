@@ -2,7 +2,7 @@
 """Data directories of every feature level open whole, and those of a later one are refused.
 With --write NAME, the given broker writes a new fixture."""
 
-import itertools
+import json
 import pathlib
 import struct
 import sys
@@ -20,7 +20,9 @@ from mqtt_wire import PUBCOMP, PUBREC, Mqtt, packet  # noqa: E402
 from support import Nodes  # noqa: E402
 
 FIXTURES = pathlib.Path(__file__).resolve().parent / 'fixtures'
-NEWEST = 5  # feature level
+NEWEST = 6  # feature level
+LEVELS = {**{'level-%d' % level: level for level in range(NEWEST + 1)}, 'release-0.2.0': 5}
+WITH_FORWARDING = ('release-0.2.0', 'level-6')
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
 
 
@@ -79,6 +81,46 @@ def check_other_protocols(node, level, enabled):
         expect(client.receive().payload, b'retained', 'the retained message')
 
 
+def reject_all(node, name):
+    with node.connect(1) as connection:
+        channel = connection.channel()
+        while method := channel.basic_get(name)[0]:
+            channel.basic_reject(method.delivery_tag, requeue=False)
+
+
+def write_forwarding(node):
+    """Each target stores the number of the last dead letter that it took from its source."""
+    for name, declared in QUEUES.items():
+        node.declare(1, name + '.dead', declared)
+        node.declare(1, name + '.source', {**(declared or {}), 'x-dead-letter-exchange': '',
+                                           'x-dead-letter-routing-key': name + '.dead'})
+        node.publish(1, name + '.source', range(5))
+        reject_all(node, name + '.source')
+        node.await_messages(name + '.dead', 5)
+        node.publish(1, name + '.source', range(5, 10))
+    node.declare(1, 'due')
+    with node.connect(1) as connection:
+        connection.channel().queue_bind('due', 'later', 'due')
+    node.declare(1, 'shovelled')
+    node.ctl(1, 'set_parameter', 'shovel', 'stored', json.dumps(
+        {'src-uri': 'amqp://', 'src-queue': 'due', 'dest-uri': 'amqp://',
+         'dest-queue': 'shovelled'}))
+    node.publish(1, 'due', [1], exchange='later', headers={'x-delay': 1})
+    node.await_messages('shovelled', 1)
+    node.await_messages('due', 0)
+
+
+def check_forwarding(node):
+    for name in QUEUES:
+        reject_all(node, name + '.source')
+    node.publish(1, 'due', [2], exchange='later', headers={'x-delay': 1})
+    for name in QUEUES:
+        node.await_messages(name + '.dead', 10)
+        expect(node.drain(1, name + '.dead'), list(range(10)), 'the dead letters of ' + name)
+    node.await_messages('shovelled', 2)
+    expect(node.drain(1, 'shovelled'), [1, 2], 'the delayed and shovelled messages')
+
+
 def write_fixture(arguments):
     with Single(arguments) as node:
         with open(node.path('cluster.conf'), 'a', encoding='ascii') as settings:
@@ -104,6 +146,7 @@ def write_fixture(arguments):
         for name in QUEUES:
             node.publish(1, name, range(100, 120))
         write_other_protocols(node)
+        write_forwarding(node)
         node.stop(1)
         with tarfile.open(FIXTURES / (arguments.write + '.tar.xz'), 'w:xz') as archive:
             archive.add(node.data(1), '.')
@@ -115,8 +158,8 @@ def unpack(node, name):
 
 
 def every_fixture_opens_whole(arguments):
-    for level, enables in (*itertools.product(range(NEWEST), (False, True)), (NEWEST, False)):
-        name = 'level-%d' % level
+    for name, level, enables in [(name, level, enables) for name, level in LEVELS.items()
+                                 for enables in (False, True) if level < NEWEST or not enables]:
         with Single(arguments) as node:
             unpack(node, name)
             node.start_stopped()
@@ -137,6 +180,8 @@ def every_fixture_opens_whole(arguments):
                 expect(node.drain(1, queue), list(range(1, 120)), queue)
             if level >= 4:
                 check_other_protocols(node, level, NEWEST if enables else level)
+            if name in WITH_FORWARDING:
+                check_forwarding(node)
 
 
 def later_versions_are_refused_and_left_alone(arguments):
