@@ -434,11 +434,12 @@ void Store::State::lose_memberships(NodeId id, const NodeEntry* successor) {
     forget_former(view, id);
     reinstate_complete_formers(view);
     if (tracks_formers() && !anybody_in_sync(view)) await_promotion(view, successor);
-    if (!anybody_in_sync(view) && successor == nullptr) {
+    const bool lost = tracks_formers() ? view.members.empty() : !anybody_in_sync(view);
+    if (lost && successor == nullptr) {
       drop_queue(*where, *entry, DeletionCause::kNodeForgotten);
       continue;
     }
-    if (!anybody_in_sync(view)) {
+    if (lost) {
       // What it had is lost. It is a queue still.
       const NodeId next = successor->record->id;
       view.members.insert(view.members.begin(), new_member(next, view.revision + 1, true));
