@@ -104,7 +104,9 @@ int trace_on(Context& context) { return set_tracing(context, true); }
 int trace_off(Context& context) { return set_tracing(context, false); }
 
 void warn_of_messages(Context& context, const std::string& vhost) {
-  const auto reply = context.api.call({"GET", path_of({"queues", vhost}) + "?columns=messages"});
+  Request request{"GET", path_of({"queues", vhost}) + "?columns=messages"};
+  request.timeout_ms = 3000;  // the deletion must not wait for a queue that hangs
+  const auto reply = context.api.call(request);
   if (!reply.ok() || !reply.value().good()) return;
   std::uint64_t messages = 0;
   std::size_t uncounted = 0;

@@ -94,7 +94,7 @@ TEST_CASE("a node is asked for its name once, and one of RabbitMQ's too") {
   NamedNode named(api, "a@h");
   CHECK(run(named, {"delete_vhost", "v"}).code == kExitOk);
   CHECK(run(named, {"delete_vhost", "v"}).code == kExitOk);
-  CHECK(api.requests.size() == 4);
+  CHECK(api.requests.size() == 6);  // two for the name; each command counts messages, then deletes
   NamedNode nameless(api, "a@h");
   api.answer("GET overview", "a web page");
   CHECK(run(nameless, {"delete_vhost", "v"}).code == kExitUsage);
