@@ -32,10 +32,11 @@ struct Client final : runtime::Actor {
   Client(World& of, runtime::Shard& on, runtime::Address to)
       : world(of), shard(on), owner(to), self(on.add(*this)) {}
   ~Client() override { shard.remove(self.actor); }
-  void propose(std::uint64_t request, Command command, bool patient = false) {
+  void propose(std::uint64_t request, Command command, bool patient = false, Life life = 0) {
     auto letter = std::make_unique<Propose>();
     letter->request = request;
     letter->patient = patient;
+    letter->life = life;
     letter->command = std::move(command);
     shard.post(self, owner, std::move(letter));
   }
@@ -429,6 +430,67 @@ TEST_CASE("a node that was declared down proposes what it has again in its next 
   CHECK(b.clients[0]->results[1].outcome == Outcome::kDone);
   CHECK(b.clients[0]->results[3].outcome == Outcome::kDone);
   CHECK(text_of(a.owner->store()) == text_of(b.owner->store()));
+}
+
+TEST_CASE("what a node decided in an incarnation that has ended is void") {
+  World world(4, 2);
+  REQUIRE(world.start());
+  Node& a = *world.nodes[0];
+  Node& b = *world.nodes[1];
+  auto& results = b.clients[0]->results;
+  SUBCASE("below the level at which the log carries fences") {}
+  SUBCASE("at that level") { propose(a, 0, 1, EnableFeatureLevel{runtime::kLossProtectionLevel}); }
+  propose(b, 0, 1, queue("q", 2));
+  REQUIRE(world.run_until([&] { return results.contains(1); }));
+  const Life life = b.owner->life();
+  const DeleteQueue unfenced{"/", "q", results[1].queue->qid};
+  DeleteQueue fenced = unfenced;
+  fenced.fence = Fence{b.id, life, 0};
+
+  world.stopped.insert(b.id);
+  propose(a, 0, 2, NodeDown{b.id, life, false});
+  REQUIRE(world.run_until([&] { return a.clients[0]->results.contains(2); }));
+  propose(b, 0, 2, fenced, true);
+  propose(b, 0, 3, unfenced);
+  world.sim.run_for(20 * runtime::kMillisecondNs);
+  world.stopped.clear();
+  REQUIRE(world.run_until([&] { return results.size() == 3 && b.owner->life() == life + 1; }));
+  // From a shard that has not heard of the new incarnation yet.
+  propose(b, 0, 4, fenced, true);
+  b.node.driver(0).run([&] { b.clients[0]->propose(5, unfenced, false, life); });
+  REQUIRE(world.run_until([&] { return results.size() == 5; }));
+  for (std::uint64_t request = 2; request <= 5; ++request) {
+    CHECK(results[request].outcome == Outcome::kUnavailable);
+  }
+  CHECK(a.owner->store().queue("/", "q") != nullptr);
+
+  fenced.fence->life = life + 1;
+  propose(b, 0, 6, fenced, true);
+  REQUIRE(world.run_until([&] { return results.contains(6); }));
+  CHECK(a.owner->store().queue("/", "q") == nullptr);
+  const auto logged = std::get<DeleteQueue>(decode_proposal(world.log.back()).value().commands[0]);
+  CHECK(logged.fence.has_value() ==
+        (a.owner->store().feature_level() == runtime::kLossProtectionLevel));
+}
+
+TEST_CASE("a fenced deletion is void in another epoch of the same incarnation") {
+  World world(4, 2);
+  REQUIRE(world.start());
+  Node& a = *world.nodes[0];
+  auto& results = a.clients[0]->results;
+  DeclareQueue declaration = queue("q", 1);
+  declaration.record.options.mirrors = Mirrors{};
+  propose(a, 0, 1, EnableFeatureLevel{runtime::kLossProtectionLevel});
+  propose(a, 0, 2, declaration);
+  REQUIRE(world.run_until([&] { return results.contains(2); }));
+  const QueueRecord record = *results[2].queue;
+  propose(a, 0, 3, TransferQueue{"/", "q", record.qid, world.nodes[1]->id});
+  const Fence fence{a.id, a.owner->life(), record.epoch()};
+  propose(a, 0, 4, DeleteQueue{"/", "q", record.qid, DeletionCause::kExpired, fence}, true);
+  REQUIRE(world.run_until([&] { return results.contains(4); }));
+  CHECK(results[3].outcome == Outcome::kDone);
+  CHECK(results[4].outcome == Outcome::kUnavailable);
+  CHECK(a.owner->store().queue("/", "q") != nullptr);
 }
 
 TEST_CASE("a leader's verdict counts in its own term, however late it comes into the log") {

@@ -287,6 +287,35 @@ TEST_CASE_FIXTURE(LifetimeFixture, "a queue removed by somebody else tells its c
   CHECK(channel.take<Settled>(kSettled)->up_to == 5);
 }
 
+TEST_CASE_FIXTURE(LifetimeFixture, "a queue whose removal is void goes on with all messages") {
+  const Qid qid = declare("q");
+  ask_delete(other, qid, false, true);
+  REQUIRE(removals.size() == 1);
+  CHECK(removals[0].cause == cluster::metadata::DeletionCause::kClient);
+  channel.publish(qid, {"a", "b"});
+  run();
+  std::exchange(removals, {})[0].done();
+  run();
+  CHECK(other.take<DeleteResult>(kDeleteResult)->answer == Answer::kUnavailable);
+  CHECK(consume(channel, qid, 1, false) == Answer::kOk);
+  CHECK(channel.bodies() == "a b");
+}
+
+TEST_CASE_FIXTURE(LifetimeFixture, "a queue whose expiry is void waits its full time again") {
+  cluster::metadata::QueueOptions options;
+  options.expires_ms = 1000;
+  declare("q", options);
+  pass(1000);
+  REQUIRE(removals.size() == 1);
+  CHECK(removals[0].cause == cluster::metadata::DeletionCause::kExpired);
+  pass(5000);
+  std::exchange(removals, {})[0].done();
+  pass(999);
+  CHECK(removals.empty());
+  pass(1);
+  CHECK(removals.size() == 1);
+}
+
 TEST_CASE_FIXTURE(LifetimeFixture, "a late delete does not touch the queue's successor") {
   const Qid first = declare("q");
   ask_delete(channel, first);
