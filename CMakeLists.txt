@@ -267,6 +267,11 @@ if(sim_sources)
   ringtail_test_options(sim_tests)
   add_dependencies(sim_programs sim_tests)
 endif()
+file(GLOB product_sources CONFIGURE_DEPENDS tests/sim/product/*.cc)
+add_executable(sim_product ${product_sources} tests/sim/broker_cluster.cc tests/sim/sim_broker.cc)
+target_link_libraries(sim_product PRIVATE rt_broker rt_simulator doctest_main)
+ringtail_test_options(sim_product)
+add_dependencies(sim_programs sim_product)
 
 # Fuzz targets: tests/fuzz/<name>_fuzz.cc. With RINGTAIL_FUZZ (clang) they are libFuzzer programs;
 # otherwise they are linked with a driver that runs them over the files given, so that `make test`

@@ -12,6 +12,17 @@ namespace ringtail::sim {
 
 using runtime::kMillisecondNs;
 
+namespace {
+
+// The secret is the operator's to bring.
+void make_data_directory(runtime::SimHost& host) {
+  runtime::SimEnv env(host);
+  RT_CHECK(env.disk().make_directory("/data").ok(), "no data directory");
+  RT_CHECK(env.disk().replace("/data/cookie", "secret").ok(), "no cookie");
+}
+
+}  // namespace
+
 BrokerCluster::BrokerCluster(std::uint64_t seed, std::uint32_t machines, std::uint32_t clients,
                              bool joining)
     : world(seed), joining_(joining) {
@@ -20,10 +31,7 @@ BrokerCluster::BrokerCluster(std::uint64_t seed, std::uint32_t machines, std::ui
     machine.host =
         std::make_unique<runtime::SimHost>(world, std::vector<std::string>{address_of(i)});
     machine.shards = static_cast<std::uint16_t>(world.rng().between(1, 3));
-    // The secret is the operator's to bring.
-    runtime::SimEnv env(*machine.host);
-    RT_CHECK(env.disk().make_directory("/data").ok(), "no data directory");
-    RT_CHECK(env.disk().replace("/data/cookie", "secret").ok(), "no cookie");
+    make_data_directory(*machine.host);
     machine.host->drive().on_blocking_call = [this, i](const std::string& path) {
       if (node(i) != nullptr && node(i)->has_started()) {
         FAIL_CHECK(name_of(i) << " blocks an event loop with a call for " << path);
@@ -146,14 +154,24 @@ void BrokerCluster::stop(std::uint32_t number) {
 }
 
 void BrokerCluster::come_back() {
-  for (std::uint32_t number = 1; number <= size(); ++number) {
-    Machine& machine = machines_[number - 1];
-    const bool asleep = std::exchange(machine.asleep, false);
-    if (asleep) machine.host->wake();
-    if (std::exchange(machine.frozen, false) && !asleep) machine.node->resume();
-    if (machine.stopping && machine.node->stopped()) kill(number);
-    if (machine.node == nullptr) start(number);
-  }
+  for (std::uint32_t number = 1; number <= size(); ++number) revive(number);
+}
+
+void BrokerCluster::revive(std::uint32_t number) {
+  Machine& machine = machines_[number - 1];
+  const bool asleep = std::exchange(machine.asleep, false);
+  if (asleep) machine.host->wake();
+  if (std::exchange(machine.frozen, false) && !asleep) machine.node->resume();
+  if (machine.stopping && machine.node->stopped()) kill(number);
+  if (machine.node == nullptr) start(number);
+}
+
+void BrokerCluster::erase_disk(std::uint32_t number) {
+  runtime::SimDrive& drive = host(number).drive();
+  drive.crash();  // so that no later crash undoes a change of the former files
+  for (const std::string& path : drive.paths()) drive.damage(path, std::nullopt);
+  RT_CHECK(runtime::SimEnv(host(number)).disk().remove_tree("/data").ok(), "the disk is not empty");
+  make_data_directory(host(number));
 }
 
 // --- harm ----------------------------------------------------------------------------------------

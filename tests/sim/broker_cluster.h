@@ -58,6 +58,10 @@ class BrokerCluster {
   bool stopping(std::uint32_t number) const { return machines_[number - 1].stopping; }
   // Who is frozen goes on, who does not run starts.
   void come_back();
+  // The same for one node.
+  void revive(std::uint32_t number);
+  // Leaves only the cookie in the data directory of a node that does not run.
+  void erase_disk(std::uint32_t number);
   // Something of all that, or of what can befall the ways between all machines, by chance.
   void harm();
   // What harm() leaves out: machines that sleep, clocks that go wrong.

@@ -1,0 +1,66 @@
+// The AMQP 0-9-1 client, on one channel. Features also use it to send any method.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "broker/codec/amqp091/content_header.h"
+#include "tests/sim/product/client.h"
+#include "tests/sim/sim_broker.h"
+
+namespace ringtail::sim::product {
+
+class Amqp091Client final : public Client {
+ public:
+  explicit Amqp091Client(const Endpoint& endpoint);
+
+  bool publish(const std::string& key, const std::string& body) override;
+  void subscribe(const std::string& queue, std::uint16_t prefetch) override;
+  std::optional<std::string> receive(Ms limit) override;
+  void settle(Settlement settlement) override;
+
+  // Does not wait for a confirm. The message is persistent.
+  void send_message(const std::string& exchange, const std::string& key, const std::string& body,
+                    amqp::BasicProperties properties = {});
+  bool publish(const std::string& exchange, const std::string& key, const std::string& body,
+               const amqp::BasicProperties& properties);
+  std::optional<std::string> get(const std::string& queue);
+  // The broker has cancelled the consumer.
+  bool cancelled() const { return cancelled_; }
+
+  template <typename Method>
+  void send(const Method& method) {
+    client_.send(kChannel, method);
+  }
+  template <typename Reply, typename Method>
+  ServerFrame call(const Method& method) {
+    send(method);
+    return await<Reply>();
+  }
+  // Returns the first frame of one of these methods.
+  template <typename... Replies>
+  ServerFrame await() {
+    std::optional<ServerFrame> frame = read(is_any_of<Replies...>, kReplyTimeout);
+    if (!frame) throw ClientError();
+    return std::move(*frame);
+  }
+
+ private:
+  static constexpr std::uint16_t kChannel = 1;
+
+  template <typename... Methods>
+  static bool is_any_of(const ServerFrame& frame) {
+    return (frame.is<Methods>() || ...);
+  }
+  std::optional<ServerFrame> read(bool (*wanted)(const ServerFrame&), Ms limit);
+
+  Fibers& fibers_;
+  AmqpClient client_;
+  bool confirms_ = false;
+  bool cancelled_ = false;
+  std::uint64_t delivery_tag_ = 0;
+};
+
+}  // namespace ringtail::sim::product

@@ -1,0 +1,179 @@
+// The faults of a scenario. Each function begins one, lets it last, and ends it.
+#include <fmt/format.h>
+
+#include <vector>
+
+#include "tests/sim/product/scenario.h"
+
+namespace ringtail::sim::product {
+
+namespace {
+
+using runtime::kMillisecondNs;
+
+// Brief faults race with failure detection, and long ones outlast leases and queue expiry.
+void let_fault_last(Scenario& s, std::set<std::uint32_t> affected) {
+  Ms& until = s.ledger.disturb(std::move(affected));
+  if (s.chance(0.5)) {
+    s.pause(1, 2500);
+  } else {
+    s.pause(2500, 9000);
+  }
+  until = s.now();
+}
+
+std::uint32_t other_node(Scenario& s, std::uint32_t node) {
+  return (node + static_cast<std::uint32_t>(s.between(0, std::max(2U, s.cluster.size()) - 2))) %
+             s.cluster.size() +
+         1;
+}
+
+void restart_later(Scenario& s, std::uint32_t node) {
+  let_fault_last(s, {node});
+  s.cluster.start(node);
+}
+
+void kill_process(Scenario& s, std::uint32_t node) {
+  s.cluster.kill(node);
+  restart_later(s, node);
+}
+
+void lose_power(Scenario& s, std::uint32_t node) {
+  s.cluster.crash(node);
+  restart_later(s, node);
+}
+
+void lose_power_everywhere(Scenario& s, std::uint32_t node) {
+  if (s.claimed.size() > 1) return lose_power(s, node);
+  s.claimed = s.all_nodes();
+  for (const std::uint32_t each : s.all_nodes()) s.cluster.crash(each);
+  let_fault_last(s, s.all_nodes());
+  s.cluster.start_all();
+  s.claimed = {node};
+}
+
+void freeze_process(Scenario& s, std::uint32_t node) {
+  s.cluster.freeze(node);
+  let_fault_last(s, {node});
+  s.cluster.revive(node);
+}
+
+void suspend_machine(Scenario& s, std::uint32_t node) {
+  s.cluster.suspend(node);
+  let_fault_last(s, {node});
+  s.cluster.revive(node);
+}
+
+// Clients still reach the node.
+void isolate_node(Scenario& s, std::uint32_t node) {
+  runtime::SimHosts others;
+  for (const std::uint32_t each : s.all_nodes()) {
+    if (each != node) others.push_back(&s.cluster.host(each));
+  }
+  runtime::SimPaths& paths = s.cluster.world.network().paths();
+  paths.cut_between({&s.cluster.host(node)}, others);
+  let_fault_last(s, {node});
+  paths.heal_between({&s.cluster.host(node)}, others);
+}
+
+void cut_one_link(Scenario& s, std::uint32_t node) {
+  const std::uint32_t other = other_node(s, node);
+  runtime::SimPaths& paths = s.cluster.world.network().paths();
+  paths.cut(s.cluster.host(node), s.cluster.host(other));
+  if (s.chance(0.5)) paths.cut(s.cluster.host(other), s.cluster.host(node));
+  let_fault_last(s, {node, other});
+  paths.heal_both(s.cluster.host(node), s.cluster.host(other));
+}
+
+void slow_one_link(Scenario& s, std::uint32_t node) {
+  const std::uint32_t other = other_node(s, node);
+  runtime::SimPaths& paths = s.cluster.world.network().paths();
+  paths.set_delay(s.cluster.host(node), s.cluster.host(other), 0,
+                  s.between(1, 400) * kMillisecondNs);
+  let_fault_last(s, {node, other});
+  paths.set_delay(s.cluster.host(node), s.cluster.host(other), 0, 0);
+}
+
+void reset_connections(Scenario& s, std::uint32_t /*node*/) {
+  s.cluster.world.network().options().reset = 0.003;
+  let_fault_last(s, s.all_nodes());
+  s.cluster.world.network().options().reset = 0;
+}
+
+void slow_disk(Scenario& s, std::uint32_t node) {
+  runtime::SimDiskOptions& disk = s.cluster.host(node).drive().options();
+  disk.sync_max_ns = s.between(20, 1500) * kMillisecondNs;
+  let_fault_last(s, {node});
+  disk = {};
+}
+
+struct Fault {
+  const char* name;
+  void (*run)(Scenario&, std::uint32_t node);
+  bool needs_peers;
+};
+
+constexpr Fault kFaults[] = {
+    {"kill", kill_process, false},
+    {"power loss", lose_power, false},
+    {"power loss everywhere", lose_power_everywhere, false},
+    {"freeze", freeze_process, false},
+    {"suspend", suspend_machine, false},
+    {"isolation", isolate_node, true},
+    {"partial partition", cut_one_link, true},
+    {"slow link", slow_one_link, true},
+    {"connection resets", reset_connections, false},
+    {"slow disk", slow_disk, false},
+};
+
+// Clocks differ from the start and run at different rates, but none is stepped.
+void skew_clocks(Scenario& s) {
+  constexpr std::int64_t kSkewMs = 2 * 3'600'000;
+  constexpr std::int64_t kDriftPpm = 200;
+  s.ledger.note("fault: clock skew");
+  for (const std::uint32_t node : s.all_nodes()) {
+    runtime::SimHost& host = s.cluster.host(node);
+    host.set_wall_skew_ms(static_cast<std::int64_t>(s.between(0, 2 * kSkewMs)) - kSkewMs);
+    host.clock().set_rate_error_ppm(static_cast<std::int64_t>(s.between(0, 2 * kDriftPpm)) -
+                                    kDriftPpm);
+  }
+}
+
+// Most faults hit the master of a queue.
+std::uint32_t pick_victim(Scenario& s) {
+  const std::vector<QueueRecordPtr> queues = s.list_queues();
+  return queues.empty() || s.chance(0.3) ? s.any_node() : s.number_of(s.pick(queues)->home);
+}
+
+void cause_faults(Scenario& s, const std::vector<Fault>& faults) {
+  s.fibers.wait([&s] { return s.phase != Scenario::Phase::kSetUp; }, kNever);
+  for (s.pause(200, 4000); s.phase == Scenario::Phase::kFaults; s.pause(200, 4000)) {
+    const std::uint32_t node = pick_victim(s);
+    if (s.applications_stopped || !s.claimed.insert(node).second) continue;
+    const Fault& fault = s.pick(faults);
+    s.ledger.note(fmt::format("fault: {}", fault.name), fmt::format("node {}", node));
+    ++s.faults_under_way;
+    fault.run(s, node);
+    --s.faults_under_way;
+    s.claimed.erase(node);
+    s.ledger.note("fault ended", fmt::format("node {}", node));
+  }
+}
+
+}  // namespace
+
+void start_faults(Scenario& scenario) {
+  if (scenario.chance(0.3)) skew_clocks(scenario);
+  std::vector<Fault> chosen;
+  while (chosen.empty()) {
+    for (const Fault& fault : kFaults) {
+      if (fault.needs_peers && scenario.cluster.size() == 1) continue;
+      if (scenario.chance(0.35)) chosen.push_back(fault);
+    }
+  }
+  for (int left = scenario.chance(0.3) ? 2 : 1; left > 0; --left) {
+    scenario.fibers.spawn([&scenario, chosen] { cause_faults(scenario, chosen); });
+  }
+}
+
+}  // namespace ringtail::sim::product

@@ -1,0 +1,369 @@
+// The features of the workload. To add one, write a function that changes a queue's declaration or
+// starts a client, give the ledger the rule under which messages or the queue may go, and list the
+// function in kFeatures.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "tests/sim/product/workload.h"
+
+namespace ringtail::sim::product {
+
+namespace {
+
+constexpr Ms kHour = 3'600'000;
+// A queue may take this long to learn that a consumer has gone.
+constexpr Ms kLongestFault = 15'000;
+
+// Clocks run up to 2% fast, and expiry times are rounded when they are converted.
+Ms at_least(Ms duration) { return duration * 9 / 10; }
+std::int64_t as_argument(std::uint64_t value) { return static_cast<std::int64_t>(value); }
+
+// --- deletion of queues ---
+
+bool allow_deletion(Queue& queue) { return queue.may_be_deleted = !queue.must_stay; }
+bool forbid_deletion(Queue& queue) { return queue.must_stay = !queue.may_be_deleted; }
+
+void expiry(Workload& w, Queue& q) {
+  if (!allow_deletion(q)) return;
+  const Ms unused = w.scenario.between(1500, 6000);
+  q.arguments.set("x-expires", as_argument(unused));
+  q.history.deletion_rules.emplace_back([&w, &q, unused](const Deletion& deletion) {
+    return deletion.time - deletion.last_use >= at_least(unused) &&
+           !w.scenario.ledger.had_consumer(q.history, deletion);
+  });
+}
+
+void auto_delete(Workload& w, Queue& q) {
+  if (q.quorum || !allow_deletion(q)) return;
+  q.auto_delete = true;
+  q.consumer_count = 2;
+  q.history.deletion_rules.emplace_back([&w, &q](const Deletion& deletion) {
+    return !q.history.subscriptions.empty() && !w.scenario.ledger.had_consumer(q.history, deletion);
+  });
+}
+
+// Whether more messages were waiting, from the request to the deletion, than consumers could hold.
+bool had_backlog(const QueueHistory& queue, const Deletion& deletion, Ms requested) {
+  std::size_t held = 0;
+  for (const Subscription& one : queue.subscriptions) {
+    const bool ended_long_ago = one.closed != kNever && one.closed + kLongestFault < requested;
+    if (one.requested <= deletion.time && !ended_long_ago) held += one.prefetch;
+  }
+  const auto waited = std::ranges::count_if(queue.messages, [&](const Message* message) {
+    return message->sent > deletion.available && message->deliveries == 0 &&
+           message->confirmed < std::max(requested, deletion.last_use) &&
+           !queue.may_drop(*message) && !queue.is_waived(*message);
+  });
+  return static_cast<std::size_t>(waited) > held;
+}
+
+void conditional_deletes(Workload& w, Queue& q) {
+  if (!allow_deletion(q)) return;
+  Scenario& s = w.scenario;
+  s.repeat(1000, 8000, [&s, &q] {
+    const bool if_empty = s.chance(0.6);
+    const bool if_unused = !if_empty || s.chance(0.3);
+    const auto answered = std::make_shared<Ms>(kNever);
+    q.history.deletion_rules.emplace_back([=, &s, &q, requested = s.now()](const Deletion& one) {
+      return requested <= one.time && one.time <= *answered &&
+             !(if_empty && had_backlog(q.history, one, requested)) &&
+             !(if_unused && s.ledger.had_consumer(q.history, one));
+    });
+    s.ledger.note("conditional delete",
+                  fmt::format("{} if-empty={} if-unused={}", q.history.name, if_empty, if_unused));
+    if (s.chance(0.3)) {
+      const std::string target = fmt::format("/queues/%2F/{}?if-empty={}&if-unused={}",
+                                             q.history.name, if_empty, if_unused);
+      if (s.request("DELETE", target).status == 204) *answered = s.now();
+      return;
+    }
+    try {
+      Amqp091Client(s.endpoint())
+          .call<amqp::QueueDeleteOk>(amqp::QueueDelete{q.history.name, if_unused, if_empty});
+      *answered = s.now();
+    } catch (const ClientError& error) {
+      if (error.code == 406) *answered = s.now();
+    }
+  });
+}
+
+// --- removal of messages ---
+
+void purges(Workload& w, Queue& q) {
+  Scenario& s = w.scenario;
+  s.repeat(3000, 20'000, [&s, &q] {
+    Amqp091Client client(s.endpoint());
+    Ms& waiver = q.history.waivers.emplace_back(kNever);  // stays open if no answer comes
+    client.call<amqp::QueuePurgeOk>(amqp::QueuePurge{q.history.name});
+    waiver = s.now();
+    s.ledger.note("purged", q.history.name);
+  });
+}
+
+void expire_messages(Scenario& s, Queue& q, Ms ttl, bool by_argument) {
+  if (by_argument) {
+    q.arguments.set("x-message-ttl", as_argument(ttl));
+  } else {
+    q.decorators.emplace_back(
+        [ttl](auto& properties) { properties.expiration = std::to_string(ttl); });
+  }
+  q.history.drop_rules.emplace_back(
+      [&s, ttl](const Message& message) { return s.now() >= message.sent + at_least(ttl); });
+}
+
+void time_to_live(Workload& w, Queue& q) {
+  Scenario& s = w.scenario;
+  expire_messages(s, q, s.chance(0.5) ? kHour : s.between(1, 2000), s.chance(0.5));
+}
+
+void length_limit(Workload& w, Queue& q) {
+  const std::uint64_t limit = w.scenario.between(3, 30);
+  q.arguments.set("x-max-length", as_argument(limit));
+  if (w.scenario.chance(0.5)) return void(q.arguments.set("x-overflow", "reject-publish"));
+  q.history.drop_rules.emplace_back(
+      [&q, limit](const Message&) { return q.history.messages.size() > limit; });
+}
+
+void rejections(Workload& /*workload*/, Queue& q) {
+  q.reject_share = 0.3;
+  q.history.drop_rules.emplace_back([](const Message& message) { return message.rejected; });
+}
+
+void delivery_limit(Workload& w, Queue& q) {
+  const std::uint64_t limit = w.scenario.between(1, 3);
+  q.arguments.set("x-delivery-limit", as_argument(limit));
+  q.requeue_share = 0.5;
+  // A delivery that no client saw counts too: one for each subscription that ended, or failover.
+  q.history.drop_rules.emplace_back([&w, &q, limit](const Message& message) {
+    const auto ended = std::ranges::count_if(q.history.subscriptions, [&](const Subscription& one) {
+      return one.closed != kNever && one.closed + kLongestFault >= message.sent;
+    });
+    const std::size_t failovers = w.scenario.ledger.disturbances_since(message.sent);
+    return message.deliveries + static_cast<std::size_t>(ended) + failovers > limit;
+  });
+}
+
+Queue& add_dead_letter_queue(Workload& w, Queue& source) {
+  Queue& target = w.add_queue("dead");
+  source.arguments.set("x-dead-letter-exchange", "amq.topic");
+  source.arguments.set("x-dead-letter-routing-key", target.key);
+  source.history.dead_letter_target = &target.history;
+  return target;
+}
+
+void dead_letters(Workload& w, Queue& q) {
+  Scenario& s = w.scenario;
+  rejections(w, q);
+  if (s.chance(0.5)) expire_messages(s, q, s.between(1, 500), false);
+  Queue& target = add_dead_letter_queue(w, q);
+  if (s.chance(0.5)) return;
+  expire_messages(s, target, s.between(1, 2000), true);
+  add_dead_letter_queue(w, target);
+}
+
+// --- other ways into and out of a queue ---
+
+void delays(Workload& w, Queue& q) {
+  if (!forbid_deletion(q)) return;
+  Scenario& s = w.scenario;
+  const std::string exchange = q.key + "delayed";
+  Queue& waiting = w.add_implicit_queue("amq.delayed." + exchange, [&s, exchange] {
+    const std::string arguments = amqp::FieldTable().set("x-delayed-type", "topic").encode();
+    Amqp091Client client(s.endpoint());
+    client.call<amqp::ExchangeDeclareOk>(
+        amqp::ExchangeDeclare{.exchange = exchange,
+                              .type = "x-delayed-message",
+                              .durable = true,
+                              .arguments = runtime::as_bytes(arguments)});
+    client.call<amqp::ExchangeBindOk>(amqp::ExchangeBind{
+        .destination = "amq.topic", .source = exchange, .routing_key = "#", .arguments = {}});
+  });
+  waiting.history.forwards_to.push_back(&q.history);
+  s.repeat(10, 800, [&s, &q, &waiting, exchange] {
+    Amqp091Client client(s.endpoint());
+    Message& message = s.ledger.sent(waiting.history, 0);
+    q.history.messages.push_back(&message);
+    const Ms delay = s.between(1, 4000);
+    message.delay = at_least(delay);
+    amqp::BasicProperties properties;
+    properties.headers = amqp::FieldTable().set("x-delay", as_argument(delay));
+    if (client.publish(exchange, q.key, message.body(), properties)) s.ledger.confirmed(message);
+  });
+}
+
+void priorities(Workload& w, Queue& q) {
+  if (q.quorum) return;
+  q.arguments.set("x-max-priority", 3);
+  q.decorators.emplace_back([&w](amqp::BasicProperties& properties) {
+    properties.priority = static_cast<std::uint8_t>(w.scenario.between(0, 3));
+  });
+}
+
+void large_messages(Workload& w, Queue& q) { q.large_size = w.scenario.between(5000, 200'000); }
+
+void transactions(Workload& w, Queue& q) {
+  Scenario& s = w.scenario;
+  s.repeat(100, 2000, [&s, &q] {
+    Amqp091Client client(s.endpoint());
+    client.call<amqp::TxSelectOk>(amqp::TxSelect{});
+    const bool commits = s.chance(0.7);
+    std::vector<Message*> batch(s.between(1, 4));
+    for (Message*& message : batch) {
+      message = &s.ledger.sent(q.history, 0);
+      message->rolled_back = !commits;
+      client.send_message("amq.topic", q.key, message->body());
+    }
+    if (!commits) return void(client.call<amqp::TxRollbackOk>(amqp::TxRollback{}));
+    client.call<amqp::TxCommitOk>(amqp::TxCommit{});
+    for (Message* message : batch) s.ledger.confirmed(*message);
+    s.ledger.note("committed");
+  });
+}
+
+// As RPC clients use them. One keeps its message for as long as its connection works.
+void exclusive_queues(Workload& w, Queue& /*queue*/) {
+  Scenario& s = w.scenario;
+  s.repeat(100, 3000, [&s] {
+    Amqp091Client client(s.endpoint());
+    std::string name;
+    for (std::uint64_t left = s.between(1, 30); left > 0; --left) {
+      const ServerFrame reply = client.call<amqp::QueueDeclareOk>(
+          amqp::QueueDeclare{.queue = "", .exclusive = true, .arguments = {}});
+      name = reply.as<amqp::QueueDeclareOk>().queue;
+    }
+    s.ledger.note("exclusive queues declared");
+    if (!client.publish("", name, "reply", {})) return;
+    s.pause(0, 1000);
+    if (client.get(name) != "reply") s.ledger.fail("an exclusive queue has lost its message");
+  });
+}
+
+void shovel(Workload& w, Queue& q) {
+  if (!forbid_deletion(q)) return;
+  Scenario& s = w.scenario;
+  Queue& target = w.add_queue("shovelled");
+  q.history.forwards_to.push_back(&target.history);
+  const auto uri = [&s] {
+    if (s.chance(0.5)) return std::string("amqp://");
+    return fmt::format("amqp://{}?heartbeat=2", BrokerCluster::address_of(s.any_node()));
+  };
+  const broker::Json value = {{"src-uri", uri()},         {"src-queue", q.key},
+                              {"src-predeclared", true},  {"src-prefetch-count", 3},
+                              {"dest-uri", uri()},        {"dest-queue", target.key},
+                              {"dest-predeclared", true}, {"reconnect-delay", 1}};
+  // The ledger does not see the shovel's deliveries, which count towards a delivery limit.
+  q.history.subscriptions.insert(q.history.subscriptions.end(), 4, {.closed = kNever / 2});
+  const auto defined = std::make_shared<bool>(false);
+  s.repeat(100, 3000, [&s, &q, value, defined] {
+    if (*defined) return;
+    *defined = s.request("PUT", "/parameters/shovel/%2F/" + q.key, {{"value", value}}).status < 300;
+    if (*defined) s.ledger.note("shovel defined");
+  });
+}
+
+void moves(Workload& w, Queue& q) {
+  if (!forbid_deletion(q)) return;
+  Scenario& s = w.scenario;
+  Queue& target = w.add_queue("moved");
+  q.history.forwards_to.push_back(&target.history);
+  s.repeat(500, 5000, [&s, &q, &target] {
+    const std::string route = "/queues/%2F/" + q.key + "/move";
+    if (s.request("POST", route, {{"destination", target.key}}).status == 202)
+      s.ledger.note("move");
+  });
+}
+
+// --- protocols ---
+
+void stomp(Workload& /*workload*/, Queue& q) {
+  q.publishers.emplace_back(connect_stomp);
+  q.consumers.emplace_back(connect_stomp);
+}
+
+void amqp_1_0(Workload& /*workload*/, Queue& q) {
+  q.publishers.emplace_back(connect_amqp10);
+  q.consumers.emplace_back(connect_amqp10);
+}
+
+void mqtt_publisher(Workload& w, Queue& q) {
+  q.publishers.emplace_back([&w, &q](const Endpoint& endpoint) {
+    bool session_present = false;
+    const auto qos = static_cast<int>(w.scenario.between(1, 2));
+    return connect_mqtt(endpoint, "publisher" + q.key, qos, session_present);
+  });
+}
+
+// A persistent session is a queue of its own.
+void mqtt_session(Workload& w, Queue& q) {
+  Scenario& s = w.scenario;
+  const std::string id = "device" + q.key;
+  Queue& session = w.add_implicit_queue("mqtt-subscription-" + id + "qos1", [&s, id] {
+    bool session_present = false;
+    connect_mqtt(s.endpoint(), id, 1, session_present)->subscribe({}, 0);
+  });
+  session.key = id;
+  session.consumer_count = 1;
+  session.consumers.emplace_back([&s, &session, id](const Endpoint& endpoint) {
+    bool present = false;
+    const bool subscribed = session.history.available != kNever;
+    std::unique_ptr<Client> client = connect_mqtt(endpoint, id, 1, present);
+    if (subscribed && !present) s.ledger.fail("the MQTT session of " + id + " is lost");
+    s.ledger.note("session resumed");
+    return client;
+  });
+  mqtt_publisher(w, session);
+  w.add_publisher(session);
+}
+
+struct Feature {
+  const char* name;
+  void (*apply)(Workload&, Queue&);
+};
+
+constexpr Feature kFeatures[] = {
+    {"expiry", expiry},
+    {"auto-delete", auto_delete},
+    {"conditional deletes", conditional_deletes},
+    {"purges", purges},
+    {"TTL", time_to_live},
+    {"length limit", length_limit},
+    {"rejections", rejections},
+    {"delivery limit", delivery_limit},
+    {"dead letters", dead_letters},
+    {"delays", delays},
+    {"priorities", priorities},
+    {"large messages", large_messages},
+    {"transactions", transactions},
+    {"exclusive queues", exclusive_queues},
+    {"shovel", shovel},
+    {"moves", moves},
+    {"STOMP", stomp},
+    {"AMQP 1.0", amqp_1_0},
+    {"MQTT publisher", mqtt_publisher},
+    {"MQTT session", mqtt_session},
+};
+
+}  // namespace
+
+void add_features(Workload& workload) {
+  Scenario& scenario = workload.scenario;
+  std::vector<Feature> chosen;
+  for (const Feature& feature : kFeatures) {
+    const auto place = static_cast<std::ptrdiff_t>(scenario.between(0, chosen.size()));
+    if (scenario.chance(0.35)) chosen.insert(chosen.begin() + place, feature);
+  }
+  for (std::uint64_t left = scenario.between(2, 3); left > 0; --left) {
+    Queue& queue = workload.add_queue("work");
+    workload.add_publisher(queue);
+    for (const Feature& feature : chosen) {
+      if (!scenario.chance(0.45)) continue;
+      scenario.ledger.note(fmt::format("feature: {}", feature.name), queue.key);
+      feature.apply(workload, queue);
+    }
+  }
+}
+
+}  // namespace ringtail::sim::product

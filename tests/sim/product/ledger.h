@@ -1,0 +1,128 @@
+// What clients and operators saw, and the verdict on it. Every confirmed message must be consumed,
+// or be removed for a reason that was true at the time. The same holds for queues. Features supply
+// the reasons, as rules of a queue; the ledger knows none of them by name.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "tests/sim/product/fibers.h"
+
+namespace ringtail::sim::product {
+
+struct QueueHistory;
+
+struct Message {
+  std::size_t id = 0;
+  QueueHistory* first_queue = nullptr;
+  std::size_t size = 0;
+  Ms sent = 0;
+  Ms confirmed = kNever;
+  Ms delay = 0;
+  bool rolled_back = false;
+  // A consumer has sent an acknowledgement, or a rejection without requeue.
+  bool consumed = false;
+  bool rejected = false;
+  std::uint32_t deliveries = 0;
+
+  std::string body() const;
+};
+
+struct Subscription {
+  std::uint32_t node = 0;
+  std::uint32_t prefetch = 0;
+  Ms requested = 0;
+  Ms confirmed = kNever;
+  // The earliest time at which it may have ended for another reason than the queue's deletion.
+  Ms ended = kNever;
+  Ms closed = kNever;  // when the client gave it up
+};
+
+// The disappearance of a queue from the first node's list.
+struct Deletion {
+  Ms time = 0;
+  std::uint32_t master = 0;
+  bool mirrored = false;  // by its policy or arguments
+  Ms available = 0;       // since when the deleted queue was known to exist
+  Ms last_use = 0;        // the latest time at which deliveries prove that it was in use
+};
+
+struct QueueHistory {
+  std::string name;
+  // Whether the queue may drop or dead-letter the message by now.
+  std::vector<std::function<bool(const Message&)>> drop_rules;
+  // Whether the queue could be deleted.
+  std::vector<std::function<bool(const Deletion&)>> deletion_rules;
+  QueueHistory* dead_letter_target = nullptr;
+  std::vector<QueueHistory*> forwards_to;  // by a delay, a shovel or a move
+
+  std::vector<const Message*> messages;  // published with this as their first queue
+  std::deque<Subscription> subscriptions;
+  std::vector<Deletion> deletions;
+  // Messages sent up to these times may be gone by request: a purge, or a loss that was accepted.
+  std::deque<Ms> waivers;
+  Ms available = kNever;  // since when it is declared and bound; kNever: it may be missing
+  Ms last_use = 0;
+
+  bool may_drop(const Message& message) const;
+  bool is_waived(const Message& message) const;
+};
+
+class Ledger {
+ public:
+  Ledger(const Fibers& clock, std::uint32_t nodes) : clock_(clock), nodes_(nodes) {}
+
+  QueueHistory& add_queue(const std::string& name);
+  QueueHistory* find_queue(const std::string& name);
+  std::deque<QueueHistory>& queues() { return queues_; }
+
+  // --- observations ---
+  Message& sent(QueueHistory& queue, std::size_t size);
+  void confirmed(Message& message);
+  // `requested`: when the client asked for deliveries. Null: the payload is not a known message.
+  Message* delivered(QueueHistory& queue, std::string_view payload, Ms requested);
+  void deleted(QueueHistory& queue, std::uint32_t master, bool mirrored);
+  // A fault or procedure affects these nodes until the returned time is set.
+  Ms& disturb(std::set<std::uint32_t> nodes);
+  // Counts an event, and prints it if RINGTAIL_SIM_TRACE is set.
+  void note(const std::string& event, std::string_view detail = {});
+  void fail(const std::string& violation);
+
+  // --- for rules ---
+  // A client on a healthy node was subscribed, and the master was healthy too.
+  bool had_consumer(const QueueHistory& queue, const Deletion& deletion) const;
+  // How many faults and procedures have been under way since then.
+  std::size_t disturbances_since(Ms time) const;
+
+  // --- the verdict ---
+  bool all_accounted_for();
+  void close();
+  const std::vector<std::string>& violations() const { return violations_; }
+  const std::map<std::string, std::uint64_t>& counts() const { return counts_; }
+
+ private:
+  struct Disturbance {
+    std::set<std::uint32_t> nodes;
+    Ms from = 0;
+    Ms until = kNever;
+  };
+
+  std::set<std::uint32_t> disturbed_around(Ms time) const;
+
+  const Fibers& clock_;
+  const std::uint32_t nodes_;
+  std::deque<QueueHistory> queues_;
+  std::deque<Message> messages_;
+  std::size_t accounted_ = 0;  // all messages before this one are
+  std::deque<Disturbance> disturbances_;
+  std::vector<std::string> violations_;
+  std::map<std::string, std::uint64_t> counts_;
+};
+
+}  // namespace ringtail::sim::product

@@ -1,0 +1,138 @@
+#include "tests/sim/product/scenario.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+namespace ringtail::sim::product {
+
+namespace {
+
+std::uint32_t cluster_size(std::uint64_t seed) {
+  constexpr std::uint32_t kSizes[] = {3, 1, 3, 5, 3, 3, 1, 3, 2, 3, 5};
+  return kSizes[seed % std::size(kSizes)];
+}
+
+}  // namespace
+
+bool is_meant_to_be_mirrored(const cluster::metadata::QueueRecord& record) {
+  const auto wish = cluster::metadata::wanted_mirrors(record.options, record.policy.get());
+  return wish && (wish->mode != cluster::metadata::MirrorMode::kExactly || wish->count > 1);
+}
+
+Scenario::Scenario(std::uint64_t seed) : cluster(seed, cluster_size(seed), 1, false), rng_(~seed) {
+  cluster.world.set_buggify(chance(0.3));
+  // Small files are reused and retired within a run, and are quick to allocate.
+  cluster.sizes.journal.file_size = cluster.sizes.journal.file_size_max = 64 * 1024;
+  if (chance(0.2)) cluster.memory_budget = 4096;  // queues page their messages out
+  cluster.configure = [](std::uint32_t, runtime::Config& config) {
+    config.services[0].listeners = {{"", kMqttPort}};
+    config.services[1].listeners = {{"", kStompPort}};
+  };
+  cluster.started = [this](BrokerNode& node) { node_started(node); };
+}
+
+// The nodes refer to this observer.
+Scenario::~Scenario() {
+  for (const std::uint32_t number : all_nodes()) cluster.kill(number);
+}
+
+void Scenario::node_started(BrokerNode& node) {
+  for (const std::uint32_t number : all_nodes()) {
+    if (cluster.node(number) != &node) continue;
+    numbers_[node.id()] = number;
+    management.node_started(number);
+  }
+  // This stands for an operator who watches every node's list of queues. It changes nothing.
+  auto& replica = const_cast<cluster::metadata::Store&>(node.shard(0).view());
+  node.run_on_shard(0, [&] { replica.add_observer(*this); });
+}
+
+// For the trace.
+void Scenario::queue_changed(const QueueRecordPtr& record) {
+  if (record->view == nullptr || record->view->revision <= revisions_[record->qid]) return;
+  revisions_[record->qid] = record->view->revision;
+  std::string text = fmt::format("{} epoch {}:", record->name, record->epoch());
+  for (const cluster::metadata::QueueMember& one : record->view->members) {
+    text += fmt::format(" n{}.{}#{}{}{}", number_of(one.node), one.life, one.joined,
+                        one.in_sync ? "" : "(joining)", one.ended ? "(ended)" : "");
+  }
+  for (const cluster::metadata::FormerReplica& one : record->view->former) {
+    text += fmt::format(" former n{}#{}(fault {})", number_of(one.node), one.joined,
+                        static_cast<int>(one.fault));
+  }
+  ledger.note("view", text);
+}
+
+void Scenario::queue_removed(const cluster::metadata::QueueRecord& record) {
+  QueueHistory* const queue = ledger.find_queue(record.name);
+  if (queue == nullptr || !deleted_.insert(record.qid).second) return;
+  ledger.deleted(*queue, number_of(record.home), is_meant_to_be_mirrored(record));
+}
+
+bool Scenario::attempt(const std::function<void()>& action) {
+  try {
+    action();
+    return true;
+  } catch (const ClientError&) {
+    return false;
+  }
+}
+
+void Scenario::repeat(Ms least, Ms most, std::function<void()> action) {
+  fibers.spawn([this, least, most, action = std::move(action)] {
+    while (phase != Phase::kDraining) {
+      pause(least, most);
+      if (is_active()) attempt(action);
+    }
+  });
+}
+
+broker::http::Response Scenario::request(const std::string& method, const std::string& target,
+                                         const broker::Json& body) {
+  std::uint32_t number = any_node();
+  for (int tries = 0; tries < 8 && !cluster.serves(number); ++tries) number = any_node();
+  broker::http::Response response = management.request(number, method, target, body);
+  ledger.note("request", fmt::format("{} {} {} to node {}: {} {:.300}", method, target, body.dump(),
+                                     number, response.status, response.body));
+  return response;
+}
+
+std::vector<QueueRecordPtr> Scenario::list_queues() {
+  std::vector<QueueRecordPtr> queues;
+  for (std::uint32_t number = 1; number <= cluster.size() && queues.empty(); ++number) {
+    if (!cluster.knows_all(number)) continue;
+    cluster.node(number)->shard(0).view().for_each_queue(
+        [&queues](const QueueRecordPtr& record) { queues.push_back(record); });
+  }
+  return queues;
+}
+
+std::uint32_t Scenario::number_of(runtime::NodeId id) const { return numbers_.at(id); }
+
+std::set<std::uint32_t> Scenario::all_nodes() const {
+  std::set<std::uint32_t> numbers;
+  for (std::uint32_t number = 1; number <= cluster.size(); ++number) numbers.insert(number);
+  return numbers;
+}
+
+void Scenario::stop_gracefully(std::uint32_t number) {
+  if (cluster.serves(number)) {
+    BrokerNode& node = *cluster.node(number);
+    const auto handed_over = std::make_shared<bool>(false);
+    node.run_on_shard(0, [&] { node.shard(0).hand_over([handed_over] { *handed_over = true; }); });
+    fibers.wait([&] { return *handed_over; }, 5000);
+    cluster.stop(number);
+    fibers.wait([&] { return node.stopped(); }, 20'000);
+  }
+  cluster.kill(number);
+}
+
+bool Scenario::await_whole_cluster(Ms limit) {
+  for (const Ms deadline = now() + limit; !cluster.is_one(); fibers.sleep(250)) {
+    if (now() >= deadline) return false;
+  }
+  return true;
+}
+
+}  // namespace ringtail::sim::product

@@ -1,0 +1,97 @@
+// One run of the whole-product simulation: a cluster, its clients, faults and operator, all drawn
+// from one seed, and the ledger that judges them. See docs/internals/TESTING.md.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "tests/sim/broker_cluster.h"
+#include "tests/sim/product/amqp091_client.h"
+#include "tests/sim/product/ledger.h"
+#include "tests/sim/product/management.h"
+
+namespace ringtail::sim::product {
+
+using QueueRecordPtr = std::shared_ptr<const cluster::metadata::QueueRecord>;
+
+class Scenario : private cluster::metadata::Observer {
+ public:
+  enum class Phase : std::uint8_t {
+    kSetUp,
+    kFaults,
+    kHealing,  // clients go on, so that decisions of deposed nodes meet queues that are in use
+    kDraining
+  };
+
+  explicit Scenario(std::uint64_t seed);
+  ~Scenario() override;
+
+  // --- chance and time ---
+  bool chance(double probability) { return rng_.chance(probability); }
+  std::uint64_t between(std::uint64_t low, std::uint64_t high) { return rng_.between(low, high); }
+  template <typename Items>
+  auto& pick(Items& items) {
+    return items[rng_.below(std::size(items))];
+  }
+  Ms now() const { return fibers.now(); }
+  void pause(Ms least, Ms most) { fibers.sleep(between(least, most)); }
+
+  // --- clients ---
+  std::uint32_t any_node() { return static_cast<std::uint32_t>(between(1, cluster.size())); }
+  Endpoint endpoint() { return {fibers, cluster.client_host(1), any_node()}; }
+  // Whether applications publish and change things.
+  bool is_active() const { return !applications_stopped && phase_is_active(); }
+  // While applications are active, runs `action` after each pause. A ClientError ends only one run.
+  void repeat(Ms least, Ms most, std::function<void()> action);
+  // Returns false if `action` threw a ClientError.
+  static bool attempt(const std::function<void()>& action);
+  // Asks a random node.
+  broker::http::Response request(const std::string& method, const std::string& target,
+                                 const broker::Json& body = {});
+
+  // --- nodes ---
+  // The queues as a node with a lease lists them; empty if there is no such node.
+  std::vector<QueueRecordPtr> list_queues();
+  std::uint32_t number_of(runtime::NodeId id) const;
+  std::set<std::uint32_t> all_nodes() const;
+  // As on SIGTERM. Returns when the process has ended.
+  void stop_gracefully(std::uint32_t number);
+  bool await_whole_cluster(Ms limit);
+
+  BrokerCluster cluster;
+  Fibers fibers{cluster.world};
+  Ledger ledger{fibers, cluster.size()};
+  Management management{cluster, fibers};
+  Phase phase = Phase::kSetUp;
+  // Nodes whose process a fault or a procedure controls at present.
+  std::set<std::uint32_t> claimed;
+  // For a maintenance window: no faults begin, and applications do nothing.
+  bool applications_stopped = false;
+  int faults_under_way = 0;
+  bool procedure_under_way = false;
+
+ private:
+  bool phase_is_active() const { return phase == Phase::kFaults || phase == Phase::kHealing; }
+  void node_started(BrokerNode& node);
+  void queue_changed(const QueueRecordPtr& record) override;
+  void queue_removed(const cluster::metadata::QueueRecord& record) override;
+
+  runtime::SimRng rng_;
+  std::map<runtime::NodeId, std::uint32_t> numbers_;
+  std::map<runtime::Qid, std::uint64_t> revisions_;
+  std::set<runtime::Qid> deleted_;
+};
+
+bool is_meant_to_be_mirrored(const cluster::metadata::QueueRecord& record);
+
+// Each starts the fibers of a random subset of its kind.
+void start_faults(Scenario& scenario);
+void start_operator(Scenario& scenario);
+
+}  // namespace ringtail::sim::product

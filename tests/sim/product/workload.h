@@ -1,0 +1,75 @@
+// The applications of a scenario: queues with publishers and consumers. Features (features.cc)
+// change how a queue is declared and used, and tell the ledger what that permits.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "tests/sim/product/scenario.h"
+
+namespace ringtail::sim::product {
+
+using Connect = std::function<std::unique_ptr<Client>(const Endpoint&)>;
+
+struct Queue {
+  explicit Queue(QueueHistory& its_history) : history(its_history), key(history.name) {}
+
+  QueueHistory& history;
+  std::string key;  // of its binding to amq.topic
+  amqp::FieldTable arguments;
+  bool quorum = false;
+  bool auto_delete = false;
+  // Creates it and its bindings; the default uses the fields above.
+  std::function<void()> declare;
+
+  // Publishers and consumers use one of these for each connection. The first is AMQP 0-9-1.
+  std::vector<Connect> publishers;
+  std::vector<Connect> consumers;
+  // Applied to what AMQP 0-9-1 publishers send.
+  std::vector<std::function<void(amqp::BasicProperties&)>> decorators;
+  std::size_t large_size = 0;        // of a few messages
+  std::uint64_t consumer_count = 0;  // before the drain
+  double reject_share = 0;
+  double requeue_share = 0;
+
+  // Features that exclude each other set these.
+  bool may_be_deleted = false;
+  bool must_stay = false;
+};
+
+class Workload {
+ public:
+  explicit Workload(Scenario& its_scenario) : scenario(its_scenario) {}
+
+  // A durable queue, replicated in a random way. It gets consumers, but no publisher.
+  Queue& add_queue(const std::string& role);
+  // One that the broker declares itself, when `declare` runs.
+  Queue& add_implicit_queue(const std::string& name, std::function<void()> declare);
+  void add_publisher(Queue& queue);
+
+  // Starts the consumers, and declares each queue now and whenever it has been deleted.
+  void start();
+  bool is_declared() const;
+  // Reports the queues and bindings that are missing.
+  void check_topology();
+
+  Scenario& scenario;
+
+ private:
+  void declare(const Queue& queue);
+  void keep_declared(Queue& queue);
+  void publish(Queue& queue);
+  void run_consumer(Queue& queue, bool only_drains);
+  void consume(Queue& queue, Subscription& subscription, Client& client);
+
+  std::deque<Queue> queues_;
+};
+
+// Adds queues, and applies a random subset of the features to them.
+void add_features(Workload& workload);
+
+}  // namespace ringtail::sim::product
