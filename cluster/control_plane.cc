@@ -8,6 +8,7 @@
 #include "broker/runtime/log.h"
 #include "cluster/control_kinds.h"
 #include "cluster/data_directory.h"
+#include "cluster/metadata/node_removal.h"
 #include "cluster/raft_files.h"
 
 namespace ringtail::cluster {
@@ -469,12 +470,20 @@ void ControlPlane::retire(std::function<void(const Status&)> done) {
 void ControlPlane::retire_step() {
   if (!options_.retires || started_ == nullptr) return;
   const std::uint64_t now = now_ms();
-  if (now >= retire_deadline_ms_) {
-    return fail({Code::kTimeout, "no majority of the cluster answers"});
+  const bool late = now >= retire_deadline_ms_;
+  if (!late && (raft_.leader().value == 0 || now < next_retire_ms_)) return;
+  // The node's metadata gets a moment to catch up before it counts against the reset.
+  constexpr std::uint64_t kCatchUpMs = 2000;
+  const bool waited = now + runtime::kRetireTimeoutMs >= retire_deadline_ms_ + kCatchUpMs;
+  const bool loses = metadata::assess_removal(owner_.store(), identity_.node).needs_force;
+  if (waited && loses) {
+    return fail({Code::kInvalid,
+                 "it has the only complete replica of mirrored queues, which check_queues lists on "
+                 "the other nodes. Run start_app and decommission it first"});
   }
-  if (raft_.leader().value == 0 || now < next_retire_ms_) return;
+  if (late) return fail({Code::kTimeout, "no majority of the cluster answers"});
   next_retire_ms_ = now + options_.times.heartbeat_ms;
-  owner_.forget(identity_.node);
+  if (!loses) owner_.forget(identity_.node);
 }
 
 // From the log, or from another member. Whoever wished it is content; whoever stops has stopped.

@@ -75,7 +75,7 @@ struct FormerJournals {
 // A queue that has no copy on this node, and no master anywhere. What a copy has left here that did
 // not count any more may be all that there is.
 bool is_unled(const QueueRecord& record, runtime::NodeId node) {
-  return record.durable && record.view != nullptr && record.view->members.front().ended &&
+  return record.durable && record.view != nullptr && record.view->vacant() &&
          !shard_of(record, node);
 }
 
