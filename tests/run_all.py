@@ -309,6 +309,7 @@ def run_outages(runner):
                                      ("worn", "worn.py", "1"), ("commands", "commands.py", "1"),
                                      ("applications", "applications.py", "1"),
                                      ("recovery", "recovery.py", "1"), ("moves", "moves.py", "1"),
+                                     ("procedures", "procedures.py", "1"),
                                      ("witness", "witness.py", "1"),
                                      ("witness_cuts", "witness_cuts.py", "1"),
                                      ("stored_data", "stored_data.py", "1")))
