@@ -268,6 +268,11 @@ void ClientConnection::peer_congested(runtime::NodeId node, bool congested) {
   for_each_session([&](Session& session) { session.queues().peer_congested(node, congested); });
 }
 
+std::uint64_t ClientConnection::node_incarnation() const {
+  const auto own = services_.view.node(services_.shard.node());
+  return own != nullptr && own->up ? own->life : 0;
+}
+
 void ClientConnection::node_cut_off() {
   for (const auto& [number, session] : sessions_) {
     const cluster::metadata::QueueRecord* queue = session->queues().replicated_queue();

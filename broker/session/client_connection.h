@@ -40,6 +40,8 @@ class ClientConnection : public runtime::Actor {
   // Whether the user may publish with another user's user_id.
   bool may_impersonate() const;
   bool has_socket() const { return socket_ != nullptr && socket_->has_stream(); }
+  // The present incarnation of its node, as far as this shard knows. 0: it is declared down.
+  std::uint64_t node_incarnation() const;
 
   // --- for its shard ---
   // Closes it on behalf of the node or an operator.
@@ -50,7 +52,9 @@ class ClientConnection : public runtime::Actor {
   void peer_reached(runtime::NodeId node, bool reached);
   void peer_congested(runtime::NodeId node, bool congested);
   // The node has lost the majority: closes the connection if it uses a replicated queue.
-  void node_cut_off();
+  virtual void node_cut_off();
+  // node_incarnation() may have changed.
+  virtual void own_node_changed() {}
   // Takes an exclusive queue. False: the connection is closing, so the caller must delete it.
   bool own_queue(QueueRecordPtr queue);
   void disown_queue(runtime::Qid qid);

@@ -45,6 +45,17 @@ def a_durable_subscription_has_rabbitmqs_queue(node):
     expect(node.queue(queue), {}, 'the queue')
 
 
+def unsubscribe_deletes_only_the_subscriptions_queue(node):
+    with Stomp(node.at('stomp')) as client:
+        client.ask('SEND', destination='/queue/unrelated')
+        for more in ({}, {'x_queue_name': 'unrelated'}):
+            client.ask('SUBSCRIBE', id='own', destination='/topic/news', durable='true',
+                       auto_delete='false', x_queue_name='own')
+            client.ask('UNSUBSCRIBE', id='own', durable='true', **more)
+            expect(node.queue('own'), {}, "the subscription's queue")
+    node.await_messages('unrelated', 1)
+
+
 def a_cumulative_ack_covers_only_its_subscription(node):
     with Stomp(node.at('stomp')) as client:
         found = []
@@ -155,6 +166,7 @@ if __name__ == '__main__':
     sys.exit(run_on_one_node([
         destinations_route_and_name_themselves, replies_come_through_a_temporary_queue,
         a_durable_subscription_has_rabbitmqs_queue, a_cumulative_ack_covers_only_its_subscription,
+        unsubscribe_deletes_only_the_subscriptions_queue,
         transactions_cover_sends_and_acks, a_refused_message_gets_no_receipt,
         errors_name_the_fault_and_close, a_deleted_queue_ends_the_connection,
         a_send_declares_a_deleted_queue_again, heartbeats_go_both_ways,

@@ -103,7 +103,7 @@ void StompSubscriptions::subscribe(const stomp::Frame& frame, const StompDestina
     add_own_queue_steps(queue, destination);
   }
   is_declared(frame, destination);
-  by_tag_.emplace(options.tag, Subscription{destination, mode});
+  by_tag_.emplace(options.tag, Subscription{destination, mode, queue.name});
   client_.steps().add([this, name = queue.name, options, receipt = receipt_of(frame)] {
     client_.session().subscribe(name, options, [this, receipt] { client_.add_receipt(receipt); });
   });
@@ -185,11 +185,23 @@ void StompSubscriptions::unsubscribe(const stomp::Frame& frame) {
   });
   if (found->second.destination.kind == StompDestination::Kind::kTopic &&
       is_durable_subscription(frame)) {
-    client_.steps().add([this, name = subscription_queue_name(found->second.destination, frame)] {
-      client_.session().topology().delete_queue(name, false, false, [](std::uint64_t) {});
-    });
+    add_deletion_step(found->second.queue);
   }
   client_.steps().add([this, receipt = receipt_of(frame)] { client_.add_receipt(receipt); });
+}
+
+// While the node was considered down, the client may have subscribed again on another one.
+void StompSubscriptions::add_deletion_step(const std::string& queue) {
+  client_.steps().add([this, queue, asked_in = client_.node_incarnation()] {
+    if (asked_in == 0 || asked_in != client_.node_incarnation()) {
+      return client_.fail(
+          {"Subscription not deleted",
+           fmt::format("Queue '{}' was not deleted, because the cluster declared this node down "
+                       "during the UNSUBSCRIBE.\n",
+                       queue)});
+    }
+    client_.session().topology().delete_queue(queue, false, false, [](std::uint64_t) {});
+  });
 }
 
 void StompSubscriptions::on_cancelled(std::string_view tag) {
