@@ -276,7 +276,7 @@ void Publisher::publish_unchecked(const queue::MessageRef& message, bool mandato
 void Publisher::enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue) {
   QueueLink& link = queues_.link_to(queue);
   const PublishId id = confirming_ ? confirms_.open(1) : 0;
-  link.down ? reject(id) : enqueue(link, message, id);
+  link.down ? not_reached(link, id) : enqueue(link, message, id);
 }
 
 void Publisher::forward(const queue::MessageRef& message, const std::string& queue) {
@@ -377,15 +377,17 @@ void Publisher::send(const queue::MessageRef& message, bool mandatory) {
     if (!link->down) [[likely]] {
       enqueue(*link, delayed && link->record->delays ? delayed : message, id);
     } else {
-      reject(id);
+      not_reached(*link, id);
     }
   }
 }
 
-void Publisher::reject(PublishId id) {
+void Publisher::not_reached(const QueueLink& link, PublishId id) {
   rejected_ = true;
   if (id == 0) return;
-  confirms_.settle(id, true);
+  if (excuses_lost_ && lost_ == nullptr)
+    lost_ = std::make_unique<LostPublishes>(context_.services, queues_, confirms_);
+  excuses_lost_ ? lost_->add(link.record, id) : confirms_.settle(id, true);
   queues_.schedule_flush();
 }
 
@@ -456,7 +458,7 @@ void Publisher::settled(queue::Settled& letter) {
 void Publisher::publishes_lost(QueueLink& link, std::uint64_t up_to) {
   rejected_ = true;
   for (; link.confirm_from <= up_to && !link.confirm_sequences.empty(); ++link.confirm_from) {
-    if (const PublishId id = link.confirm_sequences.front()) confirms_.settle(id, true);
+    not_reached(link, link.confirm_sequences.front());
     link.confirm_sequences.pop_front();
   }
 }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/session/allowed_keys.h"
 #include "broker/session/confirms.h"
+#include "broker/session/lost_publishes.h"
 #include "broker/session/session_context.h"
 
 namespace ringtail::broker {
@@ -48,6 +50,8 @@ class Publisher {
 
   // Whether the next publishes are confirmed.
   void set_confirming(bool confirming) { confirming_ = confirming; }
+  // For protocols in which a rejected publish ends the connection: see LostPublishes.
+  void excuse_lost_transient_queues() { excuses_lost_ = true; }
   // Of the latest publish that is confirmed.
   PublishId last_id() const { return confirms_.last(); }
   bool confirming() const { return confirming_; }
@@ -120,7 +124,7 @@ class Publisher {
              bool mandatory, bool report, std::string_view full_key = {});
   Refusal refuse_route(const queue::Message& message, const Delay& delay) const;
   void send(const queue::MessageRef& message, bool mandatory);
-  void reject(PublishId id);
+  void not_reached(const QueueLink& link, PublishId id);
   void send_unrouted(const queue::MessageRef& message, bool mandatory);
   void enqueue(QueueLink& link, queue::MessageRef message, PublishId id);
   void trace(const queue::Message& message);
@@ -129,8 +133,10 @@ class Publisher {
   QueueClient& queues_;
   bool confirming_ = false;
   bool rejected_ = false;
+  bool excuses_lost_ = false;
   std::uint32_t delay_ms_ = 0;  // of the message being published
   Confirms confirms_;
+  std::unique_ptr<LostPublishes> lost_;  // null until it is needed
 
   // Of the message being published.
   std::vector<std::string> extra_keys_;  // from the headers CC and BCC

@@ -306,6 +306,7 @@ void MqttConnection::on_admission(Refusal refusal) {
   open(opening_->mechanism);
   SessionEvents& events = *this;
   session_.emplace(*this, events, 1);
+  session_->publisher().excuse_lost_transient_queues();
   const std::uint64_t prefetch =
       std::min<std::uint64_t>(terms().receive_maximum, config().prefetch);
   session_->subscriptions().set_consumer_prefetch(static_cast<std::uint16_t>(prefetch), false);

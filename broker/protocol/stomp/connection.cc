@@ -144,6 +144,7 @@ void StompConnection::on_admission(Refusal refusal) {
   open(mechanism_);
   SessionEvents& events = *this;
   session_.emplace(*this, events, 1);
+  session_->publisher().excuse_lost_transient_queues();
   session_id_ = generate_name(services().shard.env().rng(), "session-");
   set_timeouts(2 * std::uint64_t{receive_interval_ms_}, send_interval_ms_);
   if (implicit_) return;
