@@ -137,6 +137,38 @@ def retained_messages_match_wildcards_on_every_node(nodes):
     nodes.await_messages('amq.mqtt.retained', 599)
 
 
+def retained_messages_pass_the_limits_of_the_subscribers_queue(nodes):
+    topics = ['p/%03d' % number for number in range(300)]
+    with client(nodes, 1) as sender:
+        for topic in topics:
+            sender.publish(topic, bytes(100), 0, True)
+        sender.publish(topics[-1], bytes(100), 1, True)
+    for name, limits, qos, expiry in (
+            ('length', '"max-length":40', 1, 60), ('qos0', '"max-length":40', 0, 0),
+            ('bytes', '"max-length-bytes":4000,"overflow":"reject-publish"', 1, 0),
+            ('ttl', '"message-ttl":20', 1, 0)):
+        nodes.ctl(1, 'set_policy', 'limits', '^mqtt-subscription-limited', '{%s}' % limits)
+        with client(nodes, 2, 'limited-' + name, expiry=expiry) as subscriber:
+            subscriber.subscribe('p/#', qos)
+            expect([subscriber.receive().topic for _ in topics], topics, 'the topics under ' + name)
+
+
+def retained_messages_are_sent_again_when_others_have_displaced_them(nodes):
+    nodes.ctl(1, 'set_policy', 'small', '^mqtt-subscription-displaced', '{"max-length":8}')
+    topics = ['k/%02d' % number for number in range(12)]
+    with client(nodes, 1) as sender, client(nodes, 2, 'displaced', properties=b'\x21\0\1') as slow:
+        for topic in topics:
+            sender.publish(topic, b'retained', 1, True)
+        slow.subscribe('k/#')
+        found = [slow.receive(acknowledge=False)]
+        for _ in range(10):
+            sender.publish('k/live')
+        slow.send(packet(0x40, found[0].id))
+        while found[-1].topic != topics[-1]:
+            found.append(slow.receive())
+        expect([one.topic for one in found if one.retain], topics, 'the retained topics')
+
+
 def members_share_a_subscription(nodes):
     with client(nodes, 1) as first, client(nodes, 2) as second, client(nodes, 3) as sender:
         expect([one.subscribe('$share/g/s/+', 2) for one in (first, second)], [1, 1], 'granted')
@@ -225,6 +257,8 @@ if __name__ == '__main__':
             a_session_is_resumed_on_another_node, exactly_once_goes_on_after_reconnects,
             a_full_queue_loses_no_acknowledged_message,
             retained_messages_match_wildcards_on_every_node, members_share_a_subscription,
+            retained_messages_pass_the_limits_of_the_subscribers_queue,
+            retained_messages_are_sent_again_when_others_have_displaced_them,
             a_reconnect_cancels_a_delayed_will, the_clients_limits_are_kept,
             permissions_name_queues_and_topics, operators_see_and_close_connections,
             a_publish_goes_on_when_a_subscription_cannot_be_written], NODES)

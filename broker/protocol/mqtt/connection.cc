@@ -356,6 +356,7 @@ void MqttConnection::do_work() {
   if (inbound_ != nullptr) inbound_->acknowledge(helpers_.log.get());
   if (outbound_ != nullptr) outbound_->do_work();
   if (helpers_.log != nullptr) helpers_.log->do_work();
+  if (helpers_.retained != nullptr) helpers_.retained->do_work();
   if (helpers_.retained != nullptr && helpers_.retained->idle()) helpers_.retained.reset();
 }
 
@@ -373,6 +374,7 @@ void MqttConnection::on_letter(runtime::Letter& letter) {
 void MqttConnection::on_deliveries(std::string_view tag,
                                    std::span<const queue::Delivery> deliveries, DeliveryId first) {
   if (ending()) return;
+  if (helpers_.retained != nullptr) helpers_.retained->on_deliveries(tag, deliveries);
   tag == kMqttLogTag ? helpers_.log->on_deliveries(deliveries, first)
                      : outbound().on_deliveries(tag, deliveries, first);
 }

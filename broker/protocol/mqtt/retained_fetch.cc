@@ -1,5 +1,7 @@
 #include "broker/protocol/mqtt/retained_fetch.h"
 
+#include <vector>
+
 #include "broker/mqtt_cluster/retained_indexes.h"
 
 namespace ringtail::broker {
@@ -32,7 +34,8 @@ void MqttRetainedFetch::add(const std::string& filter) {
 void MqttRetainedFetch::ask() {
   const QueueRecordPtr queue = client_.find_queue(cluster::metadata::kRetainedQueue);
   if (queue == nullptr || client_.ending()) fetches_.clear();
-  if (fetches_.empty()) return timer_->stop();
+  awaits_copies_ = !copies_.idle();
+  if (fetches_.empty() || awaits_copies_) return timer_->stop();
   if (client_.session().is_throttled()) return timer_->start(kThrottledRetryMs);
   client_.session().flush();  // what this client has just retained counts
   auto request = std::make_unique<FetchRetained>();
@@ -44,23 +47,32 @@ void MqttRetainedFetch::ask() {
   timer_->start(kFetchRetryMs);
 }
 
+void MqttRetainedFetch::do_work() {
+  if (awaits_copies_) ask();
+}
+
 void MqttRetainedFetch::on_page(const RetainedPage& page) {
   if (page.request != request_ || fetches_.empty()) return;
   ++request_;
   Fetch& fetch = fetches_.front();
   const MqttFilterTable::Entry* const entry = session_.filters().find(fetch.filter);
   const QueueRecordPtr queue = entry == nullptr ? nullptr : session_.queue(entry->options.qos > 0);
-  Publisher& publisher = client_.session().publisher();
-  publisher.set_confirming(false);
+  std::vector<queue::MessageRef> copies;
   for (const queue::MessageRef& message : page.messages) {
     if (queue == nullptr) break;
     Annotations annotations = Annotations::of(*message);
     annotations.retained_for = fetch.filter;
     annotations.fetch = fetch.number;
     annotations.received_at_ms = client_.wall_ms();
-    publisher.enqueue_unchecked(with_remaining_expiry(*message, annotations, client_.wall_ms()),
-                                queue);
-    ++undelivered_;
+    copies.push_back(with_remaining_expiry(*message, annotations, client_.wall_ms()));
+  }
+  undelivered_ += copies.size();
+  if (queue != nullptr && MqttRetainedCopies::may_drop(*queue)) {
+    copies_.start(queue, entry->options.qos > 0, copies);
+  } else {
+    Publisher& publisher = client_.session().publisher();
+    publisher.set_confirming(false);
+    for (const queue::MessageRef& copy : copies) publisher.enqueue_unchecked(copy, queue);
   }
   fetch.after = page.next_after;
   if (queue == nullptr || fetch.after.empty()) fetches_.pop_front();

@@ -1,16 +1,20 @@
 // Brings the retained messages of new subscriptions, page by page. Their copies go through the
-// session's own queues, so they are stored, limited and acknowledged like any other message.
+// session's own queues, so they are stored and acknowledged like any other message. If the queue
+// may drop them, the next page waits until they have arrived.
 #pragma once
 
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
+#include <span>
 #include <string>
+#include <string_view>
 
 #include "broker/message/mqtt_message.h"
 #include "broker/mqtt_cluster/letters.h"
 #include "broker/protocol/mqtt/client.h"
+#include "broker/protocol/mqtt/retained_copies.h"
 #include "broker/protocol/mqtt/stored_session.h"
 
 namespace ringtail::broker {
@@ -20,9 +24,14 @@ class MqttRetainedFetch {
   MqttRetainedFetch(MqttClient& client, const MqttStoredSession& session);
 
   // Nothing is being fetched, and every copy has been delivered.
-  bool idle() const { return fetches_.empty() && undelivered_ == 0; }
+  bool idle() const { return fetches_.empty() && undelivered_ == 0 && copies_.idle(); }
   void add(const std::string& filter);
   void on_page(const RetainedPage& page);
+  void on_deliveries(std::string_view tag, std::span<const queue::Delivery> deliveries) {
+    copies_.on_deliveries(tag, deliveries);
+  }
+  // Asks for the page that has waited for copies.
+  void do_work();
   // Call this for each delivery. True: it is a copy, and a newer retained message has overtaken it.
   bool is_outdated(const MqttView& delivery);
 
@@ -38,6 +47,8 @@ class MqttRetainedFetch {
   MqttClient& client_;
   const MqttStoredSession& session_;
   std::deque<Fetch> fetches_;
+  MqttRetainedCopies copies_{client_};
+  bool awaits_copies_ = false;
   std::unique_ptr<runtime::Timer> timer_;
   const std::uint64_t first_number_;
   std::uint64_t last_number_;
