@@ -46,7 +46,8 @@ void MqttSessionLog::open(bool resume) {
 
 // The queue is never deleted outright, because it may still have to publish messages.
 void MqttSessionLog::close() {
-  if (queue_ == nullptr || loading_) return;
+  if (queue_ == nullptr || loading_ || !client_.session().has_consumer(std::string(kMqttLogTag)))
+    return;
   ensure_mqtt_queue(client_,
                     {queue_->name, MqttQueue::Use::kState, true, client_.terms().session_expiry_s},
                     [](const QueueRecordPtr&) {});

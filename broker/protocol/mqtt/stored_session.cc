@@ -179,17 +179,23 @@ void MqttStoredSession::start_deliveries() {
   }
 }
 
+// A clean start on a node that could not reach this one replaces a queue under the same name.
+bool MqttStoredSession::consumes(const QueueRecordPtr& queue, bool acknowledged) const {
+  return queue != nullptr && queue->qid == consumed_.at(acknowledged) &&
+         client_.session().has_consumer(std::string(kMqttQueueTags.at(acknowledged)));
+}
+
 void MqttStoredSession::close(const Session::Done& done) {
   Session& session = client_.session();
   const bool ends = client_.terms().session_expiry_s == 0;
+  const QueueRecordPtr member = queue(true);
+  const bool leaves_shares = ends && (member == nullptr || consumes(member, true));
   for (const auto& [filter, entry] : filters_.entries()) {
-    if (ends && mqtt::is_shared(filter)) unbind(member_binding(filter));
+    if (leaves_shares && mqtt::is_shared(filter)) unbind(member_binding(filter));
   }
   for (const bool acknowledged : {false, true}) {
-    const bool owned = client_.terms().stored &&
-                       session.has_consumer(std::string(kMqttQueueTags.at(acknowledged)));
-    const QueueRecordPtr own = owned ? queue(acknowledged) : nullptr;
-    if (own == nullptr) continue;
+    const QueueRecordPtr own = queue(acknowledged);
+    if (!client_.terms().stored || !consumes(own, acknowledged)) continue;
     ends ? delete_mqtt_queue(client_, *own, [] {})
          : ensure_mqtt_queue(client_, wanted_queue(acknowledged), [](const QueueRecordPtr&) {});
   }
@@ -206,6 +212,7 @@ void MqttStoredSession::consume(const QueueRecordPtr& queue, std::string_view ta
                            .cancel_on_failover = false,
                            .numbered = true};
   if (paused) options.credit = 0;
+  if (own) consumed_.at(tag == kMqttQueueTags[1]) = queue->qid;
   client_.session().subscriptions().subscribe(queue, std::move(options), [] {});
 }
 

@@ -38,7 +38,8 @@ class MqttStoredSession {
   void subscribe(MqttSubscription wanted, Subscribed done);
   // Returns whether it had this subscription.
   bool unsubscribe(const std::string& filter);
-  // Applies the final expiry interval when the connection ends. It adds no steps.
+  // Applies the final expiry interval when the connection ends, unless another connection has
+  // taken the session over. It adds no steps.
   void close(const Session::Done& done);
 
  private:
@@ -48,6 +49,7 @@ class MqttStoredSession {
   Binding own_binding(const MqttSubscription& subscription) const;
   Binding member_binding(std::string_view subscription) const;
   MqttQueue wanted_queue(bool acknowledged) const;
+  bool consumes(const QueueRecordPtr& queue, bool acknowledged) const;
   void require_if_subscribed(const QueueRecordPtr& queue, amqp::Permission permission);
   void load_subscriptions(const cluster::metadata::QueueRecord& queue, bool acknowledged);
   void consume_own(bool acknowledged, bool paused);
@@ -62,6 +64,7 @@ class MqttStoredSession {
 
   MqttClient& client_;
   MqttFilterTable filters_;
+  std::array<runtime::Qid, 2> consumed_ = {};  // by `acknowledged`
 };
 
 }  // namespace ringtail::broker
