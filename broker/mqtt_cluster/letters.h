@@ -34,4 +34,39 @@ struct RetainedPage : runtime::Letter {
   std::vector<queue::MessageRef> messages;
 };
 
+// From a WillRegistration to a WillKeeper. The values of both enums travel between nodes.
+struct WillRequest : runtime::Letter {
+  enum class Action : std::uint8_t {
+    // These three store `will`, and differ in what happens to the will of an earlier connection.
+    kStart = 1,    // it is published
+    kResume = 2,   // it is published unless it has a delay
+    kReplace = 3,  // it is discarded
+    // These two end the sender's own will.
+    kPublish = 4,
+    kDiscard = 5,
+  };
+
+  WillRequest() : Letter(kWillRequest) {}
+  std::uint64_t request = 0;
+  Action action = Action::kStart;
+  std::string vhost;
+  std::string client_id;
+  std::string user;        // see WillRecord
+  std::uint64_t life = 0;  // of the sender's node
+  std::uint32_t delay_s = 0;
+  queue::MessageRef will;  // null: the client has none
+};
+
+struct WillReply : runtime::Letter {
+  enum class Outcome : std::uint8_t {
+    kDone = 1,
+    kFull = 2,         // the earlier will is settled, but the new one is not stored
+    kUnavailable = 3,  // the request may or may not have taken effect
+  };
+
+  WillReply() : Letter(kWillReply) {}
+  std::uint64_t request = 0;
+  Outcome outcome = Outcome::kDone;
+};
+
 }  // namespace ringtail::broker

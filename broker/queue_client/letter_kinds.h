@@ -38,6 +38,9 @@ enum BrokerLetterKind : runtime::LetterKind {
   kReleaseClientId,
   kFetchRetained,
   kRetainedPage,
+  // The same header; from runtime::kLossProtectionLevel on.
+  kWillRequest,
+  kWillReply,
 };
 
 // Beside the metadata service's well-known id; invented ids have the highest bit, qids are small.

@@ -1,6 +1,7 @@
 // What connections and sessions need of their shard.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 
@@ -28,6 +29,8 @@ struct SessionServices : TopologyServices {
   ReplyRouter& replies;
   Tracer& tracer;
   std::map<std::string, VhostTraffic>& vhost_traffic;
+  // While this is true, the node has not been declared down and knows all acknowledged metadata.
+  std::function<bool()> holds_lease;
 };
 
 }  // namespace ringtail::broker

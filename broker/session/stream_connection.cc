@@ -297,7 +297,7 @@ void StreamConnection::finish_if_done() {
     on_ending();
     delete_exclusive_queues();
   }
-  if (!is_released() || steps_.held() || timing_ == Timing::kRefusal) return;
+  if (!is_released() || steps_.held() || timing_ == Timing::kRefusal || !is_finished()) return;
   if (!std::exchange(ended_, true)) on_ended();
   socket_.closed() ? remove() : write_output();
 }

@@ -65,7 +65,9 @@ class StreamConnection : public ClientConnection,
   virtual void on_idle_timeout() = 0;
   // Closes its sessions. Called once, with no call of the protocol on the stack.
   virtual void on_ending() = 0;
-  // The queues have all that the sessions sent. It may still write.
+  // The queues have all that the sessions sent. False: it has more to do, and calls resume() then.
+  virtual bool is_finished() { return true; }
+  // Called once, when is_finished(). It may still write.
   virtual void on_ended() {}
   // Deliveries wait inside the protocol, so consumers get no credit for what has been written.
   virtual bool holds_deliveries() const { return false; }

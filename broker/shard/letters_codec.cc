@@ -193,6 +193,58 @@ Result<LetterPtr> decode_page(std::string_view bytes, Octets body) {
   return LetterPtr(std::move(letter));
 }
 
+void encode_will_request(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const WillRequest&>(letter);
+  wire::WillRequest header;
+  header.set_request(own.request);
+  header.set_action(static_cast<std::uint32_t>(own.action));
+  header.set_vhost(own.vhost);
+  header.set_client_id(own.client_id);
+  header.set_user(own.user);
+  header.set_life(own.life);
+  header.set_delay_s(own.delay_s);
+  if (own.will) queue::encode_message(*own.will, *header.mutable_head(), out.body);
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_will_request(std::string_view bytes, Octets body) {
+  wire::WillRequest header;
+  if (!runtime::read_header(bytes, header) || header.action() == 0 ||
+      header.action() > static_cast<std::uint32_t>(WillRequest::Action::kDiscard))
+    return corrupt("an invalid header");
+  auto letter = std::make_unique<WillRequest>();
+  letter->request = header.request();
+  letter->action = static_cast<WillRequest::Action>(header.action());
+  letter->vhost = header.vhost();
+  letter->client_id = header.client_id();
+  letter->user = header.user();
+  letter->life = header.life();
+  letter->delay_s = header.delay_s();
+  if (header.head().empty() && body.empty()) return LetterPtr(std::move(letter));
+  auto will = queue::decode_message(header.head(), body);
+  if (!will.ok()) return will.status();
+  letter->will = std::move(will).value();
+  if (letter->will->format() != queue::Format::kMqtt) return corrupt("a will is no MQTT message");
+  return LetterPtr(std::move(letter));
+}
+
+void encode_will_reply(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const WillReply&>(letter);
+  wire::WillReply header;
+  header.set_request(own.request);
+  header.set_outcome(static_cast<std::uint32_t>(own.outcome));
+  runtime::write_header(header, out);
+}
+Result<LetterPtr> decode_will_reply(std::string_view bytes, Octets body) {
+  wire::WillReply header;
+  if (!runtime::read_header(bytes, header) || !body.empty() || header.outcome() == 0 ||
+      header.outcome() > static_cast<std::uint32_t>(WillReply::Outcome::kUnavailable))
+    return corrupt("an invalid header");
+  auto letter = std::make_unique<WillReply>();
+  letter->request = header.request();
+  letter->outcome = static_cast<WillReply::Outcome>(header.outcome());
+  return LetterPtr(std::move(letter));
+}
+
 }  // namespace
 
 void add_codecs(runtime::LetterCodecs& codecs) {
@@ -206,6 +258,8 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kClientIdFree, {&encode_client_id, &decode_client_id<kClientIdFree>});
   codecs.add(kFetchRetained, {&encode_fetch, &decode_fetch});
   codecs.add(kRetainedPage, {&encode_page, &decode_page});
+  codecs.add(kWillRequest, {&encode_will_request, &decode_will_request});
+  codecs.add(kWillReply, {&encode_will_reply, &decode_will_reply});
 }
 
 }  // namespace ringtail::broker

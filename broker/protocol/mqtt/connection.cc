@@ -25,6 +25,9 @@ namespace {
 
 constexpr std::size_t kReasonStringMax = 255;
 constexpr std::size_t kReasonPacketOverhead = 16;
+constexpr std::uint64_t kWillLeaseCheckMs = 100;
+// A little less than a new connection waits for the one that it takes over (ClientIds).
+constexpr std::uint64_t kWillOvertakenMs = 4000;
 
 }  // namespace
 
@@ -303,6 +306,7 @@ void MqttConnection::on_admission(Refusal refusal) {
     const bool limited = refusal->cause == amqp::AmqpError::Cause::kLimit;
     return disconnect(limited ? Reason::kQuotaExceeded : Reason::kNotAuthorized, refusal->text);
   }
+  if (was_declared_down()) return own_node_changed();
   open(opening_->mechanism);
   SessionEvents& events = *this;
   session_.emplace(*this, events, 1);
@@ -317,6 +321,7 @@ void MqttConnection::on_admission(Refusal refusal) {
   steps().add([this] {
     if (will_ != nullptr && !will_->is_permitted()) will_.reset();
   });
+  steps().add([this] { register_will(); });
   steps().add([this] { accept(); });
 }
 
@@ -326,6 +331,19 @@ void MqttConnection::open_session() {
   if (!terms().stored || find_queue(mqtt_log_queue(client_id())) == nullptr) return;
   helpers_.log = std::make_unique<MqttSessionLog>(*this);
   helpers_.log->open(present);
+}
+
+void MqttConnection::register_will() {
+  if (!WillRegistration::is_needed(*this, will_ != nullptr)) return;
+  WillRegistration::Events& events = *this;
+  registration_ = std::make_unique<WillRegistration>(
+      *this, events, will_ == nullptr ? queue::MessageRef() : will_->message(),
+      will_ == nullptr ? 0 : will_->effective_delay_s(), opening_->session_present);
+}
+
+void MqttConnection::on_will_unprotected(std::string_view reason) {
+  log(runtime::LogLevel::kWarning,
+      fmt::format("the will is not stored, and would be lost with this node: {}", for_log(reason)));
 }
 
 void MqttConnection::accept() {
@@ -348,7 +366,8 @@ void MqttConnection::accept() {
 bool MqttConnection::is_busy() const {
   return session_ &&
          (session_->busy() || awaits_subscription_ || (opening_ != nullptr && opening_->claiming) ||
-          (helpers_.log != nullptr && helpers_.log->loading()));
+          (helpers_.log != nullptr && helpers_.log->loading()) ||
+          (registration_ != nullptr && registration_->delays_connack()));
 }
 
 void MqttConnection::do_work() {
@@ -358,12 +377,13 @@ void MqttConnection::do_work() {
   if (helpers_.log != nullptr) helpers_.log->do_work();
   if (helpers_.retained != nullptr) helpers_.retained->do_work();
   if (helpers_.retained != nullptr && helpers_.retained->idle()) helpers_.retained.reset();
+  if (registration_ != nullptr && will_ == nullptr && registration_->is_idle())
+    registration_.reset();
 }
 
 void MqttConnection::on_letter(runtime::Letter& letter) {
+  if (letter.kind == kEvictClientId) return on_taken_over();
   if (ending()) return;
-  if (letter.kind == kEvictClientId)
-    return disconnect(Reason::kSessionTakenOver, "another connection has taken over the client id");
   if (letter.kind == kSubscriptionSettled) awaits_subscription_ = false;
   if (letter.kind == kClientIdFree && opening_ != nullptr) opening_->claiming = false;
   if (letter.kind == kRetainedPage && helpers_.retained != nullptr)
@@ -425,6 +445,30 @@ void MqttConnection::close_forced(const std::string& reason) {
   disconnect(Reason::kAdministrativeAction, reason);
 }
 
+void MqttConnection::on_taken_over() {
+  if (taken_over_ms_ == 0) taken_over_ms_ = services().shard.env().clock().monotonic_ms();
+  disconnect(Reason::kSessionTakenOver, "another connection has taken over the client id");
+}
+
+// The will could arrive after what the client has published on its new connection.
+bool MqttConnection::is_will_overtaken() const {
+  return taken_over_ms_ != 0 &&
+         services().shard.env().clock().monotonic_ms() >= taken_over_ms_ + kWillOvertakenMs;
+}
+
+// The majority publishes a stored will, so its client must not believe that it is connected.
+void MqttConnection::node_cut_off() {
+  if (registration_ == nullptr || !registration_->is_stored()) return MqttClient::node_cut_off();
+  close_forced(
+      fmt::format("node {} is cut off from the majority of its cluster: connect to another node",
+                  services().config.node_name));
+}
+
+// A node that is down is not asked for its client ids, so another connection may have this one.
+void MqttConnection::own_node_changed() {
+  if (was_declared_down()) close_forced("the cluster has declared this node down: connect again");
+}
+
 void MqttConnection::disconnect(Reason reason, std::string_view text) {
   if (ending()) return;
   log(reason == Reason::kServerShuttingDown ? runtime::LogLevel::kInfo
@@ -456,12 +500,36 @@ void MqttConnection::on_ending() {
   if (outbound_ != nullptr) outbound_->settle_pending();
   leaving_ = true;
   steps().hold();
-  const Session::Done store_end = [this] {
-    if (!leaving_) return;
-    if (helpers_.log != nullptr) helpers_.log->close();
-    stored_.close([this] { close_session_now(); });
-  };
-  will_ == nullptr ? store_end() : will_->publish(store_end);
+  settle_will();
+}
+
+// Without a lease, the node cannot tell whether the client has reconnected to another one.
+void MqttConnection::settle_will() {
+  if (!leaving_) return;
+  if (will_ == nullptr) return store_session_end();
+  const bool leased = services().holds_lease();
+  const bool stored = registration_ != nullptr && registration_->is_stored();
+  keeper_publishes_will_ = stored && (!leased || registration_->is_keeper_available());
+  if (keeper_publishes_will_) return store_session_end();
+  if (was_declared_down() || is_will_overtaken() ||
+      (!leased && services().connections.shutting_down())) {
+    log(runtime::LogLevel::kWarning,
+        "this node does not publish the will: it has lost contact with the cluster, and the client "
+        "may have reconnected to another node");
+    return store_session_end();
+  }
+  if (leased) return will_->publish([this] { store_session_end(); });
+  linger();
+  if (lease_timer_ == nullptr)
+    lease_timer_ = services().shard.env().timers().make([this] { settle_will(); });
+  lease_timer_->start(kWillLeaseCheckMs);
+}
+
+void MqttConnection::store_session_end() {
+  if (!leaving_) return;
+  if (was_declared_down()) return close_session_now();
+  if (helpers_.log != nullptr) helpers_.log->close();
+  stored_.close([this] { close_session_now(); });
 }
 
 void MqttConnection::close_session_now() {
@@ -471,8 +539,24 @@ void MqttConnection::close_session_now() {
   resume();
 }
 
-void MqttConnection::on_ended() {
-  if (claimed_)
+// Only now is the will certain to follow all that the client has published.
+bool MqttConnection::is_finished() {
+  if (registration_ == nullptr) return true;
+  if (is_will_overtaken()) keeper_publishes_will_ = false;
+  registration_->finish(keeper_publishes_will_ ? std::optional(will_->effective_delay_s())
+                                               : std::nullopt);
+  return registration_->is_idle();
+}
+
+void MqttConnection::on_finish_delayed() {
+  linger();
+  if (!is_will_overtaken()) return;
+  release_client_id();
+  resume();
+}
+
+void MqttConnection::release_client_id() {
+  if (std::exchange(claimed_, false))
     post(ClientIds::address_for(address()),
          std::make_unique<ClientIdLetter>(kReleaseClientId, client_id_key()));
 }

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/mqtt_cluster/pending_subscriptions.h"
+#include "broker/mqtt_cluster/will_registration.h"
 #include "broker/protocol/mqtt/client.h"
 #include "broker/protocol/mqtt/inbound.h"
 #include "broker/protocol/mqtt/outbound.h"
@@ -16,7 +17,9 @@
 
 namespace ringtail::broker {
 
-class MqttConnection final : public MqttClient, private SessionEvents {
+class MqttConnection final : public MqttClient,
+                             private SessionEvents,
+                             private WillRegistration::Events {
  public:
   MqttConnection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream,
                  PendingSubscriptions& pending)
@@ -27,6 +30,8 @@ class MqttConnection final : public MqttClient, private SessionEvents {
   void shut_down() override {
     disconnect(mqtt::Reason::kServerShuttingDown, "the node is shutting down");
   }
+  void node_cut_off() override;
+  void own_node_changed() override;
 
  private:
   enum class Stage : std::uint8_t { kSilent, kConnecting, kConnected };
@@ -68,12 +73,19 @@ class MqttConnection final : public MqttClient, private SessionEvents {
   void on_login_refused(const std::string& user) override;
   void on_admission(Refusal refusal) override;
   void open_session();
+  void register_will();
   void accept();
   std::uint32_t limited_expiry(std::uint32_t wanted_s) const;
   std::string client_id_key() const { return vhost() + '\0' + client_id(); }
   void on_ending() override;
+  bool was_declared_down() const { return incarnation_ == 0 || incarnation_ != node_incarnation(); }
+  bool is_will_overtaken() const;
+  void settle_will();
+  void store_session_end();
   void close_session_now();
-  void on_ended() override;
+  bool is_finished() override;
+  void on_ended() override { release_client_id(); }
+  void release_client_id();
 
   // --- StreamConnection ---
   bool is_busy() const override;
@@ -101,20 +113,31 @@ class MqttConnection final : public MqttClient, private SessionEvents {
   void on_reply_handled() override { resume(); }
   void on_permission_known() override { resume_now(); }
 
+  // --- WillRegistration::Events ---
+  void on_registration_changed() override { resume(); }
+  void on_will_unprotected(std::string_view reason) override;
+  void on_taken_over() override;
+  void on_finish_delayed() override;
+
   PendingSubscriptions& pending_;
-  std::uint64_t may_wait_from_ms_ = 0;  // for a pending subscription
+  const std::uint64_t incarnation_ = node_incarnation();  // the connection ends with it
+  std::uint64_t may_wait_from_ms_ = 0;                    // for a pending subscription
+  std::uint64_t taken_over_ms_ = 0;  // 0: no other connection has claimed its client id
   MqttStoredSession stored_{*this};
   MqttOutbound::Helpers helpers_;
   // Null until they are needed, because most connections are idle.
   std::unique_ptr<MqttInbound> inbound_;
   std::unique_ptr<MqttOutbound> outbound_;
   std::unique_ptr<MqttWill> will_;
+  std::unique_ptr<WillRegistration> registration_;
+  std::unique_ptr<runtime::Timer> lease_timer_;
   std::unique_ptr<Opening> opening_;
   std::unique_ptr<Subscribing> subscribing_;
   Stage stage_ = Stage::kSilent;
   bool awaits_subscription_ = false;
   bool claimed_ = false;  // its client id
   bool leaving_ = false;  // its will and its session's end are being written
+  bool keeper_publishes_will_ = false;
 };
 
 }  // namespace ringtail::broker

@@ -34,6 +34,12 @@ void MqttWill::settle_earlier(MqttClient& client, bool session_ended) {
   });
 }
 
+std::uint32_t MqttWill::effective_delay_s() const {
+  const auto wanted_s =
+      mqtt::number_property(read_mqtt(*message_).properties, mqtt::PropertyId::kWillDelay);
+  return std::min(wanted_s.value_or(0), client_.terms().session_expiry_s);
+}
+
 bool MqttWill::is_permitted() {
   Session& session = client_.session();
   const Refusal refusal = session.attempt([&] { session.publisher().may_publish(*message_); });
@@ -58,16 +64,13 @@ queue::MessageRef MqttWill::stamped(std::uint32_t delay_s) const {
 // An external back end cannot be asked any more, so its answer at CONNECT counts.
 void MqttWill::publish(const Session::Done& done) {
   if (client_.identity().external == nullptr && !is_permitted()) return done();
-  const mqtt::ApplicationMessage given = read_mqtt(*message_);
-  const std::uint32_t delay_s =
-      std::min(mqtt::number_property(given.properties, mqtt::PropertyId::kWillDelay).value_or(0),
-               client_.terms().session_expiry_s);
+  const std::uint32_t delay_s = effective_delay_s();
   const Session::Done go_on = [this, delay_s, done] {
     if (delay_s != 0) return publish_later(delay_s, done);
     publish_now();
     done();
   };
-  given.retain ? ensure_retained_queue(client_, go_on) : go_on();
+  read_mqtt(*message_).retain ? ensure_retained_queue(client_, go_on) : go_on();
 }
 
 void MqttWill::publish_now() {

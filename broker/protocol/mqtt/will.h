@@ -1,5 +1,6 @@
-// A client's will. With a delay it waits in a replicated queue, whose expiry publishes it unless
-// the client reconnects to any node first.
+// A client's will, and how the connection publishes it if the cluster has not stored it (see
+// WillRegistration). With a delay it then waits in a replicated queue of its own, whose expiry
+// publishes it unless the client reconnects to any node first.
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,9 @@ class MqttWill {
   // Adds the step that cancels the delayed will of an earlier connection, or publishes it at once
   // because its session has ended.
   static void settle_earlier(MqttClient& client, bool session_ended);
+  const queue::MessageRef& message() const { return message_; }
+  // The end of the session cuts the delay short.
+  std::uint32_t effective_delay_s() const;
   // False: it is dropped. Check Session::awaits_permission() afterwards.
   bool is_permitted();
   // When the connection ends.
