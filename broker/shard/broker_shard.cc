@@ -8,6 +8,7 @@
 #include "broker/move/moves.h"
 #include "broker/mqtt_cluster/client_ids.h"
 #include "broker/mqtt_cluster/retained_indexes.h"
+#include "broker/mqtt_cluster/will_keepers.h"
 #include "broker/runtime/allocator.h"
 #include "broker/runtime/log.h"
 #include "broker/shard/bridge_runner.h"
@@ -92,6 +93,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
     : shard_(shard),
       config_(config),
       shards_(shards),
+      lease_(lease),
       metadata_(shard, ShardId{shards}),
       routes_(metadata_.store()),
       access_(metadata_.store()),
@@ -127,14 +129,13 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   peers_.set_name(shard_.node(), config.node_name);
   metadata_.store().add_observer(*this);
   metadata_.store().add_observer(events_);
-  const auto holds_lease = [&clock = shard.env().clock(), lease] {
-    return lease == nullptr || lease->valid(clock.boot_ms());
-  };
   bridges_ = std::make_unique<BridgeRunner>(
-      *this, BridgeServices{services_, tls_handshakes_, holds_lease});
+      *this, BridgeServices{services_, tls_handshakes_, services_.holds_lease});
   metadata_.store().add_observer(*bridges_);
   retained_ = std::make_unique<RetainedIndexes>(shard);
   metadata_.store().add_observer(*retained_);
+  wills_ = std::make_unique<WillKeepers>(services_, queues_);
+  metadata_.store().add_observer(*wills_);
   if (shard.id().value == 0) {
     client_ids_ = std::make_unique<ClientIds>(shard, peers_);
     registry_ = std::make_unique<ConnectionRegistry>(shard, config, metadata_.store());
@@ -161,7 +162,8 @@ SessionServices BrokerShard::session_services(Protocol protocol) {
           login_attempts_.at(index_of(protocol)),
           replies_,
           tracer_,
-          vhost_traffic_};
+          vhost_traffic_,
+          [this] { return lease_ == nullptr || lease_->valid(shard_.env().clock().boot_ms()); }};
 }
 
 void BrokerShard::post_to(ShardId shard, runtime::LetterPtr letter) {
@@ -268,7 +270,9 @@ void BrokerShard::node_changed(const std::shared_ptr<const cluster::metadata::No
   // Of one that went before this node began nobody says so any more.
   if (!peers_.knows(record->id) && !peers_.is_up(record->id)) peer_changed(record->id, false);
   peers_.set_name(record->id, record->name);
-  if (record->id == shard_.node()) use_changed(record->use);
+  if (record->id != shard_.node()) return;
+  connections_.for_each([](ClientConnection& one) { one.own_node_changed(); });
+  use_changed(record->use);
 }
 
 // Of a node that stops the clients hear it in their turn.

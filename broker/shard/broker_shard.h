@@ -40,6 +40,7 @@ class Listener;
 class MemoryMonitor;
 class Moves;
 class RetainedIndexes;
+class WillKeepers;
 
 struct TrimMemory : runtime::Letter {
   TrimMemory() : Letter(kTrimMemory) {}
@@ -178,6 +179,7 @@ class BrokerShard : public runtime::Actor,
   runtime::Shard& shard_;
   const runtime::Config& config_;
   const std::uint16_t shards_;
+  const cluster::Lease* const lease_;  // null: it acts without
   Peers peers_{shard_.node()};
   cluster::metadata::Service metadata_;
   std::array<Traffic, runtime::kProtocols> traffic_by_protocol_;
@@ -224,6 +226,7 @@ class BrokerShard : public runtime::Actor,
   const SessionServices& services_ = services_by_protocol_[0];
   std::unique_ptr<ClientIntake> intake_;
   std::unique_ptr<Moves> moves_;
+  std::unique_ptr<WillKeepers> wills_;
   ConnectionSet connections_{shard_, [this] { report_shut_down_if_done(); }};
   std::unique_ptr<BridgeRunner> bridges_;  // they use connections
 };
