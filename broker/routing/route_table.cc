@@ -7,6 +7,7 @@
 #include "broker/routing/exchange.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
+#include "broker/runtime/log.h"
 
 namespace ringtail::broker {
 
@@ -149,7 +150,14 @@ void RouteTable::route(const Exchange& exchange, const Routable& message,
 
 void RouteTable::exchange_added(const std::shared_ptr<const ExchangeRecord>& record) {
   const ExchangeType* type = routing_type(*record);
-  RT_CHECK(type != nullptr, "an exchange of a type that the channel should have refused");
+  // Left out, so that publishers get 404 instead of confirms for messages that reach no queue.
+  if (type == nullptr || type->make_index == nullptr) {
+    return runtime::log(runtime::LogLevel::kError, "routing",
+                        "exchange '{}' in vhost '{}' cannot be used: this release does not support "
+                        "its type '{}'{}; upgrade the node or delete the exchange",
+                        record->name, record->vhost, record->type,
+                        record->delays() ? " with that x-delayed-type" : "");
+  }
   VhostRoutes& where = state_->vhost(record->vhost);
   where.exchanges.add(record->name, std::make_unique<Exchange>(record, *type, where));
 }
@@ -157,7 +165,7 @@ void RouteTable::exchange_added(const std::shared_ptr<const ExchangeRecord>& rec
 void RouteTable::exchange_changed(const std::shared_ptr<const ExchangeRecord>& record) {
   VhostRoutes& where = state_->vhost(record->vhost);
   Exchange* exchange = where.exchange(record->name);
-  RT_CHECK(exchange != nullptr, "an exchange has changed that was never added");
+  if (exchange == nullptr) return;                // of an unsupported type
   const auto before = exchange->shared_record();  // holds the name until it has moved
   exchange->replace(record);
   where.exchanges.move_name(record->name);
@@ -165,7 +173,7 @@ void RouteTable::exchange_changed(const std::shared_ptr<const ExchangeRecord>& r
 
 void RouteTable::exchange_removed(const ExchangeRecord& record) {
   VhostRoutes& where = state_->vhost(record.vhost);
-  where.exchanges.remove(record.name);
+  if (where.exchange(record.name) != nullptr) where.exchanges.remove(record.name);
 }
 
 void RouteTable::queue_added(const std::shared_ptr<const QueueRecord>& record) {
@@ -188,14 +196,14 @@ void RouteTable::queue_removed(const QueueRecord& record) {
 void RouteTable::binding_added(const BindingRecord& record) {
   Exchange* source = state_->vhost(record.vhost).exchange(record.source);
   const Target* target = state_->target_of(record);
-  RT_CHECK(source != nullptr && target != nullptr, "a binding between what is not there");
+  if (source == nullptr || target == nullptr) return;  // an exchange of an unsupported type
   source->index().add(record.routing_key, record.arguments, *target);
 }
 
 void RouteTable::binding_removed(const BindingRecord& record) {
   Exchange* source = state_->vhost(record.vhost).exchange(record.source);
   const Target* target = state_->target_of(record);
-  RT_CHECK(source != nullptr && target != nullptr, "a binding between what is not there");
+  if (source == nullptr || target == nullptr) return;
   source->index().remove(record.routing_key, record.arguments, *target);
 }
 
