@@ -103,7 +103,7 @@ runtime::Status check_role(const runtime::Config& config, const cluster::DataDir
         " belongs to a data node, which cannot become a witness: remove witness = true, or "
         "decommission and forget the node and let it join again with an empty data directory");
   }
-  if (directory.force_boot) {
+  if (directory.force_boot && !directory.takes_over) {
     return refuse(std::string(": ") + cluster::kWitnessCannotBootAlone +
                   ", and remove the file force_boot here");
   }

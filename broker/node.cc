@@ -36,6 +36,12 @@ runtime::Result<std::unique_ptr<cluster::LinkTls>> load_link_tls(const runtime::
   return tls;
 }
 
+// Returns only if the program cannot be executed again.
+void restart_for(const Status& why) {
+  runtime::log(runtime::LogLevel::kWarning, "node", "restarting: {}", why.text());
+  runtime::restart_process();
+}
+
 using StatusCallback = std::function<void(const Status&)>;
 
 // Runs `call` on the shard, and waits for the status that it ends with.
@@ -202,15 +208,13 @@ Status Node::come_to_cluster() {
   shards_.back().call_and_await([&](Shard&, std::function<void()> done) {
     control_->start(
         [&, done = std::move(done)](const cluster::ControlPlane::Started& started) {
+          if (started.again) restart_for(started.status);
           result = started.status;
           empty_ = started.empty;
           done();
         },
         [](const Status& why) {
-          if (why.code() == runtime::Code::kUnavailable) {
-            runtime::log(runtime::LogLevel::kWarning, "node", "restarting: {}", why.text());
-            runtime::restart_process();
-          }
+          if (why.code() == runtime::Code::kUnavailable) restart_for(why);
           // What clients were told is on the disk; nothing that they are told from here on would
           // be, so nobody may be told anything.
           runtime::log(runtime::LogLevel::kError, "node", "stopping at once: {}", why.text());

@@ -99,8 +99,8 @@ std::string ControlPlane::awaited() const {
     if (!links.is_connected(node)) missing.insert(name_of(node));
   }
   if (missing.empty()) return "a majority of the cluster to agree on who leads";
-  return "a majority of the cluster: not reached: " + list_of(missing) +
-         "; if lost for good, stop this node, and: ringtailctl force_boot " + options_.data_dir;
+  return "a majority of the cluster: not reached: " + list_of(missing) + "; if lost for good, " +
+         succession_.advice();
 }
 
 }  // namespace ringtail::cluster

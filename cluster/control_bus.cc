@@ -32,6 +32,7 @@ ControlBus::ControlBus(runtime::Shard& shard, std::string_view cookie,
       security_(shard.env(), cookie, tls),
       options_(options),
       receiver_(receiver),
+      process_tag_(static_cast<std::uint16_t>(1 + shard.env().rng().below(UINT16_MAX))),
       ticks_(shard.env().timers().make([this] { tick(); })),
       ticked_ms_(now_ms()),
       burial_(shard) {
@@ -50,6 +51,7 @@ void ControlBus::set_own(const LinkIdentity& own) {
     peer->link().set_hello(hello);
   }
   if (!other_cluster) return;
+  while (!inbound_.empty()) end_inbound(inbound_.begin()->first);  // CL2
   std::vector<NodeId> nodes;
   for (auto& [node, peer] : peers_) nodes.push_back(node);
   for (const NodeId node : nodes) {
@@ -67,6 +69,7 @@ void ControlBus::add_peer(NodeId node, const std::string& name,
   LinkSetup setup;
   setup.hello.kind = LinkKind::kControl;
   setup.hello.identity = own_;
+  setup.hello.shard = process_tag_;
   setup.hello.to_node = node;
   setup.peer_name = name;
   setup.addresses = std::move(addresses);
@@ -132,6 +135,25 @@ void ControlBus::answer(QuestionId id, std::string_view text) {
   if (found != asked_.end()) found->second->answer(text);
 }
 
+// CL24. The link of a process that has ended is closed, or falls silent. One that carries traffic
+// long after another process first asked for its place proves that both run.
+Refusal ControlBus::admit(const LinkHello& hello, std::string& reason) {
+  const auto found = inbound_.find(hello.identity.node);
+  if (found == inbound_.end()) return Refusal::kNone;
+  Inbound& current = *found->second;
+  const std::uint64_t now = now_ms();
+  if (current.is_from(hello) || now - current.heard_ms() >= options_.silence_ms) {
+    return Refusal::kNone;
+  }
+  if (current.heard_ms() < current.contested_since(hello.shard, now) + options_.silence_ms) {
+    reason = own_.name + " still has a link from another process of " + current.name();
+    return Refusal::kNotReady;
+  }
+  reason = "two processes claim one identity: " + current.name() + " is running, and another " +
+           "process, named " + hello.identity.name + ", uses a copy of its data directory";
+  return Refusal::kDuplicate;
+}
+
 void ControlBus::link_arrived(IncomingLink link) {
   const LinkHello& hello = link.handshake.hello();
   Result<std::unique_ptr<runtime::Stream>> stream =
@@ -147,8 +169,10 @@ void ControlBus::link_arrived(IncomingLink link) {
     asked_[id] = std::move(asked);
     return;
   }
+  // CL2: it may have been admitted before this node was forced.
+  if (hello.identity.force_generation != own_.force_generation) return;
   const NodeId node = hello.identity.node;
-  auto inbound = std::make_unique<Inbound>(*this, node, std::move(stream).value());
+  auto inbound = std::make_unique<Inbound>(*this, hello, std::move(stream).value());
   inbound->start(link.handshake.answer(security_.cookie(), welcome));
   std::unique_ptr<Inbound>& place = inbound_[node];
   if (place != nullptr) {

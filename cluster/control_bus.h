@@ -99,6 +99,8 @@ class ControlBus {
   // Once per question; one that is not answered in time (10 s) or whose asker is gone has ended.
   void answer(QuestionId id, std::string_view text);
 
+  // Refuses a control link while another process uses a link under the same identity.
+  Refusal admit(const LinkHello& hello, std::string& reason);
   // A control or join link that was admitted.
   void link_arrived(IncomingLink link);
 
@@ -141,6 +143,7 @@ class ControlBus {
   LinkSecurity security_;
   const ControlOptions options_;
   ControlReceiver& receiver_;
+  const std::uint16_t process_tag_;
   LinkIdentity own_;
   std::map<runtime::NodeId, std::unique_ptr<Peer>> peers_;
   std::map<runtime::NodeId, std::unique_ptr<Inbound>> inbound_;

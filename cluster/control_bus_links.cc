@@ -112,6 +112,12 @@ void ControlBus::Peer::tick(std::uint64_t now_ms) {
 
 // --- messages that come ---
 
+std::uint64_t ControlBus::Inbound::contested_since(std::uint16_t process_tag,
+                                                   std::uint64_t now_ms) {
+  if (contested_ms_.size() > kContestantsMax) contested_ms_.clear();
+  return contested_ms_.try_emplace(process_tag, now_ms).first->second;
+}
+
 Status ControlBus::Inbound::inbound_frame(InboundLink& link,
                                           const FrameReader::Frame& frame) noexcept {
   heard_ms_ = bus_.now_ms();

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -18,6 +19,8 @@ namespace ringtail::cluster {
 inline constexpr std::uint64_t kAnswerTimeoutMs = 10'000;
 // Questions under way.
 inline constexpr std::size_t kQuestionsMax = 64;
+// Processes that are remembered as having asked to replace one link.
+inline constexpr std::size_t kContestantsMax = 16;
 
 class ControlBus::Peer final : public PeerLinkOwner, private runtime::TurnTask {
  public:
@@ -49,15 +52,23 @@ class ControlBus::Peer final : public PeerLinkOwner, private runtime::TurnTask {
 
 class ControlBus::Inbound final : public InboundLinkOwner, private EnvelopeSink {
  public:
-  Inbound(ControlBus& bus, runtime::NodeId node, std::unique_ptr<runtime::Stream> stream)
+  Inbound(ControlBus& bus, const LinkHello& hello, std::unique_ptr<runtime::Stream> stream)
       : bus_(bus),
-        node_(node),
+        node_(hello.identity.node),
+        name_(hello.identity.name),
+        process_tag_(hello.shard),
         heard_ms_(bus.now_ms()),
         link_(bus.shard_, std::move(stream), *this) {}
 
   void start(const std::string& welcome) { link_.start(welcome, bus_.security_); }
   void end() { link_.end(); }
   std::uint64_t heard_ms() const { return heard_ms_; }
+  const std::string& name() const { return name_; }
+  bool is_from(const LinkHello& hello) const {
+    return hello.shard == process_tag_ && hello.identity.name == name_;
+  }
+  // When the process with this tag first asked to replace the link.
+  std::uint64_t contested_since(std::uint16_t process_tag, std::uint64_t now_ms);
 
  private:
   runtime::Status inbound_frame(InboundLink& link,
@@ -68,6 +79,9 @@ class ControlBus::Inbound final : public InboundLinkOwner, private EnvelopeSink 
 
   ControlBus& bus_;
   const runtime::NodeId node_;
+  const std::string name_;
+  const std::uint16_t process_tag_;
+  std::map<std::uint16_t, std::uint64_t> contested_ms_;
   EnvelopeReader lanes_[kLanes];
   std::uint64_t heard_ms_;
   InboundLink link_;

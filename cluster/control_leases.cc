@@ -1,6 +1,7 @@
 // Leases, rounds, verdicts, and how far everybody is (liveness.h), as messages between control
 // shards.
 #include <algorithm>
+#include <cmath>
 #include <utility>
 
 #include "broker/runtime/log.h"
@@ -30,12 +31,23 @@ bool parse(std::string_view bytes, Message& message) {
   return message.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
 }
 
+void log_clock_offset(const std::string& peer, std::int64_t offset_ms) {
+  const double seconds = std::abs(static_cast<double>(offset_ms)) / 1000;
+  if (seconds * 1000 < ClockSkew::kWarningMs) {
+    return log(LogLevel::kInfo, "cluster", "the clock of {} agrees with this node's again", peer);
+  }
+  log(LogLevel::kWarning, "cluster",
+      "clock skew: the clock of {} is {:.1f} s {} this node's; synchronise the clocks", peer,
+      seconds, offset_ms > 0 ? "ahead of" : "behind");
+}
+
 }  // namespace
 
 void ControlPlane::tick() {
   if (failed_) return;
   const std::uint64_t now = now_ms();
   statuses_.expire(now);
+  clock_skew_.expire(now);
   if (state_ == State::kRestoring) return restore_step();
   watch_disk();
   if (failed_) return;
@@ -64,6 +76,7 @@ void ControlPlane::tick() {
   if (state_ == State::kServing) announce_zone();
   tell_what_is_awaited(now);
   look_for_members(now);
+  succession_.tick(now, state_ == State::kComing && raft_.leader().value == 0);
   leave_step();
   retire_step();
 }
@@ -147,6 +160,8 @@ void ControlPlane::tell_status(std::uint64_t now) {
   wire::PeerStatus status;
   status.set_address(to_text(own_member()));
   status.set_disk_responds(responds);
+  status.set_wall_ms(shard_.env().clock().wall_ms());
+  if (options_.clock_skew_measured) options_.clock_skew_measured(clock_skew_.largest_ms());
   if (!restoring_up_to_) {
     status.set_term(raft_.term());
     status.set_last_term(raft_.log_end().term);
@@ -165,6 +180,11 @@ void ControlPlane::status_came(NodeId from, std::string_view header) {
       said.disk_responds(), said.term(), {said.last_term(), said.last_index()}, said.leads()};
   for (const std::uint32_t voter : said.voters()) status.voters.push_back(NodeId{voter});
   statuses_.heard(from, std::move(status), now_ms());
+  if (said.wall_ms() != 0) {
+    const auto offset =
+        clock_skew_.heard(from, said.wall_ms(), shard_.env().clock().wall_ms(), now_ms());
+    if (offset) log_clock_offset(name_of(from), *offset);
+  }
   // A log that is lost or stale does not say where the others are.
   if (state_ > State::kComing || linked_.contains(from)) return;
   const auto member = parse_member(said.address());

@@ -6,6 +6,7 @@
 #include "cluster/control.pb.h"
 #include "cluster/control_kinds.h"
 #include "cluster/control_plane.h"
+#include "cluster/data_directory.h"
 #include "cluster/link_limits.h"
 #include "cluster/metadata/commands_codec.h"
 
@@ -94,6 +95,8 @@ void ControlPlane::control_connected(NodeId node) noexcept {
 void ControlPlane::control_disconnected(NodeId node, LinkEnd end, std::uint64_t tried_ms,
                                         const Status& why) noexcept {
   if (end == LinkEnd::kForgotten) return own_node_forgotten();
+  if (end == LinkEnd::kRejected) succession_.link_rejected();
+  if (end == LinkEnd::kDuplicate) return refused_as_duplicate(why.text());
   if (end != LinkEnd::kRefused) return;
   log(LogLevel::kDebug, "cluster", "node {} does not run: {}", name_of(node), why.text());
   watch_.set_refused(node, tried_ms);
@@ -104,6 +107,21 @@ void ControlPlane::control_disconnected(NodeId node, LinkEnd end, std::uint64_t 
   } else if (node == raft_.leader()) {
     raft_.leader_seen_dead(node, rank_without(node));
   }
+}
+
+// CL24. A process that a majority accepts is the member, whatever a single peer says. The mark
+// keeps a service manager from restarting the copy until it finds the member down.
+void ControlPlane::refused_as_duplicate(const std::string& reason) {
+  if (failed_ || state_ >= State::kLeaving || (holds_lease() && voters().size() > 1)) return;
+  disk_calls_.run(
+      shard_.env().disk(), raft::kRaftLane, alive_,
+      [data_dir = options_.data_dir, reason](runtime::Disk& disk) -> Status {
+        RT_TRY(mark_duplicate(disk, data_dir, reason));
+        return check_not_duplicate(disk, data_dir);
+      },
+      [this](const Status& refusal) {
+        if (state_ < State::kLeaving) fail({runtime::Code::kInvalid, refusal.text()});
+      });
 }
 
 // Without a majority nobody is declared down, however long he is gone.
@@ -286,6 +304,8 @@ void ControlPlane::control_asked(QuestionId id, const LinkIdentity& from,
   } else if (!question.has_join() && !question.has_would_join()) {
     answer.set_verdict(wire::Answer::KNOWN);
     put_members(answer, raft_.members(), [this](NodeId node) { return server_address(node); });
+    succession_.describe(answer);
+    answer.mutable_state()->set_asker_forgotten(owner_.store().is_forgotten(from.node));
   } else if (question.supported_level() < identity_.level) {
     answer.set_verdict(wire::Answer::REFUSED);
     answer.set_reason("the cluster has enabled feature level " + std::to_string(identity_.level) +

@@ -91,9 +91,12 @@ void ControlPlane::start(std::function<void(const Started&)> done,
   lost_ = std::move(lost);
   if (given_up_) return give_up();
   state_ = State::kForming;
+  runtime::Disk& disk = shard_.env().disk();
+  Status opened = check_not_duplicate(disk, options_.data_dir);
+  if (opened.ok()) opened = succession_.open(identity_, options_.force_boot);
+  if (!opened.ok()) return fail(opened);
   hub_.set_own(link_identity());
   if (const Status status = listen(); !status.ok()) return fail(status);
-  runtime::Disk& disk = shard_.env().disk();
   Status repaired = repair_raft_from_backup(disk, options_.data_dir);
   // A partly restored log may end in an old configuration, with this node as the only voter.
   if (repaired.ok() && is_restoring_raft(disk, options_.data_dir) &&
@@ -198,6 +201,7 @@ void ControlPlane::restore_raft(const Status& why) {
   }
   if (!status.ok()) return fail(status);
   state_ = State::kRestoring;
+  if (const auto member = succession_.rejoins_through()) keep_links({*member});
   reopens_raft_ = !why.ok();
   next_awaited_ms_ = now_ms() + kAwaitedMs;
   timer_->start(1, tick_ms());
@@ -291,12 +295,14 @@ void ControlPlane::begin_cluster() {
 // meanwhile, if they have, is another history. The generation comes first: should this node die
 // here, it waits for nobody at its next start either, since the mark is still there.
 void ControlPlane::begin_alone() {
+  const Status recorded = succession_.record_fork({identity_.force_generation, raft_.loaded_end()});
+  if (!recorded.ok()) return fail(recorded);
   identity_.force_generation = shard_.env().rng().next();
   identity_.shares_vote = false;
-  log(LogLevel::kWarning, "cluster",
-      "going on alone, as an operator wished: all others of the cluster are of another generation "
-      "now ({}), and have to be reset to join again",
-      identity_.force_generation);
+  log(LogLevel::kWarning, "cluster", "forced boot: this node continues alone in generation {}; {}",
+      identity_.force_generation,
+      identity_.level < runtime::kDiskFaultLevel ? "the other nodes must be reset to join again"
+                                                 : "the other nodes rejoin it when they reach it");
   save_own();
   if (failed_) return;
   raft_.force_alone([this](const Status& status) {
@@ -437,8 +443,34 @@ void ControlPlane::fail(const Status& why) {
   if (failed_) return;
   failed_ = true;
   timer_->stop();
-  if (started_) return std::exchange(started_, nullptr)({why, false});
+  if (started_) return std::exchange(started_, nullptr)({why, false, starts_again_});
   if (lost_) std::exchange(lost_, nullptr)(why);
+}
+
+Succession::Options ControlPlane::succession_options() {
+  const auto own_state = [this] {
+    Succession::OwnState own{identity_};
+    const bool runs = state_ == State::kComing || state_ == State::kServing;
+    if (!runs || failed_ || options_.retires) return own;
+    own.starting = state_ == State::kComing;
+    own.has_leader = raft_.leader().value != 0;
+    own.holds_lease = holds_lease();
+    if (!restoring_up_to_) own.log_end = raft_.log_end();
+    own.voters = voters();
+    for (const raft::Server& server : raft_.members()) {
+      const auto address = server_address(server.id);
+      if (address && server.id != identity_.node) own.others.push_back(*address);
+    }
+    return own;
+  };
+  const auto end = [this](const Status& why) {
+    if (state_ >= State::kLeaving) return;
+    starts_again_ = why.code() == Code::kUnavailable;
+    fail(why);
+  };
+  return {options_.data_dir,   options_.formation.witness,
+          options_.members_at, options_.times.lease_ms,
+          own_state,           end};
 }
 
 std::uint64_t ControlPlane::tick_ms() const {
@@ -520,9 +552,11 @@ void ControlPlane::submit(std::string proposal, bool transient) {
 }
 
 void ControlPlane::apply(raft::Index index, raft::Term term, std::string_view payload) {
-  if (const Status status = owner_.commit(index, term, payload); !status.ok()) {
+  const Status status = index > owner_.index()
+                            ? owner_.commit(index, term, payload)
+                            : Status(Code::kCorrupt, "the snapshot before it claims to contain it");
+  if (!status.ok())
     fail(status.within("entry " + std::to_string(index) + " of the metadata's log"));
-  }
 }
 
 void ControlPlane::snapshot(std::function<void(runtime::BytesChain)> done) {
@@ -575,7 +609,9 @@ void ControlPlane::leave_step() {
   }
   const bool over = life_ == 0 && (!others || !votes(identity_.node) ||
                                    stopped_keep_votes(servers, owner_.store()));
-  if (over || now_ms() >= leave_deadline_ms_) std::exchange(left_, nullptr)();
+  // CL14: the last witness has no majority to record its stop, and no queue depends on the record.
+  const bool last_witness = options_.formation.witness && !others && voters().size() > 1;
+  if (over || last_witness || now_ms() >= leave_deadline_ms_) std::exchange(left_, nullptr)();
 }
 
 void ControlPlane::close(std::function<void()> done) {

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "broker/runtime/shard.h"
+#include "cluster/clock_skew.h"
 #include "cluster/disk_watchdog.h"
 #include "cluster/formation.h"
 #include "cluster/identity.h"
@@ -32,6 +33,7 @@
 #include "cluster/metadata/owner.h"
 #include "cluster/peer_statuses.h"
 #include "cluster/raft/raft_node.h"
+#include "cluster/succession.h"
 
 namespace ringtail::cluster {
 
@@ -62,6 +64,8 @@ struct ControlPlaneOptions {
   std::uint64_t disk_timeout_ms = 4000;
   // On the control shard: the disk hangs or fails, or works again.
   std::function<void(bool failed)> disk_changed;
+  // On the control shard, regularly: the largest difference to another node's clock.
+  std::function<void(std::uint64_t skew_ms)> clock_skew_measured;
   FormationOptions formation;
   // Where members of its cluster may be that are not where they were when this node last ran.
   std::vector<PeerAddress> members_at;
@@ -81,6 +85,7 @@ class ControlPlane final : private ControlReceiver,
   struct Started {
     runtime::Status status;
     bool empty = false;  // the cluster knows no user: it has just begun
+    bool again = false;  // it has failed in order to be started again (succession.h)
   };
   // `control` has the id options.data_shards.
   ControlPlane(runtime::Shard& control, ControlPlaneOptions options);
@@ -89,7 +94,7 @@ class ControlPlane final : private ControlReceiver,
   // Comes to a cluster, or back to it; `done` when this node has a life in it, holds a lease, and
   // all its shards have the metadata. That takes until a majority is there. `lost` once, later: the
   // disk fails, or holds what this version does not understand, or (kInvalid) the cluster has
-  // forgotten this node; the node has to end.
+  // forgotten this node; the node has to end. With kUnavailable it has to start again.
   void start(std::function<void(const Started&)> done,
              std::function<void(const runtime::Status&)> lost);
   // A journal has failed. A node with peers leaves its work to them, and `lost` follows with
@@ -149,6 +154,7 @@ class ControlPlane final : private ControlReceiver,
   void save_own();
   void save_own_later(std::function<void()> done = nullptr);
   LinkIdentity link_identity() const;
+  Succession::Options succession_options();
   std::uint64_t tick_ms() const;
   MemberAddress own_member() const;
   void leave_step();
@@ -203,6 +209,7 @@ class ControlPlane final : private ControlReceiver,
   void node_changed(const std::shared_ptr<const metadata::NodeRecord>& record) override;
   void node_removed(const metadata::NodeRecord& record) override;
   void state_restored() override;
+  void refused_as_duplicate(const std::string& reason);
   Refusal admit_control(const LinkHello& hello, std::string& reason) const;
   void tell_of_change(const metadata::NodeRecord& record);
   void look_for(QuestionId id, const MemberAddress& who);
@@ -276,6 +283,7 @@ class ControlPlane final : private ControlReceiver,
   runtime::DiskCalls disk_calls_;
   const runtime::Alive alive_;
   PeerStatuses statuses_;
+  ClockSkew clock_skew_;
   std::uint64_t next_status_ms_ = 0;
   bool told_responds_ = true;
   bool disk_failed_ = false;
@@ -283,6 +291,8 @@ class ControlPlane final : private ControlReceiver,
   bool reopens_raft_ = false;  // damaged files were set aside
   std::optional<raft::LogEnd> restoring_up_to_;  // CL20
   std::uint64_t began_ms_ = 0;
+  Succession succession_{shard_, hub_.control(), disk_calls_, succession_options()};
+  bool starts_again_ = false;
 
   // Feature levels.
   bool enabling_ = false;

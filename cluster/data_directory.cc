@@ -14,6 +14,8 @@ using runtime::Status;
 namespace {
 
 constexpr const char* kJoinFile = "/join";
+constexpr const char* kDuplicateFile = "/duplicate";
+constexpr std::string_view kTakeoverText = "takeover\n";
 
 std::string parent_of(const std::string& path) {
   const std::size_t slash = path.rfind('/');
@@ -59,13 +61,15 @@ Result<DataDirectory> open_data_directory(runtime::Env& env, const std::string& 
   if (auto member = disk.content(data_dir + kJoinFile); member.ok()) {
     join = std::move(member).value();
   }
+  const auto forced_by = disk.content(data_dir + kForceBootFile);
   return DataDirectory{std::move(lock).value(),
                        identity.value(),
                        std::move(cookie).value(),
                        has(kForceBootFile),
                        std::move(join),
                        has(kWitnessFile),
-                       has_queues};
+                       has_queues,
+                       forced_by.ok() && forced_by.value() == kTakeoverText};
 }
 
 Status set_witness(runtime::Disk& disk, const std::string& data_dir, bool witness) {
@@ -76,6 +80,22 @@ Status set_witness(runtime::Disk& disk, const std::string& data_dir, bool witnes
 
 Status set_force_boot(runtime::Disk& disk, const std::string& data_dir) {
   return disk.replace(data_dir + kForceBootFile, "");
+}
+
+Status set_takeover(runtime::Disk& disk, const std::string& data_dir) {
+  return disk.replace(data_dir + kForceBootFile, kTakeoverText);
+}
+
+Status mark_duplicate(runtime::Disk& disk, const std::string& data_dir, const std::string& reason) {
+  return disk.replace(data_dir + kDuplicateFile, reason);
+}
+
+Status check_not_duplicate(runtime::Disk& disk, const std::string& data_dir) {
+  const auto reason = disk.content(data_dir + kDuplicateFile);
+  if (!reason.ok()) return {};
+  return {Code::kInvalid, data_dir + " was refused as a copy of a running node's data directory (" +
+                              reason.value() + "); if this one is the real node, stop the other " +
+                              "process and remove " + data_dir + kDuplicateFile};
 }
 
 Status forget_force_boot(runtime::Disk& disk, const std::string& data_dir) {

@@ -19,6 +19,7 @@ struct DataDirectory {
   std::string join;
   bool witness = false;     // it was made by a witness
   bool has_queues = false;  // it has journals or queue files
+  bool takes_over = false;  // force_boot was set by set_takeover()
 };
 
 // Makes it if need be. `cookie_file` empty: `cookie` in it. kBusy: another node uses it.
@@ -33,6 +34,8 @@ runtime::Status set_join(runtime::Disk& disk, const std::string& data_dir,
 // others are lost. A file says so, which ringtailctl makes too.
 inline constexpr const char* kForceBootFile = "/force_boot";
 runtime::Status set_force_boot(runtime::Disk& disk, const std::string& data_dir);
+// The same by the node's own decision (CL22), which a witness may take too.
+runtime::Status set_takeover(runtime::Disk& disk, const std::string& data_dir);
 runtime::Status forget_force_boot(runtime::Disk& disk, const std::string& data_dir);
 // Marks the directory as that of a witness, or of a data node, before the node joins a cluster.
 inline constexpr const char* kWitnessFile = "/witness";
@@ -40,6 +43,11 @@ inline constexpr const char* kWitnessCannotBootAlone =
     "a witness has no messages, so a cluster cannot continue from it: run force_boot on a data "
     "node";
 runtime::Status set_witness(runtime::Disk& disk, const std::string& data_dir, bool witness);
+// CL24. Another process runs with this directory's identity. check_not_duplicate() fails until an
+// operator removes the mark.
+runtime::Status mark_duplicate(runtime::Disk& disk, const std::string& data_dir,
+                               const std::string& reason);
+runtime::Status check_not_duplicate(runtime::Disk& disk, const std::string& data_dir);
 // Removes all that the node knows and has; what is left is the lock, the cookie and the local
 // socket. The next start is that of a new node.
 runtime::Status wipe_data_directory(runtime::Disk& disk, const std::string& data_dir);

@@ -21,7 +21,11 @@ Refusal LinkHub::admit(const LinkHello& hello, std::string& reason) noexcept {
     case LinkKind::kData:
       return directory_.admit(hello, reason);
     case LinkKind::kControl:
-      return admit_control_ ? admit_control_(hello, reason) : Refusal::kNone;
+      if (const Refusal refusal = admit_control_ ? admit_control_(hello, reason) : Refusal::kNone;
+          refusal != Refusal::kNone) {
+        return refusal;
+      }
+      return control_.admit(hello, reason);
     case LinkKind::kJoin:
       return Refusal::kNone;
   }

@@ -57,13 +57,16 @@ bool stopped_keep_votes(const raft::Configuration& configuration, const metadata
   int voters = 0;
   int up = 0;
   int stopped = 0;
+  bool data_node_up = false;
   for (const Server& server : configuration) {
     if (server.role != Role::kVoter) continue;
     const auto record = view.node(server.id);
     ++voters;
     if (record != nullptr && record->up) ++up;
+    if (record != nullptr && record->up && !record->witness) data_node_up = true;
     if (record != nullptr && record->stopped != 0) ++stopped;
   }
+  if (!data_node_up) return true;
   const int without = spare(up, voters - stopped);
   return without < 0 || without <= spare(up, voters);
 }

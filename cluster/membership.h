@@ -4,7 +4,8 @@
 //   CL14  A node that is up votes, or will soon. Those that stopped in order give their votes back
 //         where those left can lose more nodes without them, or are a majority only then: down to
 //         the last one. Otherwise they keep them, and help as soon as they are back. One that was
-//         lost keeps its vote: nobody knows what it has promised.
+//         lost keeps its vote: nobody knows what it has promised. Votes are never left to
+//         witnesses alone.
 //   CL15  A node that wants to join gets the log first, begins its first life through it, and only
 //         then has a vote.
 #pragma once

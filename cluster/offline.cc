@@ -1,5 +1,6 @@
 #include "cluster/offline.h"
 
+#include <set>
 #include <utility>
 
 #include "cluster/metadata/commands_codec.h"
@@ -29,19 +30,12 @@ Status apply(Store& store, raft::Term term, const Proposal& proposal) {
   return {};
 }
 
-Status replay(const LoadedLog& log, Store& store) {
+// Applies the entries after `from`, up to and including `to`.
+Status replay_entries(const LoadedLog& log, raft::Index from, raft::Index to, Store& store) {
   std::uint64_t index = log.first;
-  std::uint64_t from = 0;
-  if (log.snapshot) {
-    const auto* bytes = reinterpret_cast<const char*>(log.snapshot->payload.get());
-    auto state = metadata::decode_state({bytes, log.snapshot->payload_size});
-    if (!state.ok()) return state.status().within("the snapshot of the metadata");
-    store.restore(state.value());
-    from = log.snapshot->index;
-  }
   for (const raft::StoredEntry& entry : log.entries) {
     const std::uint64_t at = index++;
-    if (entry.kind != raft::EntryKind::kCommand || at <= from) continue;
+    if (entry.kind != raft::EntryKind::kCommand || at <= from || at > to) continue;
     auto proposal = metadata::decode_proposal(entry.payload);
     if (!proposal.ok()) {
       return proposal.status().within("entry " + std::to_string(at) + " of the metadata's log");
@@ -51,7 +45,65 @@ Status replay(const LoadedLog& log, Store& store) {
   return {};
 }
 
+Status replay(const LoadedLog& log, Store& store, raft::Index to = UINT64_MAX) {
+  if (!log.snapshot) return replay_entries(log, 0, to, store);
+  auto state = metadata::decode_state(log.snapshot->text());
+  if (!state.ok()) return state.status().within("the snapshot of the metadata");
+  store.restore(state.value());
+  return replay_entries(log, log.snapshot->index, to, store);
+}
+
+bool log_contains(const LoadedLog& log, raft::LogEnd point) {
+  if (log.snapshot && point.index <= log.snapshot->index) {
+    return point == raft::LogEnd{log.snapshot->term, log.snapshot->index};
+  }
+  return point.index >= log.first && point.index - log.first < log.entries.size() &&
+         log.entries[point.index - log.first].term == point.term;
+}
+
+// Collects one node's durable replicas, each identified as its files are.
+struct LocalReplicas final : metadata::Observer {
+  using Record = std::shared_ptr<const metadata::QueueRecord>;
+
+  void queue_added(const Record& record) override {
+    if (!record->durable || record->exclusive()) return;
+    std::uint64_t joined = 1;  // as an unmirrored queue has it once it is mirrored
+    if (record->view == nullptr) {
+      if (record->home != node) return;
+    } else if (const auto* member = record->view->member_on(node)) {
+      joined = member->joined;
+    } else {
+      return;
+    }
+    if (known.emplace(record->qid, joined).second) newest = record;
+  }
+  void queue_changed(const Record& record) override { queue_added(record); }
+  void queue_moved(const Record& record) override { queue_added(record); }
+
+  runtime::NodeId node;
+  std::set<std::pair<runtime::Qid, std::uint64_t>> known;
+  Record newest;
+};
+
 }  // namespace
+
+Status check_replicas_known_at(const LoadedLog& log, raft::LogEnd point, runtime::NodeId node) {
+  if (!log_contains(log, point)) {
+    return {runtime::Code::kInvalid,
+            "this node's log cannot be compared at entry " + std::to_string(point.index)};
+  }
+  LocalReplicas replicas;
+  replicas.node = node;
+  Store store;
+  RT_TRY(replay(log, store, point.index));
+  store.add_observer(replicas);
+  replicas.newest = nullptr;
+  RT_TRY(replay_entries(log, point.index, UINT64_MAX, store));
+  if (replicas.newest == nullptr) return {};
+  return {runtime::Code::kInvalid, "it does not know this node's replica of queue '" +
+                                       replicas.newest->name + "' in vhost '" +
+                                       replicas.newest->vhost + "'"};
+}
 
 Result<OfflineMetadata> read_offline(runtime::Disk& disk, const std::string& data_dir,
                                      const std::function<void()>& run) {

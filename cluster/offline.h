@@ -11,6 +11,7 @@
 #include "broker/runtime/status.h"
 #include "cluster/identity.h"
 #include "cluster/metadata/store.h"
+#include "cluster/raft/log_loader.h"
 
 namespace ringtail::cluster {
 
@@ -23,5 +24,10 @@ struct OfflineMetadata {
 // left.
 runtime::Result<OfflineMetadata> read_offline(runtime::Disk& disk, const std::string& data_dir,
                                               const std::function<void()>& run);
+
+// Fails unless `log` contains `point`, and gives `node` no durable replica after it. Metadata that
+// continues from `point` then accounts for all queue files of that node.
+runtime::Status check_replicas_known_at(const raft::LoadedLog& log, raft::LogEnd point,
+                                        runtime::NodeId node);
 
 }  // namespace ringtail::cluster

@@ -213,6 +213,8 @@ std::string_view to_text(Refusal refusal) {
       return "TLS on one side";
     case Refusal::kForgotten:
       return "forgotten";
+    case Refusal::kDuplicate:
+      return "duplicate identity";
   }
   return "for a reason that this version does not know";
 }

@@ -40,7 +40,8 @@ enum class LinkKind : std::uint8_t {
 struct LinkHello {
   LinkKind kind = LinkKind::kControl;
   LinkIdentity identity;
-  std::uint16_t shard = 0;  // of the dialer
+  // Of a data link: the dialer's shard. Of a control link: a random tag of its process, or 0.
+  std::uint16_t shard = 0;
   runtime::NodeId to_node;  // whom it means; 0: whoever answers
   NodeLife to_life = 0;     // and in which life; 0: in any
 };
@@ -55,6 +56,7 @@ enum class Refusal : std::uint8_t {
   kNotReady = 5,      // may pass
   kOtherTls = 6,      // one of the two secures its links by TLS, the other does not
   kForgotten = 7,     // the cluster of both has forgotten the dialer, for ever
+  kDuplicate = 8,     // another running process has the dialer's identity
 };
 std::string_view to_text(Refusal refusal);
 // One that is expected while either side starts, ends or changes its life, and passes by itself.

@@ -65,6 +65,8 @@ std::string_view to_text(LinkEnd end) {
       return "rejected";
     case LinkEnd::kForgotten:
       return "forgotten";
+    case LinkEnd::kDuplicate:
+      return "duplicate identity";
     case LinkEnd::kBroken:
       return "broken";
     case LinkEnd::kUnproven:
@@ -255,6 +257,9 @@ void PeerLink::welcomed() {
                            welcome.identity.cluster == hello.identity.cluster &&
                            welcome.identity.force_generation == hello.identity.force_generation;
     if (forgotten) return fail(LinkEnd::kForgotten, Status(Code::kUnavailable, welcome.reason));
+    if (welcome.refusal == Refusal::kDuplicate) {
+      return fail(LinkEnd::kDuplicate, Status(Code::kUnavailable, welcome.reason));
+    }
     return fail(
         LinkEnd::kRejected,
         Status(Code::kUnavailable, std::string(to_text(welcome.refusal)) + ": " + welcome.reason));

@@ -31,6 +31,7 @@ enum class LinkEnd : std::uint8_t {
   kUnreachable,  // no way to the machine, or its name is not known
   kRejected,     // the peer answered, and wants no link with us now, or we none with it
   kForgotten,    // the peer answered that the cluster of both has forgotten us, for ever
+  kDuplicate,    // the peer answered that another running process has our identity
   kBroken,       // what came made no sense
   kUnproven,     // closed at our proof: the peer has another cookie, or dies just then
 };

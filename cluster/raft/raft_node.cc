@@ -69,8 +69,20 @@ void RaftNode::bootstrap(Done done) {
   });
 }
 
+LogEnd RaftNode::loaded_end() const {
+  if (!loaded_.entries.empty()) {
+    return {loaded_.entries.back().term, loaded_.first + loaded_.entries.size() - 1};
+  }
+  return loaded_.snapshot ? LogEnd{loaded_.snapshot->term, loaded_.snapshot->index} : LogEnd{};
+}
+
 void RaftNode::force_alone(Done done) {
-  const Configuration alone = {{options_.id, options_.address, Role::kVoter}};
+  const Result<Configuration> servers = servers_in_log();
+  if (!servers.ok()) return done(servers.status());
+  Configuration alone = {{options_.id, options_.address, Role::kVoter}};
+  for (const Server& server : servers.value()) {
+    if (server.id != options_.id) alone.push_back({server.id, server.address, Role::kStandby});
+  }
   const Index next = loaded_.first + loaded_.entries.size();
   loaded_.entries.push_back({loaded_.ballot.term, EntryKind::kChange, encode_configuration(alone)});
   const StoredEntry& entry = loaded_.entries.back();

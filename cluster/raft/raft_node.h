@@ -84,12 +84,14 @@ class RaftNode {
   bool has_log() const { return loaded_.snapshot || !loaded_.entries.empty(); }
   // The same: who they are, as the end of the log has it.
   runtime::Result<Configuration> servers_in_log() const { return servers_in(loaded_); }
+  // The same: where the log ends.
+  LogEnd loaded_end() const;
   // A pristine node, or one that died in the middle of this, becomes a cluster of one. `done` when
   // that is on stable storage.
   void bootstrap(Done done);
   // Of a node that was opened and is to go on without a majority of the others, who may not come
-  // back after that: a configuration of it alone stands behind all that its log has, agreed on or
-  // not. `done` when that is on stable storage.
+  // back after that: a configuration in which it alone votes stands behind all that its log has,
+  // agreed on or not. The others become standbys. `done` when that is on stable storage.
   void force_alone(Done done);
   // Before start(), of a node that has lost its files: it counts as having voted in this term, and
   // so takes part in no earlier one.

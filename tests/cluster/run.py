@@ -358,6 +358,11 @@ def a_node_goes_on_without_a_majority_that_is_lost(arguments):
             channel.confirm_delivery()
             channel.queue_declare('of-3', durable=True)
             channel.basic_publish('', 'of-3', b'kept', DURABLE)
+        with cluster.connect(1) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            channel.queue_declare('of-1', durable=True)
+            channel.basic_publish('', 'of-1', b'kept', DURABLE)
         for number in cluster.addresses:
             cluster.kill(number)
         program = os.path.join(os.path.dirname(cluster.binary), 'ringtailctl')
@@ -369,18 +374,18 @@ def a_node_goes_on_without_a_majority_that_is_lost(arguments):
             channel.queue_declare('alone', durable=True)
             if channel.basic_get('of-3', auto_ack=True)[2] != b'kept':
                 raise Wrong('its message is lost')
-        # One of the lost ones comes back: it is of another history, and waits.
+        # One node returns with its data, the other without.
         cluster.start(1)
-        cluster.await_that('node 1 is refused', lambda: 'force generation' in cluster.log(1) +
-                           cluster.log(3))
-        cluster.kill(1)
-        for number in (1, 2):
-            shutil.rmtree(cluster.path('data%d' % number))
-            cluster.start(number)
+        cluster.await_ready(1)
+        shutil.rmtree(cluster.path('data2'))
+        cluster.start(2)
         cluster.await_ready()
         cluster.await_one()
         with cluster.connect(1) as connection:
-            connection.channel().queue_declare('alone', passive=True)
+            channel = connection.channel()
+            channel.queue_declare('alone', passive=True)
+            if channel.basic_get('of-1', auto_ack=True)[2] != b'kept':
+                raise Wrong('the message of the node that rejoined is lost')
 
 
 def an_operator_moves_a_node_with_rabbitmqs_commands(arguments):

@@ -38,6 +38,7 @@ class Cluster {
       hosts_.push_back(std::make_unique<runtime::SimHost>(
           world, std::vector<std::string>{ClusterNode::host_of(i)}));
       nodes_.emplace_back();
+      options_.emplace_back();
     }
     for (std::uint32_t i = 1; i <= machines; ++i) {
       together.listed.push_back(
@@ -52,6 +53,7 @@ class Cluster {
   runtime::SimHost& host(std::uint32_t number) { return *hosts_[number - 1]; }
   ClusterNode* node(std::uint32_t number) { return nodes_[number - 1].get(); }
   ClusterNode& start(std::uint32_t number, const SimClusterOptions& options) {
+    options_[number - 1] = options;
     nodes_[number - 1] = std::make_unique<ClusterNode>(host(number), number, options);
     return *node(number);
   }
@@ -59,6 +61,31 @@ class Cluster {
     for (std::uint32_t i = 1; i <= size(); ++i) start(i, together);
   }
   void kill(std::uint32_t number) { nodes_[number - 1].reset(); }
+  void stop(std::uint32_t number) {
+    node(number)->stop();
+    REQUIRE(run_until([&] { return node(number)->stopped(); }));
+    kill(number);
+  }
+  void empty_disk(std::uint32_t number) {
+    runtime::SimEnv env(host(number));
+    REQUIRE(env.disk().remove_tree("/data").ok());
+  }
+  void force_boot(std::uint32_t number) {
+    runtime::SimEnv env(host(number));
+    REQUIRE(cluster::set_force_boot(env.disk(), "/data").ok());
+  }
+  // As run_until(), and restarts the nodes that ask for it.
+  bool run_with_restarts(const std::function<bool()>& condition, std::uint64_t seconds = 60) {
+    for (std::uint64_t step = 0; step < seconds * 100 && !condition(); ++step) {
+      world.run_for(10 * kMillisecondNs);
+      for (std::uint32_t i = 1; i <= size(); ++i) {
+        if (node(i) == nullptr || node(i)->ended().code() != runtime::Code::kUnavailable) continue;
+        kill(i);
+        start(i, options_[i - 1]);
+      }
+    }
+    return condition();
+  }
   // The machine loses power, and what was not synced may be lost.
   void crash(std::uint32_t number) {
     kill(number);
@@ -143,6 +170,7 @@ class Cluster {
  private:
   std::vector<std::unique_ptr<runtime::SimHost>> hosts_;
   std::vector<std::unique_ptr<ClusterNode>> nodes_;
+  std::vector<SimClusterOptions> options_;
   std::map<cluster::raft::Term, runtime::NodeId> leaders_;
 };
 

@@ -216,8 +216,8 @@ bool DiskWorld::await(const std::function<bool()>& condition, std::uint64_t limi
     for (std::uint32_t node = 1; node <= 3; ++node) {
       BrokerNode* const one = brokers.node(node);
       if (one == nullptr || (one->lost().ok() && one->failed().ok())) continue;
-      REQUIRE_MESSAGE(one->lost().code() == runtime::Code::kUnavailable,
-                      one->lost().text() << one->failed().text());
+      const runtime::Status& why = one->lost().ok() ? one->failed() : one->lost();
+      REQUIRE_MESSAGE(why.code() == runtime::Code::kUnavailable, why.text());
       brokers.kill(node);
       brokers.start(node);
     }

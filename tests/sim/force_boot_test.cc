@@ -10,11 +10,6 @@ namespace ringtail::sim::force_boot_test {
 
 namespace {
 
-void force(Cluster& cluster, std::uint32_t number) {
-  runtime::SimEnv env(cluster.host(number));
-  REQUIRE(cluster::set_force_boot(env.disk(), "/data").ok());
-}
-
 void go_on_alone(std::uint64_t seed) {
   CAPTURE(seed);
   Cluster cluster(seed, 3);
@@ -22,7 +17,7 @@ void go_on_alone(std::uint64_t seed) {
   REQUIRE(cluster.run_until([&] { return cluster.is_one(); }));
   CHECK(cluster.propose(1, queue("before", *cluster.node(3))).outcome == Outcome::kDone);
   for (std::uint32_t number = 1; number <= 3; ++number) cluster.crash(number);
-  force(cluster, 3);
+  cluster.force_boot(3);
   cluster.start(3, cluster.together);
   // It may die while it begins; the next start goes on in the same way.
   cluster.world.run_for(cluster.world.rng().between(0, 200) * kMillisecondNs);

@@ -71,7 +71,7 @@ ClusterNode::ClusterNode(runtime::SimHost& host, std::uint32_t number,
   plane.identity = directory_.identity;
   plane.cookie = directory_.cookie;
   plane.force_boot = directory_.force_boot;
-  plane.name = name_of(number);
+  plane.name = options.name.empty() ? name_of(number) : options.name;
   plane.host = options.host.empty() ? host_of(number) : options.host;
   plane.data_dir = "/data";
   plane.bind = {host_of(number)};
@@ -80,6 +80,7 @@ ClusterNode::ClusterNode(runtime::SimHost& host, std::uint32_t number,
   plane.data_shards = options.shards;
   plane.formation.join = options.join;
   plane.formation.listed = options.listed;
+  plane.formation.witness = options.witness;
   plane.retires = options.retires;
   node_.driver(options.shards).run([&] {
     control_ = std::make_unique<cluster::ControlPlane>(node_.shard(options.shards), plane);

@@ -47,6 +47,8 @@ struct SimClusterOptions {
   std::uint16_t port = kClusterPort;
   std::vector<cluster::PeerAddress> members_at;
   bool retires = false;  // it comes to be forgotten; serves() never
+  bool witness = false;
+  std::string name;  // empty: ClusterNode::name_of()
 };
 
 // A process on a host: "n<number>@10.0.0.<number>". The host, and so the disk, is the test's.

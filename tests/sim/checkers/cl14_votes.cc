@@ -64,6 +64,25 @@ TEST_CASE("a node that has stopped in order helps when another is lost") {
   }
 }
 
+TEST_CASE("votes are not left to a witness alone") {
+  Cluster cluster(first_seed(), 3);
+  SimClusterOptions witness = cluster.together;
+  witness.witness = true;
+  cluster.start(1, cluster.together);
+  cluster.start(2, cluster.together);
+  cluster.start(3, witness);
+  REQUIRE(cluster.run_until([&] { return cluster.is_one(); }));
+  cluster.stop(1);
+  cluster.stop(2);
+  cluster.world.run_for(5 * kSecondNs);
+  const std::uint64_t began_ns = cluster.world.now_ns();
+  cluster.stop(3);
+  CHECK(cluster.world.now_ns() - began_ns < kSecondNs);
+  cluster.start(1, cluster.together);
+  cluster.start(2, cluster.together);
+  CHECK(cluster.run_until([&] { return cluster.is_one(); }));
+}
+
 TEST_CASE("a node alone is a cluster of one, and stays it through its starts") {
   Cluster cluster(1, 1);
   cluster.start(1, {});

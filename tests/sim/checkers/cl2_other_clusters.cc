@@ -26,13 +26,14 @@ TEST_CASE("links: clusters do not merge by accident") {
   // It becomes the same one.
   two.b->on_control([&] { two.b->hub().set_own(two.b->identity(1)); });
   CHECK(two.connected());
-  // And is another again: its own links end, not ours; but ours do when we change.
+  // And is another again: the links in both directions end.
   cluster::LinkIdentity own = two.a->identity(1);
   own.force_generation = 2;
   two.a->on_control([&] { two.a->hub().set_own(own); });
   two.world.run_for(1 * kSecondNs);
   CHECK(two.a->disconnected[b].back() == LinkEnd::kRejected);
   CHECK_FALSE(two.a->hub().control().is_connected(b));
+  CHECK_FALSE(two.a->hub().control().is_heard(b));
 }
 
 }  // namespace cl2_other_clusters
