@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <utility>
 
 #include "broker/runtime/bytes.h"
@@ -17,6 +18,10 @@ struct Entry {
   bool begins_epoch = false;
   runtime::Bytes changes;      // encoded
   runtime::BytesChain bodies;  // raw, beside them
+  // For the ring's owner, to interpret times in the changes: the origin's wall clock when it made
+  // the entry (0: unknown), and this member's monotonic clock when it got it (not sent).
+  std::uint64_t origin_clock_ms = 0;
+  std::uint64_t arrived_ms = 0;
 
   std::size_t size() const { return changes.size() + bodies.size(); }
 };

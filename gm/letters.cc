@@ -28,6 +28,7 @@ void put_hand_on(const HandOnLetter& letter, wire::HandOn& header, runtime::OutC
     head.set_begins_epoch(entry.begins_epoch);
     head.set_changes_size(entry.changes.size());
     head.set_bodies_size(entry.bodies.size());
+    head.set_origin_clock_ms(entry.origin_clock_ms);
     octets.append(entry.changes);
     for (const Bytes& piece : entry.bodies.pieces()) octets.append(piece);
   }
@@ -54,6 +55,7 @@ Fault take_hand_on(const wire::HandOn& header, Octets octets, HandOnLetter& lett
     Entry& entry = frame.entries.emplace_back();
     entry.at = {head.epoch(), ++number};
     entry.begins_epoch = head.begins_epoch();
+    entry.origin_clock_ms = head.origin_clock_ms();
     Bytes bodies;
     if (!next(head.changes_size(), entry.changes) || !next(head.bodies_size(), bodies)) {
       return "an entry that is cut off";

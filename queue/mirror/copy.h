@@ -15,6 +15,7 @@
 #include "queue/mirror/applied_entries.h"
 #include "queue/mirror/contents.h"
 #include "queue/mirror/former.h"
+#include "queue/mirror/master_clock.h"
 #include "queue/mirror/mirror_services.h"
 #include "queue/mirror/outbox_table.h"
 #include "queue/mirror/producers.h"
@@ -55,6 +56,10 @@ struct Copy final : ContentsOwner, FormerOwner {
   // The membership is not in sync.
   bool joins() const;
   std::uint64_t now_ms() const { return services.shard.env().clock().monotonic_ms(); }
+  // The wall clock at a time of now_ms(); 0 on a node without stores, which replicates no expiry.
+  std::uint64_t wall_of(std::uint64_t monotonic_ms) const {
+    return services.stores == nullptr ? 0 : services.stores->wall_of(monotonic_ms);
+  }
   void ask_turn() { services.shard.flush_batches_at_turn_end(turn); }
   // To another member; it is lost if the view has none like that.
   void post(const gm::MemberId& to, std::unique_ptr<gm::RingLetter> letter) const;
@@ -96,6 +101,7 @@ struct Copy final : ContentsOwner, FormerOwner {
   State state;
   std::unique_ptr<gm::Member> member;  // null: kDormant, or its membership has ended
   AppliedEntries applied;
+  MasterClock master_clock;
   // --- what the ring keeps alike on all copies ---
   Producers producers;
   OutboxTable outbox;

@@ -179,6 +179,10 @@ void Joining::take_answer(std::unique_ptr<Older> letter, const Contents& content
     at_.alone = !letter->is_some_older && !lacks_new(contents);
     return;
   }
+  MasterClock& clock = copy_.master_clock;
+  clock.observe(letter->epoch, letter->clock_ms, copy_.wall_of(copy_.now_ms()));
+  for (auto& one : letter->messages) one.expires_at_ms = clock.to_local(one.expires_at_ms);
+  for (auto& one : letter->expiries) one.expires_at_ms = clock.to_local(one.expires_at_ms);
   at_.answer = std::move(letter);
 }
 

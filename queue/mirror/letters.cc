@@ -108,6 +108,7 @@ void put_older(const Older& letter, mirror::wire::Older& header, runtime::OutCha
   put(letter.expiries, *header.mutable_expiries());
   put(letter.returned, *header.mutable_returned());
   header.set_up_to(letter.up_to);
+  header.set_clock_ms(letter.clock_ms);
   header.set_last(letter.last);
   header.set_next(letter.next);
   header.set_entry(letter.entry);
@@ -164,6 +165,7 @@ Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) 
   if (!take(header.expiries(), letter.expiries)) return "an expiry that is cut off";
   if (!take(header.returned(), letter.returned)) return "a count of returns that is cut off";
   letter.up_to = header.up_to();
+  letter.clock_ms = header.clock_ms();
   letter.last = header.last();
   letter.next = header.next();
   letter.entry = header.entry();

@@ -57,6 +57,7 @@ struct Older : MirrorLetter {
   };
   std::uint64_t question = 0;
   bool is_some_older = false;  // to a question whether there is
+  std::uint64_t clock_ms = 0;  // the donor's wall clock, which the expiries refer to; 0: unknown
   std::uint64_t up_to = 0;
   std::vector<Message> messages;
   NumberRanges kept;

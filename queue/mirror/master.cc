@@ -335,6 +335,7 @@ void Master::send_older(const Missing& question, std::unique_ptr<Older> older) {
   older->entry = copy_.member->log().last().number;
   older->epoch = question.epoch;
   older->question = question.question;
+  older->clock_ms = copy_.wall_of(copy_.now_ms());
   older->next = process_->next_number();
   older->last = older->up_to + 1 >= older->next;
   if (older->last) {

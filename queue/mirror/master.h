@@ -145,6 +145,7 @@ class Master final : private MasterRing {
   const Files files_;
   bool serves_ = false;
   ChangesWriter writer_;  // of this turn
+  bool writes_expiries_ = false;
   PublishesUnderWay under_way_;
   DeliveryMarks marks_;
   runtime::Fifo<Settling> settling_;

@@ -142,6 +142,7 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
     }
     const Terms terms = process_->terms_now(*message);
     const bool expires = terms.expires() && stores != nullptr;
+    writes_expiries_ |= expires;
     change.messages.push_back(
         {message, expires ? stores->wall_of(terms.expires_at_ms()) : kNoExpiration});
     under_way_.add(batch, std::move(message), terms);
@@ -159,8 +160,12 @@ void Master::flush_batch() {
   if (process_->has_consumers()) {
     marks_.want(process_->next_number() + under_way_.messages() + DeliveryMarks::kStep);
   }
-  const gm::Number entry =
-      copy_.member->append(writer_.finish(next, marks_.wanted(), process_->next_number())).number;
+  gm::Entry made = writer_.finish(next, marks_.wanted(), process_->next_number());
+  if (std::exchange(writes_expiries_, false)) {
+    made.arrived_ms = copy_.now_ms();
+    made.origin_clock_ms = copy_.wall_of(made.arrived_ms);
+  }
+  const gm::Number entry = copy_.member->append(std::move(made)).number;
   under_way_.enter(entry);
   for (std::size_t at = noting_.size(); at-- > 0 && noting_[at].entry == 0;) {
     noting_[at].entry = entry;

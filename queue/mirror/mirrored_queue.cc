@@ -379,6 +379,7 @@ void MirroredQueue::receive(LetterPtr letter) noexcept {
   switch (letter->kind) {
     case gm::kHandOn: {
       auto& own = letter_cast<gm::HandOnLetter>(*letter);
+      for (gm::Entry& entry : own.frame.entries) entry.arrived_ms = copy_.now_ms();
       if (own.receiver == self) copy_.member->receive(own.sender, std::move(own.frame));
       break;
     }

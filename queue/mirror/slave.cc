@@ -28,6 +28,8 @@ void Slave::begin_behind_gap() {
 
 void Slave::apply(const gm::Entry& entry) {
   if (entry.begins_epoch) return;
+  const std::uint64_t arrived_ms = entry.origin_clock_ms == 0 ? 0 : copy_.wall_of(entry.arrived_ms);
+  copy_.master_clock.observe(entry.at.epoch, entry.origin_clock_ms, arrived_ms);
   if (read_changes(entry, *this)) return copy_.applied.await(contents_->take_published());
   runtime::log(runtime::LogLevel::kError, "mirror",
                "queue '{}' in vhost '{}': entry {} of the ring breaks a rule of its format; this "
@@ -58,7 +60,10 @@ void Slave::published(Published& published) {
   if (in_order && published.producer.is_queue()) {
     contents_->begin_source(published.producer.queue(), published.up_to);
   }
-  for (PublishedMessage& one : published.messages) contents_->push(std::move(one), in_order);
+  for (PublishedMessage& one : published.messages) {
+    one.expires_at_ms = copy_.master_clock.to_local(one.expires_at_ms);
+    contents_->push(std::move(one), in_order);
+  }
 }
 
 void Slave::removed(const MessageRun& run) {
