@@ -31,6 +31,8 @@ struct DeadLetter {
   MessageRef message;
   // None: nobody is to have it. Valid as long as the metadata stays as it is.
   std::vector<const cluster::metadata::QueueRecord*> targets;
+  // Set by the caller: without targets the message stays in its queue, and is routed again later.
+  bool waits = false;
 };
 
 // One per shard, on its thread; outlives the queues. Never acts inside a call on any queue.
@@ -46,6 +48,8 @@ class DeadLetterRouter {
   virtual MessageRef make_again(const cluster::metadata::QueueRecord& queue,
                                 const cluster::metadata::QueueOptions& options, DeathReason reason,
                                 const Message& dead) = 0;
+  // Whether the queue's argument, or else its policy, asks for at-least-once dead lettering.
+  virtual bool is_at_least_once(const cluster::metadata::QueueRecord&) const { return false; }
   // The time that its publisher gave it, for listings; 0: none. Asked here because a queue has
   // nobody else who can read a message's properties.
   virtual std::uint64_t timestamp_of(const Message&) const { return 0; }

@@ -96,6 +96,10 @@ struct Publish : QueueLetter {
   // for as long as it lives, whoever sends them, and some may be missing. What comes again is
   // recognised, and settled once more.
   Qid source{};
+  // At-least-once dead letters: the source keeps what the queue cannot take (Settled::held_from).
+  // The queue takes none unless it has number `after`, which was sent before them.
+  bool waits = false;
+  std::uint64_t after = 0;
 };
 
 // A new consumer. Answered by ConsumeOk before its first Deliver.
@@ -190,6 +194,7 @@ struct Inspect : QueueLetter {
   explicit Inspect(Qid queue) : QueueLetter(kInspect, queue) {}
   RequestId request = 0;
   bool counts_as_use = true;
+  Qid source{};  // asks for Inspected::source_mark
 };
 
 // Deletes the queue if the conditions hold. Answered by DeleteResult once every shard has forgotten
@@ -249,6 +254,8 @@ struct Settled : QueueLetter {
   explicit Settled(Qid queue) : QueueLetter(kSettled, queue) {}
   std::uint64_t up_to = 0;
   std::vector<std::uint64_t> rejected;  // ascending
+  // Instead, for Publish::waits: nothing from this number on was taken, and it may be sent again.
+  std::uint64_t held_from = 0;
 };
 
 enum class Answer : std::uint8_t {
@@ -372,6 +379,10 @@ struct Inspected : QueueLetter {
   std::uint64_t messages_synced = 0;
   std::uint64_t messages_paged_out = 0;
   std::uint64_t head_timestamp = 0;
+  std::uint64_t messages_dlx = 0;
+  std::uint64_t message_bytes_dlx = 0;
+  // The highest number of Inspect::source that the queue has taken; 0: none, or unknown.
+  std::uint64_t source_mark = 0;
 };
 
 struct DeleteResult : QueueLetter {

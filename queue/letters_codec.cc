@@ -179,10 +179,12 @@ Fault take(const wire::Request& header, LetterType& letter) {
 void put(const Inspect& letter, wire::Inspect& header) {
   header.set_request(letter.request);
   header.set_counts_as_use(letter.counts_as_use);
+  header.set_source(letter.source.value);
 }
 Fault take(const wire::Inspect& header, Inspect& letter) {
   letter.request = header.request();
   letter.counts_as_use = header.counts_as_use();
+  letter.source = Qid{header.source()};
   return nullptr;
 }
 
@@ -251,10 +253,12 @@ Fault take(const wire::Take& header, Take& letter) {
 
 void put(const Settled& letter, wire::Settled& header) {
   header.set_up_to(letter.up_to);
+  header.set_held_from(letter.held_from);
   header.mutable_rejected()->Add(letter.rejected.begin(), letter.rejected.end());
 }
 Fault take(const wire::Settled& header, Settled& letter) {
   letter.up_to = header.up_to();
+  letter.held_from = header.held_from();
   letter.rejected.assign(header.rejected().begin(), header.rejected().end());
   return std::is_sorted(letter.rejected.begin(), letter.rejected.end())
              ? nullptr
@@ -309,6 +313,9 @@ void put(const Inspected& letter, wire::Inspected& header) {
   header.set_idle_ms(letter.idle_ms);
   header.set_messages_paged_out(letter.messages_paged_out);
   header.set_head_timestamp(letter.head_timestamp);
+  header.set_messages_dlx(letter.messages_dlx);
+  header.set_message_bytes_dlx(letter.message_bytes_dlx);
+  header.set_source_mark(letter.source_mark);
   header.mutable_counts()->Assign(letter.counts.all.begin(), letter.counts.all.end());
   header.mutable_rates()->Assign(letter.rates.begin(), letter.rates.end());
 }
@@ -325,6 +332,9 @@ Fault take(const wire::Inspected& header, Inspected& letter) {
   letter.idle_ms = header.idle_ms();
   letter.messages_paged_out = header.messages_paged_out();
   letter.head_timestamp = header.head_timestamp();
+  letter.messages_dlx = header.messages_dlx();
+  letter.message_bytes_dlx = header.message_bytes_dlx();
+  letter.source_mark = header.source_mark();
   take_numbers(header.counts(), letter.counts.all);
   take_numbers(header.rates(), letter.rates);
   return take_answer(header, letter.answer);
@@ -334,6 +344,8 @@ Fault take(const wire::Inspected& header, Inspected& letter) {
 
 void put_messages(const Publish& letter, wire::Publish& header, runtime::OutChain& octets) {
   header.set_first_number(letter.first_number);
+  header.set_waits(letter.waits);
+  header.set_after(letter.after);
   header.set_source(letter.source.value);
   header.set_count(static_cast<std::uint32_t>(letter.messages.size()));
   std::string& heads = *header.mutable_heads();
@@ -346,6 +358,8 @@ void put_messages(const Publish& letter, wire::Publish& header, runtime::OutChai
 }
 Fault take_messages(const wire::Publish& header, ByteReader& octets, Publish& letter) {
   letter.first_number = header.first_number();
+  letter.waits = header.waits();
+  letter.after = header.after();
   letter.source = Qid{header.source()};
   if (letter.first_number == 0) return "a publish without a number";
   ByteReader heads(runtime::as_bytes(header.heads()));

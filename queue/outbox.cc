@@ -15,19 +15,38 @@ using runtime::Qid;
 
 namespace {
 
-// So many letters get their numbers from one index of the log.
-constexpr unsigned kNumberBits = 32;
-constexpr std::uint64_t kNumbers = std::uint64_t{1} << kNumberBits;
 // As much goes in one letter.
 constexpr std::size_t kLetterBytes = runtime::kPublishWindowBytes / 16;
 
+// The pause before a full target is tried again doubles from the first to the second.
+constexpr std::uint64_t kRetryMinMs = 10;
+constexpr std::uint64_t kRetryMaxMs = 1000;
+// Letters without targets are routed again at most this often, and this many in a round.
+constexpr std::uint64_t kRoutingMs = 500;
+constexpr std::size_t kRoutingPortion = 512;
+
 bool goes_on(const OutboxRun& run, std::uint64_t number, DeathReason reason,
              const std::vector<const QueueRecord*>& targets) {
-  return run.first + run.positions.size() == number && run.reason == reason &&
-         std::equal(run.targets.begin(), run.targets.end(), targets.begin(), targets.end(),
+  if (run.is_end() || run.first + run.positions.size() != number || run.reason != reason) {
+    return false;
+  }
+  if (targets.empty()) return run.targets.front().qid == kNoTarget;
+  return std::equal(run.targets.begin(), run.targets.end(), targets.begin(), targets.end(),
                     [](const OutboxTarget& target, const QueueRecord* queue) {
                       return target.qid == queue->qid;
                     });
+}
+
+// Replaces each key by `renumbered(key)`, which must keep their order.
+template <typename Map, typename Function>
+void replace_keys(Map& map, const Function& renumbered) {
+  Map result;
+  while (!map.empty()) {
+    auto node = map.extract(map.begin());
+    node.key() = renumbered(node.key());
+    result.insert(result.end(), std::move(node));
+  }
+  map = std::move(result);
 }
 
 store::CountedMessage counted(const Entry& entry, Terms terms) {
@@ -35,41 +54,6 @@ store::CountedMessage counted(const Entry& entry, Terms terms) {
 }
 
 }  // namespace
-
-// --- the news -----------------------------------------------------------------------------------
-
-void Outboxes::queue_changed(const QueueRecord& queue) {
-  for (auto at = lines_.lower_bound({queue.qid, {}}); at != lines_.end(); ++at) {
-    if (at->first.first != queue.qid) return;
-    Outbox& outbox = *at->second;
-    outbox.follow(outbox.lines_.at(queue.qid), queue);
-    shard_.flush_batches_at_turn_end(outbox);
-  }
-}
-
-void Outboxes::queue_removed(Qid queue) {
-  for (auto at = lines_.lower_bound({queue, {}}); at != lines_.end(); ++at) {
-    if (at->first.first != queue) return;
-    at->second->lines_.at(queue).gone = true;
-    shard_.flush_batches_at_turn_end(*at->second);
-  }
-}
-
-void Outboxes::peer_changed(runtime::NodeId peer, bool up) {
-  if (up) {
-    down_.erase(peer);
-  } else {
-    down_.insert(peer);
-  }
-  for (auto& [queue, outbox] : all_) {
-    for (auto& [target, line] : outbox->lines_) {
-      if (line.address.node != peer) continue;
-      line.sent = 0;
-      line.waited = line.silent = false;
-      shard_.flush_batches_at_turn_end(*outbox);
-    }
-  }
-}
 
 // --- the outbox ---------------------------------------------------------------------------------
 
@@ -92,28 +76,90 @@ Outbox::~Outbox() {
 }
 
 std::size_t Outbox::Letter::weight() const {
-  return sizeof(Letter) + message->footprint() + (entry ? entry.message()->footprint() : 0);
+  return sizeof(Letter) + (message ? message->footprint() : 0) +
+         (entry ? entry.message()->footprint() : 0);
 }
 
 void Outbox::add(Entry entry, Terms terms, DeathReason reason, const DeadLetter& letter,
                  bool noted) {
-  next_ = std::max(next_, (shared_.view_.log_index() << kNumberBits) + 1);
-  const std::uint64_t number = next_++;
-  look_at_numbers();
-  if (noted) note(number, entry.position(), reason, letter);
-  for (const QueueRecord* target : letter.targets) line_to(*target).owed.push_back(number);
-  const auto missing = static_cast<std::uint32_t>(letter.targets.size());
-  insert(number, {std::move(entry), terms, letter.message, reason, noted, missing});
+  if (entry) count_in(entry.message()->body_size());
+  issue({std::move(entry), terms, {}, reason, noted}, letter);
+}
+
+void Outbox::issue(Letter letter, const DeadLetter& dead) {
+  reserve_numbers(letter.noted);
+  const std::uint64_t number = numbers_.take();
+  if (letter.noted) note(number, letter.entry.position(), letter.reason, dead);
+  for (const QueueRecord* target : dead.targets) line_to(*target).owed.push_back(number);
+  if (dead.targets.empty()) unrouted().owed.push_back(number);
+  letter.message = dead.message;
+  letter.missing = std::max(static_cast<std::uint32_t>(dead.targets.size()), 1U);
+  insert(number, std::move(letter));
   go_on();
 }
 
-// Whoever comes after this one begins above the log's index. Where that stands still for billions
-// of letters it has to be told more, in good time.
-void Outbox::look_at_numbers() {
-  const std::uint64_t end = std::max(used_up_to_, (shared_.view_.log_index() + 1) << kNumberBits);
-  if (next_ + kNumbers / 2 <= end) return;
-  used_up_to_ = end + kNumbers;
-  runs_.emplace_back().first = used_up_to_;
+void Outbox::set_at_least_once(bool at_least_once) {
+  if (std::exchange(at_least_once_, at_least_once) == at_least_once) return;
+  go_on();
+  const auto waiting = lines_.find(kNoTarget);
+  if (at_least_once || waiting == lines_.end() || waiting->second.owed.empty()) return;
+  runtime::log(runtime::LogLevel::kWarning, "queue",
+               "queue '{}' in vhost '{}' no longer dead-letters at least once: {} dead letters "
+               "without a target are dropped",
+               name_, vhost_, waiting->second.owed.size());
+}
+
+void Outbox::count_in(std::uint64_t body_size) {
+  ++messages_;
+  body_bytes_ += body_size;
+}
+
+void Outbox::count_out(std::uint64_t body_size) {
+  --messages_;
+  body_bytes_ -= body_size;
+}
+
+OutboxNumbers& Outbox::numbers() {
+  const cluster::metadata::View& view = shared_.view_;
+  numbers_.begin(view.log_index(), view.feature_level() >= runtime::kLossProtectionLevel);
+  return numbers_;
+}
+
+void Outbox::reserve_numbers(bool noted) {
+  if (const auto end = numbers().reserve(noted)) runs_.emplace_back().first = *end;
+}
+
+// A target that has a letter under its old number gets it twice, so answers that can be expected
+// are awaited first.
+void Outbox::renumber() {
+  for (const auto& [target, line] : lines_) {
+    if (line.awaits_answer() && !is_stalled(line)) return watch_progress();
+  }
+  renumbering_due_ = false;
+  std::vector<std::uint64_t> before;
+  before.reserve(letters_.size() + paged_.size());
+  for (const auto& [number, letter] : letters_) before.push_back(number);
+  for (const auto& [number, letter] : paged_) before.push_back(number);
+  if (before.empty()) return;
+  std::sort(before.begin(), before.end());
+  reserve_numbers(false);
+  const std::uint64_t first = numbers_.take(before.size());
+  const auto renumbered = [&before, first](std::uint64_t number) {
+    const auto at = std::lower_bound(before.begin(), before.end(), number);
+    return first + static_cast<std::uint64_t>(at - before.begin());
+  };
+  for (auto& [position, number] : reading_) {
+    number = paged_.contains(number) ? renumbered(number) : 0;
+  }
+  replace_keys(letters_, renumbered);
+  replace_keys(paged_, renumbered);
+  for (auto& [target, line] : lines_) {
+    for (std::uint64_t& number : line.owed) number = renumbered(number);
+    if (line.sent > 0) line.reopen();
+  }
+  visit_runs([this](const OutboxRun& run) {
+    if (!run.is_end()) runs_.push_back(run);
+  });
 }
 
 void Outbox::insert(std::uint64_t number, Letter letter) {
@@ -138,13 +184,13 @@ void Outbox::follow(Line& line, const QueueRecord& target) {
   if (line.address == target.address() && line.epoch == target.epoch()) return;
   line.address = target.address();
   line.epoch = target.epoch();
-  line.sent = 0;
-  line.waited = line.silent = false;
+  line.reopen();
 }
 
 bool Outbox::is_away(const Line& line) const {
   const auto home = shared_.view_.node(line.address.node);
-  return !line.gone && (!is_open(line) || home == nullptr || !home->up);
+  if (line.gone) return at_least_once_;
+  return line.full || !is_open(line) || home == nullptr || !home->up;
 }
 
 const Outbox::Line* Outbox::find_away() const {
@@ -158,6 +204,7 @@ void Outbox::tell_if_stuck() {
   if (told_ || !is_stuck()) return;
   const Line* away = find_away();
   told_ = true;
+  if (away->gone || away->full) return;  // that has been logged
   runtime::log(runtime::LogLevel::kWarning, "queue",
                "{} dead letters of queue '{}' in vhost '{}' wait until queue '{}' is there again; "
                "further ones are held back until these are paged out",
@@ -175,12 +222,15 @@ void Outbox::note(std::uint64_t number, Position position, DeathReason reason,
     for (const QueueRecord* target : dead.targets) {
       run.targets.push_back({target->qid, target->name});
     }
+    if (dead.targets.empty()) run.targets.push_back({kNoTarget, {}});
   }
   runs_.back().positions.push_back(position);
 }
 
 std::uint64_t Outbox::unsafe_from() const {
-  return unkept_.empty() ? std::numeric_limits<std::uint64_t>::max() : *unkept_.begin();
+  if (unkept_.empty()) return std::numeric_limits<std::uint64_t>::max();
+  const bool reserving = unkept_.contains(numbers_.reserved());
+  return reserving ? std::min(*unkept_.begin(), numbers_.reserved_from()) : *unkept_.begin();
 }
 
 void Outbox::kept(std::uint64_t first) {
@@ -235,17 +285,21 @@ void Outbox::visit_runs(const std::function<void(const OutboxRun&)>& visit) cons
     run.positions.push_back(mark.position);
   }
   if (!run.positions.empty()) visit(run);
-  if (used_up_to_ != 0) visit({.first = used_up_to_, .targets = {}, .positions = {}});
+  const std::uint64_t reserved = numbers_.reserved();
+  if (reserved != 0) visit({.first = reserved, .targets = {}, .positions = {}});
 }
 
 // --- handing over -------------------------------------------------------------------------------
 
 void Outbox::turn_end() noexcept {
+  const bool sends = awaited_.empty() && !owner_.outbox_is_held();
+  if (sends && renumbering_due_) renumber();
+  if (sends && at_least_once_) route_again();
   for (const OutboxRun& run : runs_) {
     if (owner_.note_outbox(run)) unkept_.insert(run.first);
   }
   runs_.clear();
-  if (!awaited_.empty() || owner_.outbox_is_held()) return;
+  if (!sends) return;
   for (auto& [target, line] : lines_) hand_over(target, line, false);
   pass_over_gone();
   const bool was_busy = is_busy();
@@ -256,13 +310,19 @@ void Outbox::turn_end() noexcept {
   if (was_busy) owner_.outbox_moved();
 }
 
-// What was for queues that are gone has come as far as it ever will.
+// What was for queues that are gone has come as far as it ever will, unless it waits for others.
 void Outbox::pass_over_gone() {
   bool moved = false;
+  std::vector<std::uint64_t> orphans;
   for (auto at = lines_.begin(); at != lines_.end();) {
     Line& line = at->second;
-    while (line.gone && !line.owed.empty() && line.owed.front() < unsafe_from()) {
-      arrived(line.owed.front());
+    const bool passes = line.gone && !(at_least_once_ && at->first == kNoTarget);
+    while (passes && !line.owed.empty() && line.owed.front() < unsafe_from()) {
+      if (at_least_once_ && is_orphan(line.owed.front())) {
+        orphans.push_back(line.owed.front());
+      } else {
+        arrived(line.owed.front(), false);
+      }
       line.owed.pop_front();
       moved = true;
     }
@@ -273,6 +333,13 @@ void Outbox::pass_over_gone() {
       ++at;
     }
   }
+  if (!orphans.empty()) {
+    std::deque<std::uint64_t>& waiting = unrouted().owed;
+    waiting.insert(waiting.end(), orphans.begin(), orphans.end());
+    std::sort(waiting.begin(), waiting.end());
+    routed_version_ = 0;
+    go_on();
+  }
   if (moved) owner_.outbox_moved();
 }
 
@@ -282,57 +349,123 @@ bool Outbox::is_open(const Line& line) const {
 
 void Outbox::hand_over(Qid target, Line& line, bool at_once) {
   // A target that takes nothing keeps what it is sent in its memory.
-  if (!is_open(line) || (line.silent && !at_once)) return;
+  if (!is_open(line) || line.owed.empty()) return;
+  if (at_once) {
+    line.window = Line::kNoWindow;
+  } else if (line.mark != Line::Mark::kChecked) {
+    return ask_for_mark(target, line);
+  } else if (line.silent || line.full || renumbering_due_) {
+    return;
+  }
   const std::uint64_t end = at_once ? std::numeric_limits<std::uint64_t>::max() : unsafe_from();
-  while (line.sent < line.owed.size() && line.owed[line.sent] < end) {
+  while (line.may_send(end)) {
     auto at = letters_.find(line.owed[line.sent]);
     if (at == letters_.end()) return;  // it is paged out
     auto letter = std::make_unique<Publish>(target);
     letter->epoch = line.epoch;
     letter->source = queue_;
     letter->first_number = line.owed[line.sent];
+    letter->waits = at_least_once_ && !at_once;
+    if (letter->waits && line.sent > 0) letter->after = line.owed[line.sent - 1];
     std::size_t bytes = 0;
     for (std::uint64_t number = letter->first_number;
-         line.sent < line.owed.size() && line.owed[line.sent] == number && number < end &&
-         bytes < kLetterBytes && at != letters_.end() && at->first == number;
+         line.may_send(end) && line.owed[line.sent] == number && bytes < kLetterBytes &&
+         at != letters_.end() && at->first == number;
          ++number, ++line.sent, ++at) {
       bytes += at->second.message->footprint();
       letter->messages.push_back(at->second.message);
+      line.highest_sent = std::max(line.highest_sent, number);
     }
     shared_.shard_.post(address_, line.address, std::move(letter));
   }
 }
 
+void Outbox::ask_for_mark(Qid target, Line& line) {
+  if (std::exchange(line.mark, Line::Mark::kAsked) == Line::Mark::kAsked) return;
+  auto letter = std::make_unique<Inspect>(target);
+  letter->epoch = line.epoch;
+  letter->request = ++line.request;
+  letter->counts_as_use = false;
+  letter->source = queue_;
+  shared_.shard_.post(address_, line.address, std::move(letter));
+}
+
 void Outbox::receive(runtime::LetterPtr letter) noexcept {
-  if (letter->kind != kSettled) return;
-  const auto& settled = runtime::letter_cast<Settled>(*letter);
-  const auto found = lines_.find(settled.qid);
+  if (letter->kind != kSettled && letter->kind != kInspected) return;
+  const auto found = lines_.find(static_cast<const QueueLetter&>(*letter).qid);
   if (found == lines_.end()) return;
-  Line& line = found->second;
-  const std::size_t before = line.sent;
-  while (line.sent > 0 && line.owed.front() <= settled.up_to) {
-    arrived(line.owed.front());
-    line.owed.pop_front();
-    --line.sent;
+  if (letter->kind == kInspected) {
+    return check_mark(found->second, runtime::letter_cast<Inspected>(*letter));
   }
-  if (line.sent == before) return;
+  on_settled(found->second, runtime::letter_cast<Settled>(*letter));
+}
+
+void Outbox::check_mark(Line& line, const Inspected& answer) {
+  if (line.mark != Line::Mark::kAsked || answer.request != line.request) return;
+  line.mark = line.owed.empty() ? Line::Mark::kUnknown : Line::Mark::kChecked;
+  line.waited = line.silent = false;
+  go_on();
+  if (line.owed.empty() || answer.source_mark < line.owed.front()) return;
+  if (!numbers().is_foreign(answer.source_mark, line.highest_sent)) return;
+  runtime::log(
+      runtime::LogLevel::kWarning, "queue",
+      "queue '{}' in vhost '{}' has dead letters up to number {} from queue '{}', which is "
+      "at {} after a crash or restore; its dead letters are renumbered",
+      line.name, vhost_, answer.source_mark, name_, line.owed.front());
+  numbers_.skip_past(answer.source_mark);
+  renumbering_due_ = true;
+}
+
+void Outbox::on_settled(Line& line, const Settled& settled) {
+  if (settled.held_from != 0) return hold(line, settled.held_from);
+  const std::size_t before = line.owed.size();
+  while (line.sent > 0 && line.owed.front() <= settled.up_to) {
+    const std::uint64_t number = line.owed.front();
+    if (std::binary_search(settled.rejected.begin(), settled.rejected.end(), number)) {
+      if (at_least_once_) {
+        // An older node, or a failing disk: the target would take this number for a duplicate.
+        renumbering_due_ = true;
+        hold(line, number);
+        break;
+      }
+      log_refusal(line);
+    }
+    arrived(number, true);
+    line.settle_first();
+  }
+  if (line.owed.size() == before) return;
   line.waited = false;
-  if (std::exchange(line.silent, false) || !paged_.empty()) go_on();
+  const bool retried = line.window != Line::kNoWindow;
+  if (retried) retry_ms_ = 0;
+  if (std::exchange(line.silent, false) || !paged_.empty() || retried || renumbering_due_) go_on();
   owner_.outbox_moved();
 }
 
-void Outbox::arrived(std::uint64_t number) {
+void Outbox::log_refusal(Line& line) {
+  if (std::exchange(line.refusal_logged, true)) return;
+  runtime::log(runtime::LogLevel::kWarning, "queue",
+               "queue '{}' in vhost '{}' is full or damaged: messages for it from queue '{}' {}; "
+               "this is not reported again",
+               line.name, vhost_, name_, at_least_once_ ? "wait" : "are dropped");
+}
+
+void Outbox::arrived(std::uint64_t number, bool taken) {
   auto at = letters_.begin();
   if (at == letters_.end() || at->first != number) at = letters_.find(number);
   if (at == letters_.end()) {
     const auto paged = paged_.find(number);
+    paged->second.taken |= taken;
     if (--paged->second.missing > 0) return;
     --shared_.paged_;
+    count_out(paged->second.message.facts.body_size);
     return owner_.left_outbox(paged_.extract(paged).mapped().message);
   }
+  at->second.taken |= taken;
   if (--at->second.missing > 0) return;
   const Letter letter = take(at);
-  if (letter.entry) owner_.left_outbox(counted(letter.entry, letter.terms));
+  if (!letter.entry) return;
+  count_out(letter.entry.message()->body_size());
+  owner_.left_outbox(counted(letter.entry, letter.terms));
 }
 
 Outbox::Letter Outbox::take(Letters::iterator at) {
@@ -357,6 +490,81 @@ void Outbox::end(bool for_good) {
   }
 }
 
+// --- at-least-once: full and missing targets ----------------------------------------------------
+
+void Outbox::hold(Line& line, std::uint64_t from) {
+  if (!line.rewind_to(from)) return;
+  log_refusal(line);
+  go_on();
+  if (retry_timer_ != nullptr) return;
+  retry_timer_ = shared_.shard_.env().timers().make([this] {
+    for (auto& [target, each] : lines_) each.full = false;
+    go_on();
+    retry_timer_.reset();
+  });
+  retry_ms_ = std::clamp(2 * retry_ms_, kRetryMinMs, kRetryMaxMs);
+  retry_timer_->start(retry_ms_);
+}
+
+Outbox::Line& Outbox::unrouted() {
+  const auto [at, added] = lines_.try_emplace(kNoTarget);
+  if (added) {
+    at->second.gone = true;
+    runtime::log(
+        runtime::LogLevel::kWarning, "queue",
+        "dead letters of queue '{}' in vhost '{}' have no target; they wait until its dead "
+        "letter exchange routes them to a queue",
+        name_, vhost_);
+  }
+  return at->second;
+}
+
+// Whether the letter is a message of the queue that reaches nobody if one more target is gone.
+bool Outbox::is_orphan(std::uint64_t number) const {
+  if (const auto at = letters_.find(number); at != letters_.end()) {
+    return at->second.entry && at->second.missing == 1 && !at->second.taken;
+  }
+  const PagedLetter& paged = paged_.at(number);
+  return paged.missing == 1 && !paged.taken;
+}
+
+void Outbox::route_again() {
+  const auto found = lines_.find(kNoTarget);
+  if (found == lines_.end()) return;
+  std::deque<std::uint64_t>& waiting = found->second.owed;
+  if (routing_from_ == 0) {
+    if (routing_timer_ != nullptr) return;
+    routing_timer_ = shared_.shard_.env().timers().make([this] {
+      const std::uint64_t version = shared_.view_.version();
+      if (std::exchange(routed_version_, version) != version) routing_from_ = 1;
+      go_on();
+      routing_timer_.reset();
+    });
+    return routing_timer_->start(kRoutingMs + waiting.size() / 10);  // a pass reads them all
+  }
+  auto at = std::lower_bound(waiting.begin(), waiting.end(), routing_from_);
+  auto stays = at;
+  for (std::size_t count = 0; count < kRoutingPortion && at != waiting.end(); ++count, ++at) {
+    const auto letter = letters_.find(*at);
+    if (letter == letters_.end()) break;
+    const DeadLetter* const dead = owner_.route_again(letter->second.entry, letter->second.reason);
+    if (dead == nullptr) {
+      *stays++ = *at;
+    } else {
+      issue(take(letter), *dead);
+    }
+  }
+  at = waiting.erase(stays, at);
+  routing_from_ = at == waiting.end() ? 0 : *at;
+  if (!paged_.contains(routing_from_)) return go_on();
+  const auto drains = [this](const auto& one) {
+    return !one.second.owed.empty() && !is_stalled(one.second) &&
+           letters_.contains(one.second.owed.front());
+  };
+  if (!reading_.empty() || (is_busy() && std::any_of(lines_.begin(), lines_.end(), drains))) return;
+  read_paged(found->second, static_cast<std::size_t>(at - waiting.begin()), kRoutingPortion);
+}
+
 // --- stalled targets ----------------------------------------------------------------------------
 
 bool Outbox::has_room_for(const DeadLetter& letter) const {
@@ -370,10 +578,16 @@ bool Outbox::has_room_for(const DeadLetter& letter) const {
   });
 }
 
+void Outbox::watch_progress() {
+  if (progress_timer_ != nullptr) return;
+  progress_timer_ = shared_.shard_.env().timers().make([this] { look_at_progress(); });
+  progress_timer_->start(runtime::kOutboxStallMs / 2);
+}
+
 void Outbox::look_at_progress() {
   for (auto& [target, line] : lines_) {
-    line.silent = line.waited && line.sent > 0;
-    line.waited = line.sent > 0;
+    line.silent = line.waited && line.awaits_answer();
+    line.waited = line.awaits_answer();
   }
   progress_timer_.reset();
   go_on();
@@ -382,10 +596,7 @@ void Outbox::look_at_progress() {
 // All letters go that no target is about to get: a line sends in order, up to the first that is
 // paged out.
 void Outbox::page_out() {
-  if (progress_timer_ == nullptr) {
-    progress_timer_ = shared_.shard_.env().timers().make([this] { look_at_progress(); });
-    progress_timer_->start(runtime::kOutboxStallMs / 2);
-  }
+  watch_progress();
   const auto waits = [this](const auto& one) {
     return !one.second.owed.empty() && is_stalled(one.second);
   };
@@ -418,11 +629,12 @@ void Outbox::page_out() {
     const Letter letter = take(at);
     paged_.emplace_hint(paged_.end(), number,
                         PagedLetter{counted(letter.entry, letter.terms), letter.terms,
-                                    letter.reason, letter.noted, letter.missing});
+                                    letter.reason, letter.noted, letter.missing, letter.taken});
     ++shared_.paged_;
   }
   const auto stalled = std::find_if(lines_.begin(), lines_.end(), waits);
   if (!first || paged_.empty() || stalled == lines_.end()) return;
+  if (stalled->second.gone || stalled->second.full) return;  // that has been logged
   runtime::log(runtime::LogLevel::kWarning, "queue",
                "queue '{}' is down or stalled: {} messages for it from queue '{}' in vhost '{}' "
                "wait on disk",
@@ -438,21 +650,25 @@ void Outbox::ask_for_paged() {
   if (is_busy() && std::any_of(lines_.begin(), lines_.end(), in_flight)) return;
   for (const auto& [target, line] : lines_) {
     if (line.gone || is_stalled(line) || line.sent > runtime::kOutboxMessages / 4) continue;
-    std::uint64_t bytes = 0;
-    for (std::size_t at = line.sent; at < line.owed.size() && bytes < runtime::kOutboxBytes / 8 &&
-                                     reading_.size() < runtime::kOutboxMessages / 4;
-         ++at) {
-      const auto paged = paged_.find(line.owed[at]);
-      if (paged == paged_.end()) break;
-      reading_.emplace(paged->second.message.position, paged->first);
-      bytes += paged->second.message.facts.body_size + store::kMessageOverhead;
-    }
-    if (reading_.empty()) continue;
-    std::vector<Position> positions;
-    positions.reserve(reading_.size());
-    for (const auto& [position, number] : reading_) positions.push_back(position);
-    return owner_.read_for_outbox(std::move(positions));
+    if (read_paged(line, line.sent, runtime::kOutboxMessages / 4)) return;
   }
+}
+
+bool Outbox::read_paged(const Line& line, std::size_t from, std::size_t most) {
+  std::uint64_t bytes = 0;
+  for (std::size_t at = from;
+       at < line.owed.size() && bytes < runtime::kOutboxBytes / 8 && reading_.size() < most; ++at) {
+    const auto paged = paged_.find(line.owed[at]);
+    if (paged == paged_.end()) break;
+    reading_.emplace(paged->second.message.position, paged->first);
+    bytes += paged->second.message.facts.body_size + store::kMessageOverhead;
+  }
+  if (reading_.empty()) return false;
+  std::vector<Position> positions;
+  positions.reserve(reading_.size());
+  for (const auto& [position, number] : reading_) positions.push_back(position);
+  owner_.read_for_outbox(std::move(positions));
+  return true;
 }
 
 void Outbox::page_in(std::vector<store::StoredMessage>& messages) {
@@ -464,11 +680,14 @@ void Outbox::page_in(std::vector<store::StoredMessage>& messages) {
     const PagedLetter& paged = found.mapped();
     MessageRef letter = owner_.letter_of(one.message, one.position, paged.reason);
     insert(found.key(), {Entry(std::move(one.message), one.position, true), paged.terms,
-                         std::move(letter), paged.reason, paged.noted, paged.missing});
+                         std::move(letter), paged.reason, paged.noted, paged.missing, paged.taken});
   }
   std::set<std::uint64_t> lost;
   for (const auto& [position, number] : asked) {
-    if (paged_.erase(number) > 0) lost.insert(number);
+    const auto paged = paged_.extract(number);
+    if (paged.empty()) continue;
+    count_out(paged.mapped().message.facts.body_size);
+    lost.insert(number);
   }
   shared_.paged_ -= lost.size();
   forget(lost);
@@ -493,7 +712,7 @@ void Outbox::restore(const std::vector<OutboxRun>& runs) {
   // What was written last of a message counts.
   std::map<Position, std::pair<std::uint64_t, const OutboxRun*>> marks;
   for (const OutboxRun& run : runs) {
-    if (run.is_end()) next_ = used_up_to_ = std::max(used_up_to_, run.first);
+    numbers_.restore(run);
     for (std::size_t at = 0; at < run.positions.size() && !run.targets.empty(); ++at) {
       if (run.positions[at] == 0) continue;
       auto& mark = marks[run.positions[at]];
@@ -515,7 +734,6 @@ void Outbox::restore(const std::vector<OutboxRun>& runs) {
       line.gone = gone;
       line.owed.push_back(number);
     }
-    next_ = std::max(next_, number + 1);
   }
 }
 
@@ -526,6 +744,7 @@ bool Outbox::awaits(std::uint8_t lane) const {
 
 void Outbox::resume(Entry entry, Terms terms) {
   const Awaited awaited = awaited_.extract(entry.position()).mapped();
+  count_in(entry.message()->body_size());
   MessageRef letter = owner_.letter_of(entry.message(), entry.position(), awaited.reason);
   insert(awaited.number,
          {std::move(entry), terms, std::move(letter), awaited.reason, true, awaited.missing});
@@ -534,6 +753,7 @@ void Outbox::resume(Entry entry, Terms terms) {
 
 void Outbox::resume_paged(const store::CountedMessage& message, Terms terms) {
   const Awaited awaited = awaited_.extract(message.position).mapped();
+  count_in(message.facts.body_size);
   paged_.emplace_hint(paged_.end(), awaited.number,
                       PagedLetter{message, terms, awaited.reason, true, awaited.missing});
   ++shared_.paged_;

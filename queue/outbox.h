@@ -11,11 +11,18 @@
 //     | the message has left the queue                  |
 //
 // Numbers ascend for as long as the queue lives, over restarts and from one master to the next:
-// each is above all that others could have used before (View::log_index()). To one target they go
+// each is above all that others could have used before (outbox_numbers.h). To one target they go
 // in their order, from the first that it has not settled, and again from there when its node or its
 // master is another one. So the target has to remember the highest alone. Which targets a letter
 // has is settled once, when the message dies: who binds or unbinds later, or an exchange that draws
 // lots, changes nothing.
+//
+// A target is first asked for its highest number. If this queue cannot have sent that one, all
+// letters are renumbered above it, so that the target does not mistake them for duplicates.
+//
+// With at-least-once dead lettering, a full target holds letters back instead of refusing them, and
+// they are sent again. A letter without any target is owed to kNoTarget, and routed again after the
+// metadata has changed.
 //
 // What is written down has to be on the disk before anybody can have the letter; else a restart
 // could deliver here what was delivered there already.
@@ -29,7 +36,6 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -45,7 +51,9 @@
 #include "queue/dead_letters.h"
 #include "queue/entry.h"
 #include "queue/letters.h"
+#include "queue/outbox_line.h"
 #include "queue/outbox_marks.h"
+#include "queue/outbox_numbers.h"
 #include "queue/store/message_codec.h"
 #include "queue/store/segment_table.h"
 #include "queue/terms.h"
@@ -115,6 +123,8 @@ class OutboxOwner {
   // Reads these messages, which ascend; Outbox::page_in() follows.
   virtual void read_for_outbox(std::vector<Position> positions) = 0;
   virtual MessageRef letter_of(const MessageRef& dead, Position position, DeathReason reason) = 0;
+  // Routes a waiting letter again. Null: it still has no targets.
+  virtual const DeadLetter* route_again(const Entry& dead, DeathReason reason) = 0;
   // It may be less busy now, or stuck.
   virtual void outbox_moved() = 0;
 
@@ -130,9 +140,14 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   Outbox(const Outbox&) = delete;
   Outbox& operator=(const Outbox&) = delete;
 
-  // The message goes to the letter's targets, of which there are some. No entry: it never was in
-  // the queue. `noted`: it outlives this process, so it is written down.
+  // The message goes to the letter's targets, or waits for some. No entry: it never was in the
+  // queue. `noted`: it outlives this process, so it is written down.
   void add(Entry entry, Terms terms, DeathReason reason, const DeadLetter& letter, bool noted);
+  // Whether letters wait for targets that are full or missing. If not, they are dropped.
+  void set_at_least_once(bool at_least_once);
+  // The queue's messages that are here, in memory or paged out, and the size of their bodies.
+  std::uint64_t messages() const { return messages_; }
+  std::uint64_t body_bytes() const { return body_bytes_; }
   // So much is under way that nothing more should die by rule.
   bool is_busy() const {
     return letters_.size() >= runtime::kOutboxMessages || bytes_ >= runtime::kOutboxBytes ||
@@ -181,10 +196,11 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   struct Letter {
     Entry entry;
     Terms terms;
-    MessageRef message;
+    MessageRef message;  // may be null while it has no targets
     DeathReason reason = DeathReason::kRejected;
     bool noted = false;
     std::uint32_t missing = 0;  // targets that have not settled it
+    bool taken = false;         // by at least one target
     std::size_t weight() const;
   };
   struct PagedLetter {
@@ -193,20 +209,10 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
     DeathReason reason = DeathReason::kRejected;
     bool noted = false;
     std::uint32_t missing = 0;
+    bool taken = false;
   };
   using Letters = std::map<std::uint64_t, Letter>;
-  // To one target.
-  struct Line {
-    std::string name;
-    runtime::Address address;
-    std::uint64_t epoch = 0;  // of the master at `address`; 0: it is not mirrored
-    bool vacant = false;      // there is no master
-    bool gone = false;
-    bool waited = false;  // for an answer, at the last look at the progress and ever since
-    bool silent = false;  // and at the look before
-    std::deque<std::uint64_t> owed;  // letters that it has not settled ...
-    std::size_t sent = 0;            // ... of which so many are under way
-  };
+  using Line = OutboxLine;
   struct Awaited {
     std::uint64_t number = 0;
     DeathReason reason = DeathReason::kRejected;
@@ -216,7 +222,13 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   void turn_end() noexcept override;
   Line& line_to(const cluster::metadata::QueueRecord& target);
   void follow(Line& line, const cluster::metadata::QueueRecord& target);
-  void look_at_numbers();
+  OutboxNumbers& numbers();
+  void reserve_numbers(bool noted);
+  // Gives the letter its number and its targets.
+  void issue(Letter letter, const DeadLetter& dead);
+  void renumber();
+  void count_in(std::uint64_t body_size);
+  void count_out(std::uint64_t body_size);
   void insert(std::uint64_t number, Letter letter);
   void note(std::uint64_t number, Position position, DeathReason reason, const DeadLetter& dead);
   // Letters from this number on are not written down safely.
@@ -227,13 +239,24 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   // Who is waited for in vain; null: nobody.
   const Line* find_away() const;
   void hand_over(runtime::Qid target, Line& line, bool at_once);
+  void ask_for_mark(runtime::Qid target, Line& line);
+  void check_mark(Line& line, const Inspected& answer);
+  void on_settled(Line& line, const Settled& settled);
+  void hold(Line& line, std::uint64_t from);
+  void log_refusal(Line& line);
   void pass_over_gone();
-  void arrived(std::uint64_t number);
+  Line& unrouted();
+  bool is_orphan(std::uint64_t number) const;
+  void route_again();
+  void arrived(std::uint64_t number, bool taken);
   void tell_if_stuck();
   Letter take(Letters::iterator at);
+  void watch_progress();
   void look_at_progress();
   void page_out();
   void ask_for_paged();
+  // Reads the line's paged letters from that index on. False: that one is not paged.
+  bool read_paged(const Line& line, std::size_t from, std::size_t most);
   void forget(const std::set<std::uint64_t>& numbers);
 
   Outboxes& shared_;
@@ -242,8 +265,8 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   const std::string vhost_;
   const std::string name_;
   const runtime::Address address_;
-  std::uint64_t next_ = 1;
-  std::uint64_t used_up_to_ = 0;  // numbers below may be, as is written down; 0: nothing is
+  OutboxNumbers numbers_;
+  bool renumbering_due_ = false;  // nothing is sent until then
   Letters letters_;
   std::map<std::uint64_t, PagedLetter> paged_;
   std::map<Position, std::uint64_t> reading_;  // the numbers of those that are being read back
@@ -256,6 +279,16 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   std::set<std::uint64_t> unkept_;  // the first numbers of runs that are not safe yet
   std::map<Position, Awaited> awaited_;
   bool told_ = false;
+  std::uint64_t messages_ = 0;
+  std::uint64_t body_bytes_ = 0;
+
+  // --- at-least-once ---
+  bool at_least_once_ = false;
+  std::unique_ptr<runtime::Timer> retry_timer_;    // null: no target is full
+  std::uint64_t retry_ms_ = 0;                     // the last pause; 0 after progress
+  std::unique_ptr<runtime::Timer> routing_timer_;  // null: it is not running
+  std::uint64_t routed_version_ = 0;               // of the metadata, at the last pass
+  std::uint64_t routing_from_ = 0;                 // the next number of this pass; 0: none runs
 };
 
 }  // namespace ringtail::queue

@@ -19,6 +19,9 @@ struct OutboxTarget {
   friend bool operator==(const OutboxTarget&, const OutboxTarget&) = default;
 };
 
+// The only target of an at-least-once dead letter that has none yet. It has no name.
+inline constexpr runtime::Qid kNoTarget{};
+
 // Dead letters with numbers that follow each other, which died of the same and go to the same
 // queues. Or that there may have been some with all numbers before `first`.
 struct OutboxRun {

@@ -130,6 +130,7 @@ bool QueueProcess::is_fenced(const runtime::Address& channel) const {
 }
 
 void QueueProcess::on_publish(Publish& letter) {
+  if (letter.waits && ring_ == nullptr && hold_back(letter, mark_of(letter.source), 0, 0)) return;
   ChannelLink& link = links_.find_or_add(letter.from);
   const std::uint64_t from = letter.first_number;
   const std::uint64_t up_to = from + letter.messages.size() - 1;
@@ -634,7 +635,9 @@ QueueStats QueueProcess::stats() const {
       .messages_synced = ring_ == nullptr ? 0 : ring_->synced_messages(),
       .messages_under_way = ring_ == nullptr ? 0 : ring_->messages_under_way(),
       .messages_paged_out = state_.paged(),
-      .head_timestamp = head_timestamp()};
+      .head_timestamp = head_timestamp(),
+      .messages_dlx = outbox_ == nullptr ? 0 : outbox_->messages(),
+      .message_bytes_dlx = outbox_ == nullptr ? 0 : outbox_->body_bytes()};
 }
 
 std::uint64_t QueueProcess::head_timestamp() const {
@@ -675,25 +678,13 @@ std::vector<ConsumerStats> QueueProcess::consumer_stats() const {
 void QueueProcess::on_inspect(const Inspect& letter) {
   if (letter.counts_as_use) watch_use();
   auto reply = reply_to<Inspected>(letter);
+  reply->source_mark = mark_of(letter.source);
   if (going_) {
     reply->answer = Answer::kNotFound;
   } else if (is_unreadable()) {
     reply->answer = Answer::kDamaged;
   } else {
-    const QueueStats now = stats();
-    reply->messages_ready = now.messages_ready;
-    reply->messages_unacknowledged = now.messages_unacknowledged;
-    reply->message_bytes_ready = now.message_bytes_ready;
-    reply->message_bytes_unacknowledged = now.message_bytes_unacknowledged;
-    reply->messages_persistent = now.messages_persistent;
-    reply->message_bytes_persistent = now.message_bytes_persistent;
-    reply->consumers = now.consumers;
-    reply->counts = now.counts;
-    reply->rates = now.rates;
-    reply->idle_ms = now.idle_ms;
-    reply->messages_synced = now.messages_synced;
-    reply->messages_paged_out = now.messages_paged_out;
-    reply->head_timestamp = now.head_timestamp;
+    put_stats(stats(), *reply);
   }
   links_.reply(letter.from, std::move(reply));
 }
@@ -703,7 +694,8 @@ void QueueProcess::on_delete(const Delete& letter) {
   if (going_) {
     // Somebody was first; but this one too hears of it when the queue is gone.
     reply->answer = Answer::kNotFound;
-  } else if (letter.if_empty && state_.ready() > 0) {
+  } else if (letter.if_empty &&
+             (state_.ready() > 0 || (is_at_least_once() && stats().messages_dlx > 0))) {
     reply->answer = Answer::kNotEmpty;
   } else if (letter.if_unused && consumers_.count() > 0) {
     reply->answer = Answer::kInUse;

@@ -39,6 +39,7 @@
 #include "queue/pager.h"
 #include "queue/pending_confirms.h"
 #include "queue/queue_state.h"
+#include "queue/queue_stats.h"
 #include "queue/released_bodies.h"
 #include "queue/removals.h"
 #include "queue/rules.h"
@@ -52,27 +53,7 @@ namespace ringtail::queue {
 
 class Browser;
 
-// What a queue tells of itself, for listings; totals count from the queue's beginning.
-struct QueueStats {
-  std::uint64_t messages_ready = 0;
-  std::uint64_t messages_unacknowledged = 0;
-  std::uint64_t message_bytes_ready = 0;
-  std::uint64_t message_bytes_unacknowledged = 0;
-  std::uint64_t messages_persistent = 0;  // ready or not; none where the queue is not durable
-  std::uint64_t message_bytes_persistent = 0;
-  QueueCounts counts;
-  QueueRates rates{};
-  std::uint32_t consumers = 0;
-  std::uint64_t idle_ms = 0;  // since the last message or request for one; 0: in use
-  // Of a mirrored queue: how many of them copies that join have by now (MasterRing).
-  std::uint64_t messages_synced = 0;
-  std::uint64_t messages_under_way = 0;  // the same
-  std::uint64_t messages_paged_out = 0;  // of the ready ones
-  // The earliest timestamp property of the next ready message, if that is in memory, and of each
-  // channel's oldest delivery; 0: none has one.
-  std::uint64_t head_timestamp = 0;
-};
-// One consumer, the same way.
+// One consumer, for listings.
 struct ConsumerStats {
   runtime::Address channel;
   ConsumerId id = 0;
@@ -149,6 +130,9 @@ class QueueProcess final : public runtime::Actor,
   // their way to the queue.
   bool would_refuse(const Publish& letter, const Message& message, std::uint64_t held,
                     std::uint64_t held_bytes);
+  // Cuts off the at-least-once dead letters that the queue cannot take now, and tells their source.
+  // `mark`: up to which number it has that source's. True: nothing is left of the letter.
+  bool hold_back(Publish& letter, std::uint64_t mark, std::uint64_t held, std::uint64_t held_bytes);
   // The channel is that of an MQTT connection which no longer owns its session's log.
   bool is_fenced(const runtime::Address& channel) const;
   // The channel's publish of that number is refused; the message may go to the dead letters.
@@ -298,10 +282,11 @@ class QueueProcess final : public runtime::Actor,
   std::uint64_t now_ms() const;
   Rules& rules();  // made now if there were none
   void apply_options();
+  void apply_dead_letter_strategy();
   void look_at_publishes();
   void publish_by_rules(Publish& letter, ChannelLink& link, std::size_t from);
   bool may_refuse(const Publish& letter, const Message& message) const;
-  bool would_pass_limit(const Message& message) const;
+  bool would_pass_limit(const Publish& letter, std::uint64_t messages, std::uint64_t bytes) const;
   void refuse(MessageRef message, ChannelLink& link, std::uint64_t number);
   // `may_pass`: to a consumer, before the disk has it.
   void enqueue(MessageRef message, Terms terms, bool may_pass);
@@ -322,7 +307,10 @@ class QueueProcess final : public runtime::Actor,
   void dead_letter(DeathReason reason, Entry entry, Terms terms);
   void die_outside(DeathReason reason, const Message& message);
   // Whether it has targets: then outboxes_.letter() says which.
-  bool has_targets(DeathReason reason, const Message& message);
+  // `waits`: as in DeadLetter.
+  bool has_targets(DeathReason reason, const Message& message, bool waits);
+  bool route(DeathReason reason, const Message& message, bool waits);
+  bool is_at_least_once() const { return rules_ != nullptr && rules_->at_least_once; }
   Outbox& outbox();
   bool outbox_is_busy() const { return outbox_ != nullptr && outbox_->is_busy(); }
   bool outbox_is_full() const { return outbox_ != nullptr && outbox_->is_full(); }
@@ -338,6 +326,7 @@ class QueueProcess final : public runtime::Actor,
   void outbox_kept(bool all);
   // Takes out what has come before. True: nothing is left.
   bool drop_repeats(Publish& letter);
+  std::uint64_t mark_of(Qid source) const;
   void forget_source(Qid source);
   void forget_gone_sources();
   // Counts a return; false: it was one too many.
@@ -404,6 +393,7 @@ class QueueProcess final : public runtime::Actor,
   std::optional<std::uint64_t> write_for_outbox(std::uint64_t wanted) override;
   void read_for_outbox(std::vector<Position> positions) override;
   MessageRef letter_of(const MessageRef& dead, Position position, DeathReason reason) override;
+  const DeadLetter* route_again(const Entry& dead, DeathReason reason) override;
   void outbox_moved() override;
 
   void store_kept() noexcept override;

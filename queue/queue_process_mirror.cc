@@ -158,8 +158,7 @@ bool QueueProcess::would_refuse(const Publish& letter, const Message& message, s
                                 std::uint64_t held_bytes) {
   if (keeps_ && backing_ != nullptr && !backing_->damage.ok()) return true;
   if (rules_ == nullptr || !rules_->refuses || !may_refuse(letter, message)) return false;
-  return state_.ready() + held + 1 > rules_->max_length ||
-         state_.ready_bytes() + held_bytes + message.body_size() > rules_->max_bytes;
+  return would_pass_limit(letter, held + 1, held_bytes + message.body_size());
 }
 
 void QueueProcess::refuse_publish(const Address& channel, std::uint64_t number,

@@ -11,14 +11,18 @@ using store::JournalPosition;
 
 // --- leaving ------------------------------------------------------------------------------------
 
-bool QueueProcess::has_targets(DeathReason reason, const Message& message) {
+bool QueueProcess::has_targets(DeathReason reason, const Message& message, bool waits) {
   const bool has_exchange = rules_ != nullptr && rules_->options.dead_letter_exchange.has_value();
   if (!record_->internal()) {  // where messages do not die, but leave in their time
     DeathCounts& deaths = outboxes_.deaths(*record_);
     ++(has_exchange ? deaths.dead_lettered : deaths.dropped)[static_cast<std::size_t>(reason)];
   }
-  if (!has_exchange) return false;
+  return has_exchange && route(reason, message, waits);
+}
+
+bool QueueProcess::route(DeathReason reason, const Message& message, bool waits) {
   DeadLetter& letter = outboxes_.letter();
+  letter.waits = waits;
   letter.message = {};
   letter.targets.clear();
   outboxes_.router().route(record_, rules_->options, reason, message, letter);
@@ -35,7 +39,8 @@ void QueueProcess::die(DeathReason reason, Entry entry, Terms terms) {
 }
 
 void QueueProcess::dead_letter(DeathReason reason, Entry entry, Terms terms) {
-  if (!has_targets(reason, *annotated(entry.message(), entry.position()))) {
+  const bool waits = is_at_least_once() && rules_->options.dead_letter_exchange.has_value();
+  if (!has_targets(reason, *annotated(entry.message(), entry.position()), waits) && !waits) {
     return gone(entry, terms);
   }
   const bool noted = ring_ != nullptr || is_kept(*entry.message());
@@ -45,7 +50,7 @@ void QueueProcess::dead_letter(DeathReason reason, Entry entry, Terms terms) {
 
 // One that the queue refuses: whoever published it hears that, so that it may be lost.
 void QueueProcess::die_outside(DeathReason reason, const Message& message) {
-  if (outbox_is_busy() || !has_targets(reason, message)) return;
+  if (outbox_is_busy() || !has_targets(reason, message, false)) return;
   if (!outbox().has_room_for(outboxes_.letter())) return;
   outbox().add(Entry(), Terms(), reason, outboxes_.letter(), false);
   look_at_publishes();
@@ -53,7 +58,10 @@ void QueueProcess::die_outside(DeathReason reason, const Message& message) {
 
 Outbox& QueueProcess::outbox() {
   OutboxOwner& owner = *this;
-  if (outbox_ == nullptr) outbox_ = std::make_unique<Outbox>(outboxes_, *record_, owner);
+  if (outbox_ == nullptr) {
+    outbox_ = std::make_unique<Outbox>(outboxes_, *record_, owner);
+    outbox_->set_at_least_once(is_at_least_once());
+  }
   return *outbox_;
 }
 
@@ -122,6 +130,12 @@ MessageRef QueueProcess::letter_of(const MessageRef& dead, Position position, De
                                        *annotated(dead, position));
 }
 
+const DeadLetter* QueueProcess::route_again(const Entry& dead, DeathReason reason) {
+  const bool routed = rules().options.dead_letter_exchange.has_value() &&
+                      route(reason, *annotated(dead.message(), dead.position()), true);
+  return routed ? &outboxes_.letter() : nullptr;
+}
+
 void QueueProcess::outbox_moved() {
   look_at_publishes();
   dispatch();
@@ -163,6 +177,32 @@ void QueueProcess::look_at_outbox() {
 }
 
 // --- coming -------------------------------------------------------------------------------------
+
+std::uint64_t QueueProcess::mark_of(Qid source) const {
+  const auto known = sources_.find(source);
+  return known == sources_.end() ? 0 : known->second;
+}
+
+// After damage the mark may cover letters that were never stored, so repeats are held back too.
+bool QueueProcess::hold_back(Publish& letter, std::uint64_t mark, std::uint64_t held,
+                             std::uint64_t held_bytes) {
+  if (!letter.waits) return false;
+  const bool open = mark >= letter.after && !going_ && (!keeps_ || damage().ok());
+  std::size_t taken = 0;
+  for (; open && taken < letter.messages.size(); ++taken) {
+    if (letter.first_number + taken <= mark) continue;
+    const Message& message = *letter.messages[taken];
+    if (would_refuse(letter, message, held, held_bytes)) break;
+    ++held;
+    held_bytes += message.body_size();
+  }
+  if (taken == letter.messages.size()) return false;
+  auto answer = std::make_unique<Settled>(qid_);
+  answer->held_from = letter.first_number + taken;
+  links_.reply(letter.from, std::move(answer));
+  letter.messages.resize(taken);
+  return taken == 0;
+}
 
 bool QueueProcess::drop_repeats(Publish& letter) {
   const std::uint64_t up_to = letter.first_number + letter.messages.size() - 1;

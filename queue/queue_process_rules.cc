@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "broker/runtime/log.h"
 #include "queue/queue_process.h"
 
 namespace ringtail::queue {
@@ -69,10 +70,26 @@ void QueueProcess::apply_options() {
   if (record_->holds_mqtt_state()) options = options_of_mqtt_state(*record_);
   if (rules_ == nullptr && options == QueueOptions()) return;
   rules().set(std::move(options));
+  apply_dead_letter_strategy();
   look_at_publishes();
   if (rules_->unused_timer != nullptr) rules_->unused_timer->stop();
   rules_->unused_running = false;
   watch_use();
+}
+
+// With drop-head, a limit could not bound the dead letters that wait.
+void QueueProcess::apply_dead_letter_strategy() {
+  const bool wanted = !record_->internal() && outboxes_.router().is_at_least_once(*record_);
+  const bool conflict = wanted && rules_->drops_head;
+  if (!std::exchange(rules_->strategy_conflict_logged, conflict) && conflict) {
+    runtime::log(
+        runtime::LogLevel::kWarning, "queue",
+        "queue '{}' in vhost '{}' falls back to the dead letter strategy at-most-once: with "
+        "a length limit, at-least-once needs overflow 'reject-publish', not 'drop-head'",
+        record_->name, record_->vhost);
+  }
+  rules_->at_least_once = wanted && !conflict;
+  if (outbox_ != nullptr) outbox_->set_at_least_once(rules_->at_least_once);
 }
 
 void QueueProcess::look_at_publishes() {
@@ -92,7 +109,8 @@ void QueueProcess::publish_by_rules(Publish& letter, ChannelLink& link, std::siz
   const bool may_pass = !keeps_ || letter.source == Qid{};
   for (std::size_t at = from; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
-    if (rule.refuses && would_pass_limit(*message) && may_refuse(letter, *message)) {
+    if (rule.refuses && would_pass_limit(letter, 1, message->body_size()) &&
+        may_refuse(letter, *message)) {
       refuse(std::move(message), link, letter.first_number + at);
     } else {
       const Terms terms = terms_of(*message);
@@ -109,9 +127,15 @@ bool QueueProcess::may_refuse(const Publish& letter, const Message& message) con
          !record_->name.starts_with(cluster::metadata::kMqttSubscriptionPrefix);
 }
 
-bool QueueProcess::would_pass_limit(const Message& message) const {
-  return state_.ready() + 1 > rules_->max_length ||
-         state_.ready_bytes() + message.body_size() > rules_->max_bytes;
+// A queue's waiting dead letters must not keep themselves out if it is their target.
+bool QueueProcess::would_pass_limit(const Publish& letter, std::uint64_t messages,
+                                    std::uint64_t bytes) const {
+  if (rules_->at_least_once && outbox_ != nullptr && letter.source != qid_) {
+    messages += outbox_->messages();
+    bytes += outbox_->body_bytes();
+  }
+  return state_.ready() + messages > rules_->max_length ||
+         state_.ready_bytes() + bytes > rules_->max_bytes;
 }
 
 void QueueProcess::refuse(MessageRef message, ChannelLink& link, std::uint64_t number) {

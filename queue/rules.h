@@ -33,6 +33,9 @@ struct Rules {
   std::uint64_t unused_ms = kNone;
   bool drops_head = false;  // above a limit
   bool refuses = false;     // what would go above a limit
+  // Dead letters wait for a target that is full or missing, and count towards the limits.
+  bool at_least_once = false;
+  bool strategy_conflict_logged = false;
   // Every message is looked at when it comes.
   bool looks_at_publishes() const {
     return ttl_ms != kNone || drops_head || refuses || options.max_priority != 0;

@@ -6,6 +6,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/codec/mqtt/properties.h"
 #include "broker/message/consumer_annotations.h"
 #include "broker/message/container.h"
 #include "broker/message/death.h"
@@ -60,6 +61,7 @@ void DeadLetters::route(const std::shared_ptr<const QueueRecord>& queue,
   if (queue->holds_mqtt_state()) return publish_mqtt(*queue, dead, letter);
   const Exchange* exchange = routes_.find(queue->vhost, *options.dead_letter_exchange);
   if (exchange == nullptr) {
+    if (letter.waits) return;
     ++traffic_.dead_letters_unroutable;
     if (told_no_exchange_.insert(queue->qid).second) {
       runtime::log(runtime::LogLevel::kWarning, "queue",
@@ -71,7 +73,8 @@ void DeadLetters::route(const std::shared_ptr<const QueueRecord>& queue,
   if (queue->delays) return let_go(*exchange, dead, letter);
   const Letter prepared = prepare(*queue, options, exchange, reason, dead);
   find_targets(*exchange, prepared, letter.targets);
-  if (reason != DeathReason::kRejected) drop_circles(*queue, prepared.headers, letter.targets);
+  if (reason != DeathReason::kRejected) drop_circles(*queue, prepared.headers, letter);
+  if (letter.targets.empty() && letter.waits) return;
   if (letter.targets.empty()) ++traffic_.dead_letters_unroutable;
   if (letter.targets.empty() && remembering_.empty()) return;
   letter.message = make(options, prepared, dead);
@@ -126,10 +129,17 @@ void DeadLetters::publish_mqtt(const QueueRecord& queue, const queue::Message& s
   }
 }
 
+// The expiry interval starts again: the stored deadline may be of another node's clock.
 queue::MessageRef DeadLetters::released_mqtt(const queue::Message& stored) const {
   Annotations annotations = Annotations::of(stored);
   annotations.sequence = annotations.packet_id = 0;
-  return with_remaining_expiry(stored, annotations, shard_.env().clock().wall_ms());
+  const std::uint64_t now_ms = shard_.env().clock().wall_ms();
+  const auto seconds =
+      mqtt::number_property(read_mqtt(stored).properties, mqtt::PropertyId::kMessageExpiry);
+  if (seconds && annotations.expires_at_ms != 0) {
+    annotations.expires_at_ms = now_ms + std::uint64_t{*seconds} * 1000;
+  }
+  return with_remaining_expiry(stored, annotations, now_ms);
 }
 
 DeadLetters::Letter DeadLetters::prepare(const QueueRecord& queue, const QueueOptions& options,
@@ -189,9 +199,11 @@ void DeadLetters::find_targets(const Exchange& exchange, const Letter& letter, T
 }
 
 void DeadLetters::drop_circles(const QueueRecord& queue, const amqp::FieldTable& headers,
-                               Targets& targets) {
-  const auto dropped = std::erase_if(
-      targets, [&headers](const QueueRecord* target) { return goes_round(headers, target->name); });
+                               queue::DeadLetter& letter) {
+  const auto dropped = std::erase_if(letter.targets, [&headers](const QueueRecord* target) {
+    return goes_round(headers, target->name);
+  });
+  if (letter.targets.empty() && letter.waits) return;
   if (dropped == 0 || !told_circle_.insert(queue.qid).second) return;
   runtime::log(
       runtime::LogLevel::kWarning, "queue",
@@ -203,6 +215,17 @@ void DeadLetters::drop_circles(const QueueRecord& queue, const amqp::FieldTable&
 void DeadLetters::queue_removed(const QueueRecord& record) {
   told_no_exchange_.erase(record.qid);
   told_circle_.erase(record.qid);
+}
+
+// Read from the arguments, since records of earlier versions have no decoded form of it.
+bool DeadLetters::is_at_least_once(const QueueRecord& queue) const {
+  constexpr std::string_view kAtLeastOnce = "at-least-once";
+  const auto argument =
+      amqp::find_in_table(runtime::as_bytes(queue.arguments), "x-dead-letter-strategy");
+  if (argument) return argument->as_text() == kAtLeastOnce;
+  const std::string* const by_policy =
+      queue.policy == nullptr ? nullptr : queue.policy->text("dead-letter-strategy");
+  return by_policy != nullptr && *by_policy == kAtLeastOnce;
 }
 
 std::uint64_t DeadLetters::timestamp_of(const queue::Message& message) const {

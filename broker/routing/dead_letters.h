@@ -39,6 +39,7 @@ class DeadLetters final : public queue::DeadLetterRouter, public cluster::metada
   queue::MessageRef make_again(const cluster::metadata::QueueRecord& queue,
                                const cluster::metadata::QueueOptions& options,
                                queue::DeathReason reason, const queue::Message& dead) override;
+  bool is_at_least_once(const cluster::metadata::QueueRecord& queue) const override;
   std::uint64_t timestamp_of(const queue::Message& message) const override;
   const queue::MessageAnnotator* annotator() const override;
 
@@ -69,7 +70,7 @@ class DeadLetters final : public queue::DeadLetterRouter, public cluster::metada
                     queue::DeadLetter& letter);
   queue::MessageRef released_mqtt(const queue::Message& stored) const;
   void drop_circles(const cluster::metadata::QueueRecord& queue, const amqp::FieldTable& headers,
-                    Targets& targets);
+                    queue::DeadLetter& letter);
 
   runtime::Shard& shard_;
   const cluster::metadata::View& view_;

@@ -110,8 +110,7 @@ Detail dead_letter_routing_key(Decoding& decoding, const ValueView& value) {
   return {};
 }
 
-// Dead letters are handed on before the queue forgets them either way; the argument changes
-// nothing.
+// DeadLetters::is_at_least_once() reads it.
 Detail dead_letter_strategy(Decoding&, const ValueView& value) {
   const auto text = value.as_text();
   if (!text) return unacceptable(value);

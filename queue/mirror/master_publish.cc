@@ -65,6 +65,11 @@ void Master::act_on(LetterPtr letter) {
     if (!is_alone()) writer_.consumed();
     copy_.ask_turn();
   }
+  if (letter->kind == kInspect) {
+    const Qid source = letter_cast<Inspect>(*letter).source;
+    const Producers::State* const known = copy_.producers.find(Producer::of_queue(source));
+    if (source != Qid{} && known != nullptr) process_->know_source(source, known->applied);
+  }
   process_->receive(std::move(letter));
 }
 
@@ -80,6 +85,7 @@ void Master::take_publish(LetterPtr letter) {
   }
   const Producer producer = producer_of(publish);
   const Producers::State& known = copy_.producers.at(producer);
+  if (process_->hold_back(publish, known.taken, under_way_.messages(), under_way_.bytes())) return;
   const std::size_t skip = take_repeats(publish, known);
   if (skip == publish.messages.size()) return copy_.ask_turn();
   if (!is_alone() || too_few_ || !gate_.is_open() || !deferred_.empty()) {

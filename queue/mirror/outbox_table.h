@@ -26,9 +26,12 @@ class OutboxTable {
     known.targets = run.targets;
     for (std::size_t at = 0; at < run.positions.size(); ++at) {
       const Position position = run.positions[at];
-      const auto [mark, added] =
-          marks_.try_emplace(store::number_of(position), Mark{position, run.first + at, run.first});
-      if (added) ++known.alive;
+      // A letter that was renumbered or routed again has a higher number.
+      Mark& mark = marks_[store::number_of(position)];
+      if (mark.letter >= run.first + at) continue;
+      ++known.alive;
+      if (mark.letter != 0) release(mark.run);
+      mark = {position, run.first + at, run.first};
     }
     if (known.alive == 0) runs_.erase(run.first);
   }
@@ -36,8 +39,7 @@ class OutboxTable {
   void remove(NumberRange numbers) {
     for (auto at = marks_.lower_bound(numbers.first);
          at != marks_.end() && at->first <= numbers.last; at = marks_.erase(at)) {
-      const auto run = runs_.find(at->second.run);
-      if (--run->second.alive == 0) runs_.erase(run);
+      release(at->second.run);
     }
   }
   void clear() {
@@ -76,6 +78,11 @@ class OutboxTable {
     std::vector<OutboxTarget> targets;
     std::size_t alive = 0;
   };
+  void release(std::uint64_t first) {
+    const auto run = runs_.find(first);
+    if (--run->second.alive == 0) runs_.erase(run);
+  }
+
   std::map<std::uint64_t, Mark> marks_;  // by the numbers of the messages
   std::map<std::uint64_t, Run> runs_;    // by their first letters
   std::uint64_t used_up_to_ = 0;         // OutboxRun::is_end()

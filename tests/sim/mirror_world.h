@@ -57,7 +57,7 @@ class MirrorWorld {
 
   struct Node final : runtime::RemotePost {
     Node(MirrorWorld& in, std::uint32_t number)
-        : world(in), id(number), env(*in.hosts[number - 1], in.disks == Disks::kKept) {
+        : world(in), id{number}, env(*in.hosts[number - 1], in.disks == Disks::kKept) {
       shard.set_remote(this);
       env.sim.set_after_callback([this] { run(); });
     }
@@ -66,6 +66,7 @@ class MirrorWorld {
     void make_registry() {
       dead_letters.view = &replica;
       dead_letters.targets = world.dead_letters_to;
+      dead_letters.at_least_once = world.at_least_once;
       dead_letters.counting_only = !dead_letters.targets.empty();
       if (world.disks == Disks::kKept) {
         stores = std::make_unique<store::StoreShard>(shard, "/data", world.store);
@@ -215,6 +216,7 @@ class MirrorWorld {
     for (const auto& one : nodes) {
       one->dead_letters.targets = dead_letters_to;
       one->dead_letters.counting_only = true;
+      one->dead_letters.at_least_once = at_least_once;
     }
   }
 
@@ -398,6 +400,7 @@ class MirrorWorld {
   const store::StoreOptions store;
   gm::MemberOptions ring;                    // sizes, of nodes to come
   std::vector<std::string> dead_letters_to;  // queues; the same
+  bool at_least_once = false;                // set it before send_dead_letters_to()
   bool auto_delete = false;                  // queues to come are
   // What they ask for.
   metadata::Mirrors mirrors = {.mode = metadata::MirrorMode::kNodes, .nodes = {"a", "b", "c"}};

@@ -11,17 +11,20 @@ namespace {
 
 class DyingByChance {
  public:
-  DyingByChance(std::uint64_t seed, MirrorWorld::Disks disks)
+  // `at_least_once`: the target is declared late, and is too short for the dead letters.
+  DyingByChance(std::uint64_t seed, MirrorWorld::Disks disks, bool at_least_once = false)
       : random_(seed),
         // Mostly most messages are on the disks alone.
         world_(disks, seed,
                below(4) == 0 ? MirrorWorld::store_options() : MirrorWorld::small_memory()) {
     if (below(2) == 0) world_.ring.keep_bytes = 1 + below(300);
+    world_.at_least_once = at_least_once;
     world_.send_dead_letters_to("dead");
-    world_.declare("dead");
+    if (!at_least_once) world_.declare("dead");
     metadata::QueueOptions options;
     options.dead_letter_exchange = "x";
     if (below(2) == 0) options.max_length = 1 + below(20);
+    if (at_least_once) options.overflow = metadata::Overflow::kRejectPublish;
     if (below(4) == 0) options.max_priority = 2;
     world_.declare("q", options);
     publisher_ = std::make_unique<MirrorChannel>(world_, "q");
@@ -32,12 +35,25 @@ class DyingByChance {
   }
 
   void run(int steps) {
-    for (int at = 0; at < steps; ++at) step();
+    for (int at = 0; at < steps; ++at) {
+      if (world_.at_least_once && at == steps / 3) declare_short_target();
+      step();
+    }
     finish();
   }
 
  private:
   std::uint32_t below(std::uint32_t limit) { return static_cast<std::uint32_t>(random_() % limit); }
+
+  void declare_short_target() {
+    come_back();
+    wait();
+    metadata::QueueOptions options;
+    options.max_length = 2 + below(4);
+    options.overflow = metadata::Overflow::kRejectPublish;
+    world_.declare("dead", options);
+    world_.settle_for(below(900));
+  }
 
   void step() {
     if (dies_in_ > 0 && --dies_in_ == 0) return die(world_.master());
@@ -83,6 +99,7 @@ class DyingByChance {
   }
 
   void transfer(const std::string& queue) {
+    if (world_.record(queue) == nullptr) return;
     world_.log.push_back(
         metadata::TransferQueue{"/", queue, world_.record(queue)->qid, NodeId{1 + below(3)}});
   }
@@ -96,6 +113,7 @@ class DyingByChance {
     world_.settle_log();
     if (!world_.alive(id) || world_.cut.contains(id)) return;
     for (const char* queue : {"q", "dead"}) {
+      if (world_.record(queue) == nullptr) continue;
       const auto& members = world_.record(queue)->view->members;
       if (std::none_of(members.begin(), members.end(), [&](const auto& member) {
             return member.in_sync && !member.ended && member.node.value != id &&
@@ -150,10 +168,15 @@ class DyingByChance {
     MirrorChannel channel(world_, queue);
     channel.consume(true);
     world_.settle_for(1500);
+    while (world_.at_least_once && queue == "dead" && world_.process().stats().messages_dlx > 0) {
+      const std::size_t before = channel.delivered.size();
+      world_.settle_for(3000);
+      REQUIRE(channel.delivered.size() > before);
+    }
     for (const std::string& one : channel.delivered) {
       const std::string body = one.substr(0, one.find('*'));
-      const auto [before, is_new] = found_.emplace(body, queue);
-      CHECK_MESSAGE(is_new, body, " is in ", before->second, " and in ", queue);
+      const auto added = found_.emplace(body, queue);
+      CHECK_MESSAGE(added.second, body, " is in ", added.first->second, " and in ", queue);
     }
     channel.end();
   }
@@ -174,6 +197,14 @@ TEST_CASE("dead letters of mirrored queues are there once, under chance") {
     CAPTURE(seed);
     DyingByChance(seed, MirrorWorld::Disks::kNone).run(400);
     DyingByChance(seed, MirrorWorld::Disks::kKept).run(400);
+  }
+}
+
+TEST_CASE("at-least-once dead letters reach a late and short target once, under chance") {
+  for (std::uint64_t seed = sim::first_seed(); seed < sim::first_seed() + sim::seeds(30); ++seed) {
+    CAPTURE(seed);
+    DyingByChance(seed, MirrorWorld::Disks::kNone, true).run(900);
+    DyingByChance(seed, MirrorWorld::Disks::kKept, true).run(900);
   }
 }
 

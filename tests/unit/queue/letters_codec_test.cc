@@ -184,12 +184,16 @@ void check_limits(const LetterType& got, const LetterType& sent) {
 
 void fill(Chance& chance, Publish& letter) {
   letter.first_number = chance.number() | 1;
+  letter.waits = chance.coin();
+  letter.after = chance.number();
   if (chance.coin()) letter.source = chance.qid();
   letter.messages.resize(chance.below(12));
   for (MessageRef& message : letter.messages) message = chance.message();
 }
 void check(const Publish& got, const Publish& sent) {
   CHECK(got.first_number == sent.first_number);
+  CHECK(got.waits == sent.waits);
+  CHECK(got.after == sent.after);
   CHECK(got.source == sent.source);
   REQUIRE(got.messages.size() == sent.messages.size());
   for (std::size_t i = 0; i < sent.messages.size(); ++i) {
@@ -264,10 +268,12 @@ void check(const Get& got, const Get& sent) {
 void fill(Chance& chance, Inspect& letter) {
   letter.request = chance.number();
   letter.counts_as_use = chance.coin();
+  letter.source = chance.qid();
 }
 void check(const Inspect& got, const Inspect& sent) {
   CHECK(got.request == sent.request);
   CHECK(got.counts_as_use == sent.counts_as_use);
+  CHECK(got.source == sent.source);
 }
 
 void fill(Chance& chance, Delete& letter) {
@@ -301,11 +307,13 @@ void check(const ChannelGone& got, const ChannelGone& sent) {
 
 void fill(Chance& chance, Settled& letter) {
   letter.up_to = chance.number();
+  letter.held_from = chance.number();
   letter.rejected = chance.numbers();
   std::sort(letter.rejected.begin(), letter.rejected.end());
 }
 void check(const Settled& got, const Settled& sent) {
   CHECK(got.up_to == sent.up_to);
+  CHECK(got.held_from == sent.held_from);
   CHECK(got.rejected == sent.rejected);
 }
 
@@ -470,6 +478,9 @@ void fill(Chance& chance, Inspected& letter) {
   letter.idle_ms = chance.number();
   letter.messages_paged_out = chance.number();
   letter.head_timestamp = chance.number();
+  letter.messages_dlx = chance.number();
+  letter.message_bytes_dlx = chance.number();
+  letter.source_mark = chance.number();
 }
 void check(const Inspected& got, const Inspected& sent) {
   CHECK(got.request == sent.request);
@@ -486,6 +497,9 @@ void check(const Inspected& got, const Inspected& sent) {
   CHECK(got.messages_synced == sent.messages_synced);
   CHECK(got.idle_ms == sent.idle_ms);
   CHECK(got.messages_paged_out == sent.messages_paged_out);
+  CHECK(got.messages_dlx == sent.messages_dlx);
+  CHECK(got.message_bytes_dlx == sent.message_bytes_dlx);
+  CHECK(got.source_mark == sent.source_mark);
   CHECK(got.head_timestamp == sent.head_timestamp);
 }
 

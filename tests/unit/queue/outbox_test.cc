@@ -14,6 +14,10 @@ namespace {
 
 constexpr NodeId kFar{7};
 
+std::string number_in(std::uint64_t block, std::uint64_t at) {
+  return std::to_string((block << 32) + at);
+}
+
 // Queue "source" here; its dead letters go to "far", a queue of another node, which is a channel
 // that writes down what comes.
 struct FarFixture : Fixture {
@@ -37,9 +41,17 @@ struct FarFixture : Fixture {
   ~FarFixture() { shard.remove(runtime::ActorId{far->qid.value}); }
 
   struct Target final : runtime::Actor {
+    explicit Target(runtime::Shard& on) : shard(on) {}
     void receive(runtime::LetterPtr letter) noexcept override {
-      heard.push_back(std::move(letter));
+      if (letter->kind != kInspect) return heard.push_back(std::move(letter));
+      const auto& inspect = runtime::letter_cast<Inspect>(*letter);
+      auto answer = std::make_unique<Inspected>(inspect.qid);
+      answer->request = inspect.request;
+      answer->source_mark = mark;
+      shard.post({kFar, {}, runtime::ActorId{inspect.qid.value}}, letter->from, std::move(answer));
     }
+    runtime::Shard& shard;
+    std::uint64_t mark = 0;
     std::vector<runtime::LetterPtr> heard;
   };
 
@@ -60,6 +72,7 @@ struct FarFixture : Fixture {
       if (!settle) continue;
       auto settled = std::make_unique<Settled>(far->qid);
       settled->up_to = publish.first_number + publish.messages.size() - 1;
+      if (rejects) settled->rejected = {settled->up_to};
       shard.post(far->address(), publish.from, std::move(settled));
     }
     run();
@@ -67,7 +80,8 @@ struct FarFixture : Fixture {
   }
 
   std::shared_ptr<const cluster::metadata::QueueRecord> far;
-  Target target;
+  Target target{shard};
+  bool rejects = false;  // the last message of each letter
   Qid source;
   FakeChannel channel{*this};
 };
@@ -84,11 +98,112 @@ TEST_CASE_FIXTURE(FarFixture,
 }
 
 TEST_CASE_FIXTURE(FarFixture, "numbers are above all that others may have used") {
-  expire({"a"});
-  CHECK(letters() == "1: a; ");
   store.apply_up_to(3);
   expire({"b", "c"});
-  CHECK(letters() == std::to_string((std::uint64_t{3} << 32) + 1) + ": b c; ");
+  CHECK(letters() == number_in(3, 1) + ": b c; ");
+}
+
+TEST_CASE_FIXTURE(FarFixture, "letters are renumbered above a mark that they cannot have set") {
+  store.apply_up_to(3);
+  SUBCASE("in the same block") { target.mark = (std::uint64_t{3} << 32) + 1; }
+  SUBCASE("far ahead") { target.mark = (std::uint64_t{500} << 32) + 7; }
+  const std::uint64_t block = (target.mark >> 32) + 1;
+  expire({"a", "b"});
+  CHECK(letters() == number_in(block, 1) + ": a b; ");
+  expire({"c"});
+  CHECK(letters() == number_in(block, 3) + ": c; ");
+}
+
+TEST_CASE_FIXTURE(FarFixture, "letters that the target has taken keep their numbers") {
+  expire({"a", "b"});
+  CHECK(letters(false) == "1: a b; ");
+  target.mark = 2;
+  registry->peer_down(kFar);
+  registry->peer_up(kFar);
+  run();
+  CHECK(letters() == "1: a b; ");
+}
+
+TEST_CASE_FIXTURE(FarFixture, "an at-least-once letter that is rejected comes under a new number") {
+  dead_letters.at_least_once = true;
+  set_policy(source, {});
+  expire({"a", "b"});
+  rejects = true;
+  CHECK(letters() == "1: a b; ");
+  CHECK(registry->find(source)->stats().messages_dlx == 1);
+  rejects = false;
+  pass(1000);
+  CHECK(letters() == "3: b; ");
+  CHECK(registry->find(source)->stats().messages_dlx == 0);
+}
+
+TEST_CASE_FIXTURE(Fixture, "waiting dead letters count towards the limits of their queue") {
+  dead_letters.at_least_once = true;
+  dead_letters.view = &store;
+  dead_letters.targets = {"late"};
+  cluster::metadata::QueueOptions options;
+  options.dead_letter_exchange = "x";
+  options.overflow = cluster::metadata::Overflow::kRejectPublish;
+  SUBCASE("messages") { options.max_length = 2; }
+  SUBCASE("bytes") { options.max_length_bytes = 5; }
+  const Qid source = declare("source", options);
+  FakeChannel channel(*this);
+  channel.publish(source, {"aa", "bb", "cc"}, of_expiration(0));
+  run();
+  CHECK(channel.take<Settled>(kSettled)->rejected == std::vector<std::uint64_t>{3});
+  CHECK(registry->find(source)->stats().messages_dlx == 2);
+  CHECK(registry->find(source)->stats().message_bytes_dlx == 4);
+  channel.send<Delete>(source, [](Delete& letter) { letter.if_empty = true; });
+  run();
+  CHECK(channel.take<DeleteResult>(kDeleteResult)->answer == Answer::kNotEmpty);
+  channel.consume(declare("late"), 1);
+  pass(1000);
+  CHECK(channel.bodies() == "aa bb");
+  channel.publish(source, {"dd"});
+  run();
+  CHECK(channel.take<Settled>(kSettled)->rejected.empty());
+}
+
+TEST_CASE_FIXTURE(Fixture, "dead letters stop waiting when a limit drops the head") {
+  dead_letters.at_least_once = true;
+  cluster::metadata::QueueOptions options;
+  options.dead_letter_exchange = "x";
+  const Qid source = declare("source", options);
+  FakeChannel channel(*this);
+  channel.publish(source, {"a"}, of_expiration(0));
+  run();
+  CHECK(registry->find(source)->stats().messages_dlx == 1);
+  set_policy(source, {{"max-length", std::int64_t{1}}});
+  channel.publish(source, {"b", "c"});
+  run();
+  CHECK(registry->find(source)->stats().messages_dlx == 0);
+}
+
+TEST_CASE_FIXTURE(Fixture, "a full queue takes no at-least-once letter out of order") {
+  cluster::metadata::QueueOptions options;
+  options.max_length_bytes = 3;
+  options.overflow = cluster::metadata::Overflow::kRejectPublish;
+  const Qid target = declare("target", options);
+  FakeChannel outbox(*this);
+  const auto held_from = [&](std::uint64_t after, const std::vector<std::string>& bodies) {
+    outbox.heard.clear();
+    outbox.send<Publish>(target, [&](Publish& letter) {
+      letter.source = Qid{99};
+      letter.waits = true;
+      letter.after = after;
+      letter.first_number = after + 1;
+      for (const std::string& body : bodies) letter.messages.push_back(make_message(body));
+    });
+    run();
+    return outbox.take<Settled>(kSettled)->held_from;
+  };
+  CHECK(held_from(0, {"aa", "bb"}) == 2);
+  CHECK(held_from(2, {"c"}) == 3);  // it would fit
+  FakeChannel consumer(*this);
+  consumer.consume(target, 1);
+  run();
+  CHECK(held_from(0, {"aa", "bb", "c"}) == 0);
+  CHECK(consumer.bodies() == "aa bb c");
 }
 
 TEST_CASE_FIXTURE(FarFixture, "numbers ascend where the log stands still for billions of letters") {
@@ -102,6 +217,7 @@ TEST_CASE_FIXTURE(FarFixture, "numbers ascend where the log stands still for bil
     std::optional<std::uint64_t> write_for_outbox(std::uint64_t) override { return std::nullopt; }
     void read_for_outbox(std::vector<Position>) override {}
     MessageRef letter_of(const MessageRef&, Position, DeathReason) override { return {}; }
+    const DeadLetter* route_again(const Entry&, DeathReason) override { return nullptr; }
     void outbox_moved() override {}
     std::vector<OutboxRun> noted;
   };

@@ -80,6 +80,9 @@ class DeadLetterLog final : public DeadLetterRouter {
     traits.expiration_ms = kNoExpiration;
     return MessageRef(Message::create_around(message, message.route(), {}, traits));
   }
+  bool is_at_least_once(const cluster::metadata::QueueRecord&) const override {
+    return at_least_once;
+  }
   std::string take() { return std::exchange(text, {}); }
 
   const cluster::metadata::View* view = nullptr;  // only where there are targets
@@ -87,6 +90,7 @@ class DeadLetterLog final : public DeadLetterRouter {
   std::string text;  // "body:reason body:reason"
   std::string last_queue;
   bool counting_only = false;
+  bool at_least_once = false;
   std::uint64_t count = 0;
 };
 
