@@ -16,6 +16,8 @@ constexpr std::uint64_t kWillFirstRetryMs = 50;
 constexpr std::uint64_t kWillLastRetryMs = 500;
 constexpr std::uint64_t kConnackDelayMaxMs = 5000;
 constexpr std::uint64_t kWillFinishSlowMs = 1000;
+// Wills that the keeper has not confirmed count towards no limit, so they are not tracked for ever.
+constexpr std::uint64_t kUnconfirmedWillMs = 60'000;
 
 }  // namespace
 
@@ -79,6 +81,7 @@ void WillRegistration::attempt() {
   if (client_.node_incarnation() != life_ || (queue == nullptr && !will_)) return stop();
   if (is_finishing()) {
     if (queue == nullptr || queue->qid != sent_to_) return stop();
+    if (!stored_ && waited_ms >= kUnconfirmedWillMs) return stop();
     // The end of the node's incarnation publishes the will too.
     if (waited_ms >= kWillFinishSlowMs && services.connections.shutting_down()) return stop();
     if (waited_ms >= kWillFinishSlowMs) events_.on_finish_delayed();
