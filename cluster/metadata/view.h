@@ -28,7 +28,10 @@ class Observer {
   virtual void exchange_changed(const std::shared_ptr<const ExchangeRecord>&) {}
   virtual void queue_changed(const std::shared_ptr<const QueueRecord>&) {}
   // It has another home or another shard of its home, where it begins with what lies on the disk.
-  virtual void queue_moved(const std::shared_ptr<const QueueRecord>&) {}
+  // An observer that keeps records must replace its own, so by default this counts as a change.
+  virtual void queue_moved(const std::shared_ptr<const QueueRecord>& record) {
+    queue_changed(record);
+  }
   virtual void vhost_removed(const VhostRecord&) {}  // after all that was in it
   virtual void user_removed(const UserRecord&) {}
   // Users, permissions or vhosts are no longer what they were: what was concluded from them falls.

@@ -214,4 +214,24 @@ TEST_CASE("deleting a queue with many bindings leaves the others") {
   CHECK(routes.route("amq.direct", "77") == Names{});
 }
 
+TEST_CASE("routes follow a queue to the node that replaces its home") {
+  namespace metadata = cluster::metadata;
+  Routes routes;
+  metadata::NodeRecord node{.id = runtime::NodeId{1}, .name = "other", .shards = 1, .boot = 1};
+  routes.store.apply(metadata::NodeUp{node});
+  metadata::DeclareQueue declaration;
+  declaration.record = {
+      .qid = {}, .home = node.id, .shard = {}, .vhost = "/", .name = "q", .durable = true};
+  routes.store.apply(declaration);
+  routes.bind("amq.fanout", "q");
+  routes.store.apply(metadata::NodeDown{node.id, 1});
+  node.id = runtime::NodeId{2};
+  routes.store.apply(metadata::NodeUp{node});
+
+  std::vector<const metadata::QueueRecord*> queues;
+  routes.table.route(*routes.table.find("/", "amq.fanout"), Routable{"", {}}, queues);
+  REQUIRE(queues.size() == 1);
+  CHECK(queues[0]->home == node.id);
+}
+
 }  // namespace routing_table_test
