@@ -48,6 +48,10 @@ std::unique_ptr<Client> connect_amqp10(const Endpoint& endpoint);
 // With a persistent session. A subscriber's topic is its client id, and it can only acknowledge.
 std::unique_ptr<Client> connect_mqtt(const Endpoint& endpoint, const std::string& client_id,
                                      int qos, bool& session_present);
+// With a clean session, and a will of QoS 1.
+std::unique_ptr<Client> connect_mqtt_with_will(const Endpoint& endpoint,
+                                               const std::string& client_id,
+                                               const std::string& topic, const std::string& will);
 
 // A byte stream that is read one frame at a time.
 class FrameSocket {

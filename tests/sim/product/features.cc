@@ -17,8 +17,8 @@ constexpr Ms kHour = 3'600'000;
 // A queue may take this long to learn that a consumer has gone.
 constexpr Ms kLongestFault = 15'000;
 
-// Clocks run up to 2% fast, and expiry times are rounded when they are converted.
-Ms at_least(Ms duration) { return duration * 9 / 10; }
+// Clocks run at different rates, and a change of master may bring a deadline forward by 250 ms.
+Ms at_least(Ms duration) { return duration * 99 / 100 - std::min<Ms>(duration * 99 / 100, 500); }
 std::int64_t as_argument(std::uint64_t value) { return static_cast<std::int64_t>(value); }
 
 // --- deletion of queues ---
@@ -61,7 +61,8 @@ bool had_backlog(const QueueHistory& queue, const Deletion& deletion, Ms request
 }
 
 void conditional_deletes(Workload& w, Queue& q) {
-  if (!allow_deletion(q)) return;
+  if (q.history.restored_after_deletion || !allow_deletion(q)) return;
+  q.deleted_by_clients = true;
   Scenario& s = w.scenario;
   s.repeat(1000, 8000, [&s, &q] {
     const bool if_empty = s.chance(0.6);
@@ -103,15 +104,25 @@ void purges(Workload& w, Queue& q) {
   });
 }
 
+// A message keeps its own TTL when it is shovelled, moved or restored.
+void honour_expiration(Scenario& s, Queue& q) {
+  q.history.drop_rules.emplace_back([&s](const Message& message) {
+    return message.expiration != 0 && s.now() >= message.sent + at_least(message.expiration);
+  });
+}
+
 void expire_messages(Scenario& s, Queue& q, Ms ttl, bool by_argument) {
   if (by_argument) {
     q.arguments.set("x-message-ttl", as_argument(ttl));
-  } else {
-    q.decorators.emplace_back(
-        [ttl](auto& properties) { properties.expiration = std::to_string(ttl); });
+    q.history.drop_rules.emplace_back(
+        [&s, ttl](const Message& message) { return s.now() >= message.sent + at_least(ttl); });
+    return;
   }
-  q.history.drop_rules.emplace_back(
-      [&s, ttl](const Message& message) { return s.now() >= message.sent + at_least(ttl); });
+  q.decorators.emplace_back([ttl](Message& message, amqp::BasicProperties& properties) {
+    message.expiration = ttl;
+    properties.expiration = std::to_string(ttl);
+  });
+  honour_expiration(s, q);
 }
 
 void time_to_live(Workload& w, Queue& q) {
@@ -120,6 +131,8 @@ void time_to_live(Workload& w, Queue& q) {
 }
 
 void length_limit(Workload& w, Queue& q) {
+  if (q.has_late_publishes || q.limits_length) return;
+  q.limits_length = true;
   const std::uint64_t limit = w.scenario.between(3, 30);
   q.arguments.set("x-max-length", as_argument(limit));
   if (w.scenario.chance(0.5)) return void(q.arguments.set("x-overflow", "reject-publish"));
@@ -154,11 +167,20 @@ Queue& add_dead_letter_queue(Workload& w, Queue& source) {
   return target;
 }
 
+// The target is often full, and its dead letters wait.
+void at_least_once(Workload& w, Queue& source, Queue& target) {
+  source.arguments.set("x-dead-letter-strategy", "at-least-once");
+  source.limits_length = true;
+  target.arguments.set("x-max-length", as_argument(w.scenario.between(1, 5)));
+  target.arguments.set("x-overflow", "reject-publish");
+}
+
 void dead_letters(Workload& w, Queue& q) {
   Scenario& s = w.scenario;
   rejections(w, q);
   if (s.chance(0.5)) expire_messages(s, q, s.between(1, 500), false);
   Queue& target = add_dead_letter_queue(w, q);
+  if (!q.limits_length && s.chance(0.4)) return at_least_once(w, q, target);
   if (s.chance(0.5)) return;
   expire_messages(s, target, s.between(1, 2000), true);
   add_dead_letter_queue(w, target);
@@ -166,8 +188,20 @@ void dead_letters(Workload& w, Queue& q) {
 
 // --- other ways into and out of a queue ---
 
+// A full queue would refuse such a message when its publisher can no longer be told.
+bool allow_late_publishes(Queue& q) {
+  return q.has_late_publishes = !q.limits_length && forbid_deletion(q);
+}
+
+Queue& add_forwarding_target(Workload& w, Queue& source, const std::string& role) {
+  Queue& target = w.add_queue(role);
+  source.history.forwards_to.push_back(&target.history);
+  honour_expiration(w.scenario, target);
+  return target;
+}
+
 void delays(Workload& w, Queue& q) {
-  if (!forbid_deletion(q)) return;
+  if (!allow_late_publishes(q)) return;
   Scenario& s = w.scenario;
   const std::string exchange = q.key + "delayed";
   Queue& waiting = w.add_implicit_queue("amq.delayed." + exchange, [&s, exchange] {
@@ -197,7 +231,7 @@ void delays(Workload& w, Queue& q) {
 void priorities(Workload& w, Queue& q) {
   if (q.quorum) return;
   q.arguments.set("x-max-priority", 3);
-  q.decorators.emplace_back([&w](amqp::BasicProperties& properties) {
+  q.decorators.emplace_back([&w](Message&, amqp::BasicProperties& properties) {
     properties.priority = static_cast<std::uint8_t>(w.scenario.between(0, 3));
   });
 }
@@ -244,8 +278,7 @@ void exclusive_queues(Workload& w, Queue& /*queue*/) {
 void shovel(Workload& w, Queue& q) {
   if (!forbid_deletion(q)) return;
   Scenario& s = w.scenario;
-  Queue& target = w.add_queue("shovelled");
-  q.history.forwards_to.push_back(&target.history);
+  Queue& target = add_forwarding_target(w, q, "shovelled");
   const auto uri = [&s] {
     if (s.chance(0.5)) return std::string("amqp://");
     return fmt::format("amqp://{}?heartbeat=2", BrokerCluster::address_of(s.any_node()));
@@ -267,12 +300,34 @@ void shovel(Workload& w, Queue& q) {
 void moves(Workload& w, Queue& q) {
   if (!forbid_deletion(q)) return;
   Scenario& s = w.scenario;
-  Queue& target = w.add_queue("moved");
-  q.history.forwards_to.push_back(&target.history);
+  Queue& target = add_forwarding_target(w, q, "moved");
   s.repeat(500, 5000, [&s, &q, &target] {
     const std::string route = "/queues/%2F/" + q.key + "/move";
     if (s.request("POST", route, {{"destination", target.key}}).status == 202)
       s.ledger.note("move");
+  });
+}
+
+// The operator restores whatever the broker has kept of the deleted queue.
+void restores(Workload& w, Queue& q) {
+  if (q.deleted_by_clients || !allow_deletion(q)) return;
+  if (q.history.deletion_rules.empty()) expiry(w, q);
+  Scenario& s = w.scenario;
+  Queue& target = add_forwarding_target(w, q, "restored");
+  q.history.restored_after_deletion = true;
+  s.fibers.spawn([&s, &q, &target] {
+    s.fibers.wait([&q] { return !q.history.deletions.empty(); }, kNever);
+    for (;; s.pause(300, 2000)) {
+      const broker::http::Response list = s.request("GET", "/deleted-queues/%2F");
+      if (list.status != 200) continue;
+      for (const broker::Json& entry : broker::Json::parse(list.body)) {
+        if (entry["name"] != q.key) continue;
+        const std::string route =
+            fmt::format("/deleted-queues/%2F/{}/{}/restore", q.key, entry["id"].get<std::string>());
+        if (s.request("POST", route, {{"destination", target.key}}).status == 202)
+          s.ledger.note("restore");
+      }
+    }
   });
 }
 
@@ -293,6 +348,21 @@ void mqtt_publisher(Workload& w, Queue& q) {
     bool session_present = false;
     const auto qos = static_cast<int>(w.scenario.between(1, 2));
     return connect_mqtt(endpoint, "publisher" + q.key, qos, session_present);
+  });
+}
+
+// The client never says goodbye, so its will counts as confirmed from the CONNACK on. During a
+// fault it may be accepted although its will is not stored.
+void mqtt_wills(Workload& w, Queue& q) {
+  if (!allow_late_publishes(q)) return;
+  Scenario& s = w.scenario;
+  s.repeat(10, 1000, [&s, &q] {
+    Message& will = s.ledger.sent(q.history, 0);
+    const std::unique_ptr<Client> client =
+        connect_mqtt_with_will(s.endpoint(), fmt::format("mortal{}", will.id), q.key, will.body());
+    if (s.ledger.disturbances_since(will.sent) == 0) s.ledger.confirmed(will);
+    s.ledger.note("will set");
+    client->receive(s.between(0, 3000));
   });
 }
 
@@ -340,9 +410,11 @@ constexpr Feature kFeatures[] = {
     {"exclusive queues", exclusive_queues},
     {"shovel", shovel},
     {"moves", moves},
+    {"restores", restores},
     {"STOMP", stomp},
     {"AMQP 1.0", amqp_1_0},
     {"MQTT publisher", mqtt_publisher},
+    {"MQTT wills", mqtt_wills},
     {"MQTT session", mqtt_session},
 };
 

@@ -27,11 +27,19 @@ bool may_reach(const QueueHistory& from, const QueueHistory& to, const Message& 
       from.forwards_to, [&](const QueueHistory* next) { return may_reach(*next, to, message); });
 }
 
+// Each deletion is judged separately. It also takes what is published until the queue is back.
+bool is_deleted_with(const QueueHistory& queue, const Message& message) {
+  if (queue.deletions.empty() || message.sent > queue.available) return false;
+  return !queue.restored_after_deletion ||
+         std::ranges::none_of(queue.deletions, [&](const Deletion& one) {
+           return message.sent > one.available && message.confirmed < one.time;
+         });
+}
+
 // Whether the message may have ended in this queue or in one that it could go on to.
 bool may_be_gone(const QueueHistory& queue, const Message& message) {
   if (queue.is_waived(message)) return true;
-  // Each deletion is judged separately. It takes what is published until the queue is back.
-  if (!queue.deletions.empty() && message.sent <= queue.available) return true;
+  if (is_deleted_with(queue, message)) return true;
   if (queue.may_drop(message) &&
       (queue.dead_letter_target == nullptr || may_be_gone(*queue.dead_letter_target, message))) {
     return true;
@@ -170,8 +178,8 @@ void Ledger::close() {
       if (!is_accounted_for(*message)) lost.push_back(message->id);
     }
     if (lost.empty()) continue;
-    fail(fmt::format("{} confirmed messages of {} are lost, from {} to {}", lost.size(), queue.name,
-                     lost.front(), lost.back()));
+    fail(fmt::format("{} confirmed messages of {} are lost: {:.100}", lost.size(), queue.name,
+                     fmt::format("{}", fmt::join(lost, " "))));
   }
 }
 

@@ -25,6 +25,7 @@ struct Message {
   Ms sent = 0;
   Ms confirmed = kNever;
   Ms delay = 0;
+  Ms expiration = 0;  // its own TTL; 0: none
   bool rolled_back = false;
   // A consumer has sent an acknowledgement, or a rejection without requeue.
   bool consumed = false;
@@ -59,8 +60,10 @@ struct QueueHistory {
   std::vector<std::function<bool(const Message&)>> drop_rules;
   // Whether the queue could be deleted.
   std::vector<std::function<bool(const Deletion&)>> deletion_rules;
+  // A deletion takes only the messages that the queue had not confirmed by then.
+  bool restored_after_deletion = false;
   QueueHistory* dead_letter_target = nullptr;
-  std::vector<QueueHistory*> forwards_to;  // by a delay, a shovel or a move
+  std::vector<QueueHistory*> forwards_to;  // by a delay, a shovel, a move or a restore
 
   std::vector<const Message*> messages;  // published with this as their first queue
   std::deque<Subscription> subscriptions;

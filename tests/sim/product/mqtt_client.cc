@@ -27,25 +27,35 @@ std::size_t mqtt_packet_size(std::string_view input) {
   return header + length;
 }
 
+std::string mqtt_text(std::string_view value) {
+  std::string out;
+  mqtt::append_binary(out, value);
+  return out;
+}
+
 // MQTT 3.1.1.
 class MqttClient final : public Client {
  public:
-  MqttClient(const Endpoint& endpoint, std::string client_id, int qos, bool& session_present)
+  MqttClient(const Endpoint& endpoint, std::string client_id, int qos)
       : socket_(endpoint, kMqttPort, mqtt_packet_size),
         fibers_(endpoint.fibers),
         client_id_(std::move(client_id)),
-        qos_(qos) {
-    send(0x10, text("MQTT") + std::string("\4\0\0\0", 4) + text(client_id_));
+        qos_(qos) {}
+
+  // Returns whether a session was present.
+  bool connect(char flags, const std::string& more_payload = {}) {
+    send(0x10,
+         mqtt_text("MQTT") + std::string{4, flags, 0, 0} + mqtt_text(client_id_) + more_payload);
     const std::string connack = await(PacketType::kConnack);
     if (connack[1] != 0) throw ClientError();
-    session_present = connack[0] == 1;
+    return connack[0] == 1;
   }
 
   bool publish(const std::string& key, const std::string& body) override {
     // The session may still hold the id of a publish that an earlier connection gave up.
     const Ms unique = fibers_.now() / 2 % 65'535 + 1;
     const std::string id{static_cast<char>(unique >> 8), static_cast<char>(unique)};
-    send(0x30 | qos_ << 1, text(key) + id + body);
+    send(0x30 | qos_ << 1, mqtt_text(key) + id + body);
     await(qos_ == 1 ? PacketType::kPuback : PacketType::kPubrec);
     if (qos_ == 1) return true;
     send(0x62, id);
@@ -54,7 +64,7 @@ class MqttClient final : public Client {
   }
 
   void subscribe(const std::string& /*queue*/, std::uint16_t /*prefetch*/) override {
-    send(0x82, "id" + text(client_id_) + static_cast<char>(qos_));
+    send(0x82, "id" + mqtt_text(client_id_) + static_cast<char>(qos_));
     if (await(PacketType::kSuback)[2] != qos_) throw ClientError();
   }
 
@@ -67,7 +77,7 @@ class MqttClient final : public Client {
     }
     std::string publish = std::move(early_.front());
     early_.pop_front();
-    packet_id_ = publish.substr(text(client_id_).size(), 2);
+    packet_id_ = publish.substr(mqtt_text(client_id_).size(), 2);
     return publish;
   }
 
@@ -79,11 +89,6 @@ class MqttClient final : public Client {
   }
   static std::string body_of(const std::string& packet) {
     return packet.substr(mqtt_header_size(packet));
-  }
-  static std::string text(std::string_view value) {
-    std::string out;
-    mqtt::append_binary(out, value);
-    return out;
   }
   void send(int first, const std::string& body) {
     std::string packet(1, static_cast<char>(first));
@@ -111,7 +116,18 @@ class MqttClient final : public Client {
 
 std::unique_ptr<Client> connect_mqtt(const Endpoint& endpoint, const std::string& client_id,
                                      int qos, bool& session_present) {
-  return std::make_unique<MqttClient>(endpoint, client_id, qos, session_present);
+  auto client = std::make_unique<MqttClient>(endpoint, client_id, qos);
+  session_present = client->connect(0);
+  return client;
+}
+
+std::unique_ptr<Client> connect_mqtt_with_will(const Endpoint& endpoint,
+                                               const std::string& client_id,
+                                               const std::string& topic, const std::string& will) {
+  constexpr char kCleanWithWillOfQos1 = 0x0e;
+  auto client = std::make_unique<MqttClient>(endpoint, client_id, 1);
+  client->connect(kCleanWithWillOfQos1, mqtt_text(topic) + mqtt_text(will));
+  return client;
 }
 
 }  // namespace ringtail::sim::product

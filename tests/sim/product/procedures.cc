@@ -40,6 +40,15 @@ class Claim {
   Ms* until_ = nullptr;
 };
 
+// Only one node keeps the messages of a deleted queue.
+void erase_disk(Scenario& s, std::uint32_t node) {
+  s.cluster.erase_disk(node);
+  for (QueueHistory& queue : s.ledger.queues()) {
+    if (!queue.restored_after_deletion || queue.deletions.empty()) continue;
+    queue.waivers.push_back(queue.deletions.back().time);
+  }
+}
+
 void set_mirroring_policy(Scenario& s) {
   broker::Json definition = {{"ha-mode", "all"}};
   if (s.chance(0.6)) definition = {{"ha-mode", "exactly"}, {"ha-params", s.chance(0.8) ? 2 : 3}};
@@ -102,7 +111,7 @@ bool forget(Scenario& s, std::uint32_t node, bool expects_deletions) {
 // node says so when it starts.
 void bring_back(Scenario& s, const std::map<std::uint32_t, bool>& forgotten) {
   for (const auto& [node, is_forgotten] : forgotten) {
-    if (is_forgotten) s.cluster.erase_disk(node);
+    if (is_forgotten) erase_disk(s, node);
     s.cluster.start(node);
   }
   for (const auto& [node, is_forgotten] : forgotten) {
@@ -112,7 +121,7 @@ void bring_back(Scenario& s, const std::map<std::uint32_t, bool>& forgotten) {
     if (is_forgotten || !has_ended()) continue;
     s.ledger.note("node was forgotten late");
     s.cluster.kill(node);
-    s.cluster.erase_disk(node);
+    erase_disk(s, node);
     s.cluster.start(node);
   }
 }
@@ -214,7 +223,7 @@ void restart_cluster(Scenario& s) {
   const std::uint32_t victim = s.chance(0.5) ? stopped.back() : s.any_node();
   if (loses_disk) {
     s.ledger.note("disk lost", fmt::format("node {}", victim));
-    s.cluster.erase_disk(victim);
+    erase_disk(s, victim);
   }
   s.cluster.start_all();
   if (!s.await_whole_cluster(60'000)) s.ledger.fail("no restart: " + s.cluster.why_not_one());

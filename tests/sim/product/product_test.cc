@@ -76,10 +76,7 @@ Result run_seed(std::uint64_t seed) {
   return {scenario.ledger.violations(), scenario.ledger.counts(), scenario.cluster.world.digest()};
 }
 
-}  // namespace
-
-TEST_CASE("the whole product loses nothing without a true reason") {
-  const std::uint64_t count = seeds(100);
+void run_seeds(std::uint64_t count) {
   std::map<std::string, std::uint64_t> counts;
   for (std::uint64_t seed = first_seed(); seed < first_seed() + count; ++seed) {
     CAPTURE(seed);
@@ -92,12 +89,18 @@ TEST_CASE("the whole product loses nothing without a true reason") {
   MESSAGE(fmt::format("{}", counts));
   if (count == 1) return;
   // A workload that has stopped doing these things would pass without proving anything.
-  for (const char* event :
-       {"confirmed", "delivered from another queue", "queue deleted", "purged", "committed",
-        "shovel defined", "move", "session resumed", "node forgotten", "disk lost"}) {
+  for (const char* event : {"confirmed", "delivered from another queue", "queue deleted", "purged",
+                            "committed", "shovel defined", "move", "session resumed",
+                            "node forgotten", "disk lost", "restore", "will set"}) {
     CHECK_MESSAGE(counts[event] > 0, std::string(event));
   }
 }
+
+}  // namespace
+
+TEST_CASE("the whole product loses nothing without a true reason") { run_seeds(seeds(100)); }
+
+TEST_CASE("500 seeds, for the mutants" * doctest::skip()) { run_seeds(500); }
 
 TEST_CASE("a seed of the product simulation repeats exactly") {
   const std::uint64_t digest = run_seed(4).digest;

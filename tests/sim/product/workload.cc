@@ -109,7 +109,7 @@ void Workload::publish(Queue& queue) {
     const bool large = amqp091 != nullptr && scenario.chance(0.03);
     Message& message = scenario.ledger.sent(queue.history, large ? queue.large_size : 0);
     amqp::BasicProperties properties;
-    for (const auto& decorate : queue.decorators) decorate(properties);
+    for (const auto& decorate : queue.decorators) decorate(message, properties);
     const bool confirmed =
         amqp091 == nullptr ? client->publish(queue.key, message.body())
                            : amqp091->publish("amq.topic", queue.key, message.body(), properties);

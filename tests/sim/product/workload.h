@@ -30,7 +30,7 @@ struct Queue {
   std::vector<Connect> publishers;
   std::vector<Connect> consumers;
   // Applied to what AMQP 0-9-1 publishers send.
-  std::vector<std::function<void(amqp::BasicProperties&)>> decorators;
+  std::vector<std::function<void(Message&, amqp::BasicProperties&)>> decorators;
   std::size_t large_size = 0;        // of a few messages
   std::uint64_t consumer_count = 0;  // before the drain
   double reject_share = 0;
@@ -39,6 +39,9 @@ struct Queue {
   // Features that exclude each other set these.
   bool may_be_deleted = false;
   bool must_stay = false;
+  bool deleted_by_clients = false;
+  bool limits_length = false;
+  bool has_late_publishes = false;  // the broker publishes to it after it has confirmed
 };
 
 class Workload {
