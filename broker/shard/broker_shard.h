@@ -153,8 +153,6 @@ class BrokerShard : public runtime::Actor,
   void queue_removed(const cluster::metadata::QueueRecord& record) override;
   // Whoever has to do with a mirrored queue hears of its next master.
   void queue_changed(const std::shared_ptr<const cluster::metadata::QueueRecord>& record) override;
-  // Clients have lost the queue with its former home, and do not follow it.
-  void queue_moved(const std::shared_ptr<const cluster::metadata::QueueRecord>&) override {}
   // Connections of what is gone are closed; RabbitMQ's texts.
   void vhost_removed(const cluster::metadata::VhostRecord& record) override;
   void user_removed(const cluster::metadata::UserRecord& record) override;
