@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "queue/mirror/mirrored_queue.h"
+#include "queue/missed_deletions.h"
 
 namespace ringtail::queue {
 
+using cluster::metadata::DeletionCause;
 using cluster::metadata::QueueRecord;
 using runtime::letter_cast;
 
@@ -360,7 +362,36 @@ void QueueRegistry::queue_changed(const std::shared_ptr<const QueueRecord>& reco
   if (QueueProcess* process = find(record->qid)) process->changed(record);
 }
 
+// Null: this shard has nothing of the queue on the disk.
+store::QueueStore* QueueRegistry::store_of(const QueueRecord& record) {
+  if (QueueProcess* const process = find(record.qid)) return process->store();
+  if (record.view == nullptr || !mirrored_.contains(record.qid)) return nullptr;
+  const Qid stored = store::qid_of_copy(record.qid, record.view->member_on(shard_.node())->joined);
+  for (const auto& [id, one] : stores_->stores()) {
+    if (one->qid() == stored) return one;
+  }
+  return nullptr;
+}
+
+void QueueRegistry::keep_messages(const QueueRecord& deleted) {
+  if (stores_ == nullptr || !stores_->keeps_deleted()) return;
+  DeletionCause cause = view_.deletion_cause();
+  if (cause == DeletionCause::kUnknown) cause = removals_.cause(deleted.qid);
+  if (!keeps_deleted(deleted, cause, shard_.node())) return;
+  // A node that was cut off may learn of the deletion from a snapshot. Then the record is old, and
+  // another master may have delivered the messages.
+  const auto& holds_lease = mirror_services_.holds_lease;
+  if (cause == DeletionCause::kUnknown && deleted.view != nullptr && !deleted.view->vacant() &&
+      deleted.view->has_replica_beside(shard_.node()) && holds_lease && !holds_lease()) {
+    return;
+  }
+  if (store::QueueStore* const files = store_of(deleted)) {
+    files->keep_deleted(store::describe_deletion(deleted, cause, shard_.env().clock().wall_ms()));
+  }
+}
+
 void QueueRegistry::queue_removed(const QueueRecord& record) {
+  keep_messages(record);
   outboxes_.queue_removed(record.qid);
   elsewhere_.erase(record.qid);
   leaving_.erase(record.qid);

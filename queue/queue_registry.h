@@ -87,6 +87,8 @@ class QueueRegistry : public runtime::Actor,
   void mirror_dormant(const RecordPtr& record);
   void mirror_anew(const RecordPtr& record, const gm::MemberId& self);
   void end_mirrors_that_left();
+  void keep_messages(const cluster::metadata::QueueRecord& deleted);
+  store::QueueStore* store_of(const cluster::metadata::QueueRecord& record);
   // Letters to this queue go to it, or to whoever answers in its place.
   void release(Qid qid);
   // Makes directories of new queues, some in each turn.

@@ -7,6 +7,8 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/parse_number.h"
+#include "queue/missed_deletions.h"
+#include "queue/store/deletion_writer.h"
 
 namespace ringtail::queue {
 
@@ -96,6 +98,7 @@ enum RecoveryLetterKind : LetterKind {
 
 struct Recovery::Begin : Letter {
   Begin() : Letter(RecoveryLetterKind::kBegin) {}
+  std::set<Qid> missed_queues;  // shard 0 wants their records
 };
 // What one shard's journals say of the queues of another one.
 struct Recovery::Part : Letter {
@@ -160,8 +163,12 @@ void Recovery::start(std::function<void(const Status&)> done) {
     std::exchange(done_, nullptr)(status);
     return;
   }
+  stores_.open_deleted_queues();
+  missed_ = std::make_unique<MissedDeletions>(stores_, std::exchange(deletions_, {}));
   for (std::size_t each = 0; each < shards_; ++each) {
-    shard_.post(self_, at(each), std::make_unique<Begin>());
+    auto letter = std::make_unique<Begin>();
+    letter->missed_queues = missed_->queues();
+    shard_.post(self_, at(each), std::move(letter));
   }
 }
 
@@ -169,6 +176,7 @@ void Recovery::receive(runtime::LetterPtr letter) noexcept {
   using runtime::letter_cast;
   switch (letter->kind) {
     case RecoveryLetterKind::kBegin:
+      missed_queues_ = std::move(letter_cast<Begin>(*letter).missed_queues);
       return begin();
     case kPart:
       return take(letter_cast<Part>(*letter));
@@ -244,6 +252,7 @@ void Recovery::read(Result<JournalsRead> result) {
         "without another replica may lack confirmed messages");
   }
   std::map<Qid, std::uint16_t> homes;
+  for (const Qid qid : std::exchange(missed_queues_, {})) homes.emplace(qid, std::uint16_t{0});
   if (!found.queues.empty()) {
     view_.for_each_queue([&](const std::shared_ptr<const QueueRecord>& record) {
       if (const auto shard = shard_of(*record, shard_.node())) {
@@ -281,6 +290,11 @@ void Recovery::take(Part& part) {
   if (!unreadable_.ok()) return report(unreadable_);
   // The reader's work is over when every shard's is: its own part has come.
   reader_.reset();
+  if (missed_ == nullptr) return restore_queues();
+  missed_->keep(journaled_, [this] { restore_queues(); });
+}
+
+void Recovery::restore_queues() {
   keep_unled();
   find_retained();
   Qid at{0};
@@ -505,7 +519,8 @@ void Recovery::leave_some() {
 bool Recovery::journal_kept(store::JournalPosition kept) noexcept {
   if (kept < checkpointed_) return true;
   if (stores_.closing()) return false;
-  if (stores_.quarantines()) return true;  // each ends with a record in the journal
+  // Each of these ends with a record in the journal.
+  if (stores_.quarantines() || stores_.deletion_writer().holds_journal()) return true;
   stores_.journal().mark_end([this](const Status& marked) {
     if (marked.ok()) return shard_.post(self_, at(0), std::make_unique<FormerLeft>());
     log(LogLevel::kWarning, "storage", "journal files are kept: {}", marked.text());

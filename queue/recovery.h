@@ -8,7 +8,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "broker/runtime/letter.h"
@@ -21,6 +23,8 @@
 
 namespace ringtail::queue {
 
+class MissedDeletions;
+
 // One per shard, on its thread; all of them before start() is called on shard 0.
 class Recovery final : public runtime::Actor, private store::JournalUser {
  public:
@@ -31,6 +35,10 @@ class Recovery final : public runtime::Actor, private store::JournalUser {
   Recovery(const Recovery&) = delete;
   Recovery& operator=(const Recovery&) = delete;
 
+  // On shard 0, before start(): the queues that were deleted before the shards got the metadata.
+  using Deletions =
+      std::vector<std::pair<cluster::metadata::QueueRecord, cluster::metadata::DeletionCause>>;
+  void set_missed_deletions(Deletions deletions) { deletions_ = std::move(deletions); }
   // On shard 0, when every shard knows its queues. `done`: they have what they had, and serve; or
   // why the disk cannot be read: then nothing on it was changed.
   void start(std::function<void(const runtime::Status&)> done);
@@ -56,6 +64,7 @@ class Recovery final : public runtime::Actor, private store::JournalUser {
   void begin();
   void read(runtime::Result<store::JournalsRead> result);
   void take(Part& part);
+  void restore_queues();
   void keep_unled();
   runtime::Status keep(const cluster::metadata::QueueRecord& record, Qid stored,
                        const store::JournaledQueue& journaled);
@@ -92,6 +101,10 @@ class Recovery final : public runtime::Actor, private store::JournalUser {
   std::size_t serving_ = 0;  // shards
   std::size_t left_ = 0;
   std::size_t removed_ = 0;
+
+  Deletions deletions_;
+  std::unique_ptr<MissedDeletions> missed_;  // on shard 0
+  std::set<Qid> missed_queues_;
 
   std::unique_ptr<store::JournalReader> reader_;
   std::uint64_t last_file_ = 0;

@@ -48,7 +48,8 @@ METADATA_READING = ["cluster/metadata/view.h", "cluster/metadata/records.h",
 QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.h",
                     "queue/letters_codec.h", "queue/annotation_table.h",
                     "queue/dead_letters.h", "queue/queue_process.h", "queue/queue_registry.h",
-                    "queue/recovery.h", "queue/store/store_shard.h"]
+                    "queue/recovery.h", "queue/store/store_shard.h",
+                    "queue/store/deleted_queues.h"]
 MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],

@@ -242,6 +242,10 @@ struct Config {
   std::uint32_t sync_interval_ms = 0;
   std::uint64_t scrub_interval_s = 86'400;      // 0: no scrub
   std::uint64_t scrub_bytes_per_s = 8'000'000;  // of the whole node
+  // For the messages of deleted queues, on each node. A retention of 0 keeps none.
+  std::uint64_t deleted_queues_retention_s = 86'400;
+  std::uint64_t deleted_queues_max_size = 2'000'000'000;
+  std::uint64_t deleted_queues_max_count = 10'000;
   std::vector<std::string> loopback_users = {"guest"};
   std::string default_user = "guest";
   std::string default_pass = "guest";

@@ -113,6 +113,31 @@ std::string apply_scrub_rate(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
+std::string apply_deleted_retention(ConfigDraft& draft, std::string_view value) {
+  std::uint64_t seconds = 0;
+  if (!parse_whole_number(value, seconds) || seconds > 31'536'000) {
+    return "is not a number of seconds up to 31536000 (0 keeps no messages)";
+  }
+  draft.config.deleted_queues_retention_s = seconds;
+  return {};
+}
+
+std::string apply_deleted_size(ConfigDraft& draft, std::string_view value) {
+  std::uint64_t bytes = 0;
+  if (!parse_size(value, bytes) || bytes < 1'000'000) return "is not a size of at least 1MB";
+  draft.config.deleted_queues_max_size = bytes;
+  return {};
+}
+
+std::string apply_deleted_count(ConfigDraft& draft, std::string_view value) {
+  std::uint64_t count = 0;
+  if (!parse_whole_number(value, count) || count < 1 || count > 100'000) {
+    return "is not a number of queues from 1 to 100000";
+  }
+  draft.config.deleted_queues_max_count = count;
+  return {};
+}
+
 std::string apply_queue_memory_budget(ConfigDraft& draft, std::string_view value) {
   std::uint64_t bytes = 0;
   if (!parse_size(value, bytes) || bytes < 1'000'000) return "is not a size of at least 1MB";
@@ -173,6 +198,13 @@ constexpr std::array kNodeKeys = {
             "disables them (default: 86400)"),
     applied("scrub.rate", apply_scrub_rate,
             "bytes that a scrub reads per second, at least 100kB (default: 8MB)"),
+    applied("deleted_queues.retention", apply_deleted_retention,
+            "seconds for which the messages of [deleted queues](DELETED-QUEUES.md) are kept; 0 "
+            "keeps none (default: 86400)"),
+    applied("deleted_queues.max_size", apply_deleted_size,
+            "disk space per node for the messages of deleted queues, at least 1MB (default: 2GB)"),
+    applied("deleted_queues.max_count", apply_deleted_count,
+            "maximum number of deleted queues kept per node, 1 to 100000 (default: 10000)"),
 };
 
 }  // namespace

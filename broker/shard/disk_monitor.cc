@@ -4,6 +4,7 @@
 
 #include "broker/runtime/log.h"
 #include "broker/shard/broker_shard.h"
+#include "queue/store/deleted_queues.h"
 
 namespace ringtail::broker {
 
@@ -16,10 +17,14 @@ DiskMonitor::DiskMonitor(BrokerShard& broker_shard, std::uint16_t shards)
       limit_(broker_shard.config().disk_free_limit),
       timer_(broker_shard.shard().env().timers().make([this] { check(); })) {
   broker_shard_.set_disk_monitor(this);
+  broker_shard_.stores().deleted_queues()->on_added([this] { check(); });
   checked(broker_shard_.shard().env().disk().free_bytes(broker_shard_.config().data_dir));
 }
 
-DiskMonitor::~DiskMonitor() { broker_shard_.set_disk_monitor(nullptr); }
+DiskMonitor::~DiskMonitor() {
+  broker_shard_.stores().deleted_queues()->on_added(nullptr);
+  broker_shard_.set_disk_monitor(nullptr);
+}
 
 void DiskMonitor::set_limit(std::uint64_t limit) {
   limit_ = limit;
@@ -31,13 +36,17 @@ void DiskMonitor::set_limit(std::uint64_t limit) {
 void DiskMonitor::check() {
   if (!calls_.none()) return;
   const auto free = runtime::make_lane_state<runtime::Result<std::uint64_t>>(std::uint64_t{0});
+  const std::uint64_t freed = broker_shard_.stores().deleted_queues()->freed_bytes();
   calls_.run(
       broker_shard_.shard().env().disk(), {"free space", true}, alive_,
       [free, folder = broker_shard_.config().data_dir](runtime::Disk& disk) {
         *free = disk.free_bytes(folder);
         return runtime::Status();
       },
-      [this, free](const runtime::Status&) { checked(*free); });
+      [this, free, freed](const runtime::Status&) {
+        freed_before_ = freed;
+        checked(*free);
+      });
 }
 
 void DiskMonitor::checked(const runtime::Result<std::uint64_t>& free) {
@@ -56,8 +65,17 @@ void DiskMonitor::checked(const runtime::Result<std::uint64_t>& free) {
   timer_->start(runtime::kDiskCheckMs);
 }
 
+// Returns the free space including what is being removed.
+std::uint64_t DiskMonitor::make_room(std::uint64_t free) {
+  queue::store::DeletedQueues& deleted = *broker_shard_.stores().deleted_queues();
+  const auto expected = [&] { return free + (deleted.released_bytes() - freed_before_); };
+  const std::uint64_t wanted = queue::store::free_bytes_wanted(limit_);
+  if (expected() < wanted) deleted.make_room(wanted - expected());
+  return expected();
+}
+
 void DiskMonitor::judge(std::uint64_t free) {
-  const bool alarm = free < limit_;
+  const bool alarm = make_room(free) < limit_;
   if (alarm == alarm_) return;
   alarm_ = alarm;
   if (alarm) {
@@ -84,8 +102,8 @@ void DiskMonitor::tell_shards() {
 // more often than ever, so that it does not flutter.
 std::uint64_t DiskMonitor::next_check_ms(std::uint64_t free) const {
   if (alarm_) return runtime::kDiskCheckMs;
-  return std::clamp((free - limit_) / runtime::kDiskFillBytesPerMs, runtime::kDiskCheckNearMs,
-                    runtime::kDiskCheckMs);
+  return std::clamp((free - std::min(free, limit_)) / runtime::kDiskFillBytesPerMs,
+                    runtime::kDiskCheckNearMs, runtime::kDiskCheckMs);
 }
 
 }  // namespace ringtail::broker

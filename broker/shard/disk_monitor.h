@@ -1,6 +1,6 @@
 // Watches the free space of the data directory's disk and tells every shard when it crosses
 // disk_free_limit: below it publishers are blocked, consumers go on, and above it all goes on.
-// Lives on shard 0.
+// Before that it gives up the kept messages of deleted queues. Lives on shard 0.
 #pragma once
 
 #include <cstdint>
@@ -28,6 +28,7 @@ class DiskMonitor {
   void check();
   void checked(const runtime::Result<std::uint64_t>& free);
   void judge(std::uint64_t free);
+  std::uint64_t make_room(std::uint64_t free);
   void tell_shards();
   std::uint64_t next_check_ms(std::uint64_t free) const;
 
@@ -37,6 +38,7 @@ class DiskMonitor {
   bool alarm_ = false;
   bool blind_ = false;                 // the last look failed; the alarm stays as it was
   std::optional<std::uint64_t> free_;  // at the last look
+  std::uint64_t freed_before_ = 0;     // DeletedQueues::freed_bytes() when that look began
   std::unique_ptr<runtime::Timer> timer_;
   runtime::DiskCalls calls_;
   const runtime::Alive alive_;

@@ -31,6 +31,8 @@ runtime::DiskLane directory_lane(const std::string& directory) {
   return {name.substr(0, name.find('.'))};
 }
 
+std::string segment_file_name(std::uint64_t number) { return fmt::format("{:010}.seg", number); }
+
 QueueFiles::QueueFiles(runtime::Env& env, DiskCalls& calls, Slots& slots, std::string directory,
                        QueueIdentity identity, bool durable)
     : env_(env),
@@ -43,7 +45,7 @@ QueueFiles::QueueFiles(runtime::Env& env, DiskCalls& calls, Slots& slots, std::s
 QueueFiles::~QueueFiles() = default;
 
 std::string QueueFiles::segment_path(std::uint64_t number) const {
-  return fmt::format("{}/{:010}.seg", directory_, number);
+  return directory_ + "/" + segment_file_name(number);
 }
 
 void QueueFiles::enqueue(std::function<void()> start) {

@@ -23,6 +23,8 @@ namespace ringtail::queue::store {
 // The lane for work on a queue's directory, under any of its names. `directory` outlives it.
 runtime::DiskLane directory_lane(const std::string& directory);
 
+std::string segment_file_name(std::uint64_t number);
+
 // Lives in its queue's store, on its shard. A full disk and a want of descriptors are waited for.
 // After any other failure everything that is asked for fails with it. A callback may run inside the
 // call, but not after the end of the object.

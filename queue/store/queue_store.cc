@@ -7,6 +7,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/log.h"
+#include "queue/store/deletion_writer.h"
 #include "queue/store/disk_retry.h"
 #include "queue/store/segment_check.h"
 
@@ -373,9 +374,38 @@ void QueueStore::delivered_elsewhere(std::uint64_t number, std::size_t lanes) {
 
 void QueueStore::erase() {
   shared_.journal().forget(*this);
-  if (durable_) shared_.journal().deleted(qid_);
-  shared_.remove_directory(files_.directory());
+  if (!kept_deleted_) {
+    if (durable_) shared_.journal().deleted(qid_);
+    shared_.remove_directory(files_.directory());
+  }
   former_left();
+}
+
+void QueueStore::keep_deleted(DeletionRecord record) {
+  DeletionWriter& writer = shared_.deletion_writer();
+  if (restoring_ != nullptr) return writer.not_kept(record, "the node was still reading them");
+  // After a failed restore it is not known which messages were acknowledged.
+  if (!damage_.ok() && !failure_.ok()) return writer.not_kept(record, damage_.text());
+  DeletedContents contents{qid_, files_.directory()};
+  contents.index.covered = owner_->last_number();
+  contents.index.next = contents.index.covered + 1;
+  contents.index.next_segment = segments_.next_number();
+  owner_->visit_above(written_, [&](const Entry& entry, Terms terms, Whereabouts where) {
+    if (!entry.message()->traits().persistent) return true;
+    contents.unwritten.push_back(
+        {entry.position(), expires_wall(terms), where != Whereabouts::kWaiting, entry.message()});
+    // The write that is under way, if any, does not count.
+    segments_.removed(entry.position(), facts_of(*entry.message(), terms));
+    return true;
+  });
+  segments_.for_each([&](const Segment& segment) {
+    if (segment.state.live == 0) return;
+    SegmentState& state = contents.index.segments[segment.state.number] = segment.state;
+    state.bytes = segment.written;
+    state.last = std::min(state.last, written_);
+    if (state.last > covered_ || !segment.in_index) contents.unsynced.push_back(state.number);
+  });
+  kept_deleted_ = writer.keep(std::move(record), std::move(contents));
 }
 
 void QueueStore::retain() {

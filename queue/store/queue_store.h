@@ -88,6 +88,7 @@ struct PersistentAmount {
 };
 
 class BacklogReader;
+struct DeletionRecord;
 class RangeReader;
 class ScatteredReader;
 class SegmentCheck;
@@ -209,6 +210,10 @@ class QueueStore final : public JournalUser {
   void leave_former_journals(std::function<void()> done);
   // The queue is deleted, with all it has on the disk.
   void erase();
+  // Just before erase(): leaves its persistent messages, and its files, to the DeletionWriter.
+  void keep_deleted(DeletionRecord record);
+  // Before restore(): its files are in that directory.
+  void use_directory(std::string directory) { files_.move_to(std::move(directory)); }
   // Was this message perhaps delivered by a former run of the node, or by another one?
   bool was_delivered(Position position) const;
   // Another node may have delivered messages up to this number.
@@ -421,6 +426,7 @@ class QueueStore final : public JournalUser {
   bool verified_ = false;
   bool latent_damage_ = false;
   bool salvaged_ = false;  // its directory has kSalvagedMark
+  bool kept_deleted_ = false;
 };
 
 }  // namespace ringtail::queue::store

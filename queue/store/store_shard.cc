@@ -7,6 +7,8 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/log.h"
+#include "queue/store/deleted_queues.h"
+#include "queue/store/deletion_writer.h"
 #include "queue/store/directory_name.h"
 #include "queue/store/journal_reader.h"
 #include "queue/store/queue_files.h"
@@ -16,8 +18,6 @@ namespace ringtail::queue::store {
 namespace {
 
 constexpr std::uint64_t kTrashPauseMs = 5;
-// In the name of a directory that is on its way out.
-constexpr std::string_view kGoneInfix = ".gone-";
 
 }  // namespace
 
@@ -29,7 +29,14 @@ StoreShard::StoreShard(runtime::Shard& shard, std::string data_dir, StoreOptions
       journal_(shard, data_dir_ + "/journal", options.journal),
       memory_(shard, options.memory_budget_bytes, options.node_memory),
       sync_slots_(shard.env(), options.syncs_at_once),
-      file_slots_(shard.env(), options.busy_files_max) {}
+      file_slots_(shard.env(), options.busy_files_max),
+      deletion_writer_(std::make_unique<DeletionWriter>(*this)) {}
+
+StoreShard::~StoreShard() = default;
+
+std::uint64_t StoreShard::deleted_not_kept() const { return deletion_writer_->not_kept_count(); }
+
+void StoreShard::open_deleted_queues() { deleted_queues_ = std::make_unique<DeletedQueues>(*this); }
 
 std::string StoreShard::directory_of(std::string_view vhost, std::string_view name,
                                      bool durable) const {

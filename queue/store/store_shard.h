@@ -29,8 +29,21 @@ inline constexpr std::uint64_t kMessageOverhead = 160;
 // Between a queue's directory name and the number of a retained replica (QueueStore::retain()).
 inline constexpr std::string_view kRetainedInfix = ".retained-";
 
+// In the name of a directory that is on its way out.
+inline constexpr std::string_view kGoneInfix = ".gone-";
+
+class DeletedQueues;
+class DeletionWriter;
 class QueueStore;
 struct JournaledQueue;
+
+// The node's limits for the messages of deleted queues (docs/DELETED-QUEUES.md).
+struct DeletedQueueOptions {
+  std::uint64_t retention_ms = 0;  // 0: nothing is kept
+  std::uint64_t max_bytes = 0;
+  std::uint64_t max_count = 0;
+  std::uint64_t disk_free_limit = 0;
+};
 
 // Sizes; a test makes them small.
 struct StoreOptions {
@@ -72,12 +85,14 @@ struct StoreOptions {
   // The pause between two scrubs (0: there are none), and what a shard reads during one.
   std::uint64_t scrub_interval_ms = 0;
   std::uint64_t scrub_bytes_per_s = 8 * 1024 * 1024;
+  DeletedQueueOptions deleted = {};
 };
 
 // One per shard, on its thread; outlives the queues.
 class StoreShard {
  public:
   StoreShard(runtime::Shard& shard, std::string data_dir, StoreOptions options = {});
+  ~StoreShard();
 
   runtime::Shard& shard() { return shard_; }
   const StoreOptions& options() const { return options_; }
@@ -107,6 +122,16 @@ class StoreShard {
   std::string queues() const { return data_dir_ + "/queues"; }
   std::string journals() const { return data_dir_ + "/journal"; }
   std::string paged() const { return data_dir_ + "/paged"; }
+  std::string deleted() const { return data_dir_ + "/deleted"; }
+
+  bool keeps_deleted() const { return options_.deleted.retention_ms > 0; }
+  DeletionWriter& deletion_writer() { return *deletion_writer_; }
+  // Deleted queues of this shard whose messages could not be kept, since the node started.
+  std::uint64_t deleted_not_kept() const;
+  // On shard 0, once, when the node starts. Blocks.
+  void open_deleted_queues();
+  // Null before that, and on the other shards.
+  DeletedQueues* deleted_queues() { return deleted_queues_.get(); }
 
   // Milliseconds since 1970 for a time of the shard's clock, and back.
   std::uint64_t wall_of(std::uint64_t monotonic_ms) const { return time_.wall_of(monotonic_ms); }
@@ -190,6 +215,8 @@ class StoreShard {
   std::uint64_t damage_found_ = 0;
   std::size_t quarantines_ = 0;
   Scrubber scrubber_{*this};
+  std::unique_ptr<DeletionWriter> deletion_writer_;
+  std::unique_ptr<DeletedQueues> deleted_queues_;
 };
 
 }  // namespace ringtail::queue::store

@@ -109,6 +109,8 @@ class QueueHost {
     return parts_[record.shard.value]->registry.find(record.qid);
   }
   queue::store::StoreShard& stores(std::size_t shard) { return parts_[shard]->stores; }
+  queue::Recovery& recovery() { return parts_[0]->recovery; }
+  std::size_t shards() const { return parts_.size(); }
 
   runtime::Status status;
 

@@ -118,6 +118,7 @@ constexpr std::array kOptions = {
     Option{"no-password", 0, false, false},
     Option{"http", 0, false, false},
     Option{"to", 0, true, false},
+    Option{"id", 0, true, false},
     Option{"unset", 0, true, false},
     Option{"forget-former", 0, false, false},
     Option{"concurrency", 0, true, false},
@@ -171,6 +172,7 @@ constexpr std::array kOwnDefaults = {
     OwnDefault{"rebalance", "timeout", "infinity"},
     OwnDefault{"move_messages", "timeout", "infinity"},
     OwnDefault{"redrive_messages", "timeout", "infinity"},
+    OwnDefault{"restore_deleted_queue", "timeout", "infinity"},
     OwnDefault{"sync_queue", "timeout", "infinity"},
 };
 

@@ -5,6 +5,7 @@ import { isAdministrator, isMonitor, logOut, usePoll, whenLoggedOut } from './ap
 import { Channel, Channels } from './channels.jsx';
 import { Connection, Connections } from './connections.jsx';
 import { Definitions } from './definitions.jsx';
+import { DeletedQueues } from './deleted_queues.jsx';
 import { Exchange, Exchanges } from './exchanges.jsx';
 import { Limits } from './limits.jsx';
 import { Links, maySeeLinks } from './links.jsx';
@@ -23,6 +24,7 @@ import './style.css';
 const PAGES = [
   { path: '', title: 'Overview', list: Overview },
   { path: 'queues', title: 'Queues', list: Queues, one: Queue, names: 2 },
+  { path: 'deleted-queues', title: 'Deleted queues', list: DeletedQueues },
   { path: 'exchanges', title: 'Exchanges', list: Exchanges, one: Exchange, names: 2 },
   { path: 'connections', title: 'Connections', list: Connections, one: Connection, names: 1 },
   { path: 'channels', title: 'Channels', list: Channels, one: Channel, names: 1 },

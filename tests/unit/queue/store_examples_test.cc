@@ -6,6 +6,7 @@
 #include <fstream>
 #include <string>
 
+#include "queue/store/deletion_format.h"
 #include "queue/store/index_format.h"
 #include "queue/store/journal_format.h"
 #include "queue/store/segment_format.h"
@@ -142,6 +143,20 @@ TEST_CASE("the identity in docs/FORMATS.md") {
   ByteBuffer out;
   put_identity(out, {kOrders, "/", "orders"});
   CHECK(hex(out.span()) == example("Example: identity"));
+}
+
+TEST_CASE("the deletion in docs/FORMATS.md") {
+  ByteBuffer out;
+  put_deletion(out, {.qid = kOrders,
+                     .vhost = "/",
+                     .name = "orders",
+                     .deleted_at_ms = 1'700'000'000'000,
+                     .cause = cluster::metadata::DeletionCause::kExpired,
+                     .declarable = true,
+                     .messages = 5,
+                     .message_bytes = 10,
+                     .disk_bytes = 16'684});
+  CHECK(hex(out.span()) == example("Example: deletion"));
 }
 
 }  // namespace store_examples_test
