@@ -249,7 +249,8 @@ void QueueClient::follow_master(QueueLink& link, Moves& moves) {
     if (link.waiting()) moves.ended.push_back(&link);
     return;
   }
-  if (!link.mirrored() && current->view == nullptr) return;
+  // An unmirrored queue moves when its node returns with an empty disk or with other shards.
+  if (!link.mirrored() && current->view == nullptr && current->address() == link.address) return;
   const bool vacant = current->view != nullptr && current->view->vacant();
   if (current->address() == link.address &&
       (current->epoch() == link.epoch || !link.mirrored() || current->view == nullptr)) {
