@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "broker/runtime/stray_letter.h"
 #include "queue/browser.h"
 
 namespace ringtail::queue {
@@ -119,7 +120,7 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
     case kTaken:
       break;
   }
-  RT_CHECK(false, "a letter that no queue receives");
+  runtime::report_stray(*letter, shard_.node(), "a queue");
 }
 
 // --- publishing and delivering ----------------------------------------------------------------

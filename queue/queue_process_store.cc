@@ -14,6 +14,24 @@ using store::QueueStore;
 
 // --- keeping ------------------------------------------------------------------------------------
 
+namespace {
+
+Status check_lanes(const QueueStore::Restored& restored, std::size_t lanes) {
+  std::uint8_t highest = 0;
+  for (const auto& [lane, found] : restored.lanes) {
+    if (found.count > 0) highest = std::max(highest, lane);
+  }
+  for (const store::StoredMessage& one : restored.messages) {
+    highest = std::max(highest, store::lane_of(one.position));
+  }
+  if (highest < lanes) return {};
+  return {runtime::Code::kCorrupt, "its files hold messages of priority level " +
+                                       std::to_string(highest) + ", but it has only " +
+                                       std::to_string(lanes) + " levels"};
+}
+
+}  // namespace
+
 QueueStore& QueueProcess::make_store() {
   return store_ == nullptr ? make_store(stored_qid()) : *store_;
 }
@@ -319,6 +337,9 @@ void QueueProcess::take_restored(QueueStore::Restored& restored) {
   state_.restore_next(restored.next);
   delivered_before_ = restored.next - 1;  // each message has its mark, but some are not read yet
   found_copy_ = store::copy_of(store_->qid());
+  if (restored.damage.ok() && !record_->delays) {
+    restored.damage = check_lanes(restored, state_.lanes());
+  }
   if (!restored.damage.ok()) {
     make_unreadable(restored.damage);
     return;

@@ -4,9 +4,9 @@
 #include <optional>
 #include <utility>
 
-#include "broker/runtime/check.h"
 #include "broker/runtime/log.h"
 #include "broker/runtime/parse_number.h"
+#include "broker/runtime/stray_letter.h"
 #include "queue/missed_deletions.h"
 #include "queue/store/deletion_writer.h"
 
@@ -198,7 +198,7 @@ void Recovery::receive(runtime::LetterPtr letter) noexcept {
     case kReleaseFiles:
       return stores_.journal().hold_files(false);
     default:
-      RT_CHECK(false, "a letter that no recovery receives");
+      runtime::report_stray(*letter, shard_.node(), "the recovery");
   }
 }
 

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "broker/codec/amqp091/content_header.h"
-#include "broker/runtime/check.h"
 
 namespace ringtail::broker {
 
@@ -14,7 +13,8 @@ namespace ringtail::broker {
 inline std::string with_delivery_count(std::span<const std::uint8_t> properties,
                                        std::uint16_t count) {
   auto decoded = amqp::BasicProperties::decode(properties);
-  RT_CHECK(decoded.has_value(), "the properties were validated when they were published");
+  // They come from a file or from another node. If they are malformed they stay as they are.
+  if (!decoded) return {properties.begin(), properties.end()};
   if (!decoded->headers) decoded->headers.emplace();
   decoded->headers->set("x-delivery-count", std::int64_t{count});
   return decoded->encode();

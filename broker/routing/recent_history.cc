@@ -4,8 +4,8 @@
 
 #include "broker/routing/recent_history_rules.h"
 #include "broker/routing/stable_hash.h"
-#include "broker/runtime/check.h"
 #include "broker/runtime/limits.h"
+#include "broker/runtime/stray_letter.h"
 
 namespace ringtail::broker {
 
@@ -143,7 +143,7 @@ void RecentHistory::receive(runtime::LetterPtr letter) noexcept {
       on_await(runtime::letter_cast<AwaitHistory>(*letter));
       break;
     default:
-      RT_CHECK(false, "a letter that RecentHistory does not know");
+      runtime::report_stray(*letter, shard_.node(), "the recent history");
   }
 }
 

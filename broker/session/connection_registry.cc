@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "broker/runtime/stray_letter.h"
 
 namespace ringtail::broker {
 
@@ -43,7 +44,7 @@ void ConnectionRegistry::receive(runtime::LetterPtr letter) noexcept {
     case kAdmitChannel:
       return admit_channel(letter_cast<AdmitChannel>(*letter));
     default:
-      RT_CHECK(false, "a letter that the connection registry does not know");
+      runtime::report_stray(*letter, shard_.node(), "the connection registry");
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include "broker/auth/external_permissions.h"
 #include "broker/runtime/check.h"
+#include "broker/runtime/stray_letter.h"
 #include "broker/session/connection_registry.h"
 #include "broker/session/direct_reply.h"
 
@@ -95,7 +96,7 @@ void Session::receive(runtime::LetterPtr letter) noexcept {
     case cluster::metadata::kProposed:
       return queues_.complete<cluster::metadata::Proposed>(std::move(letter));
     default:
-      RT_CHECK(false, "a session received an unknown letter");
+      runtime::report_stray(*letter, context_.services.shard.node(), "a session");
   }
 }
 

@@ -11,6 +11,7 @@
 #include "broker/mqtt_cluster/will_keepers.h"
 #include "broker/runtime/allocator.h"
 #include "broker/runtime/log.h"
+#include "broker/runtime/stray_letter.h"
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/client_intake.h"
 #include "broker/shard/listener.h"
@@ -434,7 +435,7 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
       break;
     }
     default:
-      RT_CHECK(false, "a letter that a BrokerShard does not know");
+      runtime::report_stray(*letter, shard_.node(), "a shard");
   }
 }
 

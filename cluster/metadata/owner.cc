@@ -6,6 +6,8 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log.h"
+#include "broker/runtime/stray_letter.h"
+#include "cluster/metadata/snapshot_check.h"
 #include "cluster/metadata/transient.h"
 
 namespace ringtail::cluster::metadata {
@@ -60,7 +62,7 @@ void Owner::receive(runtime::LetterPtr letter) noexcept {
       return await_in_force({await.from, await.request, nullptr});
     }
     default:
-      RT_CHECK(false, "a letter that the owner of the metadata does not know");
+      runtime::report_stray(*letter, shard_.node(), "the metadata owner");
   }
 }
 
@@ -327,6 +329,7 @@ void Owner::lead_queues() {
 Status Owner::restore(std::string_view snapshot) {
   Result<SavedState> saved = decode_state(snapshot);
   if (!saved.ok()) return saved.status();
+  RT_TRY(check_snapshot(saved.value()));
   send_batch();
   index_ = saved.value().index;
   store_.restore(saved.value());

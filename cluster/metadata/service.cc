@@ -1,6 +1,7 @@
 #include "cluster/metadata/service.h"
 
 #include "broker/runtime/check.h"
+#include "broker/runtime/stray_letter.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -32,7 +33,7 @@ void Service::receive(runtime::LetterPtr letter) noexcept {
       in_force_below_ = runtime::letter_cast<InForce>(*letter).below;
       return;
     default:
-      RT_CHECK(false, "a letter that a replica of the metadata does not know");
+      runtime::report_stray(*letter, shard_.node(), "a metadata replica");
   }
 }
 
