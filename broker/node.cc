@@ -181,6 +181,7 @@ void Node::make_shards() {
             control_options(config_, data_directory_, link_tls_.get());
         options.lease = &lease_;
         options.disk_changed = [this](bool failed) { disk_failed_ = failed; };
+        options.clock_skew_measured = [this](std::uint64_t skew_ms) { clock_skew_ms_ = skew_ms; };
         options.cut_off = [this, &shard](bool cut_off) {
           for (std::uint16_t i = 0; i < shard_count_; ++i) {
             shard.post(broker_address(shard.node(), shard.id()),
@@ -264,6 +265,7 @@ Status Node::serve_http() {
   facts.config = &config_;
   facts.app = app_;
   facts.disk_failed = &disk_failed_;
+  facts.clock_skew_ms = &clock_skew_ms_;
   facts.cookie_hash = base64_encode(
       hash_password(cluster::metadata::PasswordHashing::kMd5, data_directory_.cookie, ""));
   const auto add_listener = [&facts](std::string protocol, const std::string& name) {

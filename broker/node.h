@@ -96,6 +96,7 @@ class Node {
   cluster::Lease lease_;
   queue::store::NodeMemory node_memory_{shard_count_};
   std::atomic<bool> disk_failed_ = false;
+  std::atomic<std::uint64_t> clock_skew_ms_ = 0;
   std::unique_ptr<BackendWorkers> auth_backends_;
   std::unique_ptr<cluster::ControlPlane> control_;  // on the control shard
   // On shard 0.

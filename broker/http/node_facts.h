@@ -21,8 +21,9 @@ class AppControl;
 class TrafficHistory;
 
 struct NodeFacts {
-  const std::atomic<bool>* disk_failed = nullptr;  // null: the app is stopped
-  const runtime::Config* config = nullptr;         // outlives the server
+  const std::atomic<bool>* disk_failed = nullptr;             // null: the app is stopped
+  const std::atomic<std::uint64_t>* clock_skew_ms = nullptr;  // likewise
+  const runtime::Config* config = nullptr;                    // outlives the server
   std::vector<ListenerFact> listeners;
   // Base64 of its MD5, as RabbitMQ shows it; empty while the app is stopped.
   std::string cookie_hash = {};

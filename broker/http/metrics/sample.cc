@@ -60,6 +60,7 @@ void count_copies(QueueSample& sample, std::uint64_t nodes, std::uint64_t stayin
 NodeSample sample_node(Call& call) {
   NodeSample sample;
   sample.disk_failed = call.facts().disk_failed != nullptr && *call.facts().disk_failed;
+  if (call.facts().clock_skew_ms != nullptr) sample.clock_skew_ms = *call.facts().clock_skew_ms;
   for (const TroubledQueue& one : troubled_queues(call))
     ++sample.troubled[static_cast<std::size_t>(one.trouble)];
   sample.unacknowledged_losses = unacknowledged_losses(call).size();

@@ -49,6 +49,7 @@ struct NodeSample {
   std::uint64_t damage_found = 0;
   std::uint64_t scrubbed_bytes = 0;
   runtime::FeatureLevel feature_level = runtime::kBaseLevel;
+  std::uint64_t clock_skew_ms = 0;
   bool disk_failed = false;
   bool cut_off = false;
   bool memory_alarm = false;
