@@ -46,7 +46,11 @@ runtime::LetterPtr answer_of_missing(const runtime::Letter& letter) {
     case kPublish: {
       const auto& publish = static_cast<const Publish&>(letter);
       auto settled = std::make_unique<Settled>(publish.qid);
-      settled->up_to = publish.first_number + publish.messages.size() - 1;
+      if (publish.waits) {
+        settled->held_from = publish.first_number;
+      } else {
+        settled->up_to = publish.first_number + publish.messages.size() - 1;
+      }
       return settled;
     }
     case kConsume:

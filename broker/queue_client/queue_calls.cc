@@ -150,7 +150,9 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
                         .idle_ms = inspected.idle_ms,
                         .messages_synced = inspected.messages_synced,
                         .messages_paged_out = inspected.messages_paged_out,
-                        .head_timestamp = inspected.head_timestamp}});
+                        .head_timestamp = inspected.head_timestamp,
+                        .messages_dlx = inspected.messages_dlx,
+                        .message_bytes_dlx = inspected.message_bytes_dlx}});
   }
 }
 

@@ -85,6 +85,8 @@ constexpr std::array kQueueColumns = {
     Column{"messages_unacknowledged_ram", "messages_unacknowledged_ram"},
     Column{"messages_ram", "messages_ram"},
     Column{"messages_persistent", "messages_persistent"},
+    Column{"messages_dlx", "messages_dlx"},
+    Column{"message_bytes_dlx", "message_bytes_dlx"},
     Column{"message_bytes", "message_bytes"},
     Column{"message_bytes_ready", "message_bytes_ready"},
     Column{"message_bytes_unacknowledged", "message_bytes_unacknowledged"},

@@ -115,6 +115,8 @@ const std::vector<Column<Queue>> kQueueColumns = {
      figure<&queue::QueueStats::messages_paged_out>},
     {kQueue, "rabbitmq_queue_messages_paged_out_bytes", "Approximate bytes of paged-out bodies",
      kGauge, [](const Queue& queue) { return octets(queue) - derived<bytes_in_memory>(queue); }},
+    {kQueue, "ringtail_queue_messages_dlx", "Dead letters that wait for their targets", kGauge,
+     figure<&queue::QueueStats::messages_dlx>},
     {kQueue, "rabbitmq_queue_disk_reads_total", "Not counted apart: 0", kCounter, none},
     {kQueue, "rabbitmq_queue_disk_writes_total", "Not counted apart: 0", kCounter, none},
     {"channel_queue_exchange_metrics", "rabbitmq_queue_messages_published_total",

@@ -41,6 +41,7 @@ function Details({ vhost, queue, at, actions }) {
         of={[
           ['Messages', count(queue.messages)],
           ['Message bytes', bytes(queue.message_bytes)],
+          ['Waiting dead letters', queue.messages_dlx > 0 && count(queue.messages_dlx)],
           ['Consumers', count(queue.consumers)],
           ['Consumer capacity', measured && <ConsumerCapacity queue={queue} at={at} />],
           ['Type', queue.type],

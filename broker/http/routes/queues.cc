@@ -61,6 +61,8 @@ void put_bytes(Json& json, const queue::QueueStats& stats) {
   json["messages_unacknowledged_ram"] = stats.messages_unacknowledged;
   json["messages_persistent"] = stats.messages_persistent;
   json["messages_paged_out"] = stats.messages_paged_out;
+  json["messages_dlx"] = stats.messages_dlx;
+  json["message_bytes_dlx"] = stats.message_bytes_dlx;
 }
 
 // Who has copies beside the master, in the order of the ring. A queue that is down has none that
