@@ -57,6 +57,7 @@ void Boot::tell_of_emptied_queues() {
 }
 
 void Boot::recover_queues(bool empty) {
+  broker_shard_.recovery().set_missed_deletions(broker_shard_.metadata().take_replayed_deletions());
   broker_shard_.recovery().start([this, empty](const Status& status) {
     if (!status.ok()) return end(status);
     if (empty) name_cluster();

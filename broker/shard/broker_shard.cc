@@ -59,6 +59,8 @@ queue::store::StoreOptions configured(queue::store::StoreOptions options,
   options.busy_files_max = std::min<std::uint64_t>(options.busy_files_max, busy);
   options.scrub_interval_ms = config.scrub_interval_s * 1000;
   options.scrub_bytes_per_s = config.scrub_bytes_per_s / shards;
+  options.deleted = {config.deleted_queues_retention_s * 1000, config.deleted_queues_max_size,
+                     config.deleted_queues_max_count, config.disk_free_limit};
   return options;
 }
 

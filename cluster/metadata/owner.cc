@@ -332,6 +332,7 @@ Status Owner::restore(std::string_view snapshot) {
   RT_TRY(check_snapshot(saved.value()));
   send_batch();
   index_ = saved.value().index;
+  replayed_.snapshot_begins();
   store_.restore(saved.value());
   if (published_) send_state(std::move(saved).value());
   look_at_own_life();
@@ -366,6 +367,7 @@ void Owner::send_state(SavedState saved) {
     letter->batch = last_batch_;
     letter->log_index = index_;
     letter->saved = shared;
+    if (each == 0) letter->replayed = replayed_.take();
     shard_.post({shard_.node(), shard_.id(), kServiceActor},
                 {shard_.node(), ShardId{each}, kServiceActor}, std::move(letter));
   }

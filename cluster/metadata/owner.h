@@ -169,6 +169,7 @@ class Owner final : public runtime::Actor, private runtime::TurnTask {
   LifeWatcher& watcher_;
   Store store_;
   KeptState kept_{store_};
+  ReplayedDeletions replayed_{store_, shard_.node()};
   std::unique_ptr<runtime::Timer> timer_;
 
   // This node's life as the log has it; 0: none.

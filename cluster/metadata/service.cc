@@ -24,7 +24,8 @@ void Service::receive(runtime::LetterPtr letter) noexcept {
       return done_with(apply.batch, apply.from);
     }
     case kRestore: {
-      const auto& restore = runtime::letter_cast<Restore>(*letter);
+      auto& restore = runtime::letter_cast<Restore>(*letter);
+      if (!restore.replayed.empty()) replayed_ = std::move(restore.replayed);
       store_.apply_up_to(restore.log_index);
       store_.restore(*restore.saved);
       return done_with(restore.batch, restore.from);

@@ -10,11 +10,13 @@
 
 #include <cstdint>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "broker/runtime/letter.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/commands.h"
+#include "cluster/metadata/replayed_deletions.h"
 #include "cluster/metadata/store.h"
 
 namespace ringtail::cluster::metadata {
@@ -75,6 +77,7 @@ struct Restore : runtime::Letter {
   std::uint64_t batch = 0;
   std::uint64_t log_index = 0;
   std::shared_ptr<const SavedState> saved;
+  Deletions replayed;  // in the first one to shard 0
 };
 
 struct Applied : runtime::Letter {
@@ -97,6 +100,8 @@ class Service : public runtime::Actor {
   const Store& store() const { return store_; }
   // False: some node that holds a lease may not know this queue yet (AwaitInForce).
   bool in_force(Qid qid) const { return qid < in_force_below_; }
+  // On shard 0, once it has the metadata.
+  Deletions take_replayed_deletions() { return std::exchange(replayed_, {}); }
   // Where proposals are sent.
   runtime::Address owner() const { return {shard_.node(), control_, kServiceActor}; }
 
@@ -110,6 +115,7 @@ class Service : public runtime::Actor {
   Store store_;
   std::uint64_t last_batch_ = 0;
   Qid in_force_below_{};
+  Deletions replayed_;
 };
 
 }  // namespace ringtail::cluster::metadata

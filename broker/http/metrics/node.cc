@@ -228,6 +228,17 @@ const std::vector<NodeFamily> kNodeFamilies = {
      [](const Figures& one) { return static_cast<double>(one.node.damage_found); }},
     {kOwn, "ringtail_scrubbed_bytes_total", "Bytes that the scrub has checked", MetricType::Counter,
      [](const Figures& one) { return static_cast<double>(one.node.scrubbed_bytes); }},
+    {kOwn, "ringtail_deleted_queues", "Deleted queues whose messages this node keeps",
+     MetricType::Gauge,
+     [](const Figures& one) { return static_cast<double>(one.node.deleted.queues); }},
+    {kOwn, "ringtail_deleted_queues_bytes", "Disk space used by the messages of deleted queues",
+     MetricType::Gauge,
+     [](const Figures& one) { return static_cast<double>(one.node.deleted.disk_bytes); }},
+    {kOwn, "ringtail_deleted_queues_dropped_total",
+     "Deleted queues whose messages were not kept, or were removed early", MetricType::Counter,
+     [](const Figures& one) {
+       return static_cast<double>(one.node.deleted.evicted + one.node.deleted_not_kept);
+     }},
     {kOwn, "ringtail_feature_levels_pending", "Supported feature levels that are not enabled",
      MetricType::Gauge,
      [](const Figures& one) {

@@ -84,6 +84,8 @@ NodeSample sample_node(Call& call) {
     }
     sample.damage_found += shard.stores().damage_found();
     sample.scrubbed_bytes += shard.stores().scrub_statistics().bytes;
+    if (const auto* deleted = shard.stores().deleted_queues()) sample.deleted = deleted->totals();
+    sample.deleted_not_kept += shard.stores().deleted_not_kept();
     sample.feature_level = shard.view().feature_level();
     sample.octets_kept_aside += queues.octets_kept_aside();
     const queue::store::JournalStatistics journal = shard.stores().journal().statistics();

@@ -13,6 +13,7 @@
 #include "broker/queue_client/traffic.h"
 #include "broker/session/connection_info.h"
 #include "queue/queue_registry.h"
+#include "queue/store/deleted_queues.h"
 #include "queue/store/store_shard.h"
 
 namespace ringtail::broker::http {
@@ -48,6 +49,8 @@ struct NodeSample {
   std::uint64_t stalled_bridges = 0;
   std::uint64_t damage_found = 0;
   std::uint64_t scrubbed_bytes = 0;
+  queue::store::DeletedQueues::Totals deleted;
+  std::uint64_t deleted_not_kept = 0;
   runtime::FeatureLevel feature_level = runtime::kBaseLevel;
   std::uint64_t clock_skew_ms = 0;
   bool disk_failed = false;

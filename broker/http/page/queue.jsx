@@ -88,7 +88,8 @@ function Remove({ queue, path, reload }) {
       {queue.delayed_exchange === undefined && (
         <DialogButton label="Delete" danger title={`Delete ${queue.name}?`} onSubmit={remove}>
           <p>
-            The queue, its bindings and {content} will be deleted permanently.
+            The queue, its bindings and {content} will be deleted. Persistent messages can be
+            restored only while they are listed under Deleted queues.
             {queue.consumers > 0 && ` ${many(queue.consumers, 'consumer')} will be cancelled.`}
           </p>
         </DialogButton>
