@@ -58,11 +58,15 @@ class Device {
   }
   void poll() {
     input_ += runtime::as_text(socket.take_received());
-    for (mqtt::FixedHeader header; !input_.empty(); header = {}) {
-      REQUIRE_FALSE(mqtt::read_fixed_header(input_, mqtt::Version::kV5, header));
-      if (header.header_size == 0 || input_.size() < header.packet_size) return;
-      handle(header, input_.substr(header.header_size, header.packet_size - header.header_size));
-      input_.erase(0, header.packet_size);
+    while (!input_.empty()) {
+      mqtt::Reader in(input_);
+      const std::uint8_t first = in.u8();
+      const std::size_t size = in.varint();
+      const std::string rest(in.rest());
+      if (in.fault() || rest.size() < size) return;
+      input_ = rest.substr(size);
+      handle({static_cast<PacketType>(first >> 4), static_cast<std::uint8_t>(first & 15)},
+             rest.substr(0, size));
     }
   }
 
