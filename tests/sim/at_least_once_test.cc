@@ -68,8 +68,11 @@ void run(Target target, Event event, bool by_policy = false) {
   if (event == Event::kFailover) world.brokers.kill(world.master_of("source"));
   if (event == Event::kRestart) world.kill_all();
   world.pass(3000);
-  world.converge();
+  world.brokers.come_back();
+  REQUIRE(world.await([&] { return world.brokers.is_one() && world.brokers.serves(2); }));
+  world.pass(3000);
   if (target == Target::kMissing || target == Target::kDeleted) world.declare("dead", 2);
+  world.converge();
   receive_all(world, target == Target::kDeleted ? kTargetLength : 0);
 }
 
