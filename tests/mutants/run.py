@@ -116,7 +116,8 @@ def main():
     parser.add_argument('--built', action='store_true', help='the programs have them already')
     parser.add_argument('names', nargs='*')
     arguments = parser.parse_args()
-    chosen = [one for one in MUTANTS if not arguments.names or one.name in arguments.names]
+    by_name = {one.name: one for one in MUTANTS}
+    chosen = [one for one in by_name.values() if not arguments.names or one.name in arguments.names]
     if arguments.list:
         for mutant in chosen:
             print(f'{mutant.name:28} {mutant.rules}')

@@ -2,7 +2,7 @@
 
 `where`: the line, with as much around it as makes it unique; between « and » stands what is
 broken: an expression, which becomes `instead`, or a statement, which is left out (None). `tests`:
-options of doctest, the narrowest that catch it.
+options of doctest, the narrowest that catch it. Entries of one name are switched on together.
 Rules: see docs/internals/TESTING.md, "Rules and mutants".
 """
 
@@ -29,6 +29,7 @@ def fault(number):
     return (f'-tc=raft fault {number}:*',)
 
 
+PRODUCT = ('sim_product', ('-tc=500 seeds*', '--no-skip', '--abort-after=1'))
 RING = ('-tc=a ring keeps*',)
 
 MUTANTS = [
@@ -230,7 +231,7 @@ MUTANTS = [
            '«link->kept.resend(services_.shard, address_, link->address, link->record->qid, '
            'link->epoch);»', None, SIM, of('session_failover')),
     Mutant('not-subscribed-again', 'MR6', CLIENT,
-           '«owner_.resubscribe();»', None, SIM, of('session_failover')),
+           '«owner_.resubscribe();»\n  resend', None, SIM, of('session_failover')),
     Mutant('request-not-repeated', 'MR6', CLIENT, '  «resend_requests();»\n}', None, SIM,
            of('session_failover')),
     Mutant('never-cancelled', 'MR6', 'broker/session/subscriptions.cc',
@@ -335,4 +336,22 @@ MUTANTS = [
     Mutant('lists-on-the-loop', 'CL19', 'queue/store/store_shard.cc',
            'if («closing_») return;\n  const auto remove_one',
            'closing_ || !shard_.env().disk().list(data_dir_).ok()', SIM, of('mr15_')),
+    # --- faults of 0.2.0 that random seeds of the whole product must find ---
+    Mutant('deletion-not-fenced', 'decision 0041', 'broker/shard/broker_shard.cc',
+           '«fenced_deletion(*record, cause, view())»',
+           'DeleteQueue{record->vhost, record->name, record->qid, cause}', *PRODUCT),
+    Mutant('letter-numbers-go-back', 'MR13', 'queue/outbox.cc',
+           '«numbers().reserve(noted)»', 'std::optional<std::uint64_t>()', *PRODUCT),
+    Mutant('letter-numbers-go-back', 'MR13', 'queue/outbox.cc',
+           '«numbers().is_foreign(answer.source_mark, line.highest_sent)»', 'false', *PRODUCT),
+    Mutant('letter-numbers-go-back', 'MR13', 'queue/outbox.cc', '  return «numbers_»;',
+           'numbers_.skip_past((view.log_index() << 32) - 1), numbers_', *PRODUCT),
+    Mutant('last-voter-irreplaceable', 'CL22', 'cluster/succession.cc',
+           '«surveys_with_lost_voter_ < kSurveysBeforeTakeover»', 'true', *PRODUCT),
+    Mutant('expiry-by-own-clock', 'decision 0046', 'queue/mirror/slave.cc',
+           'entry.at.epoch, «entry.origin_clock_ms», arrived_ms', '0', *PRODUCT),
+    Mutant('expiry-by-own-clock', 'decision 0046', JOIN,
+           'clock.observe(letter->epoch, «letter->clock_ms»,', '0', *PRODUCT),
+    Mutant('forgets-last-replica', 'decision 0044', 'cluster/metadata/node_removal.cc',
+           'effect != RemovalEffect::kNone && «is_mirrored(queue, node)»;', 'false', *PRODUCT),
 ]

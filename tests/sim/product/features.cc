@@ -346,7 +346,8 @@ void amqp_1_0(Workload& /*workload*/, Queue& q) {
 void mqtt_publisher(Workload& w, Queue& q) {
   q.publishers.emplace_back([&w, &q](const Endpoint& endpoint) {
     bool session_present = false;
-    const auto qos = static_cast<int>(w.scenario.between(1, 2));
+    // A stored session completes a QoS 2 publish before a full queue can refuse it.
+    const auto qos = static_cast<int>(w.scenario.between(1, q.limits_length ? 1 : 2));
     return connect_mqtt(endpoint, "publisher" + q.key, qos, session_present);
   });
 }

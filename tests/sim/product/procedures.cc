@@ -115,9 +115,9 @@ void bring_back(Scenario& s, const std::map<std::uint32_t, bool>& forgotten) {
     s.cluster.start(node);
   }
   for (const auto& [node, is_forgotten] : forgotten) {
-    const BrokerNode& process = *s.cluster.node(node);
-    const auto has_ended = [&process] { return !process.failed().ok() || !process.lost().ok(); };
-    s.fibers.wait([&] { return process.ready() || has_ended(); }, 60'000);
+    const auto process = [&s, number = node] { return s.cluster.node(number); };
+    const auto has_ended = [&] { return !process()->failed().ok() || !process()->lost().ok(); };
+    s.fibers.wait([&] { return process()->ready() || has_ended(); }, 60'000);
     if (is_forgotten || !has_ended()) continue;
     s.ledger.note("node was forgotten late");
     s.cluster.kill(node);

@@ -30,6 +30,22 @@ Scenario::Scenario(std::uint64_t seed) : cluster(seed, cluster_size(seed), 1, fa
     config.services[1].listeners = {{"", kStompPort}};
   };
   cluster.started = [this](BrokerNode& node) { node_started(node); };
+  fibers.spawn([this] { supervise(); });
+}
+
+// A real node executes itself again where a simulated one ends with kUnavailable.
+void Scenario::supervise() {
+  for (;; fibers.sleep(50)) {
+    for (std::uint32_t number = 1; number <= cluster.size(); ++number) {
+      const BrokerNode* const node = cluster.node(number);
+      if (node == nullptr || cluster.frozen(number) || cluster.stopping(number)) continue;
+      const runtime::Status& why = node->lost().ok() ? node->failed() : node->lost();
+      if (why.code() != runtime::Code::kUnavailable) continue;
+      ledger.note("node restarts itself", fmt::format("node {}: {}", number, why.text()));
+      cluster.kill(number);
+      cluster.start(number);
+    }
+  }
 }
 
 // The nodes refer to this observer.
@@ -122,8 +138,10 @@ void Scenario::stop_gracefully(std::uint32_t number) {
     const auto handed_over = std::make_shared<bool>(false);
     node.run_on_shard(0, [&] { node.shard(0).hand_over([handed_over] { *handed_over = true; }); });
     fibers.wait([&] { return *handed_over; }, 5000);
+  }
+  if (cluster.serves(number)) {
     cluster.stop(number);
-    fibers.wait([&] { return node.stopped(); }, 20'000);
+    fibers.wait([&] { return cluster.node(number)->stopped(); }, 20'000);
   }
   cluster.kill(number);
 }

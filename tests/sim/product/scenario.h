@@ -79,6 +79,7 @@ class Scenario : private cluster::metadata::Observer {
  private:
   bool phase_is_active() const { return phase == Phase::kFaults || phase == Phase::kHealing; }
   void node_started(BrokerNode& node);
+  void supervise();
   void queue_changed(const QueueRecordPtr& record) override;
   void queue_removed(const cluster::metadata::QueueRecord& record) override;
 
