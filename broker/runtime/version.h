@@ -7,8 +7,8 @@ namespace ringtail::runtime {
 
 inline constexpr std::string_view kProductName = "Ringtail";
 // The same as project(VERSION) in CMakeLists.txt.
-inline constexpr std::string_view kVersion = "0.2.0";
+inline constexpr std::string_view kVersion = "0.3.0";
 inline constexpr std::string_view kVersionLine =
-    "Ringtail 0.2.0 (AMQP 0-9-1, with RabbitMQ's extensions)";
+    "Ringtail 0.3.0 (AMQP 0-9-1, with RabbitMQ's extensions)";
 
 }  // namespace ringtail::runtime

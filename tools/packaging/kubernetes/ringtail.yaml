@@ -115,7 +115,7 @@ spec:
       containers:
         - name: ringtail
           # Pin the version: with "latest", any restart of a pod could be an upgrade.
-          image: ringtail:0.2.0
+          image: ringtail:0.3.0
           imagePullPolicy: IfNotPresent
           command:
             - bash
