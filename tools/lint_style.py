@@ -23,7 +23,8 @@ CODE_SUFFIXES = CPP_SUFFIXES + (".py", ".sh", ".js", ".jsx", ".mjs", ".css")
 
 # Banned in C++ code (comments and strings do not count): pattern, why, where it is allowed.
 BANNED = [
-    (r"\bthrow\b", "the project throws nothing", ()),
+    # The simulation's blocking clients unwind their fibers.
+    (r"\bthrow\b", "the project throws nothing", ("tests/sim/product/",)),
     (r"\bstd\s*::\s*(?:ranges\s*::\s*)?views\b|\branges\s*::\s*views\b",
      "no views: clang 14 fails on libstdc++ 12's", ()),
     (r"\bstd\s*::\s*format\b", "std::format is missing in g++ 12: fmt::format", ()),

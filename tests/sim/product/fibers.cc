@@ -127,6 +127,6 @@ bool Fibers::wait(const std::function<bool()>& condition, Ms limit) {
   return condition();
 }
 
-void Fibers::sleep(Ms duration) { suspend(nullptr, duration); }
+void Fibers::pass(Ms duration) { suspend(nullptr, duration); }
 
 }  // namespace ringtail::sim::product

@@ -29,7 +29,7 @@ class Fibers {
   // Called in a fiber, but not in a catch block or a destructor. The condition must not block.
   // Returns false if the limit passed first.
   bool wait(const std::function<bool()>& condition, Ms limit);
-  void sleep(Ms duration);
+  void pass(Ms duration);
 
  private:
   struct Fiber;

@@ -101,7 +101,7 @@ bool forget(Scenario& s, std::uint32_t node, bool expects_deletions) {
       s.ledger.note("forget refused");
       break;
     }
-    s.fibers.sleep(500);
+    s.fibers.pass(500);
   }
   if (!in_doubt) *until = 0;
   return false;
@@ -136,7 +136,7 @@ void decommission(Scenario& s) {
   const std::string route = node_route(node) + "/decommission";
   s.ledger.disturb({}) = s.now();
   bool safe = s.request("PUT", route, broker::Json::object()).status < 300;
-  for (int tries = 0; safe && !is_safe_to_forget(s, route); s.fibers.sleep(700)) safe = ++tries < 8;
+  for (int tries = 0; safe && !is_safe_to_forget(s, route); s.fibers.pass(700)) safe = ++tries < 8;
   if (safe) {
     const Claim claim(s, {node});
     s.stop_gracefully(node);
@@ -144,7 +144,7 @@ void decommission(Scenario& s) {
     bring_back(s, {{node, forget(s, node, false)}});
   }
   for (int tries = 0; tries < 20 && s.request("DELETE", route).status >= 500; ++tries) {
-    s.fibers.sleep(500);
+    s.fibers.pass(500);
   }
 }
 
@@ -185,7 +185,7 @@ void accept_loss(Scenario& s, const std::string& name) {
 // Dead letters and delayed messages that arrived during the shutdown may have been on that disk
 // alone. The queue then waits for the operator's decision.
 void promote_where_needed(Scenario& s) {
-  s.fibers.sleep(3000);
+  s.fibers.pass(3000);
   for (const QueueRecordPtr& queue : s.list_queues()) {
     if (queue->view == nullptr || !queue->view->needs_promotion()) continue;
     const bool has_inflow = std::ranges::any_of(s.ledger.queues(), [&](const QueueHistory& from) {
@@ -206,7 +206,7 @@ void restart_cluster(Scenario& s) {
   s.fibers.wait([&s] { return s.faults_under_way == 0; }, kNever);
   const Claim claim(s, s.all_nodes());
   s.await_whole_cluster(30'000);
-  s.fibers.sleep(1500);
+  s.fibers.pass(1500);
   const std::vector<QueueRecordPtr> queues = s.list_queues();
   const bool loses_disk = s.cluster.size() > 2 && s.cluster.is_one() &&
                           std::ranges::all_of(queues, is_synchronised) && s.chance(0.7);

@@ -51,10 +51,10 @@ void play(Scenario& s, Workload& workload) {
   const bool whole = s.await_whole_cluster(kRecoveryLimit);
   report_ended_nodes(s);
   if (!whole) return s.ledger.fail("the cluster does not heal: " + s.cluster.why_not_one());
-  s.fibers.sleep(1500);
+  s.fibers.pass(1500);
 
   s.phase = Phase::kDraining;
-  s.fibers.sleep(500);  // for the last confirms
+  s.fibers.pass(500);  // for the last confirms
   s.fibers.wait([&s] { return s.ledger.all_accounted_for(); }, kRecoveryLimit);
   s.ledger.close();
   workload.check_topology();

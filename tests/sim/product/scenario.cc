@@ -35,7 +35,7 @@ Scenario::Scenario(std::uint64_t seed) : cluster(seed, cluster_size(seed), 1, fa
 
 // A real node executes itself again where a simulated one ends with kUnavailable.
 void Scenario::supervise() {
-  for (;; fibers.sleep(50)) {
+  for (;; fibers.pass(50)) {
     for (std::uint32_t number = 1; number <= cluster.size(); ++number) {
       const BrokerNode* const node = cluster.node(number);
       if (node == nullptr || cluster.frozen(number) || cluster.stopping(number)) continue;
@@ -147,7 +147,7 @@ void Scenario::stop_gracefully(std::uint32_t number) {
 }
 
 bool Scenario::await_whole_cluster(Ms limit) {
-  for (const Ms deadline = now() + limit; !cluster.is_one(); fibers.sleep(250)) {
+  for (const Ms deadline = now() + limit; !cluster.is_one(); fibers.pass(250)) {
     if (now() >= deadline) return false;
   }
   return true;

@@ -40,7 +40,7 @@ class Scenario : private cluster::metadata::Observer {
     return items[rng_.below(std::size(items))];
   }
   Ms now() const { return fibers.now(); }
-  void pause(Ms least, Ms most) { fibers.sleep(between(least, most)); }
+  void pause(Ms least, Ms most) { fibers.pass(between(least, most)); }
 
   // --- clients ---
   std::uint32_t any_node() { return static_cast<std::uint32_t>(between(1, cluster.size())); }
