@@ -10,6 +10,7 @@ from cluster import Wrong, arguments_of, free_ports, run_cases
 from http_api import Refused
 from replicated import expect
 from reshaped import Reshaped, expect_in
+from stored_data import unpack
 
 MANUAL = {'ha-mode': 'all', 'ha-sync-mode': 'manual'}
 
@@ -21,6 +22,11 @@ class Monitored(Reshaped):
 
     def start(self, number, *flags, together=False):
         super().start(number, '--metrics-port', str(self.metrics), *flags, together=together)
+
+
+class Upgraded(Reshaped):
+    def make_addresses(self):
+        return {**super().make_addresses(), 1: '127.0.0.1'}  # a part of the stored node's name
 
 
 def status_of(cluster, method, path, body=None):
@@ -43,10 +49,10 @@ def possible_losses(cluster, number):
 def strand_on_node_3(cluster):
     """`q` has its only complete replica there, and unsynchronised mirrors on the other nodes."""
     cluster.add(1, 2, 3)
-    for name in ('q', 'plain'):
+    for name in ('q', 'single'):
         cluster.declare(3, name)
         cluster.publish(3, name, range(1, 21))
-    cluster.set_policy('q', MANUAL)
+    cluster.ctl(1, 'set_policy', 'manual', '^q$', json.dumps(MANUAL))
     cluster.await_that('the mirrors join', lambda: len(cluster.queue('q')['slave_nodes']) == 2)
 
 
@@ -61,7 +67,7 @@ def forgetting_and_resetting_refuse_to_lose_mirrored_messages(arguments):
         cluster.ctl(3, 'stop_app')
         await_down(cluster)
         refusal = cluster.ctl(1, 'forget_cluster_node', node, code=69)
-        for part in ("queue 'q' in vhost '/'", '--force', '/\tplain\tfalse\tdeleted'):
+        for part in ("queue 'q' in vhost '/'", '--force', '/\tsingle\tfalse\tdeleted'):
             expect_in(part, refusal)
         expect(status_of(cluster, 'DELETE', f'nodes/{node}'), 409, 'the status')
         expect_in('only complete replica', cluster.ctl(3, 'reset', code=70))
@@ -69,7 +75,7 @@ def forgetting_and_resetting_refuse_to_lose_mirrored_messages(arguments):
         cluster.ctl(1, 'decommission', node)
         cluster.stop(3)
         expect(cluster.ctl(1, 'forget_cluster_node', node), '', 'the output')
-        for name in ('q', 'plain'):
+        for name in ('q', 'single'):
             expect(cluster.drain(1, name), list(range(1, 21)), name)
         cluster.ctl(1, 'check_queues')
 
@@ -84,7 +90,7 @@ def a_forced_removal_promotes_nothing_and_the_loss_needs_acknowledging(arguments
         cluster.ctl(1, 'decommission', node, '--no-wait')
         report = cluster.ctl(1, 'forget_cluster_node', node, '--force')
         for part in ('has not finished', "down until promote_replica: queue 'q'",
-                     "deleted with the node: queue 'plain'"):
+                     "deleted with the node: queue 'single'"):
             expect_in(part, report)
         expect(cluster.ctl(2, 'check_queues', code=69).split(), ['/', 'q', 'needs_promotion'],
                'after forgetting')
@@ -102,6 +108,27 @@ def a_forced_removal_promotes_nothing_and_the_loss_needs_acknowledging(arguments
         expect(cluster.ctl(1, 'acknowledge_loss', 'q'), '', 'a second time')
         cluster.ctl(2, 'check_queues')
         expect(possible_losses(cluster, 2), 0, 'the metric')
+
+
+def the_guard_holds_before_the_feature_flag_is_enabled(arguments):
+    with Upgraded(arguments, 3) as cluster:
+        unpack(cluster, 'level-5')
+        strand_on_node_3(cluster)
+        node = cluster.name(3)
+        cluster.ctl(3, 'stop_app')
+        await_down(cluster)
+        expect_in('only complete replica', cluster.ctl(3, 'reset', code=70))
+        expect_in('--force', cluster.ctl(1, 'forget_cluster_node', node, code=69))
+        expect_in('Run promote_replica',
+                  cluster.ctl(1, 'forget_cluster_node', node, '--force', code=69))
+        cluster.ctl(1, 'promote_replica', 'q', cluster.name(2))
+        cluster.ctl(1, 'forget_cluster_node', node)
+        expect_in('may have lost messages', cluster.ctl(1, 'check_queues'))
+        expect_in('loss_protection', cluster.ctl(1, 'acknowledge_loss', 'q', code=69))
+        cluster.ctl(1, 'enable_feature_flag', 'all')
+        expect_in('possible_loss', cluster.ctl(1, 'check_queues', code=69))
+        cluster.ctl(2, 'acknowledge_loss', 'q')
+        cluster.ctl(1, 'check_queues')
 
 
 def an_import_refuses_incomplete_records_before_it_changes_anything(arguments):
@@ -165,6 +192,7 @@ def destructive_commands_say_what_is_lost(arguments):
 
 CASES = [forgetting_and_resetting_refuse_to_lose_mirrored_messages,
          a_forced_removal_promotes_nothing_and_the_loss_needs_acknowledging,
+         the_guard_holds_before_the_feature_flag_is_enabled,
          an_import_refuses_incomplete_records_before_it_changes_anything,
          destructive_commands_say_what_is_lost]
 
