@@ -225,9 +225,10 @@ TEST_CASE("removing the mirroring policy does not erase a loss") {
   forced.forced = true;
   c.down(2);
   c.propose(forced);
+  c.offer(1, 1);
   c.lead(1);
   c.no_policy();
-  REQUIRE(c.queue()->view != nullptr);
+  REQUIRE(c.view() == "2: a2");
   CHECK(c.acknowledge(c.state().lossy_epoch) == Outcome::kDone);
   CHECK(c.view() == "on a");
 }
