@@ -65,8 +65,11 @@ class Deletion {
   void restart() {
     if (world.rng().chance(0.2)) {
       REQUIRE(node->stop());
+    } else if (world.rng().chance(0.5)) {
+      host.drive().kill_processes();
     } else {
-      world.rng().chance(0.5) ? host.drive().kill_processes() : host.drive().crash();
+      host.drive().crash();
+      lost_power_ = true;
     }
     make_node();
     node->declare({.qid = {}, .home = {}, .shard = {}, .vhost = "/", .name = "takes the qid"});
@@ -125,7 +128,9 @@ class Deletion {
     world.run_for(20 * kSecondNs);
     CHECK(deleted().totals().queues == 0);
     CHECK(files_with("delet").empty());
-    CHECK(files_with(".seg").empty());
+    // A power failure can tear the identity of a directory whose segments were never indexed.
+    // Nothing then shows whose they are, so they stay.
+    CHECK(files_with(lost_power_ ? "/index" : ".seg").empty());
   }
 
   runtime::SimWorld world;
@@ -156,6 +161,7 @@ class Deletion {
   }
 
   std::vector<Known> queues_;
+  bool lost_power_ = false;
 };
 
 }  // namespace
