@@ -109,6 +109,8 @@ class SoakCluster(CutCluster, Operated):
             if sum(node['running'] for node in nodes) != len(self.members):
                 return 'node %d does not see all nodes running' % number
             for queue in queues:
+                if queue.get('trouble'):
+                    return 'node %d lists %s as %s' % (number, queue['name'], queue['trouble'])
                 mirrors, in_sync = (queue.get(key, []) for key in (
                     'slave_nodes', 'synchronised_slave_nodes'))
                 if (queue.get('state') != 'running' or len(in_sync) < len(mirrors)
