@@ -205,10 +205,13 @@ class Workload:
     def await_progress(self):
         """Every client gets a message confirmed and receives one."""
         before = {client: client.progress() for client in self.clients}
-        self.cluster.await_none('every client makes progress', lambda: [
-            '%s: %s' % (client.name, client.last_error) for client, counts in before.items()
-            if any(now == then for now, then in zip(client.progress(), counts))
-            and not self.ledger.violations])
+        try:
+            self.cluster.await_none('every client makes progress', lambda: [
+                '%s: %s' % (client.name, client.last_error) for client, counts in before.items()
+                if any(now == then for now, then in zip(client.progress(), counts))
+                and not self.ledger.violations])
+        except Wrong as error:  # the audit then shows whether messages are stuck or lost
+            self.ledger.violation(str(error))
 
     @contextlib.contextmanager
     def paused(self):
