@@ -6,6 +6,8 @@ import pathlib
 import shutil
 import sys
 
+import amqp
+
 from cluster import arguments_of, run_cases
 from replicated import MIRRORED, QUORUM, Replicated, body_of, expect, flip
 
@@ -153,10 +155,42 @@ def two_nodes_lose_their_disks_one_after_the_other(arguments):
         expect(cluster.drain(1, 'q'), list(range(10)), 'the messages')
 
 
+def is_confirmed(channel, queue, seconds):
+    try:
+        channel.basic_publish_confirm(amqp.Message(b'one', delivery_mode=2), routing_key=queue,
+                                      confirm_timeout=seconds)
+    except amqp.exceptions.MessageNacked:
+        return False
+    return True
+
+
+def a_channel_follows_a_queue_to_another_shard_or_disk(arguments):
+    with Replicated(arguments) as cluster:
+        cluster.start_stopped()
+        for name in ('first', 'second'):
+            cluster.declare(2, name)  # on different shards
+        for replaces_disk in (False, True):
+            cluster.stop(2)
+            with amqp.Connection('%s:%d' % (cluster.addresses[1], cluster.port),
+                                 read_timeout=10 * cluster.slow) as connection:
+                channel, seconds = connection.channel(), 10 * cluster.slow
+                for name in ('first', 'second'):
+                    expect(is_confirmed(channel, name, seconds), False, 'a confirm while down')
+                if replaces_disk:
+                    shutil.rmtree(cluster.data(2))
+                cluster.start(2, '--shards', '1')
+                cluster.await_ready()
+                for name in ('first', 'second'):
+                    cluster.await_that('a confirm from ' + name,
+                                       lambda queue=name: is_confirmed(channel, queue, seconds))
+                    expect(channel.basic_get(name, no_ack=True).body, b'one', 'the message')
+
+
 CASES = [salvage_loses_only_the_damaged_record, an_export_is_imported_as_it_was,
          promotion_reports_the_loss_and_import_recovers_it, quorum_queues_grow_and_shrink,
          any_node_reports_a_damaged_queue, a_data_directory_that_is_emptied_is_a_failed_disk,
-         two_nodes_lose_their_disks_one_after_the_other]
+         two_nodes_lose_their_disks_one_after_the_other,
+         a_channel_follows_a_queue_to_another_shard_or_disk]
 
 if __name__ == '__main__':
     sys.exit(run_cases(CASES, arguments_of(__doc__)))
