@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Data directories of every feature level open whole, and those of a later one are refused.
-With --write NAME, the given broker writes a new fixture."""
+With --write NAME, the given broker writes the fixture of that name in LEVELS."""
 
 import json
 import pathlib
@@ -16,7 +16,7 @@ from replicated import MIRRORED, QUORUM, expect
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'protocols'))
 from amqp10_wire import (DETACH, MODIFIED, Amqp10, annotations_of, data_section,  # noqa: E402
                          described, encode)
-from mqtt_wire import PUBCOMP, PUBREC, Mqtt, packet  # noqa: E402
+from mqtt_wire import PUBCOMP, PUBREC, Mqtt, number_property, packet  # noqa: E402
 from support import Nodes  # noqa: E402
 
 FIXTURES = pathlib.Path(__file__).resolve().parent / 'fixtures'
@@ -121,6 +121,26 @@ def check_forwarding(node):
     expect(node.drain(1, 'shovelled'), [1, 2], 'the delayed and shovelled messages')
 
 
+def write_waiting_messages(node):
+    node.declare(1, 'patient', {**QUORUM, 'x-dead-letter-strategy': 'at-least-once',
+                                'x-overflow': 'reject-publish', 'x-dead-letter-exchange': '',
+                                'x-dead-letter-routing-key': 'declared.later'})
+    node.publish(1, 'patient', range(3))
+    reject_all(node, 'patient')
+    will = 'last/words', b'gone', 1 << 3, number_property(24, 2**32 - 2)  # QoS 1, delayed
+    Mqtt(node.at('mqtt'), 'mortal', expiry=2**32 - 1, will=will).disconnect(b'\4')
+
+
+def check_waiting_messages(node):
+    node.declare(1, 'declared.later')
+    node.await_messages('declared.later', 3)
+    expect(node.drain(1, 'declared.later'), [0, 1, 2], 'the waiting dead letters')
+    with Mqtt(node.at('mqtt')) as watcher:
+        watcher.subscribe('last/words')
+        Mqtt(node.at('mqtt'), 'mortal').disconnect()  # a clean start ends the delay
+        expect(watcher.receive().payload, b'gone', 'the stored will')
+
+
 def write_fixture(arguments):
     with Single(arguments) as node:
         with open(node.path('cluster.conf'), 'a', encoding='ascii') as settings:
@@ -147,6 +167,8 @@ def write_fixture(arguments):
             node.publish(1, name, range(100, 120))
         write_other_protocols(node)
         write_forwarding(node)
+        if LEVELS[arguments.write] >= 6:
+            write_waiting_messages(node)
         node.stop(1)
         with tarfile.open(FIXTURES / (arguments.write + '.tar.xz'), 'w:xz') as archive:
             archive.add(node.data(1), '.')
@@ -182,6 +204,8 @@ def every_fixture_opens_whole(arguments):
                 check_other_protocols(node, level, NEWEST if enables else level)
             if name in WITH_FORWARDING:
                 check_forwarding(node)
+            if level >= 6:
+                check_waiting_messages(node)
 
 
 def later_versions_are_refused_and_left_alone(arguments):
