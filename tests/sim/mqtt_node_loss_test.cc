@@ -177,11 +177,11 @@ class Site {
     if (loss == Loss::kFreeze) cluster.freeze(doomed);
     if (loss == Loss::kStop) cluster.stop(doomed);
     if (loss != Loss::kPartition) return;
-    cut_from(safe);
-    cut_from(other);
+    cut(doomed, safe);
+    cut(doomed, other);
   }
-  void cut_from(std::uint32_t node) {
-    cluster.world.network().paths().cut_both(cluster.host(doomed), cluster.host(node));
+  void cut(std::uint32_t one, std::uint32_t another) {
+    cluster.world.network().paths().cut_both(cluster.host(one), cluster.host(another));
   }
   // Long enough afterwards for whatever the returning node still does.
   void heal() {
@@ -275,12 +275,17 @@ TEST_CASE("an MQTT will never follows what its client publishes after reconnecti
 TEST_CASE("an MQTT client id is taken over from a node that only the new node cannot reach") {
   for_each_seed(3, [](std::uint64_t seed) {
     Site site(seed);
-    site.connect(site.safe, {.id = "first", .will_delay_s = 0}).send(0xe0, "");
-    const Device& watcher = site.subscriber(site.safe, "state");
-    const Device& old = site.connect(site.doomed, {.id = "device", .will_delay_s = 0});
-    site.cut_from(site.other);
+    // Both still reach the leader, so neither is declared down.
+    std::uint32_t leader = 1;
+    while (leader < 3 && !site.cluster.node(leader)->control().raft().leads()) ++leader;
+    const std::uint32_t before = leader % 3 + 1;
+    const std::uint32_t after = before % 3 + 1;
+    site.connect(leader, {.id = "first", .will_delay_s = 0}).send(0xe0, "");
+    const Device& watcher = site.subscriber(leader, "state");
+    const Device& old = site.connect(before, {.id = "device", .will_delay_s = 0});
+    site.cut(before, after);
     site.pass(8000);
-    site.connect(site.other, {.id = "device"});
+    site.connect(after, {.id = "device"});
     CHECK(site.await([&] { return old.socket.closed(); }, 10'000));
     site.heal();
     CHECK(watcher.received == Payloads{"offline"});
@@ -305,7 +310,7 @@ TEST_CASE("an MQTT client that reconnects while there is no majority withdraws i
 }
 
 TEST_CASE("a node that was declared down does not publish an MQTT will that it alone knows") {
-  for_each_seed(2, [](std::uint64_t seed) {
+  for_each_seed(4, [](std::uint64_t seed) {
     Site site(seed);
     const Device& watcher = site.subscriber(site.safe, "state");
     site.publish(site.connect(site.safe, {}), "state", "online", true);
@@ -316,9 +321,11 @@ TEST_CASE("a node that was declared down does not publish an MQTT will that it a
     REQUIRE_FALSE(site.cluster.knows_queue(site.safe, std::string(broker::kWillsQueue)));
     site.lose(seed % 2 == 0 ? Loss::kFreeze : Loss::kPartition);
     site.pass(6000);
-    old.socket.close();
+    if (seed % 4 < 2) old.socket.close();
     site.publish(site.connect(site.other, {.id = "device"}), "state", "again", true);
     site.heal();
+    old.socket.close();
+    site.pass(1000);
     CHECK(watcher.received == Payloads{"online", "offline", "again"});
   });
 }
