@@ -1,5 +1,6 @@
 """Clients of MQTT, STOMP and AMQP 1.0. Each subscriber connects only to fetch a backlog."""
 
+import re
 import time
 
 from amqp091_wire import Missing
@@ -97,7 +98,8 @@ class MqttQos2(MqttSession):
 
 @feature('mqtt-wills', ('session', 'session', 'session'))
 class MqttWills(MqttSession):
-    """A CONNACK confirms a will. The connection then ends without DISCONNECT."""
+    """A CONNACK confirms a will, unless the node warns that it could not store it. The connection
+    then ends without DISCONNECT."""
     needs_flag = True
 
     def step(self):
@@ -113,6 +115,11 @@ class MqttWills(MqttSession):
 
     def finish(self):
         self.disconnect()
+        sent_at = list(self.account.sent.values())
+        for number in re.findall(r"the will is not stored.*client id '%s-(\d+)'" % self.topic,
+                                 self.cluster.all_logs()):
+            when = sent_at[int(number) - 1]
+            self.account.allow('the will was not stored', since=when, until=when)
         super().finish()
 
 

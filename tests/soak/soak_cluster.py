@@ -1,6 +1,7 @@
 """Nodes in network namespaces, with all protocols, their own clocks and a changing membership."""
 
 import glob
+import pathlib
 import shutil
 import socket
 import time
@@ -71,6 +72,11 @@ class SoakCluster(CutCluster, Operated):
 
     def wipe(self, number):
         shutil.rmtree(self.path('data%d' % number))
+
+    def all_logs(self):
+        """Of every node, since its first start."""
+        return ''.join(pathlib.Path(self.path('log%d' % number)).read_text(errors='replace')
+                       for number in list(self.processes))
 
     def hold(self, seconds):
         """Lets a fault last, and notices a node that ends meanwhile."""
