@@ -80,6 +80,7 @@ bool MqttSessionLog::release(std::uint16_t packet_id) {
   const auto held = state_.held.extract(packet_id);
   if (held.empty()) return false;
   held_sequences_.erase(held.mapped());
+  if (queue_ != nullptr) last_released_ = std::max(last_released_, held.mapped());
   if (const auto delivery = held_deliveries_.extract(held.mapped()))
     settle(delivery.mapped(), Settlement::kReject);
   return true;
@@ -118,7 +119,9 @@ void MqttSessionLog::do_work() {
   if (writing_ != 0) return;
   discarding_ = false;
   apply(std::exchange(written_, {}));
-  if (!std::exchange(changed_, false)) return;
+  // A message is published by rejecting its delivery. If PUBCOMP did not wait for that, the
+  // connection could end first and leave the message here until the session is resumed or ends.
+  if (last_released_ > last_delivered_ || !std::exchange(changed_, false)) return;
   if (queue_ == nullptr) return apply(std::exchange(next_, {}));
   written_ = std::exchange(next_, {});
   write(kRecordKey, state_.encode());
@@ -149,7 +152,7 @@ void MqttSessionLog::load() {
     stored.last_sequence = annotations.sequence;
     stored.held[static_cast<std::uint16_t>(annotations.packet_id)] = annotations.sequence;
   }
-  state_.last_sequence = stored.last_sequence;
+  last_delivered_ = state_.last_sequence = stored.last_sequence;
   if (resume_) state_ = std::move(stored);
   for (const auto& [packet_id, sequence] : state_.held) held_sequences_.insert(sequence);
   loading_ = false;
@@ -166,11 +169,12 @@ void MqttSessionLog::take(const Arrival& arrival) {
     record_ = arrival.id;
   } else if (arrival.message->format() != queue::Format::kMqtt) {
     settle(arrival.id, Settlement::kAccept);
-  } else if (const std::uint64_t sequence = Annotations::of(*arrival.message).sequence;
-             !held_sequences_.contains(sequence)) {
-    settle(arrival.id, Settlement::kReject);
-  } else if (const DeliveryId earlier = std::exchange(held_deliveries_[sequence], arrival.id)) {
-    settle(earlier, Settlement::kRequeue);
+  } else {
+    const std::uint64_t sequence = Annotations::of(*arrival.message).sequence;
+    last_delivered_ = std::max(last_delivered_, sequence);
+    if (!held_sequences_.contains(sequence)) return settle(arrival.id, Settlement::kReject);
+    if (const DeliveryId earlier = std::exchange(held_deliveries_[sequence], arrival.id))
+      settle(earlier, Settlement::kRequeue);
   }
 }
 

@@ -82,6 +82,9 @@ class MqttSessionLog {
   std::vector<Arrival> arrived_;
   std::map<std::uint64_t, DeliveryId> held_deliveries_;  // by sequence number
   std::set<std::uint64_t> held_sequences_;
+  // The highest sequence numbers that the queue has delivered, and that the client has released.
+  std::uint64_t last_delivered_ = 0;
+  std::uint64_t last_released_ = 0;
   DeliveryId record_ = 0;  // of the latest record
   std::string marker_;     // written when loading begins; all older entries arrive before it
   PublishId writing_ = 0;  // the record or marker that is not confirmed yet
