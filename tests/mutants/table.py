@@ -341,7 +341,7 @@ MUTANTS = [
            '«fenced_deletion(*record, cause, view())»',
            'DeleteQueue{record->vhost, record->name, record->qid, cause}', *PRODUCT),
     Mutant('letter-numbers-go-back', 'MR13', 'queue/outbox.cc',
-           '«numbers().reserve(noted)»', 'std::optional<std::uint64_t>()', *PRODUCT),
+           '«numbers().reserve(noted)»', 'numbers(), std::optional<std::uint64_t>()', *PRODUCT),
     Mutant('letter-numbers-go-back', 'MR13', 'queue/outbox.cc',
            '«numbers().is_foreign(answer.source_mark, line.highest_sent)»', 'false', *PRODUCT),
     Mutant('letter-numbers-go-back', 'MR13', 'queue/outbox.cc', '  return «numbers_»;',

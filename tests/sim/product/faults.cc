@@ -111,15 +111,16 @@ struct Fault {
   const char* name;
   void (*run)(Scenario&, std::uint32_t node);
   bool needs_peers;
+  double share = 0.3;  // of the seeds that have it
 };
 
 constexpr Fault kFaults[] = {
-    {"kill", kill_process, false},
+    {"kill", kill_process, false, 0.5},
     {"power loss", lose_power, false},
     {"power loss everywhere", lose_power_everywhere, false},
     {"freeze", freeze_process, false},
     {"suspend", suspend_machine, false},
-    {"isolation", isolate_node, true},
+    {"isolation", isolate_node, true, 0.7},
     {"partial partition", cut_one_link, true},
     {"slow link", slow_one_link, true},
     {"connection resets", reset_connections, false},
@@ -168,7 +169,7 @@ void start_faults(Scenario& scenario) {
   while (chosen.empty()) {
     for (const Fault& fault : kFaults) {
       if (fault.needs_peers && scenario.cluster.size() == 1) continue;
-      if (scenario.chance(0.35)) chosen.push_back(fault);
+      if (scenario.chance(fault.share)) chosen.push_back(fault);
     }
   }
   for (int left = scenario.chance(0.3) ? 2 : 1; left > 0; --left) {

@@ -28,7 +28,7 @@ bool forbid_deletion(Queue& queue) { return queue.must_stay = !queue.may_be_dele
 
 void expiry(Workload& w, Queue& q) {
   if (!allow_deletion(q)) return;
-  const Ms unused = w.scenario.between(1500, 6000);
+  const Ms unused = w.scenario.between(1000, 4000);
   q.arguments.set("x-expires", as_argument(unused));
   q.history.deletion_rules.emplace_back([&w, &q, unused](const Deletion& deletion) {
     return deletion.time - deletion.last_use >= at_least(unused) &&
@@ -178,7 +178,7 @@ void at_least_once(Workload& w, Queue& source, Queue& target) {
 void dead_letters(Workload& w, Queue& q) {
   Scenario& s = w.scenario;
   rejections(w, q);
-  if (s.chance(0.5)) expire_messages(s, q, s.between(1, 500), false);
+  if (s.chance(0.7)) expire_messages(s, q, s.between(1, 500), false);
   Queue& target = add_dead_letter_queue(w, q);
   if (!q.limits_length && s.chance(0.4)) return at_least_once(w, q, target);
   if (s.chance(0.5)) return;
@@ -260,7 +260,7 @@ void transactions(Workload& w, Queue& q) {
 // As RPC clients use them. One keeps its message for as long as its connection works.
 void exclusive_queues(Workload& w, Queue& /*queue*/) {
   Scenario& s = w.scenario;
-  s.repeat(100, 3000, [&s] {
+  s.repeat(10, s.cluster.size() == 1 ? 200 : 3000, [&s] {
     Amqp091Client client(s.endpoint());
     std::string name;
     for (std::uint64_t left = s.between(1, 30); left > 0; --left) {
@@ -270,7 +270,7 @@ void exclusive_queues(Workload& w, Queue& /*queue*/) {
     }
     s.ledger.note("exclusive queues declared");
     if (!client.publish("", name, "reply", {})) return;
-    s.pause(0, 1000);
+    s.pause(0, s.chance(0.1) ? 1000 : 20);
     if (client.get(name) != "reply") s.ledger.fail("an exclusive queue has lost its message");
   });
 }
@@ -423,16 +423,18 @@ constexpr Feature kFeatures[] = {
 
 void add_features(Workload& workload) {
   Scenario& scenario = workload.scenario;
+  // A single node is cheap to run, and has few faults of its own.
+  const double share = scenario.cluster.size() == 1 ? 0.65 : 0.4;
   std::vector<Feature> chosen;
   for (const Feature& feature : kFeatures) {
     const auto place = static_cast<std::ptrdiff_t>(scenario.between(0, chosen.size()));
-    if (scenario.chance(0.35)) chosen.insert(chosen.begin() + place, feature);
+    if (scenario.chance(share)) chosen.insert(chosen.begin() + place, feature);
   }
   for (std::uint64_t left = scenario.between(2, 3); left > 0; --left) {
     Queue& queue = workload.add_queue("work");
     workload.add_publisher(queue);
     for (const Feature& feature : chosen) {
-      if (!scenario.chance(0.45)) continue;
+      if (!scenario.chance(0.5)) continue;
       scenario.ledger.note(fmt::format("feature: {}", feature.name), queue.key);
       feature.apply(workload, queue);
     }

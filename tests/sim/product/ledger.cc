@@ -16,6 +16,8 @@ namespace {
 constexpr std::string_view kMarker = "payload-";
 // Retransmissions, elections and reconnections go on for this long after a fault has ended.
 constexpr Ms kAftermath = 12'000;
+// A consumer that a fault has detached from its queue has been told this long after its end.
+constexpr Ms kConsumerAftermath = 5000;
 
 bool may_reach(const QueueHistory& from, const QueueHistory& to, const Message& message) {
   if (&from == &to) return true;
@@ -138,7 +140,7 @@ void Ledger::fail(const std::string& violation) {
 std::set<std::uint32_t> Ledger::disturbed_around(Ms time) const {
   std::set<std::uint32_t> nodes;
   for (const Disturbance& one : disturbances_) {
-    if (one.from > time || (one.until != kNever && one.until + kAftermath < time)) continue;
+    if (one.from > time || (one.until != kNever && one.until + kConsumerAftermath < time)) continue;
     nodes.insert(one.nodes.begin(), one.nodes.end());
   }
   return nodes;

@@ -150,8 +150,17 @@ void decommission(Scenario& s) {
 
 // Nodes end together and are forgotten without a decommission, as when a StatefulSet shrinks.
 void scale_down(Scenario& s) {
+  const std::size_t count = (s.cluster.size() - 1) / 2;
   Nodes nodes;
-  while (nodes.size() < (s.cluster.size() - 1) / 2) nodes.insert(s.any_node());
+  // Most often they are replicas of the same queue.
+  std::vector<QueueRecordPtr> queues = s.list_queues();
+  std::erase_if(queues, [](const QueueRecordPtr& queue) { return queue->view == nullptr; });
+  if (!queues.empty() && s.chance(0.8)) {
+    for (const QueueMember& member : s.pick(queues)->view->members) {
+      if (nodes.size() < count) nodes.insert(s.number_of(member.node));
+    }
+  }
+  while (nodes.size() < count) nodes.insert(s.any_node());
   const Claim claim(s, nodes);
   for (const std::uint32_t node : nodes) {
     if (s.chance(0.5)) {
@@ -254,7 +263,7 @@ constexpr Procedure kProcedures[] = {
 void start_operator(Scenario& scenario) {
   std::vector<Procedure> chosen;
   for (const Procedure& procedure : kProcedures) {
-    if (scenario.cluster.size() >= procedure.least_nodes && scenario.chance(0.25)) {
+    if (scenario.cluster.size() >= procedure.least_nodes && scenario.chance(0.3)) {
       chosen.push_back(procedure);
     }
   }
