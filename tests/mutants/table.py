@@ -352,6 +352,8 @@ MUTANTS = [
            'entry.at.epoch, «entry.origin_clock_ms», arrived_ms', '0', *PRODUCT),
     Mutant('expiry-by-own-clock', 'decision 0046', JOIN,
            'clock.observe(letter->epoch, «letter->clock_ms»,', '0', *PRODUCT),
+    Mutant('pubcomp-before-publishing', 'decision 0038', 'broker/protocol/mqtt/session_log.cc',
+           'if («last_released_ > last_delivered_» ||', 'false', *PRODUCT),
     Mutant('forgets-last-replica', 'decision 0044', 'cluster/metadata/node_removal.cc',
            'effect != RemovalEffect::kNone && «is_mirrored(queue, node)»;', 'false', *PRODUCT),
 ]
