@@ -22,6 +22,15 @@ using runtime::Status;
 
 namespace {
 
+// Commands that remove or replace something because of what their node saw when it proposed them.
+bool depends_on_local_state(const Command& command) {
+  return std::holds_alternative<DeleteQueue>(command) || std::holds_alternative<Unbind>(command) ||
+         std::holds_alternative<SetQueueArguments>(command) ||
+         std::holds_alternative<ChangeLink>(command) ||
+         std::holds_alternative<PromoteReplica>(command) ||
+         std::holds_alternative<ForgetNode>(command);
+}
+
 // Leaves out what the nodes of a cluster at that level might not be able to read.
 Command at_level(Command command, runtime::FeatureLevel level) {
   auto* const deletion = std::get_if<DeleteQueue>(&command);
@@ -74,7 +83,8 @@ void Owner::propose(Command command, std::function<void(const CommandResult&)> d
 
 void Owner::add(Proposer proposer, Command command, bool patient, Life decided_in) {
   const std::uint64_t deadline_ms = patient ? kNoDeadline : new_deadline_ms();
-  if ((decided_in != 0 && decided_in != life_) || fence_is_broken(command)) {
+  const bool outdated = decided_in != 0 && decided_in != life_;
+  if ((outdated && depends_on_local_state(command)) || fence_is_broken(command)) {
     return answer_void(std::move(proposer), deadline_ms);
   }
   Pending pending;
@@ -107,11 +117,10 @@ void Owner::answer_void(Proposer proposer, std::uint64_t deadline_ms) {
 // The incarnation has ended, so the log accepts none of the submitted commands any more.
 void Owner::void_pending() {
   for (Pending& one : std::exchange(pending_, {})) {
-    const auto* const deletion = std::get_if<DeleteQueue>(one.command.get());
-    if (one.deadline_ms == kNoDeadline && (deletion == nullptr || !deletion->fence)) {
-      pending_.push_back(std::move(one));
-    } else {
+    if (depends_on_local_state(*one.command)) {
       answer_void(std::move(one.proposer), one.deadline_ms);
+    } else {
+      pending_.push_back(std::move(one));
     }
   }
 }

@@ -8,8 +8,8 @@
 // be said.
 // What has waited for kProposalTimeoutMs, to be agreed on or to be in force everywhere, is answered
 // with kUnavailable; it may happen yet.
-// A command is void once the incarnation in which it was decided has ended. Only patient commands
-// without a fence are carried into the next one.
+// A command that depends on the node's state is void once the incarnation in which it was decided
+// has ended (decision 0041). Other commands are carried into the next one.
 #pragma once
 
 #include <cstdint>

@@ -340,6 +340,8 @@ MUTANTS = [
     Mutant('deletion-not-fenced', 'decision 0041', 'broker/shard/broker_shard.cc',
            '«fenced_deletion(*record, cause, view())»',
            'DeleteQueue{record->vhost, record->name, record->qid, cause}', *PRODUCT),
+    Mutant('deletion-not-fenced', 'decision 0041', 'cluster/metadata/owner.cc',
+           'if («depends_on_local_state(*one.command)»)', 'false', *PRODUCT),
     Mutant('letter-numbers-go-back', 'MR13', 'queue/outbox.cc',
            '«numbers().reserve(noted)»', 'numbers(), std::optional<std::uint64_t>()', *PRODUCT),
     Mutant('letter-numbers-go-back', 'MR13', 'queue/outbox.cc',

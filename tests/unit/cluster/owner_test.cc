@@ -452,6 +452,7 @@ TEST_CASE("what a node decided in an incarnation that has ended is void") {
   REQUIRE(world.run_until([&] { return a.clients[0]->results.contains(2); }));
   propose(b, 0, 2, fenced, true);
   propose(b, 0, 3, unfenced);
+  propose(b, 1, 1, queue("declared", 2));
   world.sim.run_for(20 * runtime::kMillisecondNs);
   world.stopped.clear();
   REQUIRE(world.run_until([&] { return results.size() == 3 && b.owner->life() == life + 1; }));
@@ -463,6 +464,7 @@ TEST_CASE("what a node decided in an incarnation that has ended is void") {
     CHECK(results[request].outcome == Outcome::kUnavailable);
   }
   CHECK(a.owner->store().queue("/", "q") != nullptr);
+  CHECK(a.owner->store().queue("/", "declared") != nullptr);  // it depends on no local state
 
   fenced.fence->life = life + 1;
   propose(b, 0, 6, fenced, true);
