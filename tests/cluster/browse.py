@@ -3,6 +3,7 @@
 
 import base64
 import concurrent.futures
+import json
 import sys
 
 import pika
@@ -115,7 +116,10 @@ def bodies_are_truncated_and_encoded(cluster: Moving) -> None:
            and page['next'] is not None, True, 'a large body ends its page')
     line = cluster.ctl(1, 'browse_queue', 'bodies', '--skip', '4', 'payload', local=True)
     expect((line.count('\n'), '\x1b' in line), (1, False), 'control characters')
-    expect(len(cluster.ctl_json('browse_queue', 'bodies')[2]['payload']), 50_000, 'JSON')
+    output = cluster.ctl(1, '--formatter', 'json', 'browse_queue', 'bodies')
+    warning, rows = output.split('\n', 1)
+    expect('truncated to 50000 bytes' in warning, True, 'the warning')
+    expect(len(json.loads(rows)[2]['payload']), 50_000, 'JSON')
 
 
 def the_command_pages(cluster: Moving) -> None:

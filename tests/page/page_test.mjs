@@ -241,7 +241,7 @@ await test('nothing scrolls sideways on a phone', async () => {
     assert.equal(width, 375, `${place} is ${width} wide`);
   }
   await phone.getByRole('button', { name: 'Menu' }).click();
-  await phone.getByRole('link', { name: 'Queues' }).click();
+  await phone.getByRole('link', { name: 'Queues', exact: true }).click();
   await heading(phone, 'Queues');
   await phone.context().close();
 });
