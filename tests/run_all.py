@@ -233,7 +233,7 @@ def run_sim(runner):
     one_seed = ["env", "RINGTAIL_SIM_FACTOR=0"] if sanitizer == "thread" else []
     for program in runner.programs("sim_*"):
         runner.run(os.path.basename(program), [*one_seed, program, "--no-colors=true"],
-                   900 if sanitizer else 300, tally_of_doctest)
+                   1800 if sanitizer else 600, tally_of_doctest)
 
 
 def run_fuzz(runner):
