@@ -24,7 +24,7 @@ bool keeps_deleted(const QueueRecord& queue, DeletionCause cause, runtime::NodeI
   return queue.home == node || queue.view->vacant() || queue.view->elects;
 }
 
-MissedDeletions::MissedDeletions(store::StoreShard& stores, std::vector<Deletion> deletions)
+MissedDeletions::MissedDeletions(store::StoreShard& stores, std::vector<Deletion>&& deletions)
     : stores_(stores), pass_on_(stores.shard().env().timers().make([this] { pass_on(); })) {
   runtime::Shard& shard = stores_.shard();
   std::set<std::string> claimed;

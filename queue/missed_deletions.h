@@ -32,7 +32,7 @@ class MissedDeletions final : private store::StoreOwner {
 
   // Moves the directories of these queues out of the way of their successors, and removes those of
   // unfinished entries that are not among them. Blocks.
-  MissedDeletions(store::StoreShard& stores, std::vector<Deletion> deletions);
+  MissedDeletions(store::StoreShard& stores, std::vector<Deletion>&& deletions);
 
   // The queues whose journal records it needs.
   std::set<Qid> queues() const;

@@ -59,7 +59,7 @@ struct EntryFiles {
     RT_TRY(disk.make_directory(root));
     RT_TRY(disk.sync_directory(root.substr(0, root.rfind('/'))));
     RT_TRY(disk.rename(directory, target));
-    const Status synced = disk.sync_directory(root);
+    Status synced = disk.sync_directory(root);
     if (!synced.ok()) (void)disk.remove_tree(target);
     return synced;
   }

@@ -18,6 +18,11 @@ std::size_t amqp10_frame_size(std::string_view input) {
   return amqp::load_u32(runtime::as_bytes(input).data());
 }
 
+bool ends_link(std::uint64_t descriptor) {
+  return descriptor == amqp10::Detach::kDescriptor || descriptor == amqp10::End::kDescriptor ||
+         descriptor == amqp10::Close::kDescriptor;
+}
+
 // One session with one link, which is attached on first use.
 class Amqp10Client final : public Client {
  public:
@@ -94,11 +99,7 @@ class Amqp10Client final : public Client {
       rest_ = std::string_view(frame_).substr(kAmqp10HeaderSize);
       amqp10::Value value;
       if (!amqp10::read_value(rest_, value)) continue;
-      if (value.descriptor == amqp10::Detach::kDescriptor ||
-          value.descriptor == amqp10::End::kDescriptor ||
-          value.descriptor == amqp10::Close::kDescriptor) {
-        throw ClientError();
-      }
+      if (ends_link(value.descriptor.value_or(0))) throw ClientError();
       if (value.descriptor != Performative::kDescriptor) continue;
       Performative performative;
       RT_CHECK(amqp10::decode(value, performative) == nullptr, "the node sent a bad performative");
