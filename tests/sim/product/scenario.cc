@@ -37,6 +37,7 @@ Scenario::Scenario(std::uint64_t seed) : cluster(seed, cluster_size(seed), 1, fa
 void Scenario::supervise() {
   for (;; fibers.pass(50)) {
     for (std::uint32_t number = 1; number <= cluster.size(); ++number) {
+      if (cluster.knows_all(number)) find_unseen_deletions(cluster.node(number)->shard(0).view());
       const BrokerNode* const node = cluster.node(number);
       if (node == nullptr || cluster.frozen(number) || cluster.stopping(number)) continue;
       const runtime::Status& why = node->lost().ok() ? node->failed() : node->lost();
@@ -62,6 +63,19 @@ void Scenario::node_started(BrokerNode& node) {
   // This stands for an operator who watches every node's list of queues. It changes nothing.
   auto& replica = const_cast<cluster::metadata::Store&>(node.shard(0).view());
   node.run_on_shard(0, [&] { replica.add_observer(*this); });
+}
+
+// A deletion that is logged just before all nodes crash shows only as a gap in the next list.
+void Scenario::find_unseen_deletions(const cluster::metadata::View& view) {
+  for (const auto& [qid, record] : listed_) {
+    const QueueRecordPtr current = view.queue("/", record->name);
+    if (qid < view.next_qid() && (current == nullptr || current->qid != qid))
+      queue_removed(*record);
+  }
+}
+
+void Scenario::queue_added(const QueueRecordPtr& record) {
+  if (ledger.find_queue(record->name) != nullptr) listed_.try_emplace(record->qid, record);
 }
 
 // For the trace.

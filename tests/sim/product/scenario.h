@@ -80,12 +80,15 @@ class Scenario : private cluster::metadata::Observer {
   bool phase_is_active() const { return phase == Phase::kFaults || phase == Phase::kHealing; }
   void node_started(BrokerNode& node);
   void supervise();
+  void find_unseen_deletions(const cluster::metadata::View& view);
+  void queue_added(const QueueRecordPtr& record) override;
   void queue_changed(const QueueRecordPtr& record) override;
   void queue_removed(const cluster::metadata::QueueRecord& record) override;
 
   runtime::SimRng rng_;
   std::map<runtime::NodeId, std::uint32_t> numbers_;
   std::map<runtime::Qid, std::uint64_t> revisions_;
+  std::map<runtime::Qid, QueueRecordPtr> listed_;  // the ledger's queues
   std::set<runtime::Qid> deleted_;
 };
 
