@@ -80,13 +80,13 @@ cluster::metadata::ChangeView view_command(const QueueRecord& record,
   return command;
 }
 
-// For a deletion that the queue's master decides, given the record and view that it decided on.
-DeleteQueue fenced_deletion(const QueueRecord& record, DeletionCause cause,
+// The fence names the node that decides. A replica that a start has restored has an expiry timer
+// too, and must not pass for the master.
+DeleteQueue fenced_deletion(const QueueRecord& record, DeletionCause cause, runtime::NodeId self,
                             const cluster::metadata::View& view) {
-  const auto home = view.node(record.home);
+  const auto own = view.node(self);
   return {record.vhost, record.name, record.qid, cause,
-          cluster::metadata::Fence{record.home, home == nullptr ? 0 : home->life,
-                                   record.latest_epoch()}};
+          cluster::metadata::Fence{self, own == nullptr ? 0 : own->life, record.latest_epoch()}};
 }
 
 }  // namespace
@@ -109,7 +109,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
           [this](const std::shared_ptr<const QueueRecord>& record, DeletionCause cause,
                  std::function<void()> done) {
             propose(
-                fenced_deletion(*record, cause, view()),
+                fenced_deletion(*record, cause, shard_.node(), view()),
                 [done = std::move(done)](const CommandResult&) { done(); }, true);
           },
           dead_letters_, &stores_,
@@ -245,8 +245,8 @@ void BrokerShard::queue_added(const std::shared_ptr<const QueueRecord>& record) 
   ClientConnection* owner = connections_.find(record->exclusive_owner);
   if (owner != nullptr && owner->own_queue(record)) return;
   propose(
-      fenced_deletion(*record, DeletionCause::kSessionEnded, view()), [](const CommandResult&) {},
-      true);
+      fenced_deletion(*record, DeletionCause::kSessionEnded, shard_.node(), view()),
+      [](const CommandResult&) {}, true);
 }
 
 void BrokerShard::queue_changed(const std::shared_ptr<const QueueRecord>& record) {

@@ -338,7 +338,7 @@ MUTANTS = [
            'closing_ || !shard_.env().disk().list(data_dir_).ok()', SIM, of('mr15_')),
     # --- faults of 0.2.0 that random seeds of the whole product must find ---
     Mutant('deletion-not-fenced', 'decision 0041', 'broker/shard/broker_shard.cc',
-           '«fenced_deletion(*record, cause, view())»',
+           '«fenced_deletion(*record, cause, shard_.node(), view())»',
            'DeleteQueue{record->vhost, record->name, record->qid, cause}', *PRODUCT),
     Mutant('deletion-not-fenced', 'decision 0041', 'cluster/metadata/owner.cc',
            'if («depends_on_local_state(*one.command)»)', 'false', *PRODUCT),
