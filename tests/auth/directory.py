@@ -1,5 +1,6 @@
 """A private OpenLDAP server with a few users and groups."""
 
+import os
 import pathlib
 import signal
 import socket
@@ -84,6 +85,7 @@ class Directory:
 
     def freeze(self):
         self.process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def thaw(self):
         self.process.send_signal(signal.SIGCONT)

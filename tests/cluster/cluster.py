@@ -141,7 +141,10 @@ class Cluster:
             raise Wrong('node %d has stopped with %d' % (number, code))
 
     def freeze(self, number):
-        self.processes[number].send_signal(signal.SIGSTOP)
+        """Returns when every thread has stopped, which the signal alone does not wait for."""
+        process = self.processes[number]
+        process.send_signal(signal.SIGSTOP)
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def thaw(self, number):
         self.processes[number].send_signal(signal.SIGCONT)
