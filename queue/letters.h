@@ -256,6 +256,7 @@ struct Settled : QueueLetter {
   std::vector<std::uint64_t> rejected;  // ascending
   // Instead, for Publish::waits: nothing from this number on was taken, and it may be sent again.
   std::uint64_t held_from = 0;
+  bool missing = false;  // the queue had been deleted
 };
 
 enum class Answer : std::uint8_t {

@@ -254,11 +254,13 @@ Fault take(const wire::Take& header, Take& letter) {
 void put(const Settled& letter, wire::Settled& header) {
   header.set_up_to(letter.up_to);
   header.set_held_from(letter.held_from);
+  header.set_missing(letter.missing);
   header.mutable_rejected()->Add(letter.rejected.begin(), letter.rejected.end());
 }
 Fault take(const wire::Settled& header, Settled& letter) {
   letter.up_to = header.up_to();
   letter.held_from = header.held_from();
+  letter.missing = header.missing();
   letter.rejected.assign(header.rejected().begin(), header.rejected().end());
   return std::is_sorted(letter.rejected.begin(), letter.rejected.end())
              ? nullptr

@@ -104,6 +104,7 @@ class QueueClient {
     return found == links_.end() ? nullptr : found->second.get();
   }
   bool is_remote(const QueueLink& link) const { return link.address.node != address_.node; }
+  bool is_deleted(const QueueLink& link) const { return current_record(*link.record) == nullptr; }
   bool has_full_link() const;
   bool has_unsettled_publishes() const;
   // A linked queue that has another in-sync replica, or null.

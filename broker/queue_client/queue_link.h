@@ -74,6 +74,8 @@ struct QueueLink {
   bool full = false;  // counted as full at the connection
   // Nobody is reached who could answer for the queue: what is published to it is refused.
   bool down = false;
+  // An unsettled publish was routed while this node had no lease.
+  bool may_be_outdated = false;
 
   // --- deliveries given back, this turn's ---
   std::unique_ptr<queue::Ack> acks;
@@ -132,6 +134,7 @@ struct QueueLink {
     confirm_sequences = std::move(former.confirm_sequences);
     confirm_from = former.confirm_from;
     kept = std::move(former.kept);
+    may_be_outdated = former.may_be_outdated;
     full = std::exchange(former.full, false);
   }
 };

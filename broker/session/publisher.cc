@@ -355,6 +355,15 @@ Refusal Publisher::refuse_route(const queue::Message& message, const Delay& dela
 
 // --- sending ------------------------------------------------------------------------------------
 
+// Without a lease, the node may have missed changes that the majority has acknowledged.
+bool Publisher::knows_all_bindings() {
+  if (!leased_) {
+    leased_ = context_.services.holds_lease();
+    queues_.schedule_flush();
+  }
+  return *leased_;
+}
+
 void Publisher::send(const queue::MessageRef& message, bool mandatory) {
   const SessionServices& services = context_.services;
   if (context_.counts()[MessageEvent::kPublish]++ == 0) ++services.traffic.publishers;
@@ -364,13 +373,13 @@ void Publisher::send(const queue::MessageRef& message, bool mandatory) {
   }
   if (services.tracer.may_trace()) [[unlikely]]
     trace(*message);
-  const PublishId id =
-      confirming_ ? confirms_.open(static_cast<std::uint32_t>(targets_.size())) : 0;
+  const auto parts = static_cast<std::uint32_t>(std::max<std::size_t>(1, targets_.size()));
+  const PublishId id = confirming_ ? confirms_.open(parts) : 0;
   if (!remembering_.empty()) [[unlikely]] {
     services.recent_history.remember(remembering_, message);
     remembering_.clear();
   }
-  if (targets_.empty()) return send_unrouted(message, mandatory);
+  if (targets_.empty()) return send_unrouted(message, mandatory, id);
   const queue::MessageRef delayed =
       delay_ms_ == 0 ? queue::MessageRef() : to_wait(*message, delay_ms_);
   for (QueueLink* link : targets_) {
@@ -391,10 +400,26 @@ void Publisher::not_reached(const QueueLink& link, PublishId id) {
   queues_.schedule_flush();
 }
 
-void Publisher::send_unrouted(const queue::MessageRef& message, bool mandatory) {
+void Publisher::settle_unrouted(const queue::MessageRef& message, PublishId id) {
+  const bool is_certain = knows_all_bindings();
+  rejected_ = rejected_ || !is_certain;
+  if (id == 0) return;
+  if (is_certain) return confirms_.settle(id, false);
+  if (unrouted_ == nullptr)
+    unrouted_ = std::make_unique<UnroutedPublishes>(context_, queues_, confirms_);
+  const bool is_native = message->format() == queue::Format::kAmqp091;
+  unrouted_->add(id, message, is_native ? ExtraKeys{{}, extra_keys_} : extra_keys_of(*message));
+}
+
+void Publisher::send_unrouted(const queue::MessageRef& message, bool mandatory, PublishId id) {
   Traffic& traffic = context_.services.traffic;
   if (confirming_) queues_.schedule_flush();
   const bool is_reply = message->exchange().empty() && names_reply_to(message->routing_key());
+  if (!is_reply) {
+    settle_unrouted(message, id);
+  } else if (id != 0) {
+    confirms_.settle(id, false);
+  }
   if (is_reply && context_.services.replies.send(queues_.address(), message)) return;
   if (mandatory) {
     ++context_.counts()[MessageEvent::kReturnUnroutable];
@@ -408,6 +433,8 @@ void Publisher::send_unrouted(const queue::MessageRef& message, bool mandatory) 
 
 void Publisher::enqueue(QueueLink& link, queue::MessageRef message, PublishId id) {
   if (!link.publishes) {
+    link.may_be_outdated =
+        !knows_all_bindings() || (link.may_be_outdated && link.messages.outstanding() > 0);
     link.publishes = std::make_unique<queue::Publish>(link.record->qid);
     link.publishes->first_number = link.next_number;
     link.publishes->messages.reserve(link.last_batch);
@@ -441,6 +468,11 @@ void Publisher::settled(queue::Settled& letter) {
   // Never beyond what was sent, whatever another node says.
   const std::uint64_t up_to = std::min(letter.up_to, link->next_number - 1);
   link->settle(up_to);
+  // A deleted queue settles everything, but it may have been replaced before these were routed.
+  if (link->may_be_outdated && (letter.missing || queues_.is_deleted(*link))) [[unlikely]] {
+    publishes_lost(*link, up_to);
+    return queues_.reopen(*link);
+  }
   rejected_ = rejected_ || !letter.rejected.empty();
   if (!link->confirm_sequences.empty()) queues_.schedule_flush();
   // A former master may mention numbers that have been settled since.
@@ -464,6 +496,7 @@ void Publisher::publishes_lost(QueueLink& link, std::uint64_t up_to) {
 }
 
 void Publisher::report_confirms() {
+  leased_.reset();
   if (!confirms_.has_news()) return;
   SessionEvents& events = context_.events;
   const std::size_t accepted =

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -14,6 +15,7 @@
 #include "broker/session/confirms.h"
 #include "broker/session/lost_publishes.h"
 #include "broker/session/session_context.h"
+#include "broker/session/unrouted_publishes.h"
 
 namespace ringtail::broker {
 
@@ -123,9 +125,11 @@ class Publisher {
   bool route(const queue::Message& message, const std::vector<std::string>& extra_keys,
              bool mandatory, bool report, std::string_view full_key = {});
   Refusal refuse_route(const queue::Message& message, const Delay& delay) const;
+  bool knows_all_bindings();
   void send(const queue::MessageRef& message, bool mandatory);
   void not_reached(const QueueLink& link, PublishId id);
-  void send_unrouted(const queue::MessageRef& message, bool mandatory);
+  void send_unrouted(const queue::MessageRef& message, bool mandatory, PublishId id);
+  void settle_unrouted(const queue::MessageRef& message, PublishId id);
   void enqueue(QueueLink& link, queue::MessageRef message, PublishId id);
   void trace(const queue::Message& message);
 
@@ -134,9 +138,12 @@ class Publisher {
   bool confirming_ = false;
   bool rejected_ = false;
   bool excuses_lost_ = false;
+  std::optional<bool> leased_;  // in this turn
   std::uint32_t delay_ms_ = 0;  // of the message being published
   Confirms confirms_;
-  std::unique_ptr<LostPublishes> lost_;  // null until it is needed
+  // These two are null until they are needed.
+  std::unique_ptr<LostPublishes> lost_;
+  std::unique_ptr<UnroutedPublishes> unrouted_;
 
   // Of the message being published.
   std::vector<std::string> extra_keys_;  // from the headers CC and BCC
