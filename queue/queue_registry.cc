@@ -46,6 +46,7 @@ runtime::LetterPtr answer_of_missing(const runtime::Letter& letter) {
     case kPublish: {
       const auto& publish = static_cast<const Publish&>(letter);
       auto settled = std::make_unique<Settled>(publish.qid);
+      settled->missing = true;
       if (publish.waits) {
         settled->held_from = publish.first_number;
       } else {
@@ -256,6 +257,23 @@ bool QueueRegistry::mirror_former(const RecordPtr& record) {
   return true;
 }
 
+// The queue gained mirrors while this node was down. Its channels give it up as they would any
+// master that has ended, so its process must forget them in the same way.
+bool QueueRegistry::mirror_ended(const RecordPtr& record) {
+  const auto plain = queues_.find(record->qid);
+  const auto* member = record->view->member_on(shard_.node());
+  if (plain == queues_.end() || member == nullptr || (stores_ != nullptr && stores_->starting())) {
+    return false;
+  }
+  std::unique_ptr<QueueProcess> process = std::move(queues_.extract(plain).mapped());
+  process->changed(record);
+  const gm::MemberId self{member->node, member->life, member->joined};
+  mirrored_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
+                                                                 std::move(process),
+                                                                 MirroredQueue::Origin::kEnded));
+  return true;
+}
+
 void QueueRegistry::mirror_anew(const RecordPtr& record, const gm::MemberId& self) {
   elsewhere_.erase(record->qid);
   std::unique_ptr<QueueProcess> process;
@@ -279,7 +297,7 @@ void QueueRegistry::mirror(const RecordPtr& record) {
   const auto own = own_member(*record);
   const auto found = mirrored_.find(record->qid);
   if (found == mirrored_.end()) {
-    if (mirror_former(record)) return mirror(record);
+    if (mirror_former(record) || (!own && mirror_ended(record))) return mirror(record);
     return own ? mirror_anew(record, *own) : mirror_dormant(record);
   }
   MirroredQueue& copy = *found->second;

@@ -83,6 +83,7 @@ class QueueRegistry : public runtime::Actor,
   // This shard's copy of a mirrored queue, in the node's present life.
   std::optional<gm::MemberId> own_member(const cluster::metadata::QueueRecord& record) const;
   void mirror(const RecordPtr& record);
+  bool mirror_ended(const RecordPtr& record);
   bool mirror_former(const RecordPtr& record);
   void mirror_dormant(const RecordPtr& record);
   void mirror_anew(const RecordPtr& record, const gm::MemberId& self);

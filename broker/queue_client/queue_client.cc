@@ -219,8 +219,18 @@ void QueueClient::fail_for_down_node(const QueueRecord& queue, ErrorCause cause)
 
 // --- new masters --------------------------------------------------------------------------------
 
-// Handled at the end of the turn, because a node that fails takes many masters with it.
+// Handled at the end of the turn, because a node that fails takes many masters with it. A queue
+// that only gains or loses its mirrors keeps its consumers, which the record after several changes
+// would no longer show.
 void QueueClient::queue_changed(Qid qid) {
+  QueueLink* const link = find(qid);
+  const QueueRecordPtr current = link == nullptr ? nullptr : current_record(*link->record);
+  if (current != nullptr && !link->waiting() && current->address() == link->address &&
+      link->mirrored() != (current->view != nullptr)) {
+    link->record = current;
+    link->epoch = current->epoch();
+    if (!link->mirrored()) link->kept.clear();
+  }
   changed_.push_back(qid);
   schedule_flush();
 }
@@ -511,8 +521,9 @@ void QueueClient::end_link(QueueLink& link) {
   if (link.messages.outstanding() > 0) owner_.on_publishes_lost(link, link.next_number - 1);
   std::unique_ptr<QueueLink> own = std::move(links_.extract(link.record->qid).mapped());
   services_.links.remove(own->record->qid, address_.actor);
-  if (own->mirrored()) {
-    // Numbering continues, because the next master may have received the rejected publishes.
+  if (own->mirrored() || (own->next_number > 1 && !is_deleted(*own))) {
+    // Numbering continues, because a master may have received the rejected publishes. The queue may
+    // have one even if this node has not heard that it is mirrored.
     if (own->publishes != nullptr) own->mark_batch();
     own->settle(own->next_number - 1);
     QueueLink& successor = add_link(own->record);

@@ -36,10 +36,13 @@ MirroredQueue::MirroredQueue(const MirrorServices& services, RecordPtr record,
                              const gm::MemberId& self, std::unique_ptr<QueueProcess> process,
                              Origin origin)
     : copy_(services, std::move(record), self,
-            origin == Origin::kMember ? Copy::State::kMember : Copy::State::kDormant, *this),
+            origin == Origin::kMember || origin == Origin::kEnded ? Copy::State::kMember
+                                                                  : Copy::State::kDormant,
+            *this),
       candidacy_(copy_) {
   if (origin == Origin::kReturning) awaited_ = self;
   const bool leads = ring_of(copy_.view()).is_master(self);
+  if (process != nullptr && leads) first_epoch_ = copy_.view().epoch;
   if (process != nullptr || leads || copy_.state == Copy::State::kDormant) {
     const auto files = origin == Origin::kReturning ? Master::Files::kAny : Master::Files::kOwn;
     master_ = std::make_unique<Master>(copy_, std::move(process), files);
@@ -49,7 +52,7 @@ MirroredQueue::MirroredQueue(const MirrorServices& services, RecordPtr record,
   services.shard.add(copy_.address.actor, *this);
   if (copy_.state == Copy::State::kDormant) return;
   make_member();
-  apply_view();
+  if (origin != Origin::kEnded) apply_view();
 }
 
 MirroredQueue::~MirroredQueue() {
@@ -405,13 +408,16 @@ void MirroredQueue::receive(LetterPtr letter) noexcept {
   copy_.ask_turn();
 }
 
-// MR6
+// MR6. In the first epoch, an earlier letter was meant for this same process, and its sender will
+// not repeat it. Later, a channel that asked the unmirrored queue for deliveries has given up on
+// them.
 void MirroredQueue::receive_queue_letter(LetterPtr letter) {
   const std::uint64_t epoch = static_cast<const QueueLetter&>(*letter).epoch;
   const std::uint64_t now = copy_.view().epoch;
-  if (epoch != 0 && epoch < now) return copy_.pass_over(*letter);
+  const bool outdated = epoch == 0 ? letter->kind == kConsume || letter->kind == kGet : epoch < now;
+  if (outdated && now != first_epoch_) return copy_.pass_over(*letter);
   const bool serves = master_ != nullptr && master_->serves();
-  if (serves && (epoch == 0 || epoch == now)) return master_->handle(std::move(letter));
+  if (serves && epoch <= now) return master_->handle(std::move(letter));
   early_.push_back(std::move(letter));
 }
 

@@ -40,6 +40,7 @@ class MirroredQueue final : public runtime::Actor,
     kMember,     // of the record's view
     kDormant,    // in sync until its life ended: what a restart finds may be needed
     kReturning,  // of the record's view, anew: what a restart finds need not be sent
+    kEnded,      // unmirrored until its life ended: suspend() must follow
   };
   // `self`: this node's membership. `process`: of a queue that is mirrored from here on; null: the
   // copy begins with nothing, or with what a restart finds.
@@ -124,6 +125,8 @@ class MirroredQueue final : public runtime::Actor,
   std::unique_ptr<Slave> slave_;
   Candidacy candidacy_;
   ReplicaReporter reporter_{copy_};
+  // In which the queue gained its mirrors with this master; 0: this copy has not seen that.
+  std::uint64_t first_epoch_ = 0;
   gm::Number epoch_begins_ = 0;                      // the first entry of its epoch
   std::vector<runtime::LetterPtr> early_;            // to the master that it may become (MR6)
   std::vector<std::unique_ptr<Missing>> questions_;  // the same, of copies that join
