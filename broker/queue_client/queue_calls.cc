@@ -86,12 +86,10 @@ void QueueCalls::try_queue(const cluster::metadata::QueueRecord& queue, queue::R
 
 void QueueCalls::publish(const cluster::metadata::QueueRecord& queue,
                          std::vector<queue::MessageRef> messages, Waiting& waiting) {
-  Published& published = published_[queue.qid];
-  published.node = queue.home;
-  published.mirrored = queue.view != nullptr;
   if (waiting.number == 0) {
-    waiting.number = published.last + 1;
-    published.last += messages.size();
+    std::uint64_t& last = published_[queue.qid];
+    waiting.number = last + 1;
+    last += messages.size();
   }
   auto letter = std::make_unique<queue::Publish>(queue.qid);
   letter->first_number = waiting.number;
@@ -176,16 +174,20 @@ void QueueCalls::queue_changed(const cluster::metadata::QueueRecord& queue) {
       answered(former, {.node_down = true});
       continue;
     }
-    // Under another number: what the former master answers is of no interest.
-    auto waiting = waiting_.extract(at);
-    of_mirrored_.erase({queue.qid, former});
-    waiting.key() = next_request_++;
-    Waiting& again = waiting_.insert(std::move(waiting)).position->second;
-    of_mirrored_.emplace(queue.qid, next_request_ - 1);
-    again.node = queue.home;
-    *again.queue = queue;
-    send(queue, next_request_ - 1, again);
+    ask_again(former, queue);
   }
+}
+
+// Under another number: what the former master answers is of no interest.
+void QueueCalls::ask_again(queue::RequestId former, const cluster::metadata::QueueRecord& queue) {
+  auto waiting = waiting_.extract(former);
+  of_mirrored_.erase({queue.qid, former});
+  waiting.key() = next_request_++;
+  Waiting& again = waiting_.insert(std::move(waiting)).position->second;
+  of_mirrored_.emplace(queue.qid, next_request_ - 1);
+  again.node = queue.home;
+  *again.queue = queue;
+  send(queue, next_request_ - 1, again);
 }
 
 void QueueCalls::queue_removed(runtime::Qid qid) {
@@ -207,12 +209,14 @@ void QueueCalls::queue_removed(runtime::Qid qid) {
 void QueueCalls::peer_changed(runtime::NodeId node, bool up) {
   if (up) {
     down_.erase(node);
+    // If it was this node that the others lost, the master is the same and the letters are gone.
+    for (const auto& [qid, request] : std::set(of_mirrored_)) {
+      const Waiting& waiting = waiting_.at(request);
+      if (waiting.node == node) ask_again(request, *waiting.queue);
+    }
     return;
   }
   down_.insert(node);
-  std::erase_if(published_, [&](const auto& entry) {
-    return entry.second.node == node && !entry.second.mirrored;
-  });
   // Of mirrored queues there will be news.
   refuse_waiting(node, false);
 }

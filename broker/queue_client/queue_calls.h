@@ -74,11 +74,6 @@ class QueueCalls final : public runtime::Actor {
     runtime::Qid published_to = {};
     std::set<std::uint64_t> rejected = {};
   };
-  struct Published {
-    runtime::NodeId node;
-    std::uint64_t last = 0;
-    bool mirrored = false;
-  };
 
   void send(const cluster::metadata::QueueRecord& queue, queue::RequestId request,
             Waiting& waiting);
@@ -90,6 +85,7 @@ class QueueCalls final : public runtime::Actor {
   void try_queue(const cluster::metadata::QueueRecord& queue, queue::RequestId request,
                  Waiting& waiting);
   std::vector<queue::RequestId> of_mirrored(runtime::Qid qid) const;
+  void ask_again(queue::RequestId former, const cluster::metadata::QueueRecord& queue);
   void refuse_waiting(runtime::NodeId node, bool of_mirrored_too);
   void answered(queue::RequestId request, const QueueAnswer& answer);
 
@@ -98,8 +94,8 @@ class QueueCalls final : public runtime::Actor {
   queue::RequestId next_request_ = 1;
   std::map<queue::RequestId, Waiting> waiting_;
   std::set<std::pair<runtime::Qid, queue::RequestId>> of_mirrored_;
-  // What a queue has been sent by kTry, for its next number; as long as the queue answers.
-  std::map<runtime::Qid, Published> published_;
+  // The last number that each queue was sent. A mirrored queue would take a lower one for a repeat.
+  std::map<runtime::Qid, std::uint64_t> published_;
   std::set<runtime::NodeId> down_;
 };
 
