@@ -423,7 +423,11 @@ void ControlPlane::change_members() {
       joining_.erase(server.id);
     }
   }
-  auto change = next_change(raft_.members(), owner_.store(), identity_.node, joining_);
+  std::set<NodeId> unreachable;
+  for (const raft::Server& server : raft_.members()) {
+    if (!hub_.control().is_connected(server.id)) unreachable.insert(server.id);
+  }
+  auto change = next_change(raft_.members(), owner_.store(), identity_.node, joining_, unreachable);
   if (!change) return;
   if (change->kind == MemberChange::Kind::kRemove) {
     // Whoever is no server hears no more of what was agreed on, and may wait to hear just that.

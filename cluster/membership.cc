@@ -1,6 +1,7 @@
 #include "cluster/membership.h"
 
 #include <algorithm>
+#include <utility>
 #include <vector>
 
 #include "broker/runtime/parse_number.h"
@@ -73,7 +74,8 @@ bool stopped_keep_votes(const raft::Configuration& configuration, const metadata
 
 std::optional<MemberChange> next_change(const raft::Configuration& configuration,
                                         const metadata::View& view, NodeId self,
-                                        const std::map<NodeId, std::string>& joining) {
+                                        const std::map<NodeId, std::string>& joining,
+                                        const std::set<NodeId>& unreachable) {
   // Votes are given before they are taken, and servers added before others are removed: a cluster
   // that changes is never smaller than before and after.
   for (const auto& [node, address] : joining) {
@@ -83,7 +85,7 @@ std::optional<MemberChange> next_change(const raft::Configuration& configuration
   }
   const bool stopped_vote = stopped_keep_votes(configuration, view);
   std::optional<MemberChange> taking;
-  std::uint32_t taken_from = 0;
+  std::pair<bool, std::uint32_t> taken_from;
   for (const Server& server : configuration) {
     const std::optional<Role> wanted = wanted_role(server, view, joining, stopped_vote);
     if (server.id == self || wanted == server.role) continue;
@@ -91,8 +93,10 @@ std::optional<MemberChange> next_change(const raft::Configuration& configuration
       return MemberChange{MemberChange::Kind::kAssign, server.id, {}, *wanted};
     }
     // Who stopped last may still run until its vote is gone, and is needed to take the others'.
+    // After a restart, it may instead be the one that is missing.
     const auto record = view.node(server.id);
-    const std::uint32_t order = record == nullptr ? 0 : record->stopped;
+    const std::pair<bool, std::uint32_t> order(!unreachable.contains(server.id),
+                                               record == nullptr ? 0 : record->stopped);
     if (taking && taken_from <= order) continue;
     taken_from = order;
     taking = wanted ? MemberChange{MemberChange::Kind::kAssign, server.id, {}, *wanted}

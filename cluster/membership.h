@@ -47,8 +47,10 @@ bool stopped_keep_votes(const raft::Configuration& configuration, const metadata
 
 // The next change for the leader `self` to ask for; none: all is as it should be. `joining`: those
 // that asked for it and have no life yet; a server that is neither a node nor joining goes.
+// Those that are `unreachable` lose their votes first.
 std::optional<MemberChange> next_change(const raft::Configuration& configuration,
                                         const metadata::View& view, runtime::NodeId self,
-                                        const std::map<runtime::NodeId, std::string>& joining);
+                                        const std::map<runtime::NodeId, std::string>& joining,
+                                        const std::set<runtime::NodeId>& unreachable = {});
 
 }  // namespace ringtail::cluster

@@ -306,12 +306,22 @@ TEST_CASE("members: votes are taken from who stopped first, where that helps tho
     std::vector<std::uint32_t> stopped;
     std::vector<std::uint32_t> lost;
     std::vector<std::uint32_t> taken;  // their votes, in this order
+    std::set<NodeId> unreachable = {};
   };
   const std::vector<Case> cases = {
-      {2, {1}, {}, {1}},       {3, {1}, {}, {}},         {3, {2, 1}, {}, {2, 1}},
-      {3, {1}, {2}, {}},       {4, {2}, {}, {2}},        {5, {1}, {}, {}},
-      {5, {4, 1}, {}, {4, 1}}, {5, {2, 1}, {3}, {2, 1}}, {5, {1}, {2}, {}},
-      {5, {1, 2}, {3, 4}, {}}, {5, {3, 1, 2}, {4}, {}},  {5, {4, 2, 3, 1}, {}, {4, 2, 3, 1}},
+      {2, {1}, {}, {1}},
+      {3, {1}, {}, {}},
+      {3, {2, 1}, {}, {2, 1}},
+      {3, {1}, {2}, {}},
+      {4, {2}, {}, {2}},
+      {5, {1}, {}, {}},
+      {5, {4, 1}, {}, {4, 1}},
+      {5, {2, 1}, {3}, {2, 1}},
+      {5, {1}, {2}, {}},
+      {5, {1, 2}, {3, 4}, {}},
+      {5, {3, 1, 2}, {4}, {}},
+      {5, {4, 2, 3, 1}, {}, {4, 2, 3, 1}},
+      {3, {1, 2}, {}, {2, 1}, {NodeId{2}}},
   };
   for (const Case& one : cases) {
     CAPTURE(&one - cases.data());
@@ -325,7 +335,8 @@ TEST_CASE("members: votes are taken from who stopped first, where that helps tho
     for (const std::uint32_t id : one.lost) store.apply(metadata::NodeDown{NodeId{id}, 1, false});
     for (const std::uint32_t id : one.stopped) store.apply(metadata::NodeDown{NodeId{id}, 1, true});
     std::vector<std::uint32_t> taken;
-    while (const auto change = next_change(servers, store, NodeId{one.nodes}, {})) {
+    while (const auto change =
+               next_change(servers, store, NodeId{one.nodes}, {}, one.unreachable)) {
       REQUIRE(change->role == raft::Role::kStandby);
       taken.push_back(change->node.value);
       servers[change->node.value - 1].role = raft::Role::kStandby;
