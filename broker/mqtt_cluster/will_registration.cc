@@ -147,8 +147,18 @@ void WillRegistration::answered(const WillReply& reply) {
   stop();
 }
 
-// The client may publish from now on, so an earlier will would arrive out of order.
+// Whether another node could store the will. A fault of the queue itself must not lock out clients.
+bool WillRegistration::is_isolated() const {
+  const SessionServices& services = client_.services();
+  const QueueRecordPtr queue = find_queue();
+  return !services.holds_lease() || services.queues.peers.is_cut_off() ||
+         (queue != nullptr && services.queues.peers.is_unreached(queue->home));
+}
+
+// An accepted client may publish from now on, so an earlier will would arrive out of order.
 void WillRegistration::stop_delaying_connack() {
+  refuses_ = will_ && is_isolated();
+  if (refuses_) return stop();
   if (will_) events_.on_will_unprotected(fmt::format("queue '{}' is unavailable", kWillsQueue));
   begin(Action::kReplace);
   events_.on_registration_changed();

@@ -41,6 +41,8 @@ class WillRegistration final : public runtime::Actor {
 
   // For a limited time, and not while the keeper is known to be unavailable.
   bool delays_connack() const { return request_ != 0 && is_connecting(); }
+  // The will could not be stored through this node, but may be through another one or later.
+  bool refuses() const { return refuses_; }
   bool is_idle() const { return request_ == 0; }
   // The cluster publishes the will if this node is lost.
   bool is_stored() const;
@@ -57,6 +59,7 @@ class WillRegistration final : public runtime::Actor {
   bool is_connecting() const { return action_ == Action::kStart || action_ == Action::kResume; }
   bool is_finishing() const { return action_ == Action::kPublish || action_ == Action::kDiscard; }
   QueueRecordPtr find_queue() const;
+  bool is_isolated() const;
   void begin(Action action);
   void attempt();
   void create_queue();
@@ -78,6 +81,7 @@ class WillRegistration final : public runtime::Actor {
   std::unique_ptr<runtime::Timer> timer_;
   runtime::Qid sent_to_{};  // the queue that may hold the will; 0: none does
   bool stored_ = false;
+  bool refuses_ = false;
   bool creating_ = false;
 };
 

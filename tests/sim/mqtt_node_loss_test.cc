@@ -133,11 +133,15 @@ class Site {
     await([] { return false; }, ms);
   }
 
+  Device& try_connect(std::uint32_t node, const Login& login) {
+    Device& device = devices_.emplace_back(cluster.client_host(1), node, login);
+    REQUIRE(await([&] { return device.accepted || device.socket.closed(); }));
+    return device;
+  }
   // It tries again while the session is unavailable.
   Device& connect(std::uint32_t node, const Login& login) {
     for (int attempt = 0; attempt < 100; ++attempt, pass(200)) {
-      Device& device = devices_.emplace_back(cluster.client_host(1), node, login);
-      REQUIRE(await([&] { return device.accepted || device.socket.closed(); }));
+      Device& device = try_connect(node, login);
       if (device.accepted) return device;
     }
     FAIL("the client is refused");
@@ -300,12 +304,24 @@ TEST_CASE("an MQTT client that reconnects while there is no majority withdraws i
     site.cluster.freeze(site.doomed);
     site.cluster.freeze(site.other);
     REQUIRE(site.await([&] { return old.socket.closed(); }));
-    const Device& device = site.connect(site.safe, {.id = "device", .will_delay_s = 0});
+    const Device& device = site.connect(site.safe, {.id = "device"});
     site.heal();
     const Device& watcher = site.connect(site.other, {"watcher", 600, false});
     site.pass(1000);
     // The other two may declare its node down when they return.
     CHECK(watcher.received.size() == (device.socket.closed() ? 1 : 0));
+  });
+}
+
+TEST_CASE("a node without a majority refuses an MQTT client whose will it cannot store") {
+  for_each_seed(3, [](std::uint64_t seed) {
+    Site site(seed);
+    site.cluster.freeze(site.doomed);
+    site.cluster.freeze(site.other);
+    site.pass(seed % 2 == 0 ? 6000 : 10);
+    CHECK_FALSE(site.try_connect(site.safe, {.id = "device", .will_delay_s = 0}).accepted);
+    site.heal();
+    CHECK(site.connect(site.safe, {.id = "device", .will_delay_s = 0}).accepted);
   });
 }
 

@@ -26,6 +26,8 @@ namespace {
 constexpr std::size_t kReasonStringMax = 255;
 constexpr std::size_t kReasonPacketOverhead = 16;
 constexpr std::uint64_t kWillLeaseCheckMs = 100;
+// A closed connection counts towards no limit.
+constexpr std::uint64_t kWillLeaseWaitMaxMs = 60'000;
 // A little less than a new connection waits for the one that it takes over (ClientIds).
 constexpr std::uint64_t kWillOvertakenMs = 4000;
 
@@ -347,6 +349,10 @@ void MqttConnection::on_will_unprotected(std::string_view reason) {
 }
 
 void MqttConnection::accept() {
+  if (registration_ != nullptr && registration_->refuses()) {
+    return disconnect(Reason::kServerUnavailable,
+                      "this node cannot store the will at present: connect to another node");
+  }
   mqtt::write_connack(out(), version(), Reason::kSuccess, opening_->session_present,
                       opening_->properties);
   opening_.reset();
@@ -511,7 +517,7 @@ void MqttConnection::settle_will() {
   const bool stored = registration_ != nullptr && registration_->is_stored();
   keeper_publishes_will_ = stored && (!leased || registration_->is_keeper_available());
   if (keeper_publishes_will_) return store_session_end();
-  if (was_declared_down() || is_will_overtaken() ||
+  if (was_declared_down() || is_will_overtaken() || lease_awaited_ms_ >= kWillLeaseWaitMaxMs ||
       (!leased && services().connections.shutting_down())) {
     log(runtime::LogLevel::kWarning,
         "this node does not publish the will: it has lost contact with the cluster, and the client "
@@ -523,6 +529,7 @@ void MqttConnection::settle_will() {
   if (lease_timer_ == nullptr)
     lease_timer_ = services().shard.env().timers().make([this] { settle_will(); });
   lease_timer_->start(kWillLeaseCheckMs);
+  lease_awaited_ms_ += kWillLeaseCheckMs;
 }
 
 void MqttConnection::store_session_end() {

@@ -122,6 +122,7 @@ class MqttConnection final : public MqttClient,
   PendingSubscriptions& pending_;
   const std::uint64_t incarnation_ = node_incarnation();  // the connection ends with it
   std::uint64_t may_wait_from_ms_ = 0;                    // for a pending subscription
+  std::uint64_t lease_awaited_ms_ = 0;                    // by a will that is not stored
   std::uint64_t taken_over_ms_ = 0;  // 0: no other connection has claimed its client id
   MqttStoredSession stored_{*this};
   MqttOutbound::Helpers helpers_;

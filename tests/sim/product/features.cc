@@ -7,6 +7,7 @@
 #include <memory>
 #include <utility>
 
+#include "broker/mqtt_cluster/will_record.h"
 #include "tests/sim/product/workload.h"
 
 namespace ringtail::sim::product {
@@ -352,8 +353,8 @@ void mqtt_publisher(Workload& w, Queue& q) {
   });
 }
 
-// The client never says goodbye, so its will counts as confirmed from the CONNACK on. During a
-// fault it may be accepted although its will is not stored.
+// The client never says goodbye, so its will counts as confirmed from the CONNACK on. While the
+// queue of wills is down, it is accepted although its will is not stored.
 void mqtt_wills(Workload& w, Queue& q) {
   if (!allow_late_publishes(q)) return;
   Scenario& s = w.scenario;
@@ -361,7 +362,7 @@ void mqtt_wills(Workload& w, Queue& q) {
     Message& will = s.ledger.sent(q.history, 0);
     const std::unique_ptr<Client> client =
         connect_mqtt_with_will(s.endpoint(), fmt::format("mortal{}", will.id), q.key, will.body());
-    if (s.ledger.disturbances_since(will.sent) == 0) s.ledger.confirmed(will);
+    if (!s.was_down(std::string(broker::kWillsQueue), will.sent)) s.ledger.confirmed(will);
     s.ledger.note("will set");
     client->receive(s.between(0, 3000));
   });

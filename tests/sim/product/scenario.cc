@@ -78,10 +78,12 @@ void Scenario::queue_added(const QueueRecordPtr& record) {
   if (ledger.find_queue(record->name) != nullptr) listed_.try_emplace(record->qid, record);
 }
 
-// For the trace.
 void Scenario::queue_changed(const QueueRecordPtr& record) {
   if (record->view == nullptr || record->view->revision <= revisions_[record->qid]) return;
   revisions_[record->qid] = record->view->revision;
+  // Other nodes may learn of a new master a little later.
+  Ms& until = down_until_[record->name];
+  until = record->view->vacant() ? kNever : until == kNever ? now() + 2000 : until;
   std::string text = fmt::format("{} epoch {}:", record->name, record->epoch());
   for (const cluster::metadata::QueueMember& one : record->view->members) {
     text += fmt::format(" n{}.{}#{}{}{}", number_of(one.node), one.life, one.joined,
@@ -136,6 +138,11 @@ std::vector<QueueRecordPtr> Scenario::list_queues() {
         [&queues](const QueueRecordPtr& record) { queues.push_back(record); });
   }
   return queues;
+}
+
+bool Scenario::was_down(const std::string& queue, Ms since) const {
+  const auto found = down_until_.find(queue);
+  return found != down_until_.end() && found->second > since;
 }
 
 std::uint32_t Scenario::number_of(runtime::NodeId id) const { return numbers_.at(id); }

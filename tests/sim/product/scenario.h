@@ -58,6 +58,8 @@ class Scenario : private cluster::metadata::Observer {
   // --- nodes ---
   // The queues as a node with a lease lists them; empty if there is no such node.
   std::vector<QueueRecordPtr> list_queues();
+  // Whether the queue has had no master at any time since then.
+  bool was_down(const std::string& queue, Ms since) const;
   std::uint32_t number_of(runtime::NodeId id) const;
   std::set<std::uint32_t> all_nodes() const;
   // As on SIGTERM. Returns when the process has ended.
@@ -90,6 +92,7 @@ class Scenario : private cluster::metadata::Observer {
   std::map<runtime::Qid, std::uint64_t> revisions_;
   std::map<runtime::Qid, QueueRecordPtr> listed_;  // the ledger's queues
   std::set<runtime::Qid> deleted_;
+  std::map<std::string, Ms> down_until_;
 };
 
 bool is_meant_to_be_mirrored(const cluster::metadata::QueueRecord& record);
