@@ -342,6 +342,7 @@ void ControlPlane::begin(const std::vector<MemberAddress>& members) {
   if (failed_) return;
   state_ = State::kComing;
   began_ms_ = now_ms();
+  loaded_index_ = raft_.loaded_end().index;
   if (const Status status = raft_.start(); !status.ok()) return fail(status);
   if (failed_) return;  // its own snapshot says that it is forgotten
   keep_links(members);
@@ -503,7 +504,8 @@ void ControlPlane::retire_step() {
   if (!options_.retires || started_ == nullptr) return;
   const std::uint64_t now = now_ms();
   const bool late = now >= retire_deadline_ms_;
-  if (!late && (raft_.leader().value == 0 || now < next_retire_ms_)) return;
+  const bool replayed = raft_.last_applied() >= std::min(loaded_index_, raft_.log_end().index);
+  if (!late && (raft_.leader().value == 0 || !replayed || now < next_retire_ms_)) return;
   // The node's metadata gets a moment to catch up before it counts against the reset.
   constexpr std::uint64_t kCatchUpMs = 2000;
   const bool waited = now + runtime::kRetireTimeoutMs >= retire_deadline_ms_ + kCatchUpMs;

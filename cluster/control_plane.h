@@ -272,6 +272,7 @@ class ControlPlane final : private ControlReceiver,
   std::uint64_t next_heartbeat_ms_ = 0;
   std::uint64_t next_awaited_ms_ = 0;  // when it says again what it waits for
   std::uint64_t next_look_ms_ = 0;     // when it looks at options.members_at again
+  raft::Index loaded_index_ = 0;       // where the log ended at the start
   std::uint64_t next_retire_ms_ = 0;
   std::uint64_t retire_deadline_ms_ = 0;
   std::uint64_t applied_here_ = 0;

@@ -44,7 +44,8 @@ Status Succession::open(Identity& identity, bool forced) {
     lineage_ = {};
     return save_lineage(disk, options_.data_dir, lineage_);
   }
-  if (forced || lineage_.rejoins == 0 || lineage_.rejoins == identity.force_generation) return {};
+  // No fork: the node has rejoined, or a release that ignores this file has forced it since.
+  if (forced || lineage_.rejoins == 0 || !lineage_.fork_of(identity.force_generation)) return {};
   RT_TRY(begin_raft_restore(disk, options_.data_dir));
   identity.force_generation = lineage_.rejoins;
   identity.clustered = true;

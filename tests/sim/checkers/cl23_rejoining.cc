@@ -1,4 +1,5 @@
 // CL23: survivors rejoin a forced node with their queue files, unless that would discard data.
+#include "cluster/lineage.h"
 #include "tests/sim/cluster_machines.h"
 #include "tests/sim/disk_world.h"
 #include "tests/sim/seeds.h"
@@ -63,6 +64,20 @@ TEST_CASE("CL23: a running survivor rejoins, and a late one through it") {
   cluster.stop(1);
   cluster.start(3, cluster.together);
   CHECK(cluster.run_with_restarts([&] { return cluster.is_one(); }));
+}
+
+TEST_CASE("CL23: a rejoin is forgotten when an earlier release has forced the node since") {
+  Cluster cluster(first_seed(), 3);
+  form(cluster);
+  cluster.stop(1);
+  {
+    runtime::SimEnv env(cluster.host(1));
+    REQUIRE(
+        save_lineage(env.disk(), "/data", ringtail::cluster::Lineage{{{.generation = 7}}, 8}).ok());
+  }
+  cluster.start(1, cluster.together);
+  CHECK(cluster.run_until([&] { return cluster.is_one(); }));
+  CHECK(generation(cluster, 1) == 0);
 }
 
 TEST_CASE("CL23: only the newest survivor is advised to boot, and its replicas are not dropped") {
