@@ -177,6 +177,8 @@ bool Store::State::lead_unsynced(const QueueRecord& record, QueueView& view, std
   if (!view.vacant() || !wish) return false;
   const NodeRecord& last = *nodes.at(view.members.front().node).record;
   if (!wish->promotes_unsynced(last.stopped)) return false;
+  // The last master's node was forgotten, so nothing says that it had not shut down.
+  if (!view.members.front().in_sync && !wish->promotes_unsynced(true)) return false;
   if (view.members.begin() + static_cast<std::ptrdiff_t>(at) != first_joining(view)) return false;
   lead_with_loss(view, at);
   return true;

@@ -15,6 +15,7 @@ bool Candidacy::may_lead_unsynced() const {
       cluster::metadata::wanted_mirrors(copy_.record->options, copy_.record->policy.get());
   const auto last = copy_.services.view.node(view.members.front().node);
   return view.vacant() && wish && last != nullptr && wish->promotes_unsynced(last->stopped) &&
+         (view.members.front().in_sync || wish->promotes_unsynced(true)) &&
          copy_.member->matched().has_value();
 }
 

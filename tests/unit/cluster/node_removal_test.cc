@@ -74,6 +74,10 @@ TEST_CASE("forgetting the last complete replica needs force, and promotes nothin
   }
   SUBCASE("the policy is changed to allow it") {
     c.policy({{"ha-mode", std::string("all")}, {"ha-promote-on-failure", std::string("always")}});
+    CHECK(c.change(ViewChangeKind::kLead, 2) == Outcome::kUnchanged);
+    c.policy({{"ha-mode", std::string("all")},
+              {"ha-promote-on-failure", std::string("always")},
+              {"ha-promote-on-shutdown", std::string("always")}});
     CHECK(c.change(ViewChangeKind::kLead, 2) == Outcome::kDone);
   }
   SUBCASE("the mirrors' nodes restart first") {
