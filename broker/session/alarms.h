@@ -23,6 +23,7 @@ struct MemoryAlarm : runtime::Letter {
 struct DiskAlarm : runtime::Letter {
   DiskAlarm() : Letter(kDiskAlarm) {}
   bool on = false;
+  std::uint64_t limit = 0;  // disk_free_limit
 };
 struct PeerAlarm : runtime::Letter {
   explicit PeerAlarm(const Shortage& what = {}) : Letter(kPeerAlarm), shortage(what) {}

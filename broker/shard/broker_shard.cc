@@ -389,6 +389,7 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
                         runtime::letter_cast<MemoryAlarm>(*letter).limit);
       return alarms_.handle(runtime::letter_cast<MemoryAlarm>(*letter));
     case kDiskAlarm:
+      stores_.set_disk_free_limit(runtime::letter_cast<DiskAlarm>(*letter).limit);
       return alarms_.handle(runtime::letter_cast<DiskAlarm>(*letter));
     case kPeerAlarm:
       return alarms_.handle(runtime::letter_cast<PeerAlarm>(*letter));

@@ -30,6 +30,7 @@ void DiskMonitor::set_limit(std::uint64_t limit) {
   limit_ = limit;
   log(LogLevel::kInfo, "disk", "disk_free_limit is {} bytes now", limit);
   if (free_) judge(*free_);
+  tell_shards();
   check();
 }
 
@@ -93,6 +94,7 @@ void DiskMonitor::tell_shards() {
   for (std::uint16_t shard = 0; shard < shards_; ++shard) {
     auto letter = std::make_unique<DiskAlarm>();
     letter->on = alarm_;
+    letter->limit = limit_;
     here.post(broker_address(here.node(), here.id()),
               broker_address(here.node(), runtime::ShardId{shard}), std::move(letter));
   }

@@ -97,14 +97,19 @@ void DeletedQueueRestore::next() {
                   record_.messages - record_.restored, directory_));
 }
 
+// Restored segments are removed on the way, or the second copy could fill the disk and so evict the
+// rest of the first.
 void DeletedQueueRestore::read_segment() {
   next_message_ = 0;
   offload([loaded = loaded_, directory = directory_, after = record_.restored_up_to](Disk& disk) {
     const SegmentState segment = std::move(loaded->segments.back());
     loaded->segments.pop_back();
     loaded->messages.clear();
-    return read_kept_segment(disk, directory + "/" + segment_file_name(segment.number), segment,
-                             after, loaded->messages);
+    if (!loaded->disposable.empty()) (void)disk.remove(loaded->disposable);
+    const std::string path = directory + "/" + segment_file_name(segment.number);
+    RT_TRY(read_kept_segment(disk, path, segment, after, loaded->messages));
+    loaded->disposable = loaded->messages.size() >= segment.live ? path : "";
+    return Status();
   });
 }
 

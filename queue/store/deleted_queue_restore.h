@@ -50,6 +50,7 @@ class DeletedQueueRestore {
   struct Loaded {
     std::vector<SegmentState> segments;  // still to be read, the next one last
     std::vector<StoredMessage> messages;
+    std::string disposable;  // their file, if all of its messages could be read
   };
 
   void offload(runtime::DiskCalls::Work work);

@@ -109,8 +109,7 @@ void DeletedQueues::apply_limits() {
       wait_ms = std::min(wait_ms, limits.retention_ms - age_ms);
       break;
     }
-    const DeletedQueueRestore* const restore = last_restore(entry->first);
-    if (restore != nullptr && restore->running()) continue;
+    if (is_restoring(entry->first)) continue;
     if (!expired) {
       count_eviction(entry->second, disk_bytes_ > limits.max_bytes
                                         ? "deleted_queues.max_size is reached"
@@ -125,7 +124,9 @@ void DeletedQueues::make_room(std::uint64_t bytes) {
   constexpr std::string_view kWhy = "free disk space is low";
   const std::uint64_t before = released_bytes_;
   while (released_bytes_ - before < bytes && !by_age_.empty() && !stores_.closing()) {
-    const auto entry = entries_.find(by_age_.begin()->second);
+    const auto idle = std::find_if(by_age_.begin(), by_age_.end(),
+                                   [this](const auto& one) { return !is_restoring(one.second); });
+    const auto entry = entries_.find((idle == by_age_.end() ? by_age_.begin() : idle)->second);
     const std::uint64_t size = entry->second.disk_bytes;
     released_bytes_ += size;
     count_eviction(entry->second, kWhy);
@@ -172,6 +173,11 @@ DeletedQueueRestore* DeletedQueues::last_restore(const std::string& key) const {
   return found == restores_.rend() ? nullptr : found->second.get();
 }
 
+bool DeletedQueues::is_restoring(const std::string& key) const {
+  const DeletedQueueRestore* const restore = last_restore(key);
+  return restore != nullptr && restore->running();
+}
+
 DeletedQueue DeletedQueues::described(const std::string& key, const DeletionRecord& record) const {
   const DeletedQueueRestore* const restore = last_restore(key);
   if (restore == nullptr) return {record, std::nullopt};
@@ -199,8 +205,7 @@ Status DeletedQueues::restore(const std::string& key, std::string destination,
                               DeletedQueueRestore::Publish publish) {
   const auto entry = entries_.find(key);
   if (entry == entries_.end()) return {Code::kNotFound, "its messages are no longer kept"};
-  const DeletedQueueRestore* const last = last_restore(key);
-  if (last != nullptr && last->running()) return {Code::kBusy, "it is already being restored"};
+  if (is_restoring(key)) return {Code::kBusy, "it is already being restored"};
   const auto is_running = [](const auto& one) { return one.second->running(); };
   if (static_cast<std::size_t>(std::count_if(restores_.begin(), restores_.end(), is_running)) >=
       kRestoresRunningMax) {

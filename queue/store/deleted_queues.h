@@ -80,6 +80,7 @@ class DeletedQueues final : public runtime::Actor {
   void count_eviction(const DeletionRecord& record, std::string_view why);
   std::string forget(Entries::iterator entry, std::string_view why);
   DeletedQueueRestore* last_restore(const std::string& key) const;
+  bool is_restoring(const std::string& key) const;
   DeletedQueue described(const std::string& key, const DeletionRecord& record) const;
 
   StoreShard& stores_;

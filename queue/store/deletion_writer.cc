@@ -25,8 +25,11 @@ constexpr runtime::DiskLane kDeletionLane{"deletions"};
 constexpr std::uint64_t kDeletionOverheadBytes = 16 * 1024;
 // The journal cannot reuse its files while it is held, and a start reads all of them into memory.
 constexpr std::uint64_t kHeldJournalBytesMax = 64 * 1024 * 1024;
+// For a shortage of file descriptors to pass.
+constexpr std::uint64_t kDeletionRetryMs = 500;
+constexpr unsigned kDeletionRetriesMax = 120;
 
-// The blocking part of writing one entry, on the lane's thread.
+// The blocking part of writing one entry, on the lane's thread. It can be repeated after a failure.
 struct EntryFiles {
   DeletionRecord record;
   runtime::LaneState<DeletedContents> contents;
@@ -37,7 +40,6 @@ struct EntryFiles {
   std::uint64_t free_bytes_min = 0;
 
   Status write(Disk& disk) const {
-    std::vector<StoredMessage> messages = std::move(contents->unwritten);
     const std::string& directory = contents->directory;
     RT_TRY(disk.make_directory(directory));
     const auto free = disk.free_bytes(directory);
@@ -50,7 +52,7 @@ struct EntryFiles {
     ByteBuffer identity;
     put_identity(identity, {contents->stored, record.vhost, record.name});
     RT_TRY(put(disk, "queue", identity));
-    RT_TRY(write_segments(disk, messages));
+    RT_TRY(write_segments(disk, contents->unwritten));
     RT_TRY(write_index(disk));
     RT_TRY(remove_unused(disk));
     ByteBuffer description;
@@ -60,7 +62,7 @@ struct EntryFiles {
     RT_TRY(disk.sync_directory(root.substr(0, root.rfind('/'))));
     RT_TRY(disk.rename(directory, target));
     Status synced = disk.sync_directory(root);
-    if (!synced.ok()) (void)disk.remove_tree(target);
+    if (!synced.ok() && !disk.rename(target, directory).ok()) (void)disk.remove_tree(target);
     return synced;
   }
 
@@ -71,7 +73,8 @@ struct EntryFiles {
   Status write_segments(Disk& disk, std::vector<StoredMessage>& messages) const {
     std::sort(messages.begin(), messages.end(),
               [](const auto& left, const auto& right) { return left.position < right.position; });
-    for (auto at = messages.begin(); at != messages.end();) {
+    while (!messages.empty()) {
+      auto at = messages.begin();
       SegmentState segment{.number = contents->index.next_segment++,
                            .lane = lane_of(at->position),
                            .first = number_of(at->position)};
@@ -83,13 +86,13 @@ struct EntryFiles {
         ++segment.live;
         segment.live_bytes += at->message->body_size();
         if (at->expires_at_ms != kNoExpiration) ++segment.expiring;
-        at->message = {};
         ++at;
       } while (at != messages.end() && lane_of(at->position) == segment.lane &&
                out.size() < segment_bytes);
       segment.bytes = out.size();
       RT_TRY(put(disk, segment_file_name(segment.number), out));
       contents->index.segments[segment.number] = segment;
+      messages.erase(messages.begin(), at);
     }
     return {};
   }
@@ -199,14 +202,14 @@ void DeletionWriter::sync_next() {
   DeletedContents& contents = *first.contents;
   if (contents.unsynced.empty()) return write();
   const std::string path = contents.directory + "/" + segment_file_name(contents.unsynced.back());
-  contents.unsynced.pop_back();
   const auto synced = [this](const Status& status, runtime::DiskCall&) {
     status.ok() ? sync_next() : finish(status);
   };
   stores_.calls().open(stores_.shard().env().disk(), kDeletionLane, alive_, path,
                        runtime::OpenMode::kReadWrite,
                        [this, synced](const Status& opened, const runtime::FileRef& file) {
-                         if (!opened.ok()) return finish(opened);
+                         if (!opened.ok()) return retry_or_finish(opened);
+                         pending_.front().contents->unsynced.pop_back();
                          file->sync(stores_.calls().make(file, alive_, synced).request);
                        });
 }
@@ -225,7 +228,19 @@ void DeletionWriter::write() {
   stores_.calls().run(
       env.disk(), kDeletionLane, alive_,
       [files = std::move(files)](Disk& disk) { return files.write(disk); },
-      [this](const Status& status) { finish(status); });
+      [this](const Status& status) { retry_or_finish(status); });
+}
+
+void DeletionWriter::retry_or_finish(const Status& status) {
+  if (status.code() != Code::kUnavailable || ++pending_.front().retries > kDeletionRetriesMax) {
+    return finish(status);
+  }
+  if (retry_timer_ == nullptr) {
+    retry_timer_ = stores_.shard().env().timers().make([this] {
+      if (!stores_.closing()) sync_next();
+    });
+  }
+  retry_timer_->start(kDeletionRetryMs);
 }
 
 void DeletionWriter::finish(const Status& status) {

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -56,6 +57,7 @@ class DeletionWriter {
     runtime::LaneState<DeletedContents> contents;
     std::uint64_t memory_bytes = 0;
     runtime::Status failure = {};  // of the staging
+    unsigned retries = 0;
     bool staged = false;
     bool holds_journal = true;
   };
@@ -64,6 +66,7 @@ class DeletionWriter {
   void stage(Pending& pending);
   void sync_next();
   void write();
+  void retry_or_finish(const runtime::Status& status);
   void finish(const runtime::Status& status);
   void release_journal(Pending& pending);
   void limit_journal_growth();
@@ -74,6 +77,7 @@ class DeletionWriter {
   std::size_t holding_ = 0;
   JournalPosition held_at_ = 0;
   std::uint64_t not_kept_ = 0;
+  std::unique_ptr<runtime::Timer> retry_timer_;
   const runtime::Alive alive_;
 };
 

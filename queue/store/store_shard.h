@@ -125,6 +125,7 @@ class StoreShard {
   std::string deleted() const { return data_dir_ + "/deleted"; }
 
   bool keeps_deleted() const { return options_.deleted.retention_ms > 0; }
+  void set_disk_free_limit(std::uint64_t bytes) { options_.deleted.disk_free_limit = bytes; }
   DeletionWriter& deletion_writer() { return *deletion_writer_; }
   // Deleted queues of this shard whose messages could not be kept, since the node started.
   std::uint64_t deleted_not_kept() const;
@@ -193,7 +194,7 @@ class StoreShard {
 
   runtime::Shard& shard_;
   const std::string data_dir_;
-  const StoreOptions options_;
+  StoreOptions options_;
   runtime::WallTime time_;
   runtime::DiskCalls calls_;
   Journal journal_;

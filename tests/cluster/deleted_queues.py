@@ -249,6 +249,15 @@ def the_space_is_given_up_before_the_disk_alarm(arguments):
         expect('publishers are blocked' in node.log(1), False, 'an alarm')
 
 
+def a_lowered_disk_limit_makes_room_for_them(arguments):
+    with Keeping(arguments, 1) as node:
+        node.configure('disk_free_limit.absolute = 900000GB')
+        node.start_stopped()
+        node.ctl(1, 'set_disk_free_limit', '1MB')
+        node.fill_and_delete('q', range(10))
+        node.await_kept([('q', 'operator', 10)])
+
+
 def only_administrators_restore_and_discard(arguments):
     with Keeping(arguments, 1) as node:
         node.start_stopped()
@@ -275,7 +284,8 @@ def only_administrators_restore_and_discard(arguments):
 CASES = [each_cause_is_listed_and_restored, a_restore_stops_at_a_length_limit_and_continues,
          a_kill_during_the_deletion_loses_nothing, a_cluster_keeps_and_lists_each_deletion_once,
          every_replica_of_a_down_queue_keeps_it, the_limits_remove_the_oldest,
-         the_space_is_given_up_before_the_disk_alarm, only_administrators_restore_and_discard]
+         the_space_is_given_up_before_the_disk_alarm, a_lowered_disk_limit_makes_room_for_them,
+         only_administrators_restore_and_discard]
 
 if __name__ == '__main__':
     sys.exit(run_cases(CASES, arguments_of(__doc__)))

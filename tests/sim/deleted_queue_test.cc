@@ -196,6 +196,37 @@ TEST_CASE("deleted queues: a failed restore continues after a restart without du
   }
 }
 
+TEST_CASE("deleted queues: a restore frees disk space as it goes") {
+  std::uint64_t large = 0;
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    Deletion run(seed);
+    run.fill_and_delete();
+    const std::uint64_t listed = run.await_entry().record.messages;
+    if (run.files_with(".seg").size() < 3) continue;
+    ++large;
+    CHECK(run.restore(listed - 1).error == "full");
+    CHECK(run.files_with(".seg").size() == 1);
+  }
+  CHECK(large > 0);
+}
+
+TEST_CASE("deleted queues: a brief shortage of file descriptors loses nothing") {
+  for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(20); ++seed) {
+    CAPTURE(seed);
+    Deletion run(seed);
+    run.fill_and_delete();
+    REQUIRE(run.world.run_until([&] {
+      return !run.files_with(".deleting-").empty() || run.deleted().totals().queues > 0;
+    }));
+    run.host.drive().fail_call(runtime::SimDiskCall::kName, run.world.rng().between(1, 8),
+                               runtime::Code::kUnavailable);
+    run.await_entry();
+    run.host.drive().forget_failures();
+    CHECK(run.restore().error == "");
+    run.check_restored();
+  }
+}
+
 TEST_CASE("deleted queues: a damaged record costs one message, and the entry stays") {
   Deletion run(1);
   run.fill_and_delete();
