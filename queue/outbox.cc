@@ -503,7 +503,8 @@ void Outbox::hold(Line& line, std::uint64_t from) {
     retry_timer_.reset();
   });
   retry_ms_ = std::clamp(2 * retry_ms_, kRetryMinMs, kRetryMaxMs);
-  retry_timer_->start(retry_ms_);
+  // Each attempt may end in a renumbering of all letters.
+  retry_timer_->start(retry_ms_ + (renumbering_due_ ? messages_ / 10 : 0));
 }
 
 Outbox::Line& Outbox::unrouted() {
