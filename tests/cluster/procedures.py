@@ -94,7 +94,7 @@ def a_forced_removal_promotes_nothing_and_the_loss_needs_acknowledging(arguments
             expect_in(part, report)
         expect(cluster.ctl(2, 'check_queues', code=69).split(), ['/', 'q', 'needs_promotion'],
                'after forgetting')
-        expect_in('no possible loss', cluster.ctl(1, 'acknowledge_loss', 'q', code=69))
+        expect_in('waits for promote_replica', cluster.ctl(1, 'acknowledge_loss', 'q', code=69))
 
         cluster.ctl(1, 'promote_replica', 'q')
         expect(cluster.drain(1, 'q'), list(range(21, 26)), 'what the mirror had')
@@ -176,6 +176,7 @@ def destructive_commands_say_what_is_lost(arguments):
         expect(set_policy({'max-length': 1, 'overflow': 'reject-publish', 'ha-mode': 'all'}), '',
                'a limit that drops nothing')
         expect_in('mirroring has ended', cluster.ctl(1, 'clear_policy', 'p'))
+        expect_in('only to quorum queues', set_policy({'dead-letter-strategy': 'at-least-once'}))
         expect_in('a shorter TTL', cluster.ctl(1, 'set_queue_arguments', 'q1',
                                                '{"x-message-ttl": 3600000}'))
         with cluster.connect(1) as connection:

@@ -360,12 +360,12 @@ std::span<const Command> cluster_commands() {
       Command{kGroup, "decommission_status", "<node>",
               "Shows what remains on a node; fails unless it is safe to forget", 1, 1, "",
               decommission_status},
-      Command{
-          kGroup, "force_boot", "[<data directory>]",
-          "Lets a node start alone after its cluster is permanently lost", 0, 1, "", force_boot,
-          "A last resort, for one node only, when a majority of the nodes will never return.\n"
-          "Run it after stop_app, or pass the data directory of a stopped node. The other nodes\n"
-          "must be reset before they can rejoin."},
+      Command{kGroup, "force_boot", "[<data directory>]",
+              "Lets a node start alone after its cluster is permanently lost", 0, 1, "", force_boot,
+              "A last resort, for one node only, when a majority of the nodes will never return.\n"
+              "Run it after stop_app, or pass the data directory of a stopped node. Do not reset\n"
+              "the other survivors: they rejoin by themselves, with their queue files, unless the\n"
+              "feature flag disk_fault_recovery is disabled."},
       Command{kGroup, "force_reset", "",
               "Deletes all of the node's data without contacting the cluster", 0, 0, "",
               force_reset,

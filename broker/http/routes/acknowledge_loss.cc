@@ -50,6 +50,9 @@ Response acknowledge_loss(Call& call) {
   Body body(call.request());
   const std::int64_t seen = body.integer("lossy_epoch", static_cast<std::int64_t>(epoch));
   if (!body.ok()) return body.fault();
+  if (epoch == 0 && queue->view != nullptr && queue->view->needs_promotion()) {
+    return bad_request("no possible loss is recorded yet: the queue waits for promote_replica");
+  }
   if (epoch == 0) return bad_request("no possible loss is recorded for the queue");
   if (static_cast<std::uint64_t>(seen) != epoch) {
     return failure(409, "conflict",

@@ -1,5 +1,6 @@
 // Policies and operator policies.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "broker/definitions/definitions_checks.h"
 #include "broker/http/body.h"
@@ -86,6 +87,15 @@ void read_priority(Body& body, PolicyRecord& policy) {
   policy.priority = value->get<std::int64_t>();
 }
 
+std::string skipped_queues(const PolicyRecord& policy) {
+  if (policy.apply_to == cluster::metadata::PolicyTarget::kQuorumQueues ||
+      !policy.definition.contains("dead-letter-strategy")) {
+    return "";
+  }
+  return "a policy with dead-letter-strategy applies only to quorum queues; give classic queues "
+         "the argument x-dead-letter-strategy";
+}
+
 Response put_policy(Call& call) {
   Body body(call.request());
   body.require({"pattern", "definition"});
@@ -107,14 +117,14 @@ Response put_policy(Call& call) {
   runtime::FeatureLevel level = runtime::kBaseLevel;
   call.read([&level](const auto& view) { level = view.feature_level(); });
   if (const auto fault = fault_of_policy(policy, level)) return bad_request(invalid(*fault));
-  std::string warning = missing_upstream(call, policy);
+  std::vector<std::string> warnings = {missing_upstream(call, policy), skipped_queues(policy)};
   const auto before = queue_records(call, call.part(0));
   const auto result = call.propose(PutPolicy{std::move(policy)});
   if (result.outcome == Outcome::kNoVhost) return failure(404, "not_found", "vhost_not_found");
   Response response = result.outcome == Outcome::kDone ? created() : no_content();
-  const std::string risks = describe_new_risks(before, queue_records(call, call.part(0)));
-  warning += (warning.empty() || risks.empty() ? "" : "; ") + risks;
-  if (!warning.empty()) add_warning(response, warning);
+  warnings.push_back(describe_new_risks(before, queue_records(call, call.part(0))));
+  std::erase(warnings, "");
+  if (!warnings.empty()) add_warning(response, fmt::format("{}", fmt::join(warnings, "; ")));
   return response;
 }
 
