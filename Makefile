@@ -68,7 +68,8 @@ soak: ## run long tests: all features under faults, bad disks, RabbitMQ as a pee
 	@tools/deps.sh soak
 	@$(MAKE) everything
 	@RINGTAIL_SIM_FACTOR=20 $(BUILD)/sim_tests -tc="one bad disk*"
-	@RINGTAIL_SIM_FACTOR=100 $(BUILD)/sim_product
+	@seq 1 500 10000 | xargs -P $(JOBS) -I {} env RINGTAIL_SIM_SEED={} RINGTAIL_SIM_FACTOR=5 \
+	  $(BUILD)/sim_product -tc="the whole product*"
 	@$(FEATURE_MIX)
 	@$(FEATURE_MIX) --clock-skew 7200 --shards 3
 	@$(FEATURE_MIX) --nodes 1

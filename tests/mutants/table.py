@@ -30,6 +30,7 @@ def fault(number):
 
 
 PRODUCT = ('sim_product', ('-tc=500 seeds*', '--no-skip', '--abort-after=1'))
+ABSENT = ('sim_product', ('-sf=*absent_node_test*',))
 RING = ('-tc=a ring keeps*',)
 
 MUTANTS = [
@@ -82,7 +83,7 @@ MUTANTS = [
     Mutant('former-masters-answer', 'MR6 4a.6', 'queue/mirror/copy.cc',
            'if («gone.epoch != 0» || !gone.wants_notice) return;', 'false', SIM, of('mr6_')),
     Mutant('early-letters-heard', 'MR6', MIRRORED,
-           'if (serves && «(epoch == 0 || epoch == now)») return', 'true', SIM, of('mr6_')),
+           'if (serves && «epoch <= now») return', 'true', SIM, of('mr6_')),
     Mutant('left-comes-back', 'MR7 4a.8', 'queue/mirror/contents.cc',
            'if (remember) «gone_.add(run.numbers.first, run.numbers.last);»', None, SIM,
            of('mr7_')),
@@ -358,4 +359,22 @@ MUTANTS = [
            'if («last_released_ > last_delivered_» ||', 'false', *PRODUCT),
     Mutant('forgets-last-replica', 'decision 0044', 'cluster/metadata/node_removal.cc',
            'effect != RemovalEffect::kNone && «is_mirrored(queue, node)»;', 'false', *PRODUCT),
+    # --- what the random simulation found with more seeds ---
+    Mutant('routes-without-lease', 'decision 0048', 'broker/session/publisher.cc',
+           'leased_ = «context_.services.holds_lease()»;', 'true', *ABSENT),
+    Mutant('consumer-outlives-link', 'MR6', 'queue/queue_registry.cc',
+           '(!own && «mirror_ended(record)»)', 'false', *ABSENT),
+    Mutant('replica-passes-for-master', 'decision 0041', 'broker/shard/broker_shard.cc',
+           '  const auto own = view.node(«self»);', 'self = record.home', *ABSENT),
+    Mutant('request-not-repeated', 'MR6', 'broker/queue_client/queue_calls.cc',
+           'if («waiting.node == node») ask_again(', 'false', *ABSENT),
+    Mutant('will-accepted-unstored', 'decision 0047', 'broker/mqtt_cluster/will_registration.cc',
+           'will_ && «is_isolated()»;', 'false', SIM, ('-tc=*refuses an MQTT client*',)),
+    Mutant('rejoins-twice', 'CL23', 'cluster/succession.cc',
+           '«!lineage_.fork_of(identity.force_generation)»',
+           'lineage_.rejoins == identity.force_generation', SIM, of('cl23_')),
+    Mutant('restore-keeps-segments', 'decision 0045', 'queue/store/deleted_queue_restore.cc',
+           'if («!loaded->disposable.empty()»)', 'false', SIM, ('-tc=deleted queues*',)),
+    Mutant('deletion-not-retried', 'decision 0045', 'queue/store/deletion_writer.cc',
+           '«status.code() != Code::kUnavailable»', 'true', SIM, ('-tc=deleted queues*',)),
 ]
