@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "broker/runtime/log.h"
@@ -116,10 +117,11 @@ TEST_CASE("a queue that gains mirrors while its node is away keeps no dead consu
     set_policy(s);
     s.cluster.revive(kAbsent);
     CHECK(s.await_whole_cluster(60'000));
-    Scenario::attempt([&] { first.call<amqp::ChannelCloseOk>(amqp::ChannelClose{}); });
-    Amqp091Client second(at(s, kPresent));
-    second.subscribe("q", 1);
-    CHECK(second.receive(5000) == "m");
+    // The consumer is moved to the new master, or is cancelled.
+    std::optional<std::string> again;
+    Scenario::attempt([&] { again = first.receive(1000); });
+    if (!again) again = Amqp091Client(at(s, kPresent)).get("q");
+    CHECK(again == "m");
   });
 }
 
