@@ -538,7 +538,7 @@ void ControlPlane::own_node_forgotten() {
         options_.name + " was forgotten by its cluster (forget_cluster_node), or another node " +
             "has taken its place: empty the data directory " + options_.data_dir +
             " but for the file cookie, and start it with --join and a member: it joins as a new "
-            "one"});
+            "one. Until then, export_messages can read its queues"});
 }
 
 // --- between Raft, the links and the metadata ----------------------------------------------------

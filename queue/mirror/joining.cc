@@ -136,8 +136,8 @@ bool Joining::make_do(Contents& contents) {
   contents.completed();
   copy_.member->completed();
   runtime::log(runtime::LogLevel::kWarning, "mirror",
-               "queue '{}' in vhost '{}': nobody who had all of it was left, and its policy lets "
-               "this mirror lead with {} messages; others are lost (epoch {})",
+               "queue '{}' in vhost '{}': no in-sync replica is left; this mirror is promoted "
+               "with {} messages, and the others are lost (epoch {})",
                copy_.record->name, copy_.record->vhost, contents.size(), copy_.view().epoch);
   return true;
 }

@@ -17,6 +17,7 @@
 #include "broker/http/losses.h"
 #include "broker/http/router.h"
 #include "broker/runtime/log.h"
+#include "cluster/metadata/mirror_placement.h"
 
 namespace ringtail::broker::http {
 
@@ -98,6 +99,12 @@ std::optional<Response> refuse_promotions(const std::string& node, const NodeRem
                   node, names));
 }
 
+bool may_promote_itself(const NodeRemoval::Queue& one) {
+  const auto wish = cluster::metadata::wish_of(*one.record);
+  return one.effect == RemovalEffect::kNeedsPromotion && wish && wish->promotes_unsynced(true) &&
+         wish->promotes_unsynced(false);
+}
+
 Response report_removal(const std::string& node, const NodeRemoval& removal) {
   const auto deleted = [](const NodeRemoval::Queue& one) {
     return one.effect == RemovalEffect::kDeleted;
@@ -113,6 +120,9 @@ Response report_removal(const std::string& node, const NodeRemoval& removal) {
   if (removal.unmoved > 0) warnings.push_back("the decommission of " + node + " had not finished");
   if (const std::string names = name_queues(removal, std::not_fn(deleted)); !names.empty()) {
     warnings.push_back("down until promote_replica: " + names);
+  }
+  if (const std::string names = name_queues(removal, may_promote_itself); !names.empty()) {
+    warnings.push_back("the policy may promote an unsynchronised mirror within seconds: " + names);
   }
   if (const std::string names = name_queues(removal, deleted); !names.empty()) {
     warnings.push_back("deleted with the node: " + names);

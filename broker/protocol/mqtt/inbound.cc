@@ -148,7 +148,8 @@ void MqttInbound::acknowledge(MqttSessionLog* log) {
     // Only MQTT 5.0 can refuse a publish, and a stored one may still turn up.
     if (failed && (client_.version() != mqtt::Version::kV5 || (exactly_once && log->is_stored()))) {
       return client_.disconnect(Reason::kImplementationSpecificError,
-                                "a queue has refused a publish, or is down");
+                                "a publish was not stored: a queue has refused it or is down, or "
+                                "this node has no majority");
     }
     if (failed && exactly_once) log->release(due.packet_id);
     if (!exactly_once) --unacknowledged_;
