@@ -358,6 +358,7 @@ void mqtt_publisher(Workload& w, Queue& q) {
 void mqtt_wills(Workload& w, Queue& q) {
   if (!allow_late_publishes(q)) return;
   Scenario& s = w.scenario;
+  q.history.receives_wills = true;
   s.repeat(10, 1000, [&s, &q] {
     Message& will = s.ledger.sent(q.history, 0);
     const std::unique_ptr<Client> client =

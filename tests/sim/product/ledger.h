@@ -62,6 +62,7 @@ struct QueueHistory {
   std::vector<std::function<bool(const Deletion&)>> deletion_rules;
   // A deletion takes only the messages that the queue had not confirmed by then.
   bool restored_after_deletion = false;
+  bool receives_wills = false;
   QueueHistory* dead_letter_target = nullptr;
   std::vector<QueueHistory*> forwards_to;  // by a delay, a shovel, a move or a restore
 

@@ -191,15 +191,16 @@ void accept_loss(Scenario& s, const std::string& name) {
   }
 }
 
-// Dead letters, delayed messages and MQTT state that arrived during the shutdown may have been on
-// that disk alone. The queue then waits for the operator's decision.
+// Dead letters, delayed messages, wills and MQTT state that arrived during the shutdown may have
+// been on that disk alone. The queue then waits for the operator's decision.
 void promote_where_needed(Scenario& s) {
   s.fibers.pass(3000);
   for (const QueueRecordPtr& queue : s.list_queues()) {
     if (queue->view == nullptr || !queue->view->needs_promotion()) continue;
     const bool has_inflow = std::ranges::any_of(s.ledger.queues(), [&](const QueueHistory& from) {
       const auto is_it = [&](const QueueHistory* to) { return to && to->name == queue->name; };
-      return is_it(from.dead_letter_target) || std::ranges::any_of(from.forwards_to, is_it);
+      return (from.receives_wills && is_it(&from)) || is_it(from.dead_letter_target) ||
+             std::ranges::any_of(from.forwards_to, is_it);
     });
     if (!has_inflow && !queue->holds_mqtt_state() && is_meant_to_be_mirrored(*queue)) {
       s.ledger.fail(queue->name + " needs a promotion after the loss of one disk");
