@@ -72,14 +72,18 @@ void WillLog::receive(runtime::LetterPtr letter) noexcept {
   reader_.on_log_changed();
 }
 
-// No client id contains a NUL, so the marker removes nobody's will.
+// No client id contains a NUL, so the marker removes nobody's will. It is transient, because a
+// persistent message that a master takes alone makes the former replicas outdated.
 void WillLog::subscribed(const queue::ConsumeOk& reply) {
   if (reply.answer == queue::Answer::kDamaged) stage_ = Stage::kFailed;
   if (reply.answer != queue::Answer::kOk) return timer_->start(kWillLogRetryMs);
   stage_ = Stage::kLoading;
   marker_ = '\0' + std::to_string(services_.shard.env().rng().next());
   const WillRecord marker{.client_id = marker_};
-  write(marker, marker.encode({}));
+  const queue::MessageRef entry = marker.encode({});
+  write(marker, queue::MessageRef(queue::Message::create_around(
+                    *entry, entry->route(), entry->properties(), {.format = queue::Format::kMqtt},
+                    entry->blind_keys())));
 }
 
 // --- writing ------------------------------------------------------------------------------------
@@ -176,7 +180,7 @@ void WillLog::watch_outbox(std::uint64_t until_count) {
   timer_->start(kOutboxCheckMs);
 }
 
-// Every entry is persistent, and the store keeps it until it has left the outbox.
+// Every will is persistent, and the store keeps it until it has left the outbox.
 std::uint64_t WillLog::outbox_count() const {
   queue::QueueProcess* const queue = queues_.find(runtime::Qid{queue_.actor.value});
   if (queue == nullptr || queue->store() == nullptr) return 0;

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "broker/runtime/log.h"
 #include "tests/sim/product/scenario.h"
@@ -141,6 +142,24 @@ TEST_CASE("a request for a mirrored queue is answered after its node was declare
     s.fibers.pass(s.between(2050, 2400));
     set_isolated(s, false);
     CHECK(s.fibers.wait([&] { return *answered; }, 20'000));
+  });
+}
+
+TEST_CASE("the idle queue of wills survives the loss of the last node to stop") {
+  on_three_nodes([](Scenario& s) {
+    connect_mqtt_with_will(at(s, kAbsent), "device", "state", "offline");
+    s.fibers.pass(5000);
+    for (const std::uint32_t node : s.all_nodes()) {
+      s.stop_gracefully(node);
+      s.fibers.pass(500);
+    }
+    s.cluster.erase_disk(3);
+    s.cluster.start_all();
+    CHECK(s.await_whole_cluster(60'000));
+    s.fibers.pass(5000);
+    const std::vector<QueueRecordPtr> queues = s.list_queues();
+    CHECK(queues.size() == 1);
+    for (const QueueRecordPtr& queue : queues) CHECK(queue->view->led());
   });
 }
 
