@@ -90,6 +90,7 @@ Message& Ledger::sent(QueueHistory& queue, std::size_t size) {
 
 void Ledger::confirmed(Message& message) {
   message.confirmed = clock_.now();
+  accounted_ = std::min(accounted_, message.id);
   note("confirmed", fmt::format("{} to {}", message.id, message.first_queue->name));
 }
 
@@ -161,7 +162,7 @@ std::size_t Ledger::disturbances_since(Ms time) const {
   }));
 }
 
-// For the end of a run, when nothing is published or confirmed any more.
+// For the end of a run, when nothing is published any more.
 bool Ledger::all_accounted_for() {
   while (accounted_ < messages_.size() && is_accounted_for(messages_[accounted_])) ++accounted_;
   return accounted_ == messages_.size();
