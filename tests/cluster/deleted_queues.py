@@ -244,7 +244,8 @@ def the_space_is_given_up_before_the_disk_alarm(arguments):
         node.ctl(1, 'set_disk_free_limit', str(free - min(free // 4, 500_000_000)))
         node.await_kept([])
         node.fill_and_delete('q', range(10))
-        node.await_that('both are removed', lambda: node.log(1).count('removed early') == 2)
+        node.await_that('the second is not kept', lambda: 'are not kept' in node.log(1))
+        expect(node.log(1).count('removed early'), 1, 'evictions')
         node.await_entries(1, 0)
         expect('publishers are blocked' in node.log(1), False, 'an alarm')
 
