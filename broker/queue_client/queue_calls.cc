@@ -210,8 +210,17 @@ void QueueCalls::peer_changed(runtime::NodeId node, bool up) {
   if (up) {
     down_.erase(node);
     // If it was this node that the others lost, the master is the same and the letters are gone.
+    // A purge or deletion would now remove messages that were published long after it.
     for (const auto& [qid, request] : std::set(of_mirrored_)) {
-      const Waiting& waiting = waiting_.at(request);
+      const auto found = waiting_.find(request);
+      if (found == waiting_.end()) continue;
+      const Waiting& waiting = found->second;
+      const bool removes = waiting.question.what == QueueQuestion::What::kPurge ||
+                           waiting.question.what == QueueQuestion::What::kDelete;
+      if (waiting.node == node && removes) {
+        answered(request, {.node_down = true});
+        continue;
+      }
       if (waiting.node == node) ask_again(request, *waiting.queue);
     }
     return;

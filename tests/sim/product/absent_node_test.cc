@@ -145,6 +145,29 @@ TEST_CASE("a request for a mirrored queue is answered after its node was declare
   });
 }
 
+TEST_CASE("a purge is not repeated after its node was declared down") {
+  on_three_nodes([](Scenario& s) {
+    set_policy(s);
+    declare(s, kPresent, "q");
+    s.fibers.pass(1000);
+    set_isolated(s, true);
+    BrokerNode& node = *s.cluster.node(kAbsent);
+    node.run_on_shard(0, [&] {
+      node.shard(0).queue_calls().ask(*node.shard(0).view().queue("/", "q"),
+                                      {.what = broker::QueueQuestion::What::kPurge},
+                                      [](const broker::QueueAnswer&) {});
+    });
+    s.cluster.freeze(kAbsent);
+    s.fibers.pass(kLongAbsence);
+    CHECK(Amqp091Client(at(s, kPresent)).publish("q", "later"));
+    set_isolated(s, false);
+    s.cluster.revive(kAbsent);
+    CHECK(s.await_whole_cluster(60'000));
+    s.fibers.pass(1000);
+    CHECK(Amqp091Client(at(s, kPresent)).get("q") == "later");
+  });
+}
+
 TEST_CASE("the idle queue of wills survives the loss of the last node to stop") {
   on_three_nodes([](Scenario& s) {
     connect_mqtt_with_will(at(s, kAbsent), "device", "state", "offline");
