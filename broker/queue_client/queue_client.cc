@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "broker/runtime/feature_level.h"
 #include "broker/runtime/limits.h"
 
 namespace ringtail::broker {
@@ -10,6 +11,15 @@ namespace ringtail::broker {
 using cluster::metadata::QueueRecord;
 using runtime::NodeId;
 using runtime::Qid;
+
+namespace {
+
+bool is_superseded(const QueueLink& link, const QueueRecord& current) {
+  return link.mirrored() && (current.address() != link.address ||
+                             (current.view != nullptr && current.epoch() != link.epoch));
+}
+
+}  // namespace
 
 amqp::AmqpError unusable_queue(queue::Answer answer, const QueueRecord& queue) {
   return answer == queue::Answer::kDamaged ? amqp::not_found_queue_damaged(queue.vhost, queue.name)
@@ -231,14 +241,22 @@ void QueueClient::queue_changed(Qid qid) {
     link->epoch = current->epoch();
     if (!link->mirrored()) link->kept.clear();
   }
+  // The record may be gone by the end of the turn, and a former master reports no deletion.
+  if (current != nullptr && is_superseded(*link, *current)) link->waits = QueueLink::Wait::kEpoch;
   changed_.push_back(qid);
   schedule_flush();
 }
 
-// A master that is alive reports the deletion itself.
+// A master that is alive reports the deletion itself. A snapshot, which gives no cause, does not
+// show whether the link's master was still the master then.
 void QueueClient::queue_removed(Qid qid) {
-  const QueueLink* const link = find(qid);
-  if (link != nullptr && link->waiting()) queue_changed(qid);
+  QueueLink* const link = find(qid);
+  if (link == nullptr) return;
+  const cluster::metadata::View& view = services_.view;
+  const bool by_snapshot = view.feature_level() >= runtime::kLossProtectionLevel &&
+                           view.deletion_cause() == cluster::metadata::DeletionCause::kUnknown;
+  if (by_snapshot && link->mirrored()) link->waits = QueueLink::Wait::kEpoch;
+  if (link->waiting()) queue_changed(qid);
 }
 
 void QueueClient::follow_masters() {

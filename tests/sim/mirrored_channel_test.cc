@@ -665,9 +665,9 @@ TEST_CASE("a channel that ends in the turn of the news is owed the same") {
         0, SIZE_MAX, [](broker::ClientConnection& one) { one.close_forced("enough"); });
   });
   sim.settle();
-  sim.take<ChannelGone>(kOne, queue::kChannelGone);
   CHECK(sim.take_publish(kTwo, 2) == "1:a");
   sim.say_forgotten(kTwo, *sim.take<ChannelGone>(kTwo, queue::kChannelGone));
+  CHECK(sim.silent());  // nothing went to the master that is known to be gone
   CHECK(sim.shard().departures().lines() == 0);
 }
 

@@ -55,4 +55,40 @@ TEST_CASE("a consumer begins at a master that is there again together with that 
   CHECK(client.await<amqp::BasicConsumeOk>(1));
 }
 
+TEST_CASE("a deletion is reported although the master that clients know was replaced") {
+  for (const bool by_snapshot : {false, true}) {
+    CAPTURE(by_snapshot);
+    PuppetMasters sim;
+    sim.apply(cluster::metadata::EnableFeatureLevel{runtime::kLossProtectionLevel});
+    REQUIRE(sim.shard().view().feature_level() == runtime::kLossProtectionLevel);
+    sim.declare();
+    sim.lead(kOne);
+    AmqpClient client(sim.host);
+    sim.open(client);
+    sim.consume(client, "c");
+    client.send(1, amqp::ConfirmSelect{});
+    sim.publish(client, {"a"});
+    CHECK(sim.take_publish(kOne, 1) == "1:a");
+
+    const runtime::Qid qid = sim.record()->qid;
+    const auto replace_and_delete = [qid](cluster::metadata::Store& store) {
+      store.apply(cluster::metadata::TransferQueue{"/", "q", qid, kTwo});
+      REQUIRE(store.queue("/", "q")->home == kTwo);
+      store.apply(
+          cluster::metadata::DeleteQueue{"/", "q", qid, cluster::metadata::DeletionCause::kClient});
+    };
+    sim.node.run_on_shard(0, [&] {
+      cluster::metadata::Store& own = sim.shard().metadata().store();
+      if (!by_snapshot) return replace_and_delete(own);
+      cluster::metadata::Store majority;
+      majority.restore(own.save());
+      replace_and_delete(majority);
+      own.restore(majority.save());
+    });
+    sim.settle();
+    CHECK(client.await<amqp::BasicNack>(1));
+    CHECK(client.await<amqp::BasicCancel>(1));
+  }
+}
+
 }  // namespace mirrored_consumer_test
