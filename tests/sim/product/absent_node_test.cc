@@ -146,9 +146,12 @@ TEST_CASE("a request for a mirrored queue is answered after its node was declare
 }
 
 TEST_CASE("a purge is not repeated after its node was declared down") {
-  on_three_nodes([](Scenario& s) {
+  std::uint32_t master = kPresent;
+  SUBCASE("the master stays") {}
+  SUBCASE("the master was on that node") { master = kAbsent; }
+  on_three_nodes([master](Scenario& s) {
     set_policy(s);
-    declare(s, kPresent, "q");
+    declare(s, master, "q");
     s.fibers.pass(1000);
     set_isolated(s, true);
     BrokerNode& node = *s.cluster.node(kAbsent);

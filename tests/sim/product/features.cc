@@ -97,9 +97,14 @@ void conditional_deletes(Workload& w, Queue& q) {
 void purges(Workload& w, Queue& q) {
   Scenario& s = w.scenario;
   s.repeat(3000, 20'000, [&s, &q] {
-    Amqp091Client client(s.endpoint());
+    std::optional<Amqp091Client> client;
+    if (s.chance(0.7)) client.emplace(s.endpoint());
     Ms& waiver = q.history.waivers.emplace_back(kNever);  // stays open if no answer comes
-    client.call<amqp::QueuePurgeOk>(amqp::QueuePurge{q.history.name});
+    if (client) {
+      client->call<amqp::QueuePurgeOk>(amqp::QueuePurge{q.history.name});
+    } else if (s.request("DELETE", "/queues/%2F/" + q.history.name + "/contents").status != 204) {
+      return;
+    }
     waiver = s.now();
     s.ledger.note("purged", q.history.name);
   });
