@@ -27,6 +27,8 @@ FIRST_RELEASE := aef13f4
 LAST_RELEASE := cfb5e0a
 # How long `make soak` injects faults in each run of the feature mix, in seconds.
 SOAK_SECONDS ?= 600
+# Each is a target of its own. `make -j2 soak` runs two at a time.
+SOAK_PARTS := soak-simulation soak-mix soak-upgrades soak-faults soak-damage soak-rabbitmq
 
 SANITIZED := BUILD_TYPE=Debug
 # The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
@@ -36,11 +38,11 @@ FEATURE_MIX = $(PYTHON) tests/soak/run.py --broker-binary $(BUILD)/ringtail \
 CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -name '*.h' 2>/dev/null)
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
-  soak dist compare configure node-programs programs everything
+  soak dist compare configure node-programs programs everything soak-build $(SOAK_PARTS)
 
 # Warnings are errors in development builds, but not for those who only want the programs
 # (tools/compile.sh). `make test WERROR=0` and `make WERROR=1` choose otherwise.
-WERROR ?= $(if $(filter test soak unit asan tsan fuzz bench conformance sim,$(MAKECMDGOALS)),1,0)
+WERROR ?= $(if $(filter test soak soak-% unit asan tsan fuzz bench conformance sim,$(MAKECMDGOALS)),1,0)
 export WERROR := $(WERROR)
 export RINGTAIL_WERROR := $(WERROR)
 
@@ -65,27 +67,43 @@ test: ## run all CI tests: lint, unit, simulation, fuzz corpora, real clients
 	@$(PYTHON) tests/run_all.py --build $(BUILD)
 
 soak: ## run long tests: all features under faults, bad disks, RabbitMQ as a peer, upgrades
+soak: $(SOAK_PARTS)
+
+soak-build:
 	@tools/deps.sh soak
 	@$(MAKE) everything
-	@RINGTAIL_SIM_FACTOR=20 $(BUILD)/sim_tests -tc="one bad disk*"
+
+# Virtual time does not need the CPU on time, so with -j this part yields to the others.
+soak-simulation: soak-build
 	@seq 1 500 10000 | xargs -P $(JOBS) -I {} env RINGTAIL_SIM_SEED={} RINGTAIL_SIM_FACTOR=5 \
-	  $(BUILD)/sim_product -tc="the whole product*"
+	  nice -n 19 $(BUILD)/sim_product -tc="the whole product*"
+	@RINGTAIL_SIM_FACTOR=20 nice -n 19 $(BUILD)/sim_tests -tc="one bad disk*"
+
+soak-mix: soak-build
 	@$(FEATURE_MIX)
 	@$(FEATURE_MIX) --clock-skew 7200 --shards 3
 	@$(FEATURE_MIX) --nodes 1
+
+soak-upgrades: soak-build
 	@tools/build_release.sh $(LAST_RELEASE) $(BUILD)/last-release
 	@$(FEATURE_MIX) --old-binary $(BUILD)/last-release/build/ringtail
-	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
+	@tools/build_release.sh $(FIRST_RELEASE) $(BUILD)/first-release
+	@$(PYTHON) tests/cluster/upgrade.py --broker-binary $(BUILD)/ringtail \
+	  --old-binary $(BUILD)/first-release/build/ringtail
+
+soak-faults: soak-build
 	@$(PYTHON) tests/cluster/hung_disk.py --broker-binary $(BUILD)/ringtail
 	@$(PYTHON) tests/cluster/chaos.py --broker-binary $(BUILD)/ringtail --rounds 40
 	@$(PYTHON) tests/protocols/failover.py --broker-binary $(BUILD)/ringtail --rounds 20
 	@$(PYTHON) tests/cluster/witness_cuts.py --broker-binary $(BUILD)/ringtail --partitions 63
 	@$(PYTHON) tests/cluster/move.py --broker-binary $(BUILD)/ringtail --million
+
+soak-damage: soak-build
+	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
+
+soak-rabbitmq: soak-build
 	@$(PYTHON) tests/cluster/interoperation.py --broker-binary $(BUILD)/ringtail
 	@$(PYTHON) tests/cluster/migrate_rabbitmq.py --broker-binary $(BUILD)/ringtail
-	@tools/build_release.sh $(FIRST_RELEASE) $(BUILD)/first-release
-	@$(PYTHON) tests/cluster/upgrade.py --broker-binary $(BUILD)/ringtail \
-	  --old-binary $(BUILD)/first-release/build/ringtail
 
 unit: ## run the quick tests: lint and unit tests
 	@tools/deps.sh --check build
