@@ -208,6 +208,11 @@ void Store::for_each_binding(std::string_view vhost,
   }
 }
 
+bool Store::has_binding(const BindingRecord& record) const {
+  BindingKey key{};
+  return state_->resolve(record, key) == Outcome::kDone && state_->find_binding(key) != nullptr;
+}
+
 std::size_t Store::visit_bindings_from(
     std::string_view vhost, std::string_view source, std::size_t skip, std::size_t limit,
     const std::function<void(const BindingRecord&)>& visit) const {

@@ -110,6 +110,7 @@ class Store final : public View {
       const std::function<void(const std::shared_ptr<const QueueRecord>&)>& visit) const;
   void for_each_binding(std::string_view vhost,
                         const std::function<void(const BindingRecord&)>& visit) const override;
+  bool has_binding(const BindingRecord& record) const;
   std::size_t visit_bindings_from(
       std::string_view vhost, std::string_view source, std::size_t skip, std::size_t limit,
       const std::function<void(const BindingRecord&)>& visit) const override;
