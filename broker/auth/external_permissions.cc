@@ -1,6 +1,6 @@
 #include "broker/auth/external_permissions.h"
 
-#include <iterator>
+#include <algorithm>
 
 namespace ringtail::broker {
 
@@ -13,6 +13,7 @@ bool ExternalPermissions::allows(const AccessQuestion& question) {
     return false;
   }
   found->second.used = true;
+  found->second.last_use = ++uses_;
   return found->second.allowed;
 }
 
@@ -21,11 +22,12 @@ bool ExternalPermissions::allows_any_key(const AccessQuestion& question) const {
                      : principal_.any_routing_key;
 }
 
-// Evicting the next entry leaves the few answers that one operation needs together.
+// Evicting the least recently used entry leaves the answers that one operation needs together.
 void ExternalPermissions::record(const AccessQuestion& question, bool allowed) {
-  const auto at = answers_.insert_or_assign(question, Answer{allowed, false}).first;
+  answers_.insert_or_assign(question, Answer{allowed, false, ++uses_});
   if (answers_.size() <= kAnswersMax) return;
-  answers_.erase(std::next(at) == answers_.end() ? answers_.begin() : std::next(at));
+  answers_.erase(std::ranges::min_element(answers_, {},
+                                          [](const auto& entry) { return entry.second.last_use; }));
 }
 
 std::vector<AccessQuestion> ExternalPermissions::keep_used() {

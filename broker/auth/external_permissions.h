@@ -46,11 +46,13 @@ class ExternalPermissions {
   struct Answer {
     bool allowed = false;
     bool used = false;
+    std::uint64_t last_use = 0;
   };
 
   Principal principal_;
   bool expired_ = false;
   std::map<AccessQuestion, Answer> answers_;
+  std::uint64_t uses_ = 0;
   std::optional<AccessQuestion> unanswered_;
 };
 

@@ -42,7 +42,7 @@ void LocalClient::publish(std::string_view exchange, std::string_view routing_ke
   read_clock();
   const std::string route = fmt::format("{}{}{}{}", static_cast<char>(exchange.size()), exchange,
                                         static_cast<char>(routing_key.size()), routing_key);
-  const queue::MessageRef message = session_->begin_publish(
+  const AuthorisedMessage message = session_->begin_publish(
       {runtime::as_bytes(route)}, runtime::as_bytes(properties), body.size());
   if (!message) return;
   if (!body.empty()) message->append_body(runtime::as_bytes(body));

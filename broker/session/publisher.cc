@@ -28,6 +28,8 @@ constexpr std::string_view kCc = "CC";
 constexpr std::string_view kBcc = "BCC";
 // A session that publishes to more exchanges checks its permissions again.
 constexpr std::size_t kGrantsMax = 16;
+constexpr std::size_t kAskedKeysMax = 200;
+static_assert(kAskedKeysMax + 2 <= ExternalPermissions::kAnswersMax);
 
 }  // namespace
 
@@ -47,6 +49,24 @@ inline bool Publisher::may_publish(PublishTarget route) {
     return true;
   }
   return check_permission(route);
+}
+
+// Call this after may_publish() for the main key. A back end is asked for one key at a time, and
+// the publish is repeated after each answer, so all answers must fit among those that are kept.
+bool Publisher::may_publish_by(std::string_view exchange,
+                               const std::vector<std::string>& extra_keys) {
+  if (!last_grant_->checks_keys) return true;
+  const ExternalPermissions* const external = context_.connection.identity().external;
+  if (external != nullptr && !external->has_token() && extra_keys.size() > kAskedKeysMax) {
+    queues_.fail(amqp::precondition_failed(fmt::format(
+        "a message has {} CC and BCC keys; at most {} are allowed when LDAP or a web service "
+        "decides on routing keys",
+        extra_keys.size(), kAskedKeysMax)));
+    return false;
+  }
+  return std::ranges::all_of(extra_keys, [&](const std::string& key) {
+    return may_publish({exchange, key});
+  });
 }
 
 bool Publisher::check_permission(PublishTarget route) {
@@ -135,8 +155,8 @@ inline bool Publisher::check_size(std::uint64_t body_size) {
   return body_size <= limit;
 }
 
-queue::MessageRef Publisher::begin(RouteView route, std::span<const std::uint8_t> properties,
-                                   std::uint64_t body_size, std::string_view reply_name) {
+queue::MessageRef Publisher::create(RouteView route, std::span<const std::uint8_t> properties,
+                                    std::uint64_t body_size, std::string_view reply_name) {
   amqp::PropertyTraits given;
   if (!amqp::decode_traits(properties, given)) {
     queues_.fail(amqp::syntax_error("malformed content properties"));
@@ -174,6 +194,7 @@ queue::MessageRef Publisher::begin_rewritten(RouteView route,
                                              const amqp::PropertyTraits& given,
                                              const queue::Message::Traits& traits) {
   if (given.has_headers && !read_extra_keys(route, given.headers)) return {};
+  if (!extra_keys_.empty() && !may_publish_by(route.exchange(), extra_keys_)) return {};
   const auto blind = given.has_headers ? amqp::find_in_table(given.headers, kBcc) : std::nullopt;
   const bool direct_reply = given.has_reply_to && given.reply_to == kReplyTo;
   if (direct_reply && reply_name.empty()) {
@@ -217,10 +238,10 @@ bool Publisher::read_extra_keys(RouteView route, std::span<const std::uint8_t> h
 
 // --- routing ------------------------------------------------------------------------------------
 
-void Publisher::defer(const queue::MessageRef& message, bool mandatory,
+void Publisher::defer(const AuthorisedMessage& message, bool mandatory,
                       std::vector<DeferredPublish>& to) {
   if (!find_targets(*message, extra_keys_, mandatory, true)) return;
-  to.push_back({message, std::exchange(extra_keys_, {}), mandatory});
+  to.push_back({message.get(), std::exchange(extra_keys_, {}), mandatory});
 }
 
 // An exchange that was deleted since the publish routes to nothing.
@@ -231,32 +252,34 @@ void Publisher::publish(const DeferredPublish& deferred) {
   send(deferred.message, deferred.mandatory);
 }
 
-void Publisher::republish(const queue::MessageRef& message, bool mandatory) {
+AuthorisedMessage Publisher::authorise(queue::MessageRef message) {
+  if (!check_size(message->body_size())) return {};
   if (message->format() != queue::Format::kAmqp091) {
-    if (may_publish(*message)) publish_unchecked(message, mandatory);
-    return;
+    return may_publish_foreign(*message) ? AuthorisedMessage(std::move(message))
+                                         : AuthorisedMessage();
   }
-  if (!check_size(message->body_size())) return;
-  const queue::MessageRef head = begin({message->route()}, message->properties(), 0, {});
-  if (!head) return;
+  const queue::MessageRef head = create({message->route()}, message->properties(), 0, {});
+  if (!head) return {};
   if (runtime::as_text(head->properties()) == runtime::as_text(message->properties()) &&
       message->blind_keys().empty()) {
-    return publish(message, mandatory);
+    return AuthorisedMessage(std::move(message));
   }
-  publish(queue::MessageRef(queue::Message::create_around(
-              *message, head->route(), head->properties(), head->traits(), head->blind_keys())),
-          mandatory);
+  return AuthorisedMessage(queue::MessageRef(queue::Message::create_around(
+      *message, head->route(), head->properties(), head->traits(), head->blind_keys())));
 }
 
-bool Publisher::may_publish(const queue::Message& message) {
+// The further key of an MQTT message is another spelling of its topic, and needs no check.
+bool Publisher::may_publish_foreign(const queue::Message& message) {
   PublishTarget target(RouteView{message.route()});
   std::string full_key;
   if (target.key.size() + 4 > runtime::kShortStringMax) {
     full_key = extra_keys_of(message).full_key;
     if (!full_key.empty()) target.key = full_key;
   }
-  if (!check_size(message.body_size()) || !may_publish(target)) return false;
+  if (!may_publish(target)) return false;
   if (message.format() != queue::Format::kAmqp10) return true;
+  if (last_grant_->checks_keys && !may_publish_by(target.exchange, extra_keys_of(message).further))
+    return false;
   const std::optional<std::string_view> claimed = claimed_user(message);
   const ClientConnection& client = context_.connection;
   if (!claimed || *claimed == client.user() || client.may_impersonate()) return true;
@@ -264,11 +287,11 @@ bool Publisher::may_publish(const queue::Message& message) {
   return false;
 }
 
-void Publisher::publish_unchecked(const queue::MessageRef& message, bool mandatory) {
+void Publisher::publish_foreign(const AuthorisedMessage& message, bool mandatory) {
   const ExtraKeys keys = extra_keys_of(*message);
   if (keys.full_key.empty() ? find_targets(*message, keys.further, mandatory, true)
                             : route(*message, keys.further, mandatory, true, keys.full_key)) {
-    send(message, mandatory);
+    send(message.get(), mandatory);
   }
 }
 

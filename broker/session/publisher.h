@@ -12,6 +12,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/session/allowed_keys.h"
+#include "broker/session/authorised_message.h"
 #include "broker/session/confirms.h"
 #include "broker/session/lost_publishes.h"
 #include "broker/session/session_context.h"
@@ -61,20 +62,21 @@ class Publisher {
 
   // Checks a publish before its body arrives, and returns the message to append the body to, or
   // null if it has failed. `reply_name` is the session's direct reply-to name, if it has one.
-  queue::MessageRef begin(RouteView route, std::span<const std::uint8_t> properties,
-                          std::uint64_t body_size, std::string_view reply_name);
-  // These two take the message of the last begin().
-  void publish(const queue::MessageRef& message, bool mandatory) {
-    if (find_targets(*message, extra_keys_, mandatory, true)) send(message, mandatory);
+  AuthorisedMessage begin(RouteView route, std::span<const std::uint8_t> properties,
+                          std::uint64_t body_size, std::string_view reply_name) {
+    return AuthorisedMessage(create(route, properties, body_size, reply_name));
   }
-  void defer(const queue::MessageRef& message, bool mandatory, std::vector<DeferredPublish>& to);
+  // The same checks for a complete message in any format. A large body is shared.
+  AuthorisedMessage authorise(queue::MessageRef message);
+  // An AMQP 0-9-1 message must be that of the last begin() or authorise().
+  void publish(const AuthorisedMessage& message, bool mandatory) {
+    if (message->format() != queue::Format::kAmqp091) return publish_foreign(message, mandatory);
+    if (find_targets(*message, extra_keys_, mandatory, true)) send(message.get(), mandatory);
+  }
+  void defer(const AuthorisedMessage& message, bool mandatory, std::vector<DeferredPublish>& to);
   void publish(const DeferredPublish& deferred);
   // See Session.
-  void republish(const queue::MessageRef& message, bool mandatory);
   void forward(const queue::MessageRef& message, const std::string& queue);
-  // For a complete message in another format than AMQP 0-9-1: the checks, and then the rest.
-  bool may_publish(const queue::Message& message);
-  void publish_unchecked(const queue::MessageRef& message, bool mandatory);
   // Puts a message into a queue, even an internal one, on the broker's own authority.
   void enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue);
 
@@ -100,6 +102,8 @@ class Publisher {
   };
 
   bool may_publish(PublishTarget route);
+  bool may_publish_by(std::string_view exchange, const std::vector<std::string>& extra_keys);
+  bool may_publish_foreign(const queue::Message& message);
   std::uint64_t permissions_version() const;
   bool check_permission(PublishTarget route);
   Grant grant_for(std::string_view exchange) const;
@@ -107,6 +111,8 @@ class Publisher {
   bool check_exchange(PublishTarget route);
   void fail_message(PublishTarget route, amqp::AmqpError error);
   bool check_size(std::uint64_t body_size);
+  queue::MessageRef create(RouteView route, std::span<const std::uint8_t> properties,
+                           std::uint64_t body_size, std::string_view reply_name);
   bool check_properties(RouteView route, const amqp::PropertyTraits& given,
                         queue::Message::Traits& traits);
   queue::MessageRef begin_rewritten(RouteView route, std::span<const std::uint8_t> properties,
@@ -115,6 +121,8 @@ class Publisher {
                                     const queue::Message::Traits& traits);
   bool read_extra_keys(RouteView route, std::span<const std::uint8_t> headers);
 
+  // For another format than AMQP 0-9-1.
+  void publish_foreign(const AuthorisedMessage& message, bool mandatory);
   // Fills `targets_`. False: the message cannot be routed, which is an error if `report`.
   bool find_targets(const queue::Message& message, const std::vector<std::string>& extra_keys,
                     bool mandatory, bool report) {

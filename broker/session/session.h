@@ -64,20 +64,21 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   bool enable_confirms();
   // Returns the message to append the body to, or null if the session has failed. `properties` are
   // encoded as in AMQP 0-9-1. One publish is in progress at a time.
-  queue::MessageRef begin_publish(RouteView route, std::span<const std::uint8_t> properties,
+  AuthorisedMessage begin_publish(RouteView route, std::span<const std::uint8_t> properties,
                                   std::uint64_t body_size) {
     return publisher_.begin(route, properties, body_size,
                             replies_ == nullptr ? std::string_view() : replies_->name);
   }
   // The message of begin_publish(), with its whole body.
-  void publish(const queue::MessageRef& message, bool mandatory) {
+  void publish(const AuthorisedMessage& message, bool mandatory) {
     if (transaction_ == nullptr) return publisher_.publish(message, mandatory);
     publisher_.defer(message, mandatory, transaction_->publishes);
   }
   // Publishes a complete message by its own route and properties, checked like a new one. A large
   // body is shared. Not in a transaction.
   void republish(const queue::MessageRef& message, bool mandatory) {
-    publisher_.republish(message, mandatory);
+    if (const AuthorisedMessage authorised = publisher_.authorise(message))
+      publisher_.publish(authorised, mandatory);
   }
   // Puts a complete message into one queue unchanged: it keeps its exchange, routing key and
   // user_id. It needs the permission to publish to the default exchange. A missing queue is

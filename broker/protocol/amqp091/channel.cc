@@ -379,7 +379,7 @@ void Channel::handle_body(const amqp::Frame& frame) {
 
 void Channel::publish_complete() {
   expect_ = Expect::kMethod;
-  const queue::MessageRef message = std::move(incoming_.message);
+  const AuthorisedMessage message = std::move(incoming_.message);
   session_.publish(message, incoming_.mandatory);
 }
 

@@ -56,7 +56,7 @@ class Channel final : private SessionEvents {
     bool mandatory = false;
     std::uint16_t route_size = 0;
     std::array<std::uint8_t, 2 * (runtime::kShortStringMax + 1)> route;
-    queue::MessageRef message;
+    AuthorisedMessage message;
   };
 
   void handle_now(const amqp::Frame& frame);

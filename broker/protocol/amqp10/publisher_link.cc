@@ -98,7 +98,8 @@ bool Amqp10PublisherLink::publish(const queue::MessageRef& message, Delivery del
   publisher.set_confirming(!delivery.settled);
   unroutable_ = false;
   const Refusal refusal = session().attempt([&] {
-    if (publisher.may_publish(*message)) publisher.publish_unchecked(message, !delivery.settled);
+    if (const AuthorisedMessage authorised = publisher.authorise(message))
+      publisher.publish(authorised, !delivery.settled);
   });
   if (session().awaits_permission()) return false;
   if (refusal) {

@@ -63,15 +63,17 @@ bool MqttInbound::publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_
   }
   if (packet.qos > 0 && exceeds_receive_maximum(log)) return true;
   const bool plain = packet.qos < 2 && packet.properties.empty() && !mark_own;
-  const std::string& exchange = client_.config().exchange;
-  queue::MessageRef message = make_mqtt_message(exchange, packet);
   Session& session = client_.session();
-  const Refusal refusal = session.attempt([&] { session.publisher().may_publish(*message); });
+  AuthorisedMessage message;
+  const Refusal refusal = session.attempt([&] {
+    message = session.publisher().authorise(make_mqtt_message(client_.config().exchange, packet));
+  });
   if (session.awaits_permission()) return false;
   if (refusal) {
     refuse(packet, *refusal);
     return true;
   }
+  if (!message) return true;  // the session has ended
   if (packet.retain && client_.find_queue(kRetainedQueue) == nullptr) {
     ensure_retained_queue(client_, [] {});
     return false;
@@ -80,9 +82,7 @@ bool MqttInbound::publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_
     Annotations annotations = mqtt_annotations(client_, packet);
     if (mark_own) annotations.publisher = client_.client_id();
     if (packet.qos == 2) log->hold(packet.packet_id, annotations);
-    if (const std::string encoded = annotations.encode(); !encoded.empty()) {
-      message = make_mqtt_message(exchange, packet, encoded);
-    }
+    if (!annotations.encode().empty()) message = message.annotated(annotations, message->traits());
   }
   if (packet.qos < 2 || !log->is_stored()) {
     route(packet, message);
@@ -106,7 +106,7 @@ void MqttInbound::refuse(const mqtt::Publish& packet, const amqp::AmqpError& err
   if (packet.qos > 0) await(packet, Reason::kNotAuthorized, true);
 }
 
-void MqttInbound::route(const mqtt::Publish& packet, const queue::MessageRef& message) {
+void MqttInbound::route(const mqtt::Publish& packet, const AuthorisedMessage& message) {
   Publisher& publisher = client_.session().publisher();
   publisher.set_confirming(packet.qos > 0);
   if (packet.retain) {
@@ -114,7 +114,7 @@ void MqttInbound::route(const mqtt::Publish& packet, const queue::MessageRef& me
     if (packet.qos > 0) pending_.push_back({publisher.last_id()});
   }
   unroutable_ = false;
-  publisher.publish_unchecked(message, packet.qos > 0 && client_.version() == mqtt::Version::kV5);
+  publisher.publish(message, packet.qos > 0 && client_.version() == mqtt::Version::kV5);
   if (packet.qos > 0 && !client_.ending())
     await(packet, unroutable_ ? Reason::kNoMatchingSubscribers : Reason::kSuccess, false);
 }

@@ -43,7 +43,7 @@ class MqttInbound {
   bool resolve_alias(mqtt::Publish& packet);
   bool exceeds_receive_maximum(const MqttSessionLog* log);
   void refuse(const mqtt::Publish& packet, const amqp::AmqpError& error);
-  void route(const mqtt::Publish& packet, const queue::MessageRef& message);
+  void route(const mqtt::Publish& packet, const AuthorisedMessage& message);
   void await(const mqtt::Publish& packet, mqtt::Reason reason, bool settled);
 
   MqttClient& client_;

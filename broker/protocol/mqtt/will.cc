@@ -42,7 +42,8 @@ std::uint32_t MqttWill::effective_delay_s() const {
 
 bool MqttWill::is_permitted() {
   Session& session = client_.session();
-  const Refusal refusal = session.attempt([&] { session.publisher().may_publish(*message_); });
+  const Refusal refusal =
+      session.attempt([&] { authorised_ = session.publisher().authorise(message_); });
   if (refusal)
     client_.log(runtime::LogLevel::kWarning,
                 fmt::format("the will is dropped: {}", for_log(refusal->text)));
@@ -50,7 +51,7 @@ bool MqttWill::is_permitted() {
 }
 
 // Its expiry interval counts from when it is published.
-queue::MessageRef MqttWill::stamped(std::uint32_t delay_s) const {
+AuthorisedMessage MqttWill::stamped(std::uint32_t delay_s) const {
   Annotations annotations = mqtt_annotations(client_, read_mqtt(*message_));
   queue::Message::Traits traits = message_->traits();
   if (delay_s != 0) {
@@ -58,12 +59,13 @@ queue::MessageRef MqttWill::stamped(std::uint32_t delay_s) const {
     traits.expiration_ms = std::uint64_t{delay_s} * 1000;
     if (annotations.expires_at_ms != 0) annotations.expires_at_ms += traits.expiration_ms;
   }
-  return annotated(*message_, annotations, traits);
+  return authorised_.annotated(annotations, traits);
 }
 
 // An external back end cannot be asked any more, so its answer at CONNECT counts.
 void MqttWill::publish(const Session::Done& done) {
-  if (client_.identity().external == nullptr && !is_permitted()) return done();
+  if (client_.identity().external == nullptr) is_permitted();
+  if (!authorised_) return done();
   const std::uint32_t delay_s = effective_delay_s();
   const Session::Done go_on = [this, delay_s, done] {
     if (delay_s != 0) return publish_later(delay_s, done);
@@ -75,12 +77,12 @@ void MqttWill::publish(const Session::Done& done) {
 
 void MqttWill::publish_now() {
   Publisher& publisher = client_.session().publisher();
-  const queue::MessageRef message = stamped(0);
+  const AuthorisedMessage message = stamped(0);
   publisher.set_confirming(false);
   const QueueRecordPtr retained = client_.find_queue(cluster::metadata::kRetainedQueue);
   if (read_mqtt(*message).retain && retained != nullptr)
     publisher.enqueue_unchecked(without_expiration(*message), retained);
-  publisher.publish_unchecked(message, false);
+  publisher.publish(message, false);
 }
 
 void MqttWill::publish_later(std::uint32_t delay_s, const Session::Done& done) {
@@ -91,7 +93,7 @@ void MqttWill::publish_later(std::uint32_t delay_s, const Session::Done& done) {
   ensure_mqtt_queue(client_, wanted, [this, delay_s, done](const QueueRecordPtr& queue) {
     Session& session = client_.session();
     session.publisher().set_confirming(false);
-    session.publisher().enqueue_unchecked(stamped(delay_s), queue);
+    session.publisher().enqueue_unchecked(stamped(delay_s).get(), queue);
     session.subscriptions().count_ready(queue,
                                         [done](std::uint64_t) { done(); });  // it renews the queue
   });

@@ -28,10 +28,11 @@ class MqttWill {
  private:
   void publish_now();
   void publish_later(std::uint32_t delay_s, const Session::Done& done);
-  queue::MessageRef stamped(std::uint32_t delay_s) const;
+  AuthorisedMessage stamped(std::uint32_t delay_s) const;
 
   MqttClient& client_;
   const queue::MessageRef message_;
+  AuthorisedMessage authorised_;  // by the last is_permitted()
 };
 
 }  // namespace ringtail::broker

@@ -199,12 +199,12 @@ bool StompConnection::send(stomp::Frame& frame) {
     return false;
   thread_local std::string properties;
   if (!accepts(encode_stomp_properties(frame, properties))) return true;
-  const queue::MessageRef message = session_->begin_publish(
+  const AuthorisedMessage message = session_->begin_publish(
       {runtime::as_bytes(route_)}, runtime::as_bytes(properties), frame.body.size());
   if (!message) return false;
   if (!frame.body.empty()) message->append_body(runtime::as_bytes(frame.body));
   if (const auto transaction = frame.find("transaction")) {
-    add_to_transaction(*transaction, {message, receipt_});
+    add_to_transaction(*transaction, {message.get(), receipt_});
     return true;
   }
   session_->publisher().set_confirming(receipt_.has_value());
