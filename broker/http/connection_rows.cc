@@ -8,6 +8,7 @@
 #include "broker/http/pace.h"
 #include "broker/http/shapes.h"
 #include "broker/session/client_connection.h"
+#include "broker/session/short_tag.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
@@ -159,7 +160,7 @@ Json consumer_json(Call& call, const ConnectionInfo& connection, const ChannelIn
 }
 
 void put_activity(Json& consumer, const Json& active_tags) {
-  const Json& tag = consumer["consumer_tag"];
+  const Json tag = short_tag(consumer["consumer_tag"].get<std::string>());
   const bool active = std::find(active_tags.begin(), active_tags.end(), tag) != active_tags.end();
   consumer["active"] = active;
   consumer["activity_status"] = active ? "single_active" : "waiting";

@@ -19,9 +19,9 @@ inline constexpr std::size_t kLocalThreads = 2;
 inline constexpr std::size_t kConnectionsMax = 2048;
 inline constexpr std::size_t kDescriptorShare = 8;  // one in so many
 inline constexpr int kBacklog = 1024;
-// The line and headers of a request, and its body, as RabbitMQ's
-// max_body_size. Imports of definitions take more.
-inline constexpr std::size_t kHeadMax = 64 * 1024;
+// The line and headers of a request. A token of 64 KiB fits, even as a password in base64.
+inline constexpr std::size_t kHeadMax = 96 * 1024;
+// Its body, as RabbitMQ's max_body_size. Imports of definitions take more.
 inline constexpr std::size_t kBodyMax = 20'000'000;
 // A parsed header takes about 100 bytes, however short it is.
 inline constexpr std::size_t kHeadersMax = 256;

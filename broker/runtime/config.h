@@ -224,6 +224,8 @@ struct Config {
   // 4096 to 131072. RabbitMQ takes more, and 0 for no limit; both become 131072 here, the largest
   // frame that the read buffer holds (limits.h), with a warning.
   std::uint32_t frame_max = 131072;
+  // The largest AMQP frame before login. The default has room for a token of 64 KiB.
+  std::uint32_t initial_frame_max = 72 * 1024;
   std::uint16_t channel_max = 2047;  // 0: no limit, which is 65535
   std::uint16_t heartbeat_s = 60;    // 0: none
   std::uint32_t handshake_timeout_ms = 10000;

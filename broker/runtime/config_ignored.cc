@@ -34,7 +34,7 @@ constexpr std::array kIgnoredKeys = {
             "statistics are always collected"),
     ignored("channel_max_per_node cluster_exchange_limit runtime_parameters.limits.**",
             "this capacity limit is not enforced"),
-    ignored("channel_operation_timeout consumer_disconnected_timeout initial_frame_max "
+    ignored("channel_operation_timeout consumer_disconnected_timeout "
             "tcp_listen_options tcp_listen_options.**",
             "socket options and internal time-outs are fixed"),
     ignored("deprecated_features.**", "no feature is deprecated"),

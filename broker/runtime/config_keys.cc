@@ -31,6 +31,21 @@ std::string apply_handshake_timeout(ConfigDraft& draft, std::string_view value) 
   return {};
 }
 
+std::string apply_initial_frame_max(ConfigDraft& draft, std::string_view value) {
+  constexpr std::uint64_t kLargest = 131072;
+  std::uint64_t bytes = 0;
+  if (!parse_size(value, bytes)) return std::string(kSizeRule);
+  const std::uint64_t used =
+      bytes == 0 ? kLargest : std::clamp<std::uint64_t>(bytes, kFrameMinSize, kLargest);
+  if (used != bytes) {
+    draft.config.warnings.push_back("initial_frame_max " + std::string(value) +
+                                    " is not from 4096 to 131072: " + std::to_string(used) +
+                                    " is used");
+  }
+  draft.config.initial_frame_max = static_cast<std::uint32_t>(used);
+  return {};
+}
+
 std::string apply_watermark_part(ConfigDraft& draft, std::string_view value) {
   double fraction = 0;
   if (!parse_fraction(value, fraction) || fraction > 1) {
@@ -157,6 +172,9 @@ constexpr std::array kNodeKeys = {
             "`true` requires a [PROXY protocol header](CONFIGURATION.md) on every AMQP connection"),
     applied("handshake_timeout", apply_handshake_timeout,
             "time limit for the AMQP handshake and login, in milliseconds (default: 10000)"),
+    applied("initial_frame_max", apply_initial_frame_max,
+            "largest AMQP frame before login, 4096 to 131072 bytes (default: 73728, which has room "
+            "for a token of 64 KiB)"),
     applied("product.name", apply_product,
             "`product` in the server properties (default: `Ringtail`)"),
     applied("product.version", apply_product_version, "`version` in the server properties"),

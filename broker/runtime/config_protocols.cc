@@ -229,7 +229,7 @@ constexpr std::array kProtocolKeys = {
             "100000)"),
     applied("mqtt.max_packet_size_unauthenticated",
             kMqttNumber<&MqttConfig::max_packet_size_unauthenticated, 2, kMqttPacketLargest>,
-            "largest CONNECT packet (default: 64KiB)"),
+            "largest CONNECT packet (default: 72KiB)"),
     applied("mqtt.max_packet_size_authenticated",
             kMqttNumber<&MqttConfig::max_packet_size_authenticated, 2, kMqttPacketLargest>,
             "largest other packet (default: 16MiB)"),

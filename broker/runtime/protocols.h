@@ -76,8 +76,8 @@ struct MqttConfig {
   std::uint64_t prefetch = 10;
   std::uint64_t receive_maximum = 1024;
   std::uint64_t topic_alias_maximum = 16;
-  std::uint64_t qos0_max_length = 100'000;  // 0: no limit
-  std::uint64_t max_packet_size_unauthenticated = 64 * 1024;
+  std::uint64_t qos0_max_length = 100'000;                    // 0: no limit
+  std::uint64_t max_packet_size_unauthenticated = 72 * 1024;  // the longest password fits
   std::uint64_t max_packet_size_authenticated = 16 * 1024 * 1024;
   std::uint64_t login_timeout_ms = 10'000;
 };

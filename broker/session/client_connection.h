@@ -90,6 +90,8 @@ class ClientConnection : public runtime::Actor {
   // The bytes that one consumer may be sent ahead of what is written.
   std::uint64_t window_per_consumer(bool remote) const;
   void count_consumers(int change);
+  // The total of what its consumers hold.
+  std::size_t& consumer_bytes() { return consumer_bytes_; }
   void count_full_links(int change);
   // Subscriptions::output_written() is called when the output has room.
   void await_output(Subscriptions& subscriptions) { awaiting_output_.push_back(&subscriptions); }
@@ -179,6 +181,7 @@ class ClientConnection : public runtime::Actor {
   bool count_changed_ = false;
   int consumers_ = 0;
   int full_links_ = 0;
+  std::size_t consumer_bytes_ = 0;
   std::map<std::uint16_t, Session*> sessions_;
   std::vector<Subscriptions*> awaiting_output_;
   std::map<std::uint64_t, ClosingSession> closing_;  // by ticket

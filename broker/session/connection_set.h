@@ -71,6 +71,8 @@ class ConnectionSet final : private runtime::TurnTask {
   // Reserves a place for a failed login that waits for its answer. False: too many wait already.
   bool hold_refusal();
   void release_refusal() { --refusals_held_; }
+  // The total of all LoginInput objects.
+  std::size_t& login_input_bytes() { return login_input_bytes_; }
 
  private:
   // An id has its shard's number above this bit.
@@ -82,6 +84,7 @@ class ConnectionSet final : private runtime::TurnTask {
   runtime::Shard& shard_;
   const std::function<void()> on_destroyed_;
   std::uint64_t next_id_ = 1;
+  std::size_t login_input_bytes_ = 0;
   std::map<std::uint64_t, std::unique_ptr<ClientConnection>> connections_;
   std::vector<std::unique_ptr<ClientConnection>> removed_;  // may still be on the stack
   std::vector<std::uint64_t> recounted_;

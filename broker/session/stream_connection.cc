@@ -130,6 +130,9 @@ void StreamConnection::keep(std::string_view input, std::size_t handled) {
                             static_cast<std::int64_t>(handled));
   if (handled != 0) std::string(std::string_view(kept_).substr(handled)).swap(kept_);
   kept_ += input;
+  if (login_input_.hold(user().empty() && !waiting_ ? kept_.size() : 0)) return;
+  log(LogLevel::kWarning, LoginInput::kRefusal);
+  end();
 }
 
 // Returns whether the next packet may be handled.
@@ -182,6 +185,13 @@ bool StreamConnection::admit_publish(bool complete) {
   in_publish_ = !complete;
   if (complete) services().body_turns.finished(*this);
   return true;
+}
+
+bool StreamConnection::admit_in_turn() {
+  const Alarms& alarms = services().alarms;
+  blocked_ = alarms.any() && !(alarms.memory() && services().body_turns.may_continue(*this));
+  in_publish_ = false;
+  return !blocked_;
 }
 
 void StreamConnection::body_turn_came() noexcept {

@@ -15,6 +15,7 @@
 #include "broker/runtime/log.h"
 #include "broker/runtime/net.h"
 #include "broker/session/client_connection.h"
+#include "broker/session/held_bytes.h"
 #include "broker/session/steps.h"
 
 namespace ringtail::broker {
@@ -45,6 +46,10 @@ class StreamConnection : public ClientConnection,
   // Call this before handling a publish, also while it is incomplete. False: an alarm is on, and
   // the input waits.
   bool admit_publish(bool complete);
+  // The same for input that continues something unfinished, whose memory only this connection can
+  // release. During a memory alarm, connections send such input in turns, until end_turn().
+  bool admit_in_turn();
+  void end_turn() { services().body_turns.finished(*this); }
 
  protected:
   StreamConnection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream);
@@ -124,6 +129,7 @@ class StreamConnection : public ClientConnection,
   ClientSocket socket_;
   Steps steps_;
   std::string kept_;  // input that is incomplete or waits
+  LoginInput login_input_{services().connections.login_input_bytes()};
   std::unique_ptr<runtime::Timer> timer_;
   Task<&StreamConnection::work> work_task_{*this};
   Task<&StreamConnection::write_output> output_task_{*this};

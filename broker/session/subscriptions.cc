@@ -1,9 +1,13 @@
 #include "broker/session/subscriptions.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/session/client_limits.h"
+#include "broker/session/short_tag.h"
 #include "broker/topology/queue_arguments.h"
 
 namespace ringtail::broker {
@@ -22,9 +26,20 @@ void Subscriptions::subscribe(const QueueRecordPtr& queue, SubscribeOptions opti
   if (options.exclusive && queue->options.single_active_consumer) {
     return queues_.fail(amqp::queue_in_exclusive_use(queue->vhost, queue->name));
   }
+  // The tag is also the key of `by_tag_`.
+  const std::size_t size =
+      kConsumerOverheadBytes + 2 * options.tag.size() + options.arguments.size();
+  std::size_t& total = context_.connection.consumer_bytes();
+  if (total + size > kConsumerBytesMax) {
+    return queues_.fail(limit_exceeded(fmt::format(
+        "the consumers of a connection, with their tags and arguments, may take {} bytes",
+        kConsumerBytesMax)));
+  }
   if (prefetch_.consumer_starts()) share_prefetch();
-  auto owned = std::make_unique<Consumer>(std::move(options));
+  auto owned = std::make_unique<Consumer>(std::move(options), total);
   Consumer& consumer = *owned;
+  consumer.share.set(size);
+  consumer.counted.set(size);
   consumer.id = queues_.new_consumer_id();
   consumer.link = &queues_.link_to(queue);
   consumer.prefetch = prefetch_.local();
@@ -52,7 +67,7 @@ std::unique_ptr<queue::Consume> Subscriptions::subscription(Consumer& consumer) 
   }
   auto request = std::make_unique<queue::Consume>(consumer.link->record->qid);
   request->consumer = consumer.id;
-  request->tag = consumer.tag;
+  request->tag = short_tag(consumer.tag);
   request->no_ack = consumer.no_ack;
   request->exclusive = consumer.exclusive;
   request->numbered = consumer.numbered;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/session/ack_timeout.h"
+#include "broker/session/held_bytes.h"
 #include "broker/session/prefetch.h"
 #include "broker/session/session_context.h"
 #include "broker/session/unacked.h"
@@ -105,8 +106,11 @@ class Subscriptions {
 
  private:
   struct Consumer : SubscribeOptions {
-    explicit Consumer(SubscribeOptions options) : SubscribeOptions(std::move(options)) {}
+    Consumer(SubscribeOptions options, std::size_t& connection_bytes)
+        : SubscribeOptions(std::move(options)), share(connection_bytes) {}
 
+    BytesShare share;
+    CountedBytes counted;
     queue::ConsumerId id = 0;  // changes with the queue's master
     QueueLink* link = nullptr;
     std::uint32_t prefetch = 0;

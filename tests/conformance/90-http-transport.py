@@ -206,7 +206,7 @@ def header_values_arrive_as_sent_and_may_be_long():
         origin = 'http://a%2Fb%0A' + 'x' * 60000
         got = rest_of(node.dial(head('GET /api/whoami', 'Origin: ' + origin, 'Connection: close')))
         assert got.startswith(b'HTTP/1.1 200') and origin.encode() in got, got[:200]
-        equal(answer_on(node.dial(head('GET /api/whoami', 'A: ' + 'x' * 66000)))[0], 431, 'status')
+        equal(answer_on(node.dial(head('GET /api/whoami', 'A: ' + 'x' * 99000)))[0], 431, 'status')
 
 
 @case(only=HAVE)

@@ -447,7 +447,6 @@ TEST_CASE("a file: known keys without effect are warned about") {
                           "memory_monitor_interval",
                           "mirroring_sync_batch_size",
                           "channel_max_per_node",
-                          "initial_frame_max",
                           "tcp_listen_options.linger.on",
                           "num_acceptors.tcp",
                           "log.connection.level",
