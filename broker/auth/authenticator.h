@@ -33,11 +33,14 @@ struct BackendReply {
   Principal principal = {};  // of a login that was allowed
 };
 
+class BackendStatistics;
+
 // The external back ends of a node.
 class ExternalBackends {
  public:
   // Returns at once. The reply goes to Authenticator::answered() of that shard, perhaps too late.
   virtual void submit(runtime::ShardId shard, std::uint64_t ticket, BackendRequest request) = 0;
+  virtual const BackendStatistics& statistics() const = 0;
 
  protected:
   ~ExternalBackends() = default;
@@ -77,6 +80,7 @@ class Authenticator {
 
   // Without this call, external back ends fail.
   void use(ExternalBackends& backends) { backends_ = &backends; }
+  const ExternalBackends* backends() const { return backends_; }  // or null
   void answered(std::uint64_t ticket, BackendReply reply);
 
   void log_in(LoginRequest request, LoginDone done);

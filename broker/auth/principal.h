@@ -25,6 +25,7 @@ struct LoginRequest {
   // Of an MQTT client, which names its vhost before it logs in.
   std::string client_id = {};
   std::string vhost = {};
+  bool by_operator = false;  // explain_access: a password that was refused is tried again at once
 };
 
 // A user who has logged in.

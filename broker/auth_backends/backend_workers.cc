@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/auth_backends/answer_cache.h"
+#include "broker/auth_backends/backend_statistics.h"
 #include "broker/auth_backends/http_backend.h"
 #include "broker/auth_backends/ldap_backend.h"
 #include "broker/auth_backends/oauth2_backend.h"
@@ -19,7 +20,6 @@ namespace ringtail::broker {
 
 namespace {
 
-constexpr std::size_t kBackendKinds = 4;
 constexpr std::size_t kBackendThreads = 16;
 // What may wait for one back end: about 8,000 requests with ordinary passwords.
 constexpr std::size_t kBackendQueueBytes = 16 * 1024 * 1024;
@@ -73,10 +73,15 @@ struct BackendWorkers::State {
     return {};
   }
 
+  std::optional<BackendReply> cached(const BackendRequest& request, const std::string& key) {
+    auto known = key.empty() ? std::nullopt : cache.find(key, BackendClock::now());
+    if (known) statistics.count_cache_hit(request);
+    return known;
+  }
+
   // The cache is asked again, because an identical request may have been answered meanwhile.
   BackendReply answer(const BackendRequest& request, const std::string& key, Deadline deadline) {
-    if (auto known = key.empty() ? std::nullopt : cache.find(key, BackendClock::now()))
-      return *known;
+    if (auto known = cached(request, key)) return *known;
     if (closed || BackendClock::now() >= deadline) {
       return {AuthVerdict::failure("timed out behind earlier requests")};
     }
@@ -89,7 +94,14 @@ struct BackendWorkers::State {
     }
   }
 
-  void reply(runtime::ShardId shard, std::uint64_t ticket, BackendReply answered) {
+  void reply(runtime::ShardId shard, std::uint64_t ticket, const BackendRequest& request,
+             BackendClock::time_point submitted, BackendReply answered) {
+    const auto took =
+        std::chrono::duration_cast<std::chrono::microseconds>(BackendClock::now() - submitted);
+    // The shard has refused the client by then, whatever the answer is.
+    const bool late = took > std::chrono::milliseconds(config.timeout_ms(request.source.kind));
+    statistics.count_end(request, late ? AuthVerdict::Kind::kFailed : answered.verdict.kind,
+                         static_cast<std::uint64_t>(took.count()));
     const std::lock_guard lock(mutex);
     if (!closed) deliver(shard, ticket, std::move(answered));
   }
@@ -97,6 +109,7 @@ struct BackendWorkers::State {
   const runtime::AuthConfig config;
   const Deliver deliver;
   AnswerCache cache{config};
+  BackendStatistics statistics;
   std::array<Lane, kBackendKinds> lanes;
   std::mutex mutex;  // held while delivering
   std::atomic<bool> closed = false;
@@ -119,18 +132,22 @@ void BackendWorkers::close() {
   state_->closed = true;
 }
 
+const BackendStatistics& BackendWorkers::statistics() const { return state_->statistics; }
+
 void BackendWorkers::submit(runtime::ShardId shard, std::uint64_t ticket, BackendRequest request) {
   const Deadline now = BackendClock::now();
   std::string key = request.source.cached ? state_->cache.key_of(request) : "";
-  if (auto known = key.empty() ? std::nullopt : state_->cache.find(key, now)) {
-    return state_->reply(shard, ticket, std::move(*known));
+  state_->statistics.count_start(request);
+  if (auto known = state_->cached(request, key)) {
+    return state_->reply(shard, ticket, request, now, std::move(*known));
   }
   const runtime::AuthBackendKind kind = request.source.kind;
   std::atomic<std::size_t>& waiting = state_->lane(kind).waiting_bytes;
   const std::size_t bytes = kBackendRequestBytes + request.principal.password.size() +
                             (request.login.password ? request.login.password->size() : 0);
   if (waiting + bytes > kBackendQueueBytes) {
-    return state_->reply(shard, ticket, {AuthVerdict::failure("too many requests wait for it")});
+    return state_->reply(shard, ticket, request, now,
+                         {AuthVerdict::failure("too many requests wait for it")});
   }
   waiting += bytes;
   // Slightly before the shard gives up, so that the log gets the cause.
@@ -138,8 +155,8 @@ void BackendWorkers::submit(runtime::ShardId shard, std::uint64_t ticket, Backen
       now + std::chrono::milliseconds(state_->config.timeout_ms(kind) * 19 / 20);
   backend_threads(kind, state_->config)
       .submit([state = state_, request = std::move(request), key = std::move(key), &waiting, shard,
-               ticket, bytes, deadline] {
-        state->reply(shard, ticket, state->answer(request, key, deadline));
+               ticket, bytes, now, deadline] {
+        state->reply(shard, ticket, request, now, state->answer(request, key, deadline));
         waiting -= bytes;
       });
 }

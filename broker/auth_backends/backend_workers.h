@@ -22,6 +22,7 @@ class BackendWorkers final : public ExternalBackends {
   ~BackendWorkers() { close(); }
 
   void submit(runtime::ShardId shard, std::uint64_t ticket, BackendRequest request) override;
+  const BackendStatistics& statistics() const override;
   // Nothing is delivered after this returns. It does not wait for requests in progress.
   void close();
 

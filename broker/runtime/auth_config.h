@@ -63,7 +63,9 @@ struct LdapConfig {
   bool use_ssl = false;
   bool use_starttls = false;
   ClientTlsConfig tls;
+  std::vector<std::string> tls_versions;  // empty: tlsv1.2 and tlsv1.3
   std::uint64_t timeout_ms = kAuthTimeoutMs;
+  std::uint64_t refusal_delay_ms = 30'000;  // 0: every login reaches the directory
   std::uint64_t idle_timeout_ms = 300'000;
   std::uint64_t pool_size = 16;
   std::string user_dn_pattern = "${username}";
@@ -78,6 +80,13 @@ struct LdapConfig {
   std::string resource_query;
   std::string topic_query;
   std::string tag_queries;
+
+  bool allows_tls(std::string_view version) const {
+    for (const std::string& one : tls_versions) {
+      if (one == version) return true;
+    }
+    return tls_versions.empty();
+  }
 };
 
 // A resource server: a name under which tokens are issued for this cluster.

@@ -105,6 +105,23 @@ std::string apply_ldap_idle_timeout(ConfigDraft& draft, std::string_view value) 
   return "is not a time (in milliseconds; or infinity)";
 }
 
+std::string apply_ldap_refusal_delay(ConfigDraft& draft, std::string_view value) {
+  std::uint64_t& time_ms = draft.config.auth.ldap.refusal_delay_ms;
+  if (parse_whole_number(value, time_ms) && time_ms <= UINT32_MAX) return {};
+  return "is not a time in milliseconds";
+}
+
+std::string apply_ldap_tls_version(ConfigDraft& draft, std::string_view value) {
+  if (value == "tlsv1.1" || value == "tlsv1" || value == "sslv3") {
+    draft.config.warnings.push_back(
+        fmt::format("{}: {} is skipped (tlsv1.2 and tlsv1.3 are supported)", draft.key, value));
+  } else if (value != "tlsv1.2" && value != "tlsv1.3") {
+    return "is not a TLS version (tlsv1.2, tlsv1.3)";
+  }
+  draft.config.auth.ldap.tls_versions.emplace_back(value);
+  return {};
+}
+
 std::string apply_ldap_server(ConfigDraft& draft, std::string_view value) {
   const bool ipv6 = std::count(value.begin(), value.end(), ':') > 1;
   const auto url =
@@ -131,6 +148,10 @@ Status ldap_done(ConfigDraft& draft) {
   const LdapConfig& ldap = auth.ldap;
   if (ldap.use_ssl && ldap.use_starttls) {
     return {Code::kInvalid, "auth_ldap.use_ssl and auth_ldap.use_starttls exclude each other"};
+  }
+  if ((ldap.use_ssl || ldap.use_starttls) && !ldap.allows_tls("tlsv1.2") &&
+      !ldap.allows_tls("tlsv1.3")) {
+    return {Code::kInvalid, "auth_ldap.ssl_options.versions needs tlsv1.2 or tlsv1.3"};
   }
   if (!ldap.lookup_attribute.empty() && ldap.lookup_base.empty()) {
     return {Code::kInvalid, "auth_ldap.dn_lookup_attribute needs auth_ldap.dn_lookup_base"};
@@ -266,6 +287,12 @@ constexpr std::array kAuthBackendKeys = {
             "`true` connects with TLS"),
     applied("auth_ldap.use_starttls", set_auth<kLdapKeys, &LdapConfig::use_starttls>,
             "`true` requires StartTLS"),
+    applied("auth_ldap.ssl_options.versions.**", apply_ldap_tls_version,
+            "TLS versions to use: `tlsv1.2`, `tlsv1.3` (default: both); older versions are "
+            "skipped with a warning"),
+    applied("auth_ldap.refusal_delay", apply_ldap_refusal_delay,
+            "milliseconds before a [refused password](AUTHENTICATION.md#account-lockout) is sent "
+            "to the directory again; 0 sends it at every login (default: 30000)"),
     applied("auth_ldap.timeout", set_auth_timeout<kLdapKeys, &LdapConfig::timeout_ms>,
             "milliseconds for one login or permission check (default: 5000; at most 60000)"),
     applied("auth_ldap.idle_timeout", apply_ldap_idle_timeout,

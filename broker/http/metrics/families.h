@@ -16,6 +16,9 @@ void write_queues(MetricsText& text, const Traffic& traffic,
 void write_connections(MetricsText& text, const Traffic& traffic,
                        const std::vector<ConnectionSample>& connections);
 
+// --- auth_backends.cc: the external back ends that are configured ---
+void write_auth_backends(MetricsText& text, Call& call);
+
 // --- node.cc: the node as a whole ---
 // In every answer: which node this is.
 void write_identity(MetricsText& text, Call& call);

@@ -70,6 +70,7 @@ Response explain_access(Call& call) {
     allow_only(body, {"username", "password", "http", "vhost", "permission", "queue", "exchange",
                       "routing_key"});
   LoginRequest request{.user = body.text("username", ""), .address = "127.0.0.1", .loopback = true};
+  request.by_operator = true;
   if (body.has("password")) request.password = body.text("password", "");
   if (body.boolean("http", false)) request.via = LoginRequest::Via::kHttpPassword;
   const std::vector<AccessQuestion> questions = questions_to_explain(body);

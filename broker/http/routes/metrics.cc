@@ -42,6 +42,7 @@ Response scrape(Call& call, Detail detail) {
   std::vector<ConnectionSample> connections = sample_connections(call, text.per_object());
   if (text.per_object()) keep_vhosts(named(call.request(), "vhost"), queues, connections);
   write_node(text, call, node, static_cast<std::size_t>(served));
+  write_auth_backends(text, call);
   write_global(text, node);
   write_queues(text, node.traffic, queues);
   write_connections(text, node.traffic, connections);
