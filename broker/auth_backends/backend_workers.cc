@@ -49,6 +49,16 @@ runtime::Status check_client_tls(const runtime::ClientTlsConfig& tls) {
   return {};
 }
 
+runtime::Status check_tls_files(runtime::AuthBackendKind kind, const runtime::AuthConfig& config) {
+  using Kind = runtime::AuthBackendKind;
+  if (kind == Kind::kLdap) return check_client_tls(config.ldap.tls).within("auth_ldap.ssl_options");
+  if (kind == Kind::kHttp) return check_client_tls(config.http.tls).within("auth_http.ssl_options");
+  for (const auto& [name, provider] : config.oauth2.providers) {
+    RT_TRY(check_client_tls(provider.tls).within(provider.key_prefix + ".https"));
+  }
+  return {};
+}
+
 }  // namespace
 
 struct BackendWorkers::State {
@@ -62,11 +72,10 @@ struct BackendWorkers::State {
 
   Lane& lane(runtime::AuthBackendKind kind) { return lanes[static_cast<std::size_t>(kind)]; }
 
-  runtime::Status add(
-      runtime::AuthBackendKind kind, const char* tls_keys, const runtime::ClientTlsConfig& tls,
-      runtime::Result<std::unique_ptr<AuthBackend>> (*make)(const runtime::AuthConfig&)) {
+  runtime::Status add(runtime::AuthBackendKind kind, runtime::Result<std::unique_ptr<AuthBackend>> (
+                                                         *make)(const runtime::AuthConfig&)) {
     if (!config.uses(kind)) return {};
-    RT_TRY(check_client_tls(tls).within(tls_keys));
+    RT_TRY(check_tls_files(kind, config));
     auto made = make(config);
     RT_TRY(made.status());
     lane(kind).backend = std::move(made).value();
@@ -121,9 +130,9 @@ runtime::Result<std::unique_ptr<BackendWorkers>> BackendWorkers::create(
     const runtime::AuthConfig& config, Deliver deliver) {
   using Kind = runtime::AuthBackendKind;
   auto state = std::make_shared<State>(config, std::move(deliver));
-  RT_TRY(state->add(Kind::kLdap, "auth_ldap.ssl_options", config.ldap.tls, make_ldap_backend));
-  RT_TRY(state->add(Kind::kOAuth2, "auth_oauth2.https", config.oauth2.tls, make_oauth2_backend));
-  RT_TRY(state->add(Kind::kHttp, "auth_http.ssl_options", config.http.tls, make_http_backend));
+  RT_TRY(state->add(Kind::kLdap, make_ldap_backend));
+  RT_TRY(state->add(Kind::kOAuth2, make_oauth2_backend));
+  RT_TRY(state->add(Kind::kHttp, make_http_backend));
   return std::unique_ptr<BackendWorkers>(new BackendWorkers(std::move(state)));
 }
 

@@ -18,33 +18,62 @@ namespace {
 
 constexpr int kRsaBitsMin = 2048;
 
-template <typename Object>
-using Released = std::unique_ptr<Object, void (*)(Object*)>;
-
 runtime::Status unusable_key(std::string why) { return {runtime::Code::kInvalid, std::move(why)}; }
 
-runtime::Result<SigningKey> key_of_openssl(EVP_PKEY* key) {
-  if (key == nullptr) return unusable_key("it is not a valid public key, certificate or JWK");
+// Empty: the key is too weak or of another type.
+std::vector<std::string> algorithms_of_key(const EVP_PKEY* key) {
+  const int type = EVP_PKEY_get_base_id(key);
   const int bits = EVP_PKEY_get_bits(key);
-  SigningKey result;
-  if (EVP_PKEY_get_base_id(key) == EVP_PKEY_RSA && bits >= kRsaBitsMin) {
-    result.algorithms = "RS";
-  } else if (EVP_PKEY_get_base_id(key) == EVP_PKEY_EC &&
-             (bits == 256 || bits == 384 || bits == 521)) {
-    result.algorithms = fmt::format("ES{}", std::min(bits, 512));
-  } else {
-    return unusable_key("it is neither RSA of at least 2048 bits nor P-256, P-384 or P-521");
+  if (type == EVP_PKEY_RSA && bits >= kRsaBitsMin) {
+    return {"RS256", "RS384", "RS512", "PS256", "PS384", "PS512"};
   }
-  const Released<BIO> out(BIO_new(BIO_s_mem()), BIO_vfree);
-  if (PEM_write_bio_PUBKEY(out.get(), key) != 1) return unusable_key("it cannot be encoded");
-  char* pem = nullptr;
-  const long size = BIO_get_mem_data(out.get(), &pem);
-  result.material.assign(pem, static_cast<std::size_t>(size));
-  return result;
+  if (type == EVP_PKEY_RSA_PSS && bits >= kRsaBitsMin) return {"PS256", "PS384", "PS512"};
+  if (type == EVP_PKEY_EC && (bits == 256 || bits == 384 || bits == 521)) {
+    return {fmt::format("ES{}", std::min(bits, 512))};
+  }
+  if (type != EVP_PKEY_ED25519 && type != EVP_PKEY_ED448) return {};
+  return {"EdDSA", std::string(type == EVP_PKEY_ED448 ? "Ed448" : "Ed25519")};
 }
 
+// Takes over `made`, which may be null.
+runtime::Result<SigningKey> key_of_openssl(EVP_PKEY* made) {
+  if (made == nullptr) return unusable_key("it is not a valid public key, certificate or JWK");
+  SigningKey key{algorithms_of_key(made), "", {made, EVP_PKEY_free}};
+  if (!key.algorithms.empty()) return key;
+  return unusable_key("it is not RSA of at least 2048 bits, P-256, P-384, P-521, Ed25519 or Ed448");
+}
+
+// UAA has published its numbers with padding, and in the standard alphabet.
 std::string jwk_bytes(const Json& jwk, const char* name) {
-  return base64url_decode(text_member(jwk, name)).value_or("");
+  std::string text = text_member(jwk, name);
+  text.erase(text.find_last_not_of('=') + 1);
+  std::replace(text.begin(), text.end(), '+', '-');
+  std::replace(text.begin(), text.end(), '/', '_');
+  return base64url_decode(text).value_or("");
+}
+
+// UAA uses Java's names, such as SHA256withRSA and HMACSHA256.
+std::string jwk_algorithm(const Json& jwk) {
+  std::string name = text_member(jwk, "alg");
+  if (name.starts_with("HMACSHA")) return "HS" + name.substr(7);
+  if (name.starts_with("SHA") && name.ends_with("withRSA")) return "RS" + name.substr(3, 3);
+  return name;
+}
+
+runtime::Result<SigningKey> secret_key(std::string secret) {
+  if (secret.empty()) return unusable_key("its secret is empty");
+  return SigningKey{{"HS256", "HS384", "HS512"}, std::move(secret)};
+}
+
+// RFC 8037.
+runtime::Result<SigningKey> edwards_key_of_jwk(const Json& jwk) {
+  const std::string curve = text_member(jwk, "crv");
+  if (curve != "Ed25519" && curve != "Ed448")
+    return unusable_key("its crv is not Ed25519 or Ed448");
+  const std::string point = jwk_bytes(jwk, "x");
+  return key_of_openssl(EVP_PKEY_new_raw_public_key(
+      curve == "Ed448" ? EVP_PKEY_ED448 : EVP_PKEY_ED25519, nullptr,
+      reinterpret_cast<const unsigned char*>(point.data()), point.size()));
 }
 
 runtime::Result<SigningKey> public_key_of_jwk(const Json& jwk, const std::string& type) {
@@ -75,10 +104,24 @@ runtime::Result<SigningKey> public_key_of_jwk(const Json& jwk, const std::string
   if (parameters != nullptr && EVP_PKEY_fromdata_init(context.get()) == 1) {
     EVP_PKEY_fromdata(context.get(), &made, EVP_PKEY_PUBLIC_KEY, parameters.get());
   }
-  return key_of_openssl(Released<EVP_PKEY>(made, EVP_PKEY_free).get());
+  return key_of_openssl(made);
+}
+
+runtime::Result<SigningKey> key_of_type(const Json& jwk) {
+  const std::string type = text_member(jwk, "kty");
+  if (type == "RSA" || type == "EC") return public_key_of_jwk(jwk, type);
+  if (type == "OKP") return edwards_key_of_jwk(jwk);
+  if (type == "oct") return secret_key(jwk_bytes(jwk, "k"));
+  if (type == "MAC") return secret_key(text_member(jwk, "value"));
+  return unusable_key(
+      fmt::format("its kty '{}' is not RSA, EC, OKP, oct or MAC", type.substr(0, 16)));
 }
 
 }  // namespace
+
+bool SigningKey::is_for(std::string_view algorithm) const {
+  return std::find(algorithms.begin(), algorithms.end(), algorithm) != algorithms.end();
+}
 
 std::optional<std::string> base64url_decode(std::string_view text) {
   if (text.find_first_of("+/=") != std::string_view::npos) return std::nullopt;
@@ -95,19 +138,16 @@ std::string text_member(const Json& object, const std::string& name) {
 }
 
 runtime::Result<SigningKey> key_of_jwk(const Json& jwk) {
-  const std::string type = text_member(jwk, "kty");
   const std::string use = text_member(jwk, "use");
   if (!use.empty() && use != "sig") return unusable_key("it is not for signatures");
-  if (type != "RSA" && type != "EC" && type != "oct")
-    return unusable_key("its kty is not RSA, EC or oct");
-  auto key = type == "oct" ? SigningKey{"HS", jwk_bytes(jwk, "k")} : public_key_of_jwk(jwk, type);
-  RT_TRY(key.status());
-  if (key.value().material.empty()) return unusable_key("its secret is empty");
-  const std::string algorithm = text_member(jwk, "alg");
-  if (algorithm.empty()) return key;
-  if (!algorithm.starts_with(key.value().algorithms))
-    return unusable_key("its alg is not supported for its kty");
-  key.value().algorithms = algorithm;
+  auto key = key_of_type(jwk);
+  const std::string algorithm = jwk_algorithm(jwk);
+  if (!key.ok() || algorithm.empty()) return key;
+  if (!key.value().is_for(algorithm)) {
+    return unusable_key(
+        fmt::format("its alg '{}' is not supported for its kty", algorithm.substr(0, 16)));
+  }
+  key.value().algorithms = {algorithm};
   return key;
 }
 
@@ -117,14 +157,11 @@ runtime::Result<SigningKey> key_of_text(std::string_view text) {
   const auto no_password = [](char*, int, int, void*) { return 0; };
   if (in == nullptr) return key_of_openssl(nullptr);
   if (text.find("-----BEGIN CERTIFICATE-----") == std::string_view::npos) {
-    return key_of_openssl(
-        Released<EVP_PKEY>(PEM_read_bio_PUBKEY(in.get(), nullptr, no_password, nullptr),
-                           EVP_PKEY_free)
-            .get());
+    return key_of_openssl(PEM_read_bio_PUBKEY(in.get(), nullptr, no_password, nullptr));
   }
   const Released<X509> certificate(PEM_read_bio_X509(in.get(), nullptr, no_password, nullptr),
                                    X509_free);
-  return key_of_openssl(certificate == nullptr ? nullptr : X509_get0_pubkey(certificate.get()));
+  return key_of_openssl(certificate == nullptr ? nullptr : X509_get_pubkey(certificate.get()));
 }
 
 }  // namespace ringtail::broker

@@ -1,22 +1,32 @@
 // Keys that verify tokens.
 #pragma once
 
+#include <openssl/types.h>
+
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/message/json_table.h"
 #include "broker/runtime/status.h"
 
 namespace ringtail::broker {
 
+// Owns an object of OpenSSL.
+template <typename Object>
+using Released = std::unique_ptr<Object, void (*)(Object*)>;
+
 struct SigningKey {
-  // The names of the algorithms that it may be used with begin with this: "RS", "HS" or "ES256".
-  std::string algorithms;
-  std::string material;  // a PEM public key, or the secret for HS
+  std::vector<std::string> algorithms = {};   // that it may be used with
+  std::string secret = {};                    // for HS256, HS384 and HS512
+  std::shared_ptr<EVP_PKEY> public_key = {};  // for all others
+
+  bool is_for(std::string_view algorithm) const;
 };
 
-// RFC 7517. A key that is not for signatures is an error.
+// RFC 7517, and the older forms of Cloud Foundry's UAA. A key not for signatures is an error.
 runtime::Result<SigningKey> key_of_jwk(const Json& jwk);
 // A PEM public key, a PEM certificate or a JWK.
 runtime::Result<SigningKey> key_of_text(std::string_view text);

@@ -58,8 +58,7 @@ void add_scopes_at(const Json& value, std::span<const std::string> path,
   }
 }
 
-Texts scopes_of_claims(const Json& claims, const runtime::OAuth2Config& config,
-                       const runtime::TokenAudience& audience) {
+Texts scopes_of_claims(const Json& claims, const runtime::TokenAudience& audience) {
   Texts scopes;
   // The second is where Keycloak puts them.
   for (const std::string& key :
@@ -68,30 +67,10 @@ Texts scopes_of_claims(const Json& claims, const runtime::OAuth2Config& config,
                   scopes);
   }
   Texts expanded = scopes;
-  for (const auto& [key, alias] : config.scope_aliases) {
+  for (const auto& [key, alias] : audience.scope_aliases) {
     if (scopes.contains(alias.alias)) add_claim_texts(alias.scopes, "", expanded);
   }
   return expanded;
-}
-
-runtime::Result<const runtime::TokenAudience*> audience_of(const Json& claims,
-                                                           const runtime::OAuth2Config& config) {
-  if (!config.verify_aud) return &config.audiences.begin()->second;
-  Texts named;
-  add_claim_texts(claims.value("aud", Json()), "", named);
-  const runtime::TokenAudience* chosen = nullptr;
-  std::vector<std::string_view> ids;
-  for (const auto& [key, audience] : config.audiences) {
-    ids.emplace_back(audience.id);
-    if (!named.contains(audience.id)) continue;
-    if (chosen != nullptr)
-      return refused_claims("the token's audience names several resource servers");
-    chosen = &audience;
-  }
-  if (chosen != nullptr) return chosen;
-  return refused_claims(fmt::format("the token's audience [{}] does not include '{}'",
-                                    fmt::to_string(fmt::join(named, ", ")).substr(0, 100),
-                                    fmt::join(ids, "' or '")));
 }
 
 runtime::Status read_lifetime(const Json& claims, bool must_expire, std::uint64_t now_ms,
@@ -113,10 +92,10 @@ runtime::Status read_lifetime(const Json& claims, bool must_expire, std::uint64_
   return {};
 }
 
-std::string name_of_claims(const Json& claims, const runtime::OAuth2Config& config) {
+std::string name_of_claims(const Json& claims, const runtime::TokenAudience& audience) {
   std::vector<std::string> sources;
-  sources.reserve(config.username_claims.size() + 2);
-  for (const auto& [position, claim] : config.username_claims) sources.push_back(claim);
+  sources.reserve(audience.username_claims.size() + 2);
+  for (const auto& [position, claim] : audience.username_claims) sources.push_back(claim);
   sources.insert(sources.end(), {"sub", "client_id"});
   for (const std::string& claim : sources) {
     if (std::string name = text_member(claims, claim); !name.empty()) return name;
@@ -126,23 +105,39 @@ std::string name_of_claims(const Json& claims, const runtime::OAuth2Config& conf
 
 }  // namespace
 
+runtime::Result<const runtime::TokenAudience*> audience_of(const Json& claims,
+                                                           const runtime::OAuth2Config& config) {
+  if (!config.verify_aud) return &config.audiences.begin()->second;
+  Texts named;
+  add_claim_texts(claims.value("aud", Json()), "", named);
+  const runtime::TokenAudience* chosen = nullptr;
+  std::vector<std::string_view> ids;
+  for (const auto& [key, audience] : config.audiences) {
+    ids.emplace_back(audience.id);
+    if (!named.contains(audience.id)) continue;
+    if (chosen != nullptr)
+      return refused_claims("the token's audience names several resource servers");
+    chosen = &audience;
+  }
+  if (chosen != nullptr) return chosen;
+  return refused_claims(fmt::format("the token's audience [{}] does not include '{}'",
+                                    fmt::to_string(fmt::join(named, ", ")).substr(0, 100),
+                                    fmt::join(ids, "' or '")));
+}
+
 runtime::Result<Principal> principal_of_claims(const Json& claims,
-                                               const runtime::OAuth2Config& config,
-                                               std::uint64_t now_ms) {
-  Principal user{.name = name_of_claims(claims, config)};
-  const auto found = audience_of(claims, config);
-  RT_TRY(found.status());
-  RT_TRY(read_lifetime(claims, config.require_exp, now_ms, user));
-  const runtime::TokenAudience& audience = *found.value();
-  const std::string prefix =
-      audience.scope_prefix_given ? audience.scope_prefix : audience.id + '.';
+                                               const runtime::TokenAudience& audience,
+                                               bool must_expire, std::uint64_t now_ms) {
+  Principal user{.name = name_of_claims(claims, audience)};
+  RT_TRY(read_lifetime(claims, must_expire, now_ms, user));
+  const std::string prefix = audience.scope_prefix.value_or(audience.id + '.');
   const auto claim_text = [&claims](const std::string& name) -> std::optional<std::string> {
     std::string text = text_member(claims, name);
     if (text.empty() || text.size() > kClaimInScopeMax) return std::nullopt;
     return text;
   };
   std::size_t count = 0;
-  for (const std::string& prefixed : scopes_of_claims(claims, config, audience)) {
+  for (const std::string& prefixed : scopes_of_claims(claims, audience)) {
     if (!prefixed.starts_with(prefix)) continue;
     if (++count > kTokenScopesMax)
       return refused_claims(fmt::format("the token has more than {} scopes", kTokenScopesMax));

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -89,43 +90,57 @@ struct LdapConfig {
   }
 };
 
-// A resource server: a name under which tokens are issued for this cluster.
-struct TokenAudience {
-  std::string id = {};
-  std::string scope_prefix = {};
-  bool scope_prefix_given = false;  // otherwise it is the id and a dot
-  std::string additional_scopes_key = {};
-};
-
 struct ScopeAlias {
   std::string alias = {};
   std::string scopes = {};  // separated by spaces
 };
 
-struct OAuth2Config {
-  std::map<std::string, TokenAudience> audiences;  // that of resource_server_id has the key ""
-  bool verify_aud = true;
-  bool require_exp = false;
-  std::map<std::string, std::string> username_claims;
-  std::map<std::string, ScopeAlias> scope_aliases;
-  std::vector<std::string> algorithms;              // empty: all that fit the key
-  std::map<std::string, std::string> signing_keys;  // key id to file
-  std::string default_key;
-  std::string issuer;
-  std::string discovery_path = ".well-known/openid-configuration";
-  std::map<std::string, std::string> discovery_parameters;
-  std::string jwks_uri;
-  ClientTlsConfig tls;
-  // For the management UI; empty: from discovery.
-  std::string authorization_endpoint;
-  std::string token_endpoint;
+// A resource server: a name under which tokens are issued for this cluster.
+struct TokenAudience {
+  std::string id = {};
+  std::string provider = {};                     // a key of OAuth2Config::providers
+  std::optional<std::string> scope_prefix = {};  // none: the id and a dot
+  std::string additional_scopes_key = {};
+  std::map<std::string, std::string> username_claims = {};
+  std::map<std::string, ScopeAlias> scope_aliases = {};
+};
 
-  // Without the parameters.
-  std::string discovery_url() const {
+// An identity provider: who signs the tokens, and where its keys are.
+struct TokenProvider {
+  std::string key_prefix = {};  // of its configuration keys
+  std::string issuer = {};
+  std::optional<bool> verify_issuer = {};
+  std::vector<std::string> accepted_issuers = {};  // further values of the claim iss
+  std::string discovery_path = ".well-known/openid-configuration";
+  std::map<std::string, std::string> discovery_parameters = {};
+  std::string jwks_uri = {};
+  ClientTlsConfig tls = {};
+  std::vector<std::string> algorithms = {};              // empty: all that fit the key
+  std::map<std::string, std::string> signing_keys = {};  // key id to file
+  std::string default_key = {};
+  // For the management UI; empty: from discovery.
+  std::string authorization_endpoint = {};
+  std::string token_endpoint = {};
+
+  bool checks_issuer() const {
+    return verify_issuer.value_or(true) && !(issuer.empty() && accepted_issuers.empty());
+  }
+  // Without the parameters. `base` is the issuer, as the node or a browser reaches it.
+  std::string discovery_url(const std::string& base) const {
     const std::string_view path = discovery_path;
-    return issuer + (issuer.ends_with('/') ? "" : "/") +
+    return base + (base.ends_with('/') ? "" : "/") +
            std::string(path.substr(path.starts_with('/') ? 1 : 0));
   }
+};
+
+// In both maps, the settings directly under auth_oauth2 have the key "". In a complete
+// configuration each audience has its defaults filled in, and each provider is in use.
+struct OAuth2Config {
+  std::map<std::string, TokenAudience> audiences;
+  std::map<std::string, TokenProvider> providers;
+  std::string default_provider;
+  bool verify_aud = true;
+  bool require_exp = false;
 };
 
 struct HttpAuthConfig {
@@ -139,16 +154,28 @@ struct HttpAuthConfig {
   ClientTlsConfig tls;
 };
 
+// How the management UI gets a token for one resource server.
+struct BrowserLogin {
+  std::string audience = {};
+  std::string label = {};
+  bool disabled = false;
+  std::string provider = {};  // a key of OAuth2Config::providers
+  std::string client_id = {};
+  std::string scopes = {};
+  std::string provider_url = {};
+  std::string metadata_url = {};
+  std::map<std::string, std::string> authorization_parameters = {};
+  std::map<std::string, std::string> token_parameters = {};
+
+  bool operator==(const BrowserLogin&) const = default;
+};
+
 // management.oauth_*.
 struct BrowserLoginConfig {
   bool enabled = false;
-  std::string client_id;
-  std::string scopes = "openid profile";
-  std::string provider_url;  // empty: the issuer
-  std::string metadata_url;
-  std::map<std::string, std::string> authorization_parameters;
-  std::map<std::string, std::string> token_parameters;
   bool hide_password_form = true;
+  std::map<std::string, BrowserLogin> given;  // the settings for all resource servers: ""
+  std::vector<BrowserLogin> offered;          // with their defaults filled in
 };
 
 struct AuthConfig {

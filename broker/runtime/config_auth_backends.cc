@@ -1,4 +1,4 @@
-// auth_ldap.*, auth_oauth2.*, auth_http.* and management.oauth_*.
+// auth_ldap.* and auth_http.*.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,6 +7,7 @@
 #include <type_traits>
 
 #include "broker/runtime/config_key.h"
+#include "broker/runtime/config_oauth2.h"
 #include "broker/runtime/web_url.h"
 
 namespace ringtail::runtime {
@@ -49,14 +50,6 @@ std::string set_auth_url(ConfigDraft& draft, std::string_view value) {
   return set_auth<kPath...>(draft, value);
 }
 
-// Whoever can change the keys in transit can make tokens.
-template <auto... kPath>
-std::string set_issuer_url(ConfigDraft& draft, std::string_view value) {
-  const auto url = parse_web_url(value);
-  if (!url || !url->is_private()) return "is not an https:// URL (http:// needs a loopback host)";
-  return set_auth<kPath...>(draft, value);
-}
-
 template <auto... kPath>
 std::string set_auth_timeout(ConfigDraft& draft, std::string_view value) {
   std::uint64_t time_ms = UINT64_MAX;
@@ -71,21 +64,10 @@ std::string set_auth_timeout(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
-std::string apply_client_tls(ConfigDraft& draft, std::string_view value) {
+std::string apply_backend_tls(ConfigDraft& draft, std::string_view value) {
   AuthConfig& auth = draft.config.auth;
-  const std::string& key = draft.key;
-  ClientTlsConfig& tls = key.starts_with("auth_ldap")   ? auth.ldap.tls
-                         : key.starts_with("auth_http") ? auth.http.tls
-                                                        : auth.oauth2.tls;
-  if (key.ends_with(".cacertfile")) return apply_text(tls.ca_file, value);
-  if (key.ends_with(".certfile")) return apply_text(tls.cert_file, value);
-  if (key.ends_with(".keyfile")) return apply_text(tls.key_file, value);
-  if (value != "verify_peer" && value != "verify_none") return "is not verify_peer or verify_none";
-  tls.verify = value == "verify_peer";
-  if (!tls.verify) {
-    draft.config.warnings.push_back(key + " = verify_none: the server's identity is not checked");
-  }
-  return {};
+  return apply_client_tls(draft.key.starts_with("auth_ldap") ? auth.ldap.tls : auth.http.tls, draft,
+                          value);
 }
 
 // --- LDAP ---
@@ -177,85 +159,7 @@ Status ldap_done(ConfigDraft& draft) {
   return {};
 }
 
-// --- OAuth 2 ---
-
-std::string apply_audience(ConfigDraft& draft, std::string_view value) {
-  TokenAudience& audience = draft.config.auth.oauth2.audiences[draft.part];
-  if (audience.id.empty()) audience.id = draft.part;
-  if (draft.key.ends_with("id")) return apply_text(audience.id, value);
-  if (draft.key.ends_with("_key")) return apply_text(audience.additional_scopes_key, value);
-  audience.scope_prefix = value;
-  audience.scope_prefix_given = true;
-  return {};
-}
-
-std::string apply_scope_alias(ConfigDraft& draft, std::string_view value) {
-  ScopeAlias& alias = draft.config.auth.oauth2.scope_aliases[draft.part];
-  if (draft.key.ends_with("." + draft.part + ".alias")) return apply_text(alias.alias, value);
-  if (alias.alias.empty()) alias.alias = draft.part;
-  return apply_text(alias.scopes, value);
-}
-
-std::string apply_token_algorithm(ConfigDraft& draft, std::string_view value) {
-  const bool family = value.starts_with("RS") || value.starts_with("ES") || value.starts_with("HS");
-  const bool size = value.ends_with("256") || value.ends_with("384") || value.ends_with("512");
-  if (value.size() != 5 || !family || !size) {
-    return "is not a supported algorithm (RS, ES or HS followed by 256, 384 or 512)";
-  }
-  draft.config.auth.oauth2.algorithms.emplace_back(value);
-  return {};
-}
-
-// Settings outside resource_servers are the defaults of those inside.
-Status oauth2_done(OAuth2Config& oauth2) {
-  const auto root = oauth2.audiences.find("");
-  if (root != oauth2.audiences.end()) {
-    for (auto& [key, audience] : oauth2.audiences) {
-      if (!audience.scope_prefix_given) {
-        audience.scope_prefix = root->second.scope_prefix;
-        audience.scope_prefix_given = root->second.scope_prefix_given;
-      }
-      if (audience.additional_scopes_key.empty()) {
-        audience.additional_scopes_key = root->second.additional_scopes_key;
-      }
-    }
-    if (root->second.id.empty()) oauth2.audiences.erase(root);
-  }
-  if (oauth2.audiences.empty()) {
-    return {Code::kInvalid, "the back end 'oauth2' needs auth_oauth2.resource_server_id"};
-  }
-  if (!oauth2.verify_aud && oauth2.audiences.size() > 1) {
-    return {Code::kInvalid, "auth_oauth2.verify_aud = false needs a single resource server"};
-  }
-  if (oauth2.issuer.empty() && oauth2.jwks_uri.empty() && oauth2.signing_keys.empty()) {
-    return {Code::kInvalid,
-            "the back end 'oauth2' needs auth_oauth2.issuer, .jwks_uri or .signing_keys.ID"};
-  }
-  return {};
-}
-
-Status browser_login_done(ConfigDraft& draft) {
-  AuthConfig& auth = draft.config.auth;
-  const bool takes_tokens =
-      std::any_of(auth.http_chain.begin(), auth.http_chain.end(),
-                  [](const AuthStep& step) { return step.authn.kind == AuthBackendKind::kOAuth2; });
-  if (auth.basic_auth_disabled && !takes_tokens) {
-    return {Code::kInvalid, "management.disable_basic_auth = true needs 'oauth2' in auth_backends"};
-  }
-  BrowserLoginConfig& browser = auth.browser;
-  if (!browser.enabled) return {};
-  if (!takes_tokens) {
-    browser.enabled = false;
-    draft.config.warnings.emplace_back(
-        "management.oauth_enabled has no effect without 'oauth2' in auth_backends");
-    return {};
-  }
-  if (browser.provider_url.empty()) browser.provider_url = auth.oauth2.issuer;
-  if (!browser.client_id.empty() && !browser.provider_url.empty()) return {};
-  return {Code::kInvalid,
-          "management.oauth_enabled needs management.oauth_client_id, and auth_oauth2.issuer or "
-          "management.oauth_provider_url"};
-}
+// --- HTTP ---
 
 void note_default_paths(ConfigDraft& draft) {
   const HttpAuthConfig& given = draft.config.auth.http;
@@ -275,9 +179,7 @@ std::string apply_http_auth_method(ConfigDraft& draft, std::string_view value) {
 }
 
 constexpr auto kLdapKeys = &AuthConfig::ldap;
-constexpr auto kOAuthKeys = &AuthConfig::oauth2;
 constexpr auto kWebKeys = &AuthConfig::http;
-constexpr auto kBrowserKeys = &AuthConfig::browser;
 
 constexpr std::array kAuthBackendKeys = {
     applied("auth_ldap.servers.*", apply_ldap_server, "LDAP servers, tried in order"),
@@ -334,52 +236,6 @@ constexpr std::array kAuthBackendKeys = {
             "and `.tags`"),
     ignored("auth_ldap.log", "`ringtailctl explain_access` shows how a decision is reached"),
 
-    applied("auth_oauth2.resource_server_id auth_oauth2.resource_servers.*.id", apply_audience,
-            "audience that tokens must name"),
-    applied("auth_oauth2.scope_prefix auth_oauth2.resource_servers.*.scope_prefix", apply_audience,
-            "prefix of the scopes that count (default: the id and a dot)"),
-    applied(
-        "auth_oauth2.additional_scopes_key auth_oauth2.resource_servers.*.additional_scopes_key",
-        apply_audience,
-        "further claims that hold scopes, separated by spaces; dots select nested claims"),
-    applied("auth_oauth2.scope_aliases.* auth_oauth2.scope_aliases.*.alias "
-            "auth_oauth2.scope_aliases.*.scope",
-            apply_scope_alias, "the scopes, separated by spaces, that an alias stands for"),
-    applied("auth_oauth2.verify_aud", set_auth<kOAuthKeys, &OAuth2Config::verify_aud>,
-            "`false` accepts any audience"),
-    applied("auth_oauth2.require_exp", set_auth<kOAuthKeys, &OAuth2Config::require_exp>,
-            "`true` refuses tokens that never expire (default: `false`)"),
-    applied("auth_oauth2.preferred_username_claims.*",
-            set_auth<kOAuthKeys, &OAuth2Config::username_claims>,
-            "claims to take the username from, before `sub` and `client_id`"),
-    applied("auth_oauth2.algorithms.*", apply_token_algorithm,
-            "accepted signature algorithms (default: all that fit the key)"),
-    applied("auth_oauth2.signing_keys.**", set_auth<kOAuthKeys, &OAuth2Config::signing_keys>,
-            "file with the key of this id: a PEM public key, a certificate or a JWK"),
-    applied("auth_oauth2.default_key", set_auth<kOAuthKeys, &OAuth2Config::default_key>,
-            "key id for tokens without `kid`"),
-    applied("auth_oauth2.issuer", set_issuer_url<kOAuthKeys, &OAuth2Config::issuer>,
-            "URL for OpenID Connect discovery"),
-    applied("auth_oauth2.discovery_endpoint_path",
-            set_auth<kOAuthKeys, &OAuth2Config::discovery_path>,
-            "path below the issuer (default: `.well-known/openid-configuration`)"),
-    applied("auth_oauth2.discovery_endpoint_params.*",
-            set_auth<kOAuthKeys, &OAuth2Config::discovery_parameters>,
-            "query parameter of the discovery request"),
-    applied("auth_oauth2.jwks_uri auth_oauth2.jwks_url",
-            set_issuer_url<kOAuthKeys, &OAuth2Config::jwks_uri>,
-            "URL of the signing keys (default: from discovery)"),
-    applied("auth_oauth2.authorization_endpoint",
-            set_issuer_url<kOAuthKeys, &OAuth2Config::authorization_endpoint>,
-            "the issuer's login page (default: from discovery)"),
-    applied("auth_oauth2.token_endpoint", set_issuer_url<kOAuthKeys, &OAuth2Config::token_endpoint>,
-            "where the management UI gets its token (default: from discovery)"),
-    refused("auth_oauth2.scope_pattern_syntax", "scopes are wildcard patterns", "wildcard"),
-    refused("auth_oauth2.oauth_providers.** auth_oauth2.default_oauth_provider "
-            "auth_oauth2.resource_servers.**",
-            "there is one issuer, and resource servers share the settings under `auth_oauth2`"),
-    ignored("auth_oauth2.resource_server_type", "rich authorisation requests grant nothing"),
-
     applied("auth_http.http_method", apply_http_auth_method,
             "`get` (default), or `post`, which keeps passwords out of URLs"),
     applied("auth_http.user_path", set_auth_url<kWebKeys, &HttpAuthConfig::user_url>,
@@ -396,54 +252,35 @@ constexpr std::array kAuthBackendKeys = {
             set_auth_timeout<kWebKeys, &HttpAuthConfig::connect_timeout_ms>,
             "the part of that time for connecting (default: 5000)"),
 
-    applied("auth_ldap.ssl_options.cacertfile auth_http.ssl_options.cacertfile "
-            "auth_oauth2.https.cacertfile",
-            apply_client_tls,
+    applied("auth_ldap.ssl_options.cacertfile auth_http.ssl_options.cacertfile", apply_backend_tls,
             "PEM file with the CAs to trust for the back end (default: the system's)"),
     applied("auth_ldap.ssl_options.certfile auth_ldap.ssl_options.keyfile "
             "auth_http.ssl_options.certfile auth_http.ssl_options.keyfile",
-            apply_client_tls, "client certificate and its unencrypted key"),
+            apply_backend_tls, "client certificate and its unencrypted key"),
     applied(
-        "auth_ldap.ssl_options.verify auth_http.ssl_options.verify auth_oauth2.https.verify "
-        "auth_oauth2.https.peer_verification",
-        apply_client_tls,
+        "auth_ldap.ssl_options.verify auth_http.ssl_options.verify", apply_backend_tls,
         "`verify_peer` (default) checks the server's certificate and name; `verify_none` does not"),
-    refused("auth_ldap.ssl_options.crl_check auth_http.ssl_options.crl_check "
-            "auth_oauth2.https.crl_check",
+    refused("auth_ldap.ssl_options.crl_check auth_http.ssl_options.crl_check",
             "revocation lists are not checked for back ends", "false"),
-    ignored("auth_ldap.** auth_oauth2.** auth_http.**", "the back end has no such setting"),
-
-    applied("management.disable_basic_auth", set_auth<&AuthConfig::basic_auth_disabled>,
-            "`true` makes the HTTP API accept bearer tokens only"),
-    applied("management.oauth_enabled", set_auth<kBrowserKeys, &BrowserLoginConfig::enabled>,
-            "`true` offers login to the management UI through the issuer"),
-    applied("management.oauth_client_id", set_auth<kBrowserKeys, &BrowserLoginConfig::client_id>,
-            "the UI's client id at the issuer"),
-    applied("management.oauth_scopes", set_auth<kBrowserKeys, &BrowserLoginConfig::scopes>,
-            "scopes that the UI requests (default: `openid profile`)"),
-    applied("management.oauth_provider_url",
-            set_issuer_url<kBrowserKeys, &BrowserLoginConfig::provider_url>,
-            "the issuer as browsers reach it (default: `auth_oauth2.issuer`)"),
-    applied("management.oauth_metadata_url",
-            set_issuer_url<kBrowserKeys, &BrowserLoginConfig::metadata_url>,
-            "the discovery document as browsers reach it"),
-    applied("management.oauth_authorization_endpoint_params.*",
-            set_auth<kBrowserKeys, &BrowserLoginConfig::authorization_parameters>,
-            "further parameter of the login request, such as `audience`"),
-    applied("management.oauth_token_endpoint_params.*",
-            set_auth<kBrowserKeys, &BrowserLoginConfig::token_parameters>,
-            "further parameter of the token request"),
-    applied("management.oauth_disable_basic_auth",
-            set_auth<kBrowserKeys, &BrowserLoginConfig::hide_password_form>,
-            "`false` shows the password form too (default: `true`)"),
-    ignored("management.oauth_client_secret management.oauth_response_type "
-            "management.oauth_initiated_logon_type management.oauth_resource_servers.**",
-            "the UI is one public client that uses the authorisation code flow with PKCE"),
+    ignored("auth_ldap.** auth_http.**", "the back end has no such setting"),
 };
 
 }  // namespace
 
 std::span<const ConfigKey> auth_backend_keys() { return kAuthBackendKeys; }
+
+std::string apply_client_tls(ClientTlsConfig& tls, ConfigDraft& draft, std::string_view value) {
+  const std::string& key = draft.key;
+  if (key.ends_with(".cacertfile")) return apply_text(tls.ca_file, value);
+  if (key.ends_with(".certfile")) return apply_text(tls.cert_file, value);
+  if (key.ends_with(".keyfile")) return apply_text(tls.key_file, value);
+  if (value != "verify_peer" && value != "verify_none") return "is not verify_peer or verify_none";
+  tls.verify = value == "verify_peer";
+  if (!tls.verify) {
+    draft.config.warnings.push_back(key + " = verify_none: the server's identity is not checked");
+  }
+  return {};
+}
 
 Status auth_backends_done(ConfigDraft& draft) {
   AuthConfig& auth = draft.config.auth;
@@ -457,7 +294,7 @@ Status auth_backends_done(ConfigDraft& draft) {
     note_unused("ldap");
   }
   if (auth.uses(AuthBackendKind::kOAuth2)) {
-    RT_TRY(oauth2_done(auth.oauth2));
+    RT_TRY(oauth2_done(draft));
   } else if (!auth.oauth2.audiences.empty()) {
     note_unused("oauth2");
   }

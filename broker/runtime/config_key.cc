@@ -22,7 +22,9 @@ constexpr std::array kKeySections = {
     KeySection{"MQTT, STOMP, AMQP 1.0 and WebSocket", protocol_keys},
     KeySection{"Authentication", access_keys},
     KeySection{"Order of back ends", auth_chain_keys},
-    KeySection{"LDAP, OAuth 2 and HTTP back ends", auth_backend_keys},
+    KeySection{"LDAP and HTTP back ends", auth_backend_keys},
+    KeySection{"OAuth 2", oauth2_keys},
+    KeySection{"Single sign-on to the management UI", browser_login_keys},
     KeySection{"Defaults and definitions", default_keys},
     KeySection{"Cluster", cluster_keys},
     KeySection{"Management and metrics", http_keys},
@@ -130,6 +132,19 @@ const ConfigKey* find_key(ConfigDraft& draft, std::string_view key) {
     }
   }
   return nullptr;
+}
+
+GroupedKey::GroupedKey(std::string_view key, std::string_view group) {
+  take_part(key, '.');
+  if (std::string_view rest = key; take_part(rest, '.') == group) {
+    name = unescaped_part(take_part(rest, '.'));
+    key = rest;
+  }
+  while (!key.empty()) setting.push_back(unescaped_part(take_part(key, '.')));
+}
+
+std::string GroupedKey::entry() const {
+  return fmt::to_string(fmt::join(setting.begin() + 1, setting.end(), "."));
 }
 
 std::string key_reference() {

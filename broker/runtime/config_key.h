@@ -5,6 +5,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/runtime/config_settings.h"
 
@@ -40,6 +41,8 @@ std::span<const ConfigKey> protocol_keys();
 std::span<const ConfigKey> access_keys();
 std::span<const ConfigKey> auth_chain_keys();
 std::span<const ConfigKey> auth_backend_keys();
+std::span<const ConfigKey> oauth2_keys();
+std::span<const ConfigKey> browser_login_keys();
 std::span<const ConfigKey> default_keys();
 std::span<const ConfigKey> cluster_keys();
 std::span<const ConfigKey> http_keys();
@@ -49,6 +52,21 @@ std::span<const ConfigKey> ignored_keys();
 
 // The first row that matches, or null. Sets `draft.part` and `draft.tls` for its ApplyValue.
 const ConfigKey* find_key(ConfigDraft& draft, std::string_view key);
+
+// A key such as "auth_oauth2.oauth_providers.NAME.signing_keys.ID", which also exists without its
+// group and name: "auth_oauth2.signing_keys.ID".
+struct GroupedKey {
+  GroupedKey(std::string_view key, std::string_view group);
+
+  // What follows the setting's first part: "ID".
+  std::string entry() const;
+
+  std::string name;                  // empty outside the group
+  std::vector<std::string> setting;  // the remaining parts, unescaped
+};
+
+// For cacertfile, certfile, keyfile and verify of a back end.
+std::string apply_client_tls(ClientTlsConfig& tls, ConfigDraft& draft, std::string_view value);
 
 // The text of docs/CONFIG-KEYS.md.
 std::string key_reference();

@@ -31,7 +31,9 @@ void read_json(const broker::Json& json) {
   if (!json.is_object()) return;
   runtime::OAuth2Config config;
   config.audiences[""] = {.id = "r", .additional_scopes_key = "a.b"};
-  const auto user = broker::principal_of_claims(json, config, 1000);
+  const auto audience = broker::audience_of(json, config);
+  if (!audience.ok()) return;
+  const auto user = broker::principal_of_claims(json, *audience.value(), false, 1000);
   if (!user.ok()) return;
   const broker::AccessQuestion topic{broker::AccessQuestion::About::kTopic, "/", "x",
                                      ringtail::amqp::Permission::kWrite, "k"};
@@ -58,8 +60,9 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
              "the origin names another server");
   }
   if (const auto token = broker::parse_token(text); token.ok()) {
-    RT_CHECK(!broker::check_signature(token.value(), {"HS", "secret"}).ok(),
-             "a forged token is accepted");
+    RT_CHECK(
+        !broker::check_signature(token.value(), {broker::SigningKey{{"HS256"}, "secret"}}).ok(),
+        "a forged token is accepted");
   }
   if (const auto json = broker::parse_client_json(text); json.ok()) read_json(json.value());
   RT_CHECK(!broker::read_http_verdict(text, true).verdict.allowed() ||

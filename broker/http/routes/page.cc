@@ -24,11 +24,12 @@ constexpr std::string_view kNoPage =
 
 // Nothing but what is built with the page is loaded or run, whatever a name or a message says.
 std::string page_policy(const runtime::AuthConfig& auth) {
-  std::set<std::string> origins;  // of the issuer, from which the page gets its token
-  for (const auto* url :
-       {&auth.browser.provider_url, &auth.browser.metadata_url, &auth.oauth2.token_endpoint}) {
-    const auto parsed = runtime::parse_web_url(*url);
-    if (parsed && auth.browser.enabled) origins.insert(' ' + parsed->origin());
+  std::set<std::string> origins;  // of the issuers, from which the page gets its token
+  for (const runtime::BrowserLogin& login : auth.browser.offered) {
+    for (const auto* url : {&login.provider_url, &login.metadata_url,
+                            &auth.oauth2.providers.at(login.provider).token_endpoint}) {
+      if (const auto parsed = runtime::parse_web_url(*url)) origins.insert(' ' + parsed->origin());
+    }
   }
   return fmt::format(
       "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src "
@@ -105,18 +106,23 @@ Response login_settings(Call& call) {
   Json settings = {
       {"password", !auth.basic_auth_disabled && !(browser.enabled && browser.hide_password_form)}};
   if (!browser.enabled) return json_response(settings);
-  runtime::OAuth2Config issuer = auth.oauth2;
-  issuer.issuer = browser.provider_url;
-  settings["oauth"] = {{"authority", browser.provider_url},
-                       {"metadata_url", browser.metadata_url.empty() ? issuer.discovery_url()
-                                                                     : browser.metadata_url},
-                       {"metadata_parameters", issuer.discovery_parameters},
-                       {"authorization_endpoint", issuer.authorization_endpoint},
-                       {"token_endpoint", issuer.token_endpoint},
-                       {"client_id", browser.client_id},
-                       {"scopes", browser.scopes},
-                       {"authorization_parameters", browser.authorization_parameters},
-                       {"token_parameters", browser.token_parameters}};
+  Json& logins = settings["oauth_logins"];
+  for (const runtime::BrowserLogin& login : browser.offered) {
+    const runtime::TokenProvider& provider = auth.oauth2.providers.at(login.provider);
+    logins.push_back({{"resource_server_id", login.audience},
+                      {"label", login.label},
+                      {"authority", login.provider_url},
+                      {"metadata_url", login.metadata_url},
+                      {"metadata_parameters", provider.discovery_parameters},
+                      {"authorization_endpoint", provider.authorization_endpoint},
+                      {"token_endpoint", provider.token_endpoint},
+                      {"client_id", login.client_id},
+                      {"scopes", login.scopes},
+                      {"authorization_parameters", login.authorization_parameters},
+                      {"token_parameters", login.token_parameters}});
+  }
+  Json first = logins.front();
+  settings["oauth"] = std::move(first);
   return json_response(settings);
 }
 

@@ -51,7 +51,9 @@ Principal with_claims(const std::string& claims, const std::string& settings = "
       "auth_backends.1 = oauth2\nauth_oauth2.resource_server_id = r\nauth_oauth2.issuer = "
       "https://i\n" +
       settings);
-  return principal_of_claims(parse_json(claims).value(), config.auth.oauth2, 1000).value();
+  const Json parsed = parse_json(claims).value();
+  return principal_of_claims(parsed, *audience_of(parsed, config.auth.oauth2).value(), false, 1000)
+      .value();
 }
 
 bool may_read(const std::string& pattern, const std::string& name) {

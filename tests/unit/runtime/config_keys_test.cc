@@ -59,7 +59,7 @@ TEST_CASE("settings of back ends that contradict each other or weaken a check ar
         "auth_ldap.resource_access_query = {constant, false}",
         "auth_ldap.queries.vhost_acess = {constant, false}",
         "auth_oauth2.jwks_uri = http://127.0.0.1.example/", "auth_oauth2.algorithms.1 = none",
-        "auth_oauth2.oauth_providers.a.issuer = https://i", "auth_http.user_path = localhost/auth",
+        "auth_oauth2.default_oauth_provider = absent", "auth_http.user_path = localhost/auth",
         "management.oauth_enabled = true"}) {
     CHECK_MESSAGE(refusal_of(both + line).find(line.substr(0, line.find(' '))) != std::string::npos,
                   line);
