@@ -1,22 +1,14 @@
 #include "broker/auth_backends/answer_cache.h"
 
 #include <fmt/format.h>
-#include <openssl/rand.h>
 
 #include <iterator>
 #include <string_view>
 
-#include "broker/auth/passwords.h"
-#include "broker/runtime/check.h"
-
 namespace ringtail::broker {
 
 AnswerCache::AnswerCache(const runtime::AuthConfig& config)
-    : ttl_(config.cache_ttl_ms), keeps_refusals_(config.cache_refusals), salt_(32, '\0') {
-  RT_CHECK(RAND_bytes(reinterpret_cast<unsigned char*>(salt_.data()),
-                      static_cast<int>(salt_.size())) == 1,
-           "no randomness");
-}
+    : ttl_(config.cache_ttl_ms), keeps_refusals_(config.cache_refusals) {}
 
 std::string AnswerCache::key_of(const BackendRequest& request) const {
   std::string text(name_of(request.source.kind));
@@ -28,7 +20,7 @@ std::string AnswerCache::key_of(const BackendRequest& request) const {
     add(question->resource_word());
     add(question->permission_word());
     for (const auto* field : {&question->vhost, &question->name, &question->routing_key, &user.name,
-                              &user.dn, &user.client_id}) {
+                              &user.dn, &user.client_id, &user.password}) {
       add(*field);
     }
     // Only the HTTP back end is told the address, and only for virtual hosts.
@@ -43,8 +35,7 @@ std::string AnswerCache::key_of(const BackendRequest& request) const {
     add(request.login.vhost);
     if (request.login.password) add(*request.login.password);
   }
-  return hash_password(cluster::metadata::PasswordHashing::kSha256, text, salt_)
-      .substr(salt_.size());
+  return digest_.of(text);
 }
 
 void AnswerCache::drop_oldest() {

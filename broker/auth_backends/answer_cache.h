@@ -10,6 +10,7 @@
 #include <unordered_map>
 
 #include "broker/auth_backends/backend.h"
+#include "broker/auth_backends/salted_digest.h"
 
 namespace ringtail::broker {
 
@@ -36,7 +37,7 @@ class AnswerCache {
 
   const std::chrono::milliseconds ttl_;
   const bool keeps_refusals_;
-  std::string salt_;
+  const SaltedDigest digest_;
   std::mutex mutex_;
   std::list<Entry> entries_;  // oldest first
   std::unordered_map<std::string, std::list<Entry>::iterator> by_key_;

@@ -2,15 +2,14 @@
 
 #include <fmt/format.h>
 
-#include <atomic>
+#include <chrono>
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
-#include "broker/auth_backends/idle_pool.h"
-#include "broker/auth_backends/ldap_connection.h"
+#include "broker/auth_backends/ldap_bind_guard.h"
 #include "broker/auth_backends/ldap_evaluation.h"
+#include "broker/auth_backends/ldap_servers.h"
 
 namespace ringtail::broker {
 
@@ -23,6 +22,7 @@ LdapVariables ldap_variables(const Principal& user, const std::optional<AccessQu
   variables["user_dn"] = user.dn;
   if (!question) return variables;
   variables["vhost"] = question->vhost;
+  if (!user.client_id.empty()) variables["client_id"] = user.client_id;
   if (question->about == AccessQuestion::About::kVhost) return variables;
   variables.insert({{"resource", question->resource_word()},
                     {"name", question->name},
@@ -35,16 +35,12 @@ LdapVariables ldap_variables(const Principal& user, const std::optional<AccessQu
   return variables;
 }
 
-// A refused service account is the operator's mistake, not the user's.
-runtime::Status bind_service(LdapConnection& connection, const LdapBind& account) {
-  const runtime::Status bound = connection.bind(account.dn, account.password);
-  return bound.code() == runtime::Code::kRefused
-             ? runtime::Status(runtime::Code::kInvalid, bound.text())
-             : bound;
+LdapCredentials::Retry retry_of(const LoginRequest& login) {
+  return login.by_operator ? LdapCredentials::Retry::kAtOnce : LdapCredentials::Retry::kAfterDelay;
 }
 
-bool is_connection_fault(const runtime::Status& status) {
-  return status.code() == runtime::Code::kUnavailable || status.code() == runtime::Code::kTimeout;
+LdapCredentials credentials_of(const Principal& user, const LoginRequest& login) {
+  return {user.bind_name, login.password.value_or(""), retry_of(login)};
 }
 
 class LdapBackend final : public AuthBackend {
@@ -53,9 +49,8 @@ class LdapBackend final : public AuthBackend {
       : config_(config),
         group_base_(config.group_lookup_base.empty() ? config.lookup_base
                                                      : config.group_lookup_base),
-        idle_(std::chrono::milliseconds(config.idle_timeout_ms)) {
-    for (const auto& [key, host] : config.servers) servers_.push_back(host);
-  }
+        servers_(config),
+        binds_(std::chrono::milliseconds(config.refusal_delay_ms)) {}
 
   runtime::Status compile() {
     RT_TRY(check_ldap_pattern(config_.user_dn_pattern).within("auth_ldap.user_dn_pattern"));
@@ -84,7 +79,9 @@ class LdapBackend final : public AuthBackend {
     } else if (!request.login.password && config_.other_bind.as == LdapBind::As::kUser) {
       return {AuthVerdict::deny("a login without a password needs auth_ldap.other_bind")};
     }
-    auto reply = on_some_server(request, deadline);
+    auto reply = servers_.run(deadline, [&](LdapConnection& connection) {
+      return request.question ? authorise(connection, request) : log_in(connection, request.login);
+    });
     if (reply.ok()) return std::move(reply).value();
     const bool refused = reply.status().code() == runtime::Code::kRefused;
     return {(refused ? AuthVerdict::deny : AuthVerdict::failure)(reply.status().text())};
@@ -109,46 +106,25 @@ class LdapBackend final : public AuthBackend {
     return question.about == AccessQuestion::About::kTopic ? topic_query_ : resource_query_;
   }
 
-  // Tries a kept connection, then each server, beginning with the one that last answered.
-  runtime::Result<BackendReply> on_some_server(const BackendRequest& request, Deadline deadline) {
-    const std::size_t count = servers_.size();
-    if (std::unique_ptr<LdapConnection> kept = idle_.take()) {
-      const std::size_t current = preferred_;
-      auto reply = on_connection(std::move(kept), request, deadline);
-      if (!is_connection_fault(reply.status())) return reply;
-      idle_.clear();
-      if (reply.status().code() == runtime::Code::kTimeout) {
-        preferred_ = (current + 1) % count;
-        return reply;
-      }
-    }
-    const std::size_t first = preferred_;
-    for (std::size_t tried = 0;; ++tried) {
-      const Deadline share = BackendClock::now() + time_until(deadline) / (count - tried);
-      auto opened = LdapConnection::open(config_, servers_[(first + tried) % count], share);
-      auto reply =
-          opened.ok() ? on_connection(std::move(opened).value(), request, share) : opened.status();
-      if (!is_connection_fault(reply.status())) preferred_ = (first + tried) % count;
-      if (!is_connection_fault(reply.status()) || tried + 1 == count) return reply;
-    }
-  }
-
-  // Every use begins with a bind, so no user inherits the identity of an earlier one.
-  runtime::Result<BackendReply> on_connection(std::unique_ptr<LdapConnection> connection,
-                                              const BackendRequest& request, Deadline deadline) {
-    connection->set_deadline(deadline);
-    auto reply =
-        request.question ? authorise(*connection, request) : log_in(*connection, request.login);
-    if (!is_connection_fault(reply.status())) idle_.give(std::move(connection));
-    return reply;
+  // A connection keeps the identity of its last use, so this precedes all searches.
+  // A refused service account is not the user's mistake.
+  runtime::Status search_as(LdapConnection& connection, const LdapBind& account,
+                            const LdapCredentials& user, const LoginRequest& login) {
+    if (account.as == LdapBind::As::kUser) return binds_.act_as(connection, user);
+    const runtime::Status bound =
+        binds_.act_as(connection, {account.dn, account.password, retry_of(login)});
+    return bound.code() == runtime::Code::kRefused
+               ? runtime::Status(runtime::Code::kInvalid, bound.text())
+               : bound;
   }
 
   runtime::Result<BackendReply> authorise(LdapConnection& connection,
-                                          const BackendRequest& request) const {
+                                          const BackendRequest& request) {
     const Principal& user = request.principal;
-    RT_TRY(config_.other_bind.as == LdapBind::As::kUser
-               ? connection.bind(user.bind_name, user.password)
-               : bind_service(connection, config_.other_bind));
+    const LdapCredentials own{user.bind_name, user.password, LdapCredentials::Retry::kNever};
+    // A user whose account was disabled loses the permissions.
+    if (config_.other_bind.as == LdapBind::As::kUser) RT_TRY(binds_.verify(connection, own));
+    RT_TRY(search_as(connection, config_.other_bind, own, request.login));
     LdapEvaluation evaluation(connection, ldap_variables(user, request.question), group_base_);
     const auto holds = evaluation.holds(query_for(*request.question));
     RT_TRY(holds.status());
@@ -156,12 +132,11 @@ class LdapBackend final : public AuthBackend {
         (holds.value() ? AuthVerdict::allow : AuthVerdict::deny)(evaluation.trace())};
   }
 
-  runtime::Result<BackendReply> log_in(LdapConnection& connection,
-                                       const LoginRequest& login) const {
+  runtime::Result<BackendReply> log_in(LdapConnection& connection, const LoginRequest& login) {
     Principal user{.name = login.user, .any_routing_key = topic_query_.op == LdapQuery::Op::kTrue};
     RT_TRY(identify(connection, login, user));
-    if (config_.other_bind.as != LdapBind::As::kUser)
-      RT_TRY(bind_service(connection, config_.other_bind));
+    if (!tag_queries_.empty())
+      RT_TRY(search_as(connection, config_.other_bind, credentials_of(user, login), login));
     LdapEvaluation evaluation(connection, ldap_variables(user, std::nullopt), group_base_);
     for (const auto& [tag, query] : tag_queries_) {
       const auto holds = evaluation.holds(query);
@@ -173,9 +148,8 @@ class LdapBackend final : public AuthBackend {
     return BackendReply{AuthVerdict::allow(std::move(reason)), std::move(user)};
   }
 
-  // Finds the user's DN, and binds as the user if there is a password.
-  runtime::Status identify(LdapConnection& connection, const LoginRequest& login,
-                           Principal& user) const {
+  // Finds the user's DN, and checks the password if there is one.
+  runtime::Status identify(LdapConnection& connection, const LoginRequest& login, Principal& user) {
     const LdapVariables variables = user_variables(login.user);
     const std::string& own = config_.user_bind_pattern;
     const auto dn = fill_ldap_pattern(config_.user_dn_pattern, variables, FilledAs::kDn);
@@ -187,13 +161,17 @@ class LdapBackend final : public AuthBackend {
     const bool looks_up = !config_.lookup_attribute.empty();
     const bool as_user = config_.lookup_bind.as == LdapBind::As::kUser;
     if (looks_up && (!as_user || !login.password)) {
-      RT_TRY(bind_service(connection, as_user ? config_.other_bind : config_.lookup_bind));
+      RT_TRY(search_as(connection, as_user ? config_.other_bind : config_.lookup_bind,
+                       credentials_of(user, login), login));
       RT_TRY(look_up_dn(connection, variables, user.dn));
       user.bind_name = user.dn;
     }
     if (!login.password) return {};
-    RT_TRY(connection.bind(user.bind_name, *login.password));
-    return looks_up && as_user ? look_up_dn(connection, variables, user.dn) : runtime::Status();
+    const LdapCredentials credentials = credentials_of(user, login);
+    RT_TRY(binds_.verify(connection, credentials));
+    if (!looks_up || !as_user) return {};
+    RT_TRY(binds_.act_as(connection, credentials));
+    return look_up_dn(connection, variables, user.dn);
   }
 
   // As in RabbitMQ, the pattern is the DN of a user who is not found.
@@ -215,13 +193,12 @@ class LdapBackend final : public AuthBackend {
 
   const runtime::LdapConfig& config_;
   const std::string group_base_;
-  std::vector<std::string> servers_;
   LdapQuery vhost_query_;
   LdapQuery resource_query_;
   LdapQuery topic_query_;
   TagQueries tag_queries_;
-  IdlePool<LdapConnection> idle_;
-  std::atomic<std::size_t> preferred_ = 0;
+  LdapServers servers_;
+  LdapBindGuard binds_;
 };
 
 }  // namespace

@@ -12,7 +12,7 @@ namespace ringtail::broker {
 struct LdapSearch {
   enum class Scope : std::uint8_t { kBase, kOneLevel, kSubtree };
 
-  std::string base;
+  std::string base = {};
   Scope scope = Scope::kBase;
   std::string filter = "(objectClass=*)";
   std::string attribute = {};  // whose values are wanted; empty: none
@@ -23,9 +23,17 @@ struct LdapEntry {
   std::vector<std::string> values = {};
 };
 
+// The directory works, but has no answer to this one search.
+inline bool is_undecided(const runtime::Status& status) {
+  return status.code() == runtime::Code::kNotFound ||
+         status.code() == runtime::Code::kUnsupported || status.code() == runtime::Code::kNoSpace;
+}
+
 class LdapDirectory {
  public:
   // kNotFound: the base does not exist, is no DN or is hidden.
+  // kUnsupported: the server refers to another one, or does not allow this search.
+  // kNoSpace: the search exceeds a limit of the server.
   virtual runtime::Result<std::vector<LdapEntry>> search(const LdapSearch& wanted) = 0;
 
  protected:

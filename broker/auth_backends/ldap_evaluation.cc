@@ -4,9 +4,7 @@
 
 #include <algorithm>
 #include <array>
-#include <set>
 
-#include "broker/auth_backends/words.h"
 #include "broker/runtime/pattern.h"
 
 namespace ringtail::broker {
@@ -14,16 +12,6 @@ namespace ringtail::broker {
 namespace {
 
 constexpr std::size_t kQueryTraceMax = 1000;
-constexpr std::size_t kNestedGroupsMax = 1000;
-
-// Servers and operators differ in case, and in the spaces after commas.
-std::string comparable_dn(std::string_view dn) {
-  std::string plain = lower_case(dn);
-  for (std::size_t at = 1; (at = plain.find(", ", at)) != std::string::npos;) {
-    plain[at - 1] == '\\' ? void(++at) : void(plain.erase(at + 1, 1));
-  }
-  return plain;
-}
 
 }  // namespace
 
@@ -42,12 +30,16 @@ LdapEvaluation::Truth LdapEvaluation::note(std::string_view test, Truth result) 
   return result;
 }
 
-std::optional<std::vector<LdapEntry>> LdapEvaluation::search(const LdapSearch& wanted) {
-  if (!failure_.ok()) return std::nullopt;
+LdapEvaluation::Truth LdapEvaluation::note_unknown(std::string_view test,
+                                                   const runtime::Status& why) {
+  return note(fmt::format("{} ({})", test, why.text()), Truth::kUnknown);
+}
+
+runtime::Result<std::vector<LdapEntry>> LdapEvaluation::search(const LdapSearch& wanted) {
+  RT_TRY(failure_);
   auto found = directory_.search(wanted);
-  if (found.ok()) return std::move(found).value();
-  if (found.status().code() != runtime::Code::kNotFound) failure_ = found.status();
-  return std::nullopt;
+  if (!is_undecided(found.status())) failure_ = found.status();
+  return found;
 }
 
 LdapEvaluation::Truth LdapEvaluation::evaluate(const LdapQuery& query) {
@@ -104,43 +96,31 @@ LdapEvaluation::Truth LdapEvaluation::choose(const LdapQuery& query) {
 LdapEvaluation::Truth LdapEvaluation::test_entry(const LdapQuery& query) {
   const auto dn = fill_ldap_pattern(query.pattern, variables_, FilledAs::kDn);
   if (!dn) return note(fmt::format("a variable of '{}'", query.pattern), Truth::kUnknown);
-  if (query.op == LdapQuery::Op::kInGroupNested) {
-    return note(fmt::format("in_group_nested '{}'", *dn),
-                in_nested_group(query, *dn) ? Truth::kTrue : Truth::kFalse);
-  }
+  if (query.op == LdapQuery::Op::kInGroupNested) return in_nested_group(query, *dn);
   LdapSearch wanted{*dn};
   const bool group = query.op == LdapQuery::Op::kInGroup;
   if (group) wanted.filter = equality_filter(query.attribute, variables_.at("user_dn"));
   const auto found = search(wanted);
   const std::string test = fmt::format("{} '{}'", group ? "in_group" : "exists", *dn);
-  if (!found) return note(test + " (no such entry)", Truth::kUnknown);
-  return note(test, found->empty() ? Truth::kFalse : Truth::kTrue);
+  if (!found.ok()) return note_unknown(test, found.status());
+  return note(test, found.value().empty() ? Truth::kFalse : Truth::kTrue);
 }
 
-bool LdapEvaluation::in_nested_group(const LdapQuery& query, const std::string& group) {
+LdapEvaluation::Truth LdapEvaluation::in_nested_group(const LdapQuery& query,
+                                                      const std::string& group) {
+  if (!failure_.ok()) return Truth::kUnknown;
   const auto scope = query.one_level ? LdapSearch::Scope::kOneLevel : LdapSearch::Scope::kSubtree;
-  const std::string target = comparable_dn(group);
-  std::vector<std::string> members = {variables_.at("user_dn")};
-  std::set<std::string> seen;
-  for (std::size_t next = 0; next < members.size(); ++next) {
-    auto groups = search({group_base_, scope, equality_filter(query.attribute, members[next])});
-    if (!groups && failure_.ok())
-      failure_ = {runtime::Code::kInvalid, "the group base '" + group_base_ + "' is not found"};
-    if (!groups) return false;
-    for (LdapEntry& found : *groups) {
-      if (comparable_dn(found.dn) == target) return true;
-      if (seen.insert(comparable_dn(found.dn)).second) members.push_back(std::move(found.dn));
-    }
-    if (members.size() > kNestedGroupsMax) {
-      failure_ = {runtime::Code::kInvalid,
-                  fmt::format("the user is in more than {} groups", kNestedGroupsMax)};
-      return false;
-    }
-  }
-  return false;
+  const auto known =
+      groups_.try_emplace({query.attribute, query.one_level}, LdapSearch{group_base_, scope},
+                          query.attribute, variables_.at("user_dn"));
+  const auto member = known.first->second.contains(directory_, group);
+  if (!is_undecided(member.status())) failure_ = member.status();
+  const std::string test = fmt::format("in_group_nested '{}'", group);
+  if (!member.ok()) return note_unknown(test, member.status());
+  return note(test, member.value() ? Truth::kTrue : Truth::kFalse);
 }
 
-// A missing attribute has no values.
+// A missing entry or attribute has no values. Those of an entry that cannot be read are unknown.
 std::optional<std::vector<std::string>> LdapEvaluation::texts(const LdapQuery& query,
                                                               FilledAs use) {
   const bool literal = query.op == LdapQuery::Op::kString;
@@ -148,7 +128,9 @@ std::optional<std::vector<std::string>> LdapEvaluation::texts(const LdapQuery& q
   if (!filled) return std::nullopt;
   if (literal) return std::vector{*filled};
   auto found = search({.base = *filled, .attribute = query.attribute});
-  return found && !found->empty() ? std::move(found->front().values) : std::vector<std::string>();
+  if (!found.ok() && found.status().code() != runtime::Code::kNotFound) return std::nullopt;
+  if (!found.ok() || found.value().empty()) return std::vector<std::string>();
+  return std::move(found.value().front().values);
 }
 
 LdapEvaluation::Truth LdapEvaluation::compare(const LdapQuery& query) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -9,6 +10,7 @@
 #include <vector>
 
 #include "broker/auth_backends/ldap_directory.h"
+#include "broker/auth_backends/ldap_groups.h"
 #include "broker/auth_backends/ldap_query.h"
 #include "broker/auth_backends/ldap_text.h"
 
@@ -22,28 +24,30 @@ class LdapEvaluation {
         variables_(std::move(variables)),
         group_base_(std::move(group_base)) {}
 
-  // Fails if a search fails, wherever it stands in the query.
+  // Fails if the directory fails, wherever it stands in the query.
   runtime::Result<bool> holds(const LdapQuery& query);
   // The tests that were made, and their results.
   const std::string& trace() const { return trace_; }
 
  private:
-  // A missing entry or variable is unknown. That refuses access, also below 'not'.
+  // A missing variable and an undecided search are unknown. That gives no access, also below 'not'.
   enum class Truth : std::uint8_t { kFalse, kUnknown, kTrue };
 
   Truth evaluate(const LdapQuery& query);
   Truth combine(const LdapQuery& query);
   Truth choose(const LdapQuery& query);
   Truth test_entry(const LdapQuery& query);
-  bool in_nested_group(const LdapQuery& query, const std::string& group);
+  Truth in_nested_group(const LdapQuery& query, const std::string& group);
   Truth compare(const LdapQuery& query);
   std::optional<std::vector<std::string>> texts(const LdapQuery& query, FilledAs use);
-  std::optional<std::vector<LdapEntry>> search(const LdapSearch& wanted);
+  runtime::Result<std::vector<LdapEntry>> search(const LdapSearch& wanted);
   Truth note(std::string_view test, Truth result);
+  Truth note_unknown(std::string_view test, const runtime::Status& why);
 
   LdapDirectory& directory_;
   const LdapVariables variables_;
   const std::string group_base_;
+  std::map<std::pair<std::string, bool>, NestedGroups> groups_;  // by attribute and one_level
   runtime::Status failure_;
   std::string trace_;
 };

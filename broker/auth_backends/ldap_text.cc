@@ -61,10 +61,19 @@ std::optional<std::string> fill_ldap_pattern(std::string_view pattern,
 }
 
 runtime::Status check_ldap_pattern(std::string_view pattern) {
-  constexpr std::array kNames = {
-      "username",          "user_dn", "ad_domain",  "ad_user",     "vhost",
-      "resource",          "name",    "permission", "routing_key", "variable_map.username",
-      "variable_map.vhost"};
+  constexpr std::array kNames = {"username",
+                                 "user_dn",
+                                 "ad_domain",
+                                 "ad_user",
+                                 "vhost",
+                                 "resource",
+                                 "name",
+                                 "permission",
+                                 "routing_key",
+                                 "variable_map.username",
+                                 "variable_map.vhost",
+                                 "client_id",
+                                 "variable_map.client_id"};
   LdapVariables all;
   for (const char* name : kNames) all.emplace(name, "");
   if (fill_ldap_pattern(pattern, all, FilledAs::kText)) return {};
