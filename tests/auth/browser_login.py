@@ -7,6 +7,7 @@ import sys
 sys.dont_write_bytecode = True
 from support import TESTS, Ringtail, arguments_of, chain, expect, run_cases  # noqa: E402
 from issuer import Issuer  # noqa: E402
+from scripted_server import provider  # noqa: E402
 
 SPEC = importlib.util.spec_from_file_location('page_run', os.path.join(TESTS, 'page/run.py'))
 PAGE = importlib.util.module_from_spec(SPEC)
@@ -31,5 +32,24 @@ def the_ui_logs_in_with_pkce_and_renews_its_token(arguments):
         expect(grants[1]['type'], 'refresh_token', 'the second grant')
 
 
+def the_ui_logs_in_at_the_chosen_provider(arguments):
+    arguments.screens = os.environ.get('PAGE_SCREENS')
+    with Issuer(arguments) as staff, Issuer(arguments) as partners, Ringtail(arguments, settings=(
+            chain('oauth2') + staff.settings() +
+            provider('partners', issuer=partners.url,
+                     https__cacertfile=partners.authority.path('ca.pem')) +
+            'auth_oauth2.preferred_username_claims.1 = name\nmanagement.oauth_enabled = true\n'
+            'management.oauth_client_id = console\n'
+            'management.oauth_resource_servers.partners.label = Partner account\n')) as node:
+        for issuer, audience in (staff, 'rabbitmq'), (partners, 'partners'):
+            issuer.ask('set_login', {'aud': audience, 'name': 'user of ' + audience,
+                                     'scope': audience + '.tag:monitoring'}, 3600)
+        totals = []
+        code = PAGE.run_browser(node, arguments, 'issuer_choice_test.mjs', totals)
+        expect((code, totals), (0, [(2, 0)]), "the browser's result")
+
+
+CASES = [the_ui_logs_in_with_pkce_and_renews_its_token, the_ui_logs_in_at_the_chosen_provider]
+
 if __name__ == '__main__':
-    sys.exit(run_cases([the_ui_logs_in_with_pkce_and_renews_its_token], arguments_of(__doc__)))
+    sys.exit(run_cases(CASES, arguments_of(__doc__)))

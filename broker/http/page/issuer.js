@@ -5,9 +5,11 @@ import { setTokenSource } from './api.js';
 
 // A token is renewed when it has less time left.
 const RENEWAL_SECONDS = 5;
+// Holds the resource server that this tab has chosen.
+const CHOICE_KEY = 'ringtail-resource-server';
 
 export class Issuer {
-  // `settings` is the member `oauth` of /api/auth/login-settings.
+  // `settings` is an item of `oauth_logins` in /api/auth/login-settings.
   constructor(settings) {
     const metadataUrl = new URL(settings.metadata_url);
     for (const [name, value] of Object.entries(settings.metadata_parameters))
@@ -30,9 +32,14 @@ export class Issuer {
     });
   }
 
+  get isChosen() {
+    return sessionStorage.getItem(CHOICE_KEY) === this.settings.resource_server_id;
+  }
+
   // Leaves the page for the issuer's.
   async logIn() {
     if (!isSecureContext) throw new Error('this page must be opened over HTTPS or on localhost');
+    sessionStorage.setItem(CHOICE_KEY, this.settings.resource_server_id);
     await this.manager.signinRedirect({ state: location.hash });
   }
 

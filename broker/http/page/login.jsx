@@ -7,17 +7,21 @@ import { Field, SubmitButton } from './ui.jsx';
 
 const issuerFailure = (error) => `Single sign-on failed: ${error.message}`;
 
-// {password, issuer, me, failure}: the ways to log in, and the user if there is one already.
+// {password, issuers, me, failure}: the ways to log in, and the user if there is one already.
 export async function startLogin() {
-  const { password, oauth } = await fetch('api/auth/login-settings', { credentials: 'omit' })
+  const settings = await fetch('api/auth/login-settings', { credentials: 'omit' })
     .then((response) => (response.ok ? response.json() : Promise.reject()))
     .catch(() => ({ password: true }));
-  const start = { password, issuer: oauth && new Issuer(oauth), me: null, failure: '' };
+  // Behind a load balancer, the answer can come from an older node, which has only `oauth`.
+  const logins = settings.oauth_logins ?? (settings.oauth ? [settings.oauth] : []);
+  const issuers = logins.map((login) => new Issuer(login));
+  const start = { password: settings.password, issuers, me: null, failure: '' };
+  const issuer = issuers.find((one) => one.isChosen) ?? issuers[0];
   try {
-    await start.issuer?.resume();
+    await issuer?.resume();
     if (hasLogin()) start.me = await ask('GET', 'whoami');
   } catch (error) {
-    if (start.issuer) start.failure = issuerFailure(error);
+    if (issuer) start.failure = issuerFailure(error);
   }
   return start;
 }
@@ -36,16 +40,20 @@ export function LogIn({ start, onDone }) {
       );
     }
   };
-  const toIssuer = () => start.issuer.logIn().catch((error) => setFailure(issuerFailure(error)));
+  const toIssuer = (issuer) => issuer.logIn().catch((error) => setFailure(issuerFailure(error)));
+  const nameOf = ({ settings }) =>
+    settings.label || (start.issuers.length > 1 ? settings.resource_server_id : 'single sign-on');
   return (
     <main class="login">
       <h1>Ringtail</h1>
-      {start.issuer && (
-        <button type="button" onClick={toIssuer}>
-          Log in with single sign-on
+      {start.issuers.map((issuer) => (
+        <button key={nameOf(issuer)} type="button" onClick={() => toIssuer(issuer)}>
+          Log in with {nameOf(issuer)}
         </button>
+      ))}
+      {start.issuers.length === 0 && !start.password && (
+        <p>Login with a password is disabled on this node.</p>
       )}
-      {!start.issuer && !start.password && <p>Login with a password is disabled on this node.</p>}
       <form
         onSubmit={(event) => {
           event.preventDefault();
