@@ -109,8 +109,11 @@ runtime::Result<Json> KeySet::get_json(const std::string& url, bool discovery,
   FormFields fields;
   if (discovery)
     fields.assign(config_.discovery_parameters.begin(), config_.discovery_parameters.end());
-  const auto body = WebService(*parsed, {config_.tls, time_until(deadline), kIssuerDocumentMax})
-                        .call(false, fields, deadline);
+  WebService service(*parsed, {.tls = config_.tls,
+                               .connect_timeout = time_until(deadline),
+                               .body_max = kIssuerDocumentMax,
+                               .confidential = false});
+  const auto body = service.call(false, fields, deadline);
   RT_TRY(body.status());
   auto json = parse_client_json(body.value());
   if (json.ok()) return json;

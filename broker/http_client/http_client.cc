@@ -15,6 +15,7 @@
 #include <boost/asio/io_context.hpp>
 #include <boost/asio/ip/tcp.hpp>
 #include <boost/asio/local/stream_protocol.hpp>
+#include <boost/asio/ssl/error.hpp>
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
@@ -57,6 +58,7 @@ class ReplyParser final : public beast::http::basic_parser<false> {
   void on_response_impl(int status, Text, int, error_code&) override { reply.status = status; }
   void on_field_impl(beast::http::field, Text name, Text value, error_code&) override {
     if (beast::iequals(name, "X-Warning")) reply.warning.assign(value.data(), value.size());
+    if (beast::iequals(name, "Location")) reply.location.assign(value.data(), value.size());
   }
   std::size_t on_body_impl(Text bytes, error_code&) override {
     reply.body.append(bytes.data(), bytes.size());
@@ -71,6 +73,14 @@ class ReplyParser final : public beast::http::basic_parser<false> {
   void on_chunk_header_impl(std::uint64_t, Text, error_code&) override {}
   void on_finish_impl(error_code&) override {}
 };
+
+// Some servers omit the space after the status code if they give no reason. The parser needs it.
+void complete_status_line(std::string& input) {
+  constexpr std::size_t kEnd = std::string_view("HTTP/1.1 200").size();
+  if (input.starts_with("HTTP/") && input.size() > kEnd && input[kEnd] == '\r') {
+    input.insert(kEnd, 1, ' ');
+  }
+}
 
 std::string request_head(const HttpClient::Server& server, const HttpClient::Message& message) {
   const bool ipv6 = server.host.find(':') != std::string::npos;
@@ -220,6 +230,7 @@ class HttpClient::Connection {
   error_code read(ReplyParser& parser, ClientClock::time_point until) {
     while (true) {
       error_code error;
+      if (!parser.is_header_done()) complete_status_line(input_);
       if (!input_.empty()) {
         input_.erase(0, parser.put(asio::const_buffer(input_.data(), input_.size()), error));
       }
@@ -228,8 +239,9 @@ class HttpClient::Connection {
       const auto into = asio::buffer(buffer_.data(), buffer_.size());
       tls_ ? tls_->async_read_some(into, handler()) : socket_.async_read_some(into, handler());
       error = await(until);
-      // An answer without a length ends with the connection.
-      if (error == asio::error::eof && parser.is_header_done()) parser.put_eof(error);
+      // An answer without a length ends with the connection. Many servers send no close_notify.
+      const bool closed = error == asio::error::eof || error == asio::ssl::error::stream_truncated;
+      if (closed && parser.is_header_done()) parser.put_eof(error);
       if (error || parser.is_done()) return error;
       input_.append(buffer_.data(), result_.bytes);
     }

@@ -16,7 +16,8 @@ namespace ringtail::http_client {
 struct Reply {
   int status = 0;
   std::string body;
-  std::string warning;  // the header X-Warning
+  std::string warning;        // the header X-Warning
+  std::string location = {};  // the header Location
 };
 
 // Connects at the first request and keeps the connection for as long as the server does.

@@ -1,4 +1,4 @@
-// What the external back ends parse: queries, URLs, tokens, claims, keys and HTTP verdicts.
+// What the external back ends parse: queries, URLs, redirects, tokens, claims, keys and verdicts.
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -6,7 +6,9 @@
 #include <vector>
 
 #include "broker/auth_backends/http_backend.h"
+#include "broker/auth_backends/issuer_names.h"
 #include "broker/auth_backends/ldap_evaluation.h"
+#include "broker/auth_backends/redirect.h"
 #include "broker/auth_backends/signed_token.h"
 #include "broker/auth_backends/token_claims.h"
 #include "broker/auth_backends/words.h"
@@ -27,7 +29,12 @@ struct EchoDirectory final : broker::LdapDirectory {
 };
 
 void read_json(const broker::Json& json) {
-  (void)broker::key_of_jwk(json);
+  if (const auto key = broker::key_of_jwk(json); key.ok()) {
+    for (const std::string& algorithm : key.value().algorithms) {
+      const broker::SignedToken token{algorithm, "", {}, "a.b", std::string(64, 'x')};
+      (void)broker::check_signature(token, {key.value()});
+    }
+  }
   if (!json.is_object()) return;
   runtime::OAuth2Config config;
   config.audiences[""] = {.id = "r", .additional_scopes_key = "a.b"};
@@ -40,6 +47,16 @@ void read_json(const broker::Json& json) {
   RT_CHECK(
       !user.value().scopes.allows_any_key(topic) || user.value().scopes.allowing(topic) != nullptr,
       "every key is allowed, but not this one");
+}
+
+void follow_redirect(const std::string& location) {
+  const auto next =
+      broker::redirect_target(*runtime::parse_web_url("https://u:p@h/a/b?c"), location);
+  if (!next.ok()) return;
+  const runtime::WebUrl& url = next.value();
+  RT_CHECK(url.tls && url.login.empty(), "a redirect leaves TLS or has credentials");
+  RT_CHECK(url.target.starts_with('/') && url.target.find_first_of(" \r\n") == std::string::npos,
+           "a redirect changes the request's syntax");
 }
 
 }  // namespace auth_input_fuzz
@@ -59,6 +76,10 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     RT_CHECK(again && again->host == url->host && again->port == url->port,
              "the origin names another server");
   }
+  follow_redirect(text);
+  broker::IssuerNames names;
+  names.add(text);
+  RT_CHECK(!names.contains(""), "a token without an issuer is accepted");
   if (const auto token = broker::parse_token(text); token.ok()) {
     RT_CHECK(
         !broker::check_signature(token.value(), {broker::SigningKey{{"HS256"}, "secret"}}).ok(),
