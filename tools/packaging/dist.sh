@@ -16,7 +16,7 @@ licenses=$root/share/doc/ringtail/licenses
 portable_glibc=2.36
 glibc_files='^(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so'
 # Compiled into the programs, so ldd does not list them.
-compiled_in=(libraft-dev nlohmann-json3-dev libcxxopts-dev libcpp-jwt-dev)
+compiled_in=(libraft-dev nlohmann-json3-dev libcxxopts-dev)
 defaults=libringtail-openssl-defaults.so
 
 fail() {
