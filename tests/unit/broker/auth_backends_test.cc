@@ -10,6 +10,7 @@
 #include "broker/auth_backends/answer_cache.h"
 #include "broker/auth_backends/backend_workers.h"
 #include "broker/auth_backends/ldap_evaluation.h"
+#include "broker/auth_backends/redirect.h"
 #include "broker/auth_backends/token_claims.h"
 #include "broker/runtime/config.h"
 
@@ -127,6 +128,24 @@ TEST_CASE("the audience chooses the resource server and its prefix") {
   const std::string scopes = R"(", "scope": "r.tag:one tag:two", "exp": 1e300})";
   CHECK(with_claims(R"({"aud": "r)" + scopes, second).tags == std::vector<std::string>{"one"});
   CHECK(with_claims(R"({"aud": "s)" + scopes, second).tags == std::vector<std::string>{"two"});
+}
+
+TEST_CASE("a redirect is resolved against its request, and never makes it less private") {
+  const auto target = [](const std::string& from, const std::string& location) {
+    const auto url = redirect_target(runtime::parse_web_url(from).value(), location);
+    return url.ok() ? url.value().origin() + url.value().target : std::string("refused");
+  };
+  const std::string base = "https://h/a/b?c=/d";
+  CHECK(target(base, "x") == "https://h:443/a/x");
+  CHECK(target(base, "?x=/../") == "https://h:443/a/b?x=/../");
+  CHECK(target(base, "../../x/.") == "https://h:443/x/");
+  CHECK(target(base, "/x:y#z") == "https://h:443/x:y");
+  CHECK(target(base, "//o:1") == "https://o:1/");
+  CHECK(target(base, "HTTPS://o/x") == "https://o:443/x");
+  CHECK(target(base, "/x y") == "refused");
+  CHECK(target(base, "http://localhost/") == "refused");
+  CHECK(target("http://localhost/", "http://o/") == "refused");
+  CHECK(target("http://localhost/", "https://o/") == "https://o:443/");
 }
 
 TEST_CASE("the cache is bounded, expires, and tells passwords apart") {

@@ -70,6 +70,37 @@ TEST_CASE("settings of back ends that contradict each other or weaken a check ar
   CHECK(config_of("auth_ldap.servers.1 = h").warnings.size() == 1);
 }
 
+TEST_CASE("settings of identity providers that could not take effect are reported") {
+  const std::string root =
+      "auth_backends.1 = oauth2\nauth_oauth2.resource_server_id = r\n"
+      "auth_oauth2.jwks_uri = https://i\n";
+  for (const std::string line :
+       {"auth_oauth2.resource_servers.s.oauth_provider_id = absent",
+        "auth_oauth2.resource_servers.s.oauth_provider = a",
+        "auth_oauth2.oauth_providers.a.issuer = http://i", "auth_oauth2.verify_issuer = true",
+        "auth_oauth2.oauth_providers.a.https.crl_check = true",
+        "auth_oauth2.verify_issuer = false\nauth_oauth2.accepted_issuers.1 = i"}) {
+    CHECK_MESSAGE(refusal_of(root + line).find(line.substr(0, line.find(' '))) != std::string::npos,
+                  line);
+  }
+  CHECK(config_of(root + "auth_oauth2.algorithms.1 = PS384").warnings.empty());
+  for (const std::string line :
+       {"auth_oauth2.oauth_providers.a.issuer = https://a", "auth_oauth2.resource_servers.s.id = r",
+        "auth_oauth2.verify_aud = false\nauth_oauth2.resource_servers.s.id = s",
+        "auth_oauth2.default_oauth_provider = a\nauth_oauth2.oauth_providers.a.issuer = "
+        "https://a"}) {
+    CHECK_MESSAGE(config_of(root + line).warnings.size() == 1, line);
+  }
+}
+
+TEST_CASE("names of providers and ids of keys can contain dots") {
+  const Config config = config_of(
+      "auth_backends.1 = oauth2\nauth_oauth2.resource_servers.r\\.1.oauth_provider_id = p.1\n"
+      "auth_oauth2.oauth_providers.p\\.1.signing_keys.k.1 = file\n");
+  CHECK(config.auth.oauth2.audiences.at("r.1").id == "r.1");
+  CHECK(config.auth.oauth2.providers.at("p.1").signing_keys.at("k.1") == "file");
+}
+
 TEST_CASE("a value in triple quotes has several lines") {
   const std::string open = "auth_ldap.queries.tags = '''\r\n  [a, # b\r\n  $(c)]\r\n";
   const Config config = config_of(open + "'''\r\nheartbeat = 7\r\n");
