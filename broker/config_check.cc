@@ -11,7 +11,7 @@
 #include "broker/control_options.h"
 #include "broker/definitions/definitions_loader.h"
 #include "broker/definitions/vhost_defaults.h"
-#include "broker/runtime/tls/tls_context.h"
+#include "broker/runtime/tls/tls_reloader.h"
 
 namespace ringtail::broker {
 
@@ -79,6 +79,10 @@ runtime::Status check_named_files(runtime::Config& config) {
     if (!files.ok()) return files.status().within(tls->keys);
     const auto context = runtime::TlsContext::server(*tls, files.value());
     if (!context.ok()) return context.status().within(tls->keys);
+    const auto role =
+        tls == &config.cluster.tls ? runtime::TlsRole::kLink : runtime::TlsRole::kListener;
+    RT_TRY(runtime::review_tls_files(*tls, role, files.value(), runtime::tls_clock_s())
+               .within(tls->keys));
   }
   RT_TRY(BackendWorkers::create(config.auth, nullptr).status());
   RT_TRY(check_formation(config, {}));

@@ -16,27 +16,24 @@ using runtime::TlsContext;
 using runtime::TlsFiles;
 using runtime::TlsStream;
 
-Status LinkTls::load() {
-  Result<TlsFiles> files = runtime::read_tls_files(config_);
-  RT_TRY(files.status());
-  return use(std::move(files).value());
-}
+LinkTls::LinkTls(const runtime::TlsConfig& config)
+    : config_(config), reloader_(config, runtime::TlsRole::kLink, [this](const TlsFiles& files) {
+        return install(files);
+      }) {}
+
+Status LinkTls::load() { return reloader_.reload(); }
 
 Status LinkTls::use(TlsFiles files) {
-  // By content, and each state once: files are replaced one by one, and what does not fit together
-  // may be half of a change.
-  if (files == files_) return status_;
-  files_ = std::move(files);
-  return status_ = use_new();
+  return reloader_.offer(std::move(files), runtime::tls_clock_s());
 }
 
-Status LinkTls::use_new() {
-  Result<TlsContext> server = TlsContext::server(config_, files_);
+Status LinkTls::install(const TlsFiles& files) {
+  Result<TlsContext> server = TlsContext::server(config_, files);
   RT_TRY(server.status());
-  Result<TlsContext> client = TlsContext::peer(config_, files_);
+  Result<TlsContext> client = TlsContext::peer(config_, files);
   RT_TRY(client.status());
   runtime::log(runtime::LogLevel::kInfo, "link", "TLS between nodes, certificate: {}",
-               runtime::describe_certificate(files_.certificate));
+               runtime::describe_certificate(files.certificate));
   server_.put(std::move(server).value());
   client_.put(std::move(client).value());
   return {};

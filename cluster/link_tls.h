@@ -13,6 +13,7 @@
 #include "broker/runtime/tls/tls_box.h"
 #include "broker/runtime/tls/tls_context.h"
 #include "broker/runtime/tls/tls_handshakes.h"
+#include "broker/runtime/tls/tls_reloader.h"
 
 namespace ringtail::cluster {
 
@@ -22,7 +23,7 @@ inline constexpr std::uint8_t kTlsReady = 1;
 class LinkTls {
  public:
   // `config` outlives this; it has a certificate. To be loaded before links use it.
-  explicit LinkTls(const runtime::TlsConfig& config) : config_(config) {}
+  explicit LinkTls(const runtime::TlsConfig& config);
   LinkTls(const LinkTls&) = delete;
   LinkTls& operator=(const LinkTls&) = delete;
 
@@ -36,11 +37,10 @@ class LinkTls {
   runtime::TlsContext client() const { return client_.get(); }
 
  private:
-  runtime::Status use_new();
+  runtime::Status install(const runtime::TlsFiles& files);
 
   const runtime::TlsConfig& config_;
-  runtime::TlsFiles files_;  // the last that were tried
-  runtime::Status status_;   // and how that went
+  runtime::TlsReloader reloader_;
   runtime::TlsBox server_;
   runtime::TlsBox client_;
 };

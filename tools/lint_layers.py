@@ -143,6 +143,7 @@ L1_EXEMPT = {
     "broker/runtime/proxy_header.cc": "parses addresses as the system does",
     "broker/runtime/text_file.cc": "reads the files that operators write",
     "broker/runtime/tls/tls_certificate.cc": "prints addresses as the system does",
+    "broker/runtime/tls/tls_reloader.cc": "uses OpenSSL's clock, and reports to the HTTP threads",
     "tools/ctl/http_api.cc": "waits between attempts",
     "tools/ctl/migrate/system_host.cc": "takes signals, reads the clock and measures the terminal",
     "tools/ctl/files.cc": "reads and writes definitions files",

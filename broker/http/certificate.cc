@@ -11,21 +11,18 @@ using runtime::log;
 using runtime::LogLevel;
 using runtime::Status;
 
-Status Certificate::use(runtime::TlsFiles files) {
-  files_ = std::move(files);
-  auto context = runtime::TlsContext::server(config_, files_);
+Status Certificate::use(const runtime::TlsFiles& files) {
+  auto context = runtime::TlsContext::server(config_, files);
   RT_TRY(context.status());
   context_ = std::move(context).value();
   log(LogLevel::kInfo, "listener", "TLS certificate of HTTP: {}",
-      runtime::describe_certificate(files_.certificate));
+      runtime::describe_certificate(files.certificate));
   return {};
 }
 
 Status Certificate::load() {
-  auto files = runtime::read_tls_files(config_);
-  RT_TRY(files.status());
   looked_ = std::chrono::steady_clock::now();
-  return use(std::move(files).value());
+  return reloader_.reload();
 }
 
 const runtime::TlsContext& Certificate::current() {
@@ -35,12 +32,7 @@ const runtime::TlsContext& Certificate::current() {
     return context_;
   }
   looked_ = now;
-  auto files = runtime::read_tls_files(config_);
-  Status status = files.status();
-  if (files.ok()) {
-    if (files.value() == files_) return context_;
-    status = use(std::move(files).value());
-  }
+  const Status status = reloader_.reload();
   if (status.ok()) {
     trouble_.clear();
   } else if (status.text() != trouble_) {

@@ -1,5 +1,5 @@
-// The certificate of HTTP over TLS. Its files are looked at when somebody connects, so that who
-// comes after a renewal gets the new one.
+// The certificate of HTTP over TLS. Its files are checked at intervals, and when somebody connects
+// after reload().
 #pragma once
 
 #include <atomic>
@@ -7,7 +7,7 @@
 #include <string>
 
 #include "broker/runtime/config.h"
-#include "broker/runtime/tls/tls_context.h"
+#include "broker/runtime/tls/tls_reloader.h"
 
 namespace ringtail::broker::http {
 
@@ -15,7 +15,10 @@ namespace ringtail::broker::http {
 class Certificate {
  public:
   // `config` outlives it.
-  explicit Certificate(const runtime::TlsConfig& config) : config_(config) {}
+  explicit Certificate(const runtime::TlsConfig& config)
+      : config_(config),
+        reloader_(config, runtime::TlsRole::kListener,
+                  [this](const runtime::TlsFiles& files) { return use(files); }) {}
 
   // At the start: an error names the file and the reason.
   runtime::Status load();
@@ -25,12 +28,12 @@ class Certificate {
   void reload() { asked_ = true; }
 
  private:
-  runtime::Status use(runtime::TlsFiles files);
+  runtime::Status use(const runtime::TlsFiles& files);
 
   const runtime::TlsConfig& config_;
   runtime::TlsContext context_;
-  runtime::TlsFiles files_;  // the last that were tried
-  std::string trouble_;      // the last that was logged; empty: none
+  runtime::TlsReloader reloader_;
+  std::string trouble_;  // the last that was logged; empty: none
   std::chrono::steady_clock::time_point looked_;
   std::atomic<bool> asked_ = false;
 };

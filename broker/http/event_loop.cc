@@ -137,6 +137,17 @@ class AsioLoop final : public EventLoop {
       error_code ignored;
       if (listener.socket.is_open()) listener.socket.release(ignored);
     }
+    for (Repetition& repetition : repetitions_) {
+      error_code ignored;
+      repetition.task = nullptr;
+      repetition.timer.cancel(ignored);
+    }
+  }
+
+  void repeat(std::uint64_t interval_ms, std::function<void()> task) override {
+    repetitions_.push_back({LoopTimer(context_.get_executor()),
+                            std::chrono::milliseconds(interval_ms), std::move(task)});
+    await_repetition(repetitions_.back());
   }
 
   std::unique_ptr<ClientStream> adopt(int socket, int family,
@@ -165,6 +176,21 @@ class AsioLoop final : public EventLoop {
     std::function<bool()> accept;
   };
 
+  struct Repetition {
+    LoopTimer timer;
+    std::chrono::milliseconds interval;
+    std::function<void()> task;  // null: stopped
+  };
+
+  static void await_repetition(Repetition& repetition) {
+    repetition.timer.expires_after(repetition.interval);
+    repetition.timer.async_wait([&repetition](const error_code&) {
+      if (repetition.task == nullptr) return;
+      repetition.task();
+      await_repetition(repetition);
+    });
+  }
+
   static void await_client(Listener& listener) {
     if (!listener.socket.is_open()) return;
     listener.socket.async_wait(asio::socket_base::wait_read, [&listener](const error_code& error) {
@@ -180,6 +206,7 @@ class AsioLoop final : public EventLoop {
   // Makes Asio open its descriptors during construction, where a failure is caught.
   LoopTimer first_timer_{context_.get_executor()};
   std::list<Listener> listeners_;
+  std::list<Repetition> repetitions_;
 };
 
 }  // namespace

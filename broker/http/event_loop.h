@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <span>
@@ -49,6 +50,8 @@ class EventLoop {
   // When `accept` returns false, the next call comes after a pause.
   virtual runtime::Status listen(int socket, std::function<bool()> accept) = 0;
   virtual void stop_listening() = 0;
+  // Calls `task` at this interval until stop_listening().
+  virtual void repeat(std::uint64_t interval_ms, std::function<void()> task) = 0;
 
   // Takes ownership of a connected socket. Null, with the socket closed, if resources are lacking.
   virtual std::unique_ptr<ClientStream> adopt(int socket, int family,

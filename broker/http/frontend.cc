@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "broker/runtime/descriptors.h"
+#include "broker/runtime/limits.h"
 #include "broker/runtime/local_socket.h"
 #include "broker/runtime/signals_blocked.h"
 
@@ -51,6 +52,10 @@ runtime::Status Frontend::start(const std::vector<Endpoint>& endpoints, std::siz
   };
   for (const Endpoint& endpoint : endpoints) {
     RT_TRY(services_.loop->listen(endpoint.socket, [this, endpoint] { return accept(endpoint); }));
+    if (endpoint.certificate == nullptr) continue;
+    // Metrics report the certificate in use, so a renewal must not wait for a client.
+    services_.loop->repeat(runtime::kTlsFilesCheckMs,
+                           [certificate = endpoint.certificate] { certificate->current(); });
   }
   const runtime::SignalsBlocked blocked;  // signals belong to the main thread
   try {

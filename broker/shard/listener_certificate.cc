@@ -10,10 +10,7 @@ using runtime::LogLevel;
 using runtime::Status;
 
 Status ListenerCertificate::load() {
-  runtime::Result<runtime::TlsFiles> files = runtime::read_tls_files(config_);
-  RT_TRY(files.status());
-  RT_TRY(use(files.value()));
-  files_ = std::move(files).value();
+  RT_TRY(reloader_.reload());
   timer_ = shard_.env().timers().make([this] { check(false); });
   timer_->start(runtime::kTlsFilesCheckMs, runtime::kTlsFilesCheckMs);
   return {};
@@ -22,6 +19,7 @@ Status ListenerCertificate::load() {
 Status ListenerCertificate::use(const runtime::TlsFiles& files) {
   auto context = runtime::TlsContext::server(config_, files);
   RT_TRY(context.status());
+  changed_ = true;
   log(LogLevel::kInfo, "listener", "TLS certificate: {}",
       runtime::describe_certificate(files.certificate));
   // Letters keep their order: a shard has it before the first connection.
@@ -33,22 +31,14 @@ Status ListenerCertificate::use(const runtime::TlsFiles& files) {
   return {};
 }
 
-// By content: a file may be another one behind the same name and time (links that are switched).
-// Files are replaced one by one, so that what does not fit together may be half of a change; each
-// state is tried once.
 void ListenerCertificate::check(bool asked) {
-  runtime::Result<runtime::TlsFiles> files = runtime::read_tls_files(config_);
-  Status status = files.status();
-  if (files.ok()) {
-    if (files.value() == files_) {
-      if (asked) log(LogLevel::kInfo, "listener", "the TLS certificate files have not changed");
-      return;
-    }
-    files_ = files.value();
-    status = use(files.value());
-  }
+  changed_ = false;
+  const Status status = reloader_.reload();
   if (status.ok()) {
     trouble_.clear();
+    if (asked && !changed_) {
+      log(LogLevel::kInfo, "listener", "the TLS certificate files have not changed");
+    }
   } else if (asked || status.text() != trouble_) {
     trouble_ = status.text();
     log(LogLevel::kError, "listener", "the new TLS certificate is not used, the old one stays: {}",

@@ -11,7 +11,7 @@
 #include "broker/runtime/shard.h"
 #include "broker/runtime/status.h"
 #include "broker/runtime/timer.h"
-#include "broker/runtime/tls/tls_context.h"
+#include "broker/runtime/tls/tls_reloader.h"
 
 namespace ringtail::broker {
 
@@ -19,7 +19,11 @@ class ListenerCertificate {
  public:
   // `config` is a part of the node's configuration.
   ListenerCertificate(runtime::Shard& shard, std::uint16_t shards, const runtime::TlsConfig& config)
-      : shard_(shard), shards_(shards), config_(config) {}
+      : shard_(shard),
+        shards_(shards),
+        config_(config),
+        reloader_(config, runtime::TlsRole::kListener,
+                  [this](const runtime::TlsFiles& files) { return use(files); }) {}
 
   // The error names the file.
   runtime::Status load();
@@ -32,8 +36,9 @@ class ListenerCertificate {
   runtime::Shard& shard_;
   const std::uint16_t shards_;
   const runtime::TlsConfig& config_;
-  runtime::TlsFiles files_;  // the last that were tried
-  std::string trouble_;      // the last that was logged; empty: none
+  runtime::TlsReloader reloader_;
+  bool changed_ = false;  // by the current check()
+  std::string trouble_;   // the last that was logged; empty: none
   std::unique_ptr<runtime::Timer> timer_;
 };
 

@@ -185,8 +185,8 @@ int runtime_thread_stats(Context& context) {
 std::span<const Command> machine_commands() {
   static constexpr std::string_view kGroup = "Diagnostics";
   static constexpr std::array kCommands = {
-      Command{kGroup, "certificates", "", "Lists the TLS certificates of the client listeners", 0,
-              0, "", certificates},
+      Command{kGroup, "certificates", "", "Lists the TLS certificates that are in use", 0, 0, "",
+              certificates},
       Command{kGroup, "cipher_suites", "[--all] [--format openssl]",
               "Lists the cipher suites enabled for AMQP over TLS", 0, 0, "all format",
               cipher_suites,

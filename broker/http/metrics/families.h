@@ -28,4 +28,7 @@ void write_global(MetricsText& text, const NodeSample& node);
 // Only where they are asked for: they are the same on every node of the cluster.
 void write_cluster(MetricsText& text, Call& call);
 
+// --- tls.cc ---
+void write_tls(MetricsText& text);
+
 }  // namespace ringtail::broker::http

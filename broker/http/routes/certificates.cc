@@ -1,6 +1,7 @@
 // The certificates of listeners, and the health check that looks when they run out.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 #include <chrono>
 
@@ -8,7 +9,7 @@
 #include "broker/http/node_description.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/tls/tls_context.h"
+#include "broker/runtime/tls/tls_reloader.h"
 
 namespace ringtail::broker::http {
 
@@ -37,37 +38,60 @@ std::string date_text(std::int64_t seconds) {
                      unsigned{date.day()}, in_day / 3600, in_day / 60 % 60, in_day % 60);
 }
 
-// Of the certificates in the text those that run out before `until`, or are not valid yet.
+runtime::TlsInUse in_use_for(const runtime::TlsConfig& config) {
+  for (runtime::TlsInUse& one : runtime::tls_in_use()) {
+    if (one.config == &config) return std::move(one);
+  }
+  return {};
+}
+
+// Adds the certificates that run out before `until`, or are not valid yet, unless they are listed.
+void add_troubles(Json& troubles, const std::vector<runtime::CertificateTimes>& times,
+                  std::int64_t now, std::int64_t until) {
+  const Json listed = troubles;
+  for (const runtime::CertificateTimes& one : times) {
+    if (one.begin_s <= now && one.end_s >= until) continue;
+    const Json trouble = one.begin_s > now ? "Certificate is not yet valid" : date_text(one.end_s);
+    if (std::find(listed.begin(), listed.end(), trouble) == listed.end()) {
+      troubles.push_back(trouble);
+    }
+  }
+}
+
 Json troubles_of(std::string_view pem, std::int64_t now, std::int64_t until) {
   Json troubles = Json::array();
   const auto times = runtime::certificate_times(pem);
-  if (!times.ok()) {
+  if (times.ok()) {
+    add_troubles(troubles, times.value(), now, until);
+  } else {
     troubles.push_back(times.status().text());
-    return troubles;
-  }
-  for (const runtime::CertificateTimes& one : times.value()) {
-    if (one.begin_s > now) {
-      troubles.push_back("Certificate is not yet valid");
-    } else if (one.end_s < until) {
-      troubles.push_back(date_text(one.end_s));
-    }
   }
   return troubles;
 }
 
-// What is wrong with the files as they are now: {certfile_expires_on, cacertfile_expires_on}.
+// {certfile_expires_on, cacertfile_expires_on}, of the files on disk, which a restart would load,
+// and of those in use.
 std::pair<Json, Json> troubles(const runtime::TlsConfig& config, std::int64_t until,
                                std::int64_t now) {
-  const auto files = runtime::read_tls_files(config);
-  if (!files.ok()) return {Json::array({files.status().text()}), Json::array()};
-  const std::string& authorities = files.value().authorities;
-  return {troubles_of(files.value().certificate, now, until),
-          authorities.empty() ? Json::array() : troubles_of(authorities, now, until)};
+  Json own = Json::array();
+  Json authorities = Json::array();
+  if (const auto files = runtime::read_tls_files(config); files.ok()) {
+    own = troubles_of(files.value().certificate, now, until);
+    if (!config.ca_file.empty()) authorities = troubles_of(files.value().authorities, now, until);
+  } else {
+    own.push_back(files.status().text());
+  }
+  const runtime::TlsInUse in_use = in_use_for(config);
+  add_troubles(own, in_use.certificates, now, until);
+  add_troubles(authorities, in_use.authorities, now, until);
+  return {own, authorities};
 }
 
-// Null: it speaks no TLS to clients.
+// Null: it speaks no TLS.
 const runtime::TlsConfig* tls_of(Call& call, const ListenerFact& listener) {
   if (listener.protocol == "amqp/ssl") return &call.config().tls;
+  const runtime::TlsConfig& links = call.config().cluster.tls;
+  if (listener.protocol == "clustering") return links.cert_file.empty() ? nullptr : &links;
   for (const runtime::Service& service : runtime::kServices) {
     if (listener.protocol == service.tls_name)
       return &runtime::tls_of_service(call.config(), index_of(service));
@@ -112,16 +136,15 @@ Response certificate_expiration(Call& call) {
       {{"status", "failed"}, {"reason", "Certificates expiring"}, {"expired", expired}}, 503);
 }
 
-// As the files are now.
 Response list_certificates(Call& call) {
   Json rows = Json::array();
   for (const ListenerFact& listener : all_listeners(call)) {
     const runtime::TlsConfig* const tls = tls_of(call, listener);
     if (tls == nullptr) continue;
-    const auto files = runtime::read_tls_files(*tls);
+    const runtime::TlsInUse in_use = in_use_for(*tls);
     Json row = tls_listener_json(call, listener, *tls);
-    row["certificate"] = files.ok() ? runtime::describe_certificate(files.value().certificate)
-                                    : files.status().text();
+    row["certificate"] = in_use.description;
+    if (!in_use.refusal.empty()) row["refused"] = in_use.refusal;
     rows.push_back(std::move(row));
   }
   return json_response(rows);

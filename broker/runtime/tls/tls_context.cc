@@ -5,62 +5,19 @@
 #include <openssl/ssl.h>
 
 #include <algorithm>
-#include <climits>
 #include <memory>
 #include <vector>
 
 #include "broker/runtime/config.h"
 #include "broker/runtime/tls/tls_certificate.h"
+#include "broker/runtime/tls/tls_pem.h"
 
 namespace ringtail::runtime {
 
 namespace {
 
-struct Free {
-  void operator()(BIO* bio) const { BIO_free(bio); }
-  void operator()(X509* certificate) const { X509_free(certificate); }
-  void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
-  void operator()(SSL_CTX* context) const { SSL_CTX_free(context); }
-  void operator()(ASN1_TIME* time) const { ASN1_TIME_free(time); }
-  void operator()(STACK_OF(X509_NAME) * names) const {
-    sk_X509_NAME_pop_free(names, X509_NAME_free);
-  }
-};
-template <typename T>
-using Owned = std::unique_ptr<T, Free>;
-
 Status wrong(const std::string& what, const std::string& why) {
   return Status(Code::kInvalid, what + ": " + why);
-}
-
-Owned<BIO> memory_bio(std::string_view text) {
-  const std::size_t size = std::min<std::size_t>(text.size(), INT_MAX);
-  return Owned<BIO>(BIO_new_mem_buf(text.data(), static_cast<int>(size)));
-}
-
-// Never asks anybody at a terminal.
-int give_password(char* buffer, int size, int, void* password) {
-  const auto* text = static_cast<const std::string*>(password);
-  if (text == nullptr || text->empty() || text->size() > static_cast<std::size_t>(size)) return -1;
-  std::copy(text->begin(), text->end(), buffer);
-  return static_cast<int>(text->size());
-}
-
-Result<std::vector<Owned<X509>>> read_certificates(std::string_view pem, const std::string& name) {
-  ERR_clear_error();
-  std::vector<Owned<X509>> certificates;
-  const Owned<BIO> bio = memory_bio(pem);
-  while (X509* certificate = PEM_read_bio_X509(bio.get(), nullptr, give_password, nullptr)) {
-    certificates.emplace_back(certificate);
-  }
-  // Running out of certificates is an error like any other to OpenSSL.
-  const unsigned long error = ERR_peek_last_error();
-  const bool at_end =
-      ERR_GET_LIB(error) == ERR_LIB_PEM && ERR_GET_REASON(error) == PEM_R_NO_START_LINE;
-  if (!at_end) return wrong(name, openssl_reason("is not a PEM file"));
-  ERR_clear_error();
-  if (certificates.empty()) return wrong(name, "there is no certificate in PEM form in it");
-  return certificates;
 }
 
 Status use_certificate(SSL_CTX* context, const TlsConfig& config, const TlsFiles& files) {
@@ -198,15 +155,9 @@ int accept_without_current_list(int verified, X509_STORE_CTX* chain) {
 Status use_revocation_lists(SSL_CTX* context, const TlsConfig& config, const TlsFiles& files) {
   if (config.crl_check == CrlCheck::kNone) return {};
   X509_STORE* store = SSL_CTX_get_cert_store(context);
-  const Owned<BIO> bio = memory_bio(files.revocation_lists);
-  ERR_clear_error();
-  while (X509_CRL* list = PEM_read_bio_X509_CRL(bio.get(), nullptr, give_password, nullptr)) {
-    X509_STORE_add_crl(store, list);
-    X509_CRL_free(list);
-  }
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-    return wrong(config.keys + ".crl_sources", openssl_reason("a list cannot be read"));
-  }
+  const auto lists = read_crls(files.revocation_lists, config.keys + ".crl_sources");
+  RT_TRY(lists.status());
+  for (const Owned<X509_CRL>& list : lists.value()) X509_STORE_add_crl(store, list.get());
   ERR_clear_error();
   X509_STORE_set_flags(store, config.crl_check == CrlCheck::kPeer
                                   ? X509_V_FLAG_CRL_CHECK
@@ -344,19 +295,6 @@ std::string describe_certificate(std::string_view pem) {
   return distinguished_name(X509_get_subject_name(certificate.get())) + ", valid until " +
          time_text(X509_get0_notAfter(certificate.get()));
 }
-
-namespace {
-
-bool seconds_of(const ASN1_TIME* time, std::int64_t& seconds) {
-  const Owned<ASN1_TIME> epoch(ASN1_TIME_set(nullptr, 0));
-  int days = 0;
-  int rest = 0;
-  if (epoch == nullptr || ASN1_TIME_diff(&days, &rest, epoch.get(), time) != 1) return false;
-  seconds = std::int64_t{days} * 86400 + rest;
-  return true;
-}
-
-}  // namespace
 
 Result<std::vector<CertificateTimes>> certificate_times(std::string_view pem) {
   const Owned<BIO> bio = memory_bio(pem);
