@@ -11,6 +11,8 @@ namespace {
 
 constexpr std::uint32_t kFrameMaxWanted = 131072;
 constexpr std::uint32_t kFrameMaxLeast = 4096;
+// Federation copies the name into every message.
+constexpr std::size_t kClusterNameBytesMax = 1024;
 
 // Both close methods begin with a code and a text.
 template <typename Close>
@@ -218,6 +220,11 @@ void Client::answer_start(std::span<const std::uint8_t> arguments) {
   if (const auto name = find_in_table(start.server_properties, "cluster_name")) {
     cluster_name_ = name->as_text().value_or("");
   }
+  if (cluster_name_.size() > kClusterNameBytesMax) {
+    lose(fmt::format("the broker's cluster name has {} bytes; the maximum is {}",
+                     cluster_name_.size(), kClusterNameBytesMax));
+    return;
+  }
   const std::string properties = client_properties(options_);
   std::string response(1, '\0');
   response += options_.user;
@@ -268,7 +275,8 @@ void Client::on_connection_method(std::uint32_t method, std::span<const std::uin
       lose("connection closed: " + close_text<ConnectionClose>(arguments));
       break;
     case kMethodKey<ConnectionCloseOk>:
-      abort();
+      state_ == State::kClosing ? abort()
+                                : lose("the broker sent an unexpected connection.close-ok");
       break;
     case kMethodKey<ConnectionBlocked>: {
       ConnectionBlocked blocked;

@@ -11,6 +11,8 @@ namespace {
 
 // Above this the source is not read, whatever the prefetch.
 constexpr std::size_t kRelayBytesMax = 8 * 1024 * 1024;
+// Each publish since the oldest unconfirmed one keeps an entry, also when it has been confirmed.
+constexpr std::size_t kPublishedEntriesMax = 256 * 1024;
 constexpr std::uint64_t kFirstRetryMs = 10;
 constexpr std::uint64_t kSlowestRetryMs = 1000;
 // After a rejection, publishes go one at a time for this long, so that a full queue that frees a
@@ -171,7 +173,7 @@ void Relay::retry() {
   schedule();
   for (auto& [route, held] : held_) {
     if (halted_ || held.probing || held.items.empty()) continue;
-    if (destination_->is_congested() || !services_.holds_lease()) return retry_later();
+    if (!can_publish() || !services_.holds_lease()) return retry_later();
     Item item = std::move(held.items.front());
     held.items.pop_front();
     item.probe = held.probing = true;
@@ -197,9 +199,12 @@ void Relay::send_acks() {
   acks_.clear();
 }
 
+bool Relay::can_publish() const {
+  return published_.size() < kPublishedEntriesMax && !destination_->is_congested();
+}
+
 void Relay::publish_waiting() {
-  while (!waiting_.empty() && !halted_ && !backing_off_ && in_flight_ < window_ &&
-         !destination_->is_congested()) {
+  while (!waiting_.empty() && !halted_ && !backing_off_ && in_flight_ < window_ && can_publish()) {
     Item item = std::move(waiting_.front());
     waiting_.pop_front();
     const auto held = held_.empty() ? held_.end() : held_.find(route_of(item));

@@ -90,6 +90,7 @@ class Relay final : public EndpointEvents, private runtime::TurnTask {
   void schedule();
   void turn_end() noexcept override;
   void send_acks();
+  bool can_publish() const;
   void publish_waiting();
   void publish(const Item& item);
   void settle(Item item, bool accepted);

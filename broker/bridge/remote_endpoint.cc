@@ -15,6 +15,8 @@ namespace ringtail::broker {
 namespace {
 
 constexpr std::size_t kUnwrittenBytesMax = 1024 * 1024;
+// Of acknowledgements and replies, which a broker that keeps sending but does not read piles up.
+constexpr std::size_t kUnreadRepliesBytesMax = 8 * 1024 * 1024;
 
 class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private runtime::TurnTask {
  public:
@@ -123,6 +125,7 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
   }
 
   void enable_confirms(Done done) override {
+    confirms_ = true;
     call<amqp::ConfirmSelectOk>(amqp::ConfirmSelect{}, std::move(done));
   }
   void publish(const queue::MessageRef& stored, bool mandatory) override {
@@ -215,6 +218,11 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
   }
 
   // --- amqp::ClientUser ---
+  void on_read_done() noexcept override {
+    if (client_.out().size() <= unwritten_bytes_ + kUnreadRepliesBytesMax) return;
+    fail(fmt::format("the broker keeps sending, but has not read the last {} bytes of replies",
+                     kUnreadRepliesBytesMax));
+  }
   void on_writable() noexcept override {
     if (std::exchange(unwritten_bytes_, 0) >= kUnwrittenBytesMax) owner_.events.on_writable();
   }
@@ -257,19 +265,22 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     switch (amqp::load_u32(payload.data())) {
       case amqp::kMethodKey<amqp::BasicDeliver>:
         return decode<amqp::BasicDeliver>(arguments, [this](const auto& method) {
+          if (tag_.empty()) return fail("the broker sent a delivery, but there is no consumer");
           if (method.delivery_tag == 0) return fail("the broker sent delivery tag 0");
           expect_content(method, method.delivery_tag, method.redelivered);
         });
       case amqp::kMethodKey<amqp::BasicReturn>:
-        return decode<amqp::BasicReturn>(
-            arguments, [this](const auto& method) { expect_content(method, 0, false); });
+        return decode<amqp::BasicReturn>(arguments, [this](const auto& method) {
+          if (!confirms_) return fail("the broker returned a message that was not mandatory");
+          expect_content(method, 0, false);
+        });
       case amqp::kMethodKey<amqp::BasicAck>:
         return decode<amqp::BasicAck>(arguments, [this](const auto& method) {
-          owner_.events.on_confirm(method.delivery_tag, method.multiple, true);
+          handle_confirm(method.delivery_tag, method.multiple, true);
         });
       case amqp::kMethodKey<amqp::BasicNack>:
         return decode<amqp::BasicNack>(arguments, [this](const auto& method) {
-          owner_.events.on_confirm(method.delivery_tag, method.multiple, false);
+          handle_confirm(method.delivery_tag, method.multiple, false);
         });
       case amqp::kMethodKey<amqp::BasicCancel>:
         fail("the broker cancelled the consumer: the queue was deleted or failed over");
@@ -291,6 +302,11 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     incoming_.redelivered = redelivered;
     incoming_.exchange = method.exchange;
     incoming_.routing_key = method.routing_key;
+  }
+  // Both endpoints report to one relay, which would take a source's confirm for the destination's.
+  void handle_confirm(PublishId id, bool multiple, bool accepted) {
+    if (!confirms_) return fail("the broker sent a confirm, but confirms are not enabled");
+    owner_.events.on_confirm(id, multiple, accepted);
   }
   void handle_header(Arguments payload) {
     amqp::ContentHeader header;
@@ -325,7 +341,8 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
   Done on_not_found_;  // set while a passive declaration is pending
   Done on_closed_;
   Incoming incoming_;
-  std::string tag_;
+  std::string tag_;  // empty: it has never consumed
+  bool confirms_ = false;
   std::uint16_t prefetch_ = 0;
   std::size_t unwritten_bytes_ = 0;  // published since the output was last empty
   bool blocked_ = false;

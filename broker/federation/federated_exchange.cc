@@ -158,13 +158,20 @@ void FederatedExchange::binding_changed(const cluster::metadata::BindingRecord& 
   auto arguments = upstream_arguments(binding.arguments);
   if (!arguments) return;
   BindingKey key(binding.routing_key, std::move(*arguments));
-  std::size_t& count = copies_[key].local_bindings;
+  Copy& copy = copies_[key];
+  std::size_t& count = copy.local_bindings;
   if (added) {
     ++count;
   } else if (count > 0) {
     --count;
   }
-  changed_.insert(std::move(key));
+  // Bindings that come and go must not pile up while the upstream does not answer.
+  if (count == 0 && !copy.bound) {
+    changed_.erase(key);
+    copies_.erase(key);
+  } else {
+    changed_.insert(std::move(key));
+  }
   relay().on_writable();
 }
 
