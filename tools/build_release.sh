@@ -7,6 +7,8 @@ set -euo pipefail
 commit=${1:?usage: tools/build_release.sh COMMIT DIRECTORY}
 directory=$(realpath --canonicalize-missing "${2:?usage: tools/build_release.sh COMMIT DIRECTORY}")
 libraries=$directory/libraries
+stamp=$directory/built-$commit
+[[ -f $stamp && -x $directory/build/ringtail ]] && exit 0
 
 # Prints PACKAGE=VERSION for the newest version that apt offers and that begins with a prefix.
 version_of() {
@@ -59,3 +61,4 @@ fi
 # --fresh: a cache from before may name the system's libraft.
 cmake --fresh -S "$directory" -B "$directory/build" -DCMAKE_BUILD_TYPE=Release "${flags[@]}"
 make -C "$directory" programs BUILD=build
+touch "$stamp"
