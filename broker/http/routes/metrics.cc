@@ -44,6 +44,7 @@ Response scrape(Call& call, Detail detail) {
   write_node(text, call, node, static_cast<std::size_t>(served));
   write_auth_backends(text, call);
   write_global(text, node);
+  write_tls(text);
   write_queues(text, node.traffic, queues);
   write_connections(text, node.traffic, connections);
   if (text.detailed()) write_cluster(text, call);
