@@ -114,6 +114,17 @@ class QueueProcess final : public runtime::Actor,
   // Why the queue takes no persistent messages; ok: it does.
   runtime::Status damage() const;
 
+  // --- for a consumer on this shard that uses its unacknowledged messages as a store ---
+  // `admits` is asked once for each publish that the queue would otherwise take. The queue refuses
+  // the message if it returns false. An empty function ends this.
+  void set_admission(std::function<bool(const Message&)> admits);
+  // The message of a delivery. Null: its body is not in memory, or the delivery has ended.
+  MessageRef delivered(const runtime::Address& channel, DeliveryToken token);
+  // For deliveries for which delivered() is null: reads their bodies back into memory, where they
+  // stay as long as the budget allows. The channel gets Taken with those that have not ended,
+  // unless the queue is damaged or this is called again before.
+  void read_delivered(const runtime::Address& channel, std::vector<DeliveryToken> tokens);
+
   // --- of a mirrored queue's master: queue_process_mirror.cc ---
   // The queue is mirrored from here on, or no longer (null).
   void set_ring(MasterRing* ring);
@@ -371,6 +382,7 @@ class QueueProcess final : public runtime::Actor,
   bool needs_next() const;
   void page(std::uint64_t allowance);
   void make_released_bodies();
+  UnackedSlot* find_delivery(const runtime::Address& channel, DeliveryToken token);
   void make_backing();
   void visit_above(std::uint64_t above, const Visit& visit) const override;
   // Those that nobody can get now: they are handed out, or on their way to other queues.

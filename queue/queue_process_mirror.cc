@@ -157,8 +157,10 @@ void QueueProcess::give_up_memory(Contents& contents, Contents::OnDisk& on_disk)
 bool QueueProcess::would_refuse(const Publish& letter, const Message& message, std::uint64_t held,
                                 std::uint64_t held_bytes) {
   if (keeps_ && backing_ != nullptr && !backing_->damage.ok()) return true;
-  if (rules_ == nullptr || !rules_->refuses || !may_refuse(letter, message)) return false;
-  return would_pass_limit(letter, held + 1, held_bytes + message.body_size());
+  if (rules_ == nullptr) return false;
+  return (rules_->refuses && may_refuse(letter, message) &&
+          would_pass_limit(letter, held + 1, held_bytes + message.body_size())) ||
+         (rules_->admits && !rules_->admits(message));
 }
 
 void QueueProcess::refuse_publish(const Address& channel, std::uint64_t number,

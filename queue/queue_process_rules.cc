@@ -99,6 +99,11 @@ void QueueProcess::look_at_publishes() {
 
 // --- publishing ---------------------------------------------------------------------------------
 
+void QueueProcess::set_admission(std::function<bool(const Message&)> admits) {
+  rules().admits = std::move(admits);
+  look_at_publishes();
+}
+
 void QueueProcess::publish_by_rules(Publish& letter, ChannelLink& link, std::size_t from) {
   Rules& rule = rules();
   // Who publishes much may drop much: a full queue keeps up with what comes.
@@ -109,8 +114,9 @@ void QueueProcess::publish_by_rules(Publish& letter, ChannelLink& link, std::siz
   const bool may_pass = !keeps_ || letter.source == Qid{};
   for (std::size_t at = from; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
-    if (rule.refuses && would_pass_limit(letter, 1, message->body_size()) &&
-        may_refuse(letter, *message)) {
+    if ((rule.refuses && would_pass_limit(letter, 1, message->body_size()) &&
+         may_refuse(letter, *message)) ||
+        (rule.admits && !rule.admits(*message))) {
       refuse(std::move(message), link, letter.first_number + at);
     } else {
       const Terms terms = terms_of(*message);

@@ -306,6 +306,53 @@ void QueueProcess::make_released_bodies() {
   released_ = std::make_unique<ReleasedBodies>(*store_, state_, std::move(owner));
 }
 
+UnackedSlot* QueueProcess::find_delivery(const runtime::Address& channel, DeliveryToken token) {
+  const ChannelLink* const link = links_.find(channel);
+  return link == nullptr ? nullptr : unacked_.find(token, *link);
+}
+
+MessageRef QueueProcess::delivered(const runtime::Address& channel, DeliveryToken token) {
+  const UnackedSlot* const slot = find_delivery(channel, token);
+  return slot == nullptr || slot->entry.message()->body_released() ? MessageRef()
+                                                                   : slot->entry.message();
+}
+
+void QueueProcess::read_delivered(const runtime::Address& channel,
+                                  std::vector<DeliveryToken> tokens) {
+  std::vector<Position> positions;
+  for (const DeliveryToken token : tokens) {
+    const UnackedSlot* const slot = find_delivery(channel, token);
+    if (slot != nullptr && slot->entry.message()->body_released())
+      positions.push_back(slot->entry.position());
+  }
+  std::sort(positions.begin(), positions.end());
+  auto answer = [this, channel,
+                 tokens = std::move(tokens)](std::vector<store::StoredMessage>& read) {
+    auto reply = std::make_unique<Taken>(qid_);
+    for (const DeliveryToken token : tokens) {
+      UnackedSlot* const slot = find_delivery(channel, token);
+      if (slot == nullptr) continue;
+      const Position position = slot->entry.position();
+      const auto found =
+          std::partition_point(read.begin(), read.end(),
+                               [position](const auto& one) { return one.position < position; });
+      if (found != read.end() && found->position == position)
+        unacked_.restore_body(*slot, found->message);
+      if (slot->entry.message()->body_released()) {
+        return make_unreadable(
+            {runtime::Code::kCorrupt, "the segments lack a message that was delivered"});
+      }
+      reply->deliveries.push_back({.token = token, .message = slot->entry.message()});
+    }
+    shard_.flush_batches_at_turn_end(*this);  // the budget must know of them
+    links_.reply(channel, std::move(reply));
+  };
+  if (!positions.empty())
+    return released_->read_unacknowledged(std::move(positions), std::move(answer));
+  std::vector<store::StoredMessage> none;
+  answer(none);
+}
+
 void QueueProcess::visit_above(std::uint64_t above, const Visit& visit) const {
   state_.visit_above(above, visit);
   visit_busy([&](const Entry& entry, Terms terms) {

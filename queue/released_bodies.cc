@@ -26,6 +26,12 @@ void ReleasedBodies::read_next(std::size_t bytes, bool redeliver) {
   reader_.read(wanted, [this, wanted](auto& messages) { take(wanted, messages); });
 }
 
+void ReleasedBodies::read_unacknowledged(
+    std::vector<Position> positions, std::function<void(std::vector<store::StoredMessage>&)> done) {
+  unacknowledged_reader_ = std::make_unique<store::ScatteredReader>(store_);
+  unacknowledged_reader_->read(std::move(positions), std::move(done));
+}
+
 // Both lists ascend. Meanwhile a purge may have removed requeued messages.
 void ReleasedBodies::take(const std::vector<Position>& wanted,
                           std::vector<store::StoredMessage>& messages) {

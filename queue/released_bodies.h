@@ -1,9 +1,11 @@
 // Reads back the bodies of messages that were released from memory while they were unacknowledged
-// or requeued (Message::without_body()), when they are delivered again or dead-lettered.
+// or requeued (Message::without_body()), when they are delivered again or dead-lettered, or when
+// their consumer asks for them.
 #pragma once
 
 #include <deque>
 #include <functional>
+#include <memory>
 #include <vector>
 
 #include "queue/dead_letters.h"
@@ -28,7 +30,7 @@ class ReleasedBodies {
   };
 
   ReleasedBodies(store::QueueStore& store, QueueState& state, Owner owner)
-      : reader_(store), state_(state), owner_(std::move(owner)) {}
+      : store_(store), reader_(store), state_(state), owner_(std::move(owner)) {}
 
   // Messages are dead-lettered in the order of these calls, whether or not they lack their bodies.
   void add_dying(Dying dying) { dying_.push_back(std::move(dying)); }
@@ -39,11 +41,16 @@ class ReleasedBodies {
   void read_next(std::size_t bytes, bool redeliver);
   // Requeued messages up to this position have just been read, and should not be released again.
   Position read_up_to() const { return read_up_to_; }
+  // As ScatteredReader::read(), independently of read_next(). It abandons its own earlier read.
+  void read_unacknowledged(std::vector<Position> positions,
+                           std::function<void(std::vector<store::StoredMessage>&)> done);
 
  private:
   void take(const std::vector<Position>& wanted, std::vector<store::StoredMessage>& messages);
 
+  store::QueueStore& store_;
   store::ScatteredReader reader_;
+  std::unique_ptr<store::ScatteredReader> unacknowledged_reader_;
   QueueState& state_;
   Owner owner_;
   std::deque<Dying> dying_;

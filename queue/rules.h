@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <map>
 #include <memory>
@@ -36,9 +37,11 @@ struct Rules {
   // Dead letters wait for a target that is full or missing, and count towards the limits.
   bool at_least_once = false;
   bool strategy_conflict_logged = false;
+  // QueueProcess::set_admission(); empty: there is none.
+  std::function<bool(const Message&)> admits;
   // Every message is looked at when it comes.
   bool looks_at_publishes() const {
-    return ttl_ms != kNone || drops_head || refuses || options.max_priority != 0;
+    return ttl_ms != kNone || drops_head || refuses || options.max_priority != 0 || admits;
   }
 
   // How often messages came back under former masters, by number, until they are handed out.

@@ -83,6 +83,12 @@ void Unacked::release_bodies(std::uint64_t up_to) {
   }
 }
 
+void Unacked::restore_body(UnackedSlot& slot, MessageRef message) {
+  if (!slot.entry.message()->body_released()) return;
+  slot.entry = Entry(std::move(message), slot.entry.position(), slot.entry.redelivered());
+  releasable_bytes_ += slot.entry.releasable_size();
+}
+
 void Unacked::grow() {
   const std::size_t first = chunks_.size() * kChunkSlots;
   RT_CHECK(first + kChunkSlots <= kIndexMask, "too many deliveries are unacknowledged");

@@ -63,6 +63,8 @@ class Unacked {
   std::uint64_t releasable_bytes() const { return releasable_bytes_; }
   // Of the messages with numbers up to this one, which are on the disk.
   void release_bodies(std::uint64_t up_to);
+  // Replaces the stand-in of a released message, if that is what the slot has.
+  void restore_body(UnackedSlot& slot, MessageRef message);
   // Every delivery that is held, in no useful order.
   template <typename Visit>
   void for_each(Visit&& visit) const {

@@ -14,7 +14,10 @@ class RetainedIndexes final : public runtime::Actor, public cluster::metadata::O
  public:
   using Record = cluster::metadata::QueueRecord;
 
-  explicit RetainedIndexes(runtime::Shard& shard) : shard_(shard) { shard_.add(kActor, *this); }
+  RetainedIndexes(runtime::Shard& shard, queue::QueueRegistry& queues, const Alarms& alarms)
+      : shard_(shard), queues_(queues), alarms_(alarms) {
+    shard_.add(kActor, *this);
+  }
   ~RetainedIndexes() override { shard_.remove(kActor); }
 
   // Where FetchRetained goes. It gets no answer if the master has changed meanwhile.
@@ -43,10 +46,14 @@ class RetainedIndexes final : public runtime::Actor, public cluster::metadata::O
       found->second->leave();
       by_vhost_.erase(found);
     }
-    if (here) by_vhost_.emplace(queue.vhost, std::make_unique<RetainedIndex>(shard_, queue));
+    if (here)
+      by_vhost_.emplace(queue.vhost,
+                        std::make_unique<RetainedIndex>(shard_, queues_, alarms_, queue));
   }
 
   runtime::Shard& shard_;
+  queue::QueueRegistry& queues_;
+  const Alarms& alarms_;
   std::map<std::string, std::unique_ptr<RetainedIndex>> by_vhost_;
 };
 

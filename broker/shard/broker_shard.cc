@@ -135,7 +135,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   bridges_ = std::make_unique<BridgeRunner>(
       *this, BridgeServices{services_, tls_handshakes_, services_.holds_lease});
   metadata_.store().add_observer(*bridges_);
-  retained_ = std::make_unique<RetainedIndexes>(shard);
+  retained_ = std::make_unique<RetainedIndexes>(shard, queues_, alarms_);
   metadata_.store().add_observer(*retained_);
   wills_ = std::make_unique<WillKeepers>(services_, queues_);
   metadata_.store().add_observer(*wills_);

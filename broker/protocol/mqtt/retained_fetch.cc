@@ -11,6 +11,9 @@ namespace {
 constexpr std::uint64_t kFetchRetryMs = 500;
 constexpr std::uint64_t kThrottledRetryMs = 10;
 constexpr std::size_t kOvertakenMax = 10'000;
+// Beyond this, a clean session gets its copies only as fast as it takes them. A persistent one gets
+// them all at once, because its queue must have the rest when the client disconnects.
+constexpr std::uint64_t kUnpacedBytes = 256 * 1024;
 
 }  // namespace
 
@@ -60,6 +63,7 @@ void MqttRetainedFetch::on_page(const RetainedPage& page) {
   std::vector<queue::MessageRef> copies;
   for (const queue::MessageRef& message : page.messages) {
     if (queue == nullptr) break;
+    fetched_bytes_ += message->footprint();
     Annotations annotations = Annotations::of(*message);
     annotations.retained_for = fetch.filter;
     annotations.fetch = fetch.number;
@@ -67,7 +71,8 @@ void MqttRetainedFetch::on_page(const RetainedPage& page) {
     copies.push_back(with_remaining_expiry(*message, annotations, client_.wall_ms()));
   }
   undelivered_ += copies.size();
-  if (queue != nullptr && MqttRetainedCopies::may_drop(*queue)) {
+  const bool paced = !client_.terms().stored && fetched_bytes_ > kUnpacedBytes;
+  if (queue != nullptr && (paced || MqttRetainedCopies::may_drop(*queue))) {
     copies_.start(queue, entry->options.qos > 0, copies);
   } else {
     Publisher& publisher = client_.session().publisher();

@@ -1,6 +1,6 @@
 // Brings the retained messages of new subscriptions, page by page. Their copies go through the
 // session's own queues, so they are stored and acknowledged like any other message. If the queue
-// may drop them, the next page waits until they have arrived.
+// may drop them, or if a clean session gets many, the next page waits until they have arrived.
 #pragma once
 
 #include <cstdint>
@@ -54,6 +54,7 @@ class MqttRetainedFetch {
   std::uint64_t last_number_;
   std::uint64_t request_;  // the same for every attempt at one page
   std::uint64_t undelivered_ = 0;
+  std::uint64_t fetched_bytes_ = 0;
   std::map<std::string, std::uint64_t, std::less<>> overtaken_;  // by topic: the latest fetch then
 };
 
