@@ -20,6 +20,12 @@ std::string_view Alarms::reason() const {
   return disk ? "low on disk" : "low on memory";
 }
 
+bool Alarms::exempt(std::uint64_t bytes, std::uint64_t limit) {
+  if (exempt_bytes_ + bytes > limit) return false;
+  exempt_bytes_ += bytes;
+  return true;
+}
+
 void Alarms::raise_memory_alarm() {
   own_.memory = true;
   post(shard_.node(), 0, std::make_unique<CheckMemory>());
@@ -52,6 +58,7 @@ void Alarms::peer_changed(runtime::NodeId node, bool up) {
 }
 
 void Alarms::changed() {
+  if (!any()) exempt_bytes_ = 0;
   if (shard_.id().value == 0 && !local_ && own_ != announced_) {
     announced_ = own_;
     for (const runtime::NodeId node : peers_.up()) {

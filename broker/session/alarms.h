@@ -56,6 +56,10 @@ class Alarms {
     if (runtime::MemoryGauge::total() > limit && !own_.memory) raise_memory_alarm();
   }
 
+  // Counts input that is published in spite of an alarm, because handling it frees something.
+  // False: this shard's total since the alarm began would exceed `limit`.
+  bool exempt(std::uint64_t bytes, std::uint64_t limit);
+
   // Other nodes are not told of this node's alarms. Call this before any is raised.
   void keep_local() { local_ = true; }
 
@@ -77,6 +81,7 @@ class Alarms {
   Peers& peers_;
   const std::function<void()> on_changed_;
   std::uint64_t memory_limit_;
+  std::uint64_t exempt_bytes_ = 0;
   Shortage own_;
   Shortage of_peers_;   // of all other nodes together
   Shortage announced_;  // on shard 0: what the other nodes know of this one

@@ -11,6 +11,17 @@ namespace ringtail::broker {
 
 using runtime::LogLevel;
 
+namespace {
+
+// A blocked connection reads on until it holds this much input. That input cannot be freed during
+// the alarm, so the larger amount applies only below half of the memory watermark.
+constexpr std::size_t kReadAheadBytes = 256 * 1024;
+constexpr std::size_t kReadAheadTightBytes = 4 * 1024;
+// For all connections of a shard, during one alarm.
+constexpr std::uint64_t kLastInputExemptBytes = 4 * 1024 * 1024;
+
+}  // namespace
+
 StreamConnection::StreamConnection(const SessionServices& services,
                                    std::unique_ptr<runtime::Stream> stream)
     : ClientConnection(services, &socket_),
@@ -116,6 +127,7 @@ void StreamConnection::on_read(std::span<std::uint8_t> data) noexcept {
   const std::string_view input = runtime::as_text(data);
   if (kept_.empty()) {
     keep(input.substr(handle_all(input)), 0);
+    look_ahead();
     update_reading();
   } else {
     keep(input, 0);
@@ -129,6 +141,7 @@ void StreamConnection::keep(std::string_view input, std::size_t handled) {
   runtime::MemoryGauge::add(static_cast<std::int64_t>(input.size()) -
                             static_cast<std::int64_t>(handled));
   if (handled != 0) std::string(std::string_view(kept_).substr(handled)).swap(kept_);
+  looked_ahead_ -= static_cast<std::uint32_t>(std::min<std::size_t>(looked_ahead_, handled));
   kept_ += input;
   if (login_input_.hold(user().empty() && !waiting_ ? kept_.size() : 0)) return;
   log(LogLevel::kWarning, LoginInput::kRefusal);
@@ -158,10 +171,56 @@ std::size_t StreamConnection::handle_all(std::string_view input) {
   return ending_ ? input.size() : handled;
 }
 
+// Packets that keep their place are moved up over those that are handled.
+void StreamConnection::look_ahead() {
+  if (!blocked_ || waiting_ || !reads_ahead()) return;
+  handling_ = true;
+  std::size_t at = looked_ahead_;
+  while (at < kept_.size() && blocked_ && !ending_) {
+    waiting_ = socket_.overflows();
+    if (waiting_) break;
+    const Ahead packet = handle_ahead(std::string_view(kept_).substr(at));
+    if (packet.size == 0) break;
+    if (!packet.handled) {
+      std::char_traits<char>::move(kept_.data() + looked_ahead_, kept_.data() + at, packet.size);
+      looked_ahead_ += static_cast<std::uint32_t>(packet.size);
+    }
+    at += packet.size;
+  }
+  handling_ = false;
+  runtime::MemoryGauge::add(-static_cast<std::int64_t>(at - looked_ahead_));
+  kept_.erase(looked_ahead_, at - looked_ahead_);
+  if (steps_.empty()) return;
+  waiting_ = true;
+  resume();
+}
+
+bool StreamConnection::has_room_ahead() const {
+  const auto half = static_cast<std::int64_t>(services().alarms.memory_limit() / 2);
+  return reads_ahead() &&
+         kept_.size() <
+             (runtime::MemoryGauge::total() < half ? kReadAheadBytes : kReadAheadTightBytes);
+}
+
+bool StreamConnection::exempt_last_input() {
+  if (!services().alarms.exempt(kept_.size(), kLastInputExemptBytes)) {
+    log(LogLevel::kWarning,
+        "the client has left during an alarm: its blocked publishes are dropped");
+    return false;
+  }
+  exempt_ = waiting_ = true;
+  body_turn_came();
+  return true;
+}
+
 void StreamConnection::resume_now() {
   if (handling_) return resume();
   keep({}, handle_all(kept_));
+  look_ahead();
   update_reading();
+  if (socket_.closed() && !ending_ && blocked_ && reads_ahead() &&
+      (waiting_ || exempt_last_input()))
+    return;
   if (socket_.closed() && (!waiting_ || blocked_) && !ending_) {
     // Load balancers look every few seconds whether the port is open.
     log(is_open() ? LogLevel::kWarning : LogLevel::kDebug,
@@ -171,14 +230,15 @@ void StreamConnection::resume_now() {
 }
 
 void StreamConnection::update_reading() {
-  const bool waits = (waiting_ && !kept_.empty()) || blocked_ || must_stop_reading();
+  const bool waits =
+      (waiting_ && !kept_.empty()) || (blocked_ && !has_room_ahead()) || must_stop_reading();
   socket_.set_reading(lingering_ || (!waits && !ending_));
 }
 
-bool StreamConnection::admit_publish(bool complete) {
+bool StreamConnection::admit_publish(bool complete, bool exempt) {
   const Alarms& alarms = services().alarms;
   // Incomplete publishes can be neither delivered nor paged out, so they finish in turns.
-  blocked_ = alarms.any() &&
+  blocked_ = alarms.any() && !exempt && !exempt_ &&
              !(in_publish_ &&
                (complete || (alarms.memory() && services().body_turns.may_continue(*this))));
   if (blocked_) return false;

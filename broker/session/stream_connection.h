@@ -44,14 +44,20 @@ class StreamConnection : public ClientConnection,
   bool ending() const { return ending_; }
   void log(runtime::LogLevel level, std::string_view text) const;
   // Call this before handling a publish, also while it is incomplete. False: an alarm is on, and
-  // the input waits.
-  bool admit_publish(bool complete);
+  // the input waits. An `exempt` publish never waits.
+  bool admit_publish(bool complete, bool exempt = false);
   // The same for input that continues something unfinished, whose memory only this connection can
   // release. During a memory alarm, connections send such input in turns, until end_turn().
   bool admit_in_turn();
   void end_turn() { services().body_turns.finished(*this); }
 
  protected:
+  // What handle_ahead() has done with a packet.
+  struct Ahead {
+    std::size_t size = 0;  // 0: it is incomplete, or must be offered again
+    bool handled = false;  // otherwise it keeps its place
+  };
+
   StreamConnection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream);
 
   // Handles the first packet and returns its size. 0: it is incomplete, or must be offered again
@@ -77,6 +83,13 @@ class StreamConnection : public ClientConnection,
   // Deliveries wait inside the protocol, so consumers get no credit for what has been written.
   virtual bool holds_deliveries() const { return false; }
   virtual bool must_stop_reading() const { return is_throttled(); }
+  // The client consumes, so some input behind a publish that an alarm blocks is still read, and
+  // offered to handle_ahead() packet by packet, beginning with that publish.
+  virtual bool reads_ahead() const { return false; }
+  virtual Ahead handle_ahead(std::string_view /*input*/) { return {}; }
+  // The blocked client is leaving, so its waiting input is handled in spite of the alarm. False:
+  // too much has passed this way during the alarm.
+  bool exempt_last_input();
 
   const runtime::Stream& stream() const { return socket_.stream(); }
   // Input waits until the answer.
@@ -116,6 +129,8 @@ class StreamConnection : public ClientConnection,
   void count_login(const std::string& user, bool accepted);
   bool run_steps();
   std::size_t handle_all(std::string_view input);
+  void look_ahead();
+  bool has_room_ahead() const;
   void keep(std::string_view input, std::size_t handled);
   void work();
   void finish_if_done();
@@ -134,6 +149,7 @@ class StreamConnection : public ClientConnection,
   Task<&StreamConnection::work> work_task_{*this};
   Task<&StreamConnection::write_output> output_task_{*this};
   std::uint64_t received_at_ms_ = 0;
+  std::uint32_t looked_ahead_ = 0;  // bytes of `kept_`
   std::uint32_t receive_timeout_ms_ = 0;
   std::uint32_t send_interval_ms_ = 0;
   std::string_view mechanism_;
@@ -142,6 +158,7 @@ class StreamConnection : public ClientConnection,
   bool handling_ = false;
   bool waiting_ = false;  // for a step or request
   bool blocked_ = false;  // by an alarm
+  bool exempt_ = false;   // from alarms
   bool in_publish_ = false;
   bool sent_ = false;  // since the last check
   bool ending_ = false;

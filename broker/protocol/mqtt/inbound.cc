@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "broker/auth/auth.h"
 #include "broker/codec/mqtt/properties.h"
 #include "broker/codec/mqtt/writer.h"
@@ -13,6 +15,40 @@ namespace ringtail::broker {
 using cluster::metadata::kRetainedQueue;
 using mqtt::PacketType;
 using mqtt::Reason;
+
+namespace {
+
+// Subscribers get the empty message too, so what passes one alarm is limited on each shard.
+constexpr std::uint64_t kClearsExemptBytes = 20 * 1024 * 1024;
+constexpr std::size_t kClearCountedBytes = 64;  // beside its packet
+constexpr std::size_t kClearPacketMax = 66 * 1024;
+
+// The packet has the retain flag and, as far as it has arrived, no payload.
+bool may_clear_retained(const mqtt::FixedHeader& header, mqtt::Version version,
+                        std::string_view input) {
+  if ((header.flags & 1) == 0 || header.packet_size > kClearPacketMax) return false;
+  input = input.substr(0, header.packet_size);
+  mqtt::Reader in(input.substr(header.header_size));
+  in.binary();
+  if ((header.flags & 6) != 0) in.u16();
+  const std::size_t properties = version == mqtt::Version::kV5 ? in.varint() : 0;
+  if (in.fault()) return input.size() < header.packet_size;
+  return input.size() - in.rest().size() + properties == header.packet_size;
+}
+
+// A refusal does not say why. The queue of retained messages has only one limit of its own.
+bool retained_queue_is_available(const MqttClient& client) {
+  const QueueRecordPtr queue = client.find_queue(kRetainedQueue);
+  const Peers& peers = client.services().queues.peers;
+  if (queue == nullptr || !peers.is_up(queue->home) || peers.is_cut_off()) return false;
+  if (queue->view == nullptr) return true;
+  const auto in_sync = std::ranges::count_if(
+      queue->view->members, [](const auto& one) { return one.in_sync && !one.ended; });
+  return !queue->view->vacant() &&
+         static_cast<std::uint64_t>(in_sync) >= wanted_in_sync(queue->options, queue->policy.get());
+}
+
+}  // namespace
 
 Annotations mqtt_annotations(const MqttClient& client, const mqtt::ApplicationMessage& given) {
   Annotations annotations;
@@ -27,6 +63,17 @@ Annotations mqtt_annotations(const MqttClient& client, const mqtt::ApplicationMe
 void ensure_retained_queue(MqttClient& client, const Session::Done& done) {
   ensure_mqtt_queue(client, {std::string(kRetainedQueue)},
                     [done](const QueueRecordPtr&) { done(); });
+}
+
+bool admit_mqtt_publish(MqttClient& client, const mqtt::FixedHeader& header,
+                        std::string_view input) {
+  const bool complete = input.size() >= header.packet_size;
+  Alarms& alarms = client.services().alarms;
+  if (!alarms.any() || !may_clear_retained(header, client.version(), input))
+    return client.admit_publish(complete);
+  return !complete ||
+         client.admit_publish(
+             true, alarms.exempt(header.packet_size + kClearCountedBytes, kClearsExemptBytes));
 }
 
 bool MqttInbound::resolve_alias(mqtt::Publish& packet) {
@@ -111,7 +158,8 @@ void MqttInbound::route(const mqtt::Publish& packet, const AuthorisedMessage& me
   publisher.set_confirming(packet.qos > 0);
   if (packet.retain) {
     publisher.enqueue_unchecked(without_expiration(*message), client_.find_queue(kRetainedQueue));
-    if (packet.qos > 0) pending_.push_back({publisher.last_id()});
+    if (packet.qos > 0)
+      pending_.push_back({.id = publisher.last_id(), .adds_retained = !packet.payload.empty()});
   }
   unroutable_ = false;
   publisher.publish(message, packet.qos > 0 && client_.version() == mqtt::Version::kV5);
@@ -132,8 +180,11 @@ void MqttInbound::on_confirm(PublishId id, bool multiple, bool accepted) {
     return one.id < id;
   });
   for (; at < pending_.size() && pending_[at].id <= id; ++at) {
-    if (!std::exchange(pending_[at].settled, true) && !accepted)
-      pending_[at].reason = Reason::kImplementationSpecificError;
+    Pending& one = pending_[at];
+    if (std::exchange(one.settled, true) || accepted) continue;
+    one.reason = one.adds_retained && retained_queue_is_available(client_)
+                     ? Reason::kQuotaExceeded
+                     : Reason::kImplementationSpecificError;
   }
   client_.resume();
 }
@@ -141,20 +192,25 @@ void MqttInbound::on_confirm(PublishId id, bool multiple, bool accepted) {
 void MqttInbound::acknowledge(MqttSessionLog* log) {
   for (; !pending_.empty() && pending_.front().settled; pending_.pop_front()) {
     const Pending& due = pending_.front();
-    part_failed_ |= due.reason == Reason::kImplementationSpecificError;
+    if (due.reason == Reason::kImplementationSpecificError || due.reason == Reason::kQuotaExceeded)
+      failure_ = due.reason;
     if (due.reply == PacketType::kReserved) continue;
-    const bool failed = std::exchange(part_failed_, false);
+    const Reason failure = std::exchange(failure_, Reason::kSuccess);
+    const bool failed = failure != Reason::kSuccess;
     const bool exactly_once = due.reply == PacketType::kPubrec;
     // Only MQTT 5.0 can refuse a publish, and a stored one may still turn up.
     if (failed && (client_.version() != mqtt::Version::kV5 || (exactly_once && log->is_stored()))) {
-      return client_.disconnect(Reason::kImplementationSpecificError,
-                                "a publish was not stored: a queue has refused it or is down, or "
-                                "this node has no majority");
+      return client_.disconnect(
+          failure, failure == Reason::kQuotaExceeded
+                       ? "a message was not retained: the virtual host has reached its limit of "
+                         "retained topics"
+                       : "a publish was not stored: a queue has refused it or is down, or "
+                         "this node has no majority");
     }
     if (failed && exactly_once) log->release(due.packet_id);
     if (!exactly_once) --unacknowledged_;
     mqtt::write_acknowledgement(client_.out(), client_.version(), due.reply, due.packet_id,
-                                failed ? Reason::kImplementationSpecificError : due.reason);
+                                failed ? failure : due.reason);
   }
 }
 

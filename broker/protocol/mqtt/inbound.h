@@ -17,6 +17,10 @@ namespace ringtail::broker {
 Annotations mqtt_annotations(const MqttClient& client, const mqtt::ApplicationMessage& given);
 // Creates the vhost's queue of retained messages if it is missing.
 void ensure_retained_queue(MqttClient& client, const Session::Done& done);
+// As StreamConnection::admit_publish(), but clearing a retained message passes an alarm. `input`
+// begins with the PUBLISH packet, which may be incomplete.
+bool admit_mqtt_publish(MqttClient& client, const mqtt::FixedHeader& header,
+                        std::string_view input);
 
 class MqttInbound {
  public:
@@ -38,6 +42,7 @@ class MqttInbound {
     mqtt::PacketType reply = mqtt::PacketType::kReserved;  // kReserved: it belongs to the next one
     mqtt::Reason reason = mqtt::Reason::kSuccess;
     bool settled = false;
+    bool adds_retained = false;
   };
 
   bool resolve_alias(mqtt::Publish& packet);
@@ -51,7 +56,7 @@ class MqttInbound {
   std::map<std::uint32_t, std::string> aliases_;
   std::uint32_t unacknowledged_ = 0;  // of QoS 1
   bool unroutable_ = false;
-  bool part_failed_ = false;
+  mqtt::Reason failure_ = mqtt::Reason::kSuccess;  // of a part of the next acknowledgement
 };
 
 }  // namespace ringtail::broker
