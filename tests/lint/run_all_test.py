@@ -65,6 +65,18 @@ class RunAll(unittest.TestCase):
             self.assertEqual((last, code), (f"6 passed, {failed} failed, 2 skipped", failed))
             self.assertEqual(text in output, bool(failed))
 
+    def test_undefined_behaviour_in_a_background_process_fails_its_test(self):
+        with tempfile.TemporaryDirectory() as directory:
+            program = os.path.join(directory, "overflow")
+            subprocess.run(["g++", "-g1", "-fsanitize=address,undefined",
+                            "-fno-sanitize-recover=all", "-x", "c++", "-", "-o", program],
+                           input=b"int main(int count, char**) { return 2147483647 + count; }",
+                           check=True)
+            # Like a node: its output goes elsewhere, and nobody looks at its exit code.
+            last, code, output = self.run_all(unit_a=f"{program} >/dev/null 2>&1\n{PASSES}")
+        self.assertEqual((last, code), ("3 passed, 1 failed, 1 skipped", 1))
+        self.assertRegex(output, r"signed-integer-overflow \S+:1:\d+")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -1,14 +1,17 @@
 """Collects the sanitizer reports of every process that a test starts. Exit codes are not enough:
-tests kill most of their nodes. Combined with ASan, g++'s UBSan ignores log_path."""
+tests kill most of their nodes."""
 
 import os
 import re
 import tempfile
 from pathlib import Path
 
-OPTIONS = {"ASAN_OPTIONS": "detect_stack_use_after_return=1", "UBSAN_OPTIONS": "print_stacktrace=1",
+# Combined with ASan, g++'s UBSan ignores log_path and writes to standard error. Its summary line,
+# with the kind of fault and its place, goes through ASan's runtime, which does use log_path.
+OPTIONS = {"ASAN_OPTIONS": "detect_stack_use_after_return=1",
+           "UBSAN_OPTIONS": "print_stacktrace=1 print_summary=1 report_error_type=1",
            "TSAN_OPTIONS": "second_deadlock_stack=1"}
-FINDING = re.compile(r"(?:ERROR|WARNING|FATAL): \w+Sanitizer|runtime error: ")
+FINDING = re.compile(r"(?:ERROR|WARNING|FATAL|SUMMARY): \w+Sanitizer|runtime error: ")
 
 
 class Reports:
