@@ -184,6 +184,9 @@ endfunction()
 
 ringtail_program(ringtail broker/main.cc rt_broker)
 
+add_executable(raft_check tools/raft_check/main.cc)
+target_link_libraries(raft_check PRIVATE rt_cluster)
+
 ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)
 ringtail_program(ringtail-perf tools/perf/main.cc rt_perf)
 

@@ -9,8 +9,9 @@ namespace ringtail::cluster::raft {
 
 namespace {
 
-// Who frees a buffer that was part of an event differs between libraft's releases.
-static_assert(RAFT_VERSION_MAJOR == 0 && RAFT_VERSION_MINOR == 22 && RAFT_VERSION_RELEASE >= 1,
+// Who frees a buffer that was part of an event differs between libraft's releases, and even
+// between builds of one version: tools/raft_check/ tests it.
+static_assert(RAFT_VERSION_MAJOR == 0 && RAFT_VERSION_MINOR == 22 && RAFT_VERSION_RELEASE == 1,
               "libraft 0.22.1 is required");
 // These values are stored on disk and sent to other nodes.
 static_assert(static_cast<int>(EntryKind::kCommand) == RAFT_COMMAND &&
