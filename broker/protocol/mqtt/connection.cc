@@ -57,11 +57,28 @@ std::size_t MqttConnection::handle_next(std::string_view input) {
                                                     header.packet_size, limit));
     return 0;
   }
-  const bool complete = input.size() >= header.packet_size;
-  if ((header.type == PacketType::kPublish && !admit_publish(complete)) || !complete) return 0;
+  if (header.type == PacketType::kPublish && !admit_mqtt_publish(*this, header, input)) return 0;
+  if (input.size() < header.packet_size) return 0;
   return handle(header, input.substr(header.header_size, header.packet_size - header.header_size))
              ? header.packet_size
              : 0;
+}
+
+// Only packets that do not depend on earlier publishes may overtake them. PUBREL does: a repeated
+// PUBLISH that came after it would count as a new message.
+MqttConnection::Ahead MqttConnection::handle_ahead(std::string_view input) {
+  mqtt::FixedHeader header;
+  if (!accepts(mqtt::read_fixed_header(input, version(), header)) || header.header_size == 0 ||
+      input.size() < header.packet_size)
+    return {};
+  const PacketType type = header.type;
+  const bool overtakes = type == PacketType::kPuback || type == PacketType::kPubrec ||
+                         type == PacketType::kPubcomp || type == PacketType::kPingreq ||
+                         (type == PacketType::kDisconnect && !exempt_last_input());
+  if (overtakes &&
+      !handle(header, input.substr(header.header_size, header.packet_size - header.header_size)))
+    return {};
+  return {header.packet_size, overtakes};
 }
 
 // False: it must be offered again.

@@ -53,6 +53,8 @@ class MqttConnection final : public MqttClient,
 
   // --- packets ---
   std::size_t handle_next(std::string_view input) override;
+  bool reads_ahead() const override { return stored_.filters().size() != 0; }
+  Ahead handle_ahead(std::string_view input) override;
   bool handle(const mqtt::FixedHeader& header, std::string_view body);
   bool accepts(mqtt::Fault fault);
   void on_connect(std::string_view body);
