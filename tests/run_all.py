@@ -324,7 +324,7 @@ def run_auth(runner):
 def run_protocols(runner):
     run_clusters(runner, "protocols", [(name, f"../protocols/{name}.py", "1") for name in (
         "mqtt_malformed", "mqtt_sessions", "stomp_frames", "amqp10_links", "amqp10_annotations",
-        "backpressure", "matrix", "transports", "logins", "node_loss")]
+        "backpressure", "matrix", "transports", "logins", "node_loss", "routing_keys")]
         + [("protocol_failover", "../protocols/failover.py", "2")])
 
 
