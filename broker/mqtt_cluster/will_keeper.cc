@@ -6,6 +6,7 @@
 #include "broker/auth/auth.h"
 #include "broker/message/container.h"
 #include "broker/runtime/log.h"
+#include "broker/session/client_limits.h"
 
 namespace ringtail::broker {
 
@@ -93,7 +94,10 @@ WillReply::Outcome WillKeeper::connect(const WillRequest& request) {
     cancelled ? remove(request.client_id) : end(*earlier, 0);
   }
   if (!request.will) return WillReply::Outcome::kDone;
-  if (std::max(table_.bytes(), log_.stored_bytes()) + request.will->footprint() > kWillBytesMax)
+  // Wills are not paged out, and a delayed one outlasts its client, so they must not raise an
+  // alarm.
+  const std::uint64_t limit = std::min(kWillBytesMax, highest_watermark(services_) / 4);
+  if (std::max(table_.bytes(), log_.stored_bytes()) + request.will->footprint() > limit)
     return WillReply::Outcome::kFull;
   write({WillRecord::State::kConnected, request.client_id, request.user, request.from, request.life,
          request.delay_s},

@@ -142,7 +142,9 @@ void WillRegistration::answered(const WillReply& reply) {
   stored_ = will_ && !is_finishing() && reply.outcome == WillReply::Outcome::kDone;
   if (reply.outcome == WillReply::Outcome::kFull) {
     events_.on_will_unprotected(
-        fmt::format("the vhost's wills have reached their limit of {} bytes", kWillBytesMax));
+        fmt::format("the vhost's wills have reached their limit: {} bytes, or a quarter of the "
+                    "memory watermark",
+                    kWillBytesMax));
   }
   stop();
 }

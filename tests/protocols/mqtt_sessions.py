@@ -1,5 +1,7 @@
 #!/usr/bin/python3
 """MQTT's sessions, subscriptions, retained messages and wills, on a cluster."""
+import itertools
+import re
 import sys
 import time
 
@@ -32,6 +34,35 @@ def filters_match_as_the_standard_says(nodes):
                 sender.publish(topic)
             expect([one.topic for one in received_before_end(subscriber, sender, 'end')], wanted,
                    topic_filter)
+
+
+def many_filters_match_like_few(nodes):
+    def matches(topic_filter, topic):
+        pattern = re.escape(topic_filter).replace(r'\+', '[^/]*').replace(r'/\#', '(/.*)?')
+        return (re.fullmatch(pattern.replace(r'\#', '.*'), topic)
+                and not (topic[0] == '$' and topic_filter[0] in '+#'))
+
+    def paths(levels, depths):
+        return ['/'.join(one) for depth in depths
+                for one in itertools.product(levels, repeat=depth)]
+
+    def expect_identifiers(topic, filters):
+        found = one.receive()
+        expect((found.topic, sorted(found.properties[1::2])),
+               (topic, [n for n, each in enumerate(filters, 1) if matches(each, topic)]), 'matches')
+    deep, levels = 'd/' * 40, ('a', '+', 'b.c')
+    filters = (paths(levels, (1, 2, 3)) + [path + '/#' for path in paths(levels, (1, 2))]
+               + ['#', '$s/#', deep + '+', deep + '#', deep + 'x'])
+    with client(nodes, 1) as one, nodes.connect(1) as amqp:
+        for number, each in enumerate(filters, 1):
+            one.subscribe(each, 0, bytes([0x0b, number]))
+        for topic in paths(('a', 'b.c', 'x'), (1, 2, 3)) + ['/', 'a/', '$s/a', deep + 'y']:
+            one.publish(topic, qos=0)
+            expect_identifiers(topic, filters)
+        one.unsubscribe('b.c/+')
+        amqp.channel().basic_publish('amq.topic', 'b.c.a', b'')
+        expect_identifiers('b/c/a', ['gone' if each == 'b.c/+' else each.replace('.', '/')
+                                     for each in filters])
 
 
 def overlapping_subscriptions_get_one_message(nodes):
@@ -254,6 +285,7 @@ if __name__ == '__main__':
         NODES.only = ARGUMENTS.only
         CODE = run_cases([
             filters_match_as_the_standard_says, overlapping_subscriptions_get_one_message,
+            many_filters_match_like_few,
             a_session_is_resumed_on_another_node, exactly_once_goes_on_after_reconnects,
             a_full_queue_loses_no_acknowledged_message,
             retained_messages_match_wildcards_on_every_node, members_share_a_subscription,

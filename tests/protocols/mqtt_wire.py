@@ -109,6 +109,12 @@ class Mqtt(Wire):
             self.reply(PUBCOMP)
         return reply[2] if len(reply) > 2 else 0
 
+    def filters_packet(self, filters, options=1):
+        """SUBSCRIBE, or UNSUBSCRIBE if `options` is None."""
+        first, end = (0xa2, b'') if options is None else (0x82, bytes([options]))
+        return packet(first, self.new_id() + self.since_5()
+                      + b''.join(text(one) + end for one in filters))
+
     def subscribe(self, topic_filter, options=1, properties=b''):
         self.send(packet(0x82, self.new_id() + self.since_5(properties) + text(topic_filter)
                          + bytes([options])))

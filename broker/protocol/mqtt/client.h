@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "broker/codec/mqtt/wire.h"
+#include "broker/protocol/mqtt/limits.h"
 #include "broker/session/session.h"
 #include "broker/session/stream_connection.h"
 
@@ -48,6 +49,16 @@ class MqttClient : public StreamConnection {
   Refusal checked(Refusal refusal) {
     return session_->attempt([&] { session_->require(std::move(refusal)); });
   }
+  // A call of the session has failed, or must be repeated when a back end has answered.
+  bool interrupted() const { return ending() || session_->awaits_permission(); }
+  // For what the client can cause again and again, so only the first warnings are written.
+  void log(runtime::LogLevel level, std::string_view text) {
+    const bool counts = level >= runtime::LogLevel::kWarning && !ending();
+    if (counts && warnings_ == kMqttWarningsMax) return;
+    StreamConnection::log(level, text);
+    if (counts && ++warnings_ == kMqttWarningsMax)
+      StreamConnection::log(level, "further warnings about this connection are not logged");
+  }
 
   // Ends the connection, with the reason if its version has a packet for that.
   virtual void disconnect(mqtt::Reason reason, std::string_view text) = 0;
@@ -59,6 +70,7 @@ class MqttClient : public StreamConnection {
 
  private:
   Terms terms_;
+  std::uint8_t warnings_ = 0;
 };
 
 }  // namespace ringtail::broker

@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <vector>
 
 #include "broker/auth/auth.h"
 #include "broker/codec/amqp091/utf8.h"
@@ -95,10 +94,8 @@ bool MqttConnection::handle(const mqtt::FixedHeader& header, std::string_view bo
       on_connect(body);
       break;
     case PacketType::kSubscribe:
-      on_subscribe(body);
-      break;
     case PacketType::kUnsubscribe:
-      on_unsubscribe(body);
+      on_filters(header.type, body);
       break;
     case PacketType::kDisconnect:
       on_disconnect(body);
@@ -143,10 +140,25 @@ bool MqttConnection::awaits_subscription(std::string_view topic) {
   return awaits_subscription_;
 }
 
+// If it does, the connection ends.
+bool MqttConnection::exceeds_limits(const mqtt::Publish& packet, std::size_t size) {
+  if (packet.properties.size() > kMqttPropertyBytesMax) {
+    disconnect(Reason::kQuotaExceeded,
+               fmt::format("the properties of a publish have {} bytes, but the limit is {}",
+                           packet.properties.size(), kMqttPropertyBytesMax));
+  } else if (packet.qos == 2 && !helpers_.log->has_room_for(packet.packet_id, size)) {
+    disconnect(Reason::kQuotaExceeded,
+               fmt::format("the QoS 2 messages that await their PUBREL may have at most {} bytes",
+                           mqtt_unreleased_bytes_max(services())));
+  }
+  return ending();
+}
+
 bool MqttConnection::on_publish(std::uint8_t flags, std::string_view body) {
   mqtt::Publish packet;
   if (!accepts(mqtt::read_publish(flags, body, version(), packet))) return true;
   if (awaits_subscription(packet.topic) || (packet.qos == 2 && !has_log())) return false;
+  if (exceeds_limits(packet, body.size())) return true;
   return inbound().publish(packet, helpers_.log.get(), stored_.filters().has_no_local());
 }
 
@@ -167,39 +179,19 @@ bool MqttConnection::on_acknowledgement(PacketType type, std::string_view body) 
   return true;
 }
 
-void MqttConnection::on_subscribe(std::string_view body) {
-  using Retained = mqtt::SubscriptionOptions::Retained;
-  mqtt::FilterList packet;
-  if (!accepts(mqtt::read_filters(PacketType::kSubscribe, body, version(), packet))) return;
-  subscribing_ = std::make_unique<Subscribing>();
-  Subscribing* const progress = subscribing_.get();
-  for (const mqtt::FilterList::Entry& entry : packet.entries) {
-    const std::string filter(entry.filter);
+void MqttConnection::on_filters(PacketType type, std::string_view body) {
+  filter_request_ = std::make_unique<MqttFilterRequest>(*this, stored_, type, body);
+  if (!accepts(filter_request_->fault())) return;
+  for (const mqtt::FilterList::Entry& entry : filter_request_->entries()) {
+    if (type != PacketType::kSubscribe) break;
+    const std::string_view filter = entry.filter;
     pending_.begin(id(), vhost(), mqtt::is_shared(filter) ? *mqtt::shared_filter(filter) : filter);
-    const bool fetches =
-        !mqtt::is_shared(filter) && entry.retained != Retained::kNever &&
-        (entry.retained == Retained::kAlways || stored_.filters().find(filter) == nullptr);
-    stored_.subscribe({filter, entry.options}, [progress, filter, fetches](Reason code) {
-      // Paho's interoperability suite expects 0x80 for this in every version.
-      const bool unauthorised = code == Reason::kNotAuthorized;
-      progress->unauthorised |= unauthorised;
-      progress->codes += static_cast<char>(unauthorised ? Reason::kUnspecifiedError : code);
-      if (fetches && code < Reason::kUnspecifiedError) progress->fetches.push_back(filter);
-    });
   }
-  steps().add([this, packet_id = packet.packet_id] {
-    const std::unique_ptr<Subscribing> result = std::move(subscribing_);
+  filter_request_->add_steps();
+  steps().add([this] {
+    const std::unique_ptr<MqttFilterRequest> request = std::move(filter_request_);
     pending_.end(id());
-    const bool refused =
-        std::ranges::any_of(result->codes, [](char code) { return (code & 0x80) != 0; });
-    // MQTT 3.1 has no code for a refusal.
-    if (!refused || version() != Version::kV31)
-      mqtt::write_filter_reply(out(), version(), PacketType::kSuback, packet_id, result->codes);
-    if ((result->unauthorised && config().disconnect_on_unauthorized) ||
-        (refused && version() == Version::kV31)) {
-      return disconnect(Reason::kNotAuthorized, "a subscription was refused");
-    }
-    for (const std::string& filter : result->fetches) fetch_retained(filter);
+    for (const std::string_view filter : request->fetches()) fetch_retained(std::string(filter));
   });
 }
 
@@ -208,20 +200,6 @@ void MqttConnection::fetch_retained(const std::string& filter) {
   if (helpers_.retained == nullptr)
     helpers_.retained = std::make_unique<MqttRetainedFetch>(*this, stored_);
   helpers_.retained->add(filter);
-}
-
-void MqttConnection::on_unsubscribe(std::string_view body) {
-  mqtt::FilterList packet;
-  if (!accepts(mqtt::read_filters(PacketType::kUnsubscribe, body, version(), packet))) return;
-  std::string codes;
-  for (const mqtt::FilterList::Entry& entry : packet.entries) {
-    codes += static_cast<char>(stored_.unsubscribe(std::string(entry.filter))
-                                   ? Reason::kSuccess
-                                   : Reason::kNoSubscriptionExisted);
-  }
-  steps().add([this, codes, packet_id = packet.packet_id] {
-    mqtt::write_filter_reply(out(), version(), PacketType::kUnsuback, packet_id, codes);
-  });
 }
 
 void MqttConnection::on_disconnect(std::string_view body) {
@@ -296,8 +274,7 @@ void MqttConnection::agree_on_terms(const mqtt::Connect& packet) {
   const std::uint32_t expiry_s = asked(
       PropertyId::kSessionExpiry, version() == Version::kV5 || packet.clean_start ? 0 : UINT32_MAX);
   agreed.session_expiry_s = limited_expiry(expiry_s);
-  if (agreed.session_expiry_s != expiry_s)
-    announce(PropertyId::kSessionExpiry, agreed.session_expiry_s);
+  opening_->asked_expiry_s = expiry_s;
   agreed.keep_alive_s = packet.keep_alive_s;
   const auto longest_s = static_cast<std::uint16_t>(config().max_keep_alive_s);
   if (version() == Version::kV5 && longest_s != 0 &&
@@ -336,20 +313,27 @@ void MqttConnection::on_admission(Refusal refusal) {
   claimed_ = opening_->claiming = true;
   post(ClientIds::address_for(address()),
        std::make_unique<ClientIdLetter>(kClaimClientId, client_id_key()));
-  steps().add([this] { open_session(); });
+  steps().add([this] { stored_.open(opening_->clean_start); });
   steps().add([this] {
     if (will_ != nullptr && !will_->is_permitted()) will_.reset();
   });
+  steps().add([this] { MqttWill::settle_earlier(*this, !cancels_delayed_will()); });
+  steps().add([this] { open_log(); });
   steps().add([this] { register_will(); });
   steps().add([this] { accept(); });
 }
 
-void MqttConnection::open_session() {
-  const bool present = opening_->session_present = stored_.open(opening_->clean_start);
-  MqttWill::settle_earlier(*this, !present);
+void MqttConnection::open_log() {
   if (!terms().stored || find_queue(mqtt_log_queue(client_id())) == nullptr) return;
   helpers_.log = std::make_unique<MqttSessionLog>(*this);
-  helpers_.log->open(present);
+  helpers_.log->open(stored_.is_resumed());
+}
+
+// The session of a client that may only publish leaves no queue. Its new will, which it is allowed
+// to publish, then replaces the earlier one.
+bool MqttConnection::cancels_delayed_will() const {
+  return stored_.is_resumed() || (!opening_->clean_start && !terms().stored &&
+                                  !stored_.found_earlier_session() && will_ != nullptr);
 }
 
 void MqttConnection::register_will() {
@@ -357,7 +341,7 @@ void MqttConnection::register_will() {
   WillRegistration::Events& events = *this;
   registration_ = std::make_unique<WillRegistration>(
       *this, events, will_ == nullptr ? queue::MessageRef() : will_->message(),
-      will_ == nullptr ? 0 : will_->effective_delay_s(), opening_->session_present);
+      will_ == nullptr ? 0 : will_->effective_delay_s(), cancels_delayed_will());
 }
 
 void MqttConnection::on_will_unprotected(std::string_view reason) {
@@ -370,7 +354,10 @@ void MqttConnection::accept() {
     return disconnect(Reason::kServerUnavailable,
                       "this node cannot store the will at present: connect to another node");
   }
-  mqtt::write_connack(out(), version(), Reason::kSuccess, opening_->session_present,
+  if (terms().session_expiry_s != opening_->asked_expiry_s)
+    mqtt::append_property(opening_->properties, PropertyId::kSessionExpiry,
+                          terms().session_expiry_s);
+  mqtt::write_connack(out(), version(), Reason::kSuccess, stored_.is_resumed(),
                       opening_->properties);
   opening_.reset();
   stage_ = Stage::kConnected;
@@ -389,7 +376,7 @@ void MqttConnection::accept() {
 bool MqttConnection::is_busy() const {
   return session_ &&
          (session_->busy() || awaits_subscription_ || (opening_ != nullptr && opening_->claiming) ||
-          (helpers_.log != nullptr && helpers_.log->loading()) ||
+          (helpers_.log != nullptr && helpers_.log->delays_input()) ||
           (registration_ != nullptr && registration_->delays_connack()));
 }
 
@@ -438,6 +425,8 @@ void MqttConnection::on_error(amqp::AmqpError error, ErrorCause /*cause*/) {
         fmt::format("the will or the end of the session was not stored: {}", for_log(error.text)));
     return close_session_now();
   }
+  if (error.cause == amqp::AmqpError::Cause::kLimit)
+    return disconnect(Reason::kQuotaExceeded, error.text);
   // The consumer of an earlier connection is still there if its node is unreachable.
   const bool in_use = error.cause == amqp::AmqpError::Cause::kExclusiveUse;
   disconnect(error.code == amqp::ReplyCode::kAccessRefused && !in_use ? Reason::kNotAuthorized
@@ -494,9 +483,9 @@ void MqttConnection::own_node_changed() {
 
 void MqttConnection::disconnect(Reason reason, std::string_view text) {
   if (ending()) return;
-  log(reason == Reason::kServerShuttingDown ? runtime::LogLevel::kInfo
-                                            : runtime::LogLevel::kWarning,
-      fmt::format("closing the connection: {}", for_log(text)));
+  StreamConnection::log(reason == Reason::kServerShuttingDown ? runtime::LogLevel::kInfo
+                                                              : runtime::LogLevel::kWarning,
+                        fmt::format("closing the connection: {}", for_log(text)));
   std::string properties;
   text = amqp::utf8_prefix(text, kReasonStringMax);
   if (mqtt::is_mqtt_text(text) && text.size() + kReasonPacketOverhead <= terms().packet_size_max) {
@@ -512,13 +501,15 @@ void MqttConnection::disconnect(Reason reason, std::string_view text) {
     mqtt::write_disconnect(out(), reason, properties);
   }
   end();
-  const bool floods =
-      reason == Reason::kReceiveMaximumExceeded || reason == Reason::kPacketTooLarge;
+  const bool floods = reason == Reason::kReceiveMaximumExceeded ||
+                      reason == Reason::kPacketTooLarge ||
+                      (reason == Reason::kQuotaExceeded && stage_ == Stage::kConnected);
   if (floods && version() == Version::kV5) linger();
 }
 
 void MqttConnection::on_ending() {
   if (!session_) return;
+  if (std::exchange(filter_request_, nullptr) != nullptr) pending_.end(id());
   if (stage_ != Stage::kConnected) return void(close_session(*session_, true));
   if (outbound_ != nullptr) outbound_->settle_pending();
   leaving_ = true;

@@ -5,11 +5,11 @@
 #include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "broker/mqtt_cluster/pending_subscriptions.h"
 #include "broker/mqtt_cluster/will_registration.h"
 #include "broker/protocol/mqtt/client.h"
+#include "broker/protocol/mqtt/filter_request.h"
 #include "broker/protocol/mqtt/inbound.h"
 #include "broker/protocol/mqtt/outbound.h"
 #include "broker/protocol/mqtt/stored_session.h"
@@ -40,15 +40,9 @@ class MqttConnection final : public MqttClient,
     std::string vhost;
     std::string properties = {};  // of CONNACK
     const char* mechanism = "";
+    std::uint32_t asked_expiry_s = 0;
     bool clean_start = false;
-    bool session_present = false;
     bool claiming = false;
-  };
-  // The results of the SUBSCRIBE in progress.
-  struct Subscribing {
-    std::string codes;
-    std::vector<std::string> fetches;
-    bool unauthorised = false;
   };
 
   // --- packets ---
@@ -61,20 +55,21 @@ class MqttConnection final : public MqttClient,
   void agree_on_terms(const mqtt::Connect& packet);
   bool on_publish(std::uint8_t flags, std::string_view body);
   bool on_acknowledgement(mqtt::PacketType type, std::string_view body);
-  void on_subscribe(std::string_view body);
-  void on_unsubscribe(std::string_view body);
+  void on_filters(mqtt::PacketType type, std::string_view body);
   void on_disconnect(std::string_view body);
   MqttInbound& inbound();
   MqttOutbound& outbound();
   bool awaits_subscription(std::string_view topic);
   bool has_log();
+  bool exceeds_limits(const mqtt::Publish& packet, std::size_t size);
   void fetch_retained(const std::string& filter);
 
   // --- opening and ending ---
   void on_logged_in() override { admit_to(opening_->vhost); }
   void on_login_refused(const std::string& user) override;
   void on_admission(Refusal refusal) override;
-  void open_session();
+  void open_log();
+  bool cancels_delayed_will() const;
   void register_will();
   void accept();
   std::uint32_t limited_expiry(std::uint32_t wanted_s) const;
@@ -135,7 +130,7 @@ class MqttConnection final : public MqttClient,
   std::unique_ptr<WillRegistration> registration_;
   std::unique_ptr<runtime::Timer> lease_timer_;
   std::unique_ptr<Opening> opening_;
-  std::unique_ptr<Subscribing> subscribing_;
+  std::unique_ptr<MqttFilterRequest> filter_request_;
   Stage stage_ = Stage::kSilent;
   bool awaits_subscription_ = false;
   bool claimed_ = false;  // its client id

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/codec/mqtt/topics.h"
+#include "broker/protocol/mqtt/limits.h"
 #include "broker/topology/channel_names.h"
 
 namespace ringtail::broker {
@@ -16,27 +17,87 @@ constexpr std::string_view kNoLocalArgument = "x-mqtt-no-local";
 constexpr std::string_view kQosArgument = "x-mqtt-qos";
 constexpr std::string_view kRetainArgument = "x-mqtt-retain-as-published";
 
-bool is_inexact(std::string_view filter) {
-  return filter.find_first_of("+#.") != std::string_view::npos && !mqtt::is_shared(filter);
+constexpr std::string_view kShareRecordKey = "$share";
+// Up to here, trying every filter is faster than a search.
+constexpr std::size_t kFiltersTriedMax = 8;
+// Filters that agree with a topic in this many levels are tried one by one.
+constexpr std::size_t kLevelsSearchedMax = 32;
+
+std::string key_of_filter(std::string_view filter) {
+  return mqtt::is_shared(filter) ? std::string(kShareRecordKey) : mqtt::binding_key_of(filter);
 }
 
-// A routing key cannot tell a dot from a slash.
-bool matches_converted(std::string filter, std::string_view topic) {
-  std::replace(filter.begin(), filter.end(), '.', '/');
-  return mqtt::matches(filter, topic);
+bool is_recorded_filter(std::string_view filter, std::string_view key, bool acknowledged) {
+  const bool valid = mqtt::is_shared(filter) ? acknowledged && mqtt::shared_filter(filter)
+                                             : mqtt::is_topic_filter(filter);
+  return valid && key_of_filter(filter) == key;
+}
+
+bool is_dotted(std::string_view filter) {
+  return filter.find('.') != std::string_view::npos && !mqtt::is_shared(filter);
+}
+
+std::string without_dots(std::string_view filter) {
+  std::string result(filter);
+  std::replace(result.begin(), result.end(), '.', '/');
+  return result;
+}
+
+// Searches a sorted map of filters like a tree of their levels. It visits at least those that begin
+// with `prefix` and go on to match `rest`, the remaining levels of a topic.
+template <typename Filters, typename Visit>
+void search_filters(const Filters& filters, const std::string& prefix, std::string_view rest,
+                    std::size_t depth, const Visit& visit) {
+  const auto visit_from = [&](const std::string& start, bool longer_too) {
+    for (auto at = filters.lower_bound(start);
+         at != filters.end() && (longer_too ? at->first.starts_with(start) : at->first == start);
+         ++at) {
+      visit(*at);
+    }
+  };
+  if (depth == kLevelsSearchedMax) return visit_from(prefix, true);
+  const auto first = filters.lower_bound(prefix);
+  if (first == filters.end() || !first->first.starts_with(prefix)) return;
+  visit_from(prefix + '#', true);
+  const std::size_t end = rest.find('/');
+  for (const std::string_view level : {rest.substr(0, end), std::string_view("+")}) {
+    std::string path = prefix;
+    path += level;
+    if (end == std::string_view::npos) {
+      visit_from(path, false);
+      visit_from(path + "/#", false);
+    } else {
+      search_filters(filters, path + '/', rest.substr(end + 1), depth + 1, visit);
+    }
+  }
+}
+
+template <typename Filters, typename Visit>
+void visit_matching_filters(const Filters& filters, std::string_view topic, const Visit& visit) {
+  const auto visit_if_matching = [&](const typename Filters::value_type& one) {
+    if (mqtt::matches(one.first, topic)) visit(one);
+  };
+  if (filters.size() > kFiltersTriedMax)
+    return search_filters(filters, std::string(), topic, 0, visit_if_matching);
+  for (const auto& one : filters) visit_if_matching(one);
 }
 
 }  // namespace
 
-MqttSubscription MqttSubscription::of(const cluster::metadata::BindingRecord& binding,
-                                      bool acknowledged) {
+std::optional<MqttSubscription> MqttSubscription::of(
+    const cluster::metadata::BindingRecord& binding, bool acknowledged) {
   MqttSubscription subscription{mqtt::filter_of(binding.routing_key), {.qos = acknowledged}};
   const amqp::FieldTable arguments = decoded(binding.arguments);
+  const amqp::FieldValue* const argument = arguments.find(kFilterArgument);
+  const std::string_view recorded = argument == nullptr ? "" : argument->as_text().value_or("");
+  if (is_recorded_filter(recorded, binding.routing_key, acknowledged)) {
+    subscription.filter = recorded;
+  } else if (mqtt::is_shared(subscription.filter)) {
+    return std::nullopt;
+  }
   for (const auto& [name, value] : arguments.entries()) {
     const std::int64_t number = value.as_int().value_or(0);
-    if (name == kFilterArgument && mqtt::is_topic_filter(value.as_text().value_or(""))) {
-      subscription.filter = *value.as_text();
-    } else if (name == kIdentifierArgument && number > 0 && number <= mqtt::kVarintMax) {
+    if (name == kIdentifierArgument && number > 0 && number <= mqtt::kVarintMax) {
       subscription.options.identifier = static_cast<std::uint32_t>(number);
     } else if (name == kQosArgument && acknowledged && number == 2) {
       subscription.options.qos = 2;
@@ -49,9 +110,15 @@ MqttSubscription MqttSubscription::of(const cluster::metadata::BindingRecord& bi
   return subscription;
 }
 
+bool MqttSubscription::is_share_record(const cluster::metadata::BindingRecord& binding) {
+  const auto subscription =
+      binding.routing_key == kShareRecordKey ? of(binding, true) : std::nullopt;
+  return subscription && mqtt::is_shared(subscription->filter);
+}
+
 void MqttSubscription::describe(cluster::metadata::BindingRecord& binding) const {
   const bool shared = mqtt::is_shared(filter);
-  binding.routing_key = shared ? "$share" : mqtt::binding_key_of(filter);
+  binding.routing_key = key_of_filter(filter);
   amqp::FieldTable arguments;
   if (mqtt::filter_of(binding.routing_key) != filter) arguments.set(kFilterArgument, filter);
   if (options.identifier != 0) arguments.set(kIdentifierArgument, std::int64_t{options.identifier});
@@ -69,7 +136,8 @@ const MqttFilterTable::Entry* MqttFilterTable::find(std::string_view filter) con
 void MqttFilterTable::set(const MqttSubscription& subscription) {
   const auto [at, added] = entries_.try_emplace(subscription.filter, Entry{subscription.options});
   Entry& entry = at->second;
-  if (added && is_inexact(subscription.filter)) inexact_.push_back(&*at);
+  if (added) count(at->first, true);
+  if (added && is_dotted(at->first)) dotted_.emplace(without_dots(at->first), &entry);
   if (!added && entry.options.no_local) --no_local_;
   if (subscription.options.no_local) ++no_local_;
   entry.moved |= (entry.options.qos == 0) != (subscription.options.qos == 0);
@@ -80,8 +148,20 @@ void MqttFilterTable::erase(std::string_view filter) {
   const auto found = entries_.find(filter);
   if (found == entries_.end()) return;
   if (found->second.options.no_local) --no_local_;
-  std::erase(inexact_, &*found);
+  if (is_dotted(filter)) {
+    const auto [first, end] = dotted_.equal_range(without_dots(filter));
+    dotted_.erase(
+        std::find_if(first, end, [&](const auto& one) { return one.second == &found->second; }));
+  }
+  count(filter, false);
   entries_.erase(found);
+}
+
+void MqttFilterTable::count(std::string_view filter, bool added) {
+  const std::size_t held = (is_dotted(filter) ? 2 : 1) * (kMqttEntryBytes + filter.size());
+  counted_.set(added ? counted_.size() + held : counted_.size() - held);
+  text_bytes_ = added ? text_bytes_ + filter.size() : text_bytes_ - filter.size();
+  if (mqtt::has_wildcard(filter) && !mqtt::is_shared(filter)) added ? ++wildcards_ : --wildcards_;
 }
 
 void MqttFilterTable::Match::add(const mqtt::SubscriptionOptions& options) {
@@ -99,17 +179,16 @@ MqttFilterTable::Match MqttFilterTable::match(const Candidate& message) const {
     match.any |= entry.moved || acknowledged == message.acknowledged;
     match.elsewhere |= !entry.moved && acknowledged && !message.acknowledged;
   };
-  const auto exact = entries_.find(message.topic);
-  if (exact != entries_.end() && !mqtt::is_shared(exact->first) &&
-      (inexact_.empty() || !is_inexact(exact->first))) {
-    add(exact->second);
+  const auto add_unshared = [&add](const Entries::value_type& one) {
+    if (!mqtt::is_shared(one.first)) add(one.second);
+  };
+  if (wildcards_ != 0) {
+    visit_matching_filters(entries_, message.topic, add_unshared);
+  } else if (const auto exact = entries_.find(message.topic); exact != entries_.end()) {
+    add_unshared(*exact);
   }
-  for (const Entries::value_type* one : inexact_) {
-    if (message.converted ? matches_converted(one->first, message.topic)
-                          : mqtt::matches(one->first, message.topic)) {
-      add(one->second);
-    }
-  }
+  if (message.converted)
+    visit_matching_filters(dotted_, message.topic, [&add](const auto& one) { add(*one.second); });
   return match;
 }
 

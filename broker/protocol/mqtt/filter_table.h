@@ -6,18 +6,25 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "broker/codec/mqtt/packets.h"
+#include "broker/session/held_bytes.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker {
 
 struct MqttSubscription {
-  // `acknowledged`: the binding leads to the queue for QoS 1 and 2.
-  static MqttSubscription of(const cluster::metadata::BindingRecord& binding, bool acknowledged);
+  // `acknowledged`: the binding leads to the queue for QoS 1 and 2. Any client that may bind the
+  // queue can have written it, so a recorded filter counts only if it belongs to the binding's key,
+  // and a shared subscription only tells what to ask for. None: it is no subscription.
+  static std::optional<MqttSubscription> of(const cluster::metadata::BindingRecord& binding,
+                                            bool acknowledged);
+  // Whether the binding is the record of a shared subscription.
+  static bool is_share_record(const cluster::metadata::BindingRecord& binding);
   // Its routing key and arguments. A shared subscription has one that selects nothing, as a record.
   void describe(cluster::metadata::BindingRecord& binding) const;
 
@@ -49,6 +56,8 @@ class MqttFilterTable {
   };
 
   std::size_t size() const { return entries_.size(); }
+  // The length of all filters together.
+  std::size_t text_bytes() const { return text_bytes_; }
   const auto& entries() const { return entries_; }
   const Entry* find(std::string_view filter) const;
   void set(const MqttSubscription& subscription);
@@ -60,8 +69,15 @@ class MqttFilterTable {
  private:
   using Entries = std::map<std::string, Entry, std::less<>>;
 
+  void count(std::string_view filter, bool added);
+
   Entries entries_;
-  std::vector<const Entries::value_type*> inexact_;  // those that a look-up by topic may miss
+  // The unshared filters that have dots, with slashes in their place. A routing key cannot tell the
+  // two apart.
+  std::multimap<std::string, const Entry*, std::less<>> dotted_;
+  CountedBytes counted_;
+  std::size_t text_bytes_ = 0;
+  std::uint32_t wildcards_ = 0;  // unshared filters that have one
   std::uint32_t no_local_ = 0;
 };
 

@@ -189,7 +189,10 @@ bool MqttOutbound::write(const MqttView& view, const MqttFilterTable::Match& mat
                 fmt::format("a packet of {} bytes is too large for the client", size));
     return false;
   }
-  if (new_alias) aliases_.emplace(head.topic, aliases_.size() + 1);
+  if (new_alias) {
+    aliases_.emplace(head.topic, aliases_.size() + 1);
+    alias_bytes_.set(alias_bytes_.size() + kMqttEntryBytes + head.topic.size());
+  }
   runtime::OutChain& out = client_.out();
   mqtt::write_publish_head(out, head, terms.version);
   append_body(out, view.payload());

@@ -19,6 +19,7 @@
 #include "broker/protocol/mqtt/retained_fetch.h"
 #include "broker/protocol/mqtt/session_log.h"
 #include "broker/runtime/fifo.h"
+#include "broker/session/held_bytes.h"
 
 namespace ringtail::broker {
 
@@ -76,6 +77,7 @@ class MqttOutbound {
   runtime::Fifo<Waiting> waiting_;
   std::vector<std::pair<DeliveryId, Settlement>> unsettled_;
   std::map<std::string, std::uint16_t, std::less<>> aliases_;
+  CountedBytes alias_bytes_;
   std::uint64_t highest_number_ = 0;  // of those sent
   std::uint32_t unacknowledged_ = 0;
   std::uint16_t last_shared_id_ = 0;

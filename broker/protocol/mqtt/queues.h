@@ -1,5 +1,8 @@
-// The queues of MQTT sessions: their names, and creating and deleting them on the broker's own
-// authority. The callers check the client's permissions.
+// The queues of MQTT sessions: their names, and every change that a client makes to them and to
+// their bindings. A change needs the same permissions as over AMQP, and fails the session without
+// them. It is called from a step, which is repeated if a back end must be asked first.
+//
+// The queues of MQTT state belong to the broker, so no permission names them.
 #pragma once
 
 #include <cstdint>
@@ -33,6 +36,20 @@ using MqttQueueDone = std::function<void(const QueueRecordPtr&)>;
 void ensure_mqtt_queue(MqttClient& client, const MqttQueue& wanted, MqttQueueDone done);
 void delete_mqtt_queue(MqttClient& client, const cluster::metadata::QueueRecord& queue,
                        Session::Done done);
+// The queue may be one that ensure_mqtt_queue() is still creating. Both then share one write.
+void bind_mqtt_queue(MqttClient& client, const cluster::metadata::BindingRecord& binding);
+void unbind_mqtt_queue(MqttClient& client, const cluster::metadata::BindingRecord& binding);
+// What those two would fail with.
+Refusal refuse_mqtt_binding(MqttClient& client, const cluster::metadata::BindingRecord& binding,
+                            bool unbind);
+
+// These two clean up after a session, when no back end can be asked any more.
+// Gives a queue its final expiry, or deletes it if that is 0. The client was allowed to configure
+// it.
+void release_mqtt_queue(MqttClient& client, const MqttQueue& wanted);
+// Removes the binding that makes the client's own session a member of a shared subscription.
+void end_mqtt_membership(MqttClient& client, const cluster::metadata::BindingRecord& binding);
+
 // Of an existing queue. UINT32_MAX: never.
 std::uint32_t expiry_of_mqtt_queue(const cluster::metadata::QueueRecord& queue);
 

@@ -58,20 +58,33 @@ void MqttSessionLog::write(std::string_view kind, std::string_view body) {
   const queue::MessageRef entry(queue::Message::create(
       runtime::as_bytes(encode_route("", kind)), kPersistent, body.size(), {.persistent = true}));
   entry->append_body(runtime::as_bytes(body));
-  store(entry);
+  enqueue(entry);
   writing_ = client_.session().publisher().last_id();
 }
 
-void MqttSessionLog::store(const queue::MessageRef& message) {
+void MqttSessionLog::enqueue(const queue::MessageRef& entry) {
   Publisher& publisher = client_.session().publisher();
   publisher.set_confirming(true);
-  publisher.enqueue_unchecked(message, queue_);
+  publisher.enqueue_unchecked(entry, queue_);
+}
+
+void MqttSessionLog::store(const queue::MessageRef& message) {
+  set_held_size(state_.last_sequence, message->footprint());
+  enqueue(message);
+}
+
+void MqttSessionLog::set_held_size(std::uint64_t sequence, std::uint64_t size) {
+  held_bytes_ += size - std::exchange(held_sizes_[sequence], size);
+}
+
+bool MqttSessionLog::has_room_for(std::uint16_t packet_id, std::size_t size) const {
+  return held_bytes_ == 0 || held_bytes_ + size <= mqtt_unreleased_bytes_max(client_.services()) ||
+         state_.held.contains(packet_id);
 }
 
 void MqttSessionLog::hold(std::uint16_t packet_id, Annotations& annotations) {
   state_.held[packet_id] = ++state_.last_sequence;
   if (queue_ == nullptr) return;
-  held_sequences_.insert(state_.last_sequence);
   annotations.sequence = state_.last_sequence;
   annotations.packet_id = packet_id;
 }
@@ -79,7 +92,7 @@ void MqttSessionLog::hold(std::uint16_t packet_id, Annotations& annotations) {
 bool MqttSessionLog::release(std::uint16_t packet_id) {
   const auto held = state_.held.extract(packet_id);
   if (held.empty()) return false;
-  held_sequences_.erase(held.mapped());
+  if (const auto size = held_sizes_.extract(held.mapped())) held_bytes_ -= size.mapped();
   if (queue_ != nullptr) last_released_ = std::max(last_released_, held.mapped());
   if (const auto delivery = held_deliveries_.extract(held.mapped()))
     settle(delivery.mapped(), Settlement::kReject);
@@ -113,6 +126,8 @@ void MqttSessionLog::on_confirm(PublishId id, bool multiple, bool accepted) {
 }
 
 void MqttSessionLog::do_work() {
+  counted_.set(kMqttEntryBytes *
+               (state_.held.size() + held_sizes_.size() + state_.releasing.size()));
   if (loading_) load();
   if (loading_) return;
   for (const Arrival& arrival : std::exchange(arrived_, {})) take(arrival);
@@ -154,7 +169,7 @@ void MqttSessionLog::load() {
   }
   last_delivered_ = state_.last_sequence = stored.last_sequence;
   if (resume_) state_ = std::move(stored);
-  for (const auto& [packet_id, sequence] : state_.held) held_sequences_.insert(sequence);
+  for (const auto& [packet_id, sequence] : state_.held) set_held_size(sequence, 0);
   loading_ = false;
   marker_.clear();
   // A discarded state must not come back, so the next step waits for its replacement.
@@ -172,7 +187,8 @@ void MqttSessionLog::take(const Arrival& arrival) {
   } else {
     const std::uint64_t sequence = Annotations::of(*arrival.message).sequence;
     last_delivered_ = std::max(last_delivered_, sequence);
-    if (!held_sequences_.contains(sequence)) return settle(arrival.id, Settlement::kReject);
+    if (!held_sizes_.contains(sequence)) return settle(arrival.id, Settlement::kReject);
+    set_held_size(sequence, arrival.message->footprint());
     if (const DeliveryId earlier = std::exchange(held_deliveries_[sequence], arrival.id))
       settle(earlier, Settlement::kRequeue);
   }

@@ -10,7 +10,6 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -19,6 +18,7 @@
 #include "broker/message/annotations.h"
 #include "broker/protocol/mqtt/client.h"
 #include "broker/protocol/mqtt/exactly_once.h"
+#include "broker/session/held_bytes.h"
 
 namespace ringtail::broker {
 
@@ -31,15 +31,19 @@ class MqttSessionLog {
   MqttExactlyOnce& state() { return state_; }
   std::size_t held() const { return state_.held.size(); }
   bool is_stored() const { return queue_ != nullptr; }
-  bool loading() const { return loading_ || discarding_; }
+  bool delays_input() const {
+    return loading_ || discarding_ || next_.replies.size() >= kMqttWaitingRepliesMax;
+  }
   // Adds the steps that create or read the queue. Without `resume`, its state is discarded and its
   // messages are published.
   void open(bool resume);
   // Applies the session's final expiry interval.
   void close();
 
+  bool has_room_for(std::uint16_t packet_id, std::size_t size) const;
   // Notes a QoS 2 message in the annotations that it is to be stored with.
   void hold(std::uint16_t packet_id, Annotations& annotations);
+  // Stores the message of the last hold().
   void store(const queue::MessageRef& message);
   // Returns whether the packet id was held.
   bool release(std::uint16_t packet_id);
@@ -71,6 +75,8 @@ class MqttSessionLog {
   };
 
   void write(std::string_view kind, std::string_view body);
+  void enqueue(const queue::MessageRef& entry);
+  void set_held_size(std::uint64_t sequence, std::uint64_t size);
   void load();
   void take(const Arrival& arrival);
   void apply(const Effects& effects);
@@ -81,7 +87,9 @@ class MqttSessionLog {
   QueueRecordPtr queue_;
   std::vector<Arrival> arrived_;
   std::map<std::uint64_t, DeliveryId> held_deliveries_;  // by sequence number
-  std::set<std::uint64_t> held_sequences_;
+  std::map<std::uint64_t, std::uint64_t> held_sizes_;    // by sequence number
+  std::uint64_t held_bytes_ = 0;                         // their sum
+  CountedBytes counted_;                                 // the messages count themselves
   // The highest sequence numbers that the queue has delivered, and that the client has released.
   std::uint64_t last_delivered_ = 0;
   std::uint64_t last_released_ = 0;

@@ -3,24 +3,34 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 
 #include "broker/auth/auth.h"
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/codec/mqtt/topics.h"
-#include "broker/topology/channel_names.h"
 
 namespace ringtail::broker {
 
 using amqp::Permission;
-using cluster::metadata::CommandResult;
 using cluster::metadata::DestinationKind;
-using cluster::metadata::Outcome;
 using cluster::metadata::QueueRecord;
 
 namespace {
 
-constexpr std::size_t kSubscriptionsMax = 10'000;
 constexpr std::uint32_t kSharedExpiryMinS = 5;
 constexpr std::string_view kMemberArgument = "x-mqtt-member";
+constexpr std::size_t kMembersCheckedMin = 8;
+
+// A shared subscription is recorded at the queue for QoS 1.
+bool is_acknowledged(const MqttSubscription& subscription) {
+  return subscription.options.qos > 0 || mqtt::is_shared(subscription.filter);
+}
+
+mqtt::Reason reason_of_refusal(const amqp::AmqpError& error) {
+  if (error.cause == amqp::AmqpError::Cause::kLimit) return mqtt::Reason::kQuotaExceeded;
+  return error.code == amqp::ReplyCode::kAccessRefused ? mqtt::Reason::kNotAuthorized
+                                                       : mqtt::Reason::kUnspecifiedError;
+}
 
 }  // namespace
 
@@ -36,11 +46,11 @@ MqttQueue MqttStoredSession::wanted_queue(bool acknowledged) const {
 
 // --- bindings -----------------------------------------------------------------------------------
 
-std::vector<MqttStoredSession::Binding> MqttStoredSession::bindings_of(
-    std::string_view queue) const {
+std::vector<MqttStoredSession::Binding> MqttStoredSession::bindings_of(std::string_view queue,
+                                                                       std::size_t limit) const {
   std::vector<Binding> bindings;
   client_.services().view.visit_bindings_to(client_.vhost(), DestinationKind::kQueue, queue, 0,
-                                            SIZE_MAX, [&](const Binding& binding) {
+                                            limit, [&](const Binding& binding) {
                                               if (binding.source == client_.config().exchange)
                                                 bindings.push_back(binding);
                                             });
@@ -49,9 +59,8 @@ std::vector<MqttStoredSession::Binding> MqttStoredSession::bindings_of(
 
 MqttStoredSession::Binding MqttStoredSession::own_binding(
     const MqttSubscription& subscription) const {
-  const bool acknowledged = subscription.options.qos > 0 || mqtt::is_shared(subscription.filter);
   Binding binding{client_.vhost(), client_.config().exchange, DestinationKind::kQueue,
-                  mqtt_session_queue(client_.client_id(), acknowledged)};
+                  mqtt_session_queue(client_.client_id(), is_acknowledged(subscription))};
   subscription.describe(binding);
   return binding;
 }
@@ -68,112 +77,154 @@ MqttStoredSession::Binding MqttStoredSession::member_binding(std::string_view su
               .encode()};
 }
 
-void MqttStoredSession::bind(const Binding& binding) {
-  client_.session().topology().propose(
-      cluster::metadata::Bind{binding}, [this, binding](const CommandResult& result) {
-        if (result.outcome == Outcome::kNoExchange) {
-          client_.session().require(amqp::not_found_exchange(binding.vhost, binding.source));
-        } else if (result.outcome == Outcome::kNoDestination) {
-          client_.session().require(amqp::not_found_queue(binding.vhost, binding.destination));
-        }
-      });
-}
-
-void MqttStoredSession::unbind(const Binding& binding) {
-  client_.session().topology().propose(cluster::metadata::Unbind{binding},
-                                       [](const CommandResult&) {});
-}
-
-// An interrupted change may have left more than one binding for a filter.
+// It may be repeated after an interruption.
 void MqttStoredSession::unbind_others(const std::string& filter, const Binding* kept) {
-  const std::string key = own_binding({filter}).routing_key;
-  for (const bool acknowledged : {false, true}) {
-    for (const Binding& binding :
-         bindings_of(mqtt_session_queue(client_.client_id(), acknowledged))) {
-      if (binding.routing_key == key && (kept == nullptr || binding != *kept) &&
-          MqttSubscription::of(binding, acknowledged).filter == filter) {
-        unbind(binding);
-      }
-    }
+  for (auto [at, end] = other_bindings_.equal_range(filter); at != end && !client_.interrupted();) {
+    if (kept == nullptr || at->second != *kept) unbind_mqtt_queue(client_, at->second);
+    if (!client_.interrupted()) at = other_bindings_.erase(at);
   }
 }
 
-// Those whose sessions have expired, or ended with their node.
-void MqttStoredSession::remove_stale_members(const std::string& shared_queue) {
-  for (const Binding& binding : bindings_of(shared_queue)) {
+// Those whose sessions have expired, or ended with their node. Checking all at each join would be
+// quadratic, so a join checks twice as many with half the probability.
+void MqttStoredSession::remove_stale_members(const Binding& own) {
+  const int doublings = std::countr_zero(client_.services().shard.env().rng().next() | 1U << 24);
+  for (const Binding& binding : bindings_of(own.destination, kMembersCheckedMin << doublings)) {
     const auto member = amqp::find_in_table(runtime::as_bytes(binding.arguments), kMemberArgument);
-    if (member && client_.find_queue(member->as_text().value_or("")) == nullptr) unbind(binding);
+    if (member && binding.routing_key == own.routing_key && !client_.interrupted() &&
+        client_.find_queue(member->as_text().value_or("")) == nullptr) {
+      unbind_mqtt_queue(client_, binding);
+    }
   }
 }
 
 // --- opening and closing ------------------------------------------------------------------------
 
-// A client that only publishes needs no permission for the queue that marks its session.
-void MqttStoredSession::require_if_subscribed(const QueueRecordPtr& queue, Permission permission) {
-  const auto ignore = [](const Binding&) {};
-  if (client_.services().view.visit_bindings_to(queue->vhost, DestinationKind::kQueue, queue->name,
-                                                0, 1, ignore) == 0)
-    return;
-  client_.steps().add([this, queue, permission] {
-    client_.session().require(
-        refuse_permission(client_.session().declarer(), permission, "queue", queue->name));
+// A back end's refusal is known only once, so each check that may be refused has its own step.
+void MqttStoredSession::add_check(Permission permission, std::string_view kind, std::string name,
+                                  std::function<void(Refusal)> then) {
+  client_.steps().add([this, permission, kind, name = std::move(name), then = std::move(then)] {
+    Refusal refusal = client_.refuse(permission, kind, name);
+    if (!client_.interrupted()) then(std::move(refusal));
   });
+}
+
+void MqttStoredSession::open(bool clean_start) {
+  std::array<QueueRecordPtr, 2> earlier = {queue(false), queue(true)};
+  for (const bool acknowledged : {false, true}) {
+    if (const QueueRecordPtr& one = earlier.at(acknowledged))
+      add_earlier_steps(one, acknowledged, !clean_start && !one->exclusive());
+  }
+  // Nothing changes until both queues have been checked.
+  client_.steps().add([this, earlier] {
+    for (const bool acknowledged : {false, true}) {
+      const QueueRecordPtr& one = earlier.at(acknowledged);
+      Slot& slot = slots_.at(acknowledged);
+      if (slot.resumed) {
+        load_subscriptions(*one, acknowledged);
+      } else if (std::exchange(slot.may_configure, false)) {
+        client_.steps().add([this, one, acknowledged] { discard(*one, acknowledged); });
+      }
+    }
+    client_.terms().stored = is_resumed();
+    if (!slots_[1].resumed && (is_resumed() || client_.terms().session_expiry_s != 0))
+      add_marking_steps();
+    add_resuming_steps();
+  });
+}
+
+void MqttStoredSession::add_earlier_steps(const QueueRecordPtr& earlier, bool acknowledged,
+                                          bool resumes) {
+  found_earlier_ = true;
+  Slot& slot = slots_.at(acknowledged);
+  add_check(resumes ? Permission::kRead : Permission::kConfigure, "queue", earlier->name,
+            [this, earlier, resumes, &slot](Refusal refusal) {
+              if (refusal) return leave_alone(*earlier, std::move(refusal));
+              (resumes ? slot.resumed : slot.may_configure) = true;
+            });
+  if (!resumes) return;
+  add_check(Permission::kConfigure, "queue", earlier->name,
+            [this, earlier, &slot](const Refusal& refusal) {
+              slot.may_configure = slot.resumed && !refusal;
+              if (slot.resumed && refusal)
+                client_.terms().session_expiry_s = expiry_of_mqtt_queue(*earlier);
+            });
+}
+
+// A queue without bindings may only mark a session that never subscribed, so it must not lock out a
+// client that publishes.
+void MqttStoredSession::leave_alone(const QueueRecord& earlier, Refusal refusal) {
+  if (client_.services().view.visit_bindings_to(earlier.vhost, DestinationKind::kQueue,
+                                                earlier.name, 0, 1, [](const Binding&) {}) != 0)
+    return void(client_.session().require(std::move(refusal)));
+  add_check(Permission::kWrite, "exchange", client_.config().exchange,
+            [this, refusal = std::move(refusal)](const Refusal& may_not_publish) {
+              if (may_not_publish) client_.session().require(refusal);
+            });
 }
 
 void MqttStoredSession::load_subscriptions(const QueueRecord& queue, bool acknowledged) {
-  for (const Binding& binding : bindings_of(queue.name))
-    filters_.set(MqttSubscription::of(binding, acknowledged));
+  for (Binding& binding : bindings_of(queue.name)) {
+    const auto subscription = MqttSubscription::of(binding, acknowledged);
+    if (!subscription) continue;
+    const std::string& filter = subscription->filter;
+    if (const MqttFilterTable::Entry* const replaced = filters_.find(filter))
+      other_bindings_.emplace(filter, own_binding({filter, replaced->options}));
+    if (binding != own_binding(*subscription)) other_bindings_.emplace(filter, std::move(binding));
+    filters_.set(*subscription);
+  }
 }
 
-bool MqttStoredSession::open(bool clean_start) {
-  std::array<bool, 2> resumed = {};
-  for (const bool acknowledged : {false, true}) {
-    const QueueRecordPtr earlier = queue(acknowledged);
-    if (earlier == nullptr) continue;
-    resumed.at(acknowledged) = !clean_start && !earlier->exclusive();
-    require_if_subscribed(earlier,
-                          resumed.at(acknowledged) ? Permission::kRead : Permission::kConfigure);
-    if (resumed.at(acknowledged)) {
-      load_subscriptions(*earlier, acknowledged);
-      continue;
-    }
-    client_.steps().add([this, earlier, acknowledged] {
-      for (const Binding& binding : bindings_of(earlier->name)) {
-        const std::string filter = MqttSubscription::of(binding, acknowledged).filter;
-        if (mqtt::is_shared(filter)) unbind(member_binding(filter));
-      }
-      delete_mqtt_queue(client_, *earlier, [] {});
-    });
+void MqttStoredSession::discard(const QueueRecord& queue, bool acknowledged) {
+  const std::vector<Binding> bindings = bindings_of(queue.name);
+  delete_mqtt_queue(client_, queue, [] {});
+  if (client_.interrupted()) return;
+  for (const Binding& binding : bindings) {
+    const auto subscription = MqttSubscription::of(binding, acknowledged);
+    if (subscription && mqtt::is_shared(subscription->filter))
+      end_mqtt_membership(client_, member_binding(subscription->filter));
   }
-  const bool present = resumed[0] || resumed[1];
-  client_.terms().stored = present || client_.terms().session_expiry_s != 0;
-  client_.steps().add([this, resumed] {
-    if (client_.terms().stored) consume_own(true, true);
-    if (resumed[0]) consume_own(false, true);
-  });
+}
+
+// The queue for QoS 1 stores a session that has no subscriptions yet.
+void MqttStoredSession::add_marking_steps() {
+  const std::string name = mqtt_session_queue(client_.client_id(), true);
+  const auto stay_unmarked = [this](const amqp::AmqpError& error) {
+    if (client_.terms().stored) return;
+    client_.log(
+        runtime::LogLevel::kInfo,
+        fmt::format("the session is not stored until it subscribes: {}", for_log(error.text)));
+  };
+  add_check(Permission::kConfigure, "queue", name,
+            [this, name, stay_unmarked](const Refusal& no_configure) {
+              if (no_configure) return stay_unmarked(*no_configure);
+              add_check(Permission::kRead, "queue", name,
+                        [this, stay_unmarked](const Refusal& no_read) {
+                          if (no_read) return stay_unmarked(*no_read);
+                          slots_[1].may_configure = client_.terms().stored = true;
+                          client_.steps().add([this] { ensure_own_queue(true); });
+                          add_consuming_step(true, true);
+                        });
+            });
+}
+
+void MqttStoredSession::add_resuming_steps() {
+  for (const bool acknowledged : {true, false}) {
+    const Slot& slot = slots_.at(acknowledged);
+    if (!slot.resumed) continue;
+    if (slot.may_configure)
+      client_.steps().add([this, acknowledged] { ensure_own_queue(acknowledged); });
+    add_consuming_step(acknowledged, true);
+  }
   for (const auto& [filter, entry] : filters_.entries()) {
-    if (!mqtt::is_shared(filter)) continue;
-    client_.steps().add([this, name = mqtt_shared_queue(filter)] {
-      client_.session().require(
-          refuse_permission(client_.session().declarer(), Permission::kRead, "queue", name));
-    });
-    add_sharing_steps(filter, true);
+    if (mqtt::is_shared(filter)) add_sharing_steps(filter, true);
   }
-  return present;
 }
 
 void MqttStoredSession::start_deliveries() {
   Subscriptions& consumers = client_.session().subscriptions();
-  for (const bool acknowledged : {false, true}) {
-    const std::string tag(kMqttQueueTags.at(acknowledged));
-    if (!consumers.has_tag(tag)) continue;
-    client_.steps().add(
-        [this, &consumers, tag, name = mqtt_session_queue(client_.client_id(), acknowledged)] {
-          const bool refused = client_.refuse(Permission::kRead, "queue", name).has_value();
-          if (!refused && !client_.session().awaits_permission())
-            consumers.set_credit(tag, std::nullopt);
-        });
-  }
+  for (const std::string_view tag : kMqttQueueTags)
+    consumers.set_credit(std::string(tag), std::nullopt);
   for (const auto& [filter, entry] : filters_.entries()) {
     if (mqtt::is_shared(filter)) consumers.set_credit(filter, std::nullopt);
   }
@@ -181,139 +232,164 @@ void MqttStoredSession::start_deliveries() {
 
 // A clean start on a node that could not reach this one replaces a queue under the same name.
 bool MqttStoredSession::consumes(const QueueRecordPtr& queue, bool acknowledged) const {
-  return queue != nullptr && queue->qid == consumed_.at(acknowledged) &&
+  return queue != nullptr && queue->qid == slots_.at(acknowledged).consumed &&
          client_.session().has_consumer(std::string(kMqttQueueTags.at(acknowledged)));
 }
 
 void MqttStoredSession::close(const Session::Done& done) {
-  Session& session = client_.session();
-  const bool ends = client_.terms().session_expiry_s == 0;
   const QueueRecordPtr member = queue(true);
-  const bool leaves_shares = ends && (member == nullptr || consumes(member, true));
+  const bool leaves_shares =
+      client_.terms().session_expiry_s == 0 &&
+      (member == nullptr || (consumes(member, true) && slots_[1].may_configure));
   for (const auto& [filter, entry] : filters_.entries()) {
-    if (leaves_shares && mqtt::is_shared(filter)) unbind(member_binding(filter));
+    if (leaves_shares && mqtt::is_shared(filter))
+      end_mqtt_membership(client_, member_binding(filter));
   }
   for (const bool acknowledged : {false, true}) {
-    const QueueRecordPtr own = queue(acknowledged);
-    if (!client_.terms().stored || !consumes(own, acknowledged)) continue;
-    ends ? delete_mqtt_queue(client_, *own, [] {})
-         : ensure_mqtt_queue(client_, wanted_queue(acknowledged), [](const QueueRecordPtr&) {});
+    if (client_.terms().stored && slots_.at(acknowledged).may_configure &&
+        consumes(queue(acknowledged), acknowledged)) {
+      release_mqtt_queue(client_, wanted_queue(acknowledged));
+    }
   }
-  session.after_pending(done);
+  client_.session().after_pending(done);
 }
 
 // --- consuming ----------------------------------------------------------------------------------
 
-void MqttStoredSession::consume(const QueueRecordPtr& queue, std::string_view tag, bool paused) {
-  const bool own = !mqtt::is_shared(tag);
+void MqttStoredSession::consume(const std::string& queue, std::string_view tag, bool paused) {
   SubscribeOptions options{.tag = std::string(tag),
                            .no_ack = tag == kMqttQueueTags[0],
-                           .exclusive = own && !queue->exclusive(),
                            .cancel_on_failover = false,
                            .numbered = true};
   if (paused) options.credit = 0;
-  if (own) consumed_.at(tag == kMqttQueueTags[1]) = queue->qid;
-  client_.session().subscriptions().subscribe(queue, std::move(options), [] {});
+  if (const QueueRecordPtr own = mqtt::is_shared(tag) ? nullptr : client_.find_queue(queue)) {
+    options.exclusive = !own->exclusive();
+    slots_.at(tag == kMqttQueueTags[1]).consumed = own->qid;
+  }
+  client_.session().subscribe(queue, std::move(options), [] {});
 }
 
-void MqttStoredSession::consume_own(bool acknowledged, bool paused) {
+void MqttStoredSession::ensure_own_queue(bool acknowledged) {
+  if (!client_.session().has_consumer(std::string(kMqttQueueTags.at(acknowledged))))
+    ensure_mqtt_queue(client_, wanted_queue(acknowledged), [](const QueueRecordPtr&) {});
+}
+
+void MqttStoredSession::add_consuming_step(bool acknowledged, bool paused) {
   const std::string_view tag = kMqttQueueTags.at(acknowledged);
-  Subscriptions& consumers = client_.session().subscriptions();
-  if (consumers.has_tag(std::string(tag)))
-    return consumers.set_credit(std::string(tag), std::nullopt);
-  ensure_mqtt_queue(
-      client_, wanted_queue(acknowledged),
-      [this, tag, paused](const QueueRecordPtr& queue) { consume(queue, tag, paused); });
+  if (client_.session().has_consumer(std::string(tag))) return;
+  client_.steps().add([this, acknowledged, tag, paused] {
+    consume(mqtt_session_queue(client_.client_id(), acknowledged), tag, paused);
+  });
 }
 
 void MqttStoredSession::add_sharing_steps(const std::string& subscription, bool paused) {
-  client_.steps().add([this, subscription, paused] {
-    if (client_.session().has_consumer(subscription)) return;
+  if (client_.session().has_consumer(subscription)) return;
+  client_.steps().add([this, subscription] {
     MqttQueue wanted{mqtt_shared_queue(subscription), MqttQueue::Use::kAtLeastOnce, true,
                      std::max(client_.terms().session_expiry_s, kSharedExpiryMinS)};
-    if (const QueueRecordPtr current = client_.find_queue(wanted.name)) {
+    const Binding own = member_binding(subscription);
+    if (!client_.services().view.has_binding(own) &&
+        !client_.session().require(refuse_mqtt_binding(client_, own, false)))
+      return;
+    if (const QueueRecordPtr current = client_.find_queue(wanted.name))
       wanted.expiry_s = std::max(wanted.expiry_s, expiry_of_mqtt_queue(*current));
+    ensure_mqtt_queue(client_, wanted, [](const QueueRecordPtr&) {});
+  });
+  client_.steps().add([this, subscription, paused] {
+    const Binding own = member_binding(subscription);
+    if (!client_.services().view.has_binding(own)) {
+      bind_mqtt_queue(client_, own);
+      remove_stale_members(own);
     }
-    ensure_mqtt_queue(client_, wanted, [this, subscription, paused](const QueueRecordPtr& queue) {
-      const Binding own = member_binding(subscription);
-      const std::vector<Binding> members = bindings_of(queue->name);
-      if (std::find(members.begin(), members.end(), own) == members.end()) bind(own);
-      remove_stale_members(queue->name);
-      consume(queue, subscription, paused);
-    });
+    if (!client_.interrupted()) consume(own.destination, subscription, paused);
   });
 }
 
 // --- subscribing --------------------------------------------------------------------------------
 
-Refusal MqttStoredSession::refuse_subscription(const MqttSubscription& wanted) {
-  const Declarer who = client_.session().declarer();
-  const Binding binding =
-      mqtt::is_shared(wanted.filter) ? member_binding(wanted.filter) : own_binding(wanted);
-  for (const Permission permission : {Permission::kConfigure, Permission::kRead}) {
-    if (Refusal refusal = refuse_permission(who, permission, "queue", binding.destination))
-      return refusal;
-  }
-  const auto exchange = who.services.view.exchange(binding.vhost, binding.source);
-  if (exchange != nullptr && exchange->type != "topic" && mqtt::has_wildcard(wanted.filter)) {
-    return amqp::precondition_failed(
-        fmt::format("wildcards need a topic exchange, but mqtt.exchange '{}' has type {}",
-                    exchange->name, exchange->type));
-  }
-  return refuse_binding(who, binding, false);
+Refusal MqttStoredSession::refuse_one_more(const std::string& filter) const {
+  if (filters_.find(filter) != nullptr) return std::nullopt;
+  if (filters_.size() >= kMqttSubscriptionsMax)
+    return limit_exceeded(
+        fmt::format("a session has at most {} subscriptions", kMqttSubscriptionsMax));
+  if (filters_.text_bytes() + filter.size() <= kMqttFilterBytesMax) return std::nullopt;
+  return limit_exceeded(
+      fmt::format("the filters of a session have at most {} bytes", kMqttFilterBytesMax));
 }
 
-void MqttStoredSession::subscribe(MqttSubscription wanted, Subscribed done) {
+// All that the steps of a subscription need, so that a refusal changes nothing.
+Refusal MqttStoredSession::refuse_subscription(const MqttSubscription& wanted) {
+  if (Refusal refusal = refuse_one_more(wanted.filter)) return refusal;
+  const Declarer who = client_.session().declarer();
+  std::vector<Binding> bindings = {own_binding(wanted)};
+  if (mqtt::is_shared(wanted.filter)) bindings.push_back(member_binding(wanted.filter));
+  for (const Binding& binding : bindings) {
+    for (const Permission permission : {Permission::kConfigure, Permission::kRead}) {
+      if (Refusal refusal = refuse_permission(who, permission, "queue", binding.destination))
+        return refusal;
+    }
+    if (Refusal refusal = refuse_mqtt_binding(client_, binding, false)) return refusal;
+  }
+  const auto exchange = who.services.view.exchange(client_.vhost(), client_.config().exchange);
+  if (exchange == nullptr || exchange->type == "topic" || !mqtt::has_wildcard(wanted.filter))
+    return std::nullopt;
+  return amqp::precondition_failed(
+      fmt::format("wildcards need a topic exchange, but mqtt.exchange '{}' has type {}",
+                  exchange->name, exchange->type));
+}
+
+void MqttStoredSession::subscribe(MqttSubscription wanted, Answer done) {
   // A shared message may go to another member after a failure, which QoS 2 does not allow.
   if (mqtt::is_shared(wanted.filter))
     wanted.options.qos = std::min<std::uint8_t>(wanted.options.qos, 1);
   client_.steps().add([this, wanted = std::move(wanted), done = std::move(done)] {
-    const bool full =
-        filters_.size() >= kSubscriptionsMax && filters_.find(wanted.filter) == nullptr;
-    const Refusal refusal = full ? amqp::precondition_failed(fmt::format(
-                                       "a session has at most {} subscriptions", kSubscriptionsMax))
-                                 : client_.checked(refuse_subscription(wanted));
-    if (client_.session().awaits_permission()) return;
-    if (refusal) {
-      client_.log(runtime::LogLevel::kWarning,
-                  fmt::format("subscription '{}' refused: {}", for_log(wanted.filter),
-                              for_log(refusal->text)));
-      return done(full ? mqtt::Reason::kQuotaExceeded
-                  : refusal->code == amqp::ReplyCode::kAccessRefused
-                      ? mqtt::Reason::kNotAuthorized
-                      : mqtt::Reason::kUnspecifiedError);
-    }
+    const Refusal refusal = client_.checked(refuse_subscription(wanted));
+    if (client_.interrupted()) return;
+    if (refusal) return done(reason_of_refusal(*refusal), refusal->text);
     add_subscription_steps(wanted);
-    client_.steps().add([done, qos = wanted.options.qos] { done(mqtt::Reason{qos}); });
+    client_.steps().add([done, qos = wanted.options.qos] { done(mqtt::Reason{qos}, {}); });
   });
 }
 
 void MqttStoredSession::add_subscription_steps(const MqttSubscription& wanted) {
-  const MqttFilterTable::Entry* const earlier = filters_.find(wanted.filter);
-  if (earlier != nullptr && earlier->options == wanted.options) return;
-  const bool replaces = earlier != nullptr;
-  const bool shared = mqtt::is_shared(wanted.filter);
+  if (const MqttFilterTable::Entry* const earlier = filters_.find(wanted.filter)) {
+    if (earlier->options == wanted.options) return;
+    other_bindings_.emplace(wanted.filter, own_binding({wanted.filter, earlier->options}));
+  }
+  const bool acknowledged = is_acknowledged(wanted);
   filters_.set(wanted);
-  // The queue and its binding share one write of the metadata.
-  client_.steps().add([this, wanted, replaces, shared] {
-    consume_own(wanted.options.qos > 0 || shared, false);
+  slots_.at(acknowledged).may_configure = true;
+  if (client_.terms().session_expiry_s != 0) client_.terms().stored = true;
+  client_.steps().add([this, wanted, acknowledged] {
     const Binding binding = own_binding(wanted);
-    bind(binding);
-    if (replaces) unbind_others(wanted.filter, &binding);
+    ensure_own_queue(acknowledged);
+    if (!client_.interrupted()) bind_mqtt_queue(client_, binding);
+    unbind_others(wanted.filter, &binding);
   });
-  if (shared) add_sharing_steps(wanted.filter, false);
+  add_consuming_step(acknowledged, false);
+  if (mqtt::is_shared(wanted.filter)) add_sharing_steps(wanted.filter, false);
 }
 
-bool MqttStoredSession::unsubscribe(const std::string& filter) {
-  if (filters_.find(filter) == nullptr) return false;
-  client_.steps().add([this, filter] {
+void MqttStoredSession::unsubscribe(std::string filter, Answer done) {
+  client_.steps().add([this, filter = std::move(filter), done = std::move(done)] {
+    const MqttFilterTable::Entry* const entry = filters_.find(filter);
+    if (entry == nullptr) return done(mqtt::Reason::kNoSubscriptionExisted, {});
+    std::vector<Binding> bindings = {own_binding({filter, entry->options})};
+    if (mqtt::is_shared(filter)) bindings.push_back(member_binding(filter));
+    for (const Binding& binding : bindings) {
+      const Refusal refusal = client_.checked(refuse_mqtt_binding(client_, binding, true));
+      if (client_.interrupted()) return;
+      if (refusal) return done(reason_of_refusal(*refusal), refusal->text);
+    }
+    for (const Binding& binding : bindings) unbind_mqtt_queue(client_, binding);
     unbind_others(filter, nullptr);
-    if (!mqtt::is_shared(filter)) return;
-    unbind(member_binding(filter));
-    client_.session().cancel(filter, [] {});
+    if (client_.interrupted()) return;
+    if (mqtt::is_shared(filter)) client_.session().cancel(filter, [] {});
+    client_.steps().add([this, filter, done] {
+      filters_.erase(filter);
+      done(mqtt::Reason::kSuccess, {});
+    });
   });
-  client_.steps().add([this, filter] { filters_.erase(filter); });
-  return true;
 }
 
 }  // namespace ringtail::broker

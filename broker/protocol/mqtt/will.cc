@@ -66,7 +66,8 @@ AuthorisedMessage MqttWill::stamped(std::uint32_t delay_s) const {
 void MqttWill::publish(const Session::Done& done) {
   if (client_.identity().external == nullptr) is_permitted();
   if (!authorised_) return done();
-  const std::uint32_t delay_s = effective_delay_s();
+  // Only a client that may have a session's queues gets a queue for its will.
+  const std::uint32_t delay_s = client_.terms().stored ? effective_delay_s() : 0;
   const Session::Done go_on = [this, delay_s, done] {
     if (delay_s != 0) return publish_later(delay_s, done);
     publish_now();
