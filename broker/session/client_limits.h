@@ -1,6 +1,8 @@
 // Limits on what one client connection can make a node hold, each with its reason.
 #pragma once
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
@@ -17,8 +19,8 @@ inline constexpr std::size_t kConsumerBytesMax = 64 * 1024 * 1024;
 // What a consumer takes in its session and in its queue, apart from its tag and arguments.
 inline constexpr std::size_t kConsumerOverheadBytes = 512;
 
-// A connection that is not read cannot see its client close. While it holds uncommitted messages,
-// it sends a heartbeat this often, which fails once the client has gone.
+// A connection that is not read cannot see its client close. While it holds uncommitted or
+// unfinished messages, it sends a heartbeat this often, which fails once the client has gone.
 inline constexpr std::uint64_t kBlockedProbeMs = 1000;
 
 // Operators lower the watermark to pause publishers, which must not make the limits refuse them.
@@ -45,6 +47,12 @@ inline amqp::AmqpError limit_exceeded(std::string text) {
   amqp::AmqpError error = amqp::precondition_failed(std::move(text));
   error.cause = amqp::AmqpError::Cause::kLimit;
   return error;
+}
+
+inline amqp::AmqpError too_much_unfinished(const SessionServices& services) {
+  return limit_exceeded(fmt::format(
+      "during a memory alarm, the unfinished messages of a connection may hold {} bytes",
+      unfinished_bytes_max(services)));
 }
 
 }  // namespace ringtail::broker

@@ -432,6 +432,10 @@ void Subscriptions::send_credit(Consumer& consumer) {
 std::uint64_t Subscriptions::new_window(Consumer& consumer) {
   consumer.window_bytes =
       context_.connection.window_per_consumer(queues_.is_remote(*consumer.link));
+  // STOMP repeats the tag in every delivery, which the window does not count.
+  if (consumer.tag.size() > runtime::kShortStringMax) {
+    consumer.window_bytes = consumer.window_bytes * runtime::kShortStringMax / consumer.tag.size();
+  }
   return consumer.window_bytes;
 }
 

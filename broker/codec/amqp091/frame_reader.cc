@@ -12,10 +12,19 @@ FrameReader::Outcome FrameReader::next_unusual(std::span<const std::uint8_t>& in
   const std::uint8_t* at = input.data();
   const std::uint32_t size = load_u32(at + 3);
   if (!known_type(at[0])) return fail(FrameFault::kUnknownType, at[0]);
-  if (size > payload_max_) return fail(FrameFault::kTooLarge, size);
+  const bool of_connection =
+      at[0] == static_cast<std::uint8_t>(FrameType::kMethod) && load_u16(at + 1) == 0;
+  if (size > std::max(payload_max_, of_connection ? connection_method_max_ : 0)) {
+    return fail(FrameFault::kTooLarge, size);
+  }
   // The end octet lies at index `size` of what follows the frame header.
   const std::span<const std::uint8_t> behind = input.subspan(kFrameHeaderSize);
-  if (behind.size() > size) return fail(FrameFault::kBadEnd, behind[size]);
+  if (behind.size() > size) {
+    if (behind[size] != kFrameEnd) return fail(FrameFault::kBadEnd, behind[size]);
+    frame = {FrameType::kMethod, 0, behind.first(size), size, true};  // next() takes all others
+    input = behind.subspan(size + 1);
+    return Outcome::kFrame;
+  }
   if (at[0] != static_cast<std::uint8_t>(FrameType::kBody) || behind.size() < 2) {
     return Outcome::kNeedMore;
   }

@@ -38,6 +38,8 @@ class FrameReader {
   // Payload size above which a frame is a fault: frame_max - 8 once tuned, the initial limit
   // before.
   void set_payload_max(std::uint32_t bytes) { payload_max_ = bytes; }
+  // Methods on channel 0 may always have this size, because they carry tokens.
+  void set_connection_method_max(std::uint32_t bytes) { connection_method_max_ = bytes; }
 
   // Takes the next frame or part of a body frame off the front of `input`. kNeedMore leaves what is
   // left (less than a frame, or nothing) in `input`: give it again with more behind it.
@@ -67,12 +69,14 @@ class FrameReader {
             type <= static_cast<std::uint8_t>(FrameType::kBody)) ||
            type == static_cast<std::uint8_t>(FrameType::kHeartbeat);
   }
-  // Everything but a whole and sound frame: faults, frames cut short, bodies in parts.
+  // Everything but a whole and sound frame: faults, frames cut short, bodies in parts, and
+  // methods on channel 0 above `payload_max_`.
   Outcome next_unusual(std::span<const std::uint8_t>& input, Frame& frame);
   Outcome next_part(std::span<const std::uint8_t>& input, Frame& frame);
   Outcome fail(FrameFault fault, std::uint32_t value);
 
   std::uint32_t payload_max_ = 4096 - 8;
+  std::uint32_t connection_method_max_ = 0;
   std::uint32_t body_left_ = 0;  // payload bytes of the body frame that is coming in parts
   std::uint32_t body_size_ = 0;
   std::uint16_t body_channel_ = 0;

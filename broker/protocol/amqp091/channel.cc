@@ -295,15 +295,35 @@ void Channel::on_confirm(PublishId id, bool multiple, bool accepted) {
 
 void Channel::handle(const amqp::TxSelect&) {
   if (!session_.enable_transactions()) return fail(amqp::cannot_switch_confirm_to_tx());
+  transactional_ = true;
   reply(amqp::TxSelectOk{});
 }
 
 void Channel::handle(const amqp::TxCommit&) {
+  release_uncommitted();
   session_.commit([this] { reply(amqp::TxCommitOk{}); });
 }
 
 void Channel::handle(const amqp::TxRollback&) {
+  release_uncommitted();
   session_.roll_back([this] { reply(amqp::TxRollbackOk{}); });
+}
+
+// A message counts in full from its header on.
+bool Channel::add_to_transaction() {
+  const std::size_t size = incoming_.message->footprint() + TransactionBudget::kEntryBytes;
+  if (auto reason = connection_.transactions().add(connection_.services(), size)) {
+    fail(limit_exceeded(std::move(*reason)));
+    return false;
+  }
+  uncommitted_bytes_ += size;
+  return true;
+}
+
+void Channel::release_uncommitted() {
+  if (!has_uncommitted()) return;
+  connection_.transactions().release(std::exchange(uncommitted_bytes_, 0));
+  connection_.services().body_turns.finished(connection_);
 }
 
 // --- publishing: method, header, body -----------------------------------------------------------
@@ -313,7 +333,9 @@ void Channel::handle(const amqp::BasicPublish& method) {
     fail(amqp::not_implemented("immediate=true"));
     return;
   }
-  if (connection_.services().alarms.any()) connection_.publish_under_alarm();
+  if (connection_.services().alarms.any() && !connection_.continues_transaction(number())) {
+    connection_.publish_under_alarm();
+  }
   incoming_.mandatory = method.mandatory;
   incoming_.route_size = static_cast<std::uint16_t>(method.route.size());
   std::memcpy(incoming_.route.data(), method.route.data(), method.route.size());
@@ -335,12 +357,18 @@ void Channel::handle_header(const amqp::Frame& frame) {
   }
   incoming_.message = session_.begin_publish({{incoming_.route.data(), incoming_.route_size}},
                                              header.properties, header.body_size);
-  if (!incoming_.message) return;
+  if (!incoming_.message || (transactional_ && !add_to_transaction())) return;
   if (header.body_size == 0) {
     publish_complete();
-  } else {
+  } else if (!connection_.services().alarms.memory() || check_unfinished()) {
     expect_ = Expect::kBody;
   }
+}
+
+bool Channel::check_unfinished() {
+  const Refusal refusal = connection_.refuse_unfinished();
+  if (refusal) fail(*refusal);
+  return !refusal;
 }
 
 // What came is not what the publish in progress, or its absence, calls for.
@@ -370,9 +398,11 @@ void Channel::handle_body(const amqp::Frame& frame) {
   }
   incoming_.message->append_body(frame.payload);
   if (incoming_.message->body_complete()) {
-    connection_.services().body_turns.finished(connection_);
+    // A transaction keeps the turn until it ends.
+    if (!transactional_) connection_.services().body_turns.finished(connection_);
     publish_complete();
   } else if (connection_.services().alarms.any()) {
+    if (connection_.services().alarms.memory() && !check_unfinished()) return;
     connection_.body_under_alarm();
   }
 }

@@ -40,6 +40,14 @@ class Channel final : private SessionEvents {
   void handle_kept();
   // The channel has ended.
   void discard_kept();
+  // Its transaction has ended.
+  void release_uncommitted();
+  bool has_uncommitted() const { return uncommitted_bytes_ != 0; }
+  // What has arrived of a message that is not complete.
+  std::uint64_t unfinished_bytes() const {
+    return incoming_.message ? incoming_.message->footprint() - incoming_.message->body_missing()
+                             : 0;
+  }
 
   template <typename Method>
   void reply(const Method& method) {
@@ -87,6 +95,9 @@ class Channel final : private SessionEvents {
   void handle_body(const amqp::Frame& frame);
   void unexpected_content_frame();
   void publish_complete();
+  // These two return false if the channel has failed.
+  bool add_to_transaction();
+  bool check_unfinished();
 
   void handle(const amqp::BasicQos& method);
   void handle(const amqp::BasicConsume& method);
@@ -116,14 +127,16 @@ class Channel final : private SessionEvents {
   TopologyMethods topology_{*this};
 
   Expect expect_ = Expect::kMethod;
-  bool behind_ = false;             // the method being handled stands behind what is awaited
-  bool broken_ = false;             // one of those failed: nothing may follow it
-  bool repeat_ = false;             // the frame being handled must be handled again
+  bool behind_ = false;  // the method being handled stands behind what is awaited
+  bool broken_ = false;  // one of those failed: nothing may follow it
+  bool repeat_ = false;  // the frame being handled must be handled again
+  bool transactional_ = false;
   std::uint16_t method_class_ = 0;  // of the method being handled, for error replies
   std::uint16_t method_id_ = 0;
   std::vector<std::uint8_t> kept_frames_;
   std::size_t kept_at_ = 0;  // of the first frame not yet handled
   Incoming incoming_;
+  std::size_t uncommitted_bytes_ = 0;
 };
 
 }  // namespace ringtail::broker

@@ -44,7 +44,12 @@ Connection::Connection(const SessionServices& services, std::unique_ptr<runtime:
       amqp10_(amqp10),
       socket_(std::move(stream), services.traffic),
       frame_max_(services.config.frame_max),
-      channel_max_(services.config.channel_max) {}
+      channel_max_(services.config.channel_max) {
+  const auto payload_max =
+      static_cast<std::uint32_t>(services.config.initial_frame_max - amqp::kFrameEnvelope);
+  reader_.set_payload_max(payload_max);
+  reader_.set_connection_method_max(payload_max);
+}
 
 Connection::~Connection() = default;
 
@@ -59,6 +64,7 @@ void Connection::transition(ConnectionState to) {
   RT_CHECK(may_move(state_, to), "illegal move of a connection");
   if (std::exchange(refusal_held_, false)) services().connections.release_refusal();
   state_ = to;
+  login_input_.hold(0);
   if (to >= ConnectionState::kClosing) begin_close();
 }
 
@@ -142,7 +148,8 @@ void Connection::parse(std::span<const std::uint8_t> input) {
     const std::span<const std::uint8_t> unread = input;
     const auto outcome = reader_.next(input, frame);
     if (outcome == amqp::FrameReader::Outcome::kFrame) {
-      if (alarm && state_ == ConnectionState::kOpen && is_publish(frame)) [[unlikely]] {
+      if (alarm && state_ == ConnectionState::kOpen && is_publish(frame) &&
+          !continues_transaction(frame.channel)) [[unlikely]] {
         input = unread;  // it waits, with all that follows it, for the alarm to end
         publish_under_alarm();
         break;
@@ -160,6 +167,13 @@ void Connection::parse(std::span<const std::uint8_t> input) {
   if (leftover_.empty() && leftover_.capacity() > kLeftoverKept) {
     std::vector<std::uint8_t>().swap(leftover_);
   }
+  if (state_ == ConnectionState::kAwaitStartOk) count_login_input();
+}
+
+void Connection::count_login_input() {
+  if (login_input_.hold(leftover_.size())) return;
+  log(LogLevel::kWarning, "connection", "{}: {}", peer_name(), LoginInput::kRefusal);
+  close_stream();
 }
 
 bool Connection::take_protocol_header(std::span<const std::uint8_t>& input) {
@@ -303,9 +317,12 @@ void Connection::frame_fault() {
       break;
     case amqp::FrameFault::kTooLarge:
       fail({amqp::ReplyCode::kFrameError,
-            fmt::format("frame with a payload of {} bytes is larger than the negotiated maximum "
-                        "frame size of {}",
-                        reader_.fault_value(), frame_max_)});
+            state_ < ConnectionState::kAwaitOpen
+                ? fmt::format("frame with a payload of {} bytes exceeds initial_frame_max of {}",
+                              reader_.fault_value(), services().config.initial_frame_max)
+                : fmt::format("frame with a payload of {} bytes is larger than the negotiated "
+                              "maximum frame size of {}",
+                              reader_.fault_value(), frame_max_)});
       break;
     case amqp::FrameFault::kBadEnd:
       fail({amqp::ReplyCode::kFrameError,
@@ -353,6 +370,41 @@ void Connection::publish_under_alarm() {
     told_blocked_ = true;
   }
   update_reading();
+  const bool holds_messages = std::ranges::any_of(channels_, [](const auto& one) {
+    return one.second.channel != nullptr && one.second.channel->unfinished_bytes() > 0;
+  });
+  if (holds_messages || !transactions_.empty()) probe_while_blocked();
+}
+
+void Connection::probe_while_blocked() {
+  if (probe_timer_ == nullptr) {
+    probe_timer_ = shard_.env().timers().make([this] {
+      if (!blocked_by_alarm_ || state_ != ConnectionState::kOpen) return probe_timer_->stop();
+      if (socket_.writing()) return;
+      amqp::write_heartbeat(out());
+      output_added();
+    });
+  }
+  probe_timer_->start(kBlockedProbeMs, kBlockedProbeMs);
+}
+
+bool Connection::continues_transaction(std::uint16_t channel) {
+  if (!transactions_.may_grow_in_alarm(services())) return false;
+  const auto slot = channels_.find(channel);
+  return slot != channels_.end() && slot->second.channel != nullptr &&
+         slot->second.channel->has_uncommitted() && services().body_turns.may_continue(*this);
+}
+
+Refusal Connection::refuse_unfinished() const {
+  std::uint64_t total = 0;
+  std::uint64_t largest = 0;
+  for (const auto& [number, slot] : channels_) {
+    const std::uint64_t size = slot.channel == nullptr ? 0 : slot.channel->unfinished_bytes();
+    total += size;
+    largest = std::max(largest, size);
+  }
+  if (total == largest || total <= unfinished_bytes_max(services())) return std::nullopt;
+  return too_much_unfinished(services());
 }
 
 void Connection::body_under_alarm() {

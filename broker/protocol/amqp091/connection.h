@@ -23,6 +23,9 @@
 #include "broker/protocol/amqp091/connection_state.h"
 #include "broker/runtime/net.h"
 #include "broker/session/client_connection.h"
+#include "broker/session/held_bytes.h"
+#include "broker/session/transaction_budget.h"
+#include "broker/session/warning_limit.h"
 
 namespace ringtail::broker {
 
@@ -79,6 +82,11 @@ class Connection final : public ClientConnection,
   void count_pending(std::ptrdiff_t change);
   // A publish arrived while the memory alarm is on.
   void publish_under_alarm();
+  // Whether the channel may publish despite an alarm, so that its transaction can end.
+  bool continues_transaction(std::uint16_t channel);
+  TransactionBudget& transactions() { return transactions_; }
+  // Call this during a memory alarm. Refuses if several partly received messages hold too much.
+  Refusal refuse_unfinished() const;
   // A part of a body has come during an alarm.
   void body_under_alarm();
   void body_turn_came() noexcept override;
@@ -127,6 +135,7 @@ class Connection final : public ClientConnection,
                               const amqp::Frame& frame);
   void open_channel(const amqp::Frame& frame);
   void frame_fault();
+  void count_login_input();
 
   // connection_handshake.cc
   void send_start();
@@ -171,6 +180,7 @@ class Connection final : public ClientConnection,
   void write_output();
   void output_written();
   void heartbeat_tick();
+  void probe_while_blocked();
   void set_timer(std::uint64_t delay_ms, std::uint64_t repeat_ms, void (Connection::*fired)());
   void handshake_timed_out();
 
@@ -182,6 +192,9 @@ class Connection final : public ClientConnection,
 
   amqp::FrameReader reader_;
   std::vector<std::uint8_t> leftover_;
+  LoginInput login_input_{services().connections.login_input_bytes()};
+  TransactionBudget transactions_;
+  WarningLimit warnings_;
   std::map<std::uint16_t, Slot> channels_;
   std::uint16_t last_number_ = 0;
   Channel* last_channel_ = nullptr;
@@ -207,6 +220,7 @@ class Connection final : public ClientConnection,
 
   std::unique_ptr<runtime::Timer> timer_;
   void (Connection::*timer_fired_)() = nullptr;
+  std::unique_ptr<runtime::Timer> probe_timer_;  // null until it is needed
   bool received_since_tick_ = false;
   bool sent_since_tick_ = false;
   bool written_since_tick_ = false;  // the peer took some of the output that had to wait

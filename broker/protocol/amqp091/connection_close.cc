@@ -25,8 +25,10 @@ void Connection::channel_failed(Channel& channel, const amqp::AmqpError& error) 
   }
   const std::uint16_t number = channel.number();
   const std::string text = amqp::reply_text(error);
-  log(LogLevel::kWarning, "channel", "{} channel {}: {} {}{}", peer_name(), number,
-      static_cast<unsigned>(error.code), for_log(text), identity_note());
+  if (warnings_.admit(now_ms())) {
+    log(LogLevel::kWarning, "channel", "{} channel {}: {} {}{}{}", peer_name(), number,
+        static_cast<unsigned>(error.code), for_log(text), identity_note(), warnings_.note());
+  }
   const auto slot = channels_.find(number);
   RT_CHECK(slot != channels_.end(), "a channel failed that its connection does not know");
   // First, because its end sends the confirms that are due: nothing may follow channel.close.
@@ -60,6 +62,7 @@ std::uint64_t Connection::bury_channel(std::unique_ptr<Channel> channel, bool wa
   if (last_channel_ == channel.get()) last_channel_ = nullptr;
   const std::uint64_t ticket = close_session(channel->session(), wait);
   channel->discard_kept();
+  channel->release_uncommitted();
   ended_channels_.push_back(std::move(channel));
   shard_.flush_batches_at_turn_end(bury_task_);
   return ticket;
