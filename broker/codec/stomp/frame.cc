@@ -111,10 +111,10 @@ FrameReader::Result FrameReader::find_frame_end(std::string_view input, std::siz
 }
 
 FrameReader::Result FrameReader::read(std::string_view input, Version version, std::size_t size_max,
-                                      Frame& frame) {
+                                      Frame& frame, std::size_t head_size_max) {
   const bool resumed = head_size_ != 0;
   if (!resumed) {
-    const std::size_t limit = std::min(kHeadSizeMax, size_max);
+    const std::size_t limit = std::min(head_size_max, size_max);
     const std::size_t searched = searched_;
     head_size_ = find_head_end(input.substr(0, limit));
     if (head_size_ == 0) {

@@ -16,6 +16,8 @@ enum class Version : std::uint8_t { kV10, kV11, kV12 };
 
 inline constexpr std::size_t kHeadersMax = 1000;
 inline constexpr std::size_t kHeadSizeMax = 64 * 1024;
+// CONNECT has room for a token of 64 KiB.
+inline constexpr std::size_t kConnectSizeMax = 72 * 1024;
 
 // It slices the input, except for texts that had escapes.
 struct Frame {
@@ -47,7 +49,8 @@ class FrameReader {
   // The line ends and NULs between frames, which are heartbeats.
   static std::size_t leading_blanks(std::string_view input);
   // `input` does not begin with those.
-  Result read(std::string_view input, Version version, std::size_t size_max, Frame& frame);
+  Result read(std::string_view input, Version version, std::size_t size_max, Frame& frame,
+              std::size_t head_size_max = kHeadSizeMax);
 
  private:
   std::size_t find_head_end(std::string_view input);

@@ -36,7 +36,8 @@ void StompClient::fail(const StompError& error, std::optional<stomp::Frame::Head
 
 void StompClient::add_receipt(const std::optional<std::string>& id, bool confirmed) {
   if (ending() || (!id && !confirmed)) return;
-  receipts_.push_back({session_->publisher().last_id(), id, !confirmed});
+  const Receipt& added = receipts_.push_back({session_->publisher().last_id(), id, !confirmed});
+  receipt_bytes_.set(receipt_bytes_.size() + added.size());
   write_receipts();
 }
 
@@ -58,6 +59,7 @@ void StompClient::write_receipts() {
       return fail({"Message refused", "A queue has refused the message, or is down.\n"});
     }
     if (due.id) write_frame("RECEIPT", {{"receipt-id", *due.id}});
+    receipt_bytes_.set(receipt_bytes_.size() - due.size());
   }
 }
 

@@ -9,6 +9,7 @@
 #include "broker/codec/stomp/frame.h"
 #include "broker/protocol/stomp/destination.h"
 #include "broker/runtime/fifo.h"
+#include "broker/session/held_bytes.h"
 #include "broker/session/session.h"
 #include "broker/session/stream_connection.h"
 
@@ -37,6 +38,8 @@ class StompClient : public StreamConnection {
                    std::string_view body = {});
   void confirm_receipts(PublishId id, bool multiple, bool accepted);
   bool owes_receipts() const { return !receipts_.empty(); }
+  // So many receipts wait behind an unconfirmed message that no further frame is handled.
+  bool has_receipt_backlog() const { return receipt_bytes_.size() > kReceiptBytesMax; }
 
   std::optional<Session> session_;
   stomp::Version version_ = stomp::Version::kV10;
@@ -44,7 +47,11 @@ class StompClient : public StreamConnection {
   std::optional<std::string> receipt_;  // of the frame in progress
 
  private:
+  static constexpr std::size_t kReceiptBytesMax = 4 * 1024 * 1024;
+
   struct Receipt {
+    std::size_t size() const { return id ? sizeof(Receipt) + id->size() : 0; }
+
     PublishId publish = 0;  // the latest one when it was added
     std::optional<std::string> id = {};
     bool settled = false;
@@ -54,6 +61,7 @@ class StompClient : public StreamConnection {
   void write_receipts();
 
   runtime::Fifo<Receipt, 16> receipts_;
+  CountedBytes receipt_bytes_;
 };
 
 }  // namespace ringtail::broker

@@ -37,18 +37,25 @@ std::size_t StompConnection::handle_next(std::string_view input) {
   const std::size_t limit =
       session_ || config().implicit_connect
           ? config().max_frame_size
-          : std::min<std::size_t>(config().max_frame_size, stomp::kHeadSizeMax);
-  const stomp::FrameReader::Result read = reader_.read(input, version_, limit, frame);
+          : std::min<std::size_t>(config().max_frame_size, stomp::kConnectSizeMax);
+  const stomp::FrameReader::Result read = reader_.read(
+      input, version_, limit, frame, session_ ? stomp::kHeadSizeMax : stomp::kConnectSizeMax);
   if (!read.fault.empty()) {
     fail({"Invalid frame", read.fault + "\n"});
     if (input.size() >= stomp::kHeadSizeMax || input.find('\0') == std::string_view::npos) linger();
   }
-  if (ending() || (session_ && input.starts_with("SEND") && !admit_publish(read.size != 0)) ||
+  if (ending() ||
+      (session_ && input.starts_with("SEND") && !admit_send(read.size != 0 ? &frame : nullptr)) ||
       read.size == 0)
     return 0;
   if (const auto receipt = frame.find("receipt")) receipt_.emplace(*receipt);
   const bool handled = handle(frame);
-  if (steps().empty()) receipt_.reset();
+  // A later error must not name the receipt of a frame that has been answered.
+  if (steps().empty()) {
+    receipt_.reset();
+  } else if (receipt_) {
+    steps().add([this] { receipt_.reset(); });
+  }
   return handled ? read.size : 0;
 }
 
@@ -191,6 +198,26 @@ bool StompConnection::replace_reply_to(stomp::Frame& frame) {
   return true;
 }
 
+bool StompConnection::admit_send(const stomp::Frame* frame) {
+  if (budget_.empty()) return admit_publish(frame != nullptr);
+  bool continues = budget_.may_grow_in_alarm(services());
+  if (continues && frame != nullptr) {
+    const std::optional<std::string_view> name = frame->find("transaction");
+    const auto found = name ? transactions_.find(*name) : transactions_.end();
+    continues = found != transactions_.end() && found->second.has_message;
+  }
+  const bool admitted = continues ? admit_in_turn() : admit_publish(frame != nullptr);
+  set_probing(!admitted);
+  return admitted;
+}
+
+// See kBlockedProbeMs.
+void StompConnection::set_probing(bool probing) {
+  if (std::exchange(probing_, probing) == probing) return;
+  set_timeouts(2 * std::uint64_t{receive_interval_ms_},
+               probing ? kBlockedProbeMs : send_interval_ms_);
+}
+
 bool StompConnection::send(stomp::Frame& frame) {
   if (frame.find("message-id"))
     return !accepts(StompError{"Invalid header", "'message-id' is not allowed on 'SEND'.\n"});
@@ -214,8 +241,9 @@ bool StompConnection::send(stomp::Frame& frame) {
 }
 
 void StompConnection::on_confirm(PublishId id, bool multiple, bool accepted) {
+  const bool waited = disconnecting_ || has_receipt_backlog();
   confirm_receipts(id, multiple, accepted);
-  if (disconnecting_) resume();
+  if (waited) resume();
 }
 
 void StompConnection::acknowledge(const stomp::Frame& frame) {
@@ -231,7 +259,7 @@ void StompConnection::acknowledge(const stomp::Frame& frame) {
 
 // --- transactions -------------------------------------------------------------------------------
 
-std::vector<StompConnection::Action>* StompConnection::find_transaction(std::string_view name) {
+StompConnection::Transaction* StompConnection::find_transaction(std::string_view name) {
   const auto found = transactions_.find(name);
   if (found != transactions_.end()) return &found->second;
   fail({"Bad transaction", fmt::format("Invalid transaction identifier: \"{}\"\n", name)});
@@ -239,8 +267,17 @@ std::vector<StompConnection::Action>* StompConnection::find_transaction(std::str
 }
 
 void StompConnection::add_to_transaction(std::string_view name, Action action) {
-  if (std::vector<Action>* const actions = find_transaction(name))
-    actions->push_back(std::move(action));
+  Transaction* const transaction = find_transaction(name);
+  if (transaction == nullptr) return;
+  const std::size_t own_size = sizeof(Action) + (action.receipt ? action.receipt->size() : 0) +
+                               action.acknowledgement.tag.size();
+  const std::size_t size = own_size + (action.message ? action.message->footprint() : 0);
+  if (const auto reason = budget_.add(services(), size))
+    return fail({"Transaction too large", *reason + "\n"});
+  transaction->bytes += size;
+  transaction->counted.set(transaction->counted.size() + own_size);
+  if (action.message) transaction->has_message = true;
+  transaction->actions.push_back(std::move(action));
   if (++actions_ > kTransactionFramesMax) {
     fail({"Bad transaction",
           fmt::format("The open transactions of a connection have at most {} frames\n",
@@ -263,9 +300,11 @@ void StompConnection::control_transaction(const stomp::Frame& frame) {
     return add_receipt(receipt_);
   }
   if (find_transaction(*name) == nullptr) return;
-  std::vector<Action> actions = std::move(transactions_.extract(std::string(*name)).mapped());
-  actions_ -= actions.size();
-  if (frame.command == "COMMIT") commit(std::move(actions));
+  Transaction ended = std::move(transactions_.extract(std::string(*name)).mapped());
+  actions_ -= ended.actions.size();
+  budget_.release(ended.bytes);
+  end_turn();
+  if (frame.command == "COMMIT") commit(std::move(ended.actions));
   steps().add([this] { add_receipt(receipt_); });
 }
 

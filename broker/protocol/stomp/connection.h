@@ -11,6 +11,7 @@
 
 #include "broker/protocol/stomp/client.h"
 #include "broker/protocol/stomp/subscriptions.h"
+#include "broker/session/transaction_budget.h"
 
 namespace ringtail::broker {
 
@@ -30,6 +31,12 @@ class StompConnection final : public StompClient, private SessionEvents {
     std::optional<std::string> receipt = {};
     StompAcknowledgement acknowledgement = {};
   };
+  struct Transaction {
+    std::vector<Action> actions;
+    std::size_t bytes = 0;  // in the budget
+    CountedBytes counted;   // the same without the messages, which count themselves
+    bool has_message = false;
+  };
 
   std::size_t handle_next(std::string_view input) override;
   // False: the frame must be offered again.
@@ -37,17 +44,21 @@ class StompConnection final : public StompClient, private SessionEvents {
   void connect(const stomp::Frame& frame);
   bool negotiate(const stomp::Frame& frame);
   bool read_destination(const stomp::Frame& frame);
+  // Null: the frame is incomplete. False: an alarm is on, and the frame waits.
+  bool admit_send(const stomp::Frame* frame);
   bool send(stomp::Frame& frame);
   bool replace_reply_to(stomp::Frame& frame);
   void acknowledge(const stomp::Frame& frame);
   void control_transaction(const stomp::Frame& frame);
-  std::vector<Action>* find_transaction(std::string_view name);
+  Transaction* find_transaction(std::string_view name);
   void add_to_transaction(std::string_view name, Action action);
+  void set_probing(bool probing);
   void commit(std::vector<Action> actions);
 
   // --- StreamConnection ---
   bool is_busy() const override {
-    return session_ && (session_->busy() || (disconnecting_ && owes_receipts()));
+    return session_ &&
+           (session_->busy() || has_receipt_backlog() || (disconnecting_ && owes_receipts()));
   }
   bool awaits_permission() const override { return session_ && session_->awaits_permission(); }
   void on_logged_in() override { admit_to(wanted_vhost_); }
@@ -78,7 +89,8 @@ class StompConnection final : public StompClient, private SessionEvents {
 
   stomp::FrameReader reader_;
   StompSubscriptions subscriptions_{*this};
-  std::map<std::string, std::vector<Action>, std::less<>> transactions_;
+  std::map<std::string, Transaction, std::less<>> transactions_;
+  TransactionBudget budget_;
   std::size_t actions_ = 0;  // in all transactions
   // Of the last frame that had a destination.
   std::string destination_text_;
@@ -89,6 +101,7 @@ class StompConnection final : public StompClient, private SessionEvents {
   std::uint32_t send_interval_ms_ = 0;
   std::uint32_t receive_interval_ms_ = 0;
   bool implicit_ = false;
+  bool probing_ = false;
   bool disconnecting_ = false;
   bool disconnected_ = false;
 };

@@ -221,6 +221,7 @@ void StompSubscriptions::on_deliveries(std::string_view tag,
   Subscription& subscription = by_tag_.find(tag)->second;
   const stomp::Version version = client_.version();
   if (subscription.mode != Mode::kAuto) {
+    if (subscription.delivered.size() >= subscription.compact_at) drop_settled_ranges(subscription);
     if (subscription.delivered.empty() || subscription.delivered.back().end != first)
       subscription.delivered.push_back({first, first});
     subscription.delivered.back().end += deliveries.size();
@@ -303,6 +304,16 @@ void StompSubscriptions::settle(const StompAcknowledgement& acknowledgement) {
   while (!delivered.empty() && !consumers.is_unacked(delivered.front().first)) {
     if (++delivered.front().first == delivered.front().end) delivered.pop_front();
   }
+}
+
+// One message that is never acknowledged would otherwise keep all ranges behind it.
+void StompSubscriptions::drop_settled_ranges(Subscription& subscription) {
+  const Subscriptions& consumers = client_.session().subscriptions();
+  for (Range range : std::exchange(subscription.delivered, {})) {
+    while (range.first != range.end && !consumers.is_unacked(range.first)) ++range.first;
+    if (range.first != range.end) subscription.delivered.push_back(range);
+  }
+  subscription.compact_at = std::max(subscription.compact_at, 2 * subscription.delivered.size());
 }
 
 void StompSubscriptions::settle_up_to(Subscription& subscription, DeliveryId last, Settlement how) {

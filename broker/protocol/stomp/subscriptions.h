@@ -50,11 +50,13 @@ class StompSubscriptions {
     Mode mode = Mode::kAuto;
     std::string queue = {};
     runtime::Fifo<Range, 4> delivered = {};  // those at the front are unacknowledged
+    std::size_t compact_at = 1024;           // ranges
   };
 
   StompRefusal read_options(const stomp::Frame& frame, SubscribeOptions& options, Mode& mode);
   void add_own_queue_steps(const QueueDeclaration& queue, const StompDestination& destination);
   void add_deletion_step(const std::string& queue);
+  void drop_settled_ranges(Subscription& subscription);
   void settle_up_to(Subscription& subscription, DeliveryId last, Settlement how);
 
   StompClient& client_;
