@@ -1,5 +1,7 @@
 #include "broker/protocol/amqp10/client.h"
 
+#include <fmt/format.h>
+
 #include <array>
 
 #include "broker/codec/amqp091/utf8.h"
@@ -53,6 +55,11 @@ void Amqp10Client::write_frame_header(std::uint16_t channel, std::size_t body_si
       byte(size, 24), byte(size, 16),   byte(size, 8),   byte(size, 0), 2,
       frame_type,     byte(channel, 8), byte(channel, 0)};
   out().append_copy(header.data(), header.size());
+}
+
+void Amqp10Client::warn(std::string_view text) {
+  if (warnings_.admit(now_ms()))
+    log(runtime::LogLevel::kWarning, fmt::format("{}{}", text, warnings_.note()));
 }
 
 std::uint16_t Amqp10Client::take_session_number() {

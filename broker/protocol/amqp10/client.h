@@ -11,6 +11,7 @@
 #include "broker/codec/amqp10/definitions.h"
 #include "broker/session/session.h"
 #include "broker/session/stream_connection.h"
+#include "broker/session/warning_limit.h"
 
 namespace ringtail::broker {
 
@@ -38,6 +39,13 @@ class Amqp10Link;
 
 class Amqp10Client : public StreamConnection {
  public:
+  // Totals over its links.
+  struct Held {
+    std::size_t unfinished = 0;    // the parts of incoming deliveries
+    std::size_t unauthorised = 0;  // those of them for which no permission has been checked
+    std::size_t replies = 0;       // management responses and direct replies that wait for credit
+  };
+
   const runtime::Amqp10Config& config() const { return services().config.amqp10; }
   // The largest frame that may be sent.
   std::uint32_t frame_size_max() const { return frame_size_max_; }
@@ -53,7 +61,14 @@ class Amqp10Client : public StreamConnection {
   // Sends close, and ends the connection.
   virtual void fail(const Amqp10Error& error) = 0;
 
+  // Logs an error that ends a session or link.
+  void warn(std::string_view text);
+
   // --- for links ---
+  Held& held() { return held_; }
+  // New deliveries are refused, because waiting for the end of the alarm would keep the unfinished
+  // ones that prolong it.
+  bool refuses_deliveries() const { return refuses_deliveries_; }
   // 0: every number is in use.
   std::uint16_t take_session_number();
   void release_session(Session& session);
@@ -80,8 +95,11 @@ class Amqp10Client : public StreamConnection {
   void do_work() override;
 
   std::uint32_t frame_size_max_ = 512;
+  bool refuses_deliveries_ = false;
 
  private:
+  Held held_;
+  WarningLimit warnings_;
   Session* awaited_ = nullptr;
   std::vector<Amqp10Link*> scheduled_;
   std::vector<std::unique_ptr<Amqp10Link>> retired_;

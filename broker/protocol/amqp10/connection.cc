@@ -11,6 +11,7 @@
 #include "broker/codec/mqtt/wire.h"
 #include "broker/message/amqp10_values.h"
 #include "broker/runtime/version.h"
+#include "broker/session/client_limits.h"
 #include "broker/topology/cluster_name.h"
 
 namespace ringtail::broker {
@@ -21,7 +22,9 @@ constexpr std::string_view kSaslProtocolHeader("AMQP\3\1\0\0", 8);
 constexpr std::string_view kAmqp10ProtocolHeader("AMQP\0\1\0\0", 8);
 constexpr std::uint8_t kSaslFrame = 1;
 constexpr std::uint32_t kFrameSizeMin = 512;
-constexpr std::uint32_t kFrameSizeBeforeOpen = 64 * 1024;
+// Transfers that were on their way when an alarm closed the windows. A connection that sends more
+// is not read, which also holds up its consumers.
+constexpr std::size_t kAlarmAllowanceBytes = 4 * 1024 * 1024;
 constexpr std::uint32_t kDefaultFrameSize = 128 * 1024;
 constexpr std::uint32_t kIdleTimeoutMinMs = 100;
 constexpr std::size_t kShownNameMax = 100;
@@ -43,7 +46,7 @@ std::size_t Amqp10Connection::handle_next(std::string_view input) {
   const std::size_t offset = std::size_t{header.u8()} * 4;
   const bool in_sasl = stage_ < Stage::kHeader;
   const std::uint32_t limit =
-      stage_ == Stage::kSessions ? accepted_frame_size() : kFrameSizeBeforeOpen;
+      stage_ == Stage::kSessions ? accepted_frame_size() : services().config.initial_frame_max;
   if (offset < kAmqp10FrameHeaderSize || offset > size || size > limit ||
       header.u8() != (in_sasl ? kSaslFrame : 0)) {
     fail({"amqp:connection:framing-error",
@@ -61,10 +64,47 @@ std::size_t Amqp10Connection::handle_next(std::string_view input) {
     fail({"amqp:decode-error",
           fmt::format("a frame's performative is malformed, or nested deeper than {}",
                       amqp10::kDepthMax)});
-  } else {
-    in_sasl ? handle_sasl(performative) : handle(header.u16(), performative, body);
+    return size;
   }
+  const std::uint16_t channel = header.u16();
+  if (services().alarms.any() && performative.descriptor == amqp10::Transfer::kDescriptor) {
+    const bool admitted = admit_transfer(channel, performative, size);
+    set_probing(!admitted && held().unfinished != 0);
+    if (!admitted) return 0;
+  }
+  in_sasl ? handle_sasl(performative) : handle(channel, performative, body);
+  refuses_deliveries_ = false;
   return size;
+}
+
+// During an alarm. The windows alone bound nothing: a client may have a full window on its way in
+// each session, and an unfinished delivery keeps its session's window open for all links.
+bool Amqp10Connection::admit_transfer(std::uint16_t channel, const amqp10::Value& transfer,
+                                      std::size_t size) {
+  using Intake = Amqp10Link::Intake;
+  const auto session = sessions_.find(channel);
+  const Intake intake =
+      session == sessions_.end() ? Intake::kDiscards : session->second.intake_of(transfer);
+  if (intake == Intake::kDiscards) return true;
+  if (received_in_alarm_ < kAlarmAllowanceBytes) {
+    received_in_alarm_ += size;
+    return true;
+  }
+  const bool lacks_memory = services().alarms.memory();
+  if (intake == Intake::kContinues) return !lacks_memory || admit_in_turn();
+  refuses_deliveries_ = lacks_memory && held().unfinished > highest_watermark(services()) / 4;
+  return refuses_deliveries_ || admit_publish(true);
+}
+
+// See kBlockedProbeMs.
+void Amqp10Connection::set_probing(bool probing) {
+  if (std::exchange(probing_, probing) != probing) start_timeouts();
+}
+
+void Amqp10Connection::start_timeouts() {
+  std::uint64_t send_ms = clients_idle_ms_ / 2;
+  if (probing_ && (send_ms == 0 || send_ms > kBlockedProbeMs)) send_ms = kBlockedProbeMs;
+  set_timeouts(std::uint64_t{services().config.heartbeat_s} * 1000, send_ms);
 }
 
 // A client that asks for anything else is told the header that is due.
@@ -130,6 +170,11 @@ void Amqp10Connection::on_begin(std::uint16_t channel, const amqp10::Value& valu
 
 void Amqp10Connection::alarm_changed() {
   if (ending()) return;
+  StreamConnection::alarm_changed();
+  if (!services().alarms.any()) {
+    received_in_alarm_ = 0;
+    set_probing(false);
+  }
   for (auto& [channel, session] : sessions_) session.alarm_changed();
   resume();  // for the links that wait to renew their credit
 }
@@ -201,7 +246,7 @@ void Amqp10Connection::on_admission(Refusal refusal) {
   }
   stage_ = Stage::kSessions;
   send_open();
-  set_timeouts(std::uint64_t{services().config.heartbeat_s} * 1000, clients_idle_ms_ / 2);
+  start_timeouts();
   open(mechanism_);
 }
 

@@ -37,6 +37,9 @@ class Amqp10Connection final : public Amqp10Client {
 
   std::size_t handle_next(std::string_view input) override;
   std::size_t read_protocol_header(std::string_view input);
+  bool admit_transfer(std::uint16_t channel, const amqp10::Value& transfer, std::size_t size);
+  void set_probing(bool probing);
+  void start_timeouts();
   void handle_sasl(const amqp10::Value& performative);
   void handle(std::uint16_t channel, const amqp10::Value& performative, std::string_view payload);
   void on_open(const amqp10::Value& value);
@@ -64,6 +67,8 @@ class Amqp10Connection final : public Amqp10Client {
   std::uint16_t channel_max_ = 0;
   std::uint32_t clients_idle_ms_ = 0;
   std::map<std::uint16_t, Amqp10Session> sessions_;
+  std::size_t received_in_alarm_ = 0;  // bytes of transfers
+  bool probing_ = false;
   bool open_sent_ = false;
   bool owes_close_ = false;
 };

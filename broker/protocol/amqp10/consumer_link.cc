@@ -11,7 +11,6 @@ namespace ringtail::broker {
 namespace {
 
 constexpr std::string_view kVolatileQueue = "rabbitmq:volatile-queue";
-constexpr std::size_t kHeldRepliesMax = 1024;
 constexpr std::uint64_t kDrainPauseMs = 20;
 // The queue's messages may be for other consumers, as with a single active consumer.
 constexpr std::uint32_t kDrainIdleRoundsMax = 50;
@@ -106,12 +105,16 @@ void Amqp10ConsumerLink::subscribe(const std::string& queue, const SubscribeOpti
 void Amqp10ConsumerLink::on_deliveries(std::string_view /*tag*/,
                                        std::span<const queue::Delivery> deliveries,
                                        DeliveryId first) {
-  if (client().ending() || (queue_ == nullptr && held() >= kHeldRepliesMax)) return;
+  if (client().ending()) return;
   thread_local std::string head;
   for (const queue::Delivery& delivery : deliveries) {
     head.clear();
     append_amqp10_head(head, delivery, client().services().config.mqtt.exchange);
-    send(head, delivery.message, first++);
+    if (queue_ == nullptr) {
+      send_reply(head, delivery.message);
+    } else {
+      send(head, delivery.message, first++);
+    }
   }
   idle_rounds_ = 0;
   if (draining()) client().schedule(*this);

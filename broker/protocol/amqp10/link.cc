@@ -13,7 +13,8 @@ Amqp10Link::Amqp10Link(Amqp10SessionFlow& flow, const amqp10::Attach& attach)
       flow_(flow),
       name_(*attach.name),
       handle_(*attach.handle),
-      client_receives_(*attach.role) {}
+      client_receives_(*attach.role),
+      counted_(sizeof(Amqp10Link) + name_.size()) {}
 
 std::string Amqp10Link::describe() const {
   return fmt::format("session {}, link '{}', {} {}", flow_.channel(), name_,
@@ -76,9 +77,8 @@ void Amqp10Link::send_attach(amqp10::Attach attach) {
 
 void Amqp10Link::detach(const Amqp10Error& error) {
   if (closed_) return;
-  client_.log(runtime::LogLevel::kWarning,
-              fmt::format("detaching link '{}': {}: {}", for_log(name_), error.condition,
-                          for_log(error.description)));
+  client_.warn(fmt::format("detaching link '{}': {}: {}", for_log(name_), error.condition,
+                           for_log(error.description)));
   if (!client_.ending()) {
     if (!attached_) send_attach({.initial_delivery_count = 0});
     const std::string encoded = error.encode();
@@ -90,6 +90,7 @@ void Amqp10Link::detach(const Amqp10Error& error) {
 void Amqp10Link::close() {
   if (std::exchange(closed_, true)) return;
   on_close();
+  std::string().swap(address_);  // the link stays until the client detaches it
   if (client_receives_) flow_.unsettled().forget(*this);
   if (!session_) return;
   const QueueRecordPtr queue =

@@ -9,11 +9,15 @@
 #include <string_view>
 
 #include "broker/protocol/amqp10/session_flow.h"
+#include "broker/session/held_bytes.h"
 
 namespace ringtail::broker {
 
 class Amqp10Link : protected SessionEvents {
  public:
+  // What the next transfer does to a delivery.
+  enum class Intake : std::uint8_t { kBegins, kContinues, kDiscards };
+
   virtual ~Amqp10Link() = default;
 
   const std::string& name() const { return name_; }
@@ -22,6 +26,8 @@ class Amqp10Link : protected SessionEvents {
   std::uint16_t session_number() const { return session_ && !closed_ ? session_->number() : 0; }
   // For listings.
   std::string describe() const;
+
+  virtual Intake intake() const { return Intake::kDiscards; }
 
   // These may add steps.
   virtual void attach(const amqp10::Attach& attach) = 0;
@@ -81,6 +87,7 @@ class Amqp10Link : protected SessionEvents {
   const std::string name_;
   const std::uint32_t handle_;
   const bool client_receives_;
+  const CountedBytes counted_;
   std::optional<Session> session_;
   std::string temporary_queue_;
   bool attached_ = false;

@@ -9,7 +9,6 @@ namespace ringtail::broker {
 
 namespace {
 
-constexpr std::size_t kHeldResponsesMax = 1024;
 constexpr std::size_t kManagementRequestMax = 128 * 1024;
 
 }  // namespace
@@ -25,9 +24,8 @@ void Amqp10ResponseLink::do_work() {
 }
 
 void Amqp10ResponseLink::respond(std::string_view message) {
-  if (held() < kHeldResponsesMax) return send(message, {}, 0);
-  detach({"amqp:resource-limit-exceeded",
-          fmt::format("{} responses wait for link credit", kHeldResponsesMax)});
+  if (!send_reply(message, {}))
+    detach({"amqp:resource-limit-exceeded", "too many responses wait for link credit"});
 }
 
 void Amqp10RequestLink::attach(const amqp10::Attach& attach) {
@@ -36,14 +34,17 @@ void Amqp10RequestLink::attach(const amqp10::Attach& attach) {
     add_step([this, target = std::string(attach.target.encoded)] { accept(target); });
 }
 
+Amqp10Refusal Amqp10RequestLink::refuse_size(std::size_t size) const {
+  if (size <= kManagementRequestMax) return std::nullopt;
+  return Amqp10Error{
+      "amqp:link:message-size-exceeded",
+      fmt::format("a management request has at most {} bytes", kManagementRequestMax)};
+}
+
 void Amqp10RequestLink::on_message(std::string_view bytes, Delivery delivery) {
   amqp10::Sections sections;
   amqp10::Properties properties;
-  if (bytes.size() > kManagementRequestMax) {
-    return refuse(delivery, {"amqp:link:message-size-exceeded",
-                             fmt::format("a management request has at most {} bytes",
-                                         kManagementRequestMax)});
-  }
+  if (const Amqp10Refusal refusal = refuse_size(bytes.size())) return refuse(delivery, *refusal);
   if (const char* const fault = amqp10::read_message(bytes, sections))
     return refuse(delivery, {"amqp:decode-error", fault});
   if (amqp10::decode(sections.properties, properties) != nullptr || !properties.to.is_text() ||
@@ -66,6 +67,9 @@ void Amqp10RequestLink::on_message(std::string_view bytes, Delivery delivery) {
         respond(id, status, body);
       });
   add_step([this] { request_->run(); });
+  client().steps().add([this] {
+    if (answered_ || closed()) request_.reset();
+  });
 }
 
 void Amqp10RequestLink::respond(const std::string& request_id, int status, std::string_view body) {
@@ -83,7 +87,7 @@ void Amqp10RequestLink::respond(const std::string& request_id, int status, std::
 }
 
 void Amqp10RequestLink::on_error(amqp::AmqpError error, ErrorCause /*cause*/) {
-  answered_ ? detach(Amqp10Error::of(error)) : request_->refuse(error);
+  answered_ || request_ == nullptr ? detach(Amqp10Error::of(error)) : request_->refuse(error);
   client().resume();
 }
 

@@ -35,11 +35,12 @@ class Amqp10RequestLink final : public Amqp10IncomingLink {
 
  private:
   void on_message(std::string_view bytes, Delivery delivery) override;
+  Amqp10Refusal refuse_size(std::size_t size) const override;
   void respond(const std::string& request_id, int status, std::string_view body);
   void on_error(amqp::AmqpError error, ErrorCause cause) override;
 
   const FindPartner find_partner_;
-  std::unique_ptr<ManagementRequest> request_;  // the latest
+  std::unique_ptr<ManagementRequest> request_;  // in progress
   bool answered_ = true;
 };
 

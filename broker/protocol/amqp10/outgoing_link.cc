@@ -14,6 +14,9 @@ namespace {
 // Some clients count from 0 whatever the attach says, and would get more than their credit.
 constexpr std::uint32_t kFirstDeliveryCount = 0;
 constexpr std::size_t kTransferSize = 25;
+// Replies that wait for credit: of one link, and of all links of a connection.
+constexpr std::size_t kHeldRepliesMax = 1024;
+constexpr std::size_t kHeldReplyBytesMax = 16 * 1024 * 1024;
 
 }  // namespace
 
@@ -71,11 +74,30 @@ void Amqp10OutgoingLink::send(std::string_view head, const queue::MessageRef& bo
   client().schedule(*this);
 }
 
+bool Amqp10OutgoingLink::send_reply(std::string_view head, const queue::MessageRef& body) {
+  if (held_.empty() && write(head, body.get(), 0)) return true;
+  const bool has_begun = held_.empty() && sent_bytes_ != 0;
+  if (!has_begun && (held_.size() >= kHeldRepliesMax || reply_bytes_.total() >= kHeldReplyBytesMax))
+    return false;
+  reply_bytes_.set(reply_bytes_.size() + held_.push_back({std::string(head), body}).size());
+  client().schedule(*this);
+  return true;
+}
+
+void Amqp10OutgoingLink::on_close() {
+  std::string().swap(target_);
+  held_.clear();
+  reply_bytes_.set(0);
+}
+
 void Amqp10OutgoingLink::do_work() {
   for (; !held_.empty(); held_.pop_front()) {
     const Outgoing& next = held_.front();
-    if (write(next.head, next.body.get(), next.id)) continue;
-    const std::uint64_t size = next.head.size() + (next.body ? next.body->body_size() : 0);
+    const std::size_t size = next.size();
+    if (write(next.head, next.body.get(), next.id)) {
+      if (reply_bytes_.size() != 0) reply_bytes_.set(reply_bytes_.size() - size);
+      continue;
+    }
     if (size > message_size_max_) {
       detach({"amqp:link:message-size-exceeded",
               fmt::format("a message of {} bytes exceeds the link's limit of {}", size,

@@ -16,9 +16,12 @@ class Amqp10OutgoingLink : public Amqp10Link {
  protected:
   // A message is its head and the body of `body`, which may be null.
   struct Outgoing {
+    std::size_t size() const { return head.size() + (body ? body->body_size() : 0); }
+
     std::string head;
     queue::MessageRef body = {};
     DeliveryId id = 0;
+    CountedBytes counted = CountedBytes(head.size());
   };
 
   Amqp10OutgoingLink(Amqp10SessionFlow& flow, const amqp10::Attach& attach);
@@ -32,6 +35,9 @@ class Amqp10OutgoingLink : public Amqp10Link {
   void accept(const std::string& source);
   // Sends it now, or holds it. It never calls the broker session.
   void send(std::string_view head, const queue::MessageRef& body, DeliveryId id);
+  // The same for a message whose sender cannot be slowed down. False: too much is held already, and
+  // the message is dropped.
+  bool send_reply(std::string_view head, const queue::MessageRef& body);
   // Uses up the credit and tells the client.
   void finish_drain();
   virtual void on_credit_changed() {}
@@ -40,6 +46,7 @@ class Amqp10OutgoingLink : public Amqp10Link {
   bool write(std::string_view head, const queue::Message* body, DeliveryId id);
   void write_transfer(std::size_t payload_size, bool more);
   void send_flow();
+  void on_close() final;
 
   std::string target_;  // the client's, until attach is answered
   const std::uint64_t message_size_max_;
@@ -49,6 +56,7 @@ class Amqp10OutgoingLink : public Amqp10Link {
   std::uint32_t delivery_count_;
   std::uint32_t credit_ = 0;
   runtime::Fifo<Outgoing> held_;
+  BytesShare reply_bytes_{client().held().replies};
   // Of the first held message, if some of it is sent.
   std::uint64_t sent_bytes_ = 0;
   std::uint32_t delivery_id_ = 0;

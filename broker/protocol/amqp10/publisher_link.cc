@@ -8,6 +8,21 @@
 
 namespace ringtail::broker {
 
+namespace {
+
+// The properties of a message that begins with `bytes`, or null if it has none. None: they have not
+// arrived. Only the header and two sections of annotations may precede them.
+std::optional<amqp10::Value> leading_properties(std::string_view bytes) {
+  for (int count = 0; count < 4; ++count) {
+    amqp10::Value section;
+    if (!amqp10::read_value(bytes, section)) return std::nullopt;
+    if (section.descriptor == amqp10::Properties::kDescriptor) return section;
+  }
+  return amqp10::Value();
+}
+
+}  // namespace
+
 void Amqp10PublisherLink::attach(const amqp10::Attach& attach) {
   if (attach.target.descriptor == amqp10::Coordinator::kDescriptor)
     return detach({"amqp:not-implemented", "transactions are not supported"});
@@ -59,19 +74,45 @@ Refusal Amqp10PublisherLink::refuse_target() {
   return exchange->internal ? amqp::internal_exchange_refused(vhost, target_.exchange) : Refusal();
 }
 
+// Only on the anonymous relay does the message name its target.
+Amqp10Refusal Amqp10PublisherLink::read_target(const amqp10::Properties& properties,
+                                               Amqp10Terminus& to) const {
+  if (!address_.empty()) return std::nullopt;
+  if (!properties.to.is_text())
+    return Amqp10Error{"amqp:precondition-failed",
+                       "a message to the anonymous relay needs an address in 'to'"};
+  return to.parse(properties.to.data, client().config().permit_v1_addresses);
+}
+
+// The complete message is checked again, with its routing keys.
+Amqp10Refusal Amqp10PublisherLink::check_start(std::string_view bytes, bool& authorised) {
+  amqp10::Properties properties;
+  if (address_.empty()) {
+    const std::optional<amqp10::Value> section = leading_properties(bytes);
+    if (!section) return std::nullopt;
+    if (amqp10::is_valid(*section)) amqp10::decode(*section, properties);
+  }
+  Amqp10Terminus to = target_;
+  if (Amqp10Refusal refusal = read_target(properties, to)) return refusal;
+  const Refusal refusal = session().attempt([&] {
+    session().require(
+        refuse_permission(session().declarer(), amqp::Permission::kWrite, "exchange", to.exchange));
+  });
+  authorised = !refusal && !session().awaits_permission();
+  if (session().awaits_permission()) client().await(&session());
+  if (!refusal) return std::nullopt;
+  if (address_.empty()) return Amqp10Error::of(*refusal);
+  detach(Amqp10Error::of(*refusal));
+  return std::nullopt;
+}
+
 // Sets `route_` where the message has a say.
 Amqp10Refusal Amqp10PublisherLink::route_of(const amqp10::Sections& sections) {
   if (!address_.empty() && !target_.key_in_subject) return std::nullopt;
   amqp10::Properties properties;
   amqp10::decode(sections.properties, properties);
   Amqp10Terminus to = target_;
-  if (address_.empty()) {
-    if (!properties.to.is_text())
-      return Amqp10Error{"amqp:precondition-failed",
-                         "a message to the anonymous relay needs an address in 'to'"};
-    if (Amqp10Refusal refusal = to.parse(properties.to.data, client().config().permit_v1_addresses))
-      return refusal;
-  }
+  if (Amqp10Refusal refusal = read_target(properties, to)) return refusal;
   if (to.key_in_subject) to.key = properties.subject.value_or("");
   if (to.key.size() > runtime::kShortStringMax) {
     return Amqp10Error{"amqp:invalid-field",

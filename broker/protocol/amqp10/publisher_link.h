@@ -26,6 +26,8 @@ class Amqp10PublisherLink final : public Amqp10IncomingLink {
 
   Refusal refuse_target();
   void on_message(std::string_view bytes, Delivery delivery) override;
+  Amqp10Refusal check_start(std::string_view bytes, bool& authorised) override;
+  Amqp10Refusal read_target(const amqp10::Properties& properties, Amqp10Terminus& to) const;
   Amqp10Refusal route_of(const amqp10::Sections& sections);
   bool publish(const queue::MessageRef& message, Delivery delivery);
   void send_outcome(std::uint32_t first, std::uint32_t last, Outcome outcome);

@@ -80,9 +80,8 @@ void Amqp10Session::close_links() {
 
 void Amqp10Session::fail(const Amqp10Error& error) {
   if (std::exchange(failed_, true)) return;
-  client_.log(runtime::LogLevel::kWarning,
-              fmt::format("ending session {}: {}: {}", flow_.channel(), error.condition,
-                          for_log(error.description)));
+  client_.warn(fmt::format("ending session {}: {}: {}", flow_.channel(), error.condition,
+                           for_log(error.description)));
   close_links();
   const std::string encoded = error.encode();
   client_.send(flow_.channel(), amqp10::End{amqp10::value_of(encoded)});
@@ -113,6 +112,13 @@ bool Amqp10Session::handle(const amqp10::Value& performative, std::string_view p
     kind == amqp10::Attach::kDescriptor ? on_attach(performative) : on_detach(performative);
   }
   return true;
+}
+
+Amqp10Link::Intake Amqp10Session::intake_of(const amqp10::Value& transfer) const {
+  amqp10::Transfer fields;
+  const auto found = decode_fields(transfer, fields) ? links_.end() : links_.find(*fields.handle);
+  return found == links_.end() || found->second->closed() ? Amqp10Link::Intake::kDiscards
+                                                          : found->second->intake();
 }
 
 Amqp10Link* Amqp10Session::find(std::uint32_t handle) {

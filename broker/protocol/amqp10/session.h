@@ -21,6 +21,8 @@ class Amqp10Session {
   const auto& links() const { return links_; }
   // Any performative of a session but begin. False: the session has ended on both sides.
   bool handle(const amqp10::Value& performative, std::string_view payload);
+  // What would become of this transfer.
+  Amqp10Link::Intake intake_of(const amqp10::Value& transfer) const;
   void alarm_changed() {
     if (!failed_) flow_.renew_window();
   }
