@@ -17,6 +17,7 @@
 #include "broker/http/routes/routes.h"
 #include "broker/http/shapes.h"
 #include "broker/http/traffic_history.h"
+#include "broker/session/client_connection.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
 
@@ -459,6 +460,9 @@ Response delete_queue(Call& call) {
   const auto queue = find(call);
   if (queue == nullptr) return not_found();
   if (queue->delays) return bad_request(refuse_internal_queue(*queue)->text);
+  if (queue->internal() && !call.is_administrator()) {
+    return not_authorised("Only an administrator may delete a queue of the broker");
+  }
   const auto refused = refusal_of(call, queue->vhost, [&](const Declarer& who) {
     auto refusal = refuse_permission(who, amqp::Permission::kConfigure, "queue", queue->name);
     return refusal ? refusal : refuse_exclusive(*queue);
