@@ -248,6 +248,32 @@ def invalid_definitions_are_refused_and_passwords_stay_hidden(arguments):
         await_shovel(node, 'limited', reason='NOT_ALLOWED')
 
 
+def policymakers_read_only_passwords_that_they_could_have_stored(arguments):
+    with Ringtail(arguments) as node:
+        add_vhost(node, 'private')
+        node.api('PUT', 'users/maker', {'password': 'pw', 'tags': 'policymaker'})
+        node.ctl(1, 'set_permissions', 'maker', '.*', '.*', '.*')
+        far = f'{node.addresses[1]}:{node.port}/%2F'
+        for name, uri, shown in (
+                ('remote', f'amqp://partner:pw@{far}', None),
+                ('own', 'amqp://maker:pw@/%2F', None),
+                ('migrate-q-1', f'amqp://mover:pw@{far}', f'amqp://[hidden]@{far}'),
+                ('user-of-this-cluster', f'amqp://guest:pw@{far}', f'amqp://[hidden]@{far}'),
+                ('local', 'amqp://external:pw@/%2F', 'amqp://[hidden]@/%2F'),
+                ('other-vhost', 'amqp://maker:pw@/private', 'amqp://[hidden]@/private'),
+                ('key', f'amqps://{far}?certfile=/a&password=pw', f'amqps://[hidden]@{far}')):
+            put_shovel(node, name, src_uri=[uri], src_queue='q')
+            path = 'parameters/shovel/%2F/' + name
+            expect(node.api('GET', path)['value']['src-uri'], [uri], 'for an administrator')
+            read = node.api('GET', path, login='maker:pw')
+            expect(read['value']['src-uri'], [shown or uri], 'for a policymaker')
+            expect(read in node.api('GET', 'parameters', login='maker:pw'), True, 'the listing')
+        expect_in('[hidden]', refusal(lambda: node.api('PUT', path, read, 1, 'maker:pw')))
+        node.api('PUT', 'global-parameters/g', {'value': {'uri': f'amqp://partner:pw@{far}'}})
+        expect(node.api('GET', 'global-parameters/g', login='maker:pw')['value'],
+               {'uri': f'amqp://[hidden]@{far}'}, 'a global parameter')
+
+
 def a_broker_that_sends_nonsense_fails_only_its_shovel(arguments):
     def method(channel, payload):
         return struct.pack('>BHI', 1, channel, len(payload)) + payload + b'\xce'
@@ -307,6 +333,7 @@ CASES = [messages_keep_their_order_and_properties, exchanges_are_sources_and_rou
          a_shovel_has_one_owner_and_fails_over, pausing_and_stopping_cause_no_duplicates,
          tls_verifies_the_server_and_shows_a_certificate,
          invalid_definitions_are_refused_and_passwords_stay_hidden,
+         policymakers_read_only_passwords_that_they_could_have_stored,
          a_broker_that_sends_nonsense_fails_only_its_shovel,
          what_an_earlier_release_stored_stays_paused_until_it_is_started]
 

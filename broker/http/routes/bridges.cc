@@ -13,6 +13,7 @@
 #include "broker/federation/federation_plan.h"
 #include "broker/http/cluster_listing.h"
 #include "broker/http/listing.h"
+#include "broker/http/routes/stored_logins.h"
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shovel/shovel_definition.h"
@@ -29,19 +30,6 @@ using AddStatus = void (*)(const BridgeStatus&, Json&);
 
 Response invalid_bridge(const std::string& why) {
   return bad_request("Validation failed\n\n" + why + "\n");
-}
-
-// A URI without a host needs no login, so the caller's own access must cover it.
-std::string local_uri_fault(Call& call, const cluster::metadata::View& view, const AmqpUri& uri) {
-  if (!call.is_administrator() && !call.may_enter(view, uri.vhost)) {
-    return fmt::format("user '{}' may not connect to vhost '{}'", call.user().name, uri.vhost);
-  }
-  if (!view.has_vhost(uri.vhost)) return fmt::format("vhost '{}' does not exist", uri.vhost);
-  const bool is_caller = uri.user == call.user().name && !call.authorised_externally();
-  if (uri.user && !uri.password && !is_caller && !call.is_administrator()) {
-    return fmt::format("a URI with user '{}' needs that user's password", *uri.user);
-  }
-  return {};
 }
 
 Json owner_name(const cluster::metadata::View& view, std::optional<runtime::NodeId> owner) {
@@ -246,13 +234,9 @@ std::optional<Response> refuse_bridge(Call& call, const ParameterRecord& paramet
   call.read([&](const cluster::metadata::View& view) {
     if (is_bridge_component(parameter.component)) fault = check_bridge_level(view).text();
     for (const AmqpUri& uri : uris.value()) {
-      if (fault.empty() && uri.is_local()) fault = local_uri_fault(call, view, uri);
+      if (fault.empty()) fault = uri_fault(call, view, uri);
     }
   });
-  for (const AmqpUri& uri : uris.value()) {
-    if (call.is_administrator() || (uri.ca_file.empty() && uri.cert_file.empty())) continue;
-    fault = "only an administrator may name files of the node in a URI";
-  }
   if (fault.empty()) return std::nullopt;
   return invalid_bridge(fault);
 }

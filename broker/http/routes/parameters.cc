@@ -5,6 +5,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/bridges.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/routes/stored_logins.h"
 #include "broker/http/shapes.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/cluster_name.h"
@@ -34,6 +35,7 @@ std::vector<Json> rows_of(Call& call, Wanted wanted) {
       if (is_global(*parameter) || !may) return;
       if (!wanted(*parameter)) return;
       rows.push_back(parameter_json(*parameter));
+      hide_stored_logins(call, view, *parameter, rows.back()["value"]);
       if (is_bridge_component(parameter->component) && parameter->paused()) {
         rows.back()["paused"] = true;
       }
@@ -154,6 +156,7 @@ std::vector<Json> global_rows(Call& call, const std::string* name) {
     view.for_each_parameter([&](const auto& parameter) {
       if (!is_global(*parameter) || (name != nullptr && parameter->name != *name)) return;
       rows.push_back(global_parameter_json(*parameter));
+      hide_stored_logins(call, view, *parameter, rows.back()["value"]);
     });
   });
   // Not stored, unless an import has brought one.
