@@ -77,6 +77,8 @@ def messages_arrive_unchanged(arguments):
         with Migrate(new, new.url(2, 'admin:admin'), *source, *JSON, '--window', '20',
                      '--concurrency', '7', '--node-map', f'{old.name(1)}={new.name(3)}') as run:
             report = run.report()
+        expect({row['name'] for row in new.api('GET', 'users')}, {'guest', 'admin', 'app'},
+               'the users, without the one who moved')
         expect(report['total'], {'found': 2400, 'moved': 2400, 'moved_is_exact': True,
                                  'possible_duplicates': 0, 'at_source': 0, 'at_destination': 2400},
                'the totals')

@@ -151,9 +151,13 @@ class Planner {
   Verdict adapt_user(Json& user) {
     const std::string name = text_at(user, "name");
     if (!settings_.selects_all_vhosts() && !members_.contains(name)) return Verdict::kUnselected;
-    if (exists_ || name != "guest" || !has_default_password(user)) return Verdict::kCopy;
+    const bool well_known = name == "guest" && has_default_password(user);
+    if (exists_ || (!well_known && name != settings_.sources.front().user)) return Verdict::kCopy;
     skipped_users_.insert(name);
-    return skip("This user has the default password, and the destination does not have it");
+    return skip(well_known
+                    ? "This user has the default password, and the destination does not have it"
+                    : "The move stores this administrator's password in its shovels. If "
+                      "applications or people use the account, create it with another password");
   }
 
   Verdict adapt_vhost(Json& vhost) {
