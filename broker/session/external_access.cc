@@ -11,6 +11,9 @@ namespace ringtail::broker {
 
 namespace {
 
+// For one connection. A single MQTT packet can be refused 65,535 times.
+constexpr unsigned kRefusalsLoggedMax = 100;
+
 void log_refusal(const Principal& user, const AccessQuestion& question,
                  const AuthVerdict& verdict) {
   runtime::log(runtime::LogLevel::kInfo, "access", "user '{}' is refused {}: {} {}: {}",
@@ -50,7 +53,10 @@ void ExternalAccess::ask(const AccessQuestion& question, Authenticator::VerdictD
       permissions_.principal(), question,
       lifeline_.guard([this, question, done = std::move(done)](const AuthVerdict& verdict) {
         permissions_.record(question, verdict.allowed());
-        if (!verdict.allowed()) log_refusal(permissions_.principal(), question, verdict);
+        if (!verdict.allowed() && refusals_logged_ < kRefusalsLoggedMax) {
+          ++refusals_logged_;
+          log_refusal(permissions_.principal(), question, verdict);
+        }
         done(verdict);
         if (!verdict.allowed()) permissions_.forget(question);
       }));

@@ -35,6 +35,7 @@ class ExternalAccess {
   ExternalPermissions permissions_;
   const std::function<void()> on_changed_;
   const std::unique_ptr<runtime::Timer> timer_;
+  unsigned refusals_logged_ = 0;
   bool replacing_ = false;
   runtime::Lifeline lifeline_;
 };

@@ -181,6 +181,11 @@ def a_back_end_is_asked_for_each_queue(node):
         refused(other, 'asked', 'app')
         client(other, 'unstored', 'app', expiry=600).disconnect()
         expect(queues_of(other, 'unstored'), [], 'the queues')
+        with client(other, 'noisy', 'app') as noisy:
+            noisy.send(noisy.filters_packet(['a'] * 120))
+            other.await_log(1, '119 more filters were refused')
+        expect(other.log(1).count("is refused configure on queue 'mqtt-subscription-noisy"), 100,
+               "the log lines of the back end's refusals")
 
 
 if __name__ == '__main__':

@@ -377,6 +377,7 @@ bool MqttConnection::is_busy() const {
   return session_ &&
          (session_->busy() || awaits_subscription_ || (opening_ != nullptr && opening_->claiming) ||
           (helpers_.log != nullptr && helpers_.log->delays_input()) ||
+          (inbound_ != nullptr && inbound_->delays_input()) ||
           (registration_ != nullptr && registration_->delays_connack()));
 }
 

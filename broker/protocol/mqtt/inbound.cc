@@ -84,7 +84,10 @@ bool MqttInbound::resolve_alias(mqtt::Publish& packet) {
     return false;
   }
   std::string& topic = aliases_[*packet.alias];
-  if (!packet.topic.empty()) topic = packet.topic;
+  if (!packet.topic.empty()) {
+    alias_bytes_.set(alias_bytes_.size() + packet.topic.size() - topic.size());
+    std::string(packet.topic).swap(topic);
+  }
   if (topic.empty())
     client_.disconnect(Reason::kProtocolError,
                        fmt::format("topic alias {} has not been set", *packet.alias));

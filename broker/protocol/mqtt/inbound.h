@@ -10,6 +10,7 @@
 #include "broker/protocol/mqtt/client.h"
 #include "broker/protocol/mqtt/session_log.h"
 #include "broker/runtime/fifo.h"
+#include "broker/session/held_bytes.h"
 
 namespace ringtail::broker {
 
@@ -29,6 +30,7 @@ class MqttInbound {
   // False: the packet must be offered again. `log` is needed for QoS 2 only. With `mark_own`, the
   // message names its publisher.
   bool publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_own);
+  bool delays_input() const { return pending_.size() >= kMqttWaitingRepliesMax; }
   void release(std::uint16_t packet_id, MqttSessionLog& log);
   void on_confirm(PublishId id, bool multiple, bool accepted);
   void on_unroutable() { unroutable_ = true; }
@@ -54,6 +56,7 @@ class MqttInbound {
   MqttClient& client_;
   runtime::BusyFifo<Pending> pending_;
   std::map<std::uint32_t, std::string> aliases_;
+  CountedBytes alias_bytes_;
   std::uint32_t unacknowledged_ = 0;  // of QoS 1
   bool unroutable_ = false;
   mqtt::Reason failure_ = mqtt::Reason::kSuccess;  // of a part of the next acknowledgement

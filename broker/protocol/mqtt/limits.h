@@ -13,7 +13,7 @@ inline constexpr std::size_t kMqttSubscriptionsMax = 10'000;
 inline constexpr std::size_t kMqttFilterBytesMax = 4 * 1024 * 1024;
 // Of one PUBLISH. They are never paged out apart from the message, and conversion multiplies them.
 inline constexpr std::size_t kMqttPropertyBytesMax = 1024 * 1024;
-// PUBREL and PUBCOMP packets that wait for the session's log. Input waits beyond this.
+// Replies that wait for a queue or for the session's log. Input waits beyond this.
 inline constexpr std::size_t kMqttWaitingRepliesMax = 65'536;
 // Of one connection, apart from the reason for its end.
 inline constexpr std::uint8_t kMqttWarningsMax = 10;

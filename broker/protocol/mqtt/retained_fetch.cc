@@ -27,11 +27,24 @@ MqttRetainedFetch::MqttRetainedFetch(MqttClient& client, const MqttStoredSession
       request_(client.services().shard.env().rng().next()) {}
 
 void MqttRetainedFetch::add(const std::string& filter) {
+  const std::size_t size = kMqttEntryBytes + filter.size();
+  fetches_.push_back({filter, ++last_number_, {}, CountedBytes(size)});
+  added_bytes_ += size;
+  if (fetches_.size() == 1) return ask();
+  if (added_bytes_ > kept_bytes_) drop_needless_fetches();
+}
+
+// Those that a later one repeats, or whose subscription has ended. The first is in progress.
+void MqttRetainedFetch::drop_needless_fetches() {
+  std::map<std::string, std::uint64_t> latest;
+  for (const Fetch& one : fetches_) latest[one.filter] = one.number;
+  const std::uint64_t first = fetches_.front().number;
   std::erase_if(fetches_, [&](const Fetch& one) {
-    return one.filter == filter && &one != &fetches_.front();
+    return one.number != first &&
+           (one.number != latest[one.filter] || session_.filters().find(one.filter) == nullptr);
   });
-  fetches_.push_back({filter, ++last_number_});
-  if (fetches_.size() == 1) ask();
+  added_bytes_ = kept_bytes_ = 0;
+  for (const Fetch& one : fetches_) kept_bytes_ += one.counted.size();
 }
 
 void MqttRetainedFetch::ask() {

@@ -16,6 +16,7 @@
 #include "broker/protocol/mqtt/client.h"
 #include "broker/protocol/mqtt/retained_copies.h"
 #include "broker/protocol/mqtt/stored_session.h"
+#include "broker/session/held_bytes.h"
 
 namespace ringtail::broker {
 
@@ -39,14 +40,20 @@ class MqttRetainedFetch {
   struct Fetch {
     std::string filter;
     std::uint64_t number = 0;
-    std::string after = {};
+    std::string after;
+    CountedBytes counted;
   };
 
   void ask();
+  void drop_needless_fetches();
 
   MqttClient& client_;
   const MqttStoredSession& session_;
   std::deque<Fetch> fetches_;
+  // Since, and after, the last drop_needless_fetches(), whose cost is thus spread over the
+  // additions.
+  std::size_t added_bytes_ = 0;
+  std::size_t kept_bytes_ = 0;
   MqttRetainedCopies copies_{client_};
   bool awaits_copies_ = false;
   std::unique_ptr<runtime::Timer> timer_;
