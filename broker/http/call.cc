@@ -114,6 +114,10 @@ bool Call::may_enter(const View& view, std::string_view vhost) const {
 }
 
 bool Call::may_see(const View& view, std::string_view vhost) const {
+  return is_administrator() || may_enter(view, vhost);
+}
+
+bool Call::may_monitor(const View& view, std::string_view vhost) const {
   return is_monitor() || may_enter(view, vhost);
 }
 

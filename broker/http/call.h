@@ -69,8 +69,10 @@ class Call {
   Refusal check(const std::string& vhost, const std::function<Refusal(const Declarer&)>& refuse);
   // Whether the user may enter the vhost; on a shard's thread.
   bool may_enter(const cluster::metadata::View& view, std::string_view vhost) const;
-  // Whether he is shown what is in it: monitors see all.
+  // Whether the user is shown the vhost's queues, exchanges, bindings and policies.
   bool may_see(const cluster::metadata::View& view, std::string_view vhost) const;
+  // Whether the user is shown its name, limits and totals. Monitors see those of every vhost.
+  bool may_monitor(const cluster::metadata::View& view, std::string_view vhost) const;
 
   // --- the shards ---
   // Runs `read` on shard 0's thread and waits. False: it has not run.

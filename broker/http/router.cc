@@ -62,13 +62,16 @@ Call::UserPtr record_of(const Principal& principal) {
 // Routes check vhosts on a shard, which cannot wait for a back end. So it is asked beforehand about
 // those that the route may check.
 void ask_about_vhosts(const Route& route, Call& call) {
-  const bool is_parameter = route.path.starts_with("/api/parameters");
-  const bool lists = route.access == Access::kManagement && !call.is_monitor() &&
-                     route.path != "/api/whoami" && route.path != "/api/cluster-name";
-  if (lists || (is_parameter && !call.is_administrator()))
-    return call.ask_about_vhosts(std::nullopt);
+  const bool has_uris = route.path.starts_with("/api/parameters") ||
+                        route.path.starts_with("/api/shovels") ||
+                        route.path.starts_with("/api/federation-");
+  const bool lists = route.access == Access::kManagement && !call.is_administrator() &&
+                     route.path != "/api/whoami" && route.path != "/api/cluster-name" &&
+                     !route.path.starts_with("/api/health");
+  if (lists || has_uris) return call.ask_about_vhosts(std::nullopt);
   if (route.access == Access::kVhost ||
-      (route.access == Access::kVhostVisible && !call.is_monitor()) ||
+      (route.access == Access::kVhostVisible && !call.is_administrator()) ||
+      (route.access == Access::kVhostTotals && !call.is_monitor()) ||
       (route.access == Access::kPolicymaker && !call.is_administrator())) {
     call.ask_about_vhosts(call.part(0));
   }
@@ -227,6 +230,7 @@ std::optional<Response> Router::refuse(const Route& route, Call& call) const {
       break;
     case Access::kVhost:
     case Access::kVhostVisible:
+    case Access::kVhostTotals:
       break;
   }
   bool exists = false;
@@ -234,8 +238,9 @@ std::optional<Response> Router::refuse(const Route& route, Call& call) const {
   const std::string& vhost = call.part(0);
   const bool read = call.read([&](const View& view) {
     exists = view.has_vhost(vhost);
-    may = route.access == Access::kVhostVisible ? call.may_see(view, vhost)
-                                                : call.may_enter(view, vhost);
+    may = route.access == Access::kVhostVisible  ? call.may_see(view, vhost)
+          : route.access == Access::kVhostTotals ? call.may_monitor(view, vhost)
+                                                 : call.may_enter(view, vhost);
     // What is no client's business needs no permission of a client's.
     may |= route.access == Access::kPolicymaker && call.is_administrator();
   });

@@ -20,7 +20,8 @@ enum class Access : unsigned char {
   kEverybody,      // also who has not logged in
   kManagement,     // every user with a tag of the management
   kVhost,          // ... who may enter the vhost, the route's first open part
-  kVhostVisible,   // ... or is a monitor
+  kVhostVisible,   // ... or is an administrator
+  kVhostTotals,    // ... or is a monitor
   kPolicymaker,    // as kVhost, and may make policies
   kMonitoring,     // monitors
   kAdministrator,  // administrators

@@ -266,7 +266,7 @@ def only_administrators_restore_and_discard(arguments):
         node.await_kept([('q', 'operator', 1)])
         path = 'deleted-queues/%2F/q/' + node.kept()[0]['id']
         for user, tag, sees in (('member', 'management', 1), ('stranger', 'management', 0),
-                                ('monitor', 'monitoring', 1)):
+                                ('monitor', 'monitoring', 0)):
             node.request('PUT', 'users/' + user, {'password': user, 'tags': tag})
             if user == 'member':
                 node.ctl(1, 'set_permissions', user, '.*', '.*', '.*')

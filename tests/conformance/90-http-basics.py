@@ -47,10 +47,9 @@ def tags_are_a_ladder():
             plain.refused('GET', path, 401, 'not_authorised', 'Not monitor user')
         monitor.ok('GET', '/nodes')
         for path in (v('queues'), v('exchanges'), v('bindings')):
-            plain.refused('GET', path, 401, 'not_authorised',
-                          'User not authorised to access virtual host')
-            if BROKER == 'ringtail':  # as RabbitMQ 3.13; for 3.10 monitors are like others
-                monitor.ok('GET', path)
+            for client in (plain, monitor):
+                client.refused('GET', path, 401, 'not_authorised',
+                               'User not authorised to access virtual host')
             maker.ok('GET', path)
         policy = {'pattern': '^x', 'definition': {'max-length': 1}}
         plain.refused('PUT', v('policies', 'p'), 401, 'not_authorised',

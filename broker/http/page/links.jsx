@@ -80,13 +80,13 @@ function ShovelState({ shovel: { status, paused } }) {
   return <State state={blocked ? 'blocked' : status.state} reason={status.reason} />;
 }
 
-function ShovelActions({ shovel: { vhost, name, paused }, done }) {
+function ShovelActions({ shovel: { vhost, name, paused }, monitor, done }) {
   const path = api`shovels/vhost/${vhost}/${name}`;
   const what = `Shovel ${name}`;
   return (
     <span class="buttons">
       <StartOrPause paused={paused} path={path} what={what} done={done} />
-      {!paused && (
+      {monitor && !paused && (
         <Action
           label="Restart"
           method="DELETE"
@@ -96,7 +96,7 @@ function ShovelActions({ shovel: { vhost, name, paused }, done }) {
         />
       )}
       <DeleteButton
-        path={path}
+        path={api`parameters/shovel/${vhost}/${name}`}
         title={`Delete shovel ${name}?`}
         notice={`${what} deleted.`}
         done={done}
@@ -132,7 +132,8 @@ function Shovels({ monitor, maker }) {
     monitor && { title: 'Forwarded', number: true, cell: ({ status }) => count(status.forwarded) },
     maker && {
       title: '',
-      cell: (shovel) => shovel.component && <ShovelActions shovel={shovel} done={done} />,
+      cell: (shovel) =>
+        shovel.component && <ShovelActions shovel={shovel} monitor={monitor} done={done} />,
     },
   ].filter(Boolean);
   const empty = 'No shovels. A shovel continuously moves messages to another queue or broker.';

@@ -105,7 +105,7 @@ std::vector<Json> shovel_rows(Call& call, const std::string* vhost, const std::s
   call.read([&](const cluster::metadata::View& view) {
     view.for_each_parameter([&](const auto& one) {
       if (one->component != kShovelComponent || (vhost != nullptr && one->vhost != *vhost) ||
-          (name != nullptr && one->name != *name)) {
+          (name != nullptr && one->name != *name) || !call.may_enter(view, one->vhost)) {
         return;
       }
       rows.emplace_back(BridgeRunner::shovel_key(one->vhost, one->name),
@@ -124,6 +124,7 @@ std::vector<Json> link_rows(Call& call, const std::string* vhost, bool only_down
   call.read([&](const cluster::metadata::View& view) {
     for (const FederationLink& link : federation_links(view)) {
       if (vhost != nullptr && link.parameter->vhost != *vhost) continue;
+      if (!call.may_see(view, link.parameter->vhost)) continue;
       const std::string type = link.queue != nullptr ? "queue" : "exchange";
       rows.emplace_back(link.id(),
                         Json{{"id", link.id()},
@@ -175,6 +176,7 @@ Response links_of_vhost(Call& call) {
 
 // The node in the path is ignored, because the link may have moved since it was listed.
 Response restart_link(Call& call) {
+  if (!call.is_monitor()) return not_authorised("Not monitor user");
   bool defined = false;
   call.read([&](const cluster::metadata::View& view) {
     for (const FederationLink& link : federation_links(view)) {
@@ -194,6 +196,7 @@ Response control_bridge(Call& call, std::string_view component, BridgeAction act
   std::shared_ptr<const ParameterRecord> current;
   std::uint64_t run = 0;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    if (action == BridgeAction::kRestart && !call.may_enter(shard.view(), call.part(0))) return;
     current = find_parameter(shard.view(), component, call.part(0), call.part(1));
     run = new_run(shard.shard().env().rng());
   });
@@ -217,6 +220,10 @@ Response control_bridge(Call& call, std::string_view component, BridgeAction act
 
 template <BridgeAction kAction>
 Response control_shovel(Call& call) {
+  // RabbitMQ gives these two routes to monitors alone.
+  constexpr bool kNeedsMonitor =
+      kAction == BridgeAction::kRestart || kAction == BridgeAction::kDelete;
+  if (kNeedsMonitor && !call.is_monitor()) return not_authorised("Not monitor user");
   return control_bridge(call, kShovelComponent, kAction);
 }
 

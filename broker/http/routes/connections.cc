@@ -230,7 +230,7 @@ void add_connection_routes(Router& router) {
   router.add({"GET", "/api/channels/*", kAny, get_channel});
   router.add({"GET", "/api/vhosts/*/channels", Access::kVhostVisible, channels_of_vhost});
   router.add({"GET", "/api/consumers", kAny, list_consumers});
-  router.add({"GET", "/api/consumers/*", Access::kVhostVisible, consumers_of_vhost});
+  router.add({"GET", "/api/consumers/*", Access::kVhostTotals, consumers_of_vhost});
 }
 
 }  // namespace ringtail::broker::http

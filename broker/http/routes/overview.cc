@@ -34,7 +34,12 @@ struct Totals {
 
 Totals totals_of(Call& call) {
   Totals totals;
-  const std::vector<std::string> names = visible_vhosts(call);
+  std::vector<std::string> names;
+  call.read([&](const View& view) {
+    view.for_each_vhost([&](const auto& vhost) {
+      if (call.may_monitor(view, vhost->name)) names.push_back(vhost->name);
+    });
+  });
   const std::set<std::string_view> visible(names.begin(), names.end());
   for_each_queue(call, [&](const QueueRecord& queue, const queue::QueueStats& stats) {
     if (visible.contains(queue.vhost)) totals.in_queues.add(stats);

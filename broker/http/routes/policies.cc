@@ -143,12 +143,12 @@ Response delete_policy(Call& call) {
 void add_policy_routes(Router& router) {
   router.add({"GET", "/api/policies", Access::kManagement, list_policies});
   router.add({"GET", "/api/policies/*", Access::kVhostVisible, policies_of_vhost});
-  router.add({"GET", "/api/policies/*/*", Access::kVhostVisible, get_policy});
+  router.add({"GET", "/api/policies/*/*", Access::kPolicymaker, get_policy});
   router.add({"PUT", "/api/policies/*/*", Access::kPolicymaker, put_policy});
   router.add({"DELETE", "/api/policies/*/*", Access::kPolicymaker, delete_policy});
   router.add({"GET", "/api/operator-policies", Access::kManagement, list_policies});
   router.add({"GET", "/api/operator-policies/*", Access::kVhostVisible, policies_of_vhost});
-  router.add({"GET", "/api/operator-policies/*/*", Access::kVhostVisible, get_policy});
+  router.add({"GET", "/api/operator-policies/*/*", Access::kAdministrator, get_policy});
   router.add({"PUT", "/api/operator-policies/*/*", Access::kAdministrator, put_policy});
   router.add({"DELETE", "/api/operator-policies/*/*", Access::kAdministrator, delete_policy});
 }

@@ -20,10 +20,12 @@ constexpr std::string_view kMigrationShovelPrefix = "migrate-";
 // A URI without a host needs no login, so the caller's own access must cover it.
 std::string local_uri_fault(const Call& call, const cluster::metadata::View& view,
                             const AmqpUri& uri) {
-  if (!call.is_administrator() && !call.may_enter(view, uri.vhost)) {
+  if (call.may_see(view, uri.vhost) && !view.has_vhost(uri.vhost)) {
+    return fmt::format("vhost '{}' does not exist", uri.vhost);
+  }
+  if (!call.may_enter(view, uri.vhost)) {
     return fmt::format("user '{}' may not connect to vhost '{}'", call.user().name, uri.vhost);
   }
-  if (!view.has_vhost(uri.vhost)) return fmt::format("vhost '{}' does not exist", uri.vhost);
   const bool is_caller = uri.user == call.user().name && !call.authorised_externally();
   if (uri.user && !uri.password && !is_caller && !call.is_administrator()) {
     return fmt::format("a URI with user '{}' needs that user's password", *uri.user);

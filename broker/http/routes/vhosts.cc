@@ -111,7 +111,7 @@ Response list_vhosts(Call& call) {
   std::vector<VhostPtr> vhosts;
   call.read([&](const View& view) {
     view.for_each_vhost([&](const auto& vhost) {
-      if (call.may_see(view, vhost->name)) vhosts.push_back(vhost);
+      if (call.may_monitor(view, vhost->name)) vhosts.push_back(vhost);
     });
   });
   Json figures = vhost_figures(call, vhosts);
@@ -233,7 +233,7 @@ Response list_vhost_limits(Call& call) {
   std::vector<Json> rows;
   call.read([&](const View& view) {
     view.for_each_vhost([&](const auto& vhost) {
-      if (vhost->limits == VhostLimits{} || !call.may_see(view, vhost->name)) return;
+      if (vhost->limits == VhostLimits{} || !call.may_monitor(view, vhost->name)) return;
       rows.push_back({{"vhost", vhost->name}, {"value", vhost_limits_json(vhost->limits)}});
     });
   });
@@ -324,12 +324,12 @@ Response delete_user_limit(Call& call) {
 void add_vhost_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
   router.add({"GET", "/api/vhosts", Access::kManagement, list_vhosts});
-  router.add({"GET", "/api/vhosts/*", Access::kVhostVisible, get_vhost});
+  router.add({"GET", "/api/vhosts/*", kAdmin, get_vhost});
   router.add({"PUT", "/api/vhosts/*", kAdmin, put_vhost});
   router.add({"DELETE", "/api/vhosts/*", kAdmin, delete_vhost});
   router.add({"POST", "/api/vhosts/*/start/*", kAdmin, start_vhost});
   router.add({"GET", "/api/vhost-limits", Access::kManagement, list_vhost_limits});
-  router.add({"GET", "/api/vhost-limits/*", Access::kVhostVisible, get_vhost_limits});
+  router.add({"GET", "/api/vhost-limits/*", Access::kVhostTotals, get_vhost_limits});
   router.add({"PUT", "/api/vhost-limits/*/*", kAdmin, put_vhost_limit});
   router.add({"DELETE", "/api/vhost-limits/*/*", kAdmin, delete_vhost_limit});
   router.add({"GET", "/api/user-limits", Access::kManagement, list_user_limits});
