@@ -80,10 +80,14 @@ void Amqp10ConsumerLink::attach(const amqp10::Attach& attach) {
 }
 
 void Amqp10ConsumerLink::add_queue_steps(const Amqp10Terminus& terminus, bool durable) {
-  if (terminus.declares &&
-      client().services().view.queue(client().vhost(), terminus.key) == nullptr) {
+  if (terminus.declares) {
     add_step([this, name = terminus.key, durable] {
-      session().topology().declare_queue({name, durable}, [](const QueueStatus&) {});
+      if (client().services().view.queue(client().vhost(), name) == nullptr) {
+        session().topology().declare_queue({name, durable}, [](const QueueStatus&) {});
+      } else {
+        session().require(
+            refuse_permission(session().declarer(), amqp::Permission::kConfigure, "queue", name));
+      }
     });
   }
   if (terminus.is_queue) return;

@@ -37,10 +37,14 @@ void Amqp10PublisherLink::attach(const amqp10::Attach& attach) {
       !open_session())
     return;
   if (dynamic) add_temporary_queue_step();
-  if (target_.declares &&
-      client().services().view.queue(client().vhost(), target_.key) == nullptr) {
+  if (target_.declares) {
     add_step([this, durable = target.durable.value_or(0) != 0] {
-      session().topology().declare_queue({target_.key, durable}, [](const QueueStatus&) {});
+      if (client().services().view.queue(client().vhost(), target_.key) == nullptr) {
+        session().topology().declare_queue({target_.key, durable}, [](const QueueStatus&) {});
+      } else {
+        session().require(refuse_permission(session().declarer(), amqp::Permission::kConfigure,
+                                            "queue", target_.key));
+      }
     });
   }
   add_step([this, dynamic, durable = target.durable,
