@@ -9,11 +9,13 @@ import tempfile
 import time
 
 from cluster import Wrong, free_ports, wait
+from ldap_relay import BIND, element, operation_of, read_message
 
 BASE = 'dc=example,dc=org'
 PEOPLE = 'ou=people,' + BASE
 GROUPS = 'ou=groups,' + BASE
 SERVICE = 'cn=broker,' + BASE
+ROOT = 'cn=root,' + BASE
 # Each user's relative DN and departments.
 USERS = {'admin': ('admin', []), 'writer': ('writer', ['sales', 'shop']), 'reader': ('reader', []),
          'nested': ('nested', []), 'outsider': ('outsider', ['sales']),
@@ -27,6 +29,12 @@ def password_of(user):
     return f'Pw-{len(user)}{user[:2]}-&=+ ü'
 
 
+def group_entry(name, *members):
+    return '\n'.join([f'dn: cn={name},{GROUPS}', 'objectClass: groupOfNames', f'cn: {name}',
+                      *(f'member: {one},{GROUPS if one.startswith("cn") else PEOPLE}'
+                        for one in members)])
+
+
 def entries():
     yield f'dn: {BASE}\nobjectClass: domain\ndc: example'
     for unit in 'people', 'groups':
@@ -37,18 +45,17 @@ def entries():
                          f'cn: {user}', 'sn: same', f'userPassword: {password_of(user)}',
                          *(f'departmentNumber: {one}' for one in departments)])
     for group, members in MEMBERS.items():
-        yield '\n'.join([f'dn: cn={group},{GROUPS}', 'objectClass: groupOfNames', f'cn: {group}',
-                         *(f'member: {one},{GROUPS if one.startswith("cn") else PEOPLE}'
-                           for one in members)])
+        yield group_entry(group, *members)
 
 
 class Directory:
     """Like many real ones, it takes a name without a password for an anonymous login.
 
     With `authority` it speaks StartTLS on `port` and TLS on `tls_port`, as `certificate`.
+    `more` has global settings, `database` those of the database, and `extra` further entries.
     """
 
-    def __init__(self, authority=None, certificate='server', more=''):
+    def __init__(self, authority=None, certificate='server', more='', database='', extra=()):
         self.folder = tempfile.TemporaryDirectory(prefix='ringtail-ldap-')
         self.port, self.tls_port = free_ports(['127.0.0.1'], 2)
         self.urls = f'ldap://127.0.0.1:{self.port}'
@@ -60,11 +67,12 @@ class Directory:
                       'TLSCertificateKeyFile ' + authority.path(certificate + '.key'),
                       'TLSCACertificateFile ' + authority.path('ca.pem')]
         lines += ['modulepath /usr/lib/ldap', 'moduleload back_mdb', 'database mdb', 'dbnosync',
-                  f'suffix {BASE}', f'directory {self.folder.name}']
+                  f'suffix {BASE}', f'directory {self.folder.name}', f'rootdn {ROOT}',
+                  'rootpw Root-Pw', database]
         self.config = pathlib.Path(self.folder.name, 'slapd.conf')
         self.config.write_text('\n'.join(lines) + '\n', encoding='utf-8')
         subprocess.run(['/usr/sbin/slapadd', '-q', '-f', self.config], check=True,
-                       input='\n\n'.join(entries()).encode() + b'\n')
+                       input='\n\n'.join([*entries(), *extra]).encode() + b'\n')
 
     def start(self):
         self.process = subprocess.Popen(
@@ -89,6 +97,19 @@ class Directory:
 
     def thaw(self):
         self.process.send_signal(signal.SIGCONT)
+
+    def set_password(self, dn, password):
+        """By the operation of RFC 3062, so connections to the server stay open."""
+        bind = element(BIND, element(2, b'\3'), element(4, ROOT), element(0x80, 'Root-Pw'))
+        change = element(0x77, element(0x80, '1.3.6.1.4.1.4203.1.11.1'),
+                         element(0x81, element(0x30, element(0x80, dn), element(0x82, password))))
+        with socket.create_connection(('127.0.0.1', self.port), 30) as server, \
+                server.makefile('rb') as stream:
+            for number, operation in enumerate((bind, change), 1):
+                server.sendall(element(0x30, element(2, bytes([number])), operation))
+                _, result = operation_of(read_message(stream))
+                if result[0] != b'\0':
+                    raise Wrong(f'the password of {dn} cannot be set: {result}')
 
     def settings(self, port=None):
         return (f'auth_ldap.servers.1 = 127.0.0.1\nauth_ldap.port = {port or self.port}\n'
