@@ -37,6 +37,9 @@ Response connections_of_vhost(Call& call) {
 }
 
 Response connections_of_user(Call& call) {
+  if (!call.is_monitor() && call.user().name != call.part(0)) {
+    return not_authorised("User not authorised to access object");
+  }
   return connections_response(call, connection_rows(call, false, [&](const ConnectionInfo& info) {
                                 return info.user == call.part(0);
                               }));
