@@ -113,6 +113,7 @@ void MqttSessionLog::changed() {
 void MqttSessionLog::on_deliveries(std::span<const queue::Delivery> deliveries, DeliveryId first) {
   for (const queue::Delivery& delivery : deliveries)
     arrived_.push_back({delivery.message, first++});
+  client_.out();  // the queue gets credit when it is written, and loading writes nothing
   client_.resume();
 }
 
