@@ -170,26 +170,28 @@ def a_long_shared_subscription_works_on_another_node(nodes):
 
 
 def filters_count_towards_the_alarm_until_they_are_removed(nodes):
-    with contextlib.ExitStack() as stack:
-        holders = [stack.enter_context(client(nodes)) for _ in range(WATERMARK // (4 * MIB) + 1)]
-        for holder in holders:
-            codes_of(holder, long_filters(64))
+    nodes.ctl(1, 'set_vm_memory_high_watermark', 'absolute', str(3 * MIB))
+    with client(nodes) as holder:
+        codes_of(holder, long_filters(50))
         nodes.await_that('an alarm', lambda: nodes.get(1, 'nodes/' + nodes.name(1))['mem_alarm'])
     with client(nodes) as sender:
         expect(sender.publish('after the alarm'), 0x10, 'PUBACK')
 
 
+def run_on_nodes(size, cases):
+    arguments = arguments_of(__doc__)
+    with Nodes(arguments, size, 'mqtt.disconnect_on_unauthorized = false\n'
+               'vm_memory_high_watermark.absolute = %d\n' % WATERMARK) as nodes:
+        nodes.start_stopped()
+        nodes.only = arguments.only
+        return run_cases(cases, nodes)
+
+
 if __name__ == '__main__':
-    ARGUMENTS = arguments_of(__doc__)
-    with Nodes(ARGUMENTS, 2, 'mqtt.disconnect_on_unauthorized = false\n'
-               'vm_memory_high_watermark.absolute = %d\n' % WATERMARK) as NODES:
-        NODES.start_stopped()
-        NODES.only = ARGUMENTS.only
-        CODE = run_cases([
-            subscriptions_are_limited_in_number, filters_are_limited_in_bytes,
-            properties_are_limited_in_bytes, topic_aliases_are_limited,
-            unreleased_messages_are_limited_in_bytes, a_flood_of_releases_is_answered,
-            wills_are_limited_in_bytes, sessions_are_limited_like_queues, warnings_are_limited,
-            a_long_shared_subscription_works_on_another_node,
-            filters_count_towards_the_alarm_until_they_are_removed], NODES)
-    sys.exit(CODE)
+    sys.exit(run_on_nodes(1, [
+        subscriptions_are_limited_in_number, filters_are_limited_in_bytes,
+        topic_aliases_are_limited, unreleased_messages_are_limited_in_bytes,
+        a_flood_of_releases_is_answered, wills_are_limited_in_bytes,
+        sessions_are_limited_like_queues, warnings_are_limited,
+        filters_count_towards_the_alarm_until_they_are_removed]) | run_on_nodes(2, [
+            properties_are_limited_in_bytes, a_long_shared_subscription_works_on_another_node]))
