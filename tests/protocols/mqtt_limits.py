@@ -9,11 +9,13 @@ import sys
 sys.dont_write_bytecode = True
 from mqtt_wire import (PUBCOMP, PUBREC, PUBREL, SUBACK, Mqtt, connect_packet,  # noqa: E402
                        packet, text)
-from support import Nodes, Wire, arguments_of, expect, run_cases  # noqa: E402
+from support import Nodes, Wire, arguments_of, expect, run_on_one_node  # noqa: E402
 
 QUOTA_EXCEEDED = 0x97
 MIB = 1024 * 1024
 WATERMARK = 24 * MIB
+SETTINGS = ('mqtt.disconnect_on_unauthorized = false\n'
+            'vm_memory_high_watermark.absolute = %d\n' % WATERMARK)
 
 
 def client(nodes, *arguments, number=1, **more):
@@ -34,6 +36,15 @@ def beside_a_witness(case):
     return run
 
 
+def on_two_nodes(case):
+    @functools.wraps(case)
+    def run(_):
+        with Nodes(arguments_of(__doc__), 2, SETTINGS) as nodes:
+            nodes.start_stopped()
+            case(nodes)
+    return run
+
+
 def codes_of(subscriber, filters):
     subscriber.send(subscriber.filters_packet(filters))
     return list(subscriber.reply(SUBACK)[3:])
@@ -50,16 +61,15 @@ def user_properties(size):
 @beside_a_witness
 def subscriptions_are_limited_in_number(nodes):
     queue = 'mqtt-subscription-manyqos1'
-    client(nodes, 'many', expiry=60).disconnect()
+    client(nodes, 'many', expiry=3600).disconnect()
     with open(nodes.path('bindings.json'), 'w', encoding='ascii') as file:
         json.dump({'bindings': [
             {'vhost': '/', 'source': 'amq.topic', 'destination': queue, 'destination_type': 'queue',
              'routing_key': 'many.%d' % number, 'arguments': {}} for number in range(9_999)]}, file)
     nodes.ctl(1, 'import_definitions', file.name)
-    with client(nodes, 'many', expiry=60) as many:
+    with client(nodes, 'many', expiry=3600) as many:
         expect(codes_of(many, ['last', 'more', 'many/0']), [1, QUOTA_EXCEEDED, 1], 'SUBACK')
         expect((many.unsubscribe('many/1'), many.subscribe('more')), (0, 1), 'after making room')
-    client(nodes, 'many').disconnect()
 
 
 @beside_a_witness
@@ -71,6 +81,7 @@ def filters_are_limited_in_bytes(nodes):
         expect((greedy.unsubscribe(filters[0]), greedy.subscribe(filters[65])), (0, 1), 'with room')
 
 
+@on_two_nodes
 @beside_a_witness
 def properties_are_limited_in_bytes(nodes):
     with client(nodes, number=2) as subscriber, client(nodes) as sender:
@@ -160,6 +171,7 @@ def warnings_are_limited(nodes):
     expect((len(lines), '999 more filters' in lines[0]), (12, True), 'the warnings')
 
 
+@on_two_nodes
 def a_long_shared_subscription_works_on_another_node(nodes):
     topic = 't' * 300
     with client(nodes, number=2) as first, client(nodes) as second:
@@ -178,20 +190,11 @@ def filters_count_towards_the_alarm_until_they_are_removed(nodes):
         expect(sender.publish('after the alarm'), 0x10, 'PUBACK')
 
 
-def run_on_nodes(size, cases):
-    arguments = arguments_of(__doc__)
-    with Nodes(arguments, size, 'mqtt.disconnect_on_unauthorized = false\n'
-               'vm_memory_high_watermark.absolute = %d\n' % WATERMARK) as nodes:
-        nodes.start_stopped()
-        nodes.only = arguments.only
-        return run_cases(cases, nodes)
-
-
 if __name__ == '__main__':
-    sys.exit(run_on_nodes(1, [
+    sys.exit(run_on_one_node([
         subscriptions_are_limited_in_number, filters_are_limited_in_bytes,
-        topic_aliases_are_limited, unreleased_messages_are_limited_in_bytes,
-        a_flood_of_releases_is_answered, wills_are_limited_in_bytes,
-        sessions_are_limited_like_queues, warnings_are_limited,
-        filters_count_towards_the_alarm_until_they_are_removed]) | run_on_nodes(2, [
-            properties_are_limited_in_bytes, a_long_shared_subscription_works_on_another_node]))
+        properties_are_limited_in_bytes, topic_aliases_are_limited,
+        unreleased_messages_are_limited_in_bytes, a_flood_of_releases_is_answered,
+        wills_are_limited_in_bytes, sessions_are_limited_like_queues, warnings_are_limited,
+        a_long_shared_subscription_works_on_another_node,
+        filters_count_towards_the_alarm_until_they_are_removed], __doc__, SETTINGS))
