@@ -5,6 +5,7 @@
 #include <memory>
 #include <span>
 #include <string>
+#include <string_view>
 #include <utility>
 
 #include "broker/federation/federated_exchange.h"
@@ -112,10 +113,14 @@ class Downstream {
   }
 
  private:
-  // Seed 0 sends all at once. The others pause wherever a frame may end, and those above 1 also
-  // cut frames.
+  // Seed 0 pauses only after heartbeats. The others pause wherever a frame may end, and those above
+  // 1 also cut frames.
   static std::size_t next_piece(Input input, std::uint32_t& seed) {
-    if (seed == 0) return input.size();
+    if (seed == 0) {
+      constexpr std::string_view kHeartbeat("\x08\0\0\0\0\0\0\xce", amqp::kFrameEnvelope);
+      const std::size_t at = runtime::as_text(input).find(kHeartbeat);
+      return at == std::string_view::npos ? input.size() : at + kHeartbeat.size();
+    }
     const auto end = std::find(input.begin(), input.end() - 1, amqp::kFrameEnd);
     const auto size = static_cast<std::size_t>(end - input.begin()) + 1;
     if (seed == 1) return size;
