@@ -122,6 +122,27 @@ groups:
           summary: "A slow disk on {{ $labels.instance }} is delaying publisher confirms"
           description: >-
             The 99th percentile of journal write latency is {{ $value | humanizeDuration }}.
+      - alert: RingtailCertificateExpiresSoon
+        expr: ringtail_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A certificate on {{ $labels.instance }} expires within 14 days"
+          description: "Replace {{ $labels.settings }}.{{ $labels.file }}."
+      - alert: RingtailCertificateExpiring
+        expr: ringtail_tls_certificate_expiry_timestamp_seconds - time() < 86400
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "A certificate on {{ $labels.instance }} expires within a day or has expired"
+          description: "Replace {{ $labels.settings }}.{{ $labels.file }}."
+      - alert: RingtailCertificateRefused
+        expr: ringtail_tls_files_refused > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the new TLS files of {{ $labels.settings }}"
+          description: The earlier files stay in use until a restart. The log gives the reason.
       - alert: RingtailVersionsDiffer
         expr: count(count by (product_version) (rabbitmq_build_info{job="ringtail"})) > 1
         for: 2h

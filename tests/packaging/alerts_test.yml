@@ -21,6 +21,39 @@ tests:
                 ringtailctl acknowledge_loss.
       - {alertname: RingtailLossUnacknowledged, eval_time: 63m}
 
+  - name: a certificate has 15, 13, 2 and 0 days left, and its replacement is refused
+    interval: 1m
+    input_series:
+      - series: >-
+          ringtail_tls_certificate_expiry_timestamp_seconds{instance="a",settings="s",file="f"}
+        values: '1296000x14 1123200x14 172800x14 43200x14'
+      - {series: 'ringtail_tls_files_refused{instance="a",settings="s"}', values: '0 1 0x8 1x20'}
+    alert_rule_test:
+      - {alertname: RingtailCertificateRefused, eval_time: 15m}
+      - alertname: RingtailCertificateRefused
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, settings: s}
+            exp_annotations:
+              summary: a cannot use the new TLS files of s
+              description: The earlier files stay in use until a restart. The log gives the reason.
+      - {alertname: RingtailCertificateExpiresSoon, eval_time: 14m}
+      - alertname: RingtailCertificateExpiresSoon
+        eval_time: 29m
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a, settings: s, file: f}
+            exp_annotations:
+              summary: A certificate on a expires within 14 days
+              description: Replace s.f.
+      - {alertname: RingtailCertificateExpiring, eval_time: 44m}
+      - alertname: RingtailCertificateExpiring
+        eval_time: 59m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, settings: s, file: f}
+            exp_annotations:
+              summary: A certificate on a expires within a day or has expired
+              description: Replace s.f.
+
   - name: copies are lost, and come back
     interval: 1m
     input_series:
