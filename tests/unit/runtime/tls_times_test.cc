@@ -3,7 +3,8 @@
 #include <ctime>
 #include <string>
 
-#include "broker/runtime/tls/tls_context.h"
+#include "broker/runtime/config.h"
+#include "broker/runtime/tls/tls_reloader.h"
 #include "tests/unit/runtime/tls_certificates.h"
 
 namespace ringtail::runtime::tls_times_test {
@@ -25,6 +26,27 @@ TEST_CASE("certificates say from when to when they are valid") {
   for (const std::string& none : {std::string(), std::string("text"), young.key()}) {
     CHECK(certificate_times(none).status().code() == Code::kInvalid);
   }
+}
+
+TEST_CASE("a certificate that is not valid yet waits, and revocation lists do not wait for it") {
+  const TestCertificate current({.to_s = 86400});
+  const TestCertificate next({.from_s = 1000, .to_s = 86400 * 9});
+  const std::int64_t now = tls_clock_s();
+  const TlsConfig config;
+  TlsFiles installed;
+  TlsReloader reloader(config, TlsRole::kListener, [&installed](const TlsFiles& files) {
+    installed = files;
+    return Status();
+  });
+  REQUIRE(reloader.offer({current.certificate(), current.key(), "", "old lists"}, now).ok());
+  const TlsFiles offered{next.certificate(), next.key(), "", "new lists"};
+  for (const std::int64_t early : {now, now + 500}) {
+    CHECK(reloader.offer(offered, early).code() == Code::kInvalid);
+    CHECK(installed.certificate == current.certificate());
+    CHECK(installed.revocation_lists == "new lists");
+  }
+  CHECK(reloader.offer(offered, now + 1000).ok());
+  CHECK(installed.certificate == next.certificate());
 }
 
 }  // namespace ringtail::runtime::tls_times_test

@@ -1,0 +1,109 @@
+"""A shovel against a broker that breaks the protocol: it disconnects, and says why."""
+import contextlib
+import socket
+import struct
+
+import raw
+from configured import HAVE, Configured, until
+from raw import case, equal
+from remote_broker import delivery, handshake, method, returned
+
+
+def read(remote, size):
+    data = b''
+    while len(data) < size:
+        part = remote.recv(size - len(data))
+        assert part, 'the shovel closed its connection'
+        data += part
+    return data
+
+
+def answer(remote, request, **reply):
+    """Reads up to the method `request`, and sends its reply."""
+    while True:
+        kind, channel, size = struct.unpack('>BHI', read(remote, 7))
+        payload = read(remote, size + 1)[:-1]
+        if kind == raw.METHOD and raw.Method(channel, payload).name == request:
+            return remote.sendall(method(request + '-ok', **reply))
+
+
+@contextlib.contextmanager
+def connected(remote_side, cluster_name):
+    """Yields the node and the remote end of a shovel between the queues `local` and `remote`."""
+    local_side = 'dest' if remote_side == 'src' else 'src'
+    with Configured() as node, socket.create_server(('127.0.0.1', 0)) as listener:
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+        listener.settimeout(4 * raw.DEADLINE)
+        value = {remote_side + '-uri': 'amqp://127.0.0.1:%d' % listener.getsockname()[1],
+                 remote_side + '-queue': 'remote', local_side + '-uri': 'amqp://',
+                 local_side + '-queue': 'local', 'reconnect-delay': 0}
+        equal(node.api('PUT', '/parameters/shovel/%2F/s', {'value': value})[0], 201, 'the shovel')
+        with listener.accept()[0] as remote:
+            remote.settimeout(4 * raw.DEADLINE)
+            equal(read(remote, 8), raw.HEADER, 'the protocol header')
+            remote.sendall(handshake(cluster_name))
+            yield node, remote
+
+
+@contextlib.contextmanager
+def running(remote_side, cluster_name='remote'):
+    with connected(remote_side, cluster_name) as (node, remote):
+        answer(remote, 'queue.declare', queue='remote')
+        if remote_side == 'dest':
+            answer(remote, 'confirm.select')
+        until('the shovel runs', lambda: status(node).get('state') == 'running')
+        yield node, remote
+
+
+def status(node):
+    rows = node.get('/shovels')
+    return rows[0] if rows else {}
+
+
+def await_failure(node, reason):
+    until('the shovel terminates', lambda: status(node).get('state') == 'terminated')
+    assert reason in status(node)['reason'], status(node)
+
+
+@case(only=HAVE)
+def a_destination_cannot_deliver():
+    with running('dest') as (node, remote):
+        remote.sendall(delivery(1))
+        await_failure(node, 'there is no consumer')
+
+
+@case(only=HAVE)
+def a_source_cannot_answer_for_the_destination():
+    for frames, reason in ((method('basic.ack', delivery_tag=1), 'confirms are not enabled'),
+                           (method('basic.nack', delivery_tag=1), 'confirms are not enabled'),
+                           (returned(), 'was not mandatory')):
+        with running('src', 'n' * 1024) as (node, remote):
+            remote.sendall(frames)
+            await_failure(node, reason)
+
+
+@case(only=HAVE)
+def an_unrequested_close_ok_is_a_lost_connection():
+    with running('dest') as (node, remote):
+        remote.sendall(method('connection.close-ok'))
+        await_failure(node, 'unexpected connection.close-ok')
+
+
+@case(only=HAVE)
+def a_broker_that_sends_but_does_not_read_is_left():
+    requests = method('channel.flow', active=True) * 80_000  # 1 MB, and as much in replies
+    with running('dest') as (node, remote):
+        with contextlib.suppress(ConnectionError):
+            for _ in range(64):
+                remote.sendall(requests)
+        await_failure(node, 'has not read the last 8388608 bytes')
+        node.connect().queue(1, durable=False)
+
+
+@case(only=HAVE)
+def a_cluster_name_has_a_limit():
+    with connected('src', 'n' * 1025) as (node, _):
+        await_failure(node, 'cluster name has 1025 bytes; the maximum is 1024')
+
+
+raw.run_cases()
