@@ -30,6 +30,24 @@ FrameReader::Outcome read_one(FrameReader& reader, const Buffer& input, Frame& f
 
 }  // namespace
 
+TEST_CASE("only a method on channel 0 may exceed the negotiated size") {
+  const auto outcome_of = [](std::uint8_t type, std::uint16_t channel, std::size_t size) {
+    Buffer input;
+    add_frame(input, type, channel, Buffer(size, 'x'));
+    FrameReader reader;
+    reader.set_connection_method_max(5000);
+    Frame frame{};
+    std::size_t left = 0;
+    const FrameReader::Outcome outcome = read_one(reader, input, frame, left);
+    if (outcome == FrameReader::Outcome::kFrame) CHECK(frame.payload.size() + left == size);
+    return outcome;
+  };
+  CHECK(outcome_of(1, 0, 5000) == FrameReader::Outcome::kFrame);
+  CHECK(outcome_of(1, 0, 5001) == FrameReader::Outcome::kFault);
+  CHECK(outcome_of(1, 1, 5000) == FrameReader::Outcome::kFault);
+  CHECK(outcome_of(3, 0, 5000) == FrameReader::Outcome::kFault);
+}
+
 TEST_CASE("a method frame comes out whole") {
   const Buffer input = wire("01 0007 00000005 '12345' CE 08");
   FrameReader reader;
