@@ -2,7 +2,7 @@
 """Runs the tests of a build and adds them up: `make test`, `make unit`, `make asan`, `make tsan`.
 
   tests/run_all.py --build DIR [--only lint,unit,formats,packaging,sim,fuzz,conformance,
-                              crash,cluster,outages,auth,protocols,page]
+                              crash,cluster,outages,auth,protocols,access,page]
 
 The last line is "N passed, N failed" (", N skipped" where some were), also written to
 DIR/test-summary.txt. Every child has a deadline and a process group of its own; whatever a child
@@ -318,14 +318,22 @@ def run_outages(runner):
 
 def run_auth(runner):
     run_clusters(runner, "auth", [(name, f"../auth/{name}.py", "1") for name in (
-        "verdicts", "ldap_logins", "tokens", "http_logins", "events", "examples", "browser_login")])
+        "verdicts", "ldap_logins", "tokens", "http_logins", "events", "examples", "browser_login",
+        "ldap_lockout", "ldap_directories", "backend_metrics", "providers", "redirects")])
 
 
 def run_protocols(runner):
     run_clusters(runner, "protocols", [(name, f"../protocols/{name}.py", "1") for name in (
         "mqtt_malformed", "mqtt_sessions", "stomp_frames", "amqp10_links", "amqp10_annotations",
-        "backpressure", "matrix", "transports", "logins", "node_loss", "routing_keys")]
+        "backpressure", "matrix", "transports", "logins", "node_loss")]
         + [("protocol_failover", "../protocols/failover.py", "2")])
+
+
+def run_access(runner):
+    run_clusters(runner, "access", [("access_table", "../access/table.py", "1")]
+                 + [(name, f"../protocols/{name}.py", "1") for name in (
+                     "routing_keys", "mqtt_access", "limits", "long_values", "mqtt_limits",
+                     "mqtt_retained")])
 
 
 def run_page(runner):
@@ -343,9 +351,9 @@ GROUPS = {"lint": run_lint, "unit": run_unit, "formats": run_formats,
           "packaging": run_packaging, "sim": run_sim, "fuzz": run_fuzz,
           "conformance": run_conformance, "crash": run_crash, "cluster": run_cluster,
           "outages": run_outages, "auth": run_auth, "protocols": run_protocols,
-          "page": run_page}
+          "access": run_access, "page": run_page}
 # Clusters wait more than they work: these lanes go on at the same time.
-SIDE_BY_SIDE = (("cluster", "auth", "protocols"), ("outages", "page"))
+SIDE_BY_SIDE = (("cluster", "auth", "protocols"), ("outages", "access", "page"))
 
 
 def run_side_by_side(runner, lanes):
