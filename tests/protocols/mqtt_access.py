@@ -164,7 +164,8 @@ def a_back_end_is_asked_for_each_queue(node):
     denied = set()
 
     def decide(_kind, fields):
-        return 'deny' if fields.get('permission') in denied else 'allow'
+        secret = 'secret' in fields.get('routing_key', '')
+        return 'deny' if secret or fields.get('permission') in denied else 'allow'
     with WebBackend(decide) as service, Nodes(node.arguments, settings=(
             'auth_backends.1 = internal\nauth_backends.2 = http\n' + service.settings())) as other:
         other.start_stopped()
@@ -181,11 +182,12 @@ def a_back_end_is_asked_for_each_queue(node):
         refused(other, 'asked', 'app')
         client(other, 'unstored', 'app', expiry=600).disconnect()
         expect(queues_of(other, 'unstored'), [], 'the queues')
+        denied.clear()
         with client(other, 'noisy', 'app') as noisy:
-            noisy.send(noisy.filters_packet(['a'] * 120))
+            noisy.send(noisy.filters_packet(['secret/%d' % number for number in range(120)]))
             other.await_log(1, '119 more filters were refused')
-        expect(other.log(1).count("is refused configure on queue 'mqtt-subscription-noisy"), 100,
-               "the log lines of the back end's refusals")
+        lines = [line for line in other.log(1).splitlines() if '[access]' in line]
+        expect(sum('secret' in line for line in lines), 100, "the back end's logged refusals")
 
 
 if __name__ == '__main__':
