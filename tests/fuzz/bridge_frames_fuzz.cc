@@ -78,7 +78,9 @@ class Downstream {
     RT_CHECK(client_.await_open() && client_.open_channel(1) && client_.declare(1, "in") &&
                  client_.declare(1, "out"),
              "the node does not serve");
-    client_.send(1, amqp::QueueBind{.queue = "in", .exchange = "amq.fanout", .arguments = {}});
+    client_.send(1,
+                 amqp::QueueBind{
+                     .queue = "in", .exchange = "amq.fanout", .routing_key = "", .arguments = {}});
     RT_CHECK(client_.await<amqp::QueueBindOk>(1), "the node does not bind");
   }
 
