@@ -1,0 +1,62 @@
+"""Where Ringtail's verdicts differ from those of RabbitMQ 4.2.5.
+
+An entry has the reason, a pattern for "section: row" or "section: row shows marker", and the users.
+"""
+
+
+def anybody(_user):
+    return True
+
+
+def not_administrator(user):
+    return not user.administrator
+
+
+# RabbitMQ keeps a delayed will in a queue that it declares and deletes as the client's user, so it
+# asks for permissions on that queue. These users gain no access that RabbitMQ denies them.
+LOOSER = [
+    ('The will is published at once, which RabbitMQ allows without the delay',
+     'mqtt: will .* delayed',
+     lambda user: user.grant in ('w', 'wr', 'cw')),
+    ('Read permission resumes a session in both brokers, and resuming cancels its will',
+     "mqtt: resume before another's delayed will", lambda user: user.grant in ('r', 'wr')),
+]
+
+STRICTER = [
+    ('An alternate exchange needs the same permissions on every protocol',
+     'amqp10: PUT /exchanges/app.new with an alternate',
+     lambda user: not (user.may('read', 'app.new') and user.may('write', 'private.x'))),
+    ('The aliveness test really declares, publishes and gets',
+     'http_resources: GET aliveness-test/%2F',
+     lambda user: not all(user.may(kind, 'aliveness-test')
+                          for kind in ('configure', 'write', 'read'))),
+    ('These need a login and a management tag',
+     'http: GET (auth|health/checks/(is-in-service|below-node-connection-limit|ready-to-serve.*))',
+     lambda user: not user.manager),
+    ("The cluster's features and global parameters are for administrators",
+     'http: (GET (feature-flags|deprecated-features.*)|(PUT|DELETE) global-parameters/spare)',
+     not_administrator),
+    ('Users may not change the limits that apply to them',
+     'http: PUT parameters/vhost-limits/%2F/limits', not_administrator),
+    ('Operator policies are not parameters',
+     'http: (PUT parameters/operator_policy/.*|GET parameters shows .*-operator)', anybody),
+    ('Monitors change nothing',
+     'http: DELETE (auth/attempts|shovels/vhost|federation-links/vhost)/.*',
+     lambda user: user.tag == 'monitoring'),
+    ('Outsiders get a refusal instead of an empty list',
+     'http: GET consumers/%2F', lambda user: not user.member and not user.monitor),
+    ('An upstream without a host needs access to its virtual host',
+     'http: PUT parameters/federation-upstream/%2F/spare', lambda user: not user.member),
+    ('It also needs access to the virtual host in its URI',
+     'http: PUT parameters/federation-upstream/%2F/spare from another vhost', anybody),
+    ("Only administrators see another user's password in a URI",
+     'http: GET parameters.* shows resident-password', not_administrator),
+    ('An exchange does not record who declared it',
+     'http_resources: GET exchanges/.* shows "resident"', anybody),
+    ('Nor do the lists of exchanges name that user',
+     'http: GET exchanges.* shows "resident"', anybody),
+    ("The name of a federation link's connection does not have the policy",
+     'http: GET (vhosts/%2F/)?connections shows .*-policy', anybody),
+    ("A shovel's status has no password",
+     'http: GET shovels/vhost/%2F/home-shovel shows resident-password', anybody),
+]
