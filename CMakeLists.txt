@@ -186,7 +186,9 @@ ringtail_program(ringtail broker/main.cc rt_broker)
 
 add_executable(raft_check tools/raft_check/main.cc)
 target_link_libraries(raft_check PRIVATE rt_cluster)
-add_custom_command(TARGET raft_check POST_BUILD COMMAND $<TARGET_FILE:raft_check>)
+if(NOT CMAKE_CROSSCOMPILING)
+  add_custom_command(TARGET raft_check POST_BUILD COMMAND $<TARGET_FILE:raft_check>)
+endif()
 add_dependencies(ringtail raft_check)
 
 ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)

@@ -24,7 +24,7 @@ test_packages=(
   slapd python3-jwt python3-cryptography
   python3-paho-mqtt python3-stomp python3-qpid-proton python3-websocket amqp-specs
 )
-soak_packages=(libfaketime)
+soak_packages=(libfaketime libcpp-jwt-dev)  # 0.2.0 needs the latter
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
 model_packages=(spin gcc:gcc python3:/usr/bin/python3)

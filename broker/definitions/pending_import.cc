@@ -137,6 +137,9 @@ bool PendingImport::admit_policy(BrokerShard& shard, const Command& command) {
 // never starts a paused bridge, because a node imports its definitions file at every start.
 bool PendingImport::admit_parameter(BrokerShard& shard, Command& command) {
   auto& record = std::get<cluster::metadata::PutParameter>(command).record;
+  if (record.value.find("://[hidden]@") != std::string::npos) {
+    return reject(command, "a URI has '[hidden]' in place of its user and password");
+  }
   runtime::Status usable = check_bridge_parameter(record).status();
   if (!is_bridge_component(record.component)) return usable.ok() || reject(command, usable.text());
   const auto current = find_parameter(shard.view(), record.component, record.vhost, record.name);

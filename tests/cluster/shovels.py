@@ -6,6 +6,7 @@ import json
 import os
 import socket
 import struct
+import subprocess
 import sys
 
 from bridging import (Feeder, Ringtail, Wire, add_vhost, await_depth, await_shovel, channel_of,
@@ -269,9 +270,26 @@ def policymakers_read_only_passwords_that_they_could_have_stored(arguments):
             expect(read['value']['src-uri'], [shown or uri], 'for a policymaker')
             expect(read in node.api('GET', 'parameters', login='maker:pw'), True, 'the listing')
         expect_in('[hidden]', refusal(lambda: node.api('PUT', path, read, 1, 'maker:pw')))
+        expect_in('[hidden]', refusal(
+            lambda: node.api('POST', 'definitions', {'parameters': [read]})))
+        expect(node.api('GET', path)['value']['src-uri'], [uri], 'after the import')
         node.api('PUT', 'global-parameters/g', {'value': {'uri': f'amqp://partner:pw@{far}'}})
         expect(node.api('GET', 'global-parameters/g', login='maker:pw')['value'],
                {'uri': f'amqp://[hidden]@{far}'}, 'a global parameter')
+
+
+def a_policymaker_manages_shovels_with_the_command_line(arguments):
+    with Ringtail(arguments) as node:
+        node.api('PUT', 'users/maker', {'password': 'pw', 'tags': 'policymaker'})
+        node.ctl(1, 'set_permissions', 'maker', '.*', '.*', '.*')
+        put_shovel(node, 'own', src_queue='q')
+        for words in (['list_queues'], ['delete_shovel', 'own']):
+            done = subprocess.run(
+                [os.path.join(os.path.dirname(node.binary), 'ringtailctl'), '--url',
+                 f'http://maker:pw@{node.addresses[1]}:{node.management}', *words],
+                capture_output=True, text=True, check=False)
+            expect((done.returncode, done.stderr), (0, ''), words[0])
+        expect(node.api('GET', 'parameters/shovel'), [], 'the shovels')
 
 
 def a_broker_that_sends_nonsense_fails_only_its_shovel(arguments):
@@ -334,6 +352,7 @@ CASES = [messages_keep_their_order_and_properties, exchanges_are_sources_and_rou
          tls_verifies_the_server_and_shows_a_certificate,
          invalid_definitions_are_refused_and_passwords_stay_hidden,
          policymakers_read_only_passwords_that_they_could_have_stored,
+         a_policymaker_manages_shovels_with_the_command_line,
          a_broker_that_sends_nonsense_fails_only_its_shovel,
          what_an_earlier_release_stored_stays_paused_until_it_is_started]
 

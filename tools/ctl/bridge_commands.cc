@@ -91,6 +91,7 @@ int change_bridge(Context& context, bool shovel, const std::string& action,
   if (!context.vhost_exists(vhost, code)) return code;
   std::string path = shovel ? path_of({"shovels", "vhost", vhost, name})
                             : path_of({"federation-upstreams", vhost, name});
+  if (shovel && action.empty()) path = path_of({"parameters", "shovel", vhost, name});
   if (!action.empty()) path += "/" + action;
   Reply reply;
   const bool posts = action == "start" || action == "pause";

@@ -221,8 +221,8 @@ int Context::no_queue(int code, std::string_view queue) {
 
 bool Context::vhost_exists(const std::string& vhost, int& code) {
   Reply reply;
-  // Without figures no other node is waited for.
-  const std::string target = path_of({"vhosts", vhost}) + "?disable_stats=true";
+  // This route waits for no other node, and does not need an administrator.
+  const std::string target = path_of({"vhost-limits", vhost});
   if (!send({"GET", target}, reply, code)) return false;
   if (reply.good()) return true;
   code = reply.status == 404 ? no_vhost(vhost) : refused(reply);

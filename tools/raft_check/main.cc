@@ -128,8 +128,8 @@ bool check(const Scenario& scenario) {
 }  // namespace ringtail::cluster::raft::ownership_check
 
 int main() {
-  using namespace ringtail::cluster::raft::ownership_check;
+  namespace ownership = ringtail::cluster::raft::ownership_check;
   bool passed = true;
-  for (const Scenario& scenario : kScenarios) passed = check(scenario) && passed;
+  for (const auto& scenario : ownership::kScenarios) passed = ownership::check(scenario) && passed;
   return passed ? 0 : 1;
 }

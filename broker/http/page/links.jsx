@@ -118,7 +118,7 @@ function Shovels({ monitor, maker }) {
   const done = () => [states, definitions].forEach(({ reload }) => reload());
   const statusByKey = new Map(states.data?.map((status) => [keyOf(status), status]));
   const definitionByKey = new Map(definitions.data?.map((one) => [keyOf(one), one]));
-  const poll = monitor ? states : definitions;
+  const poll = maker ? definitions : states;
   const rows = poll.data?.map(({ vhost, name }) => {
     const key = keyOf({ vhost, name });
     return { vhost, name, ...definitionByKey.get(key), status: statusByKey.get(key) };
@@ -128,8 +128,8 @@ function Shovels({ monitor, maker }) {
     { title: 'Source', cell: (shovel) => <ShovelEnd shovel={shovel} side="src" /> },
     { title: 'Destination', cell: (shovel) => <ShovelEnd shovel={shovel} side="dest" /> },
     { title: 'State', cell: (shovel) => <ShovelState shovel={shovel} /> },
-    monitor && nodeColumn(({ status }) => status.node),
-    monitor && { title: 'Forwarded', number: true, cell: ({ status }) => count(status.forwarded) },
+    monitor && nodeColumn(({ status }) => status?.node),
+    monitor && { title: 'Forwarded', number: true, cell: ({ status }) => count(status?.forwarded) },
     maker && {
       title: '',
       cell: (shovel) =>

@@ -105,9 +105,11 @@ std::vector<Json> shovel_rows(Call& call, const std::string* vhost, const std::s
   call.read([&](const cluster::metadata::View& view) {
     view.for_each_parameter([&](const auto& one) {
       if (one->component != kShovelComponent || (vhost != nullptr && one->vhost != *vhost) ||
-          (name != nullptr && one->name != *name) || !call.may_enter(view, one->vhost)) {
+          (name != nullptr && one->name != *name)) {
         return;
       }
+      // A peer uses only the rows that it has listed itself.
+      if (!call.for_peer() && !call.may_enter(view, one->vhost)) return;
       rows.emplace_back(BridgeRunner::shovel_key(one->vhost, one->name),
                         Json{{"name", one->name},
                              {"vhost", one->vhost},
@@ -124,7 +126,7 @@ std::vector<Json> link_rows(Call& call, const std::string* vhost, bool only_down
   call.read([&](const cluster::metadata::View& view) {
     for (const FederationLink& link : federation_links(view)) {
       if (vhost != nullptr && link.parameter->vhost != *vhost) continue;
-      if (!call.may_see(view, link.parameter->vhost)) continue;
+      if (!call.for_peer() && !call.may_see(view, link.parameter->vhost)) continue;
       const std::string type = link.queue != nullptr ? "queue" : "exchange";
       rows.emplace_back(link.id(),
                         Json{{"id", link.id()},

@@ -33,10 +33,11 @@ std::string local_uri_fault(const Call& call, const cluster::metadata::View& vie
   return {};
 }
 
-// A URI with a host may lead back to this cluster, or to one that has the same users.
+// A URI with a host may lead back to this cluster, or to one that has the same users. The users
+// of an external back end are not listed.
 bool names_another_user(const Call& call, const cluster::metadata::View& view, const AmqpUri& uri) {
   if (!uri.user || *uri.user == call.user().name) return false;
-  return uri.is_local() || view.user(*uri.user) != nullptr;
+  return uri.is_local() || view.user(*uri.user) != nullptr || call.config().auth.uses_external();
 }
 
 void hide_login(const Call& call, const cluster::metadata::View& view, bool always,
