@@ -88,7 +88,9 @@ bool RetainedIndex::admits(const queue::Message& message) {
   const std::string_view topic = read_mqtt(message).topic;
   const std::uint64_t bytes = kTopicCountedBytes + topic.size();
   const std::uint64_t limit = std::max(alarms_.memory_limit() / 2, kTopicLimitMinBytes);
-  if (topic_bytes_ + admitted_bytes_ + bytes <= limit || by_topic_.contains(topic)) {
+  // Little passes an alarm, and the operator may have lowered the watermark to raise it.
+  if (topic_bytes_ + admitted_bytes_ + bytes <= limit || alarms_.memory() ||
+      by_topic_.contains(topic)) {
     admitted_bytes_ += bytes;
     return true;
   }

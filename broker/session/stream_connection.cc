@@ -258,8 +258,9 @@ void StreamConnection::body_turn_came() noexcept {
   if (std::exchange(blocked_, false)) resume();
 }
 
+// Unfinished input continues during a memory alarm, which may have followed a disk alarm.
 void StreamConnection::alarm_changed() {
-  if (!services().alarms.any()) body_turn_came();
+  if (!services().alarms.any() || services().alarms.memory()) body_turn_came();
 }
 
 void StreamConnection::work() {

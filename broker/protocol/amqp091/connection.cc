@@ -422,6 +422,8 @@ void Connection::body_turn_came() noexcept {
 }
 
 void Connection::alarm_changed() {
+  // Open transactions continue during a memory alarm, which may have followed a disk alarm.
+  if (services().alarms.memory() && !transactions_.empty()) return body_turn_came();
   if (services().alarms.any() || !(blocked_by_alarm_ || told_blocked_)) return;
   blocked_by_alarm_ = false;
   if (told_blocked_ && state_ == ConnectionState::kOpen) {

@@ -24,7 +24,10 @@ constexpr std::uint8_t kSaslFrame = 1;
 constexpr std::uint32_t kFrameSizeMin = 512;
 // Transfers that were on their way when an alarm closed the windows. A connection that sends more
 // is not read, which also holds up its consumers.
-constexpr std::size_t kAlarmAllowanceBytes = 4 * 1024 * 1024;
+std::uint64_t alarm_allowance(const SessionServices& services) {
+  return std::clamp<std::uint64_t>(highest_watermark(services) / 8, 4 * 1024 * 1024,
+                                   64 * 1024 * 1024);
+}
 constexpr std::uint32_t kDefaultFrameSize = 128 * 1024;
 constexpr std::uint32_t kIdleTimeoutMinMs = 100;
 constexpr std::size_t kShownNameMax = 100;
@@ -86,7 +89,7 @@ bool Amqp10Connection::admit_transfer(std::uint16_t channel, const amqp10::Value
   const Intake intake =
       session == sessions_.end() ? Intake::kDiscards : session->second.intake_of(transfer);
   if (intake == Intake::kDiscards) return true;
-  if (received_in_alarm_ < kAlarmAllowanceBytes) {
+  if (received_in_alarm_ < alarm_allowance(services())) {
     received_in_alarm_ += size;
     return true;
   }

@@ -132,7 +132,8 @@ bool MqttInbound::publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_
     Annotations annotations = mqtt_annotations(client_, packet);
     if (mark_own) annotations.publisher = client_.client_id();
     if (packet.qos == 2) log->hold(packet.packet_id, annotations);
-    if (!annotations.encode().empty()) message = message.annotated(annotations, message->traits());
+    if (packet.qos == 2 || mark_own || annotations.expires_at_ms != 0)
+      message = message.annotated(annotations, message->traits());
   }
   if (packet.qos < 2 || !log->is_stored()) {
     route(packet, message);
