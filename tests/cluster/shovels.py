@@ -307,7 +307,7 @@ def a_broker_that_sends_nonsense_fails_only_its_shovel(arguments):
         for number, (answer, reason) in enumerate((
                 (b'HTTP/1.1 400 Bad Request\r\n\r\n', 'not an AMQP'),
                 (start + tune(8), 'frame_max'),
-                (opened + header, 'out of order'), (opened + deliver + header, 'max_message_size'),
+                (opened + header, 'out of order'), (opened + deliver + header, 'no consumer'),
                 (b'', 'timed out'))):
             port = server.getsockname()[1]
             put_shovel(node, f's{number}', src_queue='q', dest_queue='r', reconnect_delay=0,

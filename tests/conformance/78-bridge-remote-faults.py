@@ -66,6 +66,15 @@ def await_failure(node, reason):
 
 
 @case(only=HAVE)
+def a_message_that_is_too_large_is_refused_by_its_header():
+    with running('src') as (node, remote):
+        header = struct.pack('>HHQH', 60, 0, 1 << 62, 0)
+        remote.sendall(method('basic.deliver', consumer_tag='c', delivery_tag=1)
+                       + raw.frame(raw.CONTENT_HEADER, 1, header))
+        await_failure(node, 'max_message_size')
+
+
+@case(only=HAVE)
 def a_destination_cannot_deliver():
     with running('dest') as (node, remote):
         remote.sendall(delivery(1))
