@@ -224,7 +224,7 @@ TEST_CASE("a node is reset, and joins a cluster, while its app is stopped") {
 TEST_CASE("queues of a node, and of nodes that are down") {
   FakeApi api;
   api.answer("GET overview", R"({"node":"a@h"})");
-  api.answer("GET vhosts/%2F", "{}");
+  api.answer("GET vhost-limits/%2F", "[]");
   api.answer("GET queues/%2F", R"([{"name":"here","node":"a@h","state":"running","messages":1},)"
                                R"({"name":"there","node":"b@h","state":"running","messages":2},)"
                                R"({"name":"gone","node":"c@h","state":"down"}])");

@@ -143,7 +143,7 @@ TEST_CASE("the directory of a queue, and the queue of a directory") {
 
 TEST_CASE("lists of queues") {
   FakeApi api;
-  api.answer("GET vhosts/a%2Fb", "{}");
+  api.answer("GET vhost-limits/a%2Fb", "[]");
   api.answer("GET queues/a%2Fb",
              R"([{"name":"q","vhost":"a/b","node":"n@h","messages":3,"arguments":{"x-k":1},)"
              R"("state":"running","policy":null},)"
@@ -259,12 +259,12 @@ TEST_CASE("policies") {
   CHECK(run(api, {"-q", "set_policy", "p", "a", R"({"max-length":"x"})"}).err ==
         "Error:\nValidation failed\n\n<<\"x\">> bad\n\n");
   CHECK(run(api, {"-p", "nosuch", "set_policy", "p", "a", "{}"}).code == kExitData);
-  api.answer("GET vhosts/%2F", "{}");
+  api.answer("GET vhost-limits/%2F", "[]");
 }
 
 TEST_CASE("what is not there is named") {
   FakeApi api;
-  api.answer("GET vhosts/%2F", "{}");
+  api.answer("GET vhost-limits/%2F", "[]");
   const auto error = [&api](const std::vector<const char*>& words) {
     const Ran ran = run(api, words);
     CHECK(ran.code != kExitOk);
@@ -289,7 +289,7 @@ TEST_CASE("what is not there is named") {
 
 TEST_CASE("limits are set one by one") {
   FakeApi api;
-  api.answer("GET vhosts/%2F", "{}");
+  api.answer("GET vhost-limits/%2F", "[]");
   api.answer("PUT vhost-limits/%2F/max-queues", "", 204);
   api.answer("PUT vhost-limits/%2F/max-connections", "", 204);
   CHECK(run(api, {"set_vhost_limits", R"({"max-queues":5,"max-connections":6})"}).code == kExitOk);

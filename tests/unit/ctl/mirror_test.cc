@@ -21,7 +21,7 @@ constexpr const char* kPlain =
 
 TEST_CASE("the columns of mirrored queues") {
   FakeApi api;
-  api.answer("GET vhosts/%2F", "{}");
+  api.answer("GET vhost-limits/%2F", "[]");
   api.answer("GET queues/%2F", "[" + std::string(kMirrored) + "," + kPlain + "]");
   CHECK(run(api, {"-s", "list_queues", "name", "master", "slave_nodes", "synchronised_slave_nodes",
                   "epoch"})
@@ -66,7 +66,7 @@ TEST_CASE("synchronising is asked for, of a mirrored queue") {
         std::vector<std::string>{R"(POST queues/%2F/q/actions {"action":"sync"})",
                                  R"(POST queues/%2F/q/actions {"action":"cancel_sync"})"});
   CHECK(run(api, {"sync_queue", "p"}).code == kExitUnavailable);
-  api.answer("GET vhosts/%2F", "{}");
+  api.answer("GET vhost-limits/%2F", "[]");
   CHECK(run(api, {"sync_queue", "none"}).code == kExitUnavailable);
   api.answer("GET queues/%2F/q", R"({"epoch":1,"state":"syncing"})");
   CHECK(run(api, {"sync_queue", "q"}).code == kExitTimeout);

@@ -120,6 +120,7 @@ TEST_CASE("a vhost's metadata is changed in part") {
   FakeApi api;
   api.answer("GET whoami", R"({"name":"me"})");
   api.answer("GET permissions/v/me", "{}");
+  api.answer("GET vhost-limits/v", "[]");
   api.answer("GET vhosts/v", R"({"description":"old","tags":["a","b"],"tracing":false})");
   api.answer("PUT vhosts/v", "", 204);
   CHECK(run(api, {"update_vhost_metadata", "v", "--description", "new"}).code == kExitOk);
