@@ -20,8 +20,11 @@ class RunAll(unittest.TestCase):
                 with open(path, "w", encoding="utf-8") as file:
                     file.write("#!/bin/bash\n" + script + "\n")
                 os.chmod(path, 0o755)
+            # The runner that started this test must not receive the reports of these programs.
+            environment = {name: value for name, value in os.environ.items()
+                           if not name.endswith("SAN_OPTIONS")}
             result = subprocess.run([sys.executable, RUN_ALL, "--build", build, "--only", "unit"],
-                                    capture_output=True, text=True, check=False)
+                                    env=environment, capture_output=True, text=True, check=False)
             with open(os.path.join(build, "test-summary.txt"), encoding="utf-8") as file:
                 summary = file.read()
         last = result.stdout.splitlines()[-1]
