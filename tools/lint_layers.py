@@ -93,6 +93,11 @@ ROOT_FOLDERS = ("broker/", "gm/", "cluster/", "queue/", "tools/", "tests/")
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"\n]+)[>"]', re.MULTILINE)
 
 FAILOVER_WORDS = re.compile(r"\b(epoch|NodeId|QueueLink|QueueClient)\b")
+# Ways around the permission checks that the types of broker/session/ cannot close.
+UNCHECKED_WORDS = re.compile(
+    r"\b(Propose|propose_\w+|FetchRetained|WillRequest|may_all|set_user|own_queue"
+    r"|queue::(Publish|Consume|Get|Purge|Delete)"
+    r"|services(_|\(\))?\.(metadata|replies|recent_history))\b|(?<=[.>])forward(?=\()")
 FRAME_HEADERS = re.compile(r"broker/codec/\w+/(frame_reader|frame_writer|methods)\.h\Z")
 
 # --- L1 ---
@@ -213,12 +218,15 @@ def check_tls(path, text, report):
 
 
 def check_protocol_neutral(path, text, report):
-    """Protocols do not see failover, and the layers below them do not see frames."""
+    """Protocols do not see failover or skip checks, and the layers below them do not see frames."""
     if path.startswith("broker/protocol/"):
         code = strip_comments_and_strings(text)
         for match in FAILOVER_WORDS.finditer(code):
             report.add(path, line_of(code, match.start()),
                        f"{match[0]}: protocols leave queues and nodes to broker/session/")
+        for match in UNCHECKED_WORDS.finditer(code):
+            report.add(path, line_of(code, match.start()),
+                       f"{match[0]}: protocols use only the checked calls of broker/session/")
     elif layer_of(path) in BROKER_FOLDERS:
         for match in INCLUDE.finditer(strip_comments(text)):
             if FRAME_HEADERS.match(match[2]):

@@ -54,6 +54,9 @@ struct WillRequest : runtime::Letter {
   std::string user;        // see WillRecord
   std::uint64_t life = 0;  // of the sender's node
   std::uint32_t delay_s = 0;
+  // The user may not end an earlier will that has a delay. If there is one, kStart and kResume are
+  // denied, and kReplace publishes it instead of discarding it.
+  bool spares_delayed = false;
   queue::MessageRef will;  // null: the client has none
 };
 
@@ -62,6 +65,7 @@ struct WillReply : runtime::Letter {
     kDone = 1,
     kFull = 2,         // the earlier will is settled, but the new one is not stored
     kUnavailable = 3,  // the request may or may not have taken effect
+    kDenied = 4,       // see WillRequest::spares_delayed; nothing has changed
   };
 
   WillReply() : Letter(kWillReply) {}

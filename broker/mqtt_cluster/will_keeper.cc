@@ -7,6 +7,7 @@
 #include "broker/message/container.h"
 #include "broker/runtime/log.h"
 #include "broker/session/client_limits.h"
+#include "broker/session/mqtt_queues.h"
 
 namespace ringtail::broker {
 
@@ -84,6 +85,9 @@ void WillKeeper::handle(const WillRequest& request) {
 WillReply::Outcome WillKeeper::connect(const WillRequest& request) {
   if (const WillTable::Will* const earlier = table_.find(request.client_id)) {
     const WillRecord& record = earlier->record;
+    const bool spared = request.spares_delayed && record.delay_s != 0;
+    if (spared && request.action != WillRequest::Action::kReplace)
+      return WillReply::Outcome::kDenied;
     // Its node could not be reached when the client id was claimed.
     if (record.state == WillRecord::State::kConnected && is_up(record.owner.node, record.life)) {
       services_.shard.post(address_, record.owner,
@@ -91,7 +95,7 @@ WillReply::Outcome WillKeeper::connect(const WillRequest& request) {
     }
     const bool cancelled = request.action == WillRequest::Action::kReplace ||
                            (request.action == WillRequest::Action::kResume && record.delay_s != 0);
-    cancelled ? remove(request.client_id) : end(*earlier, 0);
+    cancelled && !spared ? remove(request.client_id) : end(*earlier, 0);
   }
   if (!request.will) return WillReply::Outcome::kDone;
   // Wills are not paged out, and a delayed one outlasts its client, so they must not raise an
@@ -121,7 +125,7 @@ bool WillKeeper::answer_if_done(const runtime::Address& to, const Waiter& waiter
 // It invalidates `will`.
 void WillKeeper::end(const WillTable::Will& will, std::uint32_t delay_s) {
   WillRecord record = will.record;
-  if (const Refusal refusal = refuse(will)) {
+  if (const Refusal refusal = refuse(will, delay_s != 0)) {
     runtime::log(runtime::LogLevel::kWarning, "mqtt",
                  "the will of client '{}' in vhost '{}' is dropped: {}", for_log(record.client_id),
                  for_log(vhost_), for_log(refusal->text));
@@ -134,7 +138,7 @@ void WillKeeper::end(const WillTable::Will& will, std::uint32_t delay_s) {
 }
 
 // An external back end cannot be asked without the connection, so its answer at CONNECT counts.
-Refusal WillKeeper::refuse(const WillTable::Will& will) const {
+Refusal WillKeeper::refuse(const WillTable::Will& will, bool delayed) const {
   const std::string_view name = will.message->exchange();
   const auto exchange = services_.view.exchange(vhost_, name);
   if (exchange == nullptr) return amqp::not_found_exchange(vhost_, name);
@@ -144,6 +148,7 @@ Refusal WillKeeper::refuse(const WillTable::Will& will) const {
                      record.user.empty(), nullptr,     record.client_id};
   if (Refusal refusal = refuse_permission(who, amqp::Permission::kWrite, "exchange", name))
     return refusal;
+  if (Refusal refusal = delayed ? refuse_delayed_will(who) : std::nullopt) return refusal;
   if (exchange->type != "topic") return std::nullopt;
   const std::string full_key = extra_keys_of(*will.message).full_key;
   return refuse_topic(who, amqp::Permission::kWrite, name,

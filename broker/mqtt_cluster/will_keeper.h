@@ -43,7 +43,7 @@ class WillKeeper final : private WillLog::Reader {
   void write(const WillRecord& record, const queue::MessageRef& will);
   void remove(const std::string& client_id) { write({.client_id = client_id}, {}); }
   void end(const WillTable::Will& will, std::uint32_t delay_s);
-  Refusal refuse(const WillTable::Will& will) const;
+  Refusal refuse(const WillTable::Will& will, bool delayed) const;
   bool is_up(runtime::NodeId node, std::uint64_t life) const;
   bool answer_if_done(const runtime::Address& to, const Waiter& waiter);
   void schedule();

@@ -27,13 +27,15 @@ bool WillRegistration::is_needed(const ClientConnection& client, bool has_will) 
          (has_will || view.queue(client.vhost(), kWillsQueue) != nullptr);
 }
 
-WillRegistration::WillRegistration(const ClientConnection& client, Events& events,
-                                   queue::MessageRef will, std::uint32_t delay_s, bool resumes)
+WillRegistration::WillRegistration(const ClientConnection& client, const MqttQueues& queues,
+                                   Events& events, const AuthorisedMessage& will,
+                                   std::uint32_t delay_s, bool resumes)
     : client_(client),
+      queues_(queues),
       events_(events),
       address_(client.services().shard.add(*this)),
       life_(client.node_incarnation()),
-      will_(std::move(will)),
+      will_(will.get()),
       delay_s_(delay_s),
       timer_(client.services().shard.env().timers().make([this] { attempt(); })) {
   begin(resumes ? Action::kResume : Action::kStart);
@@ -111,7 +113,8 @@ void WillRegistration::send(const cluster::metadata::QueueRecord& queue) {
   request->vhost = client_.vhost();
   request->client_id = client_.identity().client_id;
   request->life = life_;
-  request->delay_s = delay_s_;
+  request->delay_s = queues_.may_delay_will() ? delay_s_ : 0;
+  request->spares_delayed = !queues_.may_end_will();
   if (will_ && !is_finishing()) {
     if (client_.identity().external == nullptr) request->user = client_.user();
     request->will = will_;
@@ -139,6 +142,7 @@ void WillRegistration::answered(const WillReply& reply) {
     if (is_connecting()) stop_delaying_connack();
     return;
   }
+  denied_ = reply.outcome == WillReply::Outcome::kDenied;
   stored_ = will_ && !is_finishing() && reply.outcome == WillReply::Outcome::kDone;
   if (reply.outcome == WillReply::Outcome::kFull) {
     events_.on_will_unprotected(

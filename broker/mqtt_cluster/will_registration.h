@@ -12,6 +12,7 @@
 
 #include "broker/mqtt_cluster/letters.h"
 #include "broker/session/client_connection.h"
+#include "broker/session/mqtt_queues.h"
 
 namespace ringtail::broker {
 
@@ -34,15 +35,18 @@ class WillRegistration final : public runtime::Actor {
 
   static bool is_needed(const ClientConnection& client, bool has_will);
 
-  // `will` may be null. `resumes`: the client has resumed its session.
-  WillRegistration(const ClientConnection& client, Events& events, queue::MessageRef will,
-                   std::uint32_t delay_s, bool resumes);
+  // `will` may be empty. `resumes`: the client has resumed its session. `queues` knows what its
+  // user may do with delayed wills.
+  WillRegistration(const ClientConnection& client, const MqttQueues& queues, Events& events,
+                   const AuthorisedMessage& will, std::uint32_t delay_s, bool resumes);
   ~WillRegistration() override;
 
   // For a limited time, and not while the keeper is known to be unavailable.
   bool delays_connack() const { return request_ != 0 && is_connecting(); }
   // The will could not be stored through this node, but may be through another one or later.
   bool refuses() const { return refuses_; }
+  // The client id has a delayed will that the user may not end.
+  bool is_denied() const { return denied_; }
   bool is_idle() const { return request_ == 0; }
   // The cluster publishes the will if this node is lost.
   bool is_stored() const;
@@ -69,6 +73,7 @@ class WillRegistration final : public runtime::Actor {
   void stop();
 
   const ClientConnection& client_;
+  const MqttQueues& queues_;
   Events& events_;
   const runtime::Address address_;
   const std::uint64_t life_;
@@ -82,6 +87,7 @@ class WillRegistration final : public runtime::Actor {
   runtime::Qid sent_to_{};  // the queue that may hold the will; 0: none does
   bool stored_ = false;
   bool refuses_ = false;
+  bool denied_ = false;
   bool creating_ = false;
 };
 

@@ -73,12 +73,6 @@ class Publisher {
     if (message->format() != queue::Format::kAmqp091) return publish_foreign(message, mandatory);
     if (find_targets(*message, extra_keys_, mandatory, true)) send(message.get(), mandatory);
   }
-  void defer(const AuthorisedMessage& message, bool mandatory, std::vector<DeferredPublish>& to);
-  void publish(const DeferredPublish& deferred);
-  // See Session.
-  void forward(const queue::MessageRef& message, const std::string& queue);
-  // Puts a message into a queue, even an internal one, on the broker's own authority.
-  void enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue);
 
   void settled(queue::Settled& letter);
   void publishes_lost(QueueLink& link, std::uint64_t up_to);
@@ -93,6 +87,9 @@ class Publisher {
   void report_confirms();
 
  private:
+  friend class MqttQueues;
+  friend class Session;
+
   // An exchange that the user may publish to.
   struct Grant {
     std::string exchange;
@@ -100,6 +97,13 @@ class Publisher {
     const NamePattern* topic = nullptr;  // what they must match; null: a back end decides
     AllowedKeys allowed_keys = {};
   };
+
+  void defer(const AuthorisedMessage& message, bool mandatory, std::vector<DeferredPublish>& to);
+  void publish(const DeferredPublish& deferred);
+  // See Session.
+  void forward(const queue::MessageRef& message, const std::string& queue);
+  // Puts a message into a queue, even an internal one. The caller has made the checks.
+  void enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue);
 
   bool may_publish(PublishTarget route);
   bool may_publish_by(std::string_view exchange, const std::vector<std::string>& extra_keys);

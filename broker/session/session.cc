@@ -141,8 +141,8 @@ bool Session::has_consumer(const std::string& tag) const {
 
 void Session::subscribe(const std::string& queue, SubscribeOptions options, Done done) {
   if (queue == kReplyTo) return subscribe_to_replies(options, done);
-  if (const QueueRecordPtr record = topology_.readable_queue(queue)) {
-    subscriptions_.subscribe(record, std::move(options), std::move(done));
+  if (const ReadableQueue readable = topology_.readable_queue(queue)) {
+    subscriptions_.subscribe(readable, std::move(options), std::move(done));
   }
 }
 
@@ -152,8 +152,8 @@ void Session::cancel(const std::string& tag, Done done) {
 }
 
 void Session::get(const std::string& queue, bool no_ack, Subscriptions::GetDone done) {
-  if (const QueueRecordPtr record = topology_.readable_queue(queue)) {
-    subscriptions_.get(record, no_ack, std::move(done));
+  if (const ReadableQueue readable = topology_.readable_queue(queue)) {
+    subscriptions_.get(readable, no_ack, std::move(done));
   }
 }
 

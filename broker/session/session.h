@@ -122,7 +122,6 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   void roll_back(const Done& done);
 
   // --- for its connection ---
-  QueueClient& queues() { return queues_; }
   QueueClient::Notices close(const runtime::Address* notify, queue::RequestId request);
   void permission_known();
   // Forgets what the user was allowed, and fails if a token no longer covers a consumer.
@@ -135,6 +134,8 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   void receive(runtime::LetterPtr letter) noexcept override;
 
  private:
+  friend class ClientConnection;
+
   struct Transaction {
     std::vector<DeferredPublish> publishes;
     std::vector<DeferredSettlement> settlements;
@@ -145,6 +146,7 @@ class Session final : public runtime::Actor, private QueueClientOwner {
     std::string tag;
   };
 
+  QueueClient& queues() { return queues_; }
   void subscribe_to_replies(const SubscribeOptions& options, const Done& done);
   void stop_replies();
   void deliver_reply(const queue::MessageRef& message);

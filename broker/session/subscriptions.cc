@@ -16,7 +16,8 @@ using queue::MessageEvent;
 
 // --- consumers ----------------------------------------------------------------------------------
 
-void Subscriptions::subscribe(const QueueRecordPtr& queue, SubscribeOptions options, Done done) {
+void Subscriptions::subscribe(const ReadableQueue& readable, SubscribeOptions options, Done done) {
+  const QueueRecordPtr& queue = readable.record();
   amqp::AmqpError error;
   ConsumerArguments arguments;
   if (!decode_consumer_arguments(runtime::as_bytes(options.arguments), queue->vhost, queue->name,
@@ -281,7 +282,8 @@ void Subscriptions::return_unseen(QueueLink& link, queue::DeliveryToken token) {
   tracer.delivered(context_.trace_place(), message, link.record->name, redelivered);
 }
 
-void Subscriptions::get(const QueueRecordPtr& queue, bool no_ack, GetDone done) {
+void Subscriptions::get(const ReadableQueue& readable, bool no_ack, GetDone done) {
+  const QueueRecordPtr& queue = readable.record();
   auto request = std::make_unique<queue::Get>(queue->qid);
   request->no_ack = no_ack;
   queues_.request(queues_.link_to(queue), std::move(request),
@@ -382,8 +384,9 @@ void Subscriptions::set_credit(const std::string& tag, std::optional<std::uint32
   want_credit(consumer);
 }
 
-void Subscriptions::count_ready(const QueueRecordPtr& queue,
+void Subscriptions::count_ready(const ReadableQueue& readable,
                                 std::function<void(std::uint64_t)> done) {
+  const QueueRecordPtr& queue = readable.record();
   queues_.request(queues_.link_to(queue), std::make_unique<queue::Inspect>(queue->qid),
                   [this, queue, done = std::move(done)](runtime::Letter& letter) {
                     const auto& reply = runtime::letter_cast<queue::Inspected>(letter);

@@ -16,6 +16,7 @@
 #include "broker/session/prefetch.h"
 #include "broker/session/session_context.h"
 #include "broker/session/unacked.h"
+#include "broker/topology/readable_queue.h"
 
 namespace ringtail::broker {
 
@@ -55,14 +56,14 @@ class Subscriptions {
   std::size_t size() const { return by_id_.size(); }
   bool has_tag(const std::string& tag) const { return by_tag_.contains(tag); }
   // No delivery precedes `done`.
-  void subscribe(const QueueRecordPtr& queue, SubscribeOptions options, Done done);
+  void subscribe(const ReadableQueue& readable, SubscribeOptions options, Done done);
   // No delivery follows `done`. An unknown tag is no error.
   void cancel(const std::string& tag, Done done);
-  void get(const QueueRecordPtr& queue, bool no_ack, GetDone done);
+  void get(const ReadableQueue& readable, bool no_ack, GetDone done);
   // Allows this many deliveries beyond those reported so far. More may be on their way already.
   void set_credit(const std::string& tag, std::optional<std::uint32_t> credit);
   // The number of ready messages. Deliveries that the queue has sent until then come first.
-  void count_ready(const QueueRecordPtr& queue, std::function<void(std::uint64_t)> done);
+  void count_ready(const ReadableQueue& readable, std::function<void(std::uint64_t)> done);
   bool is_unacked(DeliveryId id) const { return unacked_.contains(id); }
   DeliveryId new_delivery_id() { return next_id_++; }
 

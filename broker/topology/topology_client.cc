@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/auth/external_permissions.h"
+#include "broker/runtime/check.h"
 #include "broker/topology/generated_name.h"
 #include "broker/topology/placement.h"
 
@@ -48,6 +49,7 @@ QueueClient::OnReply TopologyClient::on_result(ResultDone done) {
 // --- exchanges ----------------------------------------------------------------------------------
 
 void TopologyClient::declare_exchange(const ExchangeRecord& wanted, Done done) {
+  RT_CHECK(wanted.vhost == client_.vhost, "an exchange is for another vhost than its client's");
   if (refused(refuse_exchange(declarer(), wanted))) return;
   propose(cluster::metadata::DeclareExchange{wanted},
           [this, wanted, done = std::move(done)](const CommandResult& result) {
@@ -97,9 +99,9 @@ QueueRecordPtr TopologyClient::existing_queue(const std::string& name) {
 }
 
 // The permission comes first, so that a user cannot find out which other queues exist.
-QueueRecordPtr TopologyClient::readable_queue(const std::string& name) {
-  if (refused(refuse_permission(declarer(), Permission::kRead, "queue", name))) return nullptr;
-  return existing_queue(name);
+ReadableQueue TopologyClient::readable_queue(const std::string& name) {
+  if (refused(refuse_permission(declarer(), Permission::kRead, "queue", name))) return {};
+  return ReadableQueue(existing_queue(name));
 }
 
 void TopologyClient::declare_queue(QueueDeclaration declaration, QueueDone done) {
@@ -198,7 +200,7 @@ void TopologyClient::inspect(const QueueRecordPtr& queue, const QueueRecordPtr& 
 void TopologyClient::purge_queue(const std::string& name, CountDone done) {
   QueueRecordPtr queue = services_.view.queue(client_.vhost, name);
   if (queue == nullptr || !queue->delays) {
-    queue = readable_queue(name);
+    queue = readable_queue(name).record();
   } else if (refused(refuse_purge(declarer(), *queue))) {
     return;
   }
@@ -237,6 +239,14 @@ void TopologyClient::delete_queue(const std::string& name, bool if_unused, bool 
                   });
 }
 
+void TopologyClient::release_queue(const std::string& name) {
+  const QueueRecordPtr queue = services_.view.queue(client_.vhost, name);
+  if (queue == nullptr || !queue->exclusive() || refuse_exclusive(*queue)) return;
+  propose(cluster::metadata::DeleteQueue{queue->vhost, queue->name, queue->qid,
+                                         cluster::metadata::DeletionCause::kSessionEnded},
+          [](const CommandResult&) {});
+}
+
 std::vector<std::string> TopologyClient::nodes_of(const QueueRecord& queue) const {
   std::vector<std::string> names;
   const auto add = [&](runtime::NodeId id) {
@@ -253,6 +263,7 @@ std::vector<std::string> TopologyClient::nodes_of(const QueueRecord& queue) cons
 // --- bindings -----------------------------------------------------------------------------------
 
 Refusal TopologyClient::refuse_bound_queue(const BindingRecord& binding, bool unbind) const {
+  RT_CHECK(binding.vhost == client_.vhost, "a binding is for another vhost than its client's");
   if (Refusal refusal = refuse_binding(declarer(), binding, unbind)) return refusal;
   if (binding.kind != DestinationKind::kQueue) return {};
   const QueueRecordPtr queue = services_.view.queue(binding.vhost, binding.destination);

@@ -12,6 +12,7 @@
 
 #include "broker/queue_client/queue_client.h"
 #include "broker/topology/declarations.h"
+#include "broker/topology/readable_queue.h"
 #include "broker/topology/services.h"
 
 namespace ringtail::broker {
@@ -66,18 +67,23 @@ class TopologyClient {
   void purge_queue(const std::string& name, CountDone done);
   // Deleting a queue that does not exist succeeds, as does removing such a binding.
   void delete_queue(const std::string& name, bool if_unused, bool if_empty, CountDone done);
+  // Deletes an exclusive queue of this client, as the end of its connection would. It ignores any
+  // other queue.
+  void release_queue(const std::string& name);
 
   void bind(const cluster::metadata::BindingRecord& binding, Done done);
   void unbind(const cluster::metadata::BindingRecord& binding, Done done);
 
-  // The queue, if it exists and the client may read it. Otherwise this fails and returns null.
-  QueueRecordPtr readable_queue(const std::string& name);
+  // The queue, if it exists and the client may read it. Otherwise this fails and returns none.
+  ReadableQueue readable_queue(const std::string& name);
   // The names of the nodes that hold it, the master's first.
   std::vector<std::string> nodes_of(const cluster::metadata::QueueRecord& queue) const;
-  // On the broker's own authority: nothing is checked.
-  void propose(cluster::metadata::Command command, ResultDone done);
 
  private:
+  friend class MqttQueues;
+
+  // The caller has made the checks.
+  void propose(cluster::metadata::Command command, ResultDone done);
   Declarer declarer() const { return client_.declarer(services_); }
   // Fails if there is a refusal, and returns whether there is.
   bool refused(Refusal refusal);

@@ -1,4 +1,4 @@
-"""Where Ringtail's verdicts differ from those of RabbitMQ 4.2.5.
+"""Where Ringtail refuses or hides what RabbitMQ 4.2.5 allows or shows. It may never allow more.
 
 An entry has the reason, a pattern for "section: row" or "section: row shows marker", and the users.
 """
@@ -11,16 +11,6 @@ def anybody(_user):
 def not_administrator(user):
     return not user.administrator
 
-
-# RabbitMQ keeps a delayed will in a queue that it declares and deletes as the client's user, so it
-# asks for permissions on that queue. These users gain no access that RabbitMQ denies them.
-LOOSER = [
-    ('The will is published at once, which RabbitMQ allows without the delay',
-     'mqtt: will .* delayed',
-     lambda user: user.grant in ('w', 'wr', 'cw')),
-    ('Read permission resumes a session in both brokers, and resuming cancels its will',
-     "mqtt: resume before another's delayed will", lambda user: user.grant in ('r', 'wr')),
-]
 
 STRICTER = [
     ('An alternate exchange needs the same permissions on every protocol',

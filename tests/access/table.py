@@ -3,7 +3,7 @@
 
   tests/access/table.py --broker-binary build/ringtail [--only SECTION] [--record DIRECTORY]
 
-Ringtail must give the verdicts in recorded/, except for those that differences.py explains.
+Ringtail must give the verdicts in recorded/, except for the refusals that differences.py explains.
 --record first asks the RabbitMQ (4.2.5) in that directory, and rewrites recorded/.
 """
 import collections
@@ -16,7 +16,7 @@ from scene import Outcome, Scene  # noqa: E402
 from support import LISTENER_KEYS, Nodes, Wrong, arguments_of, free_ports, run_cases  # noqa: E402
 from rabbitmq_cluster import NO_BUSY_WAIT, RabbitCluster  # noqa: E402
 from people import ROOT  # noqa: E402
-from differences import LOOSER, STRICTER  # noqa: E402
+from differences import STRICTER  # noqa: E402
 import http_rows  # noqa: E402
 import protocol_rows  # noqa: E402
 
@@ -135,19 +135,18 @@ def wanted_table(section, found):
 
 def compare(section, found):
     faults = []
-    unused = {reason for reason, pattern, _ in LOOSER + STRICTER
-              if pattern.startswith(section + ':')}
+    unused = {reason for reason, pattern, _ in STRICTER if pattern.startswith(section + ':')}
     for name, wanted in wanted_table(section, found).items():
         more, fewer = found[name] - wanted, wanted - found[name]
         row = name.partition(SHOWS)[0]
         if row != name:
             fewer &= found[row]
-        for what, users, listed in ('ALLOWED to', more, LOOSER), ('refused to', fewer, STRICTER):
-            for reason, pattern, applies in listed:
-                excused = set(filter(applies, users))
-                if excused and re.fullmatch(pattern, f'{section}: {name}'):
-                    users -= excused
-                    unused.discard(reason)
+        for reason, pattern, applies in STRICTER:
+            excused = set(filter(applies, fewer))
+            if excused and re.fullmatch(pattern, f'{section}: {name}'):
+                fewer -= excused
+                unused.discard(reason)
+        for what, users in ('ALLOWED to', more), ('refused to', fewer):
             if users:
                 faults.append(f'{name}: {what} {" ".join(sorted(user.name for user in users))}')
     faults += [f'differences.py has an entry that is not needed: {reason}' for reason in unused]

@@ -87,6 +87,13 @@ class Layers(LintCase):
         self.refuses_include("broker/session/a.cc", "broker/codec/amqp091/frame_writer.h")
         self.accepts_include("broker/session/a.cc", "broker/codec/amqp091/field_table.h")
 
+    def test_protocols_skip_no_permission_check(self):
+        for code in ("services().metadata.owner()", "make_unique<queue::Purge>(qid)",
+                     "session.forward(message, name)", "who.may_all = true"):
+            self.refuses(lint_layers, {"broker/protocol/mqtt/a.cc": code + ";\n"}, "checked calls")
+            self.accepts(lint_layers, {"broker/session/a.cc": code + ";\n"})
+        self.accepts(lint_layers, {"broker/protocol/mqtt/a.cc": "queue::GetResult result;\n"})
+
     def test_angle_brackets_do_not_hide_an_include(self):
         self.refuses(lint_layers, {"queue/b.h": header(), "gm/a.cc": "#include <queue/b.h>\n"},
                      "gm/a.cc:1: gm may not include queue/b.h")

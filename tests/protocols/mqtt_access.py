@@ -16,7 +16,8 @@ NOT_AUTHORISED, NO_SUBSCRIBER = 0x87, 0x10
 OWN = r'^(amq\.topic|mqtt-subscription-.*)$'
 USERS = {'public': ('^mqtt-subscription-', OWN, OWN), 'nobody': ('^$', '^$', '^$'),
          'writer': ('^$', r'^amq\.topic$', '^$'), 'reader': ('^$', '^$', '.*'),
-         'sharer': ('shared$', '.*', '.*'), 'qos0': ('qos0$', '.*', '.*')}
+         'sharer': ('shared$', '.*', '.*'), 'qos0': ('qos0$', '.*', '.*'),
+         'testator': ('^mqtt-will-', r'^amq\.(topic|default)$', '^mqtt-will-')}
 
 
 def client(node, name='', user=None, **more):
@@ -135,20 +136,37 @@ def reading_a_session_does_not_change_it(node):
            'the queue')
 
 
-def only_its_own_session_cancels_a_delayed_will(node):
-    def leave_will(name, user, payload):
-        will = 'will', payload, 8, number_property(24, 600)
-        client(node, name, user, expiry=600, will=will).disconnect(b'\4')
+def leave_will(node, name, user, payload, delay_s=600):
+    will = 'will', payload, 8, number_property(24, delay_s)
+    client(node, name, user, expiry=600, will=will).disconnect(b'\4')
+
+
+def only_a_permitted_user_ends_a_delayed_will(node):
     with client(node) as watcher:
         watcher.subscribe('will')
-        leave_will('mortal', None, b'of a session')
-        refused(node, 'mortal', 'nobody', expiry=600)
-        leave_will('publisher', 'writer', b'replaced')
-        leave_will('publisher', 'writer', b'of a publisher')
-        client(node, 'publisher', 'nobody', expiry=600).disconnect()
+        leave_will(node, 'mortal', None, b'of a session')
+        leave_will(node, 'publisher', 'testator', b'replaced')
+        leave_will(node, 'publisher', 'testator', b'of a publisher')
+        for name in ('mortal', 'publisher'):
+            for user in ('nobody', 'reader', 'writer'):
+                refused(node, name, user, expiry=600)
+                refused(node, name, user)
+            refused(node, name, 'writer', expiry=600, will=('will', b'forged', 8, b''))
+        leave_will(node, 'marker', None, b'first', 0)
+        expect(watcher.receive().payload, b'first', 'the first will')
+        client(node, 'publisher', 'testator').disconnect()
         client(node, 'mortal').disconnect()
         expect([watcher.receive().payload for _ in range(2)], [b'of a publisher', b'of a session'],
                'the wills')
+
+
+def a_delayed_will_needs_its_own_permissions(node):
+    with client(node) as watcher:
+        watcher.subscribe('will')
+        leave_will(node, 'hasty', 'writer', b'delayed')
+        node.await_log(1, "the will is dropped: access to queue 'mqtt-will-hasty'")
+        leave_will(node, 'hasty', 'writer', b'at once', 0)
+        expect(watcher.receive().payload, b'at once', 'the will')
 
 
 def members_without_a_session_are_removed(node):
@@ -203,6 +221,7 @@ if __name__ == '__main__':
             a_share_needs_both_queues_and_takes_no_exclusive_one,
             an_unbound_queue_is_not_deleted_or_resumed_without_permission,
             a_session_has_no_queue_that_its_user_may_not_configure,
-            reading_a_session_does_not_change_it, only_its_own_session_cancels_a_delayed_will,
+            reading_a_session_does_not_change_it, only_a_permitted_user_ends_a_delayed_will,
+            a_delayed_will_needs_its_own_permissions,
             members_without_a_session_are_removed, a_back_end_is_asked_for_each_queue], NODE)
     sys.exit(CODE)

@@ -101,9 +101,13 @@ void Amqp10ConsumerLink::add_queue_steps(const Amqp10Terminus& terminus, bool du
 }
 
 void Amqp10ConsumerLink::subscribe(const std::string& queue, const SubscribeOptions& options) {
-  queue_ = client().services().view.queue(client().vhost(), queue);
-  session().subscribe(queue, options, [] {});
-  if (queue == kReplyTo && !closed()) address_ = address_text({true, session().reply_name()});
+  if (queue == kReplyTo) {
+    session().subscribe(queue, options, [] {});
+    if (!closed()) address_ = address_text({true, session().reply_name()});
+    return;
+  }
+  queue_ = session().topology().readable_queue(queue);
+  if (queue_) session().subscriptions().subscribe(queue_, options, [] {});
 }
 
 void Amqp10ConsumerLink::on_deliveries(std::string_view /*tag*/,
@@ -114,7 +118,7 @@ void Amqp10ConsumerLink::on_deliveries(std::string_view /*tag*/,
   for (const queue::Delivery& delivery : deliveries) {
     head.clear();
     append_amqp10_head(head, delivery, client().services().config.mqtt.exchange);
-    if (queue_ == nullptr) {
+    if (!queue_) {
       send_reply(head, delivery.message);
     } else {
       send(head, delivery.message, first++);
@@ -153,7 +157,7 @@ void Amqp10ConsumerLink::do_work() {
 
 void Amqp10ConsumerLink::continue_drain() {
   if (held() > 0 && !flow().may_send()) return;
-  if (credit() == 0 || queue_ == nullptr || drain_ == Drain::kStopped) {
+  if (credit() == 0 || !queue_ || drain_ == Drain::kStopped) {
     finish_drain();
     on_credit_changed();
     return client().schedule(*this);

@@ -35,7 +35,7 @@ class Amqp10ConsumerLink final : public Amqp10OutgoingLink {
                      DeliveryId first) override;
   void on_consumer_cancelled(std::string_view tag) override;
 
-  QueueRecordPtr queue_;  // null: it consumes direct replies
+  ReadableQueue queue_;  // none: it consumes direct replies
   std::unique_ptr<runtime::Timer> drain_timer_;
   Drain drain_ = Drain::kNone;
   std::uint32_t drain_round_ = 0;

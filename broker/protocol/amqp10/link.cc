@@ -93,15 +93,8 @@ void Amqp10Link::close() {
   std::string().swap(address_);  // the link stays until the client detaches it
   if (client_receives_) flow_.unsettled().forget(*this);
   if (!session_) return;
-  const QueueRecordPtr queue =
-      temporary_queue_.empty() ? nullptr
-                               : client_.services().view.queue(client_.vhost(), temporary_queue_);
-  if (queue != nullptr && !client_.ending()) {
-    session_->topology().propose(
-        cluster::metadata::DeleteQueue{queue->vhost, queue->name, queue->qid,
-                                       cluster::metadata::DeletionCause::kSessionEnded},
-        [](const auto&) {});
-  }
+  if (!temporary_queue_.empty() && !client_.ending())
+    session_->topology().release_queue(temporary_queue_);
   client_.release_session(*session_);
 }
 

@@ -10,6 +10,7 @@
 
 #include "broker/codec/mqtt/wire.h"
 #include "broker/protocol/mqtt/limits.h"
+#include "broker/session/mqtt_queues.h"
 #include "broker/session/session.h"
 #include "broker/session/stream_connection.h"
 
@@ -29,23 +30,19 @@ class MqttClient : public StreamConnection {
     bool stored = false;                 // the session's queues outlast the connection
   };
 
+  using StreamConnection::address;
   const runtime::MqttConfig& config() const { return services().config.mqtt; }
   const std::string& client_id() const { return identity().client_id; }
   Terms& terms() { return terms_; }
   const Terms& terms() const { return terms_; }
   mqtt::Version version() const { return terms_.version; }
   Session& session() { return *session_; }
+  MqttQueues& queues() { return *queues_; }
   std::uint64_t wall_ms() const { return services().shard.env().clock().wall_ms(); }
-  void post(const runtime::Address& to, runtime::LetterPtr letter) {
-    services().shard.post(address(), to, std::move(letter));
-  }
   QueueRecordPtr find_queue(std::string_view name) const {
     return services().view.queue(vhost(), name);
   }
   // Check Session::awaits_permission() afterwards.
-  Refusal refuse(amqp::Permission permission, std::string_view kind, std::string_view name) {
-    return checked(refuse_permission(session_->declarer(), permission, kind, name));
-  }
   Refusal checked(Refusal refusal) {
     return session_->attempt([&] { session_->require(std::move(refusal)); });
   }
@@ -67,6 +64,7 @@ class MqttClient : public StreamConnection {
   using StreamConnection::StreamConnection;
 
   std::optional<Session> session_;
+  std::optional<MqttQueues> queues_;  // it is set with the session
 
  private:
   Terms terms_;

@@ -191,11 +191,11 @@ void MqttConnection::on_filters(PacketType type, std::string_view body) {
   steps().add([this] {
     const std::unique_ptr<MqttFilterRequest> request = std::move(filter_request_);
     pending_.end(id());
-    for (const std::string_view filter : request->fetches()) fetch_retained(std::string(filter));
+    for (const PermittedFilter& filter : request->fetches()) fetch_retained(filter);
   });
 }
 
-void MqttConnection::fetch_retained(const std::string& filter) {
+void MqttConnection::fetch_retained(const PermittedFilter& filter) {
   if (find_queue(cluster::metadata::kRetainedQueue) == nullptr) return;
   if (helpers_.retained == nullptr)
     helpers_.retained = std::make_unique<MqttRetainedFetch>(*this, stored_);
@@ -306,18 +306,18 @@ void MqttConnection::on_admission(Refusal refusal) {
   open(opening_->mechanism);
   SessionEvents& events = *this;
   session_.emplace(*this, events, 1);
+  queues_.emplace(*this, *session_);
   session_->publisher().excuse_lost_transient_queues();
   const std::uint64_t prefetch =
       std::min<std::uint64_t>(terms().receive_maximum, config().prefetch);
   session_->subscriptions().set_consumer_prefetch(static_cast<std::uint16_t>(prefetch), false);
   claimed_ = opening_->claiming = true;
-  post(ClientIds::address_for(address()),
-       std::make_unique<ClientIdLetter>(kClaimClientId, client_id_key()));
+  post_client_id(kClaimClientId);
   steps().add([this] { stored_.open(opening_->clean_start); });
   steps().add([this] {
     if (will_ != nullptr && !will_->is_permitted()) will_.reset();
   });
-  steps().add([this] { MqttWill::settle_earlier(*this, !cancels_delayed_will()); });
+  steps().add([this] { queues().end_delayed_will(!cancels_delayed_will()); });
   steps().add([this] { open_log(); });
   steps().add([this] { register_will(); });
   steps().add([this] { accept(); });
@@ -338,9 +338,11 @@ bool MqttConnection::cancels_delayed_will() const {
 
 void MqttConnection::register_will() {
   if (!WillRegistration::is_needed(*this, will_ != nullptr)) return;
+  checked(queues().refuse_ending_will());  // only the keeper knows whether this matters
+  if (interrupted()) return;
   WillRegistration::Events& events = *this;
   registration_ = std::make_unique<WillRegistration>(
-      *this, events, will_ == nullptr ? queue::MessageRef() : will_->message(),
+      *this, queues(), events, will_ == nullptr ? AuthorisedMessage() : will_->authorised(),
       will_ == nullptr ? 0 : will_->effective_delay_s(), cancels_delayed_will());
 }
 
@@ -350,6 +352,11 @@ void MqttConnection::on_will_unprotected(std::string_view reason) {
 }
 
 void MqttConnection::accept() {
+  if (registration_ != nullptr && registration_->is_denied()) {
+    return disconnect(
+        Reason::kNotAuthorized,
+        amqp::access_refused("queue", vhost(), mqtt_will_resource(client_id()), user()).text);
+  }
   if (registration_ != nullptr && registration_->refuses()) {
     return disconnect(Reason::kServerUnavailable,
                       "this node cannot store the will at present: connect to another node");
@@ -388,7 +395,8 @@ void MqttConnection::do_work() {
   if (helpers_.log != nullptr) helpers_.log->do_work();
   if (helpers_.retained != nullptr) helpers_.retained->do_work();
   if (helpers_.retained != nullptr && helpers_.retained->idle()) helpers_.retained.reset();
-  if (registration_ != nullptr && will_ == nullptr && registration_->is_idle())
+  if (registration_ != nullptr && will_ == nullptr && registration_->is_idle() &&
+      !registration_->is_denied())
     registration_.reset();
 }
 
@@ -572,9 +580,12 @@ void MqttConnection::on_finish_delayed() {
 }
 
 void MqttConnection::release_client_id() {
-  if (std::exchange(claimed_, false))
-    post(ClientIds::address_for(address()),
-         std::make_unique<ClientIdLetter>(kReleaseClientId, client_id_key()));
+  if (std::exchange(claimed_, false)) post_client_id(kReleaseClientId);
+}
+
+void MqttConnection::post_client_id(runtime::LetterKind kind) {
+  services().shard.post(address(), ClientIds::address_for(address()),
+                        std::make_unique<ClientIdLetter>(kind, client_id_key()));
 }
 
 }  // namespace ringtail::broker

@@ -62,7 +62,7 @@ class MqttConnection final : public MqttClient,
   bool awaits_subscription(std::string_view topic);
   bool has_log();
   bool exceeds_limits(const mqtt::Publish& packet, std::size_t size);
-  void fetch_retained(const std::string& filter);
+  void fetch_retained(const PermittedFilter& filter);
 
   // --- opening and ending ---
   void on_logged_in() override { admit_to(opening_->vhost); }
@@ -83,6 +83,7 @@ class MqttConnection final : public MqttClient,
   bool is_finished() override;
   void on_ended() override { release_client_id(); }
   void release_client_id();
+  void post_client_id(runtime::LetterKind kind);
 
   // --- StreamConnection ---
   bool is_busy() const override;

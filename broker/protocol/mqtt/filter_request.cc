@@ -32,12 +32,13 @@ void MqttFilterRequest::handle_next_filter() {
   const bool wants_retained =
       subscribes_ && !mqtt::is_shared(filter) && entry.retained != Retained::kNever &&
       (entry.retained == Retained::kAlways || session_.filters().find(filter) == nullptr);
-  const auto done = [this, wants_retained](Reason code, std::string_view why) {
-    if (wants_retained && code < Reason::kUnspecifiedError)
-      fetches_.push_back(packet_.entries[codes_.size()].filter);
-    note(code, why);
+  const auto done = [this](Reason code, std::string_view why) { note(code, why); };
+  const auto subscribed = [this, wants_retained](const PermittedFilter& permitted) {
+    if (!wants_retained) return;
+    fetches_.push_back(permitted);
+    counted_.set(counted_.size() + sizeof(PermittedFilter) + permitted.text().size());
   };
-  subscribes_ ? session_.subscribe({std::string(filter), entry.options}, done)
+  subscribes_ ? session_.subscribe({std::string(filter), entry.options}, subscribed, done)
               : session_.unsubscribe(std::string(filter), done);
   add_steps();
 }

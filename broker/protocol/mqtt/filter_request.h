@@ -26,7 +26,7 @@ class MqttFilterRequest {
   // The last of them writes the reply, and may end the connection.
   void add_steps();
   // Afterwards: the filters whose retained messages are due.
-  const std::vector<std::string_view>& fetches() const { return fetches_; }
+  const std::vector<PermittedFilter>& fetches() const { return fetches_; }
 
  private:
   void handle_next_filter();
@@ -41,7 +41,7 @@ class MqttFilterRequest {
   const mqtt::Fault fault_;
   CountedBytes counted_;
   std::string codes_;
-  std::vector<std::string_view> fetches_;
+  std::vector<PermittedFilter> fetches_;
   std::string first_refusal_;
   std::size_t refusals_ = 0;
   bool unauthorised_ = false;

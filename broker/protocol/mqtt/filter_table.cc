@@ -4,27 +4,26 @@
 
 #include "broker/codec/mqtt/topics.h"
 #include "broker/protocol/mqtt/limits.h"
+#include "broker/session/mqtt_names.h"
 #include "broker/topology/channel_names.h"
 
 namespace ringtail::broker {
 
 namespace {
 
-// In the order of their names, as bindings keep them.
-constexpr std::string_view kFilterArgument = "x-mqtt-filter";
+// In the order of their names, as bindings keep them. kMqttFilterArgument comes first.
 constexpr std::string_view kIdentifierArgument = "x-mqtt-identifier";
 constexpr std::string_view kNoLocalArgument = "x-mqtt-no-local";
 constexpr std::string_view kQosArgument = "x-mqtt-qos";
 constexpr std::string_view kRetainArgument = "x-mqtt-retain-as-published";
 
-constexpr std::string_view kShareRecordKey = "$share";
 // Up to here, trying every filter is faster than a search.
 constexpr std::size_t kFiltersTriedMax = 8;
 // Filters that agree with a topic in this many levels are tried one by one.
 constexpr std::size_t kLevelsSearchedMax = 32;
 
 std::string key_of_filter(std::string_view filter) {
-  return mqtt::is_shared(filter) ? std::string(kShareRecordKey) : mqtt::binding_key_of(filter);
+  return mqtt::is_shared(filter) ? std::string(kMqttShareRecordKey) : mqtt::binding_key_of(filter);
 }
 
 bool is_recorded_filter(std::string_view filter, std::string_view key, bool acknowledged) {
@@ -88,7 +87,7 @@ std::optional<MqttSubscription> MqttSubscription::of(
     const cluster::metadata::BindingRecord& binding, bool acknowledged) {
   MqttSubscription subscription{mqtt::filter_of(binding.routing_key), {.qos = acknowledged}};
   const amqp::FieldTable arguments = decoded(binding.arguments);
-  const amqp::FieldValue* const argument = arguments.find(kFilterArgument);
+  const amqp::FieldValue* const argument = arguments.find(kMqttFilterArgument);
   const std::string_view recorded = argument == nullptr ? "" : argument->as_text().value_or("");
   if (is_recorded_filter(recorded, binding.routing_key, acknowledged)) {
     subscription.filter = recorded;
@@ -110,17 +109,11 @@ std::optional<MqttSubscription> MqttSubscription::of(
   return subscription;
 }
 
-bool MqttSubscription::is_share_record(const cluster::metadata::BindingRecord& binding) {
-  const auto subscription =
-      binding.routing_key == kShareRecordKey ? of(binding, true) : std::nullopt;
-  return subscription && mqtt::is_shared(subscription->filter);
-}
-
 void MqttSubscription::describe(cluster::metadata::BindingRecord& binding) const {
   const bool shared = mqtt::is_shared(filter);
   binding.routing_key = key_of_filter(filter);
   amqp::FieldTable arguments;
-  if (mqtt::filter_of(binding.routing_key) != filter) arguments.set(kFilterArgument, filter);
+  if (mqtt::filter_of(binding.routing_key) != filter) arguments.set(kMqttFilterArgument, filter);
   if (options.identifier != 0) arguments.set(kIdentifierArgument, std::int64_t{options.identifier});
   if (options.no_local) arguments.set(kNoLocalArgument, true);
   if (options.qos == 2 || shared) arguments.set(kQosArgument, std::int64_t{options.qos});

@@ -23,8 +23,6 @@ struct MqttSubscription {
   // and a shared subscription only tells what to ask for. None: it is no subscription.
   static std::optional<MqttSubscription> of(const cluster::metadata::BindingRecord& binding,
                                             bool acknowledged);
-  // Whether the binding is the record of a shared subscription.
-  static bool is_share_record(const cluster::metadata::BindingRecord& binding);
   // Its routing key and arguments. A shared subscription has one that selects nothing, as a record.
   void describe(cluster::metadata::BindingRecord& binding) const;
 

@@ -8,7 +8,6 @@
 #include "broker/codec/mqtt/properties.h"
 #include "broker/codec/mqtt/writer.h"
 #include "broker/message/mqtt_message.h"
-#include "broker/protocol/mqtt/queues.h"
 
 namespace ringtail::broker {
 
@@ -58,11 +57,6 @@ Annotations mqtt_annotations(const MqttClient& client, const mqtt::ApplicationMe
   }
   if (given.qos == 2) annotations.received_at_ms = client.wall_ms();
   return annotations;
-}
-
-void ensure_retained_queue(MqttClient& client, const Session::Done& done) {
-  ensure_mqtt_queue(client, {std::string(kRetainedQueue)},
-                    [done](const QueueRecordPtr&) { done(); });
 }
 
 bool admit_mqtt_publish(MqttClient& client, const mqtt::FixedHeader& header,
@@ -125,7 +119,7 @@ bool MqttInbound::publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_
   }
   if (!message) return true;  // the session has ended
   if (packet.retain && client_.find_queue(kRetainedQueue) == nullptr) {
-    ensure_retained_queue(client_, [] {});
+    client_.queues().ensure_retained(message, [] {});
     return false;
   }
   if (!plain) {
@@ -138,7 +132,7 @@ bool MqttInbound::publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_
   if (packet.qos < 2 || !log->is_stored()) {
     route(packet, message);
   } else {
-    log->store(without_expiration(*message));
+    log->store(message);
     await(packet, Reason::kSuccess, false);
   }
   return true;
@@ -161,7 +155,7 @@ void MqttInbound::route(const mqtt::Publish& packet, const AuthorisedMessage& me
   Publisher& publisher = client_.session().publisher();
   publisher.set_confirming(packet.qos > 0);
   if (packet.retain) {
-    publisher.enqueue_unchecked(without_expiration(*message), client_.find_queue(kRetainedQueue));
+    client_.queues().retain(message);
     if (packet.qos > 0)
       pending_.push_back({.id = publisher.last_id(), .adds_retained = !packet.payload.empty()});
   }

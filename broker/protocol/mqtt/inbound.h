@@ -16,8 +16,6 @@ namespace ringtail::broker {
 
 // The annotations that a message gets when it is published.
 Annotations mqtt_annotations(const MqttClient& client, const mqtt::ApplicationMessage& given);
-// Creates the vhost's queue of retained messages if it is missing.
-void ensure_retained_queue(MqttClient& client, const Session::Done& done);
 // As StreamConnection::admit_publish(), but clearing a retained message passes an alarm. `input`
 // begins with the PUBLISH packet, which may be incomplete.
 bool admit_mqtt_publish(MqttClient& client, const mqtt::FixedHeader& header,

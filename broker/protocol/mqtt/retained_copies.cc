@@ -35,7 +35,7 @@ bool MqttRetainedCopies::may_drop(const cluster::metadata::QueueRecord& queue) {
   return limits.max_length || limits.max_length_bytes || limits.message_ttl_ms;
 }
 
-void MqttRetainedCopies::start(QueueRecordPtr queue, bool acknowledged,
+void MqttRetainedCopies::start(MqttOwnQueue queue, bool acknowledged,
                                std::span<const queue::MessageRef> copies) {
   queue_ = std::move(queue);
   tag_ = kMqttQueueTags.at(acknowledged);
@@ -69,15 +69,15 @@ void MqttRetainedCopies::on_count(std::uint64_t ready) {
 // Half of the room is left for other messages. Their size is unknown, so under a byte limit only
 // one copy is added behind them.
 void MqttRetainedCopies::send(std::uint64_t ready) {
-  const QueueRecordPtr current = client_.find_queue(queue_->name);
-  const cluster::metadata::QueueOptions limits = limits_of(current == nullptr ? *queue_ : *current);
+  const QueueRecordPtr current = client_.find_queue(queue_.record()->name);
+  const cluster::metadata::QueueOptions limits =
+      limits_of(current == nullptr ? *queue_.record() : *current);
   const std::uint64_t max_length = limits.max_length.value_or(UINT64_MAX);
   const std::uint64_t max_bytes = limits.max_length_bytes.value_or(UINT64_MAX);
   if (ready != 0 && ready >= max_length) return;
   const std::uint64_t room = ready != 0 && limits.max_length_bytes ? 1 : (max_length - ready) / 2;
   const std::uint64_t now_ms = client_.wall_ms();
-  Publisher& publisher = client_.session().publisher();
-  publisher.set_confirming(false);
+  client_.session().publisher().set_confirming(false);
   ahead_ = UINT64_MAX;
   for (std::uint64_t bytes = 0; !waiting_.empty(); waiting_.pop_front()) {
     const queue::MessageRef& copy = waiting_.front();
@@ -85,14 +85,14 @@ void MqttRetainedCopies::send(std::uint64_t ready) {
     if (annotations.expires_at_ms != 0 && annotations.expires_at_ms <= now_ms) continue;
     bytes += copy->body_size();
     if (!sent_.empty() && (sent_.size() >= room || bytes > max_bytes / 2)) break;
-    publisher.enqueue_unchecked(with_remaining_expiry(*copy, annotations, now_ms), queue_);
+    client_.queues().enqueue_copy(with_remaining_expiry(*copy, annotations, now_ms), queue_);
     if (max_length != 0 && copy->body_size() <= max_bytes) {
       sent_.push_back(copy);
     } else {
       client_.log(runtime::LogLevel::kWarning,
                   fmt::format("the retained message of '{}' exceeds the length limit of queue '{}' "
                               "and may be dropped",
-                              for_log(read_mqtt(*copy).topic), for_log(queue_->name)));
+                              for_log(read_mqtt(*copy).topic), for_log(queue_.record()->name)));
     }
   }
 }

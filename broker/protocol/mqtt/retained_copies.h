@@ -22,7 +22,7 @@ class MqttRetainedCopies {
   // All copies have arrived. The client is resumed when this becomes true.
   bool idle() const { return waiting_.empty() && sent_.empty() && !counting_; }
   // Only while it is idle. `acknowledged` tells which of the session's queues it is.
-  void start(QueueRecordPtr queue, bool acknowledged, std::span<const queue::MessageRef> copies);
+  void start(MqttOwnQueue queue, bool acknowledged, std::span<const queue::MessageRef> copies);
   void on_deliveries(std::string_view tag, std::span<const queue::Delivery> deliveries);
 
  private:
@@ -31,7 +31,7 @@ class MqttRetainedCopies {
   void send(std::uint64_t ready);
 
   MqttClient& client_;
-  QueueRecordPtr queue_;
+  MqttOwnQueue queue_;
   std::string_view tag_;
   std::deque<queue::MessageRef> waiting_;
   std::deque<queue::MessageRef> sent_;  // they have not arrived

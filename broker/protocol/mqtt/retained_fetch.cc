@@ -2,7 +2,7 @@
 
 #include <vector>
 
-#include "broker/mqtt_cluster/retained_indexes.h"
+#include "broker/mqtt_cluster/retained_request.h"
 
 namespace ringtail::broker {
 
@@ -26,8 +26,8 @@ MqttRetainedFetch::MqttRetainedFetch(MqttClient& client, const MqttStoredSession
       last_number_(first_number_),
       request_(client.services().shard.env().rng().next()) {}
 
-void MqttRetainedFetch::add(const std::string& filter) {
-  const std::size_t size = kMqttEntryBytes + filter.size();
+void MqttRetainedFetch::add(const PermittedFilter& filter) {
+  const std::size_t size = kMqttEntryBytes + filter.text().size();
   fetches_.push_back({filter, ++last_number_, {}, CountedBytes(size)});
   added_bytes_ += size;
   if (fetches_.size() == 1) return ask();
@@ -37,11 +37,11 @@ void MqttRetainedFetch::add(const std::string& filter) {
 // Those that a later one repeats, or whose subscription has ended. The first is in progress.
 void MqttRetainedFetch::drop_needless_fetches() {
   std::map<std::string, std::uint64_t> latest;
-  for (const Fetch& one : fetches_) latest[one.filter] = one.number;
+  for (const Fetch& one : fetches_) latest[one.filter.text()] = one.number;
   const std::uint64_t first = fetches_.front().number;
   std::erase_if(fetches_, [&](const Fetch& one) {
-    return one.number != first &&
-           (one.number != latest[one.filter] || session_.filters().find(one.filter) == nullptr);
+    return one.number != first && (one.number != latest[one.filter.text()] ||
+                                   session_.filters().find(one.filter.text()) == nullptr);
   });
   added_bytes_ = kept_bytes_ = 0;
   for (const Fetch& one : fetches_) kept_bytes_ += one.counted.size();
@@ -54,12 +54,8 @@ void MqttRetainedFetch::ask() {
   if (fetches_.empty() || awaits_copies_) return timer_->stop();
   if (client_.session().is_throttled()) return timer_->start(kThrottledRetryMs);
   client_.session().flush();  // what this client has just retained counts
-  auto request = std::make_unique<FetchRetained>();
-  request->request = request_;
-  request->vhost = client_.vhost();
-  request->filter = fetches_.front().filter;
-  request->after = fetches_.front().after;
-  client_.post(RetainedIndexes::address_for(*queue), std::move(request));
+  const Fetch& next = fetches_.front();
+  request_retained(client_, client_.address(), request_, next.filter, next.after);
   timer_->start(kFetchRetryMs);
 }
 
@@ -71,29 +67,29 @@ void MqttRetainedFetch::on_page(const RetainedPage& page) {
   if (page.request != request_ || fetches_.empty()) return;
   ++request_;
   Fetch& fetch = fetches_.front();
-  const MqttFilterTable::Entry* const entry = session_.filters().find(fetch.filter);
-  const QueueRecordPtr queue = entry == nullptr ? nullptr : session_.queue(entry->options.qos > 0);
+  const MqttFilterTable::Entry* const entry = session_.filters().find(fetch.filter.text());
+  const MqttOwnQueue queue =
+      entry == nullptr ? MqttOwnQueue() : client_.queues().own(entry->options.qos > 0);
   std::vector<queue::MessageRef> copies;
   for (const queue::MessageRef& message : page.messages) {
-    if (queue == nullptr) break;
+    if (!queue) break;
     fetched_bytes_ += message->footprint();
     Annotations annotations = Annotations::of(*message);
-    annotations.retained_for = fetch.filter;
+    annotations.retained_for = fetch.filter.text();
     annotations.fetch = fetch.number;
     annotations.received_at_ms = client_.wall_ms();
     copies.push_back(with_remaining_expiry(*message, annotations, client_.wall_ms()));
   }
   undelivered_ += copies.size();
   const bool paced = !client_.terms().stored && fetched_bytes_ > kUnpacedBytes;
-  if (queue != nullptr && (paced || MqttRetainedCopies::may_drop(*queue))) {
+  if (queue && (paced || MqttRetainedCopies::may_drop(*queue.record()))) {
     copies_.start(queue, entry->options.qos > 0, copies);
   } else {
-    Publisher& publisher = client_.session().publisher();
-    publisher.set_confirming(false);
-    for (const queue::MessageRef& copy : copies) publisher.enqueue_unchecked(copy, queue);
+    client_.session().publisher().set_confirming(false);
+    for (const queue::MessageRef& copy : copies) client_.queues().enqueue_copy(copy, queue);
   }
   fetch.after = page.next_after;
-  if (queue == nullptr || fetch.after.empty()) fetches_.pop_front();
+  if (!queue || fetch.after.empty()) fetches_.pop_front();
   ask();
 }
 

@@ -26,7 +26,7 @@ class MqttRetainedFetch {
 
   // Nothing is being fetched, and every copy has been delivered.
   bool idle() const { return fetches_.empty() && undelivered_ == 0 && copies_.idle(); }
-  void add(const std::string& filter);
+  void add(const PermittedFilter& filter);
   void on_page(const RetainedPage& page);
   void on_deliveries(std::string_view tag, std::span<const queue::Delivery> deliveries) {
     copies_.on_deliveries(tag, deliveries);
@@ -38,7 +38,7 @@ class MqttRetainedFetch {
 
  private:
   struct Fetch {
-    std::string filter;
+    PermittedFilter filter;
     std::uint64_t number = 0;
     std::string after;
     CountedBytes counted;

@@ -1,11 +1,8 @@
 #include "broker/protocol/mqtt/session_log.h"
 
 #include <algorithm>
-#include <array>
 
 #include "broker/codec/mqtt/writer.h"
-#include "broker/message/container.h"
-#include "broker/protocol/mqtt/queues.h"
 #include "broker/topology/generated_name.h"
 
 namespace ringtail::broker {
@@ -25,10 +22,8 @@ bool is_entry(const queue::Message& message, std::string_view key) {
 void MqttSessionLog::open(bool resume) {
   resume_ = resume;
   client_.steps().add([this] {
-    const MqttQueue wanted{mqtt_log_queue(client_.client_id()), MqttQueue::Use::kState, true,
-                           client_.terms().session_expiry_s};
-    ensure_mqtt_queue(client_, wanted, [this](const QueueRecordPtr& queue) {
-      queue_ = queue;
+    const std::uint32_t expiry_s = client_.terms().session_expiry_s;
+    client_.queues().ensure_log(expiry_s, [this](const ReadableQueue& queue) {
       loading_ = true;
       Subscriptions& consumers = client_.session().subscriptions();
       const auto prefetch = static_cast<std::uint16_t>(client_.session().figures().prefetch_count);
@@ -46,31 +41,21 @@ void MqttSessionLog::open(bool resume) {
 
 // The queue is never deleted outright, because it may still have to publish messages.
 void MqttSessionLog::close() {
-  if (queue_ == nullptr || loading_ || !client_.session().has_consumer(std::string(kMqttLogTag)))
-    return;
-  ensure_mqtt_queue(client_,
-                    {queue_->name, MqttQueue::Use::kState, true, client_.terms().session_expiry_s},
-                    [](const QueueRecordPtr&) {});
+  if (!is_stored() || loading_ || !client_.session().has_consumer(std::string(kMqttLogTag))) return;
+  client_.queues().ensure_log(client_.terms().session_expiry_s, [](const ReadableQueue&) {});
 }
 
 void MqttSessionLog::write(std::string_view kind, std::string_view body) {
-  constexpr std::array<std::uint8_t, 3> kPersistent = {0x10, 0x00, 2};  // as AMQP 0-9-1 properties
-  const queue::MessageRef entry(queue::Message::create(
-      runtime::as_bytes(encode_route("", kind)), kPersistent, body.size(), {.persistent = true}));
-  entry->append_body(runtime::as_bytes(body));
-  enqueue(entry);
-  writing_ = client_.session().publisher().last_id();
-}
-
-void MqttSessionLog::enqueue(const queue::MessageRef& entry) {
   Publisher& publisher = client_.session().publisher();
   publisher.set_confirming(true);
-  publisher.enqueue_unchecked(entry, queue_);
+  client_.queues().add_to_log(kind, body);
+  writing_ = publisher.last_id();
 }
 
-void MqttSessionLog::store(const queue::MessageRef& message) {
+void MqttSessionLog::store(const AuthorisedMessage& message) {
   set_held_size(state_.last_sequence, message->footprint());
-  enqueue(message);
+  client_.session().publisher().set_confirming(true);
+  client_.queues().add_to_log(message);
 }
 
 void MqttSessionLog::set_held_size(std::uint64_t sequence, std::uint64_t size) {
@@ -84,7 +69,7 @@ bool MqttSessionLog::has_room_for(std::uint16_t packet_id, std::size_t size) con
 
 void MqttSessionLog::hold(std::uint16_t packet_id, Annotations& annotations) {
   state_.held[packet_id] = ++state_.last_sequence;
-  if (queue_ == nullptr) return;
+  if (!is_stored()) return;
   annotations.sequence = state_.last_sequence;
   annotations.packet_id = packet_id;
 }
@@ -93,7 +78,7 @@ bool MqttSessionLog::release(std::uint16_t packet_id) {
   const auto held = state_.held.extract(packet_id);
   if (held.empty()) return false;
   if (const auto size = held_sizes_.extract(held.mapped())) held_bytes_ -= size.mapped();
-  if (queue_ != nullptr) last_released_ = std::max(last_released_, held.mapped());
+  if (is_stored()) last_released_ = std::max(last_released_, held.mapped());
   if (const auto delivery = held_deliveries_.extract(held.mapped()))
     settle(delivery.mapped(), Settlement::kReject);
   return true;
@@ -138,7 +123,7 @@ void MqttSessionLog::do_work() {
   // A message is published by rejecting its delivery. If PUBCOMP did not wait for that, the
   // connection could end first and leave the message here until the session is resumed or ends.
   if (last_released_ > last_delivered_ || !std::exchange(changed_, false)) return;
-  if (queue_ == nullptr) return apply(std::exchange(next_, {}));
+  if (!is_stored()) return apply(std::exchange(next_, {}));
   written_ = std::exchange(next_, {});
   write(kRecordKey, state_.encode());
 }

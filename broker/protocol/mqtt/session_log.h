@@ -30,7 +30,7 @@ class MqttSessionLog {
 
   MqttExactlyOnce& state() { return state_; }
   std::size_t held() const { return state_.held.size(); }
-  bool is_stored() const { return queue_ != nullptr; }
+  bool is_stored() const { return client_.queues().has_log(); }
   bool delays_input() const {
     return loading_ || discarding_ || next_.replies.size() >= kMqttWaitingRepliesMax;
   }
@@ -44,7 +44,7 @@ class MqttSessionLog {
   // Notes a QoS 2 message in the annotations that it is to be stored with.
   void hold(std::uint16_t packet_id, Annotations& annotations);
   // Stores the message of the last hold().
-  void store(const queue::MessageRef& message);
+  void store(const AuthorisedMessage& message);
   // Returns whether the packet id was held.
   bool release(std::uint16_t packet_id);
   // Sends PUBREL or PUBCOMP when the present state is safe.
@@ -75,7 +75,6 @@ class MqttSessionLog {
   };
 
   void write(std::string_view kind, std::string_view body);
-  void enqueue(const queue::MessageRef& entry);
   void set_held_size(std::uint64_t sequence, std::uint64_t size);
   void load();
   void take(const Arrival& arrival);
@@ -84,7 +83,6 @@ class MqttSessionLog {
 
   MqttClient& client_;
   MqttExactlyOnce state_;
-  QueueRecordPtr queue_;
   std::vector<Arrival> arrived_;
   std::map<std::uint64_t, DeliveryId> held_deliveries_;  // by sequence number
   std::map<std::uint64_t, std::uint64_t> held_sizes_;    // by sequence number

@@ -18,7 +18,6 @@ using cluster::metadata::QueueRecord;
 namespace {
 
 constexpr std::uint32_t kSharedExpiryMinS = 5;
-constexpr std::string_view kMemberArgument = "x-mqtt-member";
 constexpr std::size_t kMembersCheckedMin = 8;
 
 // A shared subscription is recorded at the queue for QoS 1.
@@ -36,12 +35,6 @@ mqtt::Reason reason_of_refusal(const amqp::AmqpError& error) {
 
 QueueRecordPtr MqttStoredSession::queue(bool acknowledged) const {
   return client_.find_queue(mqtt_session_queue(client_.client_id(), acknowledged));
-}
-
-MqttQueue MqttStoredSession::wanted_queue(bool acknowledged) const {
-  return {mqtt_session_queue(client_.client_id(), acknowledged),
-          acknowledged ? MqttQueue::Use::kAtLeastOnce : MqttQueue::Use::kAtMostOnce,
-          client_.terms().stored, client_.terms().session_expiry_s};
 }
 
 // --- bindings -----------------------------------------------------------------------------------
@@ -65,22 +58,10 @@ MqttStoredSession::Binding MqttStoredSession::own_binding(
   return binding;
 }
 
-// Each member has a binding, so a shared queue gets messages as long as it has members.
-MqttStoredSession::Binding MqttStoredSession::member_binding(std::string_view subscription) const {
-  return {client_.vhost(),
-          client_.config().exchange,
-          DestinationKind::kQueue,
-          mqtt_shared_queue(subscription),
-          mqtt::binding_key_of(mqtt::shared_filter(subscription).value_or("$share")),
-          amqp::FieldTable()
-              .set(kMemberArgument, mqtt_session_queue(client_.client_id(), true))
-              .encode()};
-}
-
 // It may be repeated after an interruption.
 void MqttStoredSession::unbind_others(const std::string& filter, const Binding* kept) {
   for (auto [at, end] = other_bindings_.equal_range(filter); at != end && !client_.interrupted();) {
-    if (kept == nullptr || at->second != *kept) unbind_mqtt_queue(client_, at->second);
+    if (kept == nullptr || at->second != *kept) client_.queues().unbind(at->second);
     if (!client_.interrupted()) at = other_bindings_.erase(at);
   }
 }
@@ -90,10 +71,11 @@ void MqttStoredSession::unbind_others(const std::string& filter, const Binding* 
 void MqttStoredSession::remove_stale_members(const Binding& own) {
   const int doublings = std::countr_zero(client_.services().shard.env().rng().next() | 1U << 24);
   for (const Binding& binding : bindings_of(own.destination, kMembersCheckedMin << doublings)) {
-    const auto member = amqp::find_in_table(runtime::as_bytes(binding.arguments), kMemberArgument);
+    const auto member =
+        amqp::find_in_table(runtime::as_bytes(binding.arguments), kMqttMemberArgument);
     if (member && binding.routing_key == own.routing_key && !client_.interrupted() &&
         client_.find_queue(member->as_text().value_or("")) == nullptr) {
-      unbind_mqtt_queue(client_, binding);
+      client_.queues().unbind(binding);
     }
   }
 }
@@ -101,10 +83,10 @@ void MqttStoredSession::remove_stale_members(const Binding& own) {
 // --- opening and closing ------------------------------------------------------------------------
 
 // A back end's refusal is known only once, so each check that may be refused has its own step.
-void MqttStoredSession::add_check(Permission permission, std::string_view kind, std::string name,
+void MqttStoredSession::add_check(Permission permission, bool acknowledged,
                                   std::function<void(Refusal)> then) {
-  client_.steps().add([this, permission, kind, name = std::move(name), then = std::move(then)] {
-    Refusal refusal = client_.refuse(permission, kind, name);
+  client_.steps().add([this, permission, acknowledged, then = std::move(then)] {
+    Refusal refusal = client_.checked(client_.queues().refuse_own(permission, acknowledged));
     if (!client_.interrupted()) then(std::move(refusal));
   });
 }
@@ -137,18 +119,16 @@ void MqttStoredSession::add_earlier_steps(const QueueRecordPtr& earlier, bool ac
                                           bool resumes) {
   found_earlier_ = true;
   Slot& slot = slots_.at(acknowledged);
-  add_check(resumes ? Permission::kRead : Permission::kConfigure, "queue", earlier->name,
+  add_check(resumes ? Permission::kRead : Permission::kConfigure, acknowledged,
             [this, earlier, resumes, &slot](Refusal refusal) {
               if (refusal) return leave_alone(*earlier, std::move(refusal));
               (resumes ? slot.resumed : slot.may_configure) = true;
             });
   if (!resumes) return;
-  add_check(Permission::kConfigure, "queue", earlier->name,
-            [this, earlier, &slot](const Refusal& refusal) {
-              slot.may_configure = slot.resumed && !refusal;
-              if (slot.resumed && refusal)
-                client_.terms().session_expiry_s = expiry_of_mqtt_queue(*earlier);
-            });
+  add_check(Permission::kConfigure, acknowledged, [this, earlier, &slot](const Refusal& refusal) {
+    slot.may_configure = slot.resumed && !refusal;
+    if (slot.resumed && refusal) client_.terms().session_expiry_s = expiry_of_mqtt_queue(*earlier);
+  });
 }
 
 // A queue without bindings may only mark a session that never subscribed, so it must not lock out a
@@ -157,10 +137,11 @@ void MqttStoredSession::leave_alone(const QueueRecord& earlier, Refusal refusal)
   if (client_.services().view.visit_bindings_to(earlier.vhost, DestinationKind::kQueue,
                                                 earlier.name, 0, 1, [](const Binding&) {}) != 0)
     return void(client_.session().require(std::move(refusal)));
-  add_check(Permission::kWrite, "exchange", client_.config().exchange,
-            [this, refusal = std::move(refusal)](const Refusal& may_not_publish) {
-              if (may_not_publish) client_.session().require(refusal);
-            });
+  client_.steps().add([this, refusal = std::move(refusal)] {
+    const Refusal may_not_publish = client_.checked(refuse_permission(
+        client_.session().declarer(), Permission::kWrite, "exchange", client_.config().exchange));
+    if (may_not_publish && !client_.interrupted()) client_.session().require(refusal);
+  });
 }
 
 void MqttStoredSession::load_subscriptions(const QueueRecord& queue, bool acknowledged) {
@@ -177,35 +158,32 @@ void MqttStoredSession::load_subscriptions(const QueueRecord& queue, bool acknow
 
 void MqttStoredSession::discard(const QueueRecord& queue, bool acknowledged) {
   const std::vector<Binding> bindings = bindings_of(queue.name);
-  delete_mqtt_queue(client_, queue, [] {});
+  client_.queues().delete_own(acknowledged, queue.qid);
   if (client_.interrupted()) return;
   for (const Binding& binding : bindings) {
     const auto subscription = MqttSubscription::of(binding, acknowledged);
     if (subscription && mqtt::is_shared(subscription->filter))
-      end_mqtt_membership(client_, member_binding(subscription->filter));
+      client_.queues().end_membership(subscription->filter);
   }
 }
 
 // The queue for QoS 1 stores a session that has no subscriptions yet.
 void MqttStoredSession::add_marking_steps() {
-  const std::string name = mqtt_session_queue(client_.client_id(), true);
   const auto stay_unmarked = [this](const amqp::AmqpError& error) {
     if (client_.terms().stored) return;
     client_.log(
         runtime::LogLevel::kInfo,
         fmt::format("the session is not stored until it subscribes: {}", for_log(error.text)));
   };
-  add_check(Permission::kConfigure, "queue", name,
-            [this, name, stay_unmarked](const Refusal& no_configure) {
-              if (no_configure) return stay_unmarked(*no_configure);
-              add_check(Permission::kRead, "queue", name,
-                        [this, stay_unmarked](const Refusal& no_read) {
-                          if (no_read) return stay_unmarked(*no_read);
-                          slots_[1].may_configure = client_.terms().stored = true;
-                          client_.steps().add([this] { ensure_own_queue(true); });
-                          add_consuming_step(true, true);
-                        });
-            });
+  add_check(Permission::kConfigure, true, [this, stay_unmarked](const Refusal& no_configure) {
+    if (no_configure) return stay_unmarked(*no_configure);
+    add_check(Permission::kRead, true, [this, stay_unmarked](const Refusal& no_read) {
+      if (no_read) return stay_unmarked(*no_read);
+      slots_[1].may_configure = client_.terms().stored = true;
+      client_.steps().add([this] { ensure_own_queue(true); });
+      add_consuming_step(true, true);
+    });
+  });
 }
 
 void MqttStoredSession::add_resuming_steps() {
@@ -242,13 +220,12 @@ void MqttStoredSession::close(const Session::Done& done) {
       client_.terms().session_expiry_s == 0 &&
       (member == nullptr || (consumes(member, true) && slots_[1].may_configure));
   for (const auto& [filter, entry] : filters_.entries()) {
-    if (leaves_shares && mqtt::is_shared(filter))
-      end_mqtt_membership(client_, member_binding(filter));
+    if (leaves_shares && mqtt::is_shared(filter)) client_.queues().end_membership(filter);
   }
   for (const bool acknowledged : {false, true}) {
     if (client_.terms().stored && slots_.at(acknowledged).may_configure &&
         consumes(queue(acknowledged), acknowledged)) {
-      release_mqtt_queue(client_, wanted_queue(acknowledged));
+      client_.queues().release_own(acknowledged, client_.terms().session_expiry_s);
     }
   }
   client_.session().after_pending(done);
@@ -271,7 +248,8 @@ void MqttStoredSession::consume(const std::string& queue, std::string_view tag, 
 
 void MqttStoredSession::ensure_own_queue(bool acknowledged) {
   if (!client_.session().has_consumer(std::string(kMqttQueueTags.at(acknowledged))))
-    ensure_mqtt_queue(client_, wanted_queue(acknowledged), [](const QueueRecordPtr&) {});
+    client_.queues().ensure_own(acknowledged, client_.terms().stored,
+                                client_.terms().session_expiry_s);
 }
 
 void MqttStoredSession::add_consuming_step(bool acknowledged, bool paused) {
@@ -285,20 +263,19 @@ void MqttStoredSession::add_consuming_step(bool acknowledged, bool paused) {
 void MqttStoredSession::add_sharing_steps(const std::string& subscription, bool paused) {
   if (client_.session().has_consumer(subscription)) return;
   client_.steps().add([this, subscription] {
-    MqttQueue wanted{mqtt_shared_queue(subscription), MqttQueue::Use::kAtLeastOnce, true,
-                     std::max(client_.terms().session_expiry_s, kSharedExpiryMinS)};
-    const Binding own = member_binding(subscription);
+    std::uint32_t expiry_s = std::max(client_.terms().session_expiry_s, kSharedExpiryMinS);
+    const Binding own = client_.queues().member_binding(subscription);
     if (!client_.services().view.has_binding(own) &&
-        !client_.session().require(refuse_mqtt_binding(client_, own, false)))
+        !client_.session().require(client_.queues().refuse_binding(own, false)))
       return;
-    if (const QueueRecordPtr current = client_.find_queue(wanted.name))
-      wanted.expiry_s = std::max(wanted.expiry_s, expiry_of_mqtt_queue(*current));
-    ensure_mqtt_queue(client_, wanted, [](const QueueRecordPtr&) {});
+    if (const QueueRecordPtr current = client_.find_queue(own.destination))
+      expiry_s = std::max(expiry_s, expiry_of_mqtt_queue(*current));
+    client_.queues().ensure_shared(subscription, expiry_s);
   });
   client_.steps().add([this, subscription, paused] {
-    const Binding own = member_binding(subscription);
+    const Binding own = client_.queues().member_binding(subscription);
     if (!client_.services().view.has_binding(own)) {
-      bind_mqtt_queue(client_, own);
+      client_.queues().bind(own);
       remove_stale_members(own);
     }
     if (!client_.interrupted()) consume(own.destination, subscription, paused);
@@ -318,19 +295,14 @@ Refusal MqttStoredSession::refuse_one_more(const std::string& filter) const {
 }
 
 // All that the steps of a subscription need, so that a refusal changes nothing.
-Refusal MqttStoredSession::refuse_subscription(const MqttSubscription& wanted) {
+Refusal MqttStoredSession::refuse_subscription(const MqttSubscription& wanted,
+                                               PermittedFilter& permitted) {
   if (Refusal refusal = refuse_one_more(wanted.filter)) return refusal;
-  const Declarer who = client_.session().declarer();
-  std::vector<Binding> bindings = {own_binding(wanted)};
-  if (mqtt::is_shared(wanted.filter)) bindings.push_back(member_binding(wanted.filter));
-  for (const Binding& binding : bindings) {
-    for (const Permission permission : {Permission::kConfigure, Permission::kRead}) {
-      if (Refusal refusal = refuse_permission(who, permission, "queue", binding.destination))
-        return refusal;
-    }
-    if (Refusal refusal = refuse_mqtt_binding(client_, binding, false)) return refusal;
-  }
-  const auto exchange = who.services.view.exchange(client_.vhost(), client_.config().exchange);
+  if (Refusal refusal =
+          client_.queues().refuse_subscription(wanted.filter, is_acknowledged(wanted), permitted))
+    return refusal;
+  const auto exchange =
+      client_.services().view.exchange(client_.vhost(), client_.config().exchange);
   if (exchange == nullptr || exchange->type == "topic" || !mqtt::has_wildcard(wanted.filter))
     return std::nullopt;
   return amqp::precondition_failed(
@@ -338,16 +310,21 @@ Refusal MqttStoredSession::refuse_subscription(const MqttSubscription& wanted) {
                   exchange->name, exchange->type));
 }
 
-void MqttStoredSession::subscribe(MqttSubscription wanted, Answer done) {
+void MqttStoredSession::subscribe(MqttSubscription wanted, Subscribed subscribed, Answer done) {
   // A shared message may go to another member after a failure, which QoS 2 does not allow.
   if (mqtt::is_shared(wanted.filter))
     wanted.options.qos = std::min<std::uint8_t>(wanted.options.qos, 1);
-  client_.steps().add([this, wanted = std::move(wanted), done = std::move(done)] {
-    const Refusal refusal = client_.checked(refuse_subscription(wanted));
+  client_.steps().add([this, wanted = std::move(wanted), subscribed = std::move(subscribed),
+                       done = std::move(done)] {
+    PermittedFilter permitted;
+    const Refusal refusal = client_.checked(refuse_subscription(wanted, permitted));
     if (client_.interrupted()) return;
     if (refusal) return done(reason_of_refusal(*refusal), refusal->text);
     add_subscription_steps(wanted);
-    client_.steps().add([done, qos = wanted.options.qos] { done(mqtt::Reason{qos}, {}); });
+    client_.steps().add([subscribed, permitted, done, qos = wanted.options.qos] {
+      subscribed(permitted);
+      done(mqtt::Reason{qos}, {});
+    });
   });
 }
 
@@ -363,7 +340,7 @@ void MqttStoredSession::add_subscription_steps(const MqttSubscription& wanted) {
   client_.steps().add([this, wanted, acknowledged] {
     const Binding binding = own_binding(wanted);
     ensure_own_queue(acknowledged);
-    if (!client_.interrupted()) bind_mqtt_queue(client_, binding);
+    if (!client_.interrupted()) client_.queues().bind(binding);
     unbind_others(wanted.filter, &binding);
   });
   add_consuming_step(acknowledged, false);
@@ -375,13 +352,13 @@ void MqttStoredSession::unsubscribe(std::string filter, Answer done) {
     const MqttFilterTable::Entry* const entry = filters_.find(filter);
     if (entry == nullptr) return done(mqtt::Reason::kNoSubscriptionExisted, {});
     std::vector<Binding> bindings = {own_binding({filter, entry->options})};
-    if (mqtt::is_shared(filter)) bindings.push_back(member_binding(filter));
+    if (mqtt::is_shared(filter)) bindings.push_back(client_.queues().member_binding(filter));
     for (const Binding& binding : bindings) {
-      const Refusal refusal = client_.checked(refuse_mqtt_binding(client_, binding, true));
+      const Refusal refusal = client_.checked(client_.queues().refuse_binding(binding, true));
       if (client_.interrupted()) return;
       if (refusal) return done(reason_of_refusal(*refusal), refusal->text);
     }
-    for (const Binding& binding : bindings) unbind_mqtt_queue(client_, binding);
+    for (const Binding& binding : bindings) client_.queues().unbind(binding);
     unbind_others(filter, nullptr);
     if (client_.interrupted()) return;
     if (mqtt::is_shared(filter)) client_.session().cancel(filter, [] {});

@@ -15,7 +15,6 @@
 
 #include "broker/protocol/mqtt/client.h"
 #include "broker/protocol/mqtt/filter_table.h"
-#include "broker/protocol/mqtt/queues.h"
 
 namespace ringtail::broker {
 
@@ -26,6 +25,7 @@ class MqttStoredSession {
  public:
   // The code of SUBACK or UNSUBACK. `why` explains a refusal.
   using Answer = std::function<void(mqtt::Reason code, std::string_view why)>;
+  using Subscribed = std::function<void(const PermittedFilter&)>;
 
   explicit MqttStoredSession(MqttClient& client) : client_(client) {}
 
@@ -39,7 +39,8 @@ class MqttStoredSession {
   bool is_resumed() const { return slots_[0].resumed || slots_[1].resumed; }
   bool found_earlier_session() const { return found_earlier_; }
   void start_deliveries();
-  void subscribe(MqttSubscription wanted, Answer done);
+  // `subscribed` runs before `done`, unless the subscription is refused.
+  void subscribe(MqttSubscription wanted, Subscribed subscribed, Answer done);
   void unsubscribe(std::string filter, Answer done);
   // Applies the final expiry interval when the connection ends, unless another connection has
   // taken the session over. It adds no steps.
@@ -57,13 +58,10 @@ class MqttStoredSession {
 
   std::vector<Binding> bindings_of(std::string_view queue, std::size_t limit = SIZE_MAX) const;
   Binding own_binding(const MqttSubscription& subscription) const;
-  Binding member_binding(std::string_view subscription) const;
-  MqttQueue wanted_queue(bool acknowledged) const;
   void unbind_others(const std::string& filter, const Binding* kept);
   void remove_stale_members(const Binding& own);
 
-  void add_check(amqp::Permission permission, std::string_view kind, std::string name,
-                 std::function<void(Refusal)> then);
+  void add_check(amqp::Permission permission, bool acknowledged, std::function<void(Refusal)> then);
   void add_earlier_steps(const QueueRecordPtr& earlier, bool acknowledged, bool resumes);
   void leave_alone(const cluster::metadata::QueueRecord& earlier, Refusal refusal);
   void load_subscriptions(const cluster::metadata::QueueRecord& queue, bool acknowledged);
@@ -77,7 +75,7 @@ class MqttStoredSession {
   void add_consuming_step(bool acknowledged, bool paused);
   void add_sharing_steps(const std::string& subscription, bool paused);
   Refusal refuse_one_more(const std::string& filter) const;
-  Refusal refuse_subscription(const MqttSubscription& wanted);
+  Refusal refuse_subscription(const MqttSubscription& wanted, PermittedFilter& permitted);
   void add_subscription_steps(const MqttSubscription& wanted);
 
   MqttClient& client_;

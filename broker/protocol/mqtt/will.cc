@@ -8,7 +8,6 @@
 #include "broker/codec/mqtt/properties.h"
 #include "broker/message/mqtt_message.h"
 #include "broker/protocol/mqtt/inbound.h"
-#include "broker/protocol/mqtt/queues.h"
 
 namespace ringtail::broker {
 
@@ -22,18 +21,6 @@ constexpr std::uint32_t kWillQueueMarginS = 5;
 MqttWill::MqttWill(MqttClient& client, const mqtt::ApplicationMessage& given)
     : client_(client), message_(make_mqtt_message(client.config().exchange, given)) {}
 
-void MqttWill::settle_earlier(MqttClient& client, bool session_ended) {
-  const QueueRecordPtr queue = client.find_queue(mqtt_will_queue(client.client_id()));
-  if (queue == nullptr) return;
-  client.steps().add([&client, queue, session_ended] {
-    if (!session_ended) return delete_mqtt_queue(client, *queue, [] {});
-    client.session().subscriptions().get(
-        queue, false, [&client](const queue::GetResult&, DeliveryId id) {
-          if (id != 0) client.session().settle(id, false, Settlement::kReject);
-        });
-  });
-}
-
 std::uint32_t MqttWill::effective_delay_s() const {
   const auto wanted_s =
       mqtt::number_property(read_mqtt(*message_).properties, mqtt::PropertyId::kWillDelay);
@@ -42,8 +29,12 @@ std::uint32_t MqttWill::effective_delay_s() const {
 
 bool MqttWill::is_permitted() {
   Session& session = client_.session();
-  const Refusal refusal =
-      session.attempt([&] { authorised_ = session.publisher().authorise(message_); });
+  const Refusal refusal = session.attempt([&] {
+    authorised_ = session.publisher().authorise(message_);
+    if (authorised_ && effective_delay_s() != 0 &&
+        !session.require(client_.queues().refuse_delaying_will()))
+      authorised_ = {};
+  });
   if (refusal)
     client_.log(runtime::LogLevel::kWarning,
                 fmt::format("the will is dropped: {}", for_log(refusal->text)));
@@ -73,31 +64,21 @@ void MqttWill::publish(const Session::Done& done) {
     publish_now();
     done();
   };
-  read_mqtt(*message_).retain ? ensure_retained_queue(client_, go_on) : go_on();
+  read_mqtt(*message_).retain ? client_.queues().ensure_retained(authorised_, go_on) : go_on();
 }
 
 void MqttWill::publish_now() {
   Publisher& publisher = client_.session().publisher();
   const AuthorisedMessage message = stamped(0);
   publisher.set_confirming(false);
-  const QueueRecordPtr retained = client_.find_queue(cluster::metadata::kRetainedQueue);
-  if (read_mqtt(*message).retain && retained != nullptr)
-    publisher.enqueue_unchecked(without_expiration(*message), retained);
+  if (read_mqtt(*message).retain) client_.queues().retain(message);
   publisher.publish(message, false);
 }
 
 void MqttWill::publish_later(std::uint32_t delay_s, const Session::Done& done) {
   const std::uint32_t expiry_s =
       std::min(delay_s, UINT32_MAX - kWillQueueMarginS) + kWillQueueMarginS;
-  const MqttQueue wanted{mqtt_will_queue(client_.client_id()), MqttQueue::Use::kState, true,
-                         expiry_s};
-  ensure_mqtt_queue(client_, wanted, [this, delay_s, done](const QueueRecordPtr& queue) {
-    Session& session = client_.session();
-    session.publisher().set_confirming(false);
-    session.publisher().enqueue_unchecked(stamped(delay_s).get(), queue);
-    session.subscriptions().count_ready(queue,
-                                        [done](std::uint64_t) { done(); });  // it renews the queue
-  });
+  client_.queues().delay_will(stamped(delay_s), expiry_s, done);
 }
 
 }  // namespace ringtail::broker

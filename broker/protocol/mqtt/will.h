@@ -14,10 +14,8 @@ class MqttWill {
  public:
   MqttWill(MqttClient& client, const mqtt::ApplicationMessage& given);
 
-  // Adds the step that cancels the delayed will of an earlier connection, or publishes it at once
-  // because its session has ended.
-  static void settle_earlier(MqttClient& client, bool session_ended);
-  const queue::MessageRef& message() const { return message_; }
+  // By the last is_permitted().
+  const AuthorisedMessage& authorised() const { return authorised_; }
   // The end of the session cuts the delay short.
   std::uint32_t effective_delay_s() const;
   // False: it is dropped. Check Session::awaits_permission() afterwards.
@@ -32,7 +30,7 @@ class MqttWill {
 
   MqttClient& client_;
   const queue::MessageRef message_;
-  AuthorisedMessage authorised_;  // by the last is_permitted()
+  AuthorisedMessage authorised_;
 };
 
 }  // namespace ringtail::broker
