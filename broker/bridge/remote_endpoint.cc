@@ -8,6 +8,7 @@
 #include "broker/bridge/endpoint.h"
 #include "broker/bridge/relayed_message.h"
 #include "broker/message/container.h"
+#include "broker/message/fitted_properties.h"
 #include "broker/topology/generated_name.h"
 
 namespace ringtail::broker {
@@ -137,6 +138,12 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
                                           .mandatory = mandatory,
                                           .route = {}});
     amqp::Content content{.properties = message->properties(), .body = {}};
+    std::string fitted;
+    if (stored->format() != queue::Format::kAmqp091 &&
+        !properties_fit(content.properties, client_.frame_max())) {
+      fitted = without_large_headers(content.properties);
+      content.properties = runtime::as_bytes(fitted);
+    }
     if (message->body_is_inline()) {
       content.body = message->inline_body();
     } else {

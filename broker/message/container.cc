@@ -8,6 +8,7 @@
 #include "broker/codec/mqtt/topics.h"
 #include "broker/message/amqp10_message.h"
 #include "broker/message/annotations.h"
+#include "broker/message/fitted_properties.h"
 #include "broker/message/mqtt_message.h"
 
 namespace ringtail::broker {
@@ -26,7 +27,7 @@ amqp::BasicProperties original_properties(const Message& message) {
   amqp::BasicProperties properties =
       message.format() == Format::kMqtt ? basic_of_mqtt(message) : basic_of_amqp10(message);
   if (properties.headers && properties.headers->encode().size() > kConvertedHeadersMax) {
-    properties.headers.emplace().set("x-headers-too-large", true);
+    mark_headers_too_large(properties);
   }
   return properties;
 }

@@ -11,6 +11,7 @@
 #include "broker/codec/amqp091/wire.h"
 #include "broker/message/container.h"
 #include "broker/message/delivery_count.h"
+#include "broker/message/fitted_properties.h"
 #include "broker/session/direct_reply.h"
 #include "broker/topology/generated_name.h"
 
@@ -32,16 +33,23 @@ amqp::Content content_of(const queue::Message& message) {
 
 // Calls `write` with the content of a delivery.
 template <typename Write>
-void with_content(const queue::Message& message, std::uint16_t delivery_count, const Write& write) {
+void with_content(const queue::Message& message, std::uint16_t delivery_count,
+                  const Connection& connection, const Write& write) {
   const bool is_basic = message.format() == queue::Format::kAmqp091;
   if (delivery_count == 0 && is_basic) [[likely]]
     return write(content_of(message));
   const queue::MessageRef converted = is_basic ? queue::MessageRef() : to_basic(message);
   amqp::Content content = content_of(is_basic ? message : *converted);
-  std::string counted;
+  std::string edited;
   if (delivery_count != 0) {
-    counted = with_delivery_count(content.properties, delivery_count);
-    content.properties = runtime::as_bytes(counted);
+    edited = with_delivery_count(content.properties, delivery_count);
+    content.properties = runtime::as_bytes(edited);
+  }
+  if (!is_basic && !properties_fit(content.properties, connection.frame_max())) {
+    edited = without_large_headers(content.properties);
+    if (delivery_count != 0)
+      edited = with_delivery_count(runtime::as_bytes(edited), delivery_count);
+    content.properties = runtime::as_bytes(edited);
   }
   write(content);
 }
@@ -478,7 +486,7 @@ void Channel::on_consumer_cancelled(std::string_view consumer_tag) {
 void Channel::on_deliveries(std::string_view consumer_tag,
                             std::span<const queue::Delivery> deliveries, DeliveryId first) {
   for (const queue::Delivery& delivery : deliveries) {
-    with_content(*delivery.message, delivery.delivery_count, [&](const amqp::Content& content) {
+    const auto write = [&](const amqp::Content& content) {
       amqp::write_deliver(connection_.out(), {.channel = number(),
                                               .redelivered = delivery.redelivered,
                                               .frame_max = connection_.frame_max(),
@@ -486,7 +494,8 @@ void Channel::on_deliveries(std::string_view consumer_tag,
                                               .consumer_tag = consumer_tag,
                                               .route = delivery.message->route(),
                                               .content = content});
-    });
+    };
+    with_content(*delivery.message, delivery.delivery_count, connection_, write);
   }
   connection_.output_added();
 }
@@ -501,7 +510,7 @@ void Channel::handle(const amqp::BasicGet& method) {
 
 void Channel::write_got(const queue::GetResult& result, DeliveryId id) {
   const auto ready = std::min<std::uint64_t>(result.messages_ready, UINT32_MAX);
-  with_content(*result.message, result.delivery_count, [&](const amqp::Content& content) {
+  const auto write = [&](const amqp::Content& content) {
     amqp::write_get_ok(connection_.out(), {.channel = number(),
                                            .redelivered = result.redelivered,
                                            .frame_max = connection_.frame_max(),
@@ -509,7 +518,8 @@ void Channel::write_got(const queue::GetResult& result, DeliveryId id) {
                                            .message_count = static_cast<std::uint32_t>(ready),
                                            .route = result.message->route(),
                                            .content = content});
-  });
+  };
+  with_content(*result.message, result.delivery_count, connection_, write);
   connection_.output_added();
 }
 
