@@ -34,10 +34,12 @@ std::string local_uri_fault(const Call& call, const cluster::metadata::View& vie
 }
 
 // A URI with a host may lead back to this cluster, or to one that has the same users. The users
-// of an external back end are not listed.
+// of an external back end are not listed, and one of them may have the name of an internal user.
 bool names_another_user(const Call& call, const cluster::metadata::View& view, const AmqpUri& uri) {
-  if (!uri.user || *uri.user == call.user().name) return false;
-  return uri.is_local() || view.user(*uri.user) != nullptr || call.config().auth.uses_external();
+  if (!uri.user) return false;
+  const bool is_internal = view.user(*uri.user) != nullptr;
+  if (*uri.user == call.user().name) return is_internal && call.authorised_externally();
+  return uri.is_local() || is_internal || call.config().auth.uses_external();
 }
 
 void hide_login(const Call& call, const cluster::metadata::View& view, bool always,
