@@ -4,6 +4,7 @@
 
 #include <iterator>
 #include <string_view>
+#include <utility>
 
 namespace ringtail::broker {
 
@@ -38,7 +39,21 @@ std::string AnswerCache::key_of(const BackendRequest& request) const {
   return digest_.of(text);
 }
 
+// Tokens are never cached, so an answer has no scopes.
+std::size_t AnswerCache::bytes_of(const Entry& entry) {
+  constexpr std::size_t kNodeBytes = 128;  // in the list and the map, and the allocator's rounding
+  const Principal& user = entry.reply.principal;
+  std::size_t bytes = sizeof(Entry) + kNodeBytes + 2 * entry.key.capacity();
+  for (const std::string* text : {&entry.reply.verdict.reason, &user.name, &user.address,
+                                  &user.client_id, &user.dn, &user.bind_name, &user.password}) {
+    bytes += text->capacity();
+  }
+  for (const std::string& tag : user.tags) bytes += sizeof(std::string) + tag.capacity();
+  return bytes;
+}
+
 void AnswerCache::drop_oldest() {
+  bytes_ -= entries_.front().bytes;
   by_key_.erase(entries_.front().key);
   entries_.pop_front();
 }
@@ -53,11 +68,14 @@ std::optional<BackendReply> AnswerCache::find(const std::string& key, Deadline n
 
 void AnswerCache::keep(const std::string& key, const BackendReply& reply, Deadline now) {
   if (reply.verdict.failed() || (!reply.verdict.allowed() && !keeps_refusals_)) return;
+  Entry entry{key, reply, now + ttl_};
+  entry.reply.verdict.reason += " (cached)";
+  entry.bytes = bytes_of(entry);
   const std::lock_guard lock(mutex_);
-  if (by_key_.contains(key)) return;
-  if (entries_.size() == kEntriesMax) drop_oldest();
-  entries_.push_back({key, reply, now + ttl_});
-  entries_.back().reply.verdict.reason += " (cached)";
+  if (entry.bytes > kBytesMax || by_key_.contains(key)) return;
+  while (bytes_ + entry.bytes > kBytesMax) drop_oldest();
+  bytes_ += entry.bytes;
+  entries_.push_back(std::move(entry));
   by_key_.emplace(key, std::prev(entries_.end()));
 }
 

@@ -16,14 +16,15 @@ namespace ringtail::broker {
 
 class AnswerCache {
  public:
-  static constexpr std::size_t kEntriesMax = 10'000;
+  // About 20,000 ordinary answers.
+  static constexpr std::size_t kBytesMax = std::size_t{16} * 1024 * 1024;
 
   explicit AnswerCache(const runtime::AuthConfig& config);
 
   // A salted digest, so that no password is kept.
   std::string key_of(const BackendRequest& request) const;
   std::optional<BackendReply> find(const std::string& key, Deadline now);
-  // Failures are never kept. The oldest entry makes room.
+  // Failures are never kept. The oldest entries make room.
   void keep(const std::string& key, const BackendReply& reply, Deadline now);
 
  private:
@@ -31,14 +32,17 @@ class AnswerCache {
     std::string key;
     BackendReply reply;
     Deadline expires;
+    std::size_t bytes = 0;
   };
 
+  static std::size_t bytes_of(const Entry& entry);
   void drop_oldest();
 
   const std::chrono::milliseconds ttl_;
   const bool keeps_refusals_;
   const SaltedDigest digest_;
   std::mutex mutex_;
+  std::size_t bytes_ = 0;
   std::list<Entry> entries_;  // oldest first
   std::unordered_map<std::string, std::list<Entry>::iterator> by_key_;
 };

@@ -1,5 +1,9 @@
-// The parts of the external back ends that need no server.
+// The parts of the external back ends that need no answer from a server.
+#include <arpa/inet.h>
 #include <doctest/doctest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <optional>
@@ -9,7 +13,9 @@
 #include "broker/auth/external_permissions.h"
 #include "broker/auth_backends/answer_cache.h"
 #include "broker/auth_backends/backend_workers.h"
+#include "broker/auth_backends/ldap_bind_guard.h"
 #include "broker/auth_backends/ldap_evaluation.h"
+#include "broker/auth_backends/ldap_groups.h"
 #include "broker/auth_backends/redirect.h"
 #include "broker/auth_backends/token_claims.h"
 #include "broker/runtime/config.h"
@@ -36,6 +42,33 @@ struct FakeDirectory final : LdapDirectory {
     if (wanted.base == "down") return runtime::Status(runtime::Code::kTimeout, "");
     return std::vector<LdapEntry>{{wanted.base, {"a", "b"}}};
   }
+};
+
+// Every search finds the same groups.
+struct FixedGroups final : LdapDirectory {
+  runtime::Result<std::vector<LdapEntry>> search(const LdapSearch& /*wanted*/) override {
+    return groups;
+  }
+  std::vector<LdapEntry> groups;
+};
+
+// A port on loopback that takes connections and never reads.
+struct SilentPort {
+  SilentPort() {
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    socklen_t size = sizeof(address);
+    auto* const generic = reinterpret_cast<sockaddr*>(&address);
+    REQUIRE(::bind(listener, generic, size) == 0);
+    REQUIRE(::listen(listener, 1) == 0);
+    REQUIRE(::getsockname(listener, generic, &size) == 0);
+    number = ntohs(address.sin_port);
+  }
+  ~SilentPort() { ::close(listener); }
+
+  const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
+  std::uint16_t number = 0;
 };
 
 std::optional<bool> holds(const std::string& text) {
@@ -148,15 +181,19 @@ TEST_CASE("a redirect is resolved against its request, and never makes it less p
   CHECK(target("http://localhost/", "https://o/") == "https://o:443/");
 }
 
-TEST_CASE("the cache is bounded, expires, and tells passwords apart") {
+TEST_CASE("the cache is bounded in bytes, expires, and tells passwords apart") {
   AnswerCache cache(runtime::AuthConfig{});
   const Deadline start;
   const auto key = [&cache](const std::string& user, const std::optional<std::string>& password) {
     return cache.key_of({.login = {user, password}});
   };
-  for (std::size_t n = 0; n <= AnswerCache::kEntriesMax; ++n) {
-    cache.keep(key(std::to_string(n), "p"), {AuthVerdict::allow("")}, start);
-  }
+  // Fifteen of these fit.
+  const BackendReply large{AuthVerdict::allow(""),
+                           {.dn = std::string(AnswerCache::kBytesMax / 16, 'd')}};
+  for (int n = 0; n < 16; ++n) cache.keep(key(std::to_string(n), "p"), large, start);
+  cache.keep(key("huge", "p"), {AuthVerdict::allow(std::string(AnswerCache::kBytesMax, 'r'))},
+             start);
+  CHECK_FALSE(cache.find(key("huge", "p"), start));
   cache.keep(key("refused", "p"), {AuthVerdict::deny("")}, start);
   CHECK(cache.find(key("1", "p"), start + std::chrono::seconds(14)));
   CHECK_FALSE(cache.find(key("0", "p"), start));
@@ -164,6 +201,54 @@ TEST_CASE("the cache is bounded, expires, and tells passwords apart") {
   CHECK_FALSE(cache.find(key("1", std::nullopt), start));
   CHECK_FALSE(cache.find(key("1p", ""), start));
   CHECK_FALSE(cache.find(key("1", "p"), start + std::chrono::seconds(15)));
+  // What has expired leaves room.
+  for (int n = 0; n < 15'000; ++n) {
+    cache.keep(key(std::to_string(n), "p"), {AuthVerdict::allow("")}, start);
+  }
+  CHECK(cache.find(key("0", "p"), start));
+}
+
+TEST_CASE("the DNs of a user's nested groups are limited in bytes") {
+  FixedGroups directory;
+  for (const char letter : std::string("abcde")) {
+    directory.groups.push_back({std::string(NestedGroups::kBytesMax / 4, letter)});
+  }
+  NestedGroups groups({}, "member", "user");
+  const auto within = groups.contains(directory, directory.groups[3].dn);
+  REQUIRE(within.ok());
+  CHECK(within.value());
+  CHECK(groups.contains(directory, directory.groups[4].dn).status().code() ==
+        runtime::Code::kNoSpace);
+  CHECK(groups.contains(directory, "other").status().code() == runtime::Code::kNoSpace);
+}
+
+TEST_CASE("refused LDAP passwords are limited, apart from those of open connections") {
+  using Retry = LdapCredentials::Retry;
+  const SilentPort port;
+  runtime::LdapConfig config;
+  config.port = port.number;
+  LdapConnection::initialise_library();
+  const auto connection =
+      LdapConnection::open(config, "127.0.0.1", BackendClock::now() + std::chrono::hours(1));
+  REQUIRE_MESSAGE(connection.ok(), connection.status().text());
+  LdapBindGuard guard(std::chrono::hours(1));
+  // The connection itself refuses an empty name, so the server need not answer.
+  const auto is_sent = [&](std::size_t number, Retry retry) {
+    const std::string password = (retry == Retry::kNever ? "c" : "l") + std::to_string(number);
+    const runtime::Status refusal = guard.verify(*connection.value(), {"", password, retry});
+    return refusal.text().find("empty name") != std::string::npos;
+  };
+  for (const Retry retry : {Retry::kNever, Retry::kAfterDelay}) {
+    std::size_t sent = 0;
+    for (std::size_t n = 0; n < LdapBindGuard::kFailuresMax; ++n)
+      sent += is_sent(n, retry) ? 1U : 0U;
+    CHECK(sent == LdapBindGuard::kFailuresMax);
+    CHECK_FALSE(is_sent(0, retry));
+    CHECK(is_sent(LdapBindGuard::kFailuresMax, retry));
+    CHECK_FALSE(is_sent(0, retry));
+    CHECK(is_sent(1, retry));
+  }
+  CHECK_FALSE(is_sent(3, Retry::kNever));
 }
 
 TEST_CASE("a connection remembers a bounded number of answers, and only those it uses") {
