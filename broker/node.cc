@@ -152,7 +152,7 @@ void Node::make_shards() {
         [this, &mine](Shard& shard) {
           mine.broker_shard = std::make_unique<BrokerShard>(
               shard, config_, shard_count_, &lease_,
-              queue::store::StoreOptions{.node_memory = &node_memory_});
+              queue::store::StoreOptions{.node_memory = &node_memory_}, &budget_tallies_);
           mine.broker_shard->authenticator().use(*auth_backends_);
           mine.bus = std::make_unique<cluster::MessageBus>(
               shard, shard_count_, data_directory_.cookie, codecs_, link_tls_.get());

@@ -17,6 +17,7 @@
 #include "broker/runtime/status.h"
 #include "broker/runtime/uv/uv_shard.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/budget_tallies.h"
 #include "broker/shard/disk_monitor.h"
 #include "broker/shard/listener.h"
 #include "broker/shard/memory_monitor.h"
@@ -95,6 +96,7 @@ class Node {
   runtime::LetterCodecs codecs_;
   cluster::Lease lease_;
   queue::store::NodeMemory node_memory_{shard_count_};
+  BudgetTallies budget_tallies_{shard_count_};
   std::atomic<bool> disk_failed_ = false;
   std::atomic<std::uint64_t> clock_skew_ms_ = 0;
   std::unique_ptr<BackendWorkers> auth_backends_;

@@ -33,7 +33,8 @@ void DefinitionsLoader::start(const std::string& path, std::function<void(const 
   for (const std::string& file : files.value()) {
     auto imported = read_definitions_file(file, options_);
     if (!imported.ok()) return done(imported.status());
-    imports_.emplace_back(file, PendingImport(std::move(imported).value()));
+    imports_.emplace_back(
+        file, PendingImport(std::move(imported).value(), PendingImport::Source::kConfiguration));
   }
   done_ = std::move(done);
   propose_next();

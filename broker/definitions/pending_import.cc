@@ -13,6 +13,7 @@
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/runtime/log.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/topology/definition_budget.h"
 #include "broker/topology/queue_arguments.h"
 #include "cluster/metadata/commands_codec.h"
 
@@ -71,6 +72,12 @@ std::vector<PendingImport::Command> PendingImport::next_batch(BrokerShard& shard
     if (const runtime::Status fits = cluster::metadata::check_command_size(size); !fits.ok()) {
       reject(command, fits.text());
       continue;
+    }
+    if (origin_ == Source::kClient) {
+      if (const Refusal refusal = shard.services().definitions.admit_command(command)) {
+        reject(command, refusal->text);
+        continue;
+      }
     }
     bytes += size;
     std::vector<Command> defaults;

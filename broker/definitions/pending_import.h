@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string>
 #include <utility>
 #include <vector>
@@ -22,8 +23,13 @@ class PendingImport {
  public:
   using Command = cluster::metadata::Command;
 
-  explicit PendingImport(ImportedDefinitions definitions)
-      : definitions_(std::move(definitions)), size_(definitions_.commands.size()) {}
+  // A node must start with its configured definitions, so only a client's are limited in size.
+  enum class Source : std::uint8_t { kConfiguration, kClient };
+
+  PendingImport(ImportedDefinitions definitions, Source origin)
+      : definitions_(std::move(definitions)),
+        size_(definitions_.commands.size()),
+        origin_(origin) {}
 
   bool done() const { return definitions_.commands.empty(); }
   // The next commands to propose, possibly none. Call it on the shard's thread, once the previous
@@ -51,6 +57,7 @@ class PendingImport {
 
   ImportedDefinitions definitions_;
   std::size_t size_;
+  Source origin_;
 };
 
 }  // namespace ringtail::broker

@@ -6,7 +6,9 @@
 #include <string>
 
 #include "broker/http/call.h"
+#include "broker/shard/broker_shard.h"
 #include "broker/topology/declarations.h"
+#include "broker/topology/definition_budget.h"
 
 namespace ringtail::broker::http {
 
@@ -14,6 +16,16 @@ namespace ringtail::broker::http {
 template <typename Check>
 std::optional<Response> refusal_of(Call& call, const std::string& vhost, Check check) {
   const Refusal refusal = call.check(vhost, check);
+  if (!refusal) return std::nullopt;
+  return amqp_failure(*refusal);
+}
+
+// For a policy or a parameter that is about to be proposed. None: there is room for it.
+template <typename Record>
+std::optional<Response> refusal_of_size(Call& call, const Record& record) {
+  Refusal refusal;
+  call.on_shard(runtime::ShardId{0},
+                [&](BrokerShard& shard) { refusal = shard.services().definitions.admit(record); });
   if (!refusal) return std::nullopt;
   return amqp_failure(*refusal);
 }

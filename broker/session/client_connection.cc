@@ -115,6 +115,10 @@ void ClientConnection::request_admission(std::string vhost) {
     return on_admission(amqp::vhost_not_found(identity_.vhost));
   }
   if (identity_.may_all) return on_admission(std::nullopt);
+  if (socket_ != nullptr) {
+    if (Refusal refusal = services_.connection_budget.refuse_connection())
+      return on_admission(std::move(refusal));
+  }
   registered_ = true;
   auto letter = std::make_unique<Admit>();
   letter->connection = id();
@@ -154,6 +158,11 @@ Refusal ClientConnection::refusal_of(const Admitted& reply) const {
 
 void ClientConnection::mark_open() {
   open_ = true;
+  if (socket_ != nullptr) {
+    const ConnectionInfo about = info();
+    memory_.add(about.client_properties.size() + identity_.client_id.size() +
+                (about.tls ? ConnectionBudget::kTlsBytes : 0));
+  }
   ++services_.traffic.connections_opened;
   publish_connection_event("connection.created");
 }
@@ -183,14 +192,15 @@ void ClientConnection::shut_down() {
 // --- sessions -----------------------------------------------------------------------------------
 
 void ClientConnection::add_session(Session& session) {
-  sessions_.emplace(session.number(), &session);
+  if (sessions_.emplace(session.number(), &session).second)
+    memory_.add(ConnectionBudget::kChannelBytes);
   ++services_.traffic.channels_opened;
   publish_session_event("channel.created", session);
   session_count_changed();
 }
 
 std::uint64_t ClientConnection::close_session(Session& session, bool wait) {
-  sessions_.erase(session.number());
+  if (sessions_.erase(session.number()) != 0) memory_.remove(ConnectionBudget::kChannelBytes);
   ++services_.traffic.channels_closed;
   session_count_changed();
   const std::uint64_t ticket = wait ? ++last_ticket_ : 0;

@@ -76,6 +76,10 @@ class ClientConnection : public runtime::Actor {
   VhostTraffic::PerSecond report_traffic();
 
   // --- for its sessions ---
+  // Call this before making a session that the client has asked for.
+  Refusal refuse_session() const {
+    return services_.connection_budget.refuse_channel(sessions_.size());
+  }
   void add_session(Session& session);
   // Asks the user's back end, then calls Session::permission_known() of the session of that number.
   void ask_permission(std::uint16_t session, const AccessQuestion& question);
@@ -169,6 +173,7 @@ class ClientConnection : public runtime::Actor {
   const SessionServices& services_;
   ClientSocket* const socket_;
   const runtime::Address address_;
+  ConnectionBudget::Share memory_{services_.connection_budget, ConnectionBudget::kConnectionBytes};
   ClientIdentity identity_;
   std::unique_ptr<ExternalAccess> external_;  // null: its permissions are in the metadata
   bool tagged_impersonator_ = false;          // by a back end that only authenticates

@@ -10,6 +10,7 @@
 #include "broker/queue_client/queue_client.h"
 #include "broker/session/alarms.h"
 #include "broker/session/body_turns.h"
+#include "broker/session/connection_budget.h"
 #include "broker/session/connection_set.h"
 #include "broker/session/reply_router.h"
 #include "broker/session/tracer.h"
@@ -25,6 +26,7 @@ struct SessionServices : TopologyServices {
   Authenticator& authenticator;
   BodyTurns& body_turns;
   ConnectionSet& connections;
+  ConnectionBudget& connection_budget;
   LoginAttempts& login_attempts;
   ReplyRouter& replies;
   Tracer& tracer;

@@ -13,9 +13,11 @@
 #include "broker/runtime/log.h"
 #include "broker/runtime/stray_letter.h"
 #include "broker/shard/bridge_runner.h"
+#include "broker/shard/budget_tallies.h"
 #include "broker/shard/client_intake.h"
 #include "broker/shard/listener.h"
 #include "broker/shard/memory_monitor.h"
+#include "broker/topology/definition_budget.h"
 #include "broker/topology/placement.h"
 
 namespace ringtail::broker {
@@ -92,7 +94,8 @@ DeleteQueue fenced_deletion(const QueueRecord& record, DeletionCause cause, runt
 }  // namespace
 
 BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, std::uint16_t shards,
-                         const cluster::Lease* lease, const queue::store::StoreOptions& sizes)
+                         const cluster::Lease* lease, const queue::store::StoreOptions& sizes,
+                         BudgetTallies* tallies)
     : shard_(shard),
       config_(config),
       shards_(shards),
@@ -102,6 +105,11 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       access_(metadata_.store()),
       recent_history_(shard, metadata_.store(), routes_, shards),
       alarms_(shard, shards, peers_, config.memory_high_watermark, [this] { alarm_changed(); }),
+      definitions_(std::make_unique<DefinitionBudget>(
+          shard, shards, metadata_.store(),
+          runtime::NodeCount(tallies == nullptr ? nullptr : &tallies->proposed_definitions,
+                             shard.id()))),
+      connection_budget_({tallies == nullptr ? nullptr : &tallies->connections, shard.id()}),
       dead_letters_(shard, metadata_.store(), routes_, recent_history_, traffic_),
       stores_(shard, config.data_dir, configured(sizes, config, shards, shard.env().disk())),
       queues_(
@@ -126,10 +134,11 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
                             session_services(Protocol::kAmqp10)},
       intake_(std::make_unique<ClientIntake>(services_by_protocol_, tls_handshakes_, shards)),
       moves_(std::make_unique<Moves>(services_, queue_calls_)) {
-  set_memory_limits(stores_.memory(), config_, alarms_.memory_limit());
+  set_watermark(alarms_.memory_limit());
   if (config.cluster.witness) alarms_.keep_local();  // blocking publishers would not relieve it
   shard_.add(kBrokerShardActor, *this);
   peers_.set_name(shard_.node(), config.node_name);
+  metadata_.store().add_observer(*definitions_);
   metadata_.store().add_observer(*this);
   metadata_.store().add_observer(events_);
   bridges_ = std::make_unique<BridgeRunner>(
@@ -148,9 +157,17 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
 BrokerShard::~BrokerShard() { shard_.remove(kBrokerShardActor); }
 
 TopologyServices BrokerShard::topology_services(Protocol protocol) {
-  return {
-      shard_,  config_, metadata_.store(), metadata_, access_,
-      routes_, events_, recent_history_,   chance_,   traffic_by_protocol_.at(index_of(protocol))};
+  return {shard_,
+          config_,
+          metadata_.store(),
+          metadata_,
+          access_,
+          routes_,
+          events_,
+          recent_history_,
+          chance_,
+          traffic_by_protocol_.at(index_of(protocol)),
+          *definitions_};
 }
 
 SessionServices BrokerShard::session_services(Protocol protocol) {
@@ -162,11 +179,22 @@ SessionServices BrokerShard::session_services(Protocol protocol) {
           authenticator_,
           body_turns_,
           connections_,
+          connection_budget_,
           login_attempts_.at(index_of(protocol)),
           replies_,
           tracer_,
           vhost_traffic_,
           [this] { return lease_ == nullptr || lease_->valid(shard_.env().clock().boot_ms()); }};
+}
+
+// Operators lower the watermark to pause publishers, which must not make the budgets refuse them.
+void BrokerShard::set_watermark(std::uint64_t watermark) {
+  constexpr std::uint64_t kBudgetMinBytes = std::uint64_t{64} * 1024 * 1024;
+  set_memory_limits(stores_.memory(), config_, watermark);
+  const std::uint64_t limit =
+      std::max(std::max(watermark, config_.memory_high_watermark) / 2, kBudgetMinBytes);
+  definitions_->set_limit(limit);
+  connection_budget_.set_limit(limit);
 }
 
 void BrokerShard::post_to(ShardId shard, runtime::LetterPtr letter) {
@@ -385,8 +413,7 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
       if (count_ended_) count_ended_(letter->from.shard);
       break;
     case kMemoryAlarm:
-      set_memory_limits(stores_.memory(), config_,
-                        runtime::letter_cast<MemoryAlarm>(*letter).limit);
+      set_watermark(runtime::letter_cast<MemoryAlarm>(*letter).limit);
       return alarms_.handle(runtime::letter_cast<MemoryAlarm>(*letter));
     case kDiskAlarm:
       stores_.set_disk_free_limit(runtime::letter_cast<DiskAlarm>(*letter).limit);

@@ -32,6 +32,7 @@
 
 namespace ringtail::broker {
 
+struct BudgetTallies;
 class BridgeRunner;
 class ClientIds;
 class ClientIntake;
@@ -65,9 +66,10 @@ class BrokerShard : public runtime::Actor,
                     public cluster::metadata::Observer,
                     public cluster::PeerWatcher {
  public:
-  // `lease`: the node's; null: it acts without.
+  // `lease`: the node's; null: it acts without. `tallies` null: each shard has whole budgets.
   BrokerShard(runtime::Shard& shard, const runtime::Config& config, std::uint16_t shards,
-              const cluster::Lease* lease = nullptr, const queue::store::StoreOptions& sizes = {});
+              const cluster::Lease* lease = nullptr, const queue::store::StoreOptions& sizes = {},
+              BudgetTallies* tallies = nullptr);
   ~BrokerShard() override;
 
   runtime::Shard& shard() { return shard_; }
@@ -165,6 +167,7 @@ class BrokerShard : public runtime::Actor,
   SessionServices session_services(runtime::Protocol protocol);
   void post_to(runtime::ShardId shard, runtime::LetterPtr letter);
   bool is_here(const cluster::metadata::QueueRecord& record) const;
+  void set_watermark(std::uint64_t watermark);
   void alarm_changed();
   void publish_alarm(const char* source, bool on, bool& published);
   void peer_changed(runtime::NodeId node, bool up);
@@ -193,6 +196,8 @@ class BrokerShard : public runtime::Actor,
   RecentHistory recent_history_;
   Chance chance_{shard_.env().rng().next()};
   Alarms alarms_;
+  std::unique_ptr<DefinitionBudget> definitions_;
+  ConnectionBudget connection_budget_;
   Tracer tracer_{topology_services(), alarms_};
   DeadLetters dead_letters_;
   BodyTurns body_turns_{shard_.env().timers()};

@@ -42,6 +42,12 @@ void ClientIntake::adopt(Adopt& letter) {
                  adopted.status().text());
   if (!adopted || !connections.accepts_clients()) return connections.report_socket_closed();
   StreamPtr stream = std::move(adopted).value();
+  if (const Refusal refusal = services.connection_budget.refuse_socket()) {
+    if (refusals_logged_.admit(services.shard.env().clock().monotonic_ms()))
+      runtime::log(runtime::LogLevel::kWarning, "listener", "{}: {}", stream->peer_name(),
+                   refusal->text);
+    return connections.report_socket_closed();
+  }
   if (service == nullptr ? config.proxy_protocol
                          : config.services.at(index_of(*service)).proxy_protocol) {
     stream = std::make_unique<runtime::ProxyStream>(std::move(stream));

@@ -12,6 +12,7 @@
 #include "broker/protocol/amqp091/connection.h"
 #include "broker/runtime/tls/tls_stream.h"
 #include "broker/session/services.h"
+#include "broker/session/warning_limit.h"
 
 namespace ringtail::broker {
 
@@ -51,6 +52,7 @@ class ClientIntake final : private Amqp10Intake {
   const Services& services_;
   runtime::TlsHandshakes& handshakes_;
   PendingSubscriptions pending_subscriptions_;
+  WarningLimit refusals_logged_;
   std::map<const runtime::TlsConfig*, runtime::TlsContext> contexts_;
 };
 

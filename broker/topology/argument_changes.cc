@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "broker/topology/channel_names.h"
+#include "broker/topology/definition_budget.h"
 #include "broker/topology/mirror_arguments.h"
 #include "broker/topology/queue_arguments.h"
 #include "broker/topology/services.h"
@@ -132,7 +133,7 @@ Refusal change_queue_arguments(const Declarer& who, const ArgumentChange& change
     remember_arguments(std::exchange(queue.arguments, arguments), queue);
   }
   if (change.forget_former) queue.former_arguments.reset();
-  return std::nullopt;
+  return who.may_all ? Refusal() : who.services.definitions.admit_arguments(queue);
 }
 
 }  // namespace ringtail::broker

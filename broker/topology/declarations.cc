@@ -9,6 +9,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/federation_exchange.h"
 #include "broker/topology/channel_names.h"
+#include "broker/topology/definition_budget.h"
 #include "broker/topology/mirror_arguments.h"
 #include "broker/topology/queue_arguments.h"
 #include "broker/topology/services.h"
@@ -67,6 +68,12 @@ Refusal refuse_one_more_queue(const Declarer& who, const std::string& name) {
   return amqp::cluster_queue_limit_reached(name, limit);
 }
 
+// The operator and the broker itself are not limited.
+template <typename Record>
+Refusal refuse_over_budget(const Declarer& who, const Record& record) {
+  return who.may_all ? Refusal() : who.services.definitions.admit(record);
+}
+
 }  // namespace
 
 Refusal refuse_permission(const Declarer& who, Permission permission, std::string_view kind,
@@ -121,7 +128,11 @@ Refusal refuse_exchange(const Declarer& who, const ExchangeRecord& wanted) {
   if (const auto fault = RouteTable::fault_of_declaration(wanted)) {
     return amqp::precondition_failed(*fault);
   }
-  return refuse_named_exchange(who, wanted.arguments, kAlternateExchange, "exchange", wanted.name);
+  if (auto refusal = refuse_named_exchange(who, wanted.arguments, kAlternateExchange, "exchange",
+                                           wanted.name)) {
+    return refusal;
+  }
+  return refuse_over_budget(who, wanted);
 }
 
 // RabbitMQ prints a type as Erlang prints an atom: in quotes of its own where it is no plain word.
@@ -214,7 +225,8 @@ Refusal refuse_new_queue(const Declarer& who, QueueRecord& wanted) {
         wanted.options.group_size == 0) {
       wanted.options.group_size = config.quorum_group_size;
     }
-    return first_node_is_up(who, wanted) ? std::nullopt : refuse_missing_master(wanted);
+    return first_node_is_up(who, wanted) ? refuse_over_budget(who, wanted)
+                                         : refuse_missing_master(wanted);
   }
   return error;
 }
@@ -309,7 +321,7 @@ Refusal refuse_binding(const Declarer& who, const BindingRecord& record, bool un
   if (unbind) return std::nullopt;
   if (source == nullptr) return amqp::not_found_exchange(record.vhost, record.source);
   const auto fault = RouteTable::fault_of_binding(*source, record.routing_key, record.arguments);
-  if (!fault) return std::nullopt;
+  if (!fault) return refuse_over_budget(who, record);
   return amqp::precondition_failed(*fault);
 }
 

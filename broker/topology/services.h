@@ -13,6 +13,8 @@
 
 namespace ringtail::broker {
 
+class DefinitionBudget;
+
 // Owned by the shard, and used on its thread only.
 struct TopologyServices {
   runtime::Shard& shard;
@@ -25,6 +27,7 @@ struct TopologyServices {
   RecentHistory& recent_history;
   Chance& chance;
   Traffic& traffic;
+  DefinitionBudget& definitions;
 };
 
 }  // namespace ringtail::broker

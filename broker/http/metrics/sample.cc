@@ -9,6 +9,7 @@
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_monitor.h"
+#include "broker/topology/definition_budget.h"
 #include "cluster/metadata/quorum_group.h"
 
 namespace ringtail::broker::http {
@@ -96,6 +97,12 @@ NodeSample sample_node(Call& call) {
     sample.memory_alarm = sample.memory_alarm || shard.alarms().memory();
     sample.disk_alarm = sample.disk_alarm || shard.alarms().disk();
     sample.memory_limit = shard.alarms().memory_limit();
+    if (shard.shard().id().value == 0) {
+      sample.definition_bytes = shard.services().definitions.used();
+      sample.definition_limit = shard.services().definitions.limit();
+      sample.connection_bytes = shard.services().connection_budget.used();
+      sample.connection_limit = shard.services().connection_budget.limit();
+    }
     if (shard.disk_monitor() != nullptr) sample.disk_limit = shard.disk_monitor()->limit();
   });
   return sample;

@@ -58,6 +58,10 @@ struct NodeSample {
   bool memory_alarm = false;
   bool disk_alarm = false;
   std::uint64_t memory_limit = 0;
+  std::uint64_t definition_bytes = 0;
+  std::uint64_t definition_limit = 0;
+  std::uint64_t connection_bytes = 0;
+  std::uint64_t connection_limit = 0;
   std::uint64_t disk_limit = 0;
 };
 

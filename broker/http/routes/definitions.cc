@@ -114,7 +114,7 @@ runtime::Result<ImportedDefinitions> read_import(Call& call, const std::string& 
 Response import_into(Call& call, const std::string& vhost) {
   auto imported = read_import(call, vhost);
   if (!imported.ok()) return bad_request(imported.status().text());
-  PendingImport import(std::move(imported).value());
+  PendingImport import(std::move(imported).value(), PendingImport::Source::kClient);
   while (!import.done() && !call.failed()) {
     std::vector<cluster::metadata::Command> batch;
     call.on_shard(runtime::ShardId{0},

@@ -1,6 +1,7 @@
 // Runtime parameters: of vhosts, global ones, and the cluster's name, which is one of those.
 #include "broker/definitions/bridge_parameters.h"
 #include "broker/http/body.h"
+#include "broker/http/declaring.h"
 #include "broker/http/listing.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/bridges.h"
@@ -131,6 +132,7 @@ Response put_parameter(Call& call) {
   }
   ParameterRecord record{call.part(0), call.part(1), call.part(2), json_text(*body.find("value"))};
   if (auto refused = refuse_bridge(call, record)) return *refused;
+  if (auto refused = refusal_of_size(call, record)) return *refused;
   if (is_bridge_component(record.component)) {
     call.on_shard(runtime::ShardId{0}, [&record](BrokerShard& shard) {
       start_bridge_parameter(shard.view(), shard.shard().env().rng(), record);
@@ -184,8 +186,9 @@ Response put_global(Call& call) {
   Body body(call.request());
   body.require({"value"});
   if (!body.ok()) return body.fault();
-  const auto result = call.propose(
-      PutParameter{ParameterRecord{"", "", call.part(0), json_text(*body.find("value"))}});
+  ParameterRecord record{"", "", call.part(0), json_text(*body.find("value"))};
+  if (auto refused = refusal_of_size(call, record)) return *refused;
+  const auto result = call.propose(PutParameter{std::move(record)});
   return result.outcome == Outcome::kDone ? created() : no_content();
 }
 

@@ -4,6 +4,7 @@
 
 #include "broker/definitions/definitions_checks.h"
 #include "broker/http/body.h"
+#include "broker/http/declaring.h"
 #include "broker/http/listing.h"
 #include "broker/http/losses.h"
 #include "broker/http/queue_rows.h"
@@ -117,6 +118,7 @@ Response put_policy(Call& call) {
   runtime::FeatureLevel level = runtime::kBaseLevel;
   call.read([&level](const auto& view) { level = view.feature_level(); });
   if (const auto fault = fault_of_policy(policy, level)) return bad_request(invalid(*fault));
+  if (auto refused = refusal_of_size(call, policy)) return *refused;
   std::vector<std::string> warnings = {missing_upstream(call, policy), skipped_queues(policy)};
   const auto before = queue_records(call, call.part(0));
   const auto result = call.propose(PutPolicy{std::move(policy)});

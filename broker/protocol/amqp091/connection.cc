@@ -168,6 +168,12 @@ void Connection::parse(std::span<const std::uint8_t> input) {
     std::vector<std::uint8_t>().swap(leftover_);
   }
   if (state_ == ConnectionState::kAwaitStartOk) count_login_input();
+  count_input();
+}
+
+// What a blocked connection has left waits for the alarm to end, so it must not prolong the alarm.
+void Connection::count_input() {
+  input_bytes_.set(pending_frames_ + (blocked_by_alarm_ ? 0 : leftover_.size()));
 }
 
 void Connection::count_login_input() {
@@ -277,6 +283,12 @@ void Connection::open_channel(const amqp::Frame& frame) {
     fail(amqp::too_many_channels(channels_.size(), channel_max_));
     return;
   }
+  if (Refusal refusal = refuse_session()) {
+    refusal->class_id = amqp::ChannelOpen::kClassId;
+    refusal->method_id = amqp::ChannelOpen::kMethodId;
+    fail(*refusal);
+    return;
+  }
   auto& slot = channels_[frame.channel];
   slot.channel = std::make_unique<Channel>(*this, frame.channel);
   slot.channel->open();
@@ -352,6 +364,7 @@ void Connection::update_reading() {
 
 void Connection::count_pending(std::ptrdiff_t change) {
   pending_frames_ = static_cast<std::size_t>(static_cast<std::ptrdiff_t>(pending_frames_) + change);
+  count_input();
   if (close_deferred_ && state_ == ConnectionState::kOpen) [[unlikely]] {
     // Each step of the channels may take a back end's whole timeout.
     const std::uint64_t step_ms =
@@ -365,6 +378,7 @@ void Connection::count_pending(std::ptrdiff_t change) {
 void Connection::publish_under_alarm() {
   if (blocked_by_alarm_) return;
   blocked_by_alarm_ = true;
+  count_input();
   if (client_.connection_blocked && !told_blocked_) {
     send(0, amqp::ConnectionBlocked{.reason = services().alarms.reason()});
     told_blocked_ = true;

@@ -136,6 +136,7 @@ class Connection final : public ClientConnection,
   void open_channel(const amqp::Frame& frame);
   void frame_fault();
   void count_login_input();
+  void count_input();
 
   // connection_handshake.cc
   void send_start();
@@ -192,6 +193,7 @@ class Connection final : public ClientConnection,
 
   amqp::FrameReader reader_;
   std::vector<std::uint8_t> leftover_;
+  CountedBytes input_bytes_;  // a partly received frame, and the frames that channels keep
   LoginInput login_input_{services().connections.login_input_bytes()};
   TransactionBudget transactions_;
   WarningLimit warnings_;

@@ -61,6 +61,7 @@ Amqp10Refusal read_annotations(const amqp10::Value& state, runtime::FeatureLevel
 Amqp10Session::Amqp10Session(Amqp10Client& client, std::uint16_t channel,
                              const amqp10::Begin& begin)
     : client_(client),
+      memory_(client.services().connection_budget, ConnectionBudget::kAmqp10SessionBytes),
       flow_(client, channel, begin),
       handle_max_(std::min(begin.handle_max.value_or(UINT32_MAX),
                            static_cast<std::uint32_t>(client.config().link_max - 1))) {
@@ -164,6 +165,7 @@ void Amqp10Session::on_attach(const amqp10::Value& value) {
                  fmt::format("a settle mode is unknown, or the link's name has more than {} bytes",
                              kLinkNameMax)});
   }
+  if (const Refusal refusal = client_.refuse_session()) return fail(Amqp10Error::of(*refusal));
   links_.emplace(handle, make_link(attach)).first->second->attach(attach);
 }
 

@@ -43,6 +43,7 @@ class Amqp10Session {
   void fail(const Amqp10Error& error);
 
   Amqp10Client& client_;
+  ConnectionBudget::Share memory_;
   Amqp10SessionFlow flow_;
   const std::uint32_t handle_max_;
   std::map<std::uint32_t, std::unique_ptr<Amqp10Link>> links_;

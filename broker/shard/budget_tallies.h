@@ -1,0 +1,17 @@
+// What the shards of a node count together for its limits on definitions and connections.
+#pragma once
+
+#include <cstddef>
+
+#include "broker/runtime/shard_tally.h"
+
+namespace ringtail::broker {
+
+// Outlives the shards.
+struct BudgetTallies {
+  explicit BudgetTallies(std::size_t shards) : proposed_definitions(shards), connections(shards) {}
+  runtime::ShardTally proposed_definitions;
+  runtime::ShardTally connections;
+};
+
+}  // namespace ringtail::broker
