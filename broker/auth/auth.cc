@@ -116,9 +116,13 @@ runtime::Result<LoginRequest> read_sasl(const Config& config, const SaslResponse
   return runtime::Status(runtime::Code::kUnsupported, "unknown mechanism");
 }
 
+bool looks_like_token(std::string_view text) {
+  return text.starts_with("eyJ") && std::count(text.begin(), text.end(), '.') == 2;
+}
+
 std::string shown_user(std::string_view name) {
-  const bool is_token = name.starts_with("eyJ") && std::count(name.begin(), name.end(), '.') == 2;
-  return is_token ? "(a token)" : std::string(name.substr(0, runtime::kShortStringMax));
+  return looks_like_token(name) ? "(a token)"
+                                : std::string(name.substr(0, runtime::kShortStringMax));
 }
 
 std::string for_log(std::string_view text) {

@@ -33,6 +33,8 @@ runtime::Result<LoginRequest> login_by_certificate(const runtime::Config& config
 // A name that came from a client, for a line of the log: control characters (a line break would
 // forge a line) become '?', what is longer than 255 bytes is cut.
 std::string for_log(std::string_view text);
+// Whether it has the form of a signed JSON Web Token.
+bool looks_like_token(std::string_view text);
 // The name of a refused login, cut to 255 bytes. A token that was sent as the name is hidden.
 std::string shown_user(std::string_view name);
 

@@ -26,6 +26,14 @@ void add_tags(Principal& principal, const std::vector<std::string>& tags) {
   }
 }
 
+// Each refused token would be a failed bind with another password, and lock the account.
+bool is_token_for_oauth2(const LoginRequest& request, const runtime::AuthChain& chain) {
+  return request.password && looks_like_token(*request.password) &&
+         std::any_of(chain.begin(), chain.end(), [](const runtime::AuthStep& step) {
+           return step.authn.kind == AuthBackendKind::kOAuth2;
+         });
+}
+
 }  // namespace
 
 std::string source_name(runtime::AuthSource source) {
@@ -157,6 +165,9 @@ void Authenticator::ask_login(runtime::AuthSource source, const LoginRequest& re
   }
   if (source.kind == AuthBackendKind::kLdap && shown_user(request.user) != for_log(request.user)) {
     return done({AuthVerdict::deny("the name is a token, which belongs in the password")});
+  }
+  if (source.kind == AuthBackendKind::kLdap && is_token_for_oauth2(request, chain_of(request))) {
+    return done({AuthVerdict::deny("the password is a token, which is not sent to a directory")});
   }
   if (!request.may_wait) return done({AuthVerdict::failure("too many HTTP requests wait for it")});
   ask({.source = source, .login = request}, done);

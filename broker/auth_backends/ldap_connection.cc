@@ -21,6 +21,7 @@ namespace {
 
 constexpr ber_len_t kLdapMessageMax = 4 * 1024 * 1024;
 constexpr int kLdapEntriesMax = 10'000;
+constexpr std::size_t kLdapDetailMax = 120;
 
 // Shuts a socket down if it still exists at the deadline. libldap retries a TLS handshake for ever,
 // whatever its timeouts are.
@@ -81,6 +82,23 @@ void offer_ldap_tls_versions(LDAP* handle, const runtime::LdapConfig& config) {
   const int newest = tls13 ? LDAP_OPT_X_TLS_PROTOCOL_TLS1_3 : LDAP_OPT_X_TLS_PROTOCOL_TLS1_2;
   ldap_set_option(handle, LDAP_OPT_X_TLS_PROTOCOL_MIN, &oldest);
   ldap_set_option(handle, LDAP_OPT_X_TLS_PROTOCOL_MAX, &newest);
+}
+
+// Why a server refused a bind, if it says so: in the password policy control, or as Active
+// Directory does, with a code in its diagnostic message.
+std::string bind_refusal_detail(LDAP* handle, LDAPMessage* answer) {
+  char* message = nullptr;
+  LDAPControl** controls = nullptr;
+  ldap_parse_result(handle, answer, nullptr, nullptr, &message, nullptr, &controls, 0);
+  std::string detail = take_ldap_text(message);
+  LDAPControl* const policy =
+      ldap_control_find(LDAP_CONTROL_PASSWORDPOLICYRESPONSE, controls, nullptr);
+  LDAPPasswordPolicyError error = PP_noError;
+  if (policy != nullptr)
+    ldap_parse_passwordpolicy_control(handle, policy, nullptr, nullptr, &error);
+  ldap_controls_free(controls);
+  if (error != PP_noError) detail = ldap_passwordpolicy_err2txt(error);
+  return detail.empty() ? "" : fmt::format(" ({})", detail.substr(0, kLdapDetailMax));
 }
 
 // kOk unless this result concerns the one search, and not the directory (RFC 4511, appendix A).
@@ -285,8 +303,11 @@ runtime::Status LdapConnection::bind(const std::string& dn, const std::string& p
   std::string secret = password;
   berval credentials{secret.size(), secret.data()};
   int request = 0;
-  int code = ldap_sasl_bind(handle_, dn.c_str(), LDAP_SASL_SIMPLE, &credentials, nullptr, nullptr,
-                            &request);
+  std::string policy_oid = LDAP_CONTROL_PASSWORDPOLICYREQUEST;
+  LDAPControl policy{policy_oid.data(), {0, nullptr}, 0};  // not critical
+  std::array<LDAPControl*, 2> controls = {&policy, nullptr};
+  int code = ldap_sasl_bind(handle_, dn.c_str(), LDAP_SASL_SIMPLE, &credentials, controls.data(),
+                            nullptr, &request);
   Answer answer(nullptr, ldap_msgfree);
   if (code == LDAP_SUCCESS) code = await(request, until, answer);
   switch (code) {
@@ -300,7 +321,8 @@ runtime::Status LdapConnection::bind(const std::string& dn, const std::string& p
     case LDAP_CONSTRAINT_VIOLATION:
     case LDAP_UNWILLING_TO_PERFORM:
       return {runtime::Code::kRefused,
-              fmt::format("the bind as '{}' was refused: {}", dn, ldap_err2string(code))};
+              fmt::format("the bind as '{}' was refused: {}{}", dn, ldap_err2string(code),
+                          bind_refusal_detail(handle_, answer.get()))};
     default:
       return status_of(code, "the bind");
   }

@@ -9,6 +9,7 @@ from support import (Ringtail, arguments_of, basic, chain, connect, expect,  # n
                      expect_hidden, expect_in, explain, logs_in, reply_code, request, run_cases)
 from directory import (BASE, GROUPS, PEOPLE, SERVICE, Directory, account,  # noqa: E402
                        password_of, query_settings)
+from issuer import Issuer  # noqa: E402
 from ldap_relay import Relay  # noqa: E402
 
 ADMIN_DN = f'uid=admin,{PEOPLE}'
@@ -23,7 +24,7 @@ def locking_directory():
     policy = f'cn=policy,{BASE}'
     return Directory(
         more='moduleload /usr/lib/ldap/ppolicy.so',
-        database=f'overlay ppolicy\nppolicy_default {policy}',
+        database=f'overlay ppolicy\nppolicy_default {policy}\nppolicy_use_lockout',
         extra=[f'dn: {policy}\nobjectClass: person\nobjectClass: pwdPolicy\ncn: policy\n'
                'sn: policy\npwdAttribute: userPassword\npwdLockout: TRUE\npwdMaxFailure: 3'])
 
@@ -107,6 +108,28 @@ def the_service_account_is_not_locked(arguments):
         expect(len(relay.refusals), 1, 'the failed binds')
 
 
+def refused_tokens_are_not_sent_to_the_directory(arguments):
+    with locking_directory() as directory, Relay(directory) as relay, Issuer(arguments) as issuer:
+        tokens = [issuer.token(exp=second) for second in range(1, 5)]
+        for order in ('oauth2', 'ldap'), ('ldap', 'oauth2'):
+            with Ringtail(arguments, settings=(chain(*order) + relay.settings() + QUERIES +
+                                               issuer.settings())) as node:
+                expect([api_status(node, 'admin', token) for token in tokens], [401] * 4,
+                       'the logins with expired tokens')
+                expect(logs_in(node, 'admin', issuer.token()), True, 'a valid token')
+                expect(len(relay.refusals), 0, 'the failed binds')
+                expect(logs_in(node, 'admin', OLD), True, 'the password')
+
+
+def a_locked_account_is_told_apart_from_a_wrong_password(arguments):
+    with locking_directory() as directory, Ringtail(
+            arguments, settings=chain('ldap') + directory.settings() + QUERIES) as node:
+        for number in range(3):
+            expect(api_status(node, 'admin', f'Pw-{number}'), 401, 'a wrong password')
+        expect_in('Account locked', explain(node, 'admin', OLD))
+        expect('Account locked' in explain(node, 'reader', 'Pw-wrong'), False, 'another account')
+
+
 def binds_without_an_answer_are_not_repeated_on_every_server(arguments):
     with Directory() as directory, Relay(directory, 4) as relay, Ringtail(
             arguments, settings=chain('ldap') + relay.settings() + QUERIES + LONG_DELAY) as node:
@@ -144,6 +167,8 @@ CASES = [rechecks_of_many_connections_send_an_old_password_once,
          simultaneous_and_repeated_logins_send_an_old_password_once,
          a_refused_password_is_tried_again_after_the_delay_or_by_an_operator,
          the_service_account_is_not_locked,
+         refused_tokens_are_not_sent_to_the_directory,
+         a_locked_account_is_told_apart_from_a_wrong_password,
          binds_without_an_answer_are_not_repeated_on_every_server,
          a_cached_refusal_of_the_old_password_spares_the_new_one,
          queries_never_run_with_the_identity_of_an_earlier_request]
