@@ -143,6 +143,15 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot use the new TLS files of {{ $labels.settings }}"
           description: The earlier files stay in use until a restart. The log gives the reason.
+      - alert: RingtailAuthBackendFailing
+        expr: >-
+          sum by (instance, backend)
+          (rate(ringtail_auth_backend_requests_total{result="failed"}[5m])) > 0
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "Requests from {{ $labels.instance }} to {{ $labels.backend }} are failing"
+          description: Its users cannot log in. The log gives the cause.
       - alert: RingtailVersionsDiffer
         expr: count(count by (product_version) (rabbitmq_build_info{job="ringtail"})) > 1
         for: 2h

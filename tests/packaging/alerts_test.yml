@@ -21,6 +21,21 @@ tests:
                 ringtailctl acknowledge_loss.
       - {alertname: RingtailLossUnacknowledged, eval_time: 63m}
 
+  - name: a directory fails once, and later for good
+    interval: 1m
+    input_series:
+      - series: 'ringtail_auth_backend_requests_total{instance="a",backend="ldap",result="failed"}'
+        values: '0 1x19 2+1x20'
+    alert_rule_test:
+      - {alertname: RingtailAuthBackendFailing, eval_time: 15m}
+      - alertname: RingtailAuthBackendFailing
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: page, instance: a, backend: ldap}
+            exp_annotations:
+              summary: Requests from a to ldap are failing
+              description: Its users cannot log in. The log gives the cause.
+
   - name: a certificate has 15, 13, 2 and 0 days left, and its replacement is refused
     interval: 1m
     input_series:
