@@ -104,7 +104,8 @@ const std::string* TokenScopes::allowing(const AccessQuestion& question) const {
 
 std::string TokenScopes::refusal(const AccessQuestion& question) const {
   constexpr std::size_t kShown = 10;
-  if (scopes_.empty()) return "the token has no scope of the form PREFIX.PERMISSION:VHOST/NAME";
+  if (scopes_.empty())
+    return fmt::format("the token has no scope of the form {}PERMISSION:VHOST/NAME", prefix_);
   std::string text =
       question.about == AccessQuestion::About::kTopic
           ? "no scope allows it (a topic needs PERMISSION:VHOST/NAME/KEY); the valid ones are"

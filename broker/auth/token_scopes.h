@@ -32,6 +32,8 @@ class ScopePattern {
 
 class TokenScopes {
  public:
+  // The prefix that the token's scopes must have, for refusal().
+  void set_prefix(std::string_view prefix) { prefix_ = prefix; }
   // `scope` has no prefix. It is ignored unless it is a well-formed permission.
   void add(std::string_view scope, const ScopePattern::Claims& claims);
   // The text of the first scope that allows it, or null.
@@ -50,6 +52,7 @@ class TokenScopes {
     std::vector<ScopePattern> parts;  // vhost, name, and perhaps routing key
   };
   std::vector<Scope> scopes_;
+  std::string prefix_;
 };
 
 }  // namespace ringtail::broker

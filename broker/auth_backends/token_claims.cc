@@ -136,6 +136,7 @@ runtime::Result<Principal> principal_of_claims(const Json& claims,
     if (text.empty() || text.size() > kClaimInScopeMax) return std::nullopt;
     return text;
   };
+  user.scopes.set_prefix(prefix);
   std::size_t count = 0;
   for (const std::string& prefixed : scopes_of_claims(claims, audience)) {
     if (!prefixed.starts_with(prefix)) continue;

@@ -123,7 +123,7 @@ int Context::refused(const Reply& reply) {
     }
     if (reply.reason() == "User not authorised to access virtual host") {
       text += fmt::format(
-          "\nAn administrator may let himself in: set_permissions -p {} NAME '.*' '.*' '.*'",
+          "\nAn administrator can give read-only access: set_permissions -p {} NAME '^$' '^$' '^$'",
           line.vhost());
     }
     return fail(kExitUnavailable, text);

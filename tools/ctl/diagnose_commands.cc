@@ -126,10 +126,12 @@ int check_certificate_expiration(Context& context) {
   const Json answer = reply.json();
   const Json& expired = field(answer, "expired");
   if (!expired.is_array()) return context.refused(reply);
-  std::string text = fmt::format("{} has certificates that expire:", context.node());
+  std::string text =
+      fmt::format("{} has certificates that expire or cannot be used:", context.node());
   for (const Json& listener : expired) {
-    text += fmt::format("\n{} port {}:", cell_text(field(listener, "protocol")),
-                        cell_text(field(listener, "port")));
+    text +=
+        fmt::format("\n{} port {} on {}:", cell_text(field(listener, "protocol")),
+                    cell_text(field(listener, "port")), cell_text(field(listener, "interface")));
     for (const char* file : {"certfile", "cacertfile"}) {
       const Json& dates = field(listener, (std::string(file) + "_expires_on").c_str());
       if (dates.empty()) continue;

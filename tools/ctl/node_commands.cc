@@ -201,8 +201,9 @@ int set_vm_memory_high_watermark(Context& context) {
     return context.fail(kExitUsage, fmt::format("'{}' is not absolute", words[0]));
   }
   const std::string node = context.node();
+  const bool has_unit = words.back().find_first_not_of("0123456789") != std::string::npos;
   context.banner(fmt::format("Setting memory threshold on {} to {}{} ...", node, words.back(),
-                             absolute ? " bytes" : ""));
+                             absolute && !has_unit ? " bytes" : ""));
   return put_limit(context, node, "vm-memory-high-watermark", absolute ? "absolute" : "relative",
                    words.back());
 }

@@ -60,6 +60,8 @@ Status TlsReloader::reload() {
 // Files are compared by content: switching a symbolic link changes neither name nor time.
 Status TlsReloader::offer(TlsFiles files, std::int64_t now_s) {
   if (in_use_ == files) {
+    if (refused_)
+      log(LogLevel::kInfo, "tls", "{}: the files on disk are those in use again", config_.keys);
     refused_.reset();
     verdict_ = {};
   } else if (refused_ != files || now_s < refused_at_s_ || now_s >= verdict_.holds_until_s) {
