@@ -126,8 +126,9 @@ def a_locked_account_is_told_apart_from_a_wrong_password(arguments):
             arguments, settings=chain('ldap') + directory.settings() + QUERIES) as node:
         for number in range(3):
             expect(api_status(node, 'admin', f'Pw-{number}'), 401, 'a wrong password')
-        expect_in('Account locked', explain(node, 'admin', OLD))
-        expect('Account locked' in explain(node, 'reader', 'Pw-wrong'), False, 'another account')
+        expect_in('Account locked', explain(node, 'admin', OLD, code=65))
+        expect('Account locked' in explain(node, 'reader', 'Pw-wrong', code=65), False,
+               'another account')
 
 
 def binds_without_an_answer_are_not_repeated_on_every_server(arguments):
