@@ -160,6 +160,18 @@ def only_a_permitted_user_ends_a_delayed_will(node):
                'the wills')
 
 
+def a_will_that_is_not_stored_has_the_same_protection(node):
+    with client(node) as watcher:
+        watcher.subscribe('will')
+        owner = client(node, 'loose', expiry=600, will=('will', b'x', 8, number_property(24, 600)))
+        node.ctl(1, 'delete_queue', 'amq.mqtt.wills')
+        owner.disconnect(b'\4')
+        node.await_that('the will has a queue', lambda: queues_of(node, 'amq.mqtt.will.loose'))
+        refused(node, 'loose', 'reader', expiry=600)
+        client(node, 'loose').disconnect()
+        expect(watcher.receive().payload, b'x', 'the will')
+
+
 def a_delayed_will_needs_its_own_permissions(node):
     with client(node) as watcher:
         watcher.subscribe('will')
@@ -222,6 +234,7 @@ if __name__ == '__main__':
             an_unbound_queue_is_not_deleted_or_resumed_without_permission,
             a_session_has_no_queue_that_its_user_may_not_configure,
             reading_a_session_does_not_change_it, only_a_permitted_user_ends_a_delayed_will,
+            a_will_that_is_not_stored_has_the_same_protection,
             a_delayed_will_needs_its_own_permissions,
             members_without_a_session_are_removed, a_back_end_is_asked_for_each_queue], NODE)
     sys.exit(CODE)
