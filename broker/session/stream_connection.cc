@@ -77,6 +77,7 @@ void StreamConnection::log_in(LoginRequest request) {
 
 void StreamConnection::on_login(const std::string& user, LoginOutcome outcome) {
   if (ending_) return;
+  backend_failed_ = outcome.any_failed() && !outcome.loopback_only;
   if (!outcome.principal) return refuse_login(user, outcome.refusals());
   count_login(outcome.principal->name, true);
   set_principal(std::move(*outcome.principal));

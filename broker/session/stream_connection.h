@@ -95,6 +95,8 @@ class StreamConnection : public ClientConnection,
   // Input waits until the answer.
   void log_in(LoginRequest request);
   void refuse_login(const std::string& user, const std::string& reason);
+  // A back end could not decide on the login, so the credentials may be right.
+  bool backend_failed() const { return backend_failed_; }
   void admit_to(std::string vhost);
   // Call this from on_admission(). `mechanism` lasts as long as the connection.
   void open(std::string_view mechanism);
@@ -154,6 +156,7 @@ class StreamConnection : public ClientConnection,
   std::uint32_t send_interval_ms_ = 0;
   std::string_view mechanism_;
   Timing timing_ = Timing::kLogin;
+  bool backend_failed_ = false;
   bool admitting_ = false;
   bool handling_ = false;
   bool waiting_ = false;  // for a step or request

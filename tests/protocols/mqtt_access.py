@@ -136,6 +136,15 @@ def reading_a_session_does_not_change_it(node):
            'the queue')
 
 
+def a_refused_client_takes_no_connection_over(node):
+    with client(node, 'held', expiry=600) as owner, client(node) as sender:
+        owner.subscribe('held')
+        refused(node, 'held', 'writer', expiry=600)
+        refused(node, 'held', 'reader')
+        sender.publish('held')
+        expect(owner.receive().topic, 'held', "the owner's message")
+
+
 def leave_will(node, name, user, payload, delay_s=600):
     will = 'will', payload, 8, number_property(24, delay_s)
     client(node, name, user, expiry=600, will=will).disconnect(b'\4')
@@ -194,11 +203,15 @@ def a_back_end_is_asked_for_each_queue(node):
     denied = set()
 
     def decide(_kind, fields):
+        if fields.get('username') in ('unlucky', 'unknown'):
+            return (503, '') if fields['username'] == 'unlucky' else 'deny'
         secret = 'secret' in fields.get('routing_key', '')
         return 'deny' if secret or fields.get('permission') in denied else 'allow'
     with WebBackend(decide) as service, Nodes(node.arguments, settings=(
             'auth_backends.1 = internal\nauth_backends.2 = http\n' + service.settings())) as other:
         other.start_stopped()
+        for user, code in ('unlucky', 0x88), ('unknown', 0x86):
+            client(other, '', user, code=code).socket.close()
         with client(other, 'asked', 'app', expiry=600) as owner:
             expect([owner.subscribe(*one) for one in (('a', 0), ('b', 1), ('$share/g/c', 1))],
                    [0, 1, 1], 'SUBACK')
@@ -236,5 +249,6 @@ if __name__ == '__main__':
             reading_a_session_does_not_change_it, only_a_permitted_user_ends_a_delayed_will,
             a_will_that_is_not_stored_has_the_same_protection,
             a_delayed_will_needs_its_own_permissions,
+            a_refused_client_takes_no_connection_over,
             members_without_a_session_are_removed, a_back_end_is_asked_for_each_queue], NODE)
     sys.exit(CODE)

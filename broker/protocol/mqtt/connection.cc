@@ -294,7 +294,9 @@ void MqttConnection::agree_on_terms(const mqtt::Connect& packet) {
 }
 
 void MqttConnection::on_login_refused(const std::string& /*user*/) {
-  mqtt::write_connack(out(), version(), Reason::kBadUserNameOrPassword, false, {});
+  const Reason reason =
+      backend_failed() ? Reason::kServerUnavailable : Reason::kBadUserNameOrPassword;
+  mqtt::write_connack(out(), version(), reason, false, {});
 }
 
 void MqttConnection::on_admission(Refusal refusal) {
@@ -311,8 +313,12 @@ void MqttConnection::on_admission(Refusal refusal) {
   const std::uint64_t prefetch =
       std::min<std::uint64_t>(terms().receive_maximum, config().prefetch);
   session_->subscriptions().set_consumer_prefetch(static_cast<std::uint16_t>(prefetch), false);
-  claimed_ = opening_->claiming = true;
-  post_client_id(kClaimClientId);
+  // A user who is refused must not end the connection that has the client id.
+  stored_.check_access(opening_->clean_start);
+  steps().add([this] {
+    claimed_ = opening_->claiming = true;
+    post_client_id(kClaimClientId);
+  });
   steps().add([this] { stored_.open(opening_->clean_start); });
   steps().add([this] {
     if (will_ != nullptr && !will_->is_permitted()) will_.reset();

@@ -91,6 +91,18 @@ void MqttStoredSession::add_check(Permission permission, bool acknowledged,
   });
 }
 
+// An exclusive queue ends with the connection that is taken over.
+void MqttStoredSession::check_access(bool clean_start) {
+  for (const bool acknowledged : {false, true}) {
+    const QueueRecordPtr earlier = queue(acknowledged);
+    if (earlier == nullptr || earlier->exclusive()) continue;
+    add_check(clean_start ? Permission::kConfigure : Permission::kRead, acknowledged,
+              [this, earlier](Refusal refusal) {
+                if (refusal) leave_alone(*earlier, std::move(refusal));
+              });
+  }
+}
+
 void MqttStoredSession::open(bool clean_start) {
   std::array<QueueRecordPtr, 2> earlier = {queue(false), queue(true)};
   for (const bool acknowledged : {false, true}) {

@@ -33,6 +33,8 @@ class MqttStoredSession {
   // Null: it has no such queue.
   QueueRecordPtr queue(bool acknowledged) const;
 
+  // Refuses a user whom open() would refuse for a stored session, and changes nothing.
+  void check_access(bool clean_start);
   // Discards the earlier session or takes it over. Deliveries begin with start_deliveries().
   void open(bool clean_start);
   // These two are known when the steps of open() have run.
