@@ -109,6 +109,13 @@ void print_status(Context& context, const NodeFacts& facts, const Json& status,
       size("mem_used"),
       relative.is_null() ? size("mem_limit") : cell_text(relative) + " of available memory",
       size("mem_limit"));
+  if (field(node, "mem_counted").is_number()) {  // older nodes do not report these
+    context.out << fmt::format(
+        "Counted towards the watermark: {}\nDefinitions: {}, limit: {}\n"
+        "Connections and channels: {}, limit: {}\n",
+        size("mem_counted"), size("mem_definitions"), size("mem_definitions_limit"),
+        size("mem_connections"), size("mem_connections_limit"));
+  }
   for (const MemoryPart& part : memory_parts(facts.memory)) {
     context.out << fmt::format("{}: {} ({} %)\n", part.name, size_text(part.bytes, unit),
                                part.percentage);

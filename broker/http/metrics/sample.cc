@@ -5,6 +5,7 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/connection_rows.h"
 #include "broker/http/losses.h"
+#include "broker/runtime/memory_gauge.h"
 #include "broker/session/client_connection.h"
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/broker_shard.h"
@@ -98,6 +99,8 @@ NodeSample sample_node(Call& call) {
     sample.disk_alarm = sample.disk_alarm || shard.alarms().disk();
     sample.memory_limit = shard.alarms().memory_limit();
     if (shard.shard().id().value == 0) {
+      sample.counted_bytes =
+          static_cast<std::uint64_t>(std::max<std::int64_t>(runtime::MemoryGauge::total(), 0));
       sample.definition_bytes = shard.services().definitions.used();
       sample.definition_limit = shard.services().definitions.limit();
       sample.connection_bytes = shard.services().connection_budget.used();

@@ -58,6 +58,7 @@ struct NodeSample {
   bool memory_alarm = false;
   bool disk_alarm = false;
   std::uint64_t memory_limit = 0;
+  std::uint64_t counted_bytes = 0;  // what the memory alarm compares with memory_limit
   std::uint64_t definition_bytes = 0;
   std::uint64_t definition_limit = 0;
   std::uint64_t connection_bytes = 0;

@@ -37,6 +37,11 @@ Json mechanisms_json(Call& call) {
 void put_limits(Json& json, const NodeSample& node) {
   json["cut_off"] = node.cut_off;
   json["mem_limit"] = node.memory_limit;
+  json["mem_counted"] = node.counted_bytes;
+  json["mem_definitions"] = node.definition_bytes;
+  json["mem_definitions_limit"] = node.definition_limit;
+  json["mem_connections"] = node.connection_bytes;
+  json["mem_connections_limit"] = node.connection_limit;
   json["mem_alarm"] = node.memory_alarm;
   json["disk_free_limit"] = node.disk_limit;
   json["disk_free_alarm"] = node.disk_alarm;
