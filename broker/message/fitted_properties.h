@@ -2,12 +2,12 @@
 // any frame_max.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <span>
 #include <string>
 
 #include "broker/codec/amqp091/content_header.h"
-#include "broker/codec/amqp091/frame_writer.h"
 
 namespace ringtail::broker {
 
@@ -17,7 +17,8 @@ inline void mark_headers_too_large(amqp::BasicProperties& properties) {
 
 // Whether the content header fits into a frame. A `frame_max` of 0 is no limit.
 inline bool properties_fit(std::span<const std::uint8_t> properties, std::uint32_t frame_max) {
-  return amqp::ContentHeader::kFixedSize + properties.size() <= amqp::body_payload_max(frame_max);
+  constexpr std::size_t kOverhead = 8 + amqp::ContentHeader::kFixedSize;  // with the envelope
+  return frame_max == 0 || kOverhead + properties.size() <= frame_max;
 }
 
 // The other properties are short strings, which together fit into the smallest frame.
