@@ -128,6 +128,23 @@ def a_listing_asks_about_each_vhost(arguments):
                'the password in a usage error')
 
 
+def an_external_policymaker_reads_only_its_own_stored_password(arguments):
+    def decide(kind, _):
+        return 'allow policymaker' if kind == 'user' else 'allow'
+    with WebBackend(decide) as service, Ringtail(
+            arguments, settings=chain('internal', 'http') + service.settings()) as node:
+        far = f'{node.addresses[1]}:{node.port}/%2F'
+        # The service also admits a `guest`, with another password than the internal one.
+        for reader, owner, shown in (
+                ('maker', 'maker', 'maker:pw'), ('maker', 'other', '[hidden]'),
+                ('maker', 'guest', '[hidden]'), ('guest', 'guest', '[hidden]')):
+            path = 'parameters/federation-upstream/%2F/up'
+            node.api('PUT', path, {'value': {'uri': f'amqp://{owner}:pw@{far}'}})
+            read = request(node, basic(reader, 'external'), path)[1]
+            expect(read['value']['uri'], f'amqp://{shown}@{far}', f'what {reader} sees of {owner}')
+            expect(request(node, basic(reader, 'external'), 'parameters')[1], [read], 'the listing')
+
+
 def malformed_answers_deny(arguments):
     answers = {'empty': '', 'prefix': 'allowed', 'echo': 'what is ' + LOGIN[1],
                'long': 'allow ' * 999,
@@ -277,6 +294,7 @@ def a_stopped_app_admits_only_users_of_the_chain(arguments):
 CASES = [requests_have_the_fields_of_rabbitmq, waiting_operations_keep_their_order,
          closing_the_connection_loses_no_waiting_publish,
          deleting_an_internal_user_ends_its_external_permissions, a_listing_asks_about_each_vhost,
+         an_external_policymaker_reads_only_its_own_stored_password,
          malformed_answers_deny, tls_verifies_the_service_by_default,
          the_cache_hits_on_reconnects_and_expires, a_recheck_revokes_but_an_outage_does_not,
          an_allowed_routing_key_allows_no_other_and_can_be_revoked,

@@ -1,5 +1,6 @@
 """A shovel against a broker that breaks the protocol: it disconnects, and says why."""
 import contextlib
+import select
 import socket
 import struct
 
@@ -107,6 +108,38 @@ def a_broker_that_sends_but_does_not_read_is_left():
                 remote.sendall(requests)
         await_failure(node, 'has not read the last 8388608 bytes')
         node.connect().queue(1, durable=False)
+
+
+@case(only=HAVE, slow=4)
+def publishes_behind_an_unconfirmed_one_are_limited():
+    limit, more = 262_144, 100
+
+    def publish(queue):
+        return method('basic.publish', routing_key=queue) + raw.content(1, b'')
+
+    def confirm_until(last):
+        """All but the second. Each publish is counted by the start of its method."""
+        nonlocal rest, count
+        while count < last:
+            data = remote.recv(1 << 20)
+            assert data, 'the shovel closed its connection'
+            *publishes, rest = (rest + data).split(b'\0\x3c\0\x28\0\0\0\6remote')
+            remote.sendall(b''.join(ack[:11] + struct.pack('>Q', tag) + ack[19:]
+                                    for tag in range(count + 1, count + len(publishes) + 1)
+                                    if tag != 2))
+            count += len(publishes)
+    ack, rest, count = method('basic.ack', delivery_tag=0), b'', 0
+    with running('dest') as (node, remote):
+        remote.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        conn = node.connect()
+        raw.send_whole(conn, publish('local') * (1 + limit + more))
+        confirm_until(1 + limit)
+        until('the confirmed ones leave the source',
+              lambda: node.get('/queues/%2F/local')['messages'] == 1 + more)
+        equal((count, select.select([remote], [], [], 0)[0]), (1 + limit, []), 'the publishes')
+        remote.sendall(method('basic.ack', delivery_tag=2))
+        confirm_until(1 + limit + more)
+        until('the source is empty', lambda: node.get('/queues/%2F/local')['messages'] == 0)
 
 
 @case(only=HAVE)

@@ -16,6 +16,7 @@ from support import (TIMEOUT_S, Nodes, Wire, Wrong, arguments_of, expect, expect
 import raw  # noqa: E402
 from amqp10_wire import (ACCEPTED, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END,  # noqa: E402
                          FLOW, SOURCE, Amqp10, condition_of, data_section, described, encode)
+from mqtt_wire import Mqtt, text  # noqa: E402
 from stomp_wire import Stomp, frame  # noqa: E402
 
 MIB = 1 << 20
@@ -79,6 +80,16 @@ def memory_alarm(node):
         node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', str(WATERMARK))
 
 
+@contextlib.contextmanager
+def disk_alarm(node):
+    node.ctl(1, 'set_disk_free_limit', '1000TB')
+    try:
+        node.await_that('the alarm', lambda: node.get(1, 'nodes')[0]['disk_free_alarm'])
+        yield
+    finally:
+        node.ctl(1, 'set_disk_free_limit', '1MB')
+
+
 def await_blocked(node, count):
     node.await_that('%d blocked connections' % count, lambda: count == [
         one['state'] for one in node.get(1, 'connections') or ()].count('blocked'))
@@ -125,6 +136,96 @@ def large_login_requests_share_a_budget(node):
             amqp091(node).close()
 
 
+# --- several protocols ---
+
+@row(8)
+def names_of_queues_are_limited(node):
+    with Stomp(node.at('stomp')) as client:
+        client.ask('SUBSCRIBE', id=1, destination='/queue/' + 'q' * 255)
+        expect_part('255', stomp_error(
+            client, [frame('SUBSCRIBE', id=2, destination='/queue/' + 'q' * 256, receipt='r')]),
+            'the error')
+    with Amqp10(node.at('amqp')) as client:
+        client.attach(0, '/queue/' + 'q' * 256)
+        expect(condition_of(client.reply(DETACH)[2]), 'amqp:invalid-field', 'the link')
+
+
+@row(8)
+def converted_headers_fit_into_the_consumers_frames(node):
+    def sent(size):
+        amqp10.publish(0, encode(described(0x73, 'id'), Described(ulong(0x74), {'h': 'v' * size}))
+                       + data_section(b'body'))
+
+    def headers_of(message):
+        expect(message.body, b'body', 'the body')
+        return message.properties['headers']
+    replaced = {'x-headers-too-large': True}
+    node.declare(1, 'converted', {'x-delivery-limit': 5})
+    client = amqp091(node, frame_max=4096)
+    client.bind(1, 'converted', 'amq.topic', 'converted')
+    with Amqp10(node.at('amqp')) as amqp10, Mqtt(node.at('mqtt')) as mqtt:
+        amqp10.attach(0, '/queues/converted')
+        sent(0)
+        got = client.rpc(1, 'basic.get', queue='converted', no_ack=True)
+        room = 4096 - 8 - 12 - len(got.raw_properties)
+        sent(room)
+        got = client.rpc(1, 'basic.get', queue='converted')
+        expect(headers_of(got), {'h': 'v' * room}, 'headers that just fit')
+        client.method(1, 'basic.reject', delivery_tag=got.delivery_tag, requeue=True)
+        client.consume(1, 'converted', no_ack=True)
+        expect(headers_of(client.deliver()), {**replaced, 'x-delivery-count': 1}, 'with a count')
+        for size in (room + 1, 110_000):
+            sent(size)
+            got = client.deliver()
+            expect((headers_of(got), got.properties['message_id']),
+                   (replaced, 'id'), 'headers of %d bytes' % size)
+        mqtt.publish('converted', b'body', properties=b'\x26' + text('h') + text('v' * 5000))
+        expect(headers_of(client.deliver()), replaced, 'user properties of MQTT')
+
+
+@row(48)
+def direct_replies_to_a_client_that_does_not_read_are_dropped(node):
+    mute, server = amqp091(node), amqp091(node)
+    mute.consume(1, 'amq.rabbitmq.reply-to', no_ack=True)
+    queue = server.queue(1)
+    server.consume(1, queue, no_ack=True)
+    mute.publish(1, '', queue, props=raw.properties(reply_to='amq.rabbitmq.reply-to'))
+    address = server.deliver().properties['reply_to']
+    for _ in range(60):
+        server.publish(1, '', address, bytes(MIB))
+        server.passive(1, address)  # it is answered behind the reply
+    mute.method(1, 'basic.qos')
+    count = 0
+    while mute.read().name == 'basic.deliver':
+        count += 1
+    expect(16 <= count < 40, True, '%d replies' % count)
+
+
+@row(8)
+def transactions_continue_when_a_disk_alarm_turns_into_a_memory_alarm(node):
+    node.declare(1, 'turned')
+    client = amqp091(node, capabilities={})
+    client.rpc(1, 'tx.select')
+    client.publish(1, '', 'turned', b'before')
+    client.passive(1, 'turned')
+    with Stomp(node.at('stomp')) as stomp:
+        send = frame('SEND', destination='/amq/queue/turned', transaction='t')
+        stomp.ask('BEGIN', transaction='t')
+        stomp.send(send)
+        stomp.ask('BEGIN', transaction='unused')
+        with contextlib.ExitStack() as disk:
+            disk.enter_context(disk_alarm(node))
+            client.publish(1, '', 'turned', b'during')
+            client.method(1, 'tx.commit')
+            stomp.send(send + frame('COMMIT', transaction='t'))
+            await_blocked(node, 2)
+            expect(node.queue('turned')['messages'], 0, 'messages during the disk alarm')
+            with memory_alarm(node):
+                disk.close()
+                client.expect('tx.commit-ok', 1)
+                node.await_messages('turned', 4)
+
+
 # --- AMQP 0-9-1 ---
 
 @row(8)
@@ -139,6 +240,18 @@ def amqp091_frames_messages_and_channels(node):
     client = amqp091(node)
     client.send(struct.pack('>BHI', raw.METHOD, 1, 131_073))
     client.expect_close(0, 501, 'FRAME_ERROR', starts=True, answer=False)
+
+
+@row(8)
+def amqp091_nested_tables(node):
+    def declare(depth):
+        client = amqp091(node)
+        client.method(1, 'queue.declare', exclusive=True, arguments=functools.reduce(
+            lambda inner, _: {'a': inner}, range(depth - 1), {}))
+        return client.read()
+    expect(declare(64).name, 'queue.declare-ok', 'at the limit')
+    refusal = declare(66)
+    expect((refusal.name, refusal.reply_code), ('connection.close', 501), 'above it')
 
 
 @row(96)
@@ -324,6 +437,25 @@ def amqp10_transfers_after_an_alarm_has_closed_the_window(node):
             pass
         node.await_messages('amqp10', 2 * 35 + 1)
     node.ctl(1, 'delete_queue', 'amqp10')
+
+
+@row(24)
+def amqp10_transfers_after_an_alarm_may_take_an_eighth_of_the_watermark(node):
+    node.declare(1, 'eighth')
+    node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', str(48 * MIB))
+    try:
+        with Amqp10(node.at('amqp')) as client:
+            client.attach(0, '/queues/eighth')
+            with disk_alarm(node):
+                expect(client.reply(FLOW)[1], 0, 'the window')
+                for _ in range(54):
+                    client.transfer(0, data_section(PART))
+                await_blocked(node, 1)
+                node.await_messages('eighth', 53)  # the last of these exceeds 6 MiB
+            node.await_messages('eighth', 54)
+    finally:
+        node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', str(WATERMARK))
+        node.ctl(1, 'delete_queue', 'eighth')
 
 
 @row(32)

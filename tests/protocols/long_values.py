@@ -123,6 +123,24 @@ def stomp_receipts_behind_an_unconfirmed_message_pause_the_connection(arguments)
                 expect(client.reply().headers['receipt-id'], receipt, 'the receipt')
 
 
+def a_shovel_fits_converted_headers_into_the_frames_of_its_destination(arguments):
+    with Nodes(arguments) as node:
+        node.start_stopped()
+        for queue in ('from', 'to'):
+            node.declare(1, queue)
+        node.ctl(1, 'set_parameter', 'shovel', 's', json.dumps({
+            'src-uri': 'amqp://', 'src-queue': 'from', 'dest-queue': 'to',
+            'dest-uri': 'amqp://%s:%d?frame_max=4096' % node.at('amqp')}))
+        with Amqp10(node.at('amqp')) as client:
+            client.attach(0, '/queues/from')
+            client.publish(0, encode(Described(ulong(0x74), {'h': 'v' * 5000}),
+                                     Described(ulong(0x75), b'body')))
+        node.await_messages('to', 1)
+        with node.connect(1) as connection:
+            _, properties, body = connection.channel().basic_get('to')
+        expect((properties.headers, body), ({'x-headers-too-large': True}, b'body'), 'the message')
+
+
 def a_stomp_error_names_no_answered_receipt(arguments):
     with Nodes(arguments) as node:
         node.start_stopped()
@@ -138,4 +156,5 @@ if __name__ == '__main__':
                         initial_frame_max_limits_both_versions_of_amqp,
                         long_consumer_names_work_across_nodes,
                         stomp_receipts_behind_an_unconfirmed_message_pause_the_connection,
+                        a_shovel_fits_converted_headers_into_the_frames_of_its_destination,
                         a_stomp_error_names_no_answered_receipt], arguments_of(__doc__)))

@@ -157,6 +157,29 @@ def new_topics_are_refused_at_the_limit(arguments):
                             {**wanted, long_topic(0): b'replaced', long_topic(count): b'new'})
 
 
+def a_lowered_watermark_lowers_the_limit_but_not_during_an_alarm(arguments):
+    def set_watermark(size):
+        node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', str(size))
+    count = WATERMARK * 3 // 4 // 2 // (640 + len(long_topic(0)))
+    with Nodes(arguments, settings=SMALL) as node:
+        node.start_stopped()
+        set_watermark(WATERMARK * 3 // 4)
+        with client(node) as sender:
+            expect([sender.publish(long_topic(number), b'first', retain=True)
+                    for number in range(count + 1)],
+                   [NO_SUBSCRIBERS] * count + [QUOTA_EXCEEDED], 'the reason codes')
+            with client(node, 1, 'leaving') as leaving:
+                leaving.subscribe('in')
+                raise_alarm(node, 'memory')
+                leaving.send(leaving.publish_packet('last', b'words', 0, flags=1) + packet(0xe0))
+                leaving.rest()
+            node.await_messages(RETAINED, count + 1)
+            set_watermark(WATERMARK)
+            expect(sender.publish(long_topic(count), b'new', retain=True), NO_SUBSCRIBERS,
+                   'with the configured watermark')
+            expect_retained(sender, 'last', 1, {'last': b'words'})
+
+
 def the_limit_holds_for_a_publisher_on_another_node(arguments):
     with Nodes(arguments, 3, SMALL) as nodes:
         nodes.start_stopped()
@@ -263,6 +286,7 @@ if __name__ == '__main__':
     sys.exit(run_cases([
         bodies_leave_memory_and_survive_failover_and_restart,
         idle_subscribers_hold_little_and_miss_no_replacement, new_topics_are_refused_at_the_limit,
+        a_lowered_watermark_lowers_the_limit_but_not_during_an_alarm,
         the_limit_holds_for_a_publisher_on_another_node, clearing_passes_an_alarm,
         what_passes_one_alarm_is_limited, a_blocked_subscriber_drains_its_queue,
         a_blocked_subscriber_can_leave], arguments_of(__doc__)))
