@@ -66,6 +66,12 @@ class Publisher {
                           std::uint64_t body_size, std::string_view reply_name) {
     return AuthorisedMessage(create(route, properties, body_size, reply_name));
   }
+  // The memory of the CC and BCC keys of the last begin(), which defer() keeps beside the message.
+  std::size_t extra_key_bytes() const {
+    std::size_t size = extra_keys_.capacity() * sizeof(std::string);
+    for (const std::string& key : extra_keys_) size += key.size();
+    return size;
+  }
   // The same checks for a complete message in any format. A large body is shared.
   AuthorisedMessage authorise(queue::MessageRef message);
   // An AMQP 0-9-1 message must be that of the last begin() or authorise().

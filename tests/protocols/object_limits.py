@@ -316,5 +316,17 @@ def partly_received_frames_count_towards_the_alarm(node, other):
     expect_served(other)
 
 
+@row(40)
+def routing_keys_count_in_transactions(node, other):
+    client = amqp091(node)
+    client.rpc(1, 'tx.select')
+    properties = raw.properties(headers={'CC': ['k'] * 20_000})
+    for _ in range(20):  # 2.4 MB on the wire, and 1 MiB each once they are decoded
+        client.publish(1, 'amq.direct', 'k', props=properties)
+    client.expect_close(1, 406, 'PRECONDITION_FAILED - the open transactions of a connection may '
+                                'hold 16777216 bytes')
+    expect_served(other)
+
+
 if __name__ == '__main__':
     sys.exit(run_cases(CASES, arguments_of(__doc__)))

@@ -319,18 +319,21 @@ void Channel::handle(const amqp::TxRollback&) {
 
 // A message counts in full from its header on.
 bool Channel::add_to_transaction() {
-  const std::size_t size = incoming_.message->footprint() + TransactionBudget::kEntryBytes;
+  const std::size_t keys = session_.publisher().extra_key_bytes();
+  const std::size_t size = incoming_.message->footprint() + keys + TransactionBudget::kEntryBytes;
   if (auto reason = connection_.transactions().add(connection_.services(), size)) {
     fail(limit_exceeded(std::move(*reason)));
     return false;
   }
   uncommitted_bytes_ += size;
+  uncommitted_keys_.set(uncommitted_keys_.size() + keys);
   return true;
 }
 
 void Channel::release_uncommitted() {
   if (!has_uncommitted()) return;
   connection_.transactions().release(std::exchange(uncommitted_bytes_, 0));
+  uncommitted_keys_.set(0);
   connection_.services().body_turns.finished(connection_);
 }
 

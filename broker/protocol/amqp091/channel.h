@@ -20,6 +20,7 @@
 #include "broker/codec/amqp091/methods.h"
 #include "broker/protocol/amqp091/connection.h"
 #include "broker/protocol/amqp091/topology_methods.h"
+#include "broker/session/held_bytes.h"
 #include "broker/session/session.h"
 
 namespace ringtail::broker {
@@ -137,6 +138,7 @@ class Channel final : private SessionEvents {
   std::size_t kept_at_ = 0;  // of the first frame not yet handled
   Incoming incoming_;
   std::size_t uncommitted_bytes_ = 0;
+  CountedBytes uncommitted_keys_;  // CC and BCC
 };
 
 }  // namespace ringtail::broker
