@@ -203,6 +203,7 @@ void encode_will_request(const Letter& letter, EncodedLetter& out) {
   header.set_user(own.user);
   header.set_life(own.life);
   header.set_delay_s(own.delay_s);
+  header.set_spares_delayed(own.spares_delayed);
   if (own.will) queue::encode_message(*own.will, *header.mutable_head(), out.body);
   runtime::write_header(header, out);
 }
@@ -219,6 +220,7 @@ Result<LetterPtr> decode_will_request(std::string_view bytes, Octets body) {
   letter->user = header.user();
   letter->life = header.life();
   letter->delay_s = header.delay_s();
+  letter->spares_delayed = header.spares_delayed();
   if (header.head().empty() && body.empty()) return LetterPtr(std::move(letter));
   auto will = queue::decode_message(header.head(), body);
   if (!will.ok()) return will.status();
@@ -237,7 +239,7 @@ void encode_will_reply(const Letter& letter, EncodedLetter& out) {
 Result<LetterPtr> decode_will_reply(std::string_view bytes, Octets body) {
   wire::WillReply header;
   if (!runtime::read_header(bytes, header) || !body.empty() || header.outcome() == 0 ||
-      header.outcome() > static_cast<std::uint32_t>(WillReply::Outcome::kUnavailable))
+      header.outcome() > static_cast<std::uint32_t>(WillReply::Outcome::kDenied))
     return corrupt("an invalid header");
   auto letter = std::make_unique<WillReply>();
   letter->request = header.request();

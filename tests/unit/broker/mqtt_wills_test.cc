@@ -78,6 +78,7 @@ TEST_CASE("the table of wills counts their bytes and orders them by time") {
 TEST_CASE("requests about wills cross between nodes, and unknown values are refused") {
   WillRequest request;
   request.action = WillRequest::Action::kResume;
+  request.spares_delayed = true;
   request.client_id = "device";
   request.user = "user";
   request.life = 3;
@@ -88,12 +89,13 @@ TEST_CASE("requests about wills cross between nodes, and unknown values are refu
   const auto& got = runtime::letter_cast<WillRequest>(*result.value());
   CHECK((got.action == request.action && got.client_id == "device" && got.user == "user"));
   CHECK((got.life == 3 && got.delay_s == 20 && got.will->copy_body() == "gone"));
+  CHECK(got.spares_delayed);
   request.action = WillRequest::Action{6};
   CHECK_FALSE(through_codec(request).ok());
   WillReply reply;
-  reply.outcome = WillReply::Outcome::kFull;
+  reply.outcome = WillReply::Outcome::kDenied;
   CHECK(runtime::letter_cast<WillReply>(*through_codec(reply).value()).outcome == reply.outcome);
-  reply.outcome = WillReply::Outcome{4};
+  reply.outcome = WillReply::Outcome{5};
   CHECK_FALSE(through_codec(reply).ok());
 }
 
