@@ -167,7 +167,7 @@ queue::MessageRef Publisher::create(RouteView route, std::span<const std::uint8_
   if ((given.has_user_id || given.has_expiration) && !check_properties(route, given, traits)) {
     return {};
   }
-  extra_keys_.clear();
+  if (!extra_keys_.empty()) take_extra_keys();
   if (given.has_headers || given.has_reply_to) {
     return begin_rewritten(route, properties, body_size, reply_name, given, traits);
   }
@@ -232,8 +232,16 @@ bool Publisher::read_extra_keys(RouteView route, std::span<const std::uint8_t> h
     while (walk.next(item)) {
       if (const auto key = item.as_text()) extra_keys_.emplace_back(*key);
     }
+    std::size_t size = extra_keys_.capacity() * sizeof(std::string);
+    for (const std::string& key : extra_keys_) size += key.size();
+    extra_key_bytes_.set(size);
   }
   return true;
+}
+
+std::vector<std::string> Publisher::take_extra_keys() {
+  extra_key_bytes_.set(0);
+  return std::exchange(extra_keys_, {});
 }
 
 // --- routing ------------------------------------------------------------------------------------
@@ -241,7 +249,7 @@ bool Publisher::read_extra_keys(RouteView route, std::span<const std::uint8_t> h
 void Publisher::defer(const AuthorisedMessage& message, bool mandatory,
                       std::vector<DeferredPublish>& to) {
   if (!find_targets(*message, extra_keys_, mandatory, true)) return;
-  to.push_back({message.get(), std::exchange(extra_keys_, {}), mandatory});
+  to.push_back({message.get(), take_extra_keys(), mandatory});
 }
 
 // An exchange that was deleted since the publish routes to nothing.

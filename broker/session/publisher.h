@@ -14,6 +14,7 @@
 #include "broker/session/allowed_keys.h"
 #include "broker/session/authorised_message.h"
 #include "broker/session/confirms.h"
+#include "broker/session/held_bytes.h"
 #include "broker/session/lost_publishes.h"
 #include "broker/session/session_context.h"
 #include "broker/session/unrouted_publishes.h"
@@ -67,17 +68,14 @@ class Publisher {
     return AuthorisedMessage(create(route, properties, body_size, reply_name));
   }
   // The memory of the CC and BCC keys of the last begin(), which defer() keeps beside the message.
-  std::size_t extra_key_bytes() const {
-    std::size_t size = extra_keys_.capacity() * sizeof(std::string);
-    for (const std::string& key : extra_keys_) size += key.size();
-    return size;
-  }
+  std::size_t extra_key_bytes() const { return extra_key_bytes_.size(); }
   // The same checks for a complete message in any format. A large body is shared.
   AuthorisedMessage authorise(queue::MessageRef message);
-  // An AMQP 0-9-1 message must be that of the last begin() or authorise().
+  // An AMQP 0-9-1 message must be that of the last begin() or authorise(), and is published once.
   void publish(const AuthorisedMessage& message, bool mandatory) {
     if (message->format() != queue::Format::kAmqp091) return publish_foreign(message, mandatory);
     if (find_targets(*message, extra_keys_, mandatory, true)) send(message.get(), mandatory);
+    if (!extra_keys_.empty()) take_extra_keys();
   }
 
   void settled(queue::Settled& letter);
@@ -130,6 +128,7 @@ class Publisher {
                                     const amqp::PropertyTraits& given,
                                     const queue::Message::Traits& traits);
   bool read_extra_keys(RouteView route, std::span<const std::uint8_t> headers);
+  std::vector<std::string> take_extra_keys();
 
   // For another format than AMQP 0-9-1.
   void publish_foreign(const AuthorisedMessage& message, bool mandatory);
@@ -165,6 +164,7 @@ class Publisher {
 
   // Of the message being published.
   std::vector<std::string> extra_keys_;  // from the headers CC and BCC
+  CountedBytes extra_key_bytes_;
   std::vector<const cluster::metadata::QueueRecord*> routed_;
   std::vector<QueueLink*> targets_;
   std::vector<const Exchange*> remembering_;  // recent-history exchanges on its way

@@ -328,5 +328,16 @@ def routing_keys_count_in_transactions(node, other):
     expect_served(other)
 
 
+@row(40)
+def channels_do_not_keep_the_routing_keys_of_their_last_message(node, other):
+    client = amqp091(node)
+    properties = raw.properties(headers={'CC': ['k'] * 20_000})
+    for channel in range(2, 102):  # 100 MiB of decoded keys
+        client.rpc(channel, 'channel.open')
+        client.publish(channel, 'amq.direct', 'k', props=properties)
+        client.rpc(channel, 'basic.qos')
+    expect_served(other)
+
+
 if __name__ == '__main__':
     sys.exit(run_cases(CASES, arguments_of(__doc__)))
