@@ -54,7 +54,7 @@ def row(growth_mib):
                 grown = peak_mib(node) - before
                 other.ask('SEND', b'served', destination='/topic/other')
                 expect(other.receive().body, b'served', 'the message of the other client')
-            if node.slow == 1 and grown > growth_mib:  # sanitizers keep freed memory
+            if node.slow <= 2 and grown > growth_mib:  # sanitizers keep freed memory
                 raise Wrong('the node has grown by %d MiB' % grown)
         CASES.append(case)
         return case

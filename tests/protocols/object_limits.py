@@ -59,7 +59,7 @@ def row(growth_mib):
                     finally:
                         raw.close_all()
                     grown = peak_mib(node) - before
-                if node.slow == 1 and grown > growth_mib:  # sanitizers keep freed memory
+                if node.slow <= 2 and grown > growth_mib:  # sanitizers keep freed memory
                     raise Wrong('the node has grown by %d MiB' % grown)
         CASES.append(case)
         return case

@@ -54,7 +54,7 @@ def expect_pause(nodes, other, send, handled, total):
                 count = other.passive(1, 'near')[0]
             expect(count in handled, True, '%d messages during the pause' % count)
             grown = peak_mib(nodes) - before
-            if nodes.slow == 1 and grown > GROWTH_MIB:
+            if nodes.slow <= 2 and grown > GROWTH_MIB:
                 raise Wrong('the node has grown by %d MiB' % grown)
         finally:
             nodes.thaw(3)
