@@ -6,6 +6,8 @@ import contextlib
 import functools
 import json
 import re
+import resource
+import socket
 import struct
 import sys
 import urllib.error
@@ -271,8 +273,8 @@ def log_in_with_large_properties(node):
     return client, client.read()
 
 
-@row(96)
-def connections_are_limited(node, other):
+def fill_connections(node):
+    """The admitted connections, and the connection.close that refused the next one."""
     for _ in range(10):  # so that the usual limit on descriptors is enough
         open_channels(amqp091(node, channels=0), 2000)
     admitted = []
@@ -280,8 +282,14 @@ def connections_are_limited(node, other):
         admitted.append(last[0])
         if len(admitted) == 500:
             raise Wrong('500 connections are admitted')
-    expect(last[1].reply_code, 530, 'the reply code')
-    expect_part('is %d: %s' % (LIMIT, CROWDED), last[1].reply_text, 'the reply text')
+    return admitted, last[1]
+
+
+@row(96)
+def connections_are_limited(node, other):
+    admitted, refusal = fill_connections(node)
+    expect(refusal.reply_code, 530, 'the reply code')
+    expect_part('is %d: %s' % (LIMIT, CROWDED), refusal.reply_text, 'the reply text')
     with contextlib.ExitStack() as stack:
         for _ in range(2):  # the refused connection no longer counts
             stack.enter_context(Wire(node.at('amqp'))).send(raw.HEADER)
@@ -299,6 +307,26 @@ def connections_are_limited(node, other):
     for client in admitted:
         client.close_socket()
     node.await_that('the release', lambda: figure(node, 'mem_connections') < LIMIT * 3 // 4)
+    amqp091(node)
+
+
+@row(112)
+def sockets_without_a_login_are_limited(node, other):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    fill_connections(node)
+    with contextlib.ExitStack() as stack:
+        def is_greeted():
+            client = stack.enter_context(socket.create_connection(node.at('amqp'), TIMEOUT_S))
+            with contextlib.suppress(ConnectionError):
+                client.sendall(raw.HEADER)
+                return client.recv(1) != b''
+            return False
+        expect(all(is_greeted() for _ in range(2500)), False, 'every socket is served')
+        expect(round(figure(node, 'mem_connections') / MIB), 72, 'their memory, in MiB')
+        node.await_log(1, 'raise vm_memory_high_watermark')
+        expect_served(other)
+    raw.close_all()
+    node.await_that('the release', lambda: figure(node, 'mem_connections') < MIB)
     amqp091(node)
 
 
