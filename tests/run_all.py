@@ -194,7 +194,7 @@ def run_lint(runner):
     for tool in ("lint_layers", "lint_style", "lint_new_code"):
         runner.run(tool, [sys.executable, f"tools/{tool}.py"], 900)
     runner.run("gen_amqp10", [sys.executable, "tools/gen_amqp10.py", "--check"], 60)
-    for test in ("lint_test", "run_all_test", "ports_test", "new_code_test"):
+    for test in ("lint_test", "run_all_test", "ports_test", "new_code_test", "limits_test"):
         runner.run(test, [sys.executable, f"tests/lint/{test}.py"], 300, tally_of_unittest)
 
 
@@ -333,7 +333,9 @@ def run_access(runner):
     run_clusters(runner, "access", [("access_table", "../access/table.py", "1")]
                  + [(name, f"../protocols/{name}.py", "1") for name in (
                      "routing_keys", "mqtt_access", "limits", "long_values", "mqtt_limits",
-                     "mqtt_retained")])
+                     "mqtt_retained", "object_limits", "paused_input")]
+                 + [("backend_limits", "../auth/backend_limits.py", "1"),
+                    ("fixed_limits", "fixed_limits.py", "1")])
 
 
 def run_page(runner):
