@@ -426,7 +426,9 @@ def amqp10_transfers_after_an_alarm_has_closed_the_window(node):
         leaving.attach(2, '/queues/amqp10')
         with memory_alarm(node):
             for one in (client, leaving):
-                expect(one.reply(FLOW)[1], int(one is leaving), 'the window')
+                while (window := one.reply(FLOW)[1]) > 1:  # sent before the alarm
+                    pass
+                expect(window, int(one is leaving), 'the window')
                 for _ in range(36):
                     last = one.transfer(0, data_section(PART))
             await_blocked(node, 2)
