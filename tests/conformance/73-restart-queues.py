@@ -51,8 +51,9 @@ def what_a_start_has_read_does_not_stay_in_memory():
         publish(conn, 1, 'read', [large(number, 4096) for number in range(4000)])
         conn.rpc(1, 'queue.purge', queue='read')
         kept.again(kill=True)
-        # 58 MiB after reading, and 17 without. The allocator keeps a few; a sanitizer keeps all.
-        wait_for('the memory is given back', lambda: SLOW > 1 or kept.node.rss_kib() < 32 * 1024)
+        # Up to 45 MiB after reading, and 4 without. The allocator may keep 11; a sanitizer all.
+        wait_for('the memory is given back',
+                 lambda: SLOW > 1 or kept.node.rss_kib('RssAnon') < 19 * 1024)
 
 
 @case(only=HAVE)

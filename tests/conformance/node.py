@@ -106,8 +106,8 @@ class Node:
         except subprocess.TimeoutExpired:
             return None
 
-    def rss_kib(self):
-        return rss_kib(self.pid)
+    def rss_kib(self, field='VmRSS'):
+        return rss_kib(self.pid, field)
 
     def __enter__(self):
         try:
@@ -124,9 +124,9 @@ class Node:
         self._dir.cleanup()
 
 
-def rss_kib(pid):
+def rss_kib(pid, field='VmRSS'):
     with open('/proc/%d/status' % pid, encoding='ascii') as status:
         for line in status:
-            if line.startswith('VmRSS:'):
+            if line.startswith(field + ':'):
                 return int(line.split()[1])
     raise AssertionError('process %d is gone' % pid)
