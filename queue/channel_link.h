@@ -26,8 +26,10 @@ struct ChannelLink : boost::intrusive::list_base_hook<> {
   const std::uint64_t serial;  // never used again in this queue
   // Ordered, so that whatever happens to all of them happens in the same order in every run.
   std::map<ConsumerId, std::unique_ptr<Consumer>> consumers;
-  UnackedList held;
-  bool moves = false;  // it holds messages by Take, so no client has seen them
+  UnackedList held;           // oldest first
+  std::uint64_t sent_ms = 0;  // when its latest batch of deliveries, or its latest get, began
+  std::uint32_t got = 0;      // how many of `held` have no consumer
+  bool moves = false;         // it holds messages by Take, so no client has seen them
 
   std::unique_ptr<Deliver> deliver;  // gathered deliveries
   std::size_t last_batch = 0;        // how many the last letter had: the next one's expected size

@@ -41,6 +41,7 @@ void ChannelLinks::clear() {
 void ChannelLinks::begin_batch(ChannelLink& link) {
   // A channel that got many deliveries in the last turn may get few in this one.
   constexpr std::size_t kReserveMax = 1024;
+  link.sent_ms = shard_.env().clock().monotonic_ms();
   link.deliver = std::make_unique<Deliver>(qid());
   link.deliver->deliveries.reserve(std::min(link.last_batch, kReserveMax));
   mark_unflushed(link);

@@ -43,6 +43,21 @@ void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive) {
   if (active_ == nullptr) activate_next();
 }
 
+HolderState Consumers::state_of(const Consumer& consumer) const {
+  if (consumer.cancelled()) return HolderState::kCancelled;
+  if (!is_active(consumer)) return HolderState::kStandby;
+  if (consumer.can_take()) return HolderState::kReady;
+  if (!consumer.written_messages_.open() || !consumer.written_bytes_.open()) {
+    return HolderState::kNotReading;
+  }
+  const bool at_own_prefetch =
+      consumer.unacked_limit_ != 0 && consumer.unacked_ >= consumer.unacked_limit_;
+  if (at_own_prefetch || consumer.paused_ || (!consumer.no_ack_ && !consumer.channel_has_room())) {
+    return HolderState::kAtPrefetch;
+  }
+  return HolderState::kNoCredit;
+}
+
 void Consumers::activate_next() {
   active_ = nullptr;
   if (waiting_.empty()) return;

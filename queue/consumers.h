@@ -18,6 +18,7 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/credit.h"
 #include "broker/runtime/limits.h"
+#include "queue/flow_facts.h"
 #include "queue/letters.h"
 
 namespace ringtail::queue {
@@ -113,6 +114,7 @@ class Consumers {
   bool is_active(const Consumer& consumer) const {
     return !consumer.cancelled() && (!single_active_ || active_ == &consumer);
   }
+  HolderState state_of(const Consumer& consumer) const;
 
   // Who takes the next message; null: nobody can.
   Consumer* next() {

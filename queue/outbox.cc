@@ -200,6 +200,26 @@ const Outbox::Line* Outbox::find_away() const {
   return nullptr;
 }
 
+std::vector<BlockedTarget> Outbox::blocked_targets(std::uint64_t now_ms) const {
+  using Reason = BlockedTarget::Reason;
+  std::vector<BlockedTarget> blocked;
+  for (const auto& [target, line] : lines_) {
+    const auto refusals = line.refusals.summary(now_ms);
+    const std::uint64_t waiting = line.owed.size();
+    if (waiting > 0 && line.gone) {
+      if (at_least_once_) blocked.push_back({Reason::kNoRoute, {}, waiting, {}});
+    } else if (waiting > 0 && !line.full && is_stalled(line)) {
+      blocked.push_back({Reason::kDown, line.name, waiting, {}});
+    } else if (refusals.count > 0 && !at_least_once_) {
+      blocked.push_back({Reason::kFull, line.name, 0, refusals});
+    } else if (waiting > 0 && refusals.count > 0 &&
+               (line.full || refusals.last_ms_ago < 2 * kRetryMaxMs)) {
+      blocked.push_back({Reason::kFull, line.name, waiting, {}});
+    }
+  }
+  return blocked;
+}
+
 void Outbox::tell_if_stuck() {
   if (told_ || !is_stuck()) return;
   const Line* away = find_away();
@@ -428,7 +448,7 @@ void Outbox::on_settled(Line& line, const Settled& settled) {
         hold(line, number);
         break;
       }
-      log_refusal(line);
+      note_refusal(line);
     }
     arrived(number, true);
     line.settle_first();
@@ -441,7 +461,8 @@ void Outbox::on_settled(Line& line, const Settled& settled) {
   owner_.outbox_moved();
 }
 
-void Outbox::log_refusal(Line& line) {
+void Outbox::note_refusal(Line& line) {
+  line.refusals.add(shared_.shard_.env().clock().monotonic_ms());
   if (std::exchange(line.refusal_logged, true)) return;
   runtime::log(runtime::LogLevel::kWarning, "queue",
                "queue '{}' in vhost '{}' is full or damaged: messages for it from queue '{}' {}; "
@@ -494,7 +515,7 @@ void Outbox::end(bool for_good) {
 
 void Outbox::hold(Line& line, std::uint64_t from) {
   if (!line.rewind_to(from)) return;
-  log_refusal(line);
+  note_refusal(line);
   go_on();
   if (retry_timer_ != nullptr) return;
   retry_timer_ = shared_.shard_.env().timers().make([this] {

@@ -50,6 +50,7 @@
 #include "cluster/metadata/view.h"
 #include "queue/dead_letters.h"
 #include "queue/entry.h"
+#include "queue/flow_facts.h"
 #include "queue/letters.h"
 #include "queue/outbox_line.h"
 #include "queue/outbox_marks.h"
@@ -159,6 +160,7 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   }
   // It is busy, and will be until a target comes back.
   bool is_stuck() const { return is_busy() && !pages_out_ && find_away() != nullptr; }
+  std::vector<BlockedTarget> blocked_targets(std::uint64_t now_ms) const;
   // For a letter that never was in the queue, and so cannot be paged out.
   bool has_room_for(const DeadLetter& letter) const;
   // The run that begins with this number is safe, wherever the queue lives on.
@@ -243,7 +245,7 @@ class Outbox final : public runtime::Actor, private runtime::TurnTask {
   void check_mark(Line& line, const Inspected& answer);
   void on_settled(Line& line, const Settled& settled);
   void hold(Line& line, std::uint64_t from);
-  void log_refusal(Line& line);
+  void note_refusal(Line& line);
   void pass_over_gone();
   Line& unrouted();
   bool is_orphan(std::uint64_t number) const;

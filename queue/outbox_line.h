@@ -8,6 +8,7 @@
 #include <limits>
 #include <string>
 
+#include "broker/runtime/burst.h"
 #include "broker/runtime/ids.h"
 
 namespace ringtail::queue {
@@ -56,6 +57,7 @@ struct OutboxLine {
   bool silent = false;  // and at the look before
   bool full = false;    // nothing is sent until the next retry
   bool refusal_logged = false;
+  runtime::Burst refusals;  // letters that it rejected, or attempts if they are sent again
   Mark mark = Mark::kUnknown;
   std::uint64_t request = 0;  // the last one for the mark
   std::uint64_t highest_sent = 0;

@@ -19,12 +19,17 @@ class PendingConfirms {
     runtime::Address channel;
     std::uint64_t from;  // the channel's publish numbers
     std::uint64_t up_to;
+    std::uint64_t since_ms;
   };
 
   bool empty() const { return batches_.empty(); }
   // What the newest batch waits for; 0 if there is none.
   store::JournalPosition last_position() const { return empty() ? 0 : batches_.back().position; }
   std::uint64_t last_written() const { return empty() ? 0 : batches_.back().written; }
+  // When the oldest batch began to wait; `now_ms` if there is none.
+  std::uint64_t since_ms(std::uint64_t now_ms) const {
+    return empty() ? now_ms : batches_.front().since_ms;
+  }
   void add(const Batch& batch) { batches_.push_back(batch); }
 
   // Settles the batches that wait no longer. Returns whether the next one waits for the journal.

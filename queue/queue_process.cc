@@ -6,6 +6,7 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/stray_letter.h"
 #include "queue/browser.h"
+#include "queue/holders.h"
 
 namespace ringtail::queue {
 
@@ -215,6 +216,7 @@ void QueueProcess::deliver(Consumer& consumer, Entry entry, Terms terms, bool ke
   if (consumer.numbered()) delivery.number = store::number_of(entry.position());
   if (terms.returns() != 0) delivery.delivery_count = delivery_count(terms);
   if (consumer.no_ack()) {
+    progress_ms_ = link.sent_ms;
     if (kept) {
       gone(entry, terms);
     } else if (ring_ != nullptr) [[unlikely]] {
@@ -305,9 +307,12 @@ void QueueProcess::give(const WaitingGet& get) {
     result->messages_ready = state_.ready();
     result->consumer_timeout_ms = consumer_timeout();
     if (get.no_ack) {
+      progress_ms_ = now_ms();
       gone(entry, terms);
     } else {
-      result->token = unacked_.hold(std::move(entry), terms, links_.find_or_add(get.from), nullptr);
+      ChannelLink& link = links_.find_or_add(get.from);
+      link.sent_ms = now_ms();
+      result->token = unacked_.hold(std::move(entry), terms, link, nullptr);
     }
   } else {
     ++counts_[MessageEvent::kGetEmpty];
@@ -338,6 +343,7 @@ void QueueProcess::fill_batch(const WaitingGet& take, Taken& batch) {
   constexpr std::size_t kBatchBytes = 4 * 1024 * 1024;
   ChannelLink& link = links_.find_or_add(take.from);
   link.moves = true;
+  link.sent_ms = now_ms();
   std::size_t bytes = 0;
   bool older_behind = false;
   while (batch.deliveries.size() + batch.passed < take.batch && bytes < kBatchBytes &&
@@ -404,6 +410,7 @@ bool QueueProcess::describe(BrowsedMessage& message, Terms terms) const {
 void QueueProcess::on_ack(const Ack& letter) {
   ChannelLink* link = links_.find(letter.from);
   if (link == nullptr) return;
+  progress_ms_ = now_ms();
   for (const DeliveryToken token : letter.tokens) {
     Unacked::Held held = unacked_.release(token, *link);
     if (!held.entry) continue;
@@ -656,23 +663,13 @@ std::uint64_t QueueProcess::head_timestamp() const {
   return earliest;
 }
 
+std::vector<ConsumerStats> QueueProcess::holders() const {
+  return list_holders(links_, consumers_, now_ms());
+}
+
 std::vector<ConsumerStats> QueueProcess::consumer_stats() const {
-  std::vector<ConsumerStats> all;
-  for (const auto& [address, link] : links_) {
-    for (const auto& [id, consumer] : link.consumers) {
-      if (consumer->cancelled()) continue;
-      ConsumerStats stats;
-      stats.channel = address;
-      stats.id = id;
-      stats.tag = consumer->tag();
-      stats.ack_required = !consumer->no_ack();
-      stats.exclusive = consumers_.is_exclusive(*consumer);
-      stats.active = consumers_.is_active(*consumer);
-      stats.priority = consumer->priority();
-      stats.prefetch = consumer->prefetch();
-      all.push_back(std::move(stats));
-    }
-  }
+  std::vector<ConsumerStats> all = holders();
+  std::erase_if(all, [](const ConsumerStats& one) { return !one.is_consumer(); });
   return all;
 }
 

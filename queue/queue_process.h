@@ -32,6 +32,7 @@
 #include "queue/consumers.h"
 #include "queue/delivery_order.h"
 #include "queue/discard.h"
+#include "queue/flow_facts.h"
 #include "queue/letters.h"
 #include "queue/mirror/contents.h"
 #include "queue/mirror/master_ring.h"
@@ -52,18 +53,6 @@
 namespace ringtail::queue {
 
 class Browser;
-
-// One consumer, for listings.
-struct ConsumerStats {
-  runtime::Address channel;
-  ConsumerId id = 0;
-  std::string tag;
-  bool ack_required = true;
-  bool exclusive = false;
-  bool active = true;  // false: waits behind the single active consumer
-  std::int32_t priority = 0;
-  std::uint32_t prefetch = 0;
-};
 
 // Made by its shard's registry when the queue is declared, destroyed by it when the queue was
 // removed.
@@ -89,6 +78,10 @@ class QueueProcess final : public runtime::Actor,
   void receive(runtime::LetterPtr letter) noexcept override;
   QueueStats stats() const;
   std::vector<ConsumerStats> consumer_stats() const;
+  // The same, and all others who hold messages.
+  std::vector<ConsumerStats> holders() const;
+  // Its cost does not depend on the number of messages or consumers.
+  FlowFacts flow_facts() const;
   // It is empty while a consumer of priority 0 or more waits for a message.
   bool is_starved() { return state_.ready() == 0 && consumers_.has_ready(0); }
   // The metadata has forgotten the queue: tells the consumers and gives the messages away. To be
@@ -272,6 +265,7 @@ class QueueProcess final : public runtime::Actor,
   // Before anything changes; once for all that comes together.
   void look_at_rates() {
     const std::uint64_t now = now_ms();
+    if (state_.ready() + unacked_.count() == 0) progress_ms_ = now;
     if (rates_.due(now)) [[unlikely]]
       rates_.note(now, rated());
   }
@@ -448,6 +442,7 @@ class QueueProcess final : public runtime::Actor,
   Consumers consumers_;
   QueueCounts counts_;  // since the queue began
   runtime::Rates<kQueueEvents + 2> rates_;
+  std::uint64_t progress_ms_ = now_ms();  // when it was last empty, or a message was consumed
 
   DeliveryOrder order_;
   std::uint64_t delivered_before_ = 0;   // by a former master or run, at most up to this number

@@ -167,8 +167,9 @@ void QueueProcess::refuse_publish(const Address& channel, std::uint64_t number,
                                   MessageRef message) {
   ChannelLink& link = links_.find_or_add(channel);
   link.rejected.push_back(number);
-  if (message && rules_ != nullptr &&
-      rules_->options.overflow == cluster::metadata::Overflow::kRejectPublishDlx) {
+  if (!message || rules_ == nullptr) return;
+  if (rules_->refuses) rules_->rejected.add(now_ms());
+  if (rules_->options.overflow == cluster::metadata::Overflow::kRejectPublishDlx) {
     die_outside(DeathReason::kMaxLength, *message);
   }
 }
@@ -211,7 +212,7 @@ void QueueProcess::settle_when_kept(const Address& channel, std::uint64_t up_to,
   // Nor before what the channel has published since.
   position = std::max(position, backing_->confirms.last_position());
   if (position == 0) return links_.settle(channel, up_to);
-  backing_->confirms.add({position, 0, channel, link->settled + 1, up_to});
+  backing_->confirms.add({position, 0, channel, link->settled + 1, up_to, now_ms()});
   store_->await();
 }
 

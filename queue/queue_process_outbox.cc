@@ -17,7 +17,10 @@ bool QueueProcess::has_targets(DeathReason reason, const Message& message, bool 
     DeathCounts& deaths = outboxes_.deaths(*record_);
     ++(has_exchange ? deaths.dead_lettered : deaths.dropped)[static_cast<std::size_t>(reason)];
   }
-  return has_exchange && route(reason, message, waits);
+  if (!has_exchange) return false;
+  const bool routed = route(reason, message, waits);
+  if (!routed && !waits) rules_->unrouted.add(now_ms());
+  return routed;
 }
 
 bool QueueProcess::route(DeathReason reason, const Message& message, bool waits) {

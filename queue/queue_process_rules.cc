@@ -147,6 +147,7 @@ bool QueueProcess::would_pass_limit(const Publish& letter, std::uint64_t message
 void QueueProcess::refuse(MessageRef message, ChannelLink& link, std::uint64_t number) {
   --counts_[MessageEvent::kPublish];
   link.rejected.push_back(number);
+  if (rules_->refuses) rules_->rejected.add(now_ms());
   if (rules_->options.overflow == Overflow::kRejectPublishDlx) {
     die_outside(DeathReason::kMaxLength, *message);
   }
@@ -228,6 +229,7 @@ bool QueueProcess::drop_head(DeathReason reason) {
     return false;
   }
   --rules_->drops_left;
+  if (reason == DeathReason::kMaxLength) rules_->dropped.add(now_ms());
   Terms terms;
   Entry entry = take_first(terms);
   die(reason, std::move(entry), terms);
@@ -260,6 +262,29 @@ void QueueProcess::watch_head(std::uint64_t time_ms, std::uint64_t now) {
 bool QueueProcess::may_return(Terms& terms) const {
   terms.count_return();
   return rules_ == nullptr || terms.returns() <= rules_->delivery_limit;
+}
+
+FlowFacts QueueProcess::flow_facts() const {
+  const std::uint64_t now = now_ms();
+  FlowFacts facts;
+  if (state_.ready() + unacked_.count() > 0) facts.stalled_ms = now - progress_ms_;
+  std::uint64_t unsettled_since = ring_ == nullptr ? now : ring_->unsettled_since_ms(now);
+  if (backing_ != nullptr) {
+    unsettled_since = std::min(unsettled_since, backing_->confirms.since_ms(now));
+  }
+  facts.confirm_wait_ms = now - unsettled_since;
+  facts.expiring = state_.ready_expiring() != 0;
+  facts.had_consumer = consumers_.had_any();
+  facts.damaged = !damage().ok();
+  facts.stopped = is_stopped();
+  if (outbox_ != nullptr) facts.blocked_targets = outbox_->blocked_targets(now);
+  if (rules_ == nullptr) return facts;
+  facts.full = rules_->refuses && would_pass_limit(Publish(qid_), 1, 1);
+  facts.expiring = facts.expiring || rules_->ttl_ms != Rules::kNone;
+  facts.rejected = rules_->rejected.summary(now);
+  facts.dropped = rules_->dropped.summary(now);
+  facts.unrouted = rules_->unrouted.summary(now);
+  return facts;
 }
 
 // --- the unused queue ---------------------------------------------------------------------------

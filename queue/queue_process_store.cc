@@ -98,7 +98,7 @@ void QueueProcess::settle_publishes(ChannelLink& link, std::uint64_t from, std::
     }
     if (position != 0 || written != 0 || !pending.empty()) {
       if (position == 0) position = pending.last_position();
-      pending.add({position, written, link.address, from, up_to});
+      pending.add({position, written, link.address, from, up_to, now_ms()});
       if (position != 0) store_->await();
       return;
     }
@@ -415,6 +415,7 @@ void QueueProcess::take_restored(QueueStore::Restored& restored) {
 
 void QueueProcess::serve() {
   held_ = false;
+  progress_ms_ = now_ms();
   if (outbox_ != nullptr) outbox_->go_on();
   receive_early();
   dispatch();

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 
+#include "broker/runtime/burst.h"
 #include "broker/runtime/timer.h"
 #include "cluster/metadata/queue_options.h"
 #include "queue/letters.h"
@@ -55,6 +56,11 @@ struct Rules {
   std::unique_ptr<runtime::Timer> unused_timer;
   bool unused_running = false;
   std::uint64_t last_used_ms = 0;
+
+  // See FlowFacts.
+  runtime::Burst rejected;
+  runtime::Burst dropped;
+  runtime::Burst unrouted;
 
   // What may still be dropped in this round; not all was that should be.
   std::uint64_t drops_left = kDropsPerRound;

@@ -37,7 +37,9 @@ DeliveryToken Unacked::hold(Entry entry, Terms terms, ChannelLink& link, Consume
   slot.terms = terms;
   slot.consumer = consumer;
   slot.link = &link;
+  slot.sent_ms = link.sent_ms;
   link.held.push_back(slot);
+  if (consumer == nullptr) ++link.got;
   ++count_;
   return slot.token;
 }
@@ -61,6 +63,7 @@ Unacked::Held Unacked::release_first(ChannelLink& link) {
 
 Unacked::Held Unacked::release(UnackedSlot& slot, ChannelLink& link) {
   Held held{std::move(slot.entry), slot.terms, slot.consumer};
+  if (slot.consumer == nullptr) --link.got;
   slot.consumer = nullptr;
   slot.link = nullptr;
   link.held.erase(link.held.iterator_to(slot));

@@ -28,6 +28,7 @@ struct UnackedSlot : boost::intrusive::list_base_hook<> {
   Consumer* consumer = nullptr;  // none: the message was got (basic.get)
   const ChannelLink* link = nullptr;
   DeliveryToken token = 0;  // of the attempt; a free slot's still tells its index
+  std::uint64_t sent_ms = 0;
 };
 
 using UnackedList =
@@ -49,6 +50,7 @@ class Unacked {
   ~Unacked();
 
   // Keeps an entry for a channel (and its consumer, if it was not got). The token is never 0.
+  // The delivery's time is ChannelLink::sent_ms.
   DeliveryToken hold(Entry entry, Terms terms, ChannelLink& link, Consumer* consumer);
   // Null: the token is unknown, old, or another channel's.
   UnackedSlot* find(DeliveryToken token, const ChannelLink& link);

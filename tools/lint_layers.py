@@ -49,7 +49,7 @@ QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.
                     "queue/letters_codec.h", "queue/annotation_table.h",
                     "queue/dead_letters.h", "queue/queue_process.h", "queue/queue_registry.h",
                     "queue/recovery.h", "queue/store/store_shard.h",
-                    "queue/store/deleted_queues.h"]
+                    "queue/store/deleted_queues.h", "queue/flow_facts.h"]
 MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "broker/queue_client/recent_unroutable.h"
 #include "broker/runtime/histogram.h"
 #include "broker/runtime/rates.h"
 #include "cluster/metadata/records.h"
@@ -30,6 +31,7 @@ struct Traffic {
   std::uint64_t dropped = 0;
   std::uint64_t dead_letters_unroutable = 0;
   runtime::Histogram<kMessageSizes> sizes;
+  RecentUnroutable unroutable;  // add() leaves it out
 
   std::uint64_t octets_received = 0;
   std::uint64_t octets_sent = 0;

@@ -91,6 +91,7 @@ class Master final : private MasterRing {
     std::uint64_t up_to = 0;
     std::uint64_t first = 0;    // 0: all of them were refused
     bool dead_letters = false;  // they must not be refused
+    std::uint64_t since_ms = 0;
   };
   // Dead letters whose targets get them when all members know.
   struct Noting {
@@ -133,6 +134,7 @@ class Master final : private MasterRing {
   bool may_deliver(std::uint64_t number) override;
   std::uint64_t synced_messages() const override;
   std::uint64_t messages_under_way() const override { return under_way_.messages(); }
+  std::uint64_t unsettled_since_ms(std::uint64_t now_ms) const override;
   void disk_kept() override { copy_.ask_turn(); }
   bool replica_damaged() override;
   std::uint64_t joined() const override { return copy_.self.joined; }

@@ -119,8 +119,8 @@ std::size_t Master::take_repeats(const Publish& letter, const Producers::State& 
     }
   }
   const gm::Number last = copy_.member->log().last().number + (writer_.empty() ? 0 : 1);
-  settling_.push_back(
-      {last, true, letter.from, up_to, letter.first_number, letter.source != Qid{}});
+  settling_.push_back({last, true, letter.from, up_to, letter.first_number, letter.source != Qid{},
+                       copy_.now_ms()});
   return repeats;
 }
 
@@ -132,6 +132,7 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
   change.up_to = letter.first_number + letter.messages.size() - 1;
   auto& batch = under_way_.begin(letter.from, producer, change.up_to);
   batch.first = change.first;
+  batch.since_ms = copy_.now_ms();
   change.messages.reserve(letter.messages.size() - skip);
   batch.messages.reserve(letter.messages.size() - skip);
   const store::StoreShard* const stores = copy_.services.stores;
@@ -194,7 +195,7 @@ void Master::apply(gm::Number entry) {
       copy_.producers.applied(one.producer, one.up_to);
     }
     settling_.push_back({entry, one.persistent && copy_.record->durable, one.channel, one.up_to,
-                         first, one.producer.is_queue()});
+                         first, one.producer.is_queue(), one.since_ms});
     for (LetterPtr& letter : one.behind) act_on(std::move(letter));
   }
   for (Noting& one : noting_) {
@@ -226,6 +227,11 @@ void Master::settle() {
     }
     settling_.pop_front();
   }
+}
+
+std::uint64_t Master::unsettled_since_ms(std::uint64_t now_ms) const {
+  return std::min(settling_.empty() ? now_ms : settling_.front().since_ms,
+                  under_way_.empty() ? now_ms : under_way_.since_ms());
 }
 
 // MR18. The messages stay in the queue, but their publisher must not rely on that.

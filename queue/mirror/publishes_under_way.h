@@ -28,6 +28,7 @@ class PublishesUnderWay {
     std::vector<MessageRef> messages;
     std::vector<Terms> terms;  // empty: none expires
     std::uint64_t bytes = 0;
+    std::uint64_t since_ms = 0;
     bool persistent = false;
     std::vector<runtime::LetterPtr> behind;  // of the same channel, and not to be done before it
   };
@@ -36,6 +37,8 @@ class PublishesUnderWay {
   std::uint64_t messages() const { return messages_; }
   std::uint64_t bytes() const { return bytes_; }
   std::uint64_t messages_in_log() const { return in_log_; }
+  // Only when not empty().
+  std::uint64_t since_ms() const { return batches_.front().since_ms; }
   runtime::Fifo<Batch>& batches() { return batches_; }
 
   Batch& begin(const runtime::Address& channel, const Producer& producer, std::uint64_t up_to) {
