@@ -1,6 +1,10 @@
 // Replies to Browse requests: lists a queue's ready messages in delivery order, from memory and
 // from segments, and changes nothing. A page is not a snapshot, because the queue keeps working
 // while the disk is read.
+//
+// For a backup it lists every message by position instead, whatever its state. A message keeps its
+// position for life, so none is missed because it is delivered, requeued or paged between two
+// pages.
 #pragma once
 
 #include <cstddef>
@@ -30,6 +34,12 @@ class Browser {
     std::function<bool(BrowsedMessage&, Terms)> describe;
     std::function<Terms(const store::StoredMessage&)> terms_of;
     std::function<void(const runtime::Address&, runtime::LetterPtr)> reply;
+
+    // For BrowseRange::everything.
+    std::function<void(std::uint64_t, const QueueState::Visit&)> visit_above;  // as StoreOwner's
+    std::function<std::uint64_t()> now_ms;
+    std::function<std::uint64_t()> forwarded_up_to;
+    std::function<bool()> holds_lease;
   };
 
   Browser(const QueueState& state, Owner owner) : state_(state), owner_(std::move(owner)) {}
@@ -53,8 +63,13 @@ class Browser {
   bool list(Request& request);
   bool list_paged(Request& request, std::uint8_t lane);
   bool read_released(Request& request);
+  bool list_everything(Request& request);
+  bool list_written(Request& request, std::uint64_t last);
+  // Lists the rest of the lane, which is in memory.
+  void list_unwritten(Request& request) const;
   // False: the page is complete.
   bool add(Request& request, const Entry& entry, Terms terms) const;
+  bool add_whole(Request& request, const Entry& entry, Terms terms) const;
   // False: there is nothing to read, and `take` will not run.
   bool read(Position first, std::uint64_t last,
             std::function<void(std::vector<store::StoredMessage>&)> take);

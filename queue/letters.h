@@ -86,6 +86,9 @@ struct QueueLetter : runtime::Letter {
 
 // --- channel -> queue -------------------------------------------------------------------------
 
+// Set in a Publish::source that is no queue, but a backup that is being restored.
+inline constexpr std::uint64_t kBackupSourceBit = std::uint64_t{1} << 62;
+
 // Messages in order. They are numbered first_number, first_number + 1, ...; a channel numbers what
 // it publishes to one queue from 1 without a gap. Answered by Settled.
 struct Publish : QueueLetter {
@@ -100,6 +103,8 @@ struct Publish : QueueLetter {
   // The queue takes none unless it has number `after`, which was sent before them.
   bool waits = false;
   std::uint64_t after = 0;
+
+  bool is_from_backup() const { return (source.value & kBackupSourceBit) != 0; }
 };
 
 // A new consumer. Answered by ConsumeOk before its first Deliver.
@@ -227,6 +232,13 @@ struct BrowseRange {
   std::uint64_t skip = 0;   // and behind this many more messages
   std::uint32_t count = 0;
   std::uint64_t body_limit = 0;  // longer bodies are truncated
+
+  // From runtime::kLossProtectionLevel on. Lists whole messages, whether they are ready, delayed,
+  // unacknowledged or outgoing dead letters. `skip` and `body_limit` do not apply.
+  bool everything = false;
+  // With `everything`: only messages with numbers above one and up to the other.
+  std::uint64_t above = 0;
+  std::uint64_t up_to = 0;  // 0: those that are in the queue now
 };
 
 // Lists ready messages and changes nothing. It does not count as a use of the queue.
@@ -332,9 +344,16 @@ struct BrowsePage {
   std::uint64_t last = 0;  // BrowseRange::after for the next page
   bool more = false;
   std::uint64_t messages_ready = 0;
+
+  // With BrowseRange::everything.
+  std::uint64_t up_to = 0;  // for the next page
+  // No message with a higher number has left for another queue, as a dead letter or when it was
+  // due.
+  std::uint64_t forwarded_up_to = 0;
 };
 
-// kInUse: too many requests are waiting.
+// kInUse: too many requests are waiting. kUnavailable: `everything` was asked of a node that has no
+// lease, so that another node may be the master by now.
 struct Browsed : QueueLetter {
   explicit Browsed(Qid queue) : QueueLetter(kBrowsed, queue) {}
   RequestId request = 0;

@@ -232,10 +232,16 @@ void put(const Browse& letter, wire::Browse& header) {
   header.set_skip(letter.range.skip);
   header.set_count(letter.range.count);
   header.set_body_limit(letter.range.body_limit);
+  header.set_everything(letter.range.everything);
+  header.set_above(letter.range.above);
+  header.set_up_to(letter.range.up_to);
 }
 Fault take(const wire::Browse& header, Browse& letter) {
   letter.request = header.request();
   letter.range = {header.after(), header.skip(), header.count(), header.body_limit()};
+  letter.range.everything = header.everything();
+  letter.range.above = header.above();
+  letter.range.up_to = header.up_to();
   return nullptr;
 }
 
@@ -453,6 +459,8 @@ void put_messages(const Browsed& letter, wire::Browsed& header, runtime::OutChai
   header.set_last(letter.page.last);
   header.set_more(letter.page.more);
   header.set_messages_ready(letter.page.messages_ready);
+  header.set_up_to(letter.page.up_to);
+  header.set_forwarded_up_to(letter.page.forwarded_up_to);
   for (const BrowsedMessage& one : letter.page.messages) {
     wire::Browsed::Entry& entry = *header.add_entries();
     entry.set_position(one.position);
@@ -466,6 +474,8 @@ void put_messages(const Browsed& letter, wire::Browsed& header, runtime::OutChai
 Fault take_messages(const wire::Browsed& header, ByteReader& octets, Browsed& letter) {
   letter.request = header.request();
   letter.page = {{}, header.skipped(), header.last(), header.more(), header.messages_ready()};
+  letter.page.up_to = header.up_to();
+  letter.page.forwarded_up_to = header.forwarded_up_to();
   for (const wire::Browsed::Entry& entry : header.entries()) {
     if (entry.delivery_count() > std::numeric_limits<std::uint16_t>::max()) {
       return "a delivery count is too large";

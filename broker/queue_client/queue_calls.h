@@ -28,6 +28,10 @@ struct QueueQuestion {
   bool if_empty = false;
   std::vector<queue::MessageRef> messages = {};
   queue::BrowseRange range = {};  // of kBrowse
+  // With a source, kPublish numbers its messages from `first_number` on, as dead letters are
+  // numbered: the queue takes each number once, in order, and only while it has room.
+  runtime::Qid source = {};
+  std::uint64_t first_number = 0;
 };
 
 struct QueueAnswer {
@@ -38,6 +42,8 @@ struct QueueAnswer {
   bool node_down = false;
   std::vector<std::size_t> rejected = {};  // of kPublish: indexes of `messages`, ascending
   queue::BrowsePage page = {};             // of kBrowse
+  // The highest number of QueueQuestion::source that the queue has taken.
+  std::uint64_t source_mark = 0;
 };
 
 // Owned by the BrokerShard, on its shard; an actor, which queues of any shard answer.
@@ -73,6 +79,7 @@ class QueueCalls final : public runtime::Actor {
     std::uint64_t number = 0;  // of the message of kTry
     runtime::Qid published_to = {};
     std::set<std::uint64_t> rejected = {};
+    std::unique_ptr<runtime::Actor> sender = {};  // of a publish with a source
   };
 
   void send(const cluster::metadata::QueueRecord& queue, queue::RequestId request,
