@@ -136,7 +136,7 @@ void QueueProcess::on_publish(Publish& letter) {
   ChannelLink& link = links_.find_or_add(letter.from);
   const std::uint64_t from = letter.first_number;
   const std::uint64_t up_to = from + letter.messages.size() - 1;
-  const bool fenced = is_fenced(letter.from);
+  const bool fenced = !letter.is_from_backup() && is_fenced(letter.from);
   for (std::uint64_t number = from; fenced && number <= up_to; ++number)
     link.rejected.push_back(number);
   if (fenced || (letter.source != Qid{} && drop_repeats(letter)) ||
@@ -370,7 +370,7 @@ void QueueProcess::fill_batch(const WaitingGet& take, Taken& batch) {
 }
 
 void QueueProcess::on_browse(const Browse& letter) {
-  if (going_ || is_unreadable() || state_.by_time()) {
+  if (going_ || is_unreadable() || (state_.by_time() && !letter.range.everything)) {
     auto reply = reply_to<Browsed>(letter);
     reply->answer = is_unreadable() ? Answer::kDamaged : Answer::kNotFound;
     return links_.reply(letter.from, std::move(reply));
@@ -386,6 +386,10 @@ void QueueProcess::on_browse(const Browse& letter) {
       }
       links_.reply(to, std::move(reply));
     };
+    owner.visit_above = [this](auto above, const Visit& visit) { visit_above(above, visit); };
+    owner.now_ms = [this] { return now_ms(); };
+    owner.forwarded_up_to = [this] { return forwarded_up_to_; };
+    owner.holds_lease = [this] { return outboxes_.knows_all_bindings(); };
     browser_ = std::make_unique<Browser>(state_, std::move(owner));
   }
   browser_->browse(letter);

@@ -447,6 +447,7 @@ class QueueProcess final : public runtime::Actor,
   DeliveryOrder order_;
   std::uint64_t delivered_before_ = 0;   // by a former master or run, at most up to this number
   std::uint64_t redelivered_up_to_ = 0;  // delivered_elsewhere()
+  std::uint64_t forwarded_up_to_ = 0;    // as in BrowsePage
 
   ChannelLinks links_{shard_, address_, *this};
   std::vector<WaitingGet> waiting_gets_;

@@ -46,6 +46,7 @@ void QueueProcess::take_over(Contents& contents, std::uint64_t delivered,
   std::vector<KeptMessage> dead;
   state_.restore_next(contents.next());
   delivered_before_ = delivered;
+  forwarded_up_to_ = last_number();
   const std::uint64_t on_disk_up_to = contents.on_disk().up_to;
   std::uint64_t bytes = contents.on_disk().bytes;
   std::uint64_t expiring = contents.on_disk().expiring;

@@ -106,6 +106,7 @@ void QueueProcess::store_outbox(const OutboxRun& run) {
 
 void QueueProcess::left_outbox(const store::CountedMessage& message) {
   if (!record_->internal()) ++outboxes_.deaths(*record_).arrived;
+  forwarded_up_to_ = std::max(forwarded_up_to_, store::number_of(message.position));
   resumed_letters_.erase(message.position);
   annotations_.erase(message.position);
   if (ring_ != nullptr) ring_->removed(message);

@@ -383,6 +383,7 @@ void QueueProcess::restore(Qid stored, store::JournaledQueue journaled,
 void QueueProcess::take_restored(QueueStore::Restored& restored) {
   state_.restore_next(restored.next);
   delivered_before_ = restored.next - 1;  // each message has its mark, but some are not read yet
+  forwarded_up_to_ = last_number();
   found_copy_ = store::copy_of(store_->qid());
   if (restored.damage.ok() && !record_->delays) {
     restored.damage = check_lanes(restored, state_.lanes());

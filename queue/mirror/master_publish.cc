@@ -136,7 +136,8 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
   change.messages.reserve(letter.messages.size() - skip);
   batch.messages.reserve(letter.messages.size() - skip);
   const store::StoreShard* const stores = copy_.services.stores;
-  const bool refuses_all = too_few_ || process_->is_fenced(letter.from);
+  const bool refuses_all =
+      too_few_ || (!letter.is_from_backup() && process_->is_fenced(letter.from));
   for (std::size_t at = skip; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
     const std::uint64_t number = letter.first_number + at;
