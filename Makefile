@@ -7,7 +7,7 @@ BUILD ?= build
 BUILD_TYPE ?= Release
 JOBS ?= $(shell nproc)
 PYTHON ?= /usr/bin/python3
-# What `make run` and `make compare` pass on: make run ARGS="--amqp-port 5673"
+# What `make run`, `make compare` and `make soak-moving` pass on: make run ARGS="--amqp-port 5673"
 ARGS ?=
 # The broker that `make conformance AGAINST=rabbitmq` speaks to.
 URL ?= amqp://guest:guest@127.0.0.1:5672
@@ -27,18 +27,22 @@ FIRST_RELEASE := aef13f4
 LAST_RELEASE := cfb5e0a
 # How long `make soak` injects faults in each run of the feature mix, in seconds.
 SOAK_SECONDS ?= 600
+# The prefix of RabbitMQ 4.2.5. `make soak` installs it there with micromamba if it is missing.
+RABBITMQ4 ?= $(BUILD)/rabbitmq4
 # Each is a target of its own. `make -j2 soak` runs two at a time.
-SOAK_PARTS := soak-simulation soak-mix soak-upgrades soak-faults soak-damage soak-rabbitmq
+SOAK_PARTS := soak-simulation soak-mix soak-upgrades soak-faults soak-damage soak-rabbitmq \
+  soak-moving
 
 SANITIZED := BUILD_TYPE=Debug
 # The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
 FIXED_ADDRESSES = $(shell setarch -R true 2>/dev/null && echo setarch -R)
 FEATURE_MIX = $(PYTHON) tests/soak/run.py --broker-binary $(BUILD)/ringtail \
   --seconds $(SOAK_SECONDS) $(if $(SEED),--seed $(SEED))
+MOVING = $(PYTHON) tests/soak/moving/run.py --broker-binary $(BUILD)/ringtail
 CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -name '*.h' 2>/dev/null)
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
-  soak dist compare configure node-programs programs everything soak-build $(SOAK_PARTS)
+  soak dist compare configure node-programs programs everything soak-build rabbitmq4 $(SOAK_PARTS)
 
 # Warnings are errors in development builds, but not for those who only want the programs
 # (tools/compile.sh). `make test WERROR=0` and `make WERROR=1` choose otherwise.
@@ -101,9 +105,17 @@ soak-faults: soak-build
 soak-damage: soak-build
 	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
 
-soak-rabbitmq: soak-build
+soak-rabbitmq: rabbitmq4 soak-build
 	@$(PYTHON) tests/cluster/interoperation.py --broker-binary $(BUILD)/ringtail
 	@$(PYTHON) tests/cluster/migrate_rabbitmq.py --broker-binary $(BUILD)/ringtail
+	@$(PYTHON) tests/cluster/interoperation.py --broker-binary $(BUILD)/ringtail \
+	  --rabbitmq $(abspath $(RABBITMQ4))
+	@$(PYTHON) tests/cluster/migrate_rabbitmq.py --broker-binary $(BUILD)/ringtail \
+	  --rabbitmq $(abspath $(RABBITMQ4)) --only there_and_back
+
+soak-moving: rabbitmq4 soak-build
+	@$(MOVING) --queues mirrored $(ARGS)
+	@$(MOVING) --queues quorum --rabbitmq $(RABBITMQ4) $(ARGS)
 
 unit: ## run the quick tests: lint and unit tests
 	@tools/deps.sh --check build
@@ -198,6 +210,9 @@ configure:
 	@if [ ! -f $(BUILD)/Makefile ]; then \
 	  cmake -S . -B $(BUILD) -DCMAKE_BUILD_TYPE=$(BUILD_TYPE) $(CMAKE_FLAGS); fi
 	@if [ "$(WERROR)" = 1 ]; then tools/compile.sh --remove-warned $(BUILD); fi
+
+rabbitmq4:
+	@tools/install_rabbitmq4.sh $(RABBITMQ4)
 
 node-programs: configure
 	@cmake --build $(BUILD) -j $(JOBS) --target node_programs

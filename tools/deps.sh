@@ -3,8 +3,9 @@
 # network when none is.
 #   tools/deps.sh [--check] build|page|test|soak|package|fuzz|model
 # build: what compiles and runs the node; page: what builds the page for browsers; test: both and
-# what `make test` needs; soak: that of test and libfaketime; package: what `make deb` and
-# `make dist` need; fuzz: that of build and clang; model: what `make model` needs.
+# what `make test` needs; soak: that of test, libfaketime and RabbitMQ, without its service;
+# package: what `make deb` and `make dist` need; fuzz: that of build and clang; model: what
+# `make model` needs.
 # --check installs nothing and fails when something is missing.
 set -euo pipefail
 
@@ -24,7 +25,7 @@ test_packages=(
   slapd python3-jwt python3-cryptography
   python3-paho-mqtt python3-stomp python3-qpid-proton python3-websocket amqp-specs
 )
-soak_packages=(libfaketime libcpp-jwt-dev)  # 0.2.0 needs the latter
+soak_packages=(libfaketime rabbitmq-server libcpp-jwt-dev)  # 0.2.0 needs the last
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
 model_packages=(spin gcc:gcc python3:/usr/bin/python3)
@@ -93,6 +94,28 @@ add_backports_source() {
   echo "adding bookworm-backports from $mirror to apt's sources: $file"
   printf '%s\n' 'Types: deb' "URIs: $mirror" 'Suites: bookworm-backports' 'Components: main' \
     "Signed-By: $keyring" | as_root install --mode=644 /dev/stdin "$file" && apt_get update
+}
+
+# The tests start their own nodes. Debian's packages would start a node and Erlang's port mapper,
+# now and at every boot, on the ports that Ringtail uses.
+install_without_rabbitmq_service() {
+  local policy=/usr/sbin/policy-rc.d had_erlang=
+  if installed erlang-base; then had_erlang=1; fi
+  if [[ ! -e $policy ]]; then
+    # shellcheck disable=SC2064  # the variable is local
+    trap "as_root rm -f $policy" EXIT
+    # shellcheck disable=SC2016  # the policy expands its arguments
+    printf '%s\n' '#!/bin/sh' 'case "$*" in *rabbitmq-server* | *epmd*) exit 101 ;; esac' |
+      as_root install --mode=755 /dev/stdin "$policy" || return 1
+  fi
+  # --no-remove: rabbitmq-server conflicts with the package that gives Ringtail RabbitMQ's names.
+  apt_get install --yes --no-install-recommends --no-remove "$@" || return 1
+  as_root update-rc.d rabbitmq-server disable || return 1
+  if [[ -d /run/systemd/system ]]; then
+    # The system's own policy may have let them start.
+    as_root systemctl disable --now rabbitmq-server.service || return 1
+    [[ -n $had_erlang ]] || as_root systemctl disable --now epmd.socket epmd.service
+  fi
 }
 
 check_only=
@@ -171,4 +194,8 @@ if [[ " ${packages[*]} " == *' slapd '* ]]; then
   # The tests start their own server; this keeps the package from starting one.
   echo 'slapd slapd/no_configuration boolean true' | as_root debconf-set-selections || give_up
 fi
-apt_get install --yes --no-install-recommends "${packages[@]}" || give_up
+if [[ " ${packages[*]} " == *' rabbitmq-server '* ]]; then
+  install_without_rabbitmq_service "${packages[@]}" || give_up
+else
+  apt_get install --yes --no-install-recommends "${packages[@]}" || give_up
+fi
