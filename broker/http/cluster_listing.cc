@@ -6,6 +6,19 @@
 
 namespace ringtail::broker::http {
 
+namespace {
+
+// Of a connection or a channel; empty: none.
+std::string_view client_name_of(const Json& row) {
+  const auto details = row.find("connection_details");
+  const Json& connection = details == row.end() ? row : *details;
+  const auto name = connection.find("user_provided_name");
+  if (name == connection.end() || !name->is_string()) return {};
+  return name->get_ref<const std::string&>();
+}
+
+}  // namespace
+
 Response cluster_list_response(Call& call, const Listing& own) {
   std::vector<Json> far;
   for (Call::Share& share : call.ask_others()) {
@@ -25,6 +38,12 @@ Response cluster_list_response(Call& call, const Listing& own) {
     std::stable_sort(order.begin(), order.end(),
                      [&](std::size_t a, std::size_t b) { return name(a) < name(b); });
     all.name = [&](std::size_t row) { return name(order[row]); };
+  }
+  if (own.client_name) {
+    all.client_name = [&](std::size_t row) {
+      const std::size_t at = order[row];
+      return at < own.count ? own.client_name(at) : client_name_of(far[at - own.count]);
+    };
   }
   all.row = [&](std::size_t row) {
     const std::size_t at = order[row];

@@ -30,8 +30,19 @@ void put_tls(Json& json, const ConnectionInfo& info) {
   json["peer_cert_validity"] = text_or_null(tls.peer_validity);
 }
 
-Json connection_details(const ConnectionInfo& info) {
-  return {{"name", info.name}, {"peer_host", info.peer_host}, {"peer_port", info.peer_port}};
+// A queue shows its consumers to users who may not see their connections.
+void put_client_name(Json& details, const Call& call, const ConnectionInfo& info) {
+  const bool visible = call.is_monitor() || info.user == call.user().name;
+  if (visible && !info.user_provided_name.empty()) {
+    details["user_provided_name"] = info.user_provided_name;
+  }
+}
+
+Json connection_details(const Call& call, const ConnectionInfo& info) {
+  Json details = {
+      {"name", info.name}, {"peer_host", info.peer_host}, {"peer_port", info.peer_port}};
+  put_client_name(details, call, info);
+  return details;
 }
 
 }  // namespace
@@ -122,7 +133,7 @@ Json channel_json(Call& call, const ConnectionInfo& connection, const ChannelInf
           {"vhost", connection.vhost},
           {"user", connection.user},
           {"user_who_performed_action", connection.user},
-          {"connection_details", connection_details(connection)},
+          {"connection_details", connection_details(call, connection)},
           {"state", channel.state},
           {"confirm", channel.confirm},
           {"transactional", channel.transactional},
@@ -148,6 +159,7 @@ Json consumer_json(Call& call, const ConnectionInfo& connection, const ChannelIn
                   {"connection_name", connection.name},
                   {"peer_host", connection.peer_host},
                   {"peer_port", connection.peer_port}};
+  put_client_name(details, call, connection);
   return {{"consumer_tag", consumer.tag},
           {"queue", {{"name", consumer.queue}, {"vhost", connection.vhost}}},
           {"channel_details", std::move(details)},

@@ -118,14 +118,20 @@ std::optional<Response> filter_by_name(const Request& request, const Listing& li
                                        std::vector<std::size_t>& rows) {
   const std::string_view wanted = request.parameter("name");
   if (wanted.empty() || !listing.name) return std::nullopt;
+  const auto keep_matching = [&](const auto& matches) {
+    std::erase_if(rows, [&](std::size_t row) {
+      if (matches(listing.name(row))) return false;
+      const std::string_view client = listing.client_name ? listing.client_name(row) : "";
+      return client.empty() || !matches(client);
+    });
+  };
   if (!request.flag("use_regex")) {
-    std::erase_if(
-        rows, [&](std::size_t row) { return !contains_ignoring_case(listing.name(row), wanted); });
+    keep_matching([&](std::string_view name) { return contains_ignoring_case(name, wanted); });
     return std::nullopt;
   }
   const auto pattern = runtime::Pattern::compile("(?i)" + std::string(wanted));
   if (!pattern.ok()) return bad_request(pattern.status().text());
-  std::erase_if(rows, [&](std::size_t row) { return !pattern.value().matches(listing.name(row)); });
+  keep_matching([&](std::string_view name) { return pattern.value().matches(name); });
   return std::nullopt;
 }
 

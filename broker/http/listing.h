@@ -23,6 +23,8 @@ struct Listing {
   // Whether it may be cut into pages, and what the name filter of a page looks at.
   bool pages = false;
   std::function<std::string_view(std::size_t row)> name;
+  // If it is set: the name that the row's client gave itself, which the filter matches too.
+  std::function<std::string_view(std::size_t row)> client_name;
   // If it is set: told the rows of a page, or all, before they are made to be shown.
   std::function<void(std::span<const std::size_t> rows)> page_chosen;
 };

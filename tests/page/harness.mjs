@@ -51,14 +51,17 @@ export async function until(what, condition) {
 }
 
 // Checks that no markup of the tests became an image, and that the page fits a phone and a wide
-// screen. With $PAGE_SCREENS it saves pictures of `part` there.
+// screen. With $PAGE_SCREENS it saves light and dark pictures of `part` there.
 export async function checkLayout(name, part) {
   const page = part.page();
   assert.equal(await page.locator('main img').count(), 0);
   for (const width of [375, 1280]) {
     await page.setViewportSize({ width, height: 800 });
     await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
-    if (process.env.PAGE_SCREENS)
-      await part.screenshot({ path: join(process.env.PAGE_SCREENS, `${name}-${width}.png`) });
+    for (const colorScheme of process.env.PAGE_SCREENS ? ['dark', 'light'] : []) {
+      await page.emulateMedia({ colorScheme });
+      const path = join(process.env.PAGE_SCREENS, `${name}-${width}-${colorScheme}.png`);
+      await part.screenshot({ path });
+    }
   }
 }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { launch, logIn, nodes, SLOW } from './browser.mjs';
-import { ask, finish, go, test } from './harness.mjs';
+import { ask, checkLayout, finish, go, test } from './harness.mjs';
 
 const MARKUP = '<img src=x onerror=alert(1)>';
 
@@ -147,6 +147,34 @@ async function testQueuesAndChannels() {
   });
 }
 
+async function testClientNames(browser) {
+  await test("connections and channels are found by their client's name", async () => {
+    // The client is connected to node 2, so node 1 has to ask for it.
+    const remote = await browser.newPage();
+    remote.setDefaultTimeout(15000 * SLOW);
+    await logIn(remote, nodes[0].url);
+    for (const [one, { url }] of [
+      [page, nodes[1]],
+      [remote, nodes[0]],
+    ]) {
+      for (const list of ['connections', 'channels']) {
+        await one.goto(`${url}#/${list}`);
+        await one.getByRole('heading', { name: list, level: 1 }).waitFor();
+        await one.getByLabel('Filter by client or address').fill('BILL');
+        await one.getByText(/^1 of \d+$/).waitFor();
+        await one.getByRole('cell', { name: 'billing' }).waitFor();
+      }
+    }
+    await checkLayout('channels-by-client', remote.locator('main'));
+    await remote.close();
+    const found = async (pattern) =>
+      (await read(`connections?page=1&use_regex=true&name=${pattern}`)).filtered_count;
+    assert.deepEqual([await found('^bil+ing$'), await found('^$')], [1, 0]);
+    await visit('queues/%2F/emails');
+    await table('Consumers').getByRole('cell', { name: 'billing' }).waitFor();
+  });
+}
+
 async function submitDialog(label, fields) {
   const dialog = page.getByRole('dialog');
   for (const [name, value] of Object.entries(fields)) {
@@ -214,6 +242,7 @@ async function main() {
   await testPublishing();
   await testGetting();
   await testQueuesAndChannels();
+  await testClientNames(browser);
   await testLimits('Virtual host limits', 'vhost-limits', 'views', 'max-queues');
   await testLimits('User limits', 'user-limits', MARKUP, 'max-channels');
   await testTopicPermissions();

@@ -42,12 +42,19 @@ export const CHANNEL_COLUMNS = [
   counter('Unconfirmed', 'messages_unconfirmed'),
 ];
 
+const CLIENT_COLUMN = {
+  title: 'Client',
+  sort: 'connection_details.user_provided_name',
+  cell: ({ connection_details: connection }) => connection.user_provided_name ?? '–',
+};
+
 export const Channels = ({ query }) => (
   <Listing
     place="channels"
     title="Channels"
+    filterLabel="Filter by client or address"
     query={query}
-    columns={CHANNEL_COLUMNS}
+    columns={[CHANNEL_COLUMNS[0], CLIENT_COLUMN, ...CHANNEL_COLUMNS.slice(1)]}
     keyOf={({ name }) => name}
     empty="No channels."
   />
@@ -73,6 +80,7 @@ function detailsOf(channel) {
         {connection}
       </a>,
     ],
+    ['Client', channel.connection_details.user_provided_name],
     ['User name', channel.user],
     ['Virtual host', channel.vhost],
     ['Node', channel.node],

@@ -44,6 +44,7 @@ export function Connections({ query }) {
     <Listing
       place="connections"
       title="Connections"
+      filterLabel="Filter by client or address"
       query={query}
       columns={columns}
       keyOf={({ name }) => name}

@@ -17,6 +17,10 @@ const LINKS = {
     cell: ({ queue: { vhost, name } }) => <a href={href(['queues', vhost, name])}>{name}</a>,
   },
 };
+const CLIENT = {
+  title: 'Client',
+  cell: ({ channel_details: channel }) => channel.user_provided_name ?? '–',
+};
 // Only the queue knows whether a consumer waits behind a single active consumer.
 const ACTIVITY = {
   title: 'Activity status',
@@ -27,6 +31,7 @@ const ACTIVITY = {
 export function Consumers({ rows, link, empty = 'No consumers.' }) {
   const columns = [
     { title: 'Consumer tag', cell: ({ consumer_tag: tag }) => <code>{tag}</code> },
+    ...(link === 'channel' ? [CLIENT] : []),
     LINKS[link],
     { title: 'Ack required', cell: (one) => yesNo(one.ack_required) },
     { title: 'Exclusive', cell: (one) => yesNo(one.exclusive) },

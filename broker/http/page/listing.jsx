@@ -18,7 +18,7 @@ function requestOf(path, { vhost, name, regex, sort, reverse, page = 1 }, fields
   return `${path}${vhost ? api`/${vhost}` : ''}?${search}`;
 }
 
-function Filter({ query, change, vhosts, columns }) {
+function Filter({ query, change, vhosts, columns, label }) {
   const timer = useRef();
   // A request for each letter would be many.
   const type = (name) => {
@@ -33,8 +33,8 @@ function Filter({ query, change, vhosts, columns }) {
     <div class="filter" role="search">
       <input
         type="search"
-        aria-label="Filter by name"
-        placeholder="Filter by name"
+        aria-label={label}
+        placeholder={label}
         defaultValue={query.name}
         onInput={(event) => type(event.target.value)}
       />
@@ -106,6 +106,7 @@ export function Listing({
   title,
   actions,
   byVhost,
+  filterLabel = 'Filter by name',
   empty,
   reloadRef,
 }) {
@@ -123,7 +124,13 @@ export function Listing({
         <h1>{title}</h1>
         {actions}
       </div>
-      <Filter query={query} change={change} vhosts={byVhost && vhosts} columns={columns} />
+      <Filter
+        query={query}
+        change={change}
+        vhosts={byVhost && vhosts}
+        columns={columns}
+        label={filterLabel}
+      />
       <PollState poll={poll} />
       {poll.data && (
         <>

@@ -23,6 +23,9 @@ Response connections_response(Call& call, const std::vector<ConnectionRow>& rows
   listing.pages = true;
   listing.row = [&](std::size_t row) { return connection_json(call, rows[row].info); };
   listing.name = [&](std::size_t row) { return std::string_view(rows[row].info.name); };
+  listing.client_name = [&](std::size_t row) {
+    return std::string_view(rows[row].info.user_provided_name);
+  };
   return cluster_list_response(call, listing);
 }
 
@@ -134,6 +137,9 @@ Response channels_response(Call& call, const std::vector<ConnectionRow>& connect
     return channel_json(call, rows[row].connection->info, *rows[row].channel);
   };
   listing.name = [&](std::size_t row) { return std::string_view(rows[row].name); };
+  listing.client_name = [&](std::size_t row) {
+    return std::string_view(rows[row].connection->info.user_provided_name);
+  };
   return respond(call, listing);
 }
 
