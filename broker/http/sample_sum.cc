@@ -59,11 +59,12 @@ void put_sample_sums(Json& details, const SampleSums& sums) {
 
 }  // namespace
 
-void put_summed_samples(Json& section, std::span<const Json> parts) {
+void put_summed_samples(Json& section, std::span<const Json> parts, const Json& saved) {
   for (const auto& member : section.items()) {
-    if (member.value().is_object()) {
-      put_sample_sums(member.value(), complete_sums(member.key(), parts));
-    }
+    if (!member.value().is_object()) continue;
+    SampleSums sums = complete_sums(member.key(), parts);
+    sums.merge(complete_sums(member.key(), std::span(&saved, 1)));
+    put_sample_sums(member.value(), sums);
   }
 }
 

@@ -11,8 +11,8 @@ namespace ringtail::broker::http {
 // `parts` are that section as each node reported it, this node included.
 //
 // A node's sample says in `nodes` how many nodes were running at its time (absent: one). A time
-// for which fewer nodes have a sample is omitted: a node that has stopped since then took its
-// samples with it, and the sum of the rest would be too low.
-void put_summed_samples(Json& section, std::span<const Json> parts);
+// for which fewer nodes have a sample is taken from `saved`, the same section with the totals that
+// were saved at the time, or else omitted: the sum of the remaining nodes would be too low.
+void put_summed_samples(Json& section, std::span<const Json> parts, const Json& saved = {});
 
 }  // namespace ringtail::broker::http

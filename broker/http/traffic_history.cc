@@ -4,11 +4,14 @@
 #include <chrono>
 #include <csignal>
 #include <system_error>
+#include <utility>
 
 #include "broker/http/cluster_nodes.h"
+#include "broker/http/machine_facts.h"
 #include "broker/http/pace.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/shapes.h"
+#include "broker/runtime/memory_gauge.h"
 #include "broker/runtime/parse_number.h"
 #include "broker/runtime/rates.h"
 #include "broker/shard/broker_shard.h"
@@ -20,6 +23,22 @@ namespace {
 constexpr std::size_t kChurnAt = queue::kChannelEvents;
 constexpr std::size_t kJournalAt = kChurnAt + 7;
 constexpr std::size_t kReadyAt = kJournalAt + 2;
+
+constexpr std::uint64_t kHistoryTickMs = 1000;
+// A node's sample may be late for the question of its round, so it is in the next answers too.
+constexpr std::size_t kSharedOwnSamples = 3;
+// How often a node asks for all totals, to fill its gaps. Otherwise it asks only for new ones.
+constexpr std::uint64_t kAllTotalsEveryMs = 60'000;
+
+struct ShownGauge {
+  const char* name;
+  std::uint64_t NodeGauges::*value;
+};
+constexpr std::array<ShownGauge, 5> kShownGauges = {{{"mem_used", &NodeGauges::resident_bytes},
+                                                     {"mem_counted", &NodeGauges::counted_bytes},
+                                                     {"disk_free", &NodeGauges::disk_free_bytes},
+                                                     {"fd_used", &NodeGauges::descriptors},
+                                                     {"sockets_used", &NodeGauges::connections}}};
 
 struct Shown {
   const char* section;  // of the overview; null: it is shown of nodes alone
@@ -71,7 +90,13 @@ std::uint64_t value_at(const HistoryPoint& point, const Shown& what) {
   return sum;
 }
 
-double per_second(const HistoryPoint& from, const HistoryPoint& to, const Shown& what) {
+std::uint64_t value_at(const HistoryPoint& point, const ShownGauge& gauge) {
+  return point.gauges.*gauge.value;
+}
+
+// `What` is Shown or ShownGauge.
+template <typename What>
+double per_second(const HistoryPoint& from, const HistoryPoint& to, const What& what) {
   if (to.at_ms <= from.at_ms) return 0;
   const auto change = static_cast<std::int64_t>(value_at(to, what) - value_at(from, what));
   return static_cast<double>(change) * 1000 / static_cast<double>(to.at_ms - from.at_ms);
@@ -87,9 +112,11 @@ HistoryPoint rate_base(const HistoryPoint& now, const std::vector<HistoryPoint>&
   return begin;
 }
 
-// Newest first, as far back and as far apart as the request has it; none: it does not ask.
+// Newest first, as far back and as far apart as the request has it; none: it does not ask. Ages
+// count from the newest point, or from `until_ms` if that is later.
 std::vector<const HistoryPoint*> asked_points(const Request& request, const std::string& kind,
-                                              const std::vector<HistoryPoint>& past) {
+                                              const std::vector<HistoryPoint>& past,
+                                              std::uint64_t until_ms = 0) {
   std::vector<const HistoryPoint*> points;
   std::uint64_t age_s = 0;
   std::uint64_t step_s = 0;
@@ -100,14 +127,15 @@ std::vector<const HistoryPoint*> asked_points(const Request& request, const std:
   // At the same times on every node, whenever it is asked.
   const auto step = std::max<std::uint64_t>(1, step_s * 1000 / kHistoryStepMs);
   for (auto point = past.rbegin(); point != past.rend(); ++point) {
-    if (point->at_ms + age_s * 1000 < past.back().at_ms) break;
+    if (point->at_ms + age_s * 1000 < std::max(past.back().at_ms, until_ms)) break;
     if (point->at_ms / kHistoryStepMs % step == 0) points.push_back(&*point);
   }
   return points;
 }
 
 // `with_nodes`: the samples are parts of a sum over the cluster.
-void put_samples(Json& details, const std::vector<const HistoryPoint*>& points, const Shown& what,
+template <typename What>
+void put_samples(Json& details, const std::vector<const HistoryPoint*>& points, const What& what,
                  bool with_nodes = false) {
   if (points.empty()) return;
   Json samples = Json::array();
@@ -164,11 +192,23 @@ void keep_point(std::deque<HistoryPoint>& points, const HistoryPoint& point) {
   points.push_back(point);
 }
 
-std::uint32_t running_node_count(Call& call) {
-  const ClusterNodes nodes(call);
+std::uint32_t running_node_count(const ClusterNodes& nodes) {
   return static_cast<std::uint32_t>(
       std::count_if(nodes.all().begin(), nodes.all().end(),
                     [](const ClusterNode& node) { return node.running; }));
+}
+
+NodeGauges read_gauges(Call& call) {
+  const MachineFacts machine = machine_facts(call.config().data_dir);
+  NodeGauges gauges;
+  gauges.resident_bytes = machine.memory;
+  gauges.counted_bytes =
+      static_cast<std::uint64_t>(std::max<std::int64_t>(runtime::MemoryGauge::total(), 0));
+  gauges.disk_free_bytes = machine.disk_free;
+  gauges.descriptors = machine.files_used;
+  call.on_every_shard(
+      [&](BrokerShard& shard) { gauges.connections += shard.connections().size(); });
+  return gauges;
 }
 
 }  // namespace
@@ -212,6 +252,21 @@ void put_history(Json& overview, const Request& request, const HistoryPoint& now
   }
 }
 
+Json saved_cluster_samples(Call& call) {
+  Json overview = Json::object();
+  if (call.facts().history == nullptr) return overview;
+  const SharedSamples saved = call.facts().history->shared_samples(0);
+  const std::uint64_t until_ms = saved.node.empty() ? 0 : saved.node.back().at_ms;
+  const auto rates = asked_points(call.request(), "msg_rates", saved.cluster, until_ms);
+  const auto lengths = asked_points(call.request(), "lengths", saved.cluster, until_ms);
+  for (const Shown& what : shown()) {
+    if (what.section == nullptr) continue;
+    put_samples(overview[what.section][std::string(what.name) + "_details"],
+                what.series.front() >= kReadyAt ? lengths : rates, what);
+  }
+  return overview;
+}
+
 void put_node_history(Json& node, Call& call) {
   const TrafficHistory* const history = call.facts().history;
   const auto past = history == nullptr ? std::vector<HistoryPoint>() : history->points();
@@ -222,6 +277,10 @@ void put_node_history(Json& node, Call& call) {
     if (what.series.front() < kChurnAt || what.series.front() >= kReadyAt) continue;
     put_count(node, what.name, value_at(now, what), per_second(base, now, what));
     put_samples(node[std::string(what.name) + "_details"], asked, what);
+  }
+  if (asked.empty()) return;
+  for (const ShownGauge& gauge : kShownGauges) {
+    put_samples(node[std::string(gauge.name) + "_details"], asked, gauge);
   }
 }
 
@@ -292,37 +351,78 @@ std::vector<HistoryPoint> TrafficHistory::points() const {
   return {points_.begin(), points_.end()};
 }
 
-// At the same times on every node.
+SharedSamples TrafficHistory::shared_samples(std::uint64_t after_ms) const {
+  const std::lock_guard lock(mutex_);
+  const auto own = static_cast<std::ptrdiff_t>(std::min(points_.size(), kSharedOwnSamples));
+  return {{points_.end() - own, points_.end()}, cluster_.totals_after(after_ms)};
+}
+
 void TrafficHistory::work() {
   give_way_to_shards();
+  sampled_round_ms_ = wall_ms() / kHistoryStepMs * kHistoryStepMs;
   std::unique_lock lock(mutex_);
   while (!stopping_) {
     const std::uint64_t now = wall_ms();
-    const std::uint64_t due = now - now % kHistoryStepMs + kHistoryStepMs;
+    const std::uint64_t due = now - now % kHistoryTickMs + kHistoryTickMs;
     if (stopped_.wait_for(lock, std::chrono::milliseconds(due - now), [this] { return stopping_; }))
       return;
     lock.unlock();
-    take_points(due);
+    tick(due);
     lock.lock();
   }
 }
 
-void TrafficHistory::take_points(std::uint64_t at_ms) {
+// Every node takes its samples at the same times, and asks for the others' one tick later.
+void TrafficHistory::tick(std::uint64_t now_ms) {
   const Request nobody;
   Call call(nobody, gateway_, facts_);
+  const ClusterNodes nodes(call);
+  if (call.failed()) return;
+  outages_.observe(nodes.all(), wall_ms());
+  const auto answers = exchange_.take_answers();
+  {
+    const std::lock_guard lock(mutex_);
+    cluster_.advance(now_ms);
+    for (const auto& [node, samples] : answers) {
+      for (const HistoryPoint& sample : samples.node) cluster_.add_sample(node, sample);
+      for (const HistoryPoint& total : samples.cluster) cluster_.add_total(total);
+    }
+  }
+  const std::uint64_t round_ms = now_ms - now_ms % kHistoryStepMs;
+  if (std::exchange(sampled_round_ms_, round_ms) != round_ms) {
+    take_points(call, nodes, round_ms);
+  } else if (std::exchange(asked_round_ms_, round_ms) != round_ms) {
+    ask_for_samples(call, nodes);
+  }
+}
+
+void TrafficHistory::ask_for_samples(Call& call, const ClusterNodes& nodes) {
+  const std::uint32_t running = running_node_count(nodes);
+  const bool nodes_changed = std::exchange(asked_nodes_, running) != running;
+  std::uint64_t after_ms = 0;
+  if (!nodes_changed && asked_round_ms_ % kAllTotalsEveryMs != 0) {
+    const std::lock_guard lock(mutex_);
+    after_ms = cluster_.newest_ms();
+  }
+  exchange_.ask(call, after_ms);
+}
+
+void TrafficHistory::take_points(Call& call, const ClusterNodes& nodes, std::uint64_t at_ms) {
   QueueTotals in_queues;
   for_each_queue_row(call, [&](const QueueRow& row) {
     if (!row.record->internal()) in_queues.add(row.stats);
     const std::lock_guard lock(mutex_);
     queues_.record(row.record->qid, at_ms, row.stats);
   });
-  const std::uint32_t nodes = running_node_count(call);
+  const NodeGauges gauges = read_gauges(call);
   HistoryPoint point = read_point(call, in_queues);
   if (point.at_ms == 0) return;
   point.at_ms = at_ms;
-  point.nodes = nodes;
+  point.nodes = running_node_count(nodes);
+  point.gauges = gauges;
   const std::lock_guard lock(mutex_);
   keep_point(points_, point);
+  cluster_.add_sample(nodes.own().id, point);
   queues_.end_round(at_ms);
 }
 
@@ -340,6 +440,7 @@ std::vector<HistoryPoint> TrafficHistory::watch(const QueueRow& queue) {
 void TrafficHistory::reset() {
   const std::lock_guard lock(mutex_);
   queues_.clear();
+  cluster_.clear();
   // Rates are told by the last two.
   while (points_.size() > 2) points_.pop_front();
 }

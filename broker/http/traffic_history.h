@@ -1,10 +1,8 @@
-// Samples of the node's totals for the last day and of its queues for the last hour, so that charts
-// have a history on the first visit.
+// Samples of the node's and the cluster's totals for the last day and of the node's queues for the
+// last hour, so that charts have a history on the first visit.
 #pragma once
 
-#include <array>
 #include <condition_variable>
-#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <mutex>
@@ -12,24 +10,15 @@
 #include <vector>
 
 #include "broker/http/call.h"
+#include "broker/http/cluster_history.h"
+#include "broker/http/history_point.h"
+#include "broker/http/node_outages.h"
 #include "broker/http/queue_history.h"
 #include "broker/http/queue_rows.h"
+#include "broker/http/sample_exchange.h"
 #include "broker/message/json_table.h"
-#include "queue/message_counts.h"
 
 namespace ringtail::broker::http {
-
-inline constexpr std::uint64_t kHistoryStepMs = 5000;
-
-// What is kept: the events of messages in their order, seven of churn, two of the journals, ready
-// and unacknowledged messages.
-inline constexpr std::size_t kHistorySeries = queue::kChannelEvents + 11;
-
-struct HistoryPoint {
-  std::uint64_t at_ms = 0;  // since 1970
-  std::array<std::uint64_t, kHistorySeries> totals{};
-  std::uint32_t nodes = 1;  // running in the cluster at that time, as this node saw it
-};
 
 // Made, started and stopped by the node; has a thread of its own that sleeps most of the time.
 class TrafficHistory {
@@ -45,12 +34,17 @@ class TrafficHistory {
   std::vector<HistoryPoint> points() const;
   // The same for a queue that this node serves: see QueueHistory::watch().
   std::vector<HistoryPoint> watch(const QueueRow& queue);
+  // The newest of points(), and the cluster's totals after `after_ms`; from any thread.
+  SharedSamples shared_samples(std::uint64_t after_ms) const;
+  const NodeOutages& outages() const { return outages_; }
   // Forgets all but the last seconds.
   void reset();
 
  private:
   void work();
-  void take_points(std::uint64_t at_ms);
+  void tick(std::uint64_t now_ms);
+  void take_points(Call& call, const ClusterNodes& nodes, std::uint64_t at_ms);
+  void ask_for_samples(Call& call, const ClusterNodes& nodes);
 
   Gateway& gateway_;
   NodeFacts facts_;
@@ -59,6 +53,13 @@ class TrafficHistory {
   bool stopping_ = false;
   std::deque<HistoryPoint> points_;
   QueueHistory queues_;
+  ClusterHistory cluster_;
+  NodeOutages outages_;
+  // Only the thread uses these four.
+  SampleExchange exchange_;
+  std::uint64_t sampled_round_ms_ = 0;
+  std::uint64_t asked_round_ms_ = 0;
+  std::uint32_t asked_nodes_ = 0;  // how many were running then
   std::thread thread_;
 };
 
@@ -71,7 +72,10 @@ HistoryPoint read_point(Call& call, const QueueTotals& in_queues);
 // put_summed_samples() takes them.
 void put_history(Json& overview, const Request& request, const HistoryPoint& now,
                  const std::vector<HistoryPoint>& past);
-// The same of a node's row: churn and writes (node_stats_age and node_stats_incr).
+// The samples that the request asks for of the cluster's saved totals, by section of the overview.
+Json saved_cluster_samples(Call& call);
+// Like put_history(), for a node's row: churn, writes and the samples of its gauges (node_stats_age
+// and node_stats_incr).
 void put_node_history(Json& node, Call& call);
 // The samples that the request asks for of these queues, as far as this node serves them: an object
 // to which those of other nodes can be added. Null: it asks for none.

@@ -298,6 +298,7 @@ OWN = [
     *rows('''GET app
              GET health/checks/node-is-mirror-sync-critical''', rule=managers),
     *rows('''GET health/checks/queues
+             GET overview/samples
              GET nodes/<{node}>/decommission
              GET nodes/<{node}>/vm-memory-high-watermark
              GET rebalance/queues

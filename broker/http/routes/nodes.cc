@@ -139,11 +139,14 @@ Json own_node_json(Call& call, const ClusterNodes& nodes) {
 }
 
 // What RabbitMQ shows of a node whose statistics it does not have.
-Json silent_node_json(const ClusterNode& node) {
+Json silent_node_json(Call& call, const ClusterNode& node) {
   Json json = {{"name", node.name},           {"type", "disc"},
                {"running", node.running},     {"being_drained", node.drained},
                {"partitions", Json::array()}, {"cluster_links", Json::array()}};
   put_role(json, node);
+  if (node.running || call.facts().history == nullptr) return json;
+  const auto since_ms = call.facts().history->outages().down_since_ms(node.id);
+  if (since_ms) json["down_since"] = *since_ms;
   return json;
 }
 
@@ -158,7 +161,7 @@ Response list_nodes(Call& call) {
       rows.push_back(own_node_json(call, nodes));
     } else {
       Json& share = told[node.name];
-      rows.push_back(share.is_object() ? std::move(share) : silent_node_json(node));
+      rows.push_back(share.is_object() ? std::move(share) : silent_node_json(call, node));
     }
   }
   return list_response(call.request(), rows);
@@ -171,7 +174,38 @@ Response get_node(Call& call) {
   if (node->own) return object_response(call.request(), own_node_json(call, nodes));
   auto share = call.ask_node(node->name);
   const bool told = share && share->json.is_object();
-  return object_response(call.request(), told ? std::move(share->json) : silent_node_json(*node));
+  return object_response(call.request(),
+                         told ? std::move(share->json) : silent_node_json(call, *node));
+}
+
+// In bytes. The parts add up to `resident`.
+struct MemoryUse {
+  std::uint64_t resident = 0;
+  std::uint64_t queues = 0;   // ready messages of the queues that this node serves
+  std::uint64_t buffers = 0;  // whatever else counts towards the alarm
+  std::uint64_t definitions = 0;
+  std::uint64_t connections = 0;
+  std::uint64_t other = 0;
+};
+
+MemoryUse memory_use(Call& call) {
+  const NodeSample node = sample_node(call);
+  std::uint64_t in_queues = 0;
+  for_each_queue_row(call, [&](const QueueRow& row) { in_queues += bytes_in_memory(row.stats); });
+  MemoryUse use;
+  use.resident = use.other = machine_facts(call.config().data_dir).memory;
+  // The parts are estimates, and together may exceed what is resident.
+  const auto take = [&use](std::uint64_t bytes) {
+    const std::uint64_t taken = std::min(bytes, use.other);
+    use.other -= taken;
+    return taken;
+  };
+  // A body that several queues share is counted by each, but allocated once.
+  use.queues = take(std::min(in_queues, node.counted_bytes));
+  use.buffers = take(node.counted_bytes - use.queues);
+  use.definitions = take(node.definition_bytes);
+  use.connections = take(node.connection_bytes);
+  return use;
 }
 
 Response get_node_memory(Call& call) {
@@ -183,42 +217,38 @@ Response get_node_memory(Call& call) {
     }
     return object_response(call.request(), {{"memory", "not_available"}});
   }
-  const std::uint64_t memory = machine_facts(call.config().data_dir).memory;
-  const std::uint64_t counted = [&] {
-    std::uint64_t bytes = 0;
-    for_each_queue_row(call, [&](const QueueRow& row) { bytes += bytes_in_memory(row.stats); });
-    return bytes;
-  }();
-  return object_response(
-      call.request(),
-      {{"memory",
-        {{"connection_readers", 0},
-         {"connection_writers", 0},
-         {"connection_channels", 0},
-         {"connection_other", 0},
-         {"queue_procs", counted},
-         {"queue_slave_procs", 0},
-         {"quorum_queue_procs", 0},
-         {"quorum_queue_dlx_procs", 0},
-         {"quorum_ets", 0},
-         {"stream_queue_procs", 0},
-         {"stream_queue_replica_reader_procs", 0},
-         {"stream_queue_coordinator_procs", 0},
-         {"plugins", 0},
-         {"other_proc", memory > counted ? memory - counted : 0},
-         {"metrics", 0},
-         {"mgmt_db", 0},
-         {"mnesia", 0},
-         {"other_ets", 0},
-         {"binary", 0},
-         {"msg_index", 0},
-         {"code", 0},
-         {"atom", 0},
-         {"other_system", 0},
-         {"allocated_unused", 0},
-         {"reserved_unallocated", 0},
-         {"strategy", "rss"},
-         {"total", {{"rss", memory}, {"allocated", memory}, {"erlang", memory}}}}}});
+  const MemoryUse memory = memory_use(call);
+  return object_response(call.request(), {{"memory",
+                                           {{"connection_readers", 0},
+                                            {"connection_writers", 0},
+                                            {"connection_channels", 0},
+                                            {"connection_other", memory.connections},
+                                            {"queue_procs", memory.queues},
+                                            {"queue_slave_procs", 0},
+                                            {"quorum_queue_procs", 0},
+                                            {"quorum_queue_dlx_procs", 0},
+                                            {"quorum_ets", 0},
+                                            {"stream_queue_procs", 0},
+                                            {"stream_queue_replica_reader_procs", 0},
+                                            {"stream_queue_coordinator_procs", 0},
+                                            {"plugins", 0},
+                                            {"other_proc", memory.other},
+                                            {"metrics", 0},
+                                            {"mgmt_db", 0},
+                                            {"mnesia", memory.definitions},
+                                            {"other_ets", 0},
+                                            {"binary", memory.buffers},
+                                            {"msg_index", 0},
+                                            {"code", 0},
+                                            {"atom", 0},
+                                            {"other_system", 0},
+                                            {"allocated_unused", 0},
+                                            {"reserved_unallocated", 0},
+                                            {"strategy", "rss"},
+                                            {"total",
+                                             {{"rss", memory.resident},
+                                              {"allocated", memory.resident},
+                                              {"erlang", memory.resident}}}}}});
 }
 
 Response reset_own_samples(Call& call) {

@@ -12,6 +12,7 @@
 #include "broker/http/shapes.h"
 #include "broker/http/traffic_history.h"
 #include "broker/http/versions.h"
+#include "broker/runtime/parse_number.h"
 #include "broker/runtime/version.h"
 #include "broker/shard/broker_shard.h"
 
@@ -78,7 +79,8 @@ void add_share(Json& json, Json& share) {
   }
 }
 
-void add_shares(Json& json, std::vector<Call::Share> shares) {
+// `saved`: see saved_cluster_samples().
+void add_shares(Json& json, std::vector<Call::Share> shares, Json saved) {
   std::erase_if(shares, [](const Call::Share& share) { return !share.json.is_object(); });
   for (Call::Share& share : shares) add_share(json, share.json);
   for (const char* const name : {"queue_totals", "message_stats", "churn_rates"}) {
@@ -88,7 +90,7 @@ void add_shares(Json& json, std::vector<Call::Share> shares) {
       add_numbers(json[name], share.json[name]);
       parts.push_back(std::move(share.json[name]));
     }
-    put_summed_samples(json[name], parts);
+    put_summed_samples(json[name], parts, saved[name]);
   }
 }
 
@@ -129,8 +131,21 @@ Response overview(Call& call) {
     json["listeners"] = listeners_json(call);
     json["contexts"] = contexts_json(call);
   }
-  if (!call.for_peer()) add_shares(json, call.ask_others());
+  if (!call.for_peer()) {
+    add_shares(json, call.ask_others(), call.is_monitor() ? saved_cluster_samples(call) : Json());
+  }
   return object_response(call.request(), std::move(json));
+}
+
+Response overview_samples(Call& call) {
+  const std::string_view after = call.request().parameter("after");
+  std::uint64_t after_ms = 0;
+  if (!after.empty() && !runtime::parse_number(after, after_ms)) {
+    return bad_request("after must be a number of milliseconds, not '" + std::string(after) + "'");
+  }
+  const TrafficHistory* const history = call.facts().history;
+  return json_response(shared_samples_json(history == nullptr ? SharedSamples()
+                                                              : history->shared_samples(after_ms)));
 }
 
 Response empty_list(Call& call) { return list_response(call.request(), std::vector<Json>{}); }
@@ -146,6 +161,7 @@ Response extensions(Call&) {
 void add_overview_routes(Router& router) {
   constexpr Access kAny = Access::kManagement;
   router.add({"GET", "/api/overview", kAny, overview});
+  router.add({"GET", "/api/overview/samples", Access::kMonitoring, overview_samples});
   router.add({"GET", "/api/extensions", kAny, extensions});
   router.add({"GET", "/api/deprecated-features", Access::kAdministrator, empty_list});
   router.add({"GET", "/api/deprecated-features/used", Access::kAdministrator, empty_list});
