@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 
 import { launch, logIn, nodes, SLOW } from './browser.mjs';
-import { ask, finish, go, test, until } from './harness.mjs';
+import { ask, checkLayout, finish, go, test, until } from './harness.mjs';
 
 const BLUE = [0x1c, 0x5f, 0xa8]; // the first series of each chart, in the light theme
 const NOW = Date.UTC(2030, 0, 1, 12);
@@ -118,10 +118,60 @@ async function testHistory() {
   });
 }
 
+async function testNodeAndPublishCharts() {
+  await test('the page of another node has charts and a memory breakdown', async () => {
+    const page = await open();
+    await page.evaluate(() => localStorage.setItem('ringtail-chart-range', '60'));
+    await go(page, 'nodes');
+    await page.getByRole('link', { name: nodes[0].name }).click();
+    await page.getByRole('heading', { name: `Node ${nodes[0].name}` }).waitFor();
+    for (let chart = 0; chart < 6; ++chart) assert.match(await drawing(page, chart), /##$/);
+    await page.getByText(/^Resident [\d.]+ MiB$/).waitFor();
+    const row = page.getByRole('row', { name: /^Definitions/ });
+    await row.getByRole('cell', { name: /^[\d.]+ [KM]iB$/ }).waitFor();
+    await checkLayout('node', page.locator('main'));
+    await page.context().close();
+  });
+
+  await test("a node's samples and memory parts are its own figures", async () => {
+    const path = `nodes/${nodes[1].name}`;
+    const node = JSON.parse(await ask('GET', `${path}?node_stats_age=60&node_stats_incr=5`));
+    for (const field of ['mem_used', 'disk_free', 'fd_used']) {
+      const ratio = node[`${field}_details`].samples[0].sample / node[field];
+      assert.ok(ratio > 0.5 && ratio < 2, `${field}: ${ratio}`);
+    }
+    assert.ok(node.sockets_used_details.samples[0].sample >= 2); // the publisher and the consumer
+    const { memory } = JSON.parse(await ask('GET', `${path}/memory`));
+    const parts = Object.values(memory).filter(Number.isInteger);
+    const sum = parts.reduce((total, part) => total + part);
+    assert.equal(sum, memory.total.rss);
+    assert.equal(memory.mnesia, node.mem_definitions);
+    assert.ok(memory.queue_procs > 0 && memory.connection_other > 0, JSON.stringify(memory));
+  });
+
+  await test('the overview shows confirm and unroutable rates', async () => {
+    const page = await open();
+    const chart = page.locator('.chart', { hasText: 'Confirms and unroutable messages' });
+    await chart.getByText(/^Confirm [1-9][\d,.]*\/s$/).waitFor();
+    await chart.getByText('Unroutable (drop) 0/s').waitFor();
+    await until('a rate of returned messages', async () => {
+      await ask('POST', 'exchanges/%2F/amq.direct/publish', {
+        routing_key: 'nowhere',
+        properties: {},
+        payload: '',
+        payload_encoding: 'string',
+      });
+      return chart.getByText(/^Unroutable \(return\) (?!0\/s)[\d.]+\/s$/).isVisible();
+    });
+    await page.context().close();
+  });
+}
+
 async function main() {
   browser = await launch();
   await testMissingSamples();
   await testHistory();
+  await testNodeAndPublishCharts();
   await finish(browser);
 }
 

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
 import { happens, launch, logIn, nodes, SLOW } from './browser.mjs';
-import { ask, finish, go, test, until } from './harness.mjs';
+import { ask, checkLayout, finish, go, test, until } from './harness.mjs';
 
 const startedAt = Date.now();
 const browser = await launch();
@@ -246,7 +246,26 @@ await test('nothing scrolls sideways on a phone', async () => {
   await phone.context().close();
 });
 
+// The cluster's number of messages at each sampled time, as that node tells it.
+async function totalsAt({ url }) {
+  const response = await fetch(`${url}api/overview?lengths_age=600&lengths_incr=5`, {
+    headers: { authorization: `Basic ${btoa('guest:guest')}` },
+  });
+  return (await response.json()).queue_totals.messages_details.samples ?? [];
+}
+
+await ask('PUT', 'queues/%2F/ledger', { durable: true, arguments: { 'x-queue-type': 'quorum' } });
+let earlierTotals;
+await until('totals that the nodes have had time to exchange', async () => {
+  const settled = ({ timestamp }) => timestamp > startedAt && timestamp < Date.now() - 8000;
+  earlierTotals = (await totalsAt(nodes[1])).filter(settled);
+  return earlierTotals.length > 0;
+});
+const earlier = (totals) =>
+  totals.filter(({ timestamp }) => earlierTotals.some((one) => one.timestamp === timestamp));
+
 let killedAt;
+let seenAt;
 
 await test('a failover is seen without reloading', async () => {
   await go(page, 'queues/%2F/orders');
@@ -262,23 +281,58 @@ await test('a failover is seen without reloading', async () => {
     nodes[0].name,
     { polling: 20 },
   );
-  const took = Date.now() - killedAt;
-  console.log(`# seen after ${took} ms`);
+  seenAt = Date.now();
+  console.log(`# seen after ${seenAt - killedAt} ms`);
   await go(page, '');
   await page.getByRole('heading', { name: '1 node is down' }).waitFor();
   await page.getByRole('heading', { name: / are at risk$/, level: 1 }).waitFor();
   await page.getByRole('link', { name: 'orders' }).waitFor();
 });
 
-await test("the overview omits the samples that lack a dead node's part", async () => {
-  let samples;
+await test('a quorum queue that has lost a member is under-replicated', async () => {
+  const trouble = page.locator('.trouble', { hasText: 'under-replicated' });
+  await trouble.getByRole('button', { name: /^Show all/ }).click();
+  await trouble.getByText('ledger 2 of 3 synchronised').waitFor();
+  await go(page, 'queues?name=ledger');
+  await page.getByRole('row', { name: /ledger.*2 of 3.*under-replicated/ }).waitFor();
+  await go(page, 'queues/%2F/ledger');
+  await page.getByText('2 of 3 replicas synchronised').waitFor();
+  await page.getByRole('row', { name: nodes[0].name }).getByText('node down').waitFor();
+});
+
+await test("the overview keeps the totals from before a node's death", async () => {
+  let totals;
   await until('a sample after the failure', async () => {
-    const overview = JSON.parse(await ask('GET', 'overview?lengths_age=600&lengths_incr=5'));
-    samples = overview.queue_totals.messages_details.samples ?? [];
-    return samples[0]?.timestamp > killedAt;
+    totals = await totalsAt(nodes[1]);
+    return totals[0]?.timestamp > seenAt;
   });
-  const before = ({ timestamp }) => timestamp > startedAt && timestamp < killedAt;
-  assert.deepEqual(samples.filter(before), []);
+  assert.deepEqual(earlier(totals), earlierTotals);
+  await go(page, '');
+  await page.reload();
+  await page.getByRole('heading', { name: '1 node is down' }).waitFor();
+  await checkLayout('overview-node-down', page.locator('main'));
+});
+
+await test('a page that is opened later says when the node failed', async () => {
+  const { down_since: since } = JSON.parse(await ask('GET', `nodes/${nodes[0].name}`));
+  assert.ok(since >= killedAt && since <= seenAt + 2000 * SLOW, `${killedAt}, ${since}, ${seenAt}`);
+  const time = await page.evaluate((ms) => new Date(ms).toLocaleTimeString('en-GB'), since);
+  // The nodes arrive after the queue, which must not look like a change.
+  const path = (url) => url.pathname === '/api/nodes';
+  await page.route(path, async (route) => {
+    await page.getByRole('img', { name: /^Replicas/ }).waitFor();
+    await route.continue();
+  });
+  await go(page, 'queues/%2F/ledger');
+  await page.getByText(new RegExp(`node down since .*${time}`)).waitFor();
+  await page.unrouteAll({ behavior: 'wait' });
+  for (let i = 0; i < 2; ++i) await page.waitForResponse(/ledger$/);
+  assert.deepEqual(await page.locator('.changes li').allTextContents(), []);
+  await checkLayout('quorum-degraded', page.getByRole('region', { name: 'Replicas' }));
+  await go(page, `nodes/${nodes[0].name}`);
+  await page.getByText(new RegExp(`down since .*${time}`)).waitFor();
+  await page.getByRole('button', { name: 'Forget node' }).waitFor();
+  await go(page, '');
 });
 
 await test('who may not see nodes sees that a copy is missing all the same', async () => {
@@ -290,6 +344,16 @@ await test('who may not see nodes sees that a copy is missing all the same', asy
   await team.getByText('needs the read permission').waitFor();
   await team.context().close();
   assert.match(complaints.splice(0).join(), /^[^,]*401[^,]*$/); // for the queue's moves
+});
+
+await test('a restarted node gets the earlier totals from the others', async () => {
+  await happens('start 1');
+  let totals;
+  await until('the totals', async () => {
+    totals = earlier(await totalsAt(nodes[0]).catch(() => []));
+    return totals.length > 0;
+  });
+  assert.deepEqual(totals, earlierTotals);
 });
 
 await test('the page asks no one but its node, and complains of nothing', () => {

@@ -16,6 +16,7 @@ const PLACES = {
   'dead-letter': 'queues/%2F/orders.dead',
   policy: 'policies',
   nodes: 'nodes',
+  node: `nodes/${nodes[1].name}`,
   policies: 'policies',
   users: 'users',
   vhosts: 'vhosts',

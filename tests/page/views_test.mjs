@@ -169,7 +169,7 @@ async function testClientNames(browser) {
     await remote.close();
     const found = async (pattern) =>
       (await read(`connections?page=1&use_regex=true&name=${pattern}`)).filtered_count;
-    assert.deepEqual([await found('^bil+ing$'), await found('^$')], [1, 0]);
+    assert.deepEqual([await found('^bil.ing$'), await found('^$')], [1, 0]);
     await visit('queues/%2F/emails');
     await table('Consumers').getByRole('cell', { name: 'billing' }).waitFor();
   });

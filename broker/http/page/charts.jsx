@@ -3,7 +3,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 
-import { clock } from './words.js';
+import { bytes, clock } from './words.js';
 import './charts.css';
 
 const HEIGHT = 170;
@@ -21,6 +21,12 @@ const shortCount = new Intl.NumberFormat('en', {
   notation: 'compact',
   maximumSignificantDigits: 3,
 });
+
+const BYTE_AXIS = {
+  size: 66,
+  incrs: [...Array(50).keys()].map((power) => 2 ** power),
+  values: (_, values) => values.map(bytes),
+};
 
 function shadeGaps(plot, gaps) {
   const { ctx, bbox } = plot;
@@ -41,7 +47,7 @@ function isolatedSamples(plot, series) {
 }
 
 // `axis`: a ref, because the time axis moves with every poll.
-function optionsOf(series, width, axis, minTop) {
+function optionsOf(series, width, axis, minTop, inBytes) {
   const style = {
     stroke: () => colour('muted'),
     grid: { stroke: () => colour('line'), width: 1 },
@@ -72,6 +78,7 @@ function optionsOf(series, width, axis, minTop) {
         size: 46,
         space: 32,
         values: (_, values) => values.map((value) => shortCount.format(value)),
+        ...(inBytes && BYTE_AXIS),
       },
     ],
     series: [
@@ -102,8 +109,8 @@ const Legend = ({ series }) =>
   ));
 
 // `series`: {title, colour, dash, now}. `columns`: see columnsOf(). `axis`: {start, end, gaps} in
-// milliseconds. `minTop`: the lowest upper end of the value axis.
-export function Chart({ title, series, columns, axis, minTop }) {
+// milliseconds. `minTop`: the lowest upper end of the value axis. `inBytes`: the values are sizes.
+export function Chart({ title, series, columns, axis, minTop, inBytes }) {
   const box = useRef();
   const plot = useRef();
   const currentAxis = useRef();
@@ -111,7 +118,7 @@ export function Chart({ title, series, columns, axis, minTop }) {
   // uPlot draws no axes without a time.
   const data = columns[0].length > 0 ? columns : [[axis.end / 1000], ...series.map(() => [null])];
   useEffect(() => {
-    const options = optionsOf(series, box.current.clientWidth, currentAxis, minTop);
+    const options = optionsOf(series, box.current.clientWidth, currentAxis, minTop, inBytes);
     plot.current = new uPlot(options, data, box.current);
     const sized = new ResizeObserver(([{ contentRect }]) =>
       plot.current.setSize({ width: contentRect.width, height: HEIGHT }),

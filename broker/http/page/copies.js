@@ -12,6 +12,9 @@ export const COPY_FIELDS = [
   'slave_nodes',
   'synchronised_slave_nodes',
   'recoverable_slaves',
+  'members',
+  'members_wanted',
+  'members_required',
 ];
 
 // How the UI names the states of a replica.
@@ -28,18 +31,21 @@ export const STATE_LABELS = {
 export const replicaNodes = (nodes) =>
   nodes.filter((node) => !node.witness && !node.being_decommissioned).map(({ name }) => name);
 
-function wish({ arguments: own = {}, type, effective_policy_definition: policy = {} }, nodes) {
-  const mode = own['x-ha-policy'] ?? (type === 'quorum' ? 'majority' : policy['ha-mode']);
+function wish(queue, nodes) {
+  const { arguments: own = {}, effective_policy_definition: policy = {}, members } = queue;
+  // Only quorum queues have members. These include the ones that are down.
+  if (members) return { count: queue.members_wanted ?? members.length, names: members };
+  const mode = own['x-ha-policy'] ?? policy['ha-mode'];
   const parameters = own['x-ha-policy'] ? own['x-ha-policy-params'] : policy['ha-params'];
   if (mode === 'all') return { count: nodes.length, names: nodes };
   if (mode === 'nodes') return { count: parameters.length, names: parameters };
-  if (mode === 'majority') return { count: Math.floor(nodes.length / 2) + 1, names: [] };
   if (mode === 'exactly') return { count: Math.min(parameters, nodes.length), names: [] };
   return { count: 1, names: [] };
 }
 
 // `nodes`: those of useNodes(), when they have come. Copies have {node, role, state}: first the
-// master, then the slaves in the order of the ring, then nodes that ought to have one.
+// master, then the slaves in the order of the ring, then nodes that ought to have one. `downSince`
+// is when a copy's node failed, if that is known.
 export function copiesOf(queue, nodes) {
   const slaves = queue.slave_nodes ?? [];
   const wanted = wish(queue, nodes ? replicaNodes(nodes) : [queue.node, ...slaves]);
@@ -54,19 +60,19 @@ export function copiesOf(queue, nodes) {
   const absent = [...wanted.names, ...(queue.recoverable_slaves ?? [])].filter(
     (node, i, all) => all.indexOf(node) === i && !copies.some((copy) => copy.node === node),
   );
-  const nodeIsDown = (node) => nodes?.find(({ name }) => name === node)?.running === false;
+  const rowOf = (node) => nodes?.find(({ name }) => name === node);
+  const nodeIsDown = (node) => rowOf(node)?.running === false;
   for (const node of absent) {
     copies.push({ node, role: 'mirror', state: nodeIsDown(node) ? 'node down' : 'no copy' });
   }
+  const configuredMinimum =
+    queue.arguments?.['x-ha-min-in-sync'] ?? queue.effective_policy_definition?.['ha-min-in-sync'];
   return {
-    copies,
+    copies: copies.map((copy) => ({ ...copy, downSince: rowOf(copy.node)?.down_since })),
     mirrored: wanted.count > 1 || slaves.length > 0,
     wanted: Math.max(wanted.count, 1),
     inSync: copies.filter(({ state }) => state === 'in sync').length,
-    minimum:
-      queue.arguments?.['x-ha-min-in-sync'] ??
-      queue.effective_policy_definition?.['ha-min-in-sync'] ??
-      1,
+    minimum: Math.max(configuredMinimum ?? 1, queue.members_required ?? 1),
   };
 }
 

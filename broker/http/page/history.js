@@ -10,10 +10,8 @@ export const RANGES = [
 ];
 
 // One step more than the range, because a rate needs two samples.
-export const samplesQuery = ({ seconds, step }) =>
-  ['lengths', 'msg_rates']
-    .map((kind) => `${kind}_age=${seconds + step}&${kind}_incr=${step}`)
-    .join('&');
+export const samplesQuery = ({ seconds, step }, kinds) =>
+  kinds.map((kind) => `${kind}_age=${seconds + step}&${kind}_incr=${step}`).join('&');
 
 export const samplesOf = (details) =>
   (details?.samples ?? []).map(({ timestamp, sample }) => [timestamp, sample]).reverse();
@@ -39,12 +37,20 @@ export function remember(key, points, seconds) {
 }
 
 // The intervals [from, to] between `start` and `end` that have no sample.
-export function gapsOf(points, start, end, maxIntervalMs) {
+function gapsOf(points, start, end, maxIntervalMs) {
   const times = [start, ...points.map(([at]) => at).filter((at) => at > start), end];
   return times
     .slice(1)
     .map((to, i) => [times[i], to])
     .filter(([from, to]) => to - from > maxIntervalMs);
+}
+
+// A chart's time axis. It ends at the newest point, because the browser's clock may differ from the
+// nodes'. `polledAt` is undefined until the first response.
+export function axisOf(points, range, polledAt, maxIntervalMs) {
+  const end = points.at(-1)?.[0] ?? polledAt ?? Date.now();
+  const start = end - 1000 * range.seconds;
+  return { start, end, gaps: polledAt ? gapsOf(points, start, end, maxIntervalMs) : [] };
 }
 
 // uPlot's columns: times in seconds, then each list's values. A null breaks the line.

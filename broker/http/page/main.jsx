@@ -10,6 +10,7 @@ import { Exchange, Exchanges } from './exchanges.jsx';
 import { Limits } from './limits.jsx';
 import { Links, maySeeLinks } from './links.jsx';
 import { LogIn, startLogin } from './login.jsx';
+import { Node } from './node.jsx';
 import { Nodes } from './nodes.jsx';
 import { Overview } from './overview.jsx';
 import { Policies } from './policies.jsx';
@@ -28,7 +29,7 @@ const PAGES = [
   { path: 'exchanges', title: 'Exchanges', list: Exchanges, one: Exchange, names: 2 },
   { path: 'connections', title: 'Connections', list: Connections, one: Connection, names: 1 },
   { path: 'channels', title: 'Channels', list: Channels, one: Channel, names: 1 },
-  { path: 'nodes', title: 'Nodes', list: Nodes, may: isMonitor },
+  { path: 'nodes', title: 'Nodes', list: Nodes, one: Node, names: 1, may: isMonitor },
   { path: 'policies', title: 'Policies', list: Policies },
   { path: 'links', title: 'Shovels and federation', list: Links, may: maySeeLinks },
   { path: 'users', title: 'Users', list: Users, may: isAdministrator },

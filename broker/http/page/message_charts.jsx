@@ -1,12 +1,9 @@
-// The two charts of a queue or of the whole cluster, with their time range.
-import { useState } from 'preact/hooks';
-
+// The message charts of a queue or of the whole cluster.
 import { usePoll } from './api.js';
 import { Chart } from './charts.jsx';
-import { columnsOf, gapsOf, RANGES, ratesOf, remember } from './history.js';
-import { samplesOf, samplesQuery } from './history.js';
-import { Section, Select } from './ui.jsx';
-import { clock, count, dateTime, rate } from './words.js';
+import { axisOf, columnsOf, ratesOf, remember, samplesOf, samplesQuery } from './history.js';
+import { Gaps, HistorySection, POLL_SECONDS } from './history_section.jsx';
+import { count, rate } from './words.js';
 
 const LENGTHS = [
   { title: 'Ready', field: 'messages_ready', colour: 'blue' },
@@ -18,9 +15,11 @@ const RATES = [
   { title: 'Ack', field: 'ack', colour: 'green', dash: [2, 3] },
   { title: 'Redelivered', field: 'redeliver', colour: 'purple', dash: [8, 3, 2, 3] },
 ];
-const POLL_SECONDS = 5;
-const RANGE_KEY = 'ringtail-chart-range';
-const GAPS_LISTED = 3;
+const OUTCOMES = [
+  { title: 'Confirm', field: 'confirm', colour: 'green' },
+  { title: 'Unroutable (drop)', field: 'drop_unroutable', colour: 'orange', dash: [6, 3] },
+  { title: 'Unroutable (return)', field: 'return_unroutable', colour: 'purple', dash: [2, 3] },
+];
 
 // Where points come from: the nodes' samples, or the current values at each poll.
 const nodeSamples = ({ step }) => ({
@@ -36,20 +35,9 @@ const polledValues = (at) => ({
   rates: (stats, field) => (stats ? [[at, stats[`${field}_details`]?.rate]] : []),
 });
 
-function Gaps({ gaps, range }) {
-  if (gaps.length === 0) return null;
-  const time = range.seconds > 3600 ? dateTime : clock;
-  const listed = gaps.slice(-GAPS_LISTED).map(([from, to]) => `${time(from)} to ${time(to)}`);
-  return (
-    <p class="gaps">
-      No samples: {gaps.length > GAPS_LISTED && '…, '}
-      {listed.join(', ')}
-    </p>
-  );
-}
-
 function Charts({ user, path, range, sampled, totals, stats }) {
-  const { data, at } = usePoll(sampled ? `${path}?${samplesQuery(range)}` : path, POLL_SECONDS);
+  const query = sampled ? `?${samplesQuery(range, ['lengths', 'msg_rates'])}` : '';
+  const { data, at } = usePoll(path + query, POLL_SECONDS);
   const source = sampled ? nodeSamples(range) : polledValues(at);
   const { maxIntervalMs } = source;
   const longest = sampled ? range.seconds : 3600;
@@ -58,15 +46,22 @@ function Charts({ user, path, range, sampled, totals, stats }) {
   const lengths = LENGTHS.map(({ field }) =>
     history(field, source.lengths(data?.queue_totals ?? data, field)),
   );
-  const rates = RATES.map(({ field }) => history(field, source.rates(data?.message_stats, field)));
-  // The newest sample rather than the time: the browser's clock may differ from the nodes'.
-  const end = lengths[0].at(-1)?.[0] ?? at ?? Date.now();
-  const start = end - 1000 * range.seconds;
-  const gaps = data ? gapsOf(lengths[0], start, end, maxIntervalMs) : [];
-  const axis = { start, end, gaps };
+  const rates = ({ field }) => history(field, source.rates(data?.message_stats, field));
+  const axis = axisOf(lengths[0], range, at, maxIntervalMs);
+  const rateChart = (title, series) => (
+    <Chart
+      title={title}
+      series={series.map((one) => ({ ...one, now: rate(stats?.[`${one.field}_details`]?.rate) }))}
+      columns={columnsOf(series.map(rates), maxIntervalMs)}
+      axis={axis}
+      minTop={1}
+    />
+  );
+  // Only the overview has these counters, and only for monitoring users.
+  const hasOutcomes = stats?.confirm !== undefined;
   return (
     <>
-      <div class="charts">
+      <div class={hasOutcomes ? 'charts three' : 'charts'}>
         <Chart
           title="Queued messages"
           series={LENGTHS.map((one) => ({ ...one, now: count(totals?.[one.field]) }))}
@@ -74,43 +69,22 @@ function Charts({ user, path, range, sampled, totals, stats }) {
           axis={axis}
           minTop={5}
         />
-        <Chart
-          title="Message rates"
-          series={RATES.map((one) => ({
-            ...one,
-            now: rate(stats?.[`${one.field}_details`]?.rate),
-          }))}
-          columns={columnsOf(rates, maxIntervalMs)}
-          axis={axis}
-          minTop={1}
-        />
+        {rateChart('Message rates', RATES)}
+        {hasOutcomes && rateChart('Confirms and unroutable messages', OUTCOMES)}
       </div>
-      <Gaps gaps={gaps} range={range} />
+      <Gaps gaps={axis.gaps} range={range} />
     </>
   );
 }
 
 // `path`: the object in the API. `sampled`: whether the API gives this user its samples.
 // `totals` and `stats` are the current values, for the legends.
-export function MessageCharts({ title, maxSeconds, children, ...charts }) {
-  const [seconds, setSeconds] = useState(Number(localStorage.getItem(RANGE_KEY)) || 600);
-  const ranges = RANGES.filter((one) => one.seconds <= maxSeconds);
-  const range = ranges.find((one) => one.seconds === seconds) ?? ranges.at(-1);
-  const choose = ({ target: { value } }) => {
-    localStorage.setItem(RANGE_KEY, value);
-    setSeconds(Number(value));
-  };
-  const options = ranges.map((one) => [one.seconds, one.title]);
-  return (
-    <Section
-      title={title}
-      class="history"
-      actions={
-        <Select label="Chart range" value={range.seconds} options={options} onChange={choose} />
-      }
-    >
-      <Charts key={range.seconds} range={range} {...charts} />
-      {children}
-    </Section>
-  );
-}
+export const MessageCharts = ({ title, maxSeconds, children, ...props }) => (
+  <HistorySection
+    title={title}
+    maxSeconds={maxSeconds}
+    charts={(range) => <Charts key={range.seconds} range={range} {...props} />}
+  >
+    {children}
+  </HistorySection>
+);

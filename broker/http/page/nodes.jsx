@@ -1,7 +1,8 @@
 import { ask, isAdministrator, usePoll } from './api.js';
 import { ForgetNode } from './forget_node.jsx';
-import { DialogButton, Facts, PollState, notify, Section, Status, Table } from './ui.jsx';
-import { bytes, count, duration, many } from './words.js';
+import { href } from './route.js';
+import { DialogButton, PollState, notify, Section, Status, Table } from './ui.jsx';
+import { bytes, count, duration, many, moment } from './words.js';
 
 function stateOf(node) {
   if (!node.running) return { level: 'bad', word: 'down' };
@@ -16,8 +17,19 @@ function stateOf(node) {
     : { level: 'ok', word: 'running' };
 }
 
+const since = ({ down_since: at }) => at && `since ${moment(at)}`;
+
+export function NodeState({ node }) {
+  const { level, word } = stateOf(node);
+  return (
+    <Status level={level}>
+      {word} {since(node)}
+    </Status>
+  );
+}
+
 const linksOf = (nodes, more = () => '') =>
-  nodes.map((node) => ({ parts: ['nodes'], text: node.name, more: more(node) }));
+  nodes.map((node) => ({ parts: ['nodes', node.name], text: node.name, more: more(node) }));
 
 export function nodeTroubles(nodes) {
   const down = nodes.filter(({ running }) => !running);
@@ -38,6 +50,7 @@ export function nodeTroubles(nodes) {
       'bad',
       `${many(down.length, 'node is', 'nodes are')} down`,
       'A restarted node rejoins the cluster automatically.',
+      since,
     ],
     [
       alarmed,
@@ -84,14 +97,15 @@ export function NodeTable({ nodes, queues }) {
   const led = new Map();
   for (const { node } of queues ?? []) led.set(node, (led.get(node) ?? 0) + 1);
   const columns = [
-    { title: 'Name', cell: ({ name }) => <span class="name">{name}</span> },
     {
-      title: 'State',
-      cell: (node) => {
-        const { level, word } = stateOf(node);
-        return <Status level={level}>{word}</Status>;
-      },
+      title: 'Name',
+      cell: ({ name }) => (
+        <a class="name" href={href(['nodes', name])}>
+          {name}
+        </a>
+      ),
     },
+    { title: 'State', cell: (node) => <NodeState node={node} /> },
     ...(nodes.some((node) => node.witness)
       ? [{ title: 'Role', cell: (node) => (node.witness ? 'witness' : 'data') }]
       : []),
@@ -160,36 +174,18 @@ export function Nodes({ me }) {
       </div>
       <PollState poll={poll} />
       {nodes && <NodeTable nodes={nodes} queues={queues} />}
-      {nodes?.map((node) => (
-        <Section
-          key={node.name}
-          title={node.name}
-          actions={admin && !node.running && <ForgetNode node={node} done={poll.reload} />}
-        >
-          <Facts
-            of={[
-              ['State', stateOf(node).word],
-              ['Ringtail version', node.product_version],
-              ['Unreachable nodes', node.partitions?.join(', ')],
-              [
-                'Free disk space',
-                node.disk_free &&
-                  `${bytes(node.disk_free)} (low watermark ${bytes(node.disk_free_limit)})`,
-              ],
-              [
-                'Memory',
-                node.mem_used &&
-                  `${bytes(node.mem_used)} (high watermark ${bytes(node.mem_limit)})`,
-              ],
-              ['Socket descriptors', node.sockets_used],
-              ['CPU cores', node.processors],
-              ['OS process ID', node.os_pid],
-              ['Data directory', node.db_dir],
-              ['Config file', node.config_files?.join(', ')],
-            ]}
-          />
-        </Section>
-      ))}
+      {admin &&
+        nodes
+          ?.filter(({ running }) => !running)
+          .map((node) => (
+            <Section
+              key={node.name}
+              title={node.name}
+              actions={<ForgetNode node={node} done={poll.reload} />}
+            >
+              <p>This node rejoins when it is restarted. Forget it only if it will not return.</p>
+            </Section>
+          ))}
     </>
   );
 }

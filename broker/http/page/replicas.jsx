@@ -5,7 +5,7 @@ import { api, ask } from './api.js';
 import { awaitedBy, copiesOf, safetyOf, STATE_LABELS } from './copies.js';
 import { Ring } from './ring.jsx';
 import { DialogButton, notify, Section, Status, Table } from './ui.jsx';
-import { clock, count, many } from './words.js';
+import { clock, count, many, moment } from './words.js';
 
 const LEVELS = {
   'in sync': 'ok',
@@ -16,14 +16,19 @@ const LEVELS = {
   'no copy': 'warn',
 };
 
-// Describes what changed between two polls.
+// Describes what changed between two polls. A change has a time, `at`, only if the API tells it.
 function changesOf(before, now) {
   const found = [];
-  if (now.state === 'down' && before.state !== 'down') found.push('The queue has no master');
-  if (before.epoch !== now.epoch) found.push(`${now.node} became master (epoch ${now.epoch})`);
-  for (const { node, state } of now.copies) {
+  if (now.state === 'down' && before.state !== 'down') {
+    found.push({ text: 'The queue has no master' });
+  }
+  if (before.epoch !== now.epoch) {
+    found.push({ text: `${now.node} became master (epoch ${now.epoch})` });
+  }
+  for (const { node, state, downSince } of now.copies) {
     const last = before.copies.find((copy) => copy.node === node)?.state;
-    if (last !== state && node !== now.node) found.push(`${node}: ${STATE_LABELS[state]}`);
+    if (last === state || node === now.node) continue;
+    found.push({ text: `${node}: ${STATE_LABELS[state]}`, at: downSince });
   }
   return found;
 }
@@ -32,7 +37,7 @@ function Changes({ now, at }) {
   const [changes, setChanges] = useState([]);
   const before = useRef(now);
   useEffect(() => {
-    const found = changesOf(before.current, now).map((text) => ({ text, at }));
+    const found = changesOf(before.current, now).map((one) => ({ ...one, at: one.at ?? at }));
     if (found.length > 0) setChanges((last) => [...found.reverse(), ...last].slice(0, 8));
     before.current = now;
   }, [at]);
@@ -54,11 +59,12 @@ function ReplicaTable({ queue, copies, mirrored, admin, act }) {
     { title: 'Role', cell: ({ role }) => role },
     {
       title: 'State',
-      cell: ({ state }) => (
+      cell: ({ state, downSince }) => (
         <Status level={LEVELS[state]}>
           {mirrored ? STATE_LABELS[state] : queue.state}
           {state === 'joining' &&
             `: ${count(queue.sync_messages)} of ${many(queue.messages, 'message')}`}
+          {downSince && LEVELS[state] === 'bad' && ` since ${moment(downSince)}`}
         </Status>
       ),
     },
@@ -153,7 +159,7 @@ export function Replicas({ queue, nodes, at, admin, act }) {
           </p>
           {lossy !== undefined && <Loss queue={queue} admin={admin} />}
           <ReplicaTable queue={queue} copies={copies} mirrored={mirrored} admin={admin} act={act} />
-          <Changes now={{ copies, epoch, node, state }} at={at} />
+          {nodes && <Changes now={{ copies, epoch, node, state }} at={at} />}
         </div>
       </div>
     </Section>

@@ -13,8 +13,8 @@ const KINDS = {
     more: (queue) => `waiting for ${awaitedBy(queue)}`,
   },
   refusing: {
-    title: (n) => `${many(n, 'queue is', 'queues are')} rejecting publishes`,
-    advice: 'Fewer replicas are synchronised than ha-min-in-sync requires.',
+    title: (n) => `${many(n, 'queue is', 'queues are')} not confirming publishes`,
+    advice: "Fewer replicas are synchronised than ha-min-in-sync, or a quorum queue's majority.",
     more: (_, { inSync, minimum }) => `${inSync} synchronised, ${minimum} required`,
   },
   last: {

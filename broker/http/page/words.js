@@ -37,6 +37,10 @@ export const clock = (ms) => new Date(ms).toLocaleTimeString('en-GB');
 // "2026-01-31 14:05:09", in the browser's time zone.
 export const dateTime = (ms) => new Date(ms).toLocaleString('sv-SE');
 
+// The time, with the date unless that is today's.
+export const moment = (ms) =>
+  new Date(ms).toDateString() === new Date().toDateString() ? clock(ms) : dateTime(ms);
+
 // "rabbit@mq1.example.com": what tells it from the others.
 export function nodeName(node) {
   const host = node.slice(node.indexOf('@') + 1);
