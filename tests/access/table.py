@@ -130,6 +130,9 @@ def wanted_table(section, found):
         marker = SHOWS + name.partition(SHOWS)[2]
         wanted[name] = {user for user in found[name] if any(
             user in seers for other, seers in recorded.items() if other.endswith(marker))}
+        # RabbitMQ shows monitors all client names in "GET connections", which only one section has.
+        if marker.endswith('-client'):
+            wanted[name] |= {user for user in found[name] if user.monitor}
     return wanted
 
 
