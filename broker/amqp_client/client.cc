@@ -37,6 +37,28 @@ std::string client_properties(const ClientOptions& options) {
   return properties.encode();
 }
 
+// If the broker offers none, it gets the first, and says why it refuses that.
+std::string choose_mechanism(const std::vector<std::string>& wanted, std::string_view offered) {
+  RT_CHECK(!wanted.empty(), "a client needs a login mechanism");
+  const std::string words = fmt::format(" {} ", offered);
+  const auto found = std::find_if(wanted.begin(), wanted.end(), [&words](const std::string& one) {
+    return words.find(' ' + one + ' ') != std::string::npos;
+  });
+  return found == wanted.end() ? wanted.front() : *found;
+}
+
+std::string login_response(const ClientOptions& options, std::string_view mechanism) {
+  if (mechanism == "EXTERNAL") return {};
+  if (mechanism == "PLAIN") return '\0' + options.user + '\0' + options.password;
+  return FieldTable().set("LOGIN", options.user).set("PASSWORD", options.password).encode();
+}
+
+ChannelError read_channel_error(std::span<const std::uint8_t> arguments) {
+  ChannelClose close;
+  if (!close.decode(arguments)) return {};
+  return {close.reply_code, std::uint32_t{close.class_id} << 16 | close.method_id};
+}
+
 }  // namespace
 
 Client::Client(runtime::Env& env, ClientOptions options)
@@ -226,14 +248,12 @@ void Client::answer_start(std::span<const std::uint8_t> arguments) {
     return;
   }
   const std::string properties = client_properties(options_);
-  std::string response(1, '\0');
-  response += options_.user;
-  response.push_back('\0');
-  response += options_.password;
+  const std::string mechanism = choose_mechanism(options_.mechanisms, start.mechanisms);
+  const std::string response = login_response(options_, mechanism);
   ConnectionStartOk ok;
   ok.client_properties = runtime::as_bytes(properties);
-  ok.mechanism = options_.external ? "EXTERNAL" : "PLAIN";
-  if (!options_.external) ok.response = response;
+  ok.mechanism = mechanism;
+  ok.response = response;
   ok.locale = "en_US";
   state_ = State::kTune;
   write_method(out_, 0, ok);
@@ -306,6 +326,7 @@ void Client::on_channel_method(std::uint32_t method, std::span<const std::uint8_
     write_method(out_, kChannel, ok);
   } else if (method == kMethodKey<ChannelClose>) {
     const std::string reason = "channel closed: " + close_text<ChannelClose>(arguments);
+    channel_error_ = read_channel_error(arguments);
     write_method(out_, kChannel, ChannelCloseOk{});
     flush();
     calls_.clear();

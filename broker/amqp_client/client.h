@@ -55,9 +55,16 @@ struct ClientOptions {
   std::string user = {};
   std::string password = {};
   std::string vhost = {};
-  bool external = false;  // log in with the TLS certificate instead of the password
+  // PLAIN, AMQPLAIN or EXTERNAL, by preference. The first that the broker offers is used.
+  std::vector<std::string> mechanisms = {"PLAIN", "AMQPLAIN"};
   std::uint16_t heartbeat_s = 0;
   std::uint32_t frame_max = 0;  // 0: the largest that the client supports
+};
+
+// Why the broker has closed the channel.
+struct ChannelError {
+  std::uint16_t code = 0;
+  std::uint32_t method = 0;  // the kMethodKey of the method that caused it, or 0
 };
 
 // Lives on the thread of its Env. Destroying it drops the connection; do not do so inside one of
@@ -94,6 +101,8 @@ class Client : private runtime::StreamEvents {
   // While reading is paused, the broker's silence does not end the connection.
   void pause_reading(bool pause);
 
+  // Valid from on_channel_closed() on.
+  const ChannelError& channel_error() const { return channel_error_; }
   // After on_channel_closed(): opens the channel again.
   void reopen(std::function<void()> opened);
 
@@ -158,6 +167,7 @@ class Client : private runtime::StreamEvents {
   std::vector<std::uint8_t> kept_;  // the beginning of a frame that the last read cut
   runtime::OutChain out_;
   std::deque<Call> calls_;
+  ChannelError channel_error_;
   std::function<void()> opened_;
   std::function<void()> closed_;
   std::uint32_t frame_max_ = 131072;

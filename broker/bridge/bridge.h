@@ -2,6 +2,10 @@
 // relays messages between them, reconnects after a failure and stops gracefully. A derived class
 // declares what the bridge needs and rewrites the messages.
 //
+// Closing the source returns its unacknowledged messages, which counts towards their delivery
+// limit. So a failed destination is reconnected alone, and a bridge that meets a message that it
+// cannot carry stops until it is restarted.
+//
 // Owned by its shard's BridgeRunner.
 #pragma once
 
@@ -10,6 +14,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "broker/bridge/endpoint.h"
@@ -28,6 +33,9 @@ struct BridgeOptions {
 
 struct BridgeStatus {
   enum class State : std::uint8_t { kStarting, kRunning, kTerminated };
+
+  // How `reason` starts when the bridge will not reconnect until it is restarted.
+  static constexpr std::string_view kStoppedAtMessage = "stopped at a message: ";
 
   State state = State::kStarting;
   std::string reason;    // why it terminated, or why it is blocked
@@ -70,6 +78,16 @@ class Bridge : private RelayOwner {
 
   // Both endpoints are open. Declare what is needed, then call run().
   virtual void on_connected() = 0;
+  // The destination has a new connection, while the source has kept its own. The queues of
+  // Endpoint::ensure_queue() exist again. Declare anything else here: messages that transform() has
+  // already seen are published next. Calls to the former connection will not complete.
+  virtual void on_destination_reconnected() {}
+  // Whether a message that cannot be carried is acknowledged, logged and lost. Otherwise the bridge
+  // stops at an invalid message, and retries the others. See RelayOwner::on_fault() for `message`.
+  // It must not call the endpoints.
+  virtual bool skips(const MessageFault& /*fault*/, const queue::Message* /*message*/) {
+    return false;
+  }
   // After each round of work while it runs.
   virtual void on_progress() {}
   // Whether an unroutable message means that the destination must be declared again.
@@ -77,10 +95,14 @@ class Bridge : private RelayOwner {
   // Deletes what the bridge created at the source. It is called when the bridge is removed.
   virtual void clean_up(const Done& done) { done(); }
 
+  // The declarations are advancing: restarts the connection timeout.
+  void extend_timeout();
   // Starts the relay. The consumer follows set_consuming().
   void run(ConsumeRequest request, const Done& done);
   void set_consuming(bool wanted);
   bool is_running() const { return state_ == State::kRunning; }
+  // False while only the destination reconnects. Do not call it then.
+  bool destination_is_open() const { return destination_state_ == DestinationState::kOpen; }
 
   const SessionServices& services() const { return services_.sessions; }
   // These are valid from on_connected() until the connections close.
@@ -102,10 +124,23 @@ class Bridge : private RelayOwner {
     kClosed,  // its endpoints are about to be destroyed
   };
 
+  // While the bridge runs.
+  enum class DestinationState : std::uint8_t {
+    kOpen,
+    kFailed,   // it is about to be closed
+    kWaiting,  // to reconnect
+    kConnecting,
+  };
+
   void on_timer();
   void connect();
   std::unique_ptr<Endpoint> make_endpoint(const AmqpUri& uri, bool is_source);
+  void source_failed(const std::string& reason);
+  void destination_failed(const std::string& reason);
+  void on_destination_timer();
+  void restore_destination(std::size_t queues_done);
   void update_consumer();
+  void log_skipped(const std::string& reason);
   void close();
   void close_endpoints();
   void closed();
@@ -113,6 +148,7 @@ class Bridge : private RelayOwner {
 
   void on_relay_progress() final;
   void on_refused(const std::string& reason, bool unroutable) final;
+  FaultAction on_fault(const MessageFault& fault, const queue::Message* message) final;
 
   const BridgeServices& services_;
   const BridgeOptions options_;
@@ -127,6 +163,18 @@ class Bridge : private RelayOwner {
   std::unique_ptr<Endpoint> source_;
   std::unique_ptr<Endpoint> destination_;
   int closes_awaited_ = 0;  // -1: the endpoints have yet to be told
+
+  DestinationState destination_state_ = DestinationState::kOpen;
+  std::unique_ptr<runtime::Timer> destination_timer_;
+  std::vector<QueueDeclaration> destination_queues_;
+
+  // How often in a row the source has taken back messages that waited for the destination.
+  int timeouts_ = 0;
+  std::uint16_t reduced_prefetch_ = 0;  // 0: the configured one applies
+  std::string stop_reason_;             // why it stops, or is about to stop, at a message
+  bool stopped_at_message_ = false;
+  std::uint64_t skipped_ = 0;
+  std::uint64_t skip_logged_ms_ = 0;
 
   ConsumeRequest request_;
   bool consumer_wanted_ = false;

@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/bridge/amqp_uri.h"
 #include "broker/runtime/tls/tls_handshakes.h"
@@ -27,10 +28,33 @@ struct BridgeServices {
   std::function<bool()> holds_lease;
 };
 
+// Why one message cannot be carried.
+struct MessageFault {
+  enum class Kind : std::uint8_t {
+    kInvalid,     // its size or its properties: another attempt would fail too
+    kNoExchange,  // the destination does not have its exchange (404)
+    kForbidden,   // the destination's user may not publish it (403)
+  };
+
+  // For the error with which a destination has answered a publish.
+  static MessageFault of_publish(std::uint16_t reply_code, const std::string& reply) {
+    const Kind other = reply_code == 403 ? Kind::kForbidden : Kind::kInvalid;
+    return {reply_code == 404 ? Kind::kNoExchange : other, "the destination refuses it: " + reply};
+  }
+
+  Kind kind = Kind::kInvalid;
+  std::string text;
+};
+
 // These must not call the endpoint.
 class EndpointEvents {
  public:
   virtual void on_delivery(const queue::MessageRef& message, DeliveryId id, bool redelivered) = 0;
+  // Instead of on_delivery(), for a message that this node cannot hold.
+  virtual void on_unreadable(DeliveryId id, const MessageFault& fault) = 0;
+  // One of the unconfirmed publishes has closed the channel, so none of them will be confirmed. The
+  // endpoint opens another channel, on which publish ids start at 1 again.
+  virtual void on_publishes_failed(const MessageFault& fault) = 0;
   // With `multiple`, it also covers all earlier publishes that have not been reported.
   virtual void on_confirm(PublishId id, bool multiple, bool accepted) = 0;
   // A mandatory message reached no queue. Its confirm follows.
@@ -74,7 +98,8 @@ class Endpoint {
   virtual void find_queue(const std::string& name,
                           std::function<void(const std::optional<QueueStatus>&)> done) = 0;
   virtual void find_exchange(const std::string& name, std::function<void(bool exists)> done) = 0;
-  // The vhost of a record is ignored.
+  // The vhost of a record is ignored. A remote broker gets these calls in order with the
+  // publishes, also when it closes the channel over one of those.
   virtual void declare_queue(const QueueDeclaration& queue, QueueDone done) = 0;
   virtual void declare_exchange(cluster::metadata::ExchangeRecord exchange, Done done) = 0;
   virtual void delete_queue(const std::string& name, Done done) = 0;
@@ -84,14 +109,17 @@ class Endpoint {
   // One consumer at a time. The endpoint fails if the broker cancels it.
   virtual void consume(const ConsumeRequest& request, Done done) = 0;
   virtual void cancel(Done done) = 0;
-  virtual void ack(DeliveryId id) = 0;
+  // With `multiple`, all deliveries up to `id`.
+  virtual void ack(DeliveryId id, bool multiple) = 0;
   // What is already in transit still arrives.
   virtual void hold_deliveries(bool hold) = 0;
 
   virtual void enable_confirms(Done done) = 0;
-  virtual void publish(const queue::MessageRef& message, bool mandatory) = 0;
+  // A fault means that nothing was published and no publish id was used. The endpoint stays open.
+  virtual std::optional<MessageFault> publish(const queue::MessageRef& message, bool mandatory) = 0;
   // See Session::forward(). Local endpoints only.
-  virtual void forward(const queue::MessageRef& message, const std::string& queue) = 0;
+  virtual std::optional<MessageFault> forward(const queue::MessageRef& message,
+                                              const std::string& queue) = 0;
   // Nothing more should be published now.
   virtual bool is_congested() const = 0;
   // The broker has a resource alarm.
@@ -99,10 +127,15 @@ class Endpoint {
 
   // Declares the queue unless one of that name exists, whatever its arguments.
   void ensure_queue(const QueueDeclaration& queue, const QueueDone& done) {
+    ensured_queues_.push_back(queue);
     find_queue(queue.name, [this, queue, done](const std::optional<QueueStatus>& found) {
       found ? done(*found) : declare_queue(queue, done);
     });
   }
+  const std::vector<QueueDeclaration>& ensured_queues() const { return ensured_queues_; }
+
+ private:
+  std::vector<QueueDeclaration> ensured_queues_;
 };
 
 std::unique_ptr<Endpoint> make_local_endpoint(const BridgeServices& services, const AmqpUri& uri,

@@ -149,8 +149,8 @@ class LocalEndpoint final : public Endpoint {
   void cancel(Done done) override {
     if (usable_) client_->session().cancel(tag_, std::move(done));
   }
-  void ack(DeliveryId id) override {
-    if (usable_) client_->session().settle(id, false, Settlement::kAccept);
+  void ack(DeliveryId id, bool multiple) override {
+    if (usable_) client_->session().settle(id, multiple, Settlement::kAccept);
   }
   void hold_deliveries(bool hold) override {
     if (usable_) client_->hold_deliveries(hold);
@@ -159,15 +159,12 @@ class LocalEndpoint final : public Endpoint {
   void enable_confirms(Done done) override {
     if (usable_ && client_->session().enable_confirms()) done();
   }
-  void publish(const queue::MessageRef& message, bool mandatory) override {
-    if (!usable_) return;
-    client_->read_clock();
-    client_->session().republish(message, mandatory);
+  std::optional<MessageFault> publish(const queue::MessageRef& message, bool mandatory) override {
+    return attempt([&] { client_->session().republish(message, mandatory); });
   }
-  void forward(const queue::MessageRef& message, const std::string& queue) override {
-    if (!usable_) return;
-    client_->read_clock();
-    client_->session().forward(message, queue);
+  std::optional<MessageFault> forward(const queue::MessageRef& message,
+                                      const std::string& queue) override {
+    return attempt([&] { client_->session().forward(message, queue); });
   }
   bool is_congested() const override { return !usable_ || is_blocked() || client_->is_throttled(); }
   bool is_blocked() const override { return services_.alarms.any(); }
@@ -194,6 +191,17 @@ class LocalEndpoint final : public Endpoint {
 
  private:
   TopologyClient& topology() { return client_->session().topology(); }
+
+  // The session survives a refusal, so earlier publishes still get their confirms.
+  template <typename Publish>
+  std::optional<MessageFault> attempt(const Publish& action) {
+    if (!usable_) return std::nullopt;
+    client_->read_clock();
+    const Refusal error = client_->session().attempt(action);
+    if (!error) return std::nullopt;
+    return MessageFault::of_publish(static_cast<std::uint16_t>(error->code),
+                                    amqp::reply_text(*error));
+  }
 
   bool password_is_right() const {
     return check_internal_login(services_.view, {*uri_.user, uri_.password}).allowed();

@@ -51,24 +51,73 @@ void Relay::halt() {
   retry_timer_->stop();
 }
 
+void Relay::take_back_publishes() {
+  window_ = 1;
+  usual_body_bytes_ = kSmallBodyBytes;
+  confirms_before_growth_ = std::max(confirms_before_growth_, std::exchange(in_flight_, 0));
+  first_published_ = 1;
+  for (auto& [route, held] : std::exchange(held_, {})) {
+    for (Item& item : held.items) insert_in_order(waiting_, std::move(item));
+  }
+  for (; !published_.empty(); published_.pop_back()) {
+    Item& item = published_.back();
+    item.returned = item.probe = false;
+    if (item.message) insert_in_order(waiting_, std::move(item));
+  }
+}
+
+void Relay::resume(Endpoint& destination) {
+  destination_ = &destination;
+  schedule();
+}
+
+bool Relay::is_full() const { return pending_bytes_ > kRelayBytesMax; }
+
+bool Relay::has_stopped() const {
+  if (stop_at_ == kNoStop || in_flight_ > 0 || has_next(waiting_)) return false;
+  return std::none_of(held_.begin(), held_.end(),
+                      [this](const auto& held) { return has_next(held.second.items); });
+}
+
 bool Relay::is_settled() const {
-  return in_flight_ == 0 && (waiting_.empty() || backing_off_ || destination_->is_blocked());
+  if (destination_ == nullptr) return true;
+  return in_flight_ == 0 && (!has_next(waiting_) || backing_off_ || destination_->is_blocked());
 }
 
 // --- events -------------------------------------------------------------------------------------
 
-void Relay::on_delivery(const queue::MessageRef& message, DeliveryId id, bool redelivered) {
-  if (halted_ || source_ == nullptr) return;
+// False: the delivery stays unacknowledged until the source closes.
+bool Relay::take_delivery() {
+  if (halted_ || source_ == nullptr || stop_at_ != kNoStop) return false;
   if (limit_ > 0) {
     --limit_;
   } else if (options_.ack_mode != AckMode::kNoAck) {
-    return;
+    return false;
   }
-  const Item& item =
-      waiting_.emplace_back(Item{id, owner_.transform(message, redelivered), redelivered});
   ++pending_;
-  pending_bytes_ += item.message->footprint();
   schedule();
+  return true;
+}
+
+void Relay::on_delivery(const queue::MessageRef& message, DeliveryId id, bool redelivered) {
+  if (!take_delivery()) return;
+  waiting_.push_back(Item{id, message, redelivered});
+  pending_bytes_ += message->footprint();
+  pending_redelivered_ += redelivered ? 1 : 0;
+}
+
+void Relay::on_unreadable(DeliveryId id, const MessageFault& fault) {
+  if (take_delivery()) handle_fault(Item{id, {}}, fault);
+}
+
+void Relay::on_publishes_failed(const MessageFault& fault) {
+  if (halted_) return;
+  schedule();
+  if (in_flight_ != 1) return take_back_publishes();
+  Item refused = std::exchange(published_.front(), {});
+  refused.returned = refused.probe = false;
+  take_back_publishes();
+  handle_fault(std::move(refused), fault);
 }
 
 void Relay::on_confirm(PublishId id, bool multiple, bool accepted) {
@@ -123,18 +172,20 @@ std::string Relay::route_of(const Item& item) const {
   return options_.forward_to.empty() ? std::string(runtime::as_text(item.message->route())) : "";
 }
 
+void Relay::end_probe(Item& item, bool returned) {
+  if (!std::exchange(item.probe, false)) return;
+  const auto held = held_.find(route_of(item));
+  held->second.probing = false;
+  if (returned) return;
+  for (Item& next : held->second.items) insert_in_order(waiting_, std::move(next));
+  held_.erase(held);
+}
+
 void Relay::settle(Item item, bool accepted) {
   --in_flight_;
   const bool returned = std::exchange(item.returned, false);
-  if (std::exchange(item.probe, false)) {
-    const auto held = held_.find(route_of(item));
-    held->second.probing = false;
-    if (!returned) {
-      for (Item& next : held->second.items) insert_in_order(waiting_, std::move(next));
-      held_.erase(held);
-    }
-  }
-  if (accepted && !returned) return forwarded(item);
+  end_probe(item, returned);
+  if (!returned && (accepted || !options_.retry_rejected)) return forwarded(item);
   retry_later();
   if (returned) {
     owner_.on_refused(fmt::format("a message for exchange '{}' with routing key '{}' is unroutable",
@@ -150,10 +201,29 @@ void Relay::settle(Item item, bool accepted) {
   insert_in_order(waiting_, std::move(item));
 }
 
-void Relay::forwarded(const Item& item) {
+// A message at which the relay stops remains pending.
+void Relay::handle_fault(Item item, const MessageFault& fault) {
+  if (item.id > stop_at_) return;
+  switch (owner_.on_fault(fault, item.message ? &*item.message : nullptr)) {
+    case RelayOwner::FaultAction::kSkip:
+      return release(item);
+    case RelayOwner::FaultAction::kStop:
+      stop_at_ = item.id;
+      return;
+    case RelayOwner::FaultAction::kRetry:
+      return insert_in_order(waiting_, std::move(item));
+  }
+}
+
+void Relay::release(const Item& item) {
   if (options_.ack_mode != AckMode::kNoAck) acks_.push_back(item.id);
   --pending_;
-  pending_bytes_ -= item.message->footprint();
+  pending_redelivered_ -= item.redelivered ? 1 : 0;
+  if (item.message) pending_bytes_ -= item.message->footprint();
+}
+
+void Relay::forwarded(const Item& item) {
+  release(item);
   ++counts_.forwarded;
   counts_.redelivered += item.redelivered ? 1 : 0;
   if (backing_off_) return;
@@ -171,13 +241,14 @@ void Relay::retry_later() {
 void Relay::retry() {
   retry_due_ = backing_off_ = false;
   schedule();
-  for (auto& [route, held] : held_) {
-    if (halted_ || held.probing || held.items.empty()) continue;
+  for (auto next = held_.begin(); next != held_.end();) {
+    HeldRoute& held = (next++)->second;  // publish() may erase it
+    if (halted_ || held.probing || !has_next(held.items)) continue;
     if (!can_publish() || !services_.holds_lease()) return retry_later();
     Item item = std::move(held.items.front());
     held.items.pop_front();
     item.probe = held.probing = true;
-    publish(item);
+    publish(std::move(item));
   }
 }
 
@@ -189,40 +260,88 @@ void Relay::turn_end() noexcept {
   if (halted_ || source_ == nullptr) return;
   services_.holds_lease() ? publish_waiting() : retry_later();
   if (halted_) return;
-  send_acks();
-  source_->hold_deliveries(pending_bytes_ > kRelayBytesMax);
+  if (!gathering_acks_ || is_settled() || !destination_accepts()) send_acks();
+  source_->hold_deliveries(is_full());
   owner_.on_relay_progress();
 }
 
+// Delivery ids count from 1. If as many are acknowledged as the highest of them, there is no gap.
 void Relay::send_acks() {
-  for (const DeliveryId id : acks_) source_->ack(id);
+  if (acks_.empty()) return;
+  const DeliveryId last = *std::max_element(acks_.begin(), acks_.end());
+  highest_acked_ = std::max(highest_acked_, last);
+  acks_sent_ += acks_.size();
+  if (acks_sent_ == highest_acked_) {
+    source_->ack(last, acks_.size() > 1);
+  } else {
+    for (const DeliveryId id : acks_) source_->ack(id, false);
+  }
   acks_.clear();
 }
 
 bool Relay::can_publish() const {
-  return published_.size() < kPublishedEntriesMax && !destination_->is_congested();
+  return destination_ != nullptr && published_.size() < kPublishedEntriesMax &&
+         !destination_->is_congested();
 }
 
 void Relay::publish_waiting() {
-  while (!waiting_.empty() && !halted_ && !backing_off_ && in_flight_ < window_ && can_publish()) {
+  while (has_next(waiting_) && !halted_ && !backing_off_ && in_flight_ < window_ && can_publish()) {
+    if (!waiting_.front().transformed) {
+      transform_next();
+      continue;
+    }
+    const std::uint64_t body_bytes = waiting_.front().message->body_size();
+    if (body_bytes > usual_body_bytes_) {
+      if (in_flight_ > 0) return;
+      usual_body_bytes_ = body_bytes + body_bytes / 8;
+    }
     Item item = std::move(waiting_.front());
     waiting_.pop_front();
     const auto held = held_.empty() ? held_.end() : held_.find(route_of(item));
-    held == held_.end() ? publish(item) : insert_in_order(held->second.items, std::move(item));
+    held == held_.end() ? publish(std::move(item))
+                        : insert_in_order(held->second.items, std::move(item));
   }
 }
 
-void Relay::publish(const Item& item) {
+void Relay::transform_next() {
+  Item& item = waiting_.front();
+  queue::MessageRef result = owner_.transform(item.message, item.redelivered);
+  if (!result) {
+    release(item);
+    return waiting_.pop_front();
+  }
+  pending_bytes_ = pending_bytes_ - item.message->footprint() + result->footprint();
+  item.message = std::move(result);
+  item.transformed = true;
+}
+
+void Relay::publish(Item item) {
+  owner_.before_publish(*item.message);
+  if (destination_ == nullptr) {
+    end_probe(item, false);
+    return insert_in_order(waiting_, std::move(item));
+  }
   const bool confirmed = options_.ack_mode == AckMode::kOnConfirm;
   if (confirmed) {
     ++in_flight_;
     published_.push_back(item);
   }
   publishing_ = true;
-  options_.forward_to.empty() ? destination_->publish(item.message, confirmed && options_.mandatory)
-                              : destination_->forward(item.message, options_.forward_to);
+  const std::optional<MessageFault> fault =
+      options_.forward_to.empty()
+          ? destination_->publish(item.message, confirmed && options_.mandatory)
+          : destination_->forward(item.message, options_.forward_to);
   publishing_ = false;
-  if (!confirmed) forwarded(item);
+  if (!fault) {
+    if (!confirmed) forwarded(item);
+    return;
+  }
+  if (confirmed) {
+    --in_flight_;
+    published_.pop_back();
+  }
+  end_probe(item, false);
+  handle_fault(std::move(item), *fault);
 }
 
 }  // namespace ringtail::broker

@@ -1,7 +1,9 @@
 // An endpoint at another broker, over AMQP 0-9-1.
 #include <fmt/format.h>
 
+#include <deque>
 #include <utility>
+#include <vector>
 
 #include "broker/amqp_client/client.h"
 #include "broker/bridge/dial.h"
@@ -34,21 +36,28 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
                  .user = uri.user.value_or("guest"),
                  .password = uri.password.value_or("guest"),
                  .vhost = uri.vhost,
-                 .external = uri.external,
+                 .mechanisms = uri.external ? std::vector<std::string>{"EXTERNAL"}
+                                            : std::vector<std::string>{"PLAIN", "AMQPLAIN"},
                  .heartbeat_s = uri.heartbeat_s,
                  .frame_max = uri.frame_max}) {}
 
   void open(Done done) override { client_.open(*this, std::move(done)); }
 
-  // The reply to channel.close shows that the broker has handled all acknowledgements.
+  // The reply to channel.close shows that the broker has read all acknowledgements. But RabbitMQ
+  // holds some back while a quorum queue is busy, and drops those when the channel closes.
+  // Cancelling the consumer makes it pass them on.
   void close(Done done) override {
-    const bool healthy = usable();
+    const bool healthy = usable() && !reopening_;
     owner_.failed = nullptr;
     on_closed_ = std::move(done);
     if (!healthy) return close_connection();
     client_.pause_reading(false);
-    client_.call<amqp::ChannelCloseOk>(amqp::ChannelClose{.reply_code = 200, .reply_text = "OK"},
-                                       [this](Arguments) { close_connection(); });
+    if (consuming_) {
+      client_.call<amqp::BasicCancelOk>(amqp::BasicCancel{.consumer_tag = tag_},
+                                        [this](Arguments) { close_channel(); });
+    } else {
+      close_channel();
+    }
     client_.flush();
   }
 
@@ -103,6 +112,7 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
 
   void consume(const ConsumeRequest& request, Done done) override {
     tag_ = request.tag.empty() ? generate_name(shard_.env().rng(), "ringtail-") : request.tag;
+    consuming_ = true;
     if (std::exchange(prefetch_, request.prefetch) != request.prefetch) {
       call<amqp::BasicQosOk>(amqp::BasicQos{.prefetch_count = request.prefetch}, [] {});
     }
@@ -114,11 +124,13 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
         std::move(done));
   }
   void cancel(Done done) override {
+    consuming_ = false;
     call<amqp::BasicCancelOk>(amqp::BasicCancel{.consumer_tag = tag_}, std::move(done));
   }
-  void ack(DeliveryId id) override {
+  void ack(DeliveryId id, bool multiple) override {
     if (!usable()) return;
-    amqp::write_method(client_.out(), amqp::kChannel, amqp::BasicAck{.delivery_tag = id});
+    amqp::write_method(client_.out(), amqp::kChannel,
+                       amqp::BasicAck{.delivery_tag = id, .multiple = multiple});
     shard_.write_output_at_turn_end(*this);
   }
   void hold_deliveries(bool hold) override {
@@ -129,21 +141,25 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     confirms_ = true;
     call<amqp::ConfirmSelectOk>(amqp::ConfirmSelect{}, std::move(done));
   }
-  void publish(const queue::MessageRef& stored, bool mandatory) override {
-    if (!usable()) return;
+  std::optional<MessageFault> publish(const queue::MessageRef& stored, bool mandatory) override {
+    if (!usable()) return std::nullopt;
     const queue::MessageRef message = as_basic(stored);
+    amqp::Content content{.properties = message->properties(), .body = {}};
+    std::string fitted;
+    if (!properties_fit(content.properties, client_.frame_max())) {
+      if (stored->format() == queue::Format::kAmqp091) {
+        return MessageFault{
+            .text = fmt::format("its properties have {} bytes; the destination's frame_max is {}",
+                                content.properties.size(), client_.frame_max())};
+      }
+      fitted = without_large_headers(content.properties);
+      content.properties = runtime::as_bytes(fitted);
+    }
     amqp::write_method(client_.out(), amqp::kChannel,
                        amqp::BasicPublish{.exchange = message->exchange(),
                                           .routing_key = message->routing_key(),
                                           .mandatory = mandatory,
                                           .route = {}});
-    amqp::Content content{.properties = message->properties(), .body = {}};
-    std::string fitted;
-    if (stored->format() != queue::Format::kAmqp091 &&
-        !properties_fit(content.properties, client_.frame_max())) {
-      fitted = without_large_headers(content.properties);
-      content.properties = runtime::as_bytes(fitted);
-    }
     if (message->body_is_inline()) {
       content.body = message->inline_body();
     } else {
@@ -152,12 +168,15 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     amqp::write_content(client_.out(), amqp::kChannel, content, client_.frame_max());
     unwritten_bytes_ += message->footprint();
     shard_.write_output_at_turn_end(*this);
+    return std::nullopt;
   }
-  void forward(const queue::MessageRef& /*message*/, const std::string& /*queue*/) override {
+  std::optional<MessageFault> forward(const queue::MessageRef& /*message*/,
+                                      const std::string& /*queue*/) override {
     RT_CHECK(false, "AMQP cannot publish to a queue with another route");
+    return std::nullopt;
   }
   bool is_congested() const override {
-    return !usable() || blocked_ || unwritten_bytes_ >= kUnwrittenBytesMax;
+    return !usable() || reopening_ || blocked_ || unwritten_bytes_ >= kUnwrittenBytesMax;
   }
   bool is_blocked() const override { return blocked_; }
 
@@ -171,7 +190,12 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     bool redelivered = false;
     std::string exchange;
     std::string routing_key;
-    queue::MessageRef message;  // null until the header has arrived
+    queue::MessageRef message;           // null until the header has arrived
+    std::uint64_t bytes_to_discard = 0;  // of the body of an unreadable delivery
+  };
+  struct Request {
+    std::function<void()> send_again;
+    amqp::Client::Answer answered;
   };
 
   template <typename Method>
@@ -194,7 +218,20 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
   template <typename Reply, typename Method>
   void call_with_reply(const Method& method, amqp::Client::Answer answered) {
     if (!usable()) return;
-    client_.call<Reply>(method, [this, answered = std::move(answered)](Arguments arguments) {
+    std::vector<std::uint8_t> encoded(method.encoded_size());
+    method.encode(encoded.data());
+    const auto send_again = [this, encoded] {
+      Method copy;
+      copy.decode(encoded) ? send<Reply>(copy) : fail("a request cannot be repeated");
+    };
+    unanswered_.push_back({send_again, std::move(answered)});
+    if (!reopening_) send<Reply>(method);
+  }
+  template <typename Reply, typename Method>
+  void send(const Method& method) {
+    client_.call<Reply>(method, [this](Arguments arguments) {
+      const amqp::Client::Answer answered = std::move(unanswered_.front().answered);
+      unanswered_.pop_front();
       on_not_found_ = nullptr;
       if (usable()) answered(arguments);
     });
@@ -212,6 +249,21 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     });
   }
 
+  // The broker has ignored all requests behind the publish that closed the channel.
+  void reopen_for_publishing() {
+    reopening_ = true;
+    client_.reopen([this] {
+      client_.call<amqp::ConfirmSelectOk>(amqp::ConfirmSelect{}, [this](Arguments) {
+        reopening_ = false;
+        for (const Request& request : unanswered_) request.send_again();
+        owner_.events.on_writable();
+      });
+    });
+  }
+  void close_channel() {
+    client_.call<amqp::ChannelCloseOk>(amqp::ChannelClose{.reply_code = 200, .reply_text = "OK"},
+                                       [this](Arguments) { close_connection(); });
+  }
   void close_connection() {
     if (on_closed_ != nullptr) client_.close(std::exchange(on_closed_, nullptr));
   }
@@ -241,13 +293,20 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     fail(reason);
     close_connection();
   }
-  // A passive declaration of something that does not exist closes the channel.
   bool on_channel_closed(const std::string& reason) noexcept override {
-    if (on_not_found_ == nullptr || !usable() || !reason.starts_with("channel closed: 404 ")) {
+    const amqp::ChannelError error = client_.channel_error();
+    const bool publish_refused = error.method == amqp::kMethodKey<amqp::BasicPublish> &&
+                                 (error.code == 403 || error.code == 404 || error.code == 406);
+    if (usable() && on_not_found_ != nullptr && error.code == 404) {
+      // A passive declaration of something that does not exist closes the channel.
+      unanswered_.clear();
+      client_.reopen(std::exchange(on_not_found_, nullptr));
+    } else if (usable() && confirms_ && publish_refused && !reopening_) {
+      reopen_for_publishing();
+      owner_.events.on_publishes_failed(MessageFault::of_publish(error.code, reason));
+    } else {
       fail(reason);
       close_connection();
-    } else {
-      client_.reopen(std::exchange(on_not_found_, nullptr));
     }
     return true;
   }
@@ -317,18 +376,31 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
   }
   void handle_header(Arguments payload) {
     amqp::ContentHeader header;
-    if (incoming_.message || !header.parse(payload)) {
+    if (incoming_.message || incoming_.bytes_to_discard > 0 || !header.parse(payload)) {
       return fail("the broker sent a malformed content header");
     }
     if (header.body_size > body_size_max_) {
-      return fail(fmt::format("the next message has {} bytes; max_message_size is {}",
-                              header.body_size, body_size_max_));
+      return discard_incoming(header.body_size,
+                              fmt::format("it has {} bytes, but this node's max_message_size is {}",
+                                          header.body_size, body_size_max_));
     }
     incoming_.message = begin_relayed(incoming_.exchange, incoming_.routing_key, header.properties,
                                       header.body_size);
-    if (!incoming_.message) fail("the broker sent malformed message properties");
+    if (!incoming_.message) discard_incoming(header.body_size, "its properties are malformed");
+  }
+  // The connection stays open, so that the deliveries ahead of this one can be acknowledged.
+  void discard_incoming(std::uint64_t body_size, const std::string& why) {
+    if (incoming_.id == 0) return fail("the broker returned an unreadable message: " + why);
+    incoming_.bytes_to_discard = body_size;
+    incoming_.expected = body_size > 0;
+    owner_.events.on_unreadable(incoming_.id, {.text = why});
   }
   void handle_body(Arguments payload) {
+    if (incoming_.bytes_to_discard > 0 && payload.size() <= incoming_.bytes_to_discard) {
+      incoming_.bytes_to_discard -= payload.size();
+      incoming_.expected = incoming_.bytes_to_discard > 0;
+      return;
+    }
     if (!incoming_.message || payload.size() > incoming_.message->body_missing()) {
       return fail("the broker sent a body that does not match its header");
     }
@@ -349,7 +421,10 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
   Done on_closed_;
   Incoming incoming_;
   std::string tag_;  // empty: it has never consumed
+  bool consuming_ = false;
   bool confirms_ = false;
+  bool reopening_ = false;  // after a publish has closed the channel
+  std::deque<Request> unanswered_;
   std::uint16_t prefetch_ = 0;
   std::size_t unwritten_bytes_ = 0;  // published since the output was last empty
   bool blocked_ = false;

@@ -24,6 +24,10 @@ class Shovel final : public Bridge {
   bool needs_destination_queue() const override {
     return definition_.destination.queue.has_value();
   }
+  // Stopping would delete the temporary queue of src-exchange, with this message and all others.
+  bool skips(const MessageFault& fault, const queue::Message* /*message*/) override {
+    return !definition_.source.queue && fault.kind == MessageFault::Kind::kInvalid;
+  }
   queue::MessageRef transform(const queue::MessageRef& message, bool redelivered) override;
 
   void prepare_queue(Endpoint& endpoint, const QueueDeclaration& queue, bool predeclared,

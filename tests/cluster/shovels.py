@@ -98,17 +98,14 @@ def a_full_or_deleted_destination_loses_nothing(arguments):
         receive_exactly(node, 'small', range(400, 500))
 
 
-def a_message_that_the_destination_refuses_causes_few_duplicates(arguments):
+def a_message_that_the_destination_refuses_causes_no_duplicates(arguments):
     with Ringtail(arguments) as near, Ringtail(arguments, 1, 'max_message_size = 9000\n') as far:
         declare(near, 'from')
         send(near, 'from', range(1, 120))  # number 97 is large
         put_shovel(near, 's', src_queue='from', dest_uri=far.uri(), dest_queue='to',
                    reconnect_delay=0.01)
         await_shovel(near, 's', forwarded=96, state='terminated', reason='PRECONDITION_FAILED')
-        arrived, attempts = depth(far, 'to'), near.log(1).count('running from')
-        near.await_that('more attempts', lambda: near.log(1).count('running from') > attempts + 5)
-        expect(depth(far, 'to'), arrived, 'the messages after more attempts')
-        near.ctl(1, 'pause_shovel', 's')
+        expect(depth(far, 'to'), 96, 'the messages that arrived')
         await_depth(near, 'from', 23)
 
 
@@ -346,7 +343,7 @@ def what_an_earlier_release_stored_stays_paused_until_it_is_started(arguments):
 CASES = [messages_keep_their_order_and_properties, exchanges_are_sources_and_routes_can_be_kept,
          an_unroutable_message_waits_and_holds_up_only_its_route,
          a_full_or_deleted_destination_loses_nothing,
-         a_message_that_the_destination_refuses_causes_few_duplicates,
+         a_message_that_the_destination_refuses_causes_no_duplicates,
          a_shovel_deletes_itself_after_its_messages, an_alarm_at_the_destination_blocks_the_shovel,
          a_shovel_has_one_owner_and_fails_over, pausing_and_stopping_cause_no_duplicates,
          tls_verifies_the_server_and_shows_a_certificate,
