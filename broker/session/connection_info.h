@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/runtime/ids.h"
 #include "broker/runtime/net.h"
 #include "broker/runtime/rates.h"
 #include "queue/message_counts.h"
@@ -52,6 +53,7 @@ struct ConnectionInfo : ConnectionFigures {
 
 struct ChannelFigures {
   std::uint16_t number = 0;
+  runtime::Address address;                 // by which queues know its session
   std::uint32_t prefetch_count = 0;         // for consumers started from now on
   std::uint32_t global_prefetch_count = 0;  // of the channel as a whole
   std::size_t consumer_count = 0;

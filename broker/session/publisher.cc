@@ -452,6 +452,10 @@ void Publisher::send_unrouted(const queue::MessageRef& message, bool mandatory, 
     confirms_.settle(id, false);
   }
   if (is_reply && context_.services.replies.send(queues_.address(), message)) return;
+  if (!is_reply) {
+    traffic.unroutable.add(context_.connection.vhost(), message->exchange(), message->routing_key(),
+                           mandatory, context_.connection.now_ms());
+  }
   if (mandatory) {
     ++context_.counts()[MessageEvent::kReturnUnroutable];
     ++traffic.returned;

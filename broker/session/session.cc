@@ -245,6 +245,7 @@ void Session::roll_back(const Done& done) {
 ChannelFigures Session::figures() const {
   ChannelFigures figures;
   figures.number = number();
+  figures.address = queues_.address();
   subscriptions_.add_figures(figures);
   figures.messages_unconfirmed = publisher_.unconfirmed();
   if (transaction_ != nullptr) {
