@@ -301,6 +301,7 @@ def run_cluster(runner):
                                      ("migrate", "migrate.py", "1"),
                                      ("browse", "browse.py", "1"), ("move", "move.py", "1"),
                                      ("queue_arguments", "queue_arguments.py", "1"),
+                                     ("explain", "explain.py", "1"),
                                      ("damage", "damage.py", "1"),
                                      ("readme", "readme.py", "1")))
 

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <iterator>
 
+#include "broker/http/client_names.h"
 #include "broker/http/pace.h"
 #include "broker/http/shapes.h"
 #include "broker/session/client_connection.h"
@@ -156,6 +157,7 @@ Json consumer_json(Call& call, const ConnectionInfo& connection, const ChannelIn
                                    channel.number)},
                   {"node", call.config().node_name},
                   {"user", connection.user},
+                  {"session", session_key(channel.address)},
                   {"connection_name", connection.name},
                   {"peer_host", connection.peer_host},
                   {"peer_port", connection.peer_port}};

@@ -63,8 +63,8 @@ void read_near_figures(Call& call, ShardId shard, std::span<QueueRow* const> row
     const auto some = rows.first(std::min(pace.portion(), rows.size()));
     call.on_shard(shard, [&](BrokerShard& there) {
       for (QueueRow* row : some) {
-        const queue::QueueProcess* queue = there.queues().find(row->record->qid);
-        row->known = queue != nullptr && serves(*queue, there.shard().node());
+        const queue::QueueProcess* queue = served_queue(there, row->record->qid);
+        row->known = queue != nullptr;
         if (row->known) row->stats = queue->stats();
       }
     });
@@ -99,22 +99,37 @@ void for_each_queue(Call& call,
 
 void for_each_queue_row(Call& call, const std::function<void(QueueRow)>& visit) {
   std::vector<QueueRow> some;
+  visit_served_queues(
+      call,
+      [&](const queue::QueueProcess& queue) {
+        some.push_back({.record = queue.shared_record(), .stats = queue.stats(), .known = true});
+      },
+      [&] {
+        for (QueueRow& row : some) visit(std::move(row));
+        some.clear();
+      });
+}
+
+void visit_served_queues(Call& call, const std::function<void(const queue::QueueProcess&)>& visit,
+                         const std::function<void()>& after_trip) {
   for (std::uint16_t shard = 0; shard < call.gateway().shards(); ++shard) {
     Pace pace(kFiguresCost);
     Qid at{0};
     do {
       const std::size_t portion = pace.portion();
-      some.reserve(portion);
       call.on_shard(ShardId{shard}, [&](BrokerShard& there) {
         at = there.queues().visit_some(at, portion, [&](queue::QueueProcess& queue) {
-          if (!serves(queue, there.shard().node())) return;
-          some.push_back({.record = queue.shared_record(), .stats = queue.stats(), .known = true});
+          if (serves(queue, there.shard().node())) visit(queue);
         });
       });
-      for (QueueRow& row : some) visit(std::move(row));
-      some.clear();
+      if (after_trip) after_trip();
     } while (at != Qid{0} && !call.failed());
   }
+}
+
+const queue::QueueProcess* served_queue(BrokerShard& shard, Qid qid) {
+  const queue::QueueProcess* const queue = shard.queues().find(qid);
+  return queue != nullptr && serves(*queue, shard.shard().node()) ? queue : nullptr;
 }
 
 void read_figures(Call& call, std::span<QueueRow* const> rows) {

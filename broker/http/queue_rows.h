@@ -30,6 +30,13 @@ void for_each_queue(Call& call, const std::function<void(const cluster::metadata
 // All of this node.
 void for_each_queue_row(Call& call, const std::function<void(QueueRow)>& visit);
 
+// The same, but `visit` runs on the queues' shards, for a few in each trip. `after_trip` runs on
+// the caller's thread.
+void visit_served_queues(Call& call, const std::function<void(const queue::QueueProcess&)>& visit,
+                         const std::function<void()>& after_trip = nullptr);
+// On that shard's thread. Null: it does not serve the queue.
+const queue::QueueProcess* served_queue(BrokerShard& shard, runtime::Qid qid);
+
 // Those that the user may see, of one vhost (empty: of all) and all nodes, by vhost and name;
 // without figures.
 std::vector<QueueRow> queue_rows(Call& call, std::string_view vhost);

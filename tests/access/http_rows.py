@@ -349,6 +349,9 @@ OWN = [
              POST federation-upstreams/<%2F>/<home-unused>/pause
              POST federation-upstreams/<%2F>/<home-unused>/start''',
           rule=like('DELETE parameters/federation-upstream/%2F/spare')),
+    row('GET flow-problems', rule=managers),
+    *rows('''GET flow-problems/<%2F>
+             GET queues/<%2F>/<home-queue>/explanation''', rule=like('GET queues/%2F')),
     row('GET deleted-queues', rule=managers, undo=[keep_deleted_queue]),
     row('GET deleted-queues/<%2F>', rule=managers),
     row('GET ' + DELETED, rule=like('GET queues/%2F')),

@@ -136,6 +136,7 @@ inline constexpr std::size_t kAnyNumber = static_cast<std::size_t>(-1);
 std::span<const Command> user_commands();
 std::span<const Command> access_commands();
 std::span<const Command> explain_commands();
+std::span<const Command> explain_queue_commands();
 std::span<const Command> vhost_commands();
 std::span<const Command> policy_commands();
 std::span<const Command> parameter_commands();

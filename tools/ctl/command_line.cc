@@ -115,6 +115,7 @@ constexpr std::array kOptions = {
     Option{"queue", 0, true, false},
     Option{"exchange", 0, true, false},
     Option{"routing-key", 0, true, false},
+    Option{"stalled-after", 0, true, false},
     Option{"no-password", 0, false, false},
     Option{"http", 0, false, false},
     Option{"to", 0, true, false},

@@ -73,6 +73,7 @@ std::vector<const Command*> all_commands(std::string_view program) {
         data_commands(),    import_commands()}) {
     add(commands);
   }
+  add(explain_queue_commands());
   add(deleted_queue_commands());
   add(bridge_commands());
   return all;

@@ -1,6 +1,7 @@
 // Connections, channels and consumers, of the whole cluster.
 #include "broker/http/cluster_listing.h"
 #include "broker/http/connection_rows.h"
+#include "broker/http/consumer_holdings.h"
 #include "broker/http/listing.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
@@ -194,19 +195,25 @@ Json single_active_here(Call& call) {
 }
 
 // Where a consumer is connected it is not known whether it waits: its queue's node knows.
-Response consumers_response(Call& call, const std::vector<ConnectionRow>& connections) {
+Response consumers_response(Call& call, const std::vector<ConnectionRow>& connections,
+                            std::string_view vhost) {
   std::vector<Json> rows;
   for (const ChannelRow& row : channels_of(connections)) {
     for (Json& consumer : consumers_json(call, row)) rows.push_back(std::move(consumer));
   }
   Json active = single_active_here(call);
-  if (call.for_peer()) return json_response({{"consumers", rows}, {"active", active}});
+  Json holdings = holdings_here(call, vhost);
+  if (call.for_peer()) {
+    return json_response({{"consumers", rows}, {"active", active}, {"holdings", holdings}});
+  }
   for (Call::Share& share : call.ask_others()) {
     if (share.status != 200 || !share.json.is_object()) continue;
     for (Json& consumer : share.json["consumers"]) rows.push_back(std::move(consumer));
     active.merge_patch(share.json["active"]);
+    if (share.json["holdings"].is_object()) holdings.update(share.json["holdings"]);
   }
   for (Json& consumer : rows) {
+    put_holding(consumer, holdings);
     const Json& queue = consumer["queue"];
     const Json& tags = active[queue.value("vhost", "")][queue.value("name", "")];
     if (tags.is_array()) put_activity(consumer, tags);
@@ -215,13 +222,12 @@ Response consumers_response(Call& call, const std::vector<ConnectionRow>& connec
 }
 
 Response list_consumers(Call& call) {
-  return consumers_response(call, connection_rows(call, true));
+  return consumers_response(call, connection_rows(call, true), "");
 }
 
 Response consumers_of_vhost(Call& call) {
-  return consumers_response(call, connection_rows(call, true, [&](const ConnectionInfo& info) {
-                              return info.vhost == call.part(0);
-                            }));
+  const auto in_vhost = [&](const ConnectionInfo& info) { return info.vhost == call.part(0); };
+  return consumers_response(call, connection_rows(call, true, in_vhost), call.part(0));
 }
 
 }  // namespace

@@ -186,6 +186,7 @@ void add_routes(Router& router) {
   add_policy_routes(router);
   add_parameter_routes(router);
   add_queue_routes(router);
+  add_queue_explanation_routes(router);
   add_message_routes(router);
   add_browse_routes(router);
   add_move_routes(router);

@@ -9,6 +9,7 @@
 #include "broker/http/body.h"
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/connection_rows.h"
+#include "broker/http/consumer_holdings.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
 #include "broker/http/queue_health.h"
@@ -20,6 +21,7 @@
 #include "broker/session/client_connection.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
+#include "cluster/metadata/quorum_group.h"
 
 namespace ringtail::broker::http {
 
@@ -108,6 +110,10 @@ void put_members(Json& json, const QueueRecord& queue, const ClusterNodes& nodes
     if (node->running && !ended) json["online"].push_back(node->name);
   };
   if (queue.view == nullptr) return put(queue.home, false);
+  if (queue.view->group_size > 0) {
+    json["members_wanted"] = replicas_of(*queue.view, nodes.data_nodes().size());
+    json["members_required"] = queue.view->quorum;
+  }
   for (const auto& member : queue.view->members) put(member.node, member.ended);
   for (const auto& replica : queue.view->former) {
     const auto& excluded = queue.view->excluded;
@@ -318,6 +324,7 @@ Json users_here(Call& call, const Call::QueuePtr& queue) {
   put_owner(call, *queue, users);
   if (Json tags = active_consumer_tags(call, *queue); tags.is_array()) {
     users["active"] = std::move(tags);
+    users["holdings"] = holdings_here(call, *queue);
     users["history"] = queue_samples_here(call, std::array{QueueRow{queue}});
   }
   return users;
@@ -333,7 +340,7 @@ Json users_of(Call& call, const Call::QueuePtr& queue, std::uint64_t consumers) 
     for (Json& one : share.json["consumer_details"]) {
       users["consumer_details"].push_back(std::move(one));
     }
-    for (const char* const name : {"owner_pid_details", "active", "history"}) {
+    for (const char* const name : {"owner_pid_details", "active", "holdings", "history"}) {
       if (share.json.contains(name)) users[name] = std::move(share.json[name]);
     }
   }
@@ -344,7 +351,9 @@ void put_users(const QueueRecord& queue, Json users, Json& json) {
   if (users.contains("owner_pid_details")) json["owner_pid_details"] = users["owner_pid_details"];
   put_queue_samples(json, queue, users["history"]);
   const Json& active_tags = users["active"];
+  const Json& holdings = users["holdings"];
   for (Json& one : users["consumer_details"]) {
+    put_holding(one, holdings);
     const Json& tag = one["consumer_tag"];
     if (one["exclusive"] == true) json["exclusive_consumer_tag"] = tag;
     if (!queue.options.single_active_consumer) continue;

@@ -1,0 +1,191 @@
+#include "broker/http/explanation.h"
+
+#include <doctest/doctest.h>
+
+#include <string>
+#include <vector>
+
+#include "broker/queue_client/recent_unroutable.h"
+
+namespace ringtail::broker::http::explanation_test {
+namespace {
+
+using queue::HolderState;
+
+constexpr std::uint64_t kMinuteMs = 60'000;
+
+struct Facts : QueueFacts {
+  Facts() {
+    stats.emplace();
+    flow.emplace();
+    replicas.master = "a";
+  }
+  void stall(std::uint64_t ready, std::uint64_t ms = 3 * kMinuteMs) {
+    stats->messages_ready = ready;
+    flow->stalled_ms = ms;
+  }
+  queue::ConsumerStats& hold(HolderState state, std::uint32_t unacked, std::uint32_t prefetch = 0,
+                             std::uint64_t oldest_ms = 3 * kMinuteMs) {
+    queue::ConsumerStats& holder = holders.emplace_back();
+    holder.state = state;
+    holder.active = state < HolderState::kStandby;
+    holder.unacked = unacked;
+    holder.prefetch = prefetch;
+    if (unacked > 0) holder.oldest_ms = oldest_ms;
+    stats->messages_unacknowledged += unacked;
+    if (holder.is_consumer()) ++stats->consumers;
+    return holder;
+  }
+  float& rate(queue::MessageEvent event) { return stats->rates[static_cast<std::size_t>(event)]; }
+
+  // A line for each finding: "!" marks a problem, and X stands for the client.
+  std::string text() const {
+    const std::vector<Finding> findings = explain(*this, kMinuteMs);
+    QueueFacts survey = *this;
+    survey.holders.clear();
+    CHECK(explain(survey, kMinuteMs).front().problem == findings.front().problem);
+    std::string all;
+    for (const Finding& one : findings) {
+      CHECK(cause_named(name_of(one.cause)) == one.cause);
+      all += std::string(all.empty() ? "" : "\n") + (one.problem ? "!" : "") +
+             (one.client ? "X " : "") + one.text;
+    }
+    return all;
+  }
+};
+
+TEST_CASE_FIXTURE(Facts, "explanation: a busy queue with a backlog has no problem") {
+  CHECK(text() == "The queue is empty.");
+  stall(1'000'000, 20);
+  hold(HolderState::kAtPrefetch, 5, 5, 40);
+  rate(queue::MessageEvent::kAck) = 120;
+  CHECK(text() ==
+        "The queue has 1,000,000 messages ready and 5 unacknowledged, and 120.0 a second are "
+        "consumed.");
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: a consumer at its prefetch stalls the queue") {
+  hold(HolderState::kAtPrefetch, 5, 5);
+  stall(2000, kMinuteMs - 1);
+  CHECK(text().starts_with("X holds its 5 of 5 messages, the oldest for 3 minutes.\n"));
+  stall(2000, kMinuteMs);
+  CHECK(text() == "!X has held its 5 of 5 messages for 3 minutes.");
+  options.single_active_consumer = true;
+  hold(HolderState::kStandby, 0);
+  hold(HolderState::kStandby, 0);
+  CHECK(text().ends_with(
+      "\n!X is the single active consumer, so 2 other consumers are sent nothing."));
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: one long job is a note, and a hoard is a problem") {
+  stall(0);
+  hold(HolderState::kReady, 1, 0, 5 * 60 * kMinuteMs);
+  CHECK(text().starts_with("X has held 1 message for 5 hours.\n"));
+  hold(HolderState::kGetting, 2000, 0, 72 * 60 * kMinuteMs);
+  CHECK(text().starts_with("!X holds 2,000 messages from basic.get, the oldest for 3 days.\n"));
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: each kind of holder has its sentence") {
+  stall(9);
+  hold(HolderState::kNoCredit, 0);
+  hold(HolderState::kNotReading, 0);
+  hold(HolderState::kAtPrefetch, 0);
+  hold(HolderState::kMoving, 7);
+  hold(HolderState::kCancelled, 2).oldest_ms.reset();
+  CHECK(text() ==
+        "!A move holds 7 messages, the oldest for 3 minutes.\n"
+        "!X has used up its channel's prefetch with other unacknowledged messages.\n"
+        "!X holds 2 messages of a cancelled consumer.\n"
+        "!X does not read from its connection, so it is sent no more messages.\n"
+        "!X grants no credit, so it is sent no messages.");
+  for (int more = 0; more < 1000; ++more) hold(HolderState::kAtPrefetch, 1, 1);
+  CHECK(explain(*this, kMinuteMs).size() == 6);
+  CHECK(text().ends_with("!1,000 other consumers also hold messages or take none."));
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: a queue without a consumer may wait by design") {
+  stall(1, 10);
+  CHECK(text() == "The queue has 1 ready message and no consumer.");
+  stall(2);
+  const std::string abandoned =
+      "!The queue has 2 ready messages and no consumer, and none has been consumed for 3 minutes.";
+  CHECK(text() == abandoned);
+  flow->expiring = true;
+  CHECK(text() == abandoned);
+  options.dead_letter_exchange = "work";
+  CHECK(text().ends_with("no consumer: messages are dead-lettered when they expire."));
+  flow->had_consumer = true;
+  CHECK(text() == abandoned);
+  internal = true;
+  CHECK(!explain(*this, kMinuteMs).front().problem);
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: rejections stop being a problem when they are over") {
+  options.max_length = 100;
+  options.max_length_bytes = 4096;
+  flow->rejected = {230, 23'000, 100};
+  const std::string sentence =
+      "The queue reached its limit of 100 messages or 4,096 bytes and has rejected 230 publishes "
+      "in the last 23 seconds.";
+  CHECK(text() == "!" + sentence);
+  flow->rejected.last_ms_ago = 20'000;
+  CHECK(text() == sentence + "\nThe queue is empty.");
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: problems come first, the most serious at the top") {
+  options.dead_letter_exchange = "";
+  flow->blocked_targets.push_back({queue::BlockedTarget::Reason::kDown, "dlq", 1, {}});
+  flow->stopped = true;
+  flow->confirm_wait_ms = 8000;
+  alarms.push_back({"b", true});
+  replicas.mirrored = true;
+  replicas.quorum = 2;
+  replicas.absent = {"b", "c"};
+  CHECK(text() ==
+        "!The queue does not confirm publishes because only 1 of the 2 replicas that it needs is "
+        "in sync.\n"
+        "!A publish has waited 8 seconds for its confirm, which needs the disk of a.\n"
+        "!A memory alarm on node b blocks publishers on all nodes.\n"
+        "!1 dead letter is waiting because queue 'dlq' is down or does not answer, and the queue "
+        "delivers nothing until they can leave.");
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: missing facts are admitted") {
+  flow.reset();
+  CHECK(text() ==
+        "The queue is empty.\nNode a reports only the queue's counts, so a cause may be missing.");
+  stats.reset();
+  CHECK(text() == "!The queue on node a does not answer.");
+  replicas.down = true;
+  replicas.awaited = {"a", "b", "c"};
+  CHECK(text() == "!The queue is down until node a, b or c is running.");
+}
+
+TEST_CASE("explanation: unroutable publishes") {
+  CHECK(explain(UnroutableFacts{"", "q", {1, 0, 0}, 1}) ==
+        "1 message published to the default exchange in the last 2 seconds reached no queue and "
+        "was returned. It had routing key 'q'.");
+  CHECK(explain(UnroutableFacts{"x", std::nullopt, {1200, 125'000, 0}, 0}) ==
+        "1,200 messages published to exchange 'x' in the last 2 minutes reached no queue and were "
+        "dropped.");
+}
+
+TEST_CASE("unroutable publishes are remembered for the exchanges that were used last") {
+  RecentUnroutable recent;
+  for (std::uint64_t at = 0; at < 100; ++at) {
+    recent.add("/", "busy", "k", true, at);
+    recent.add("/", std::to_string(at), "k", true, at);
+  }
+  REQUIRE(recent.exchanges().size() == RecentUnroutable::kExchangesMax);
+  const RecentUnroutable::Exchange& busy = recent.exchanges().front();
+  CHECK(busy.publishes.summary(100).count == 100);
+  CHECK(recent.exchanges().back().returned == 1);
+  CHECK(busy.publishes.summary(99 + runtime::kBurstGapMs).count == 0);
+  recent.add("/", "busy", "again", false, 99 + runtime::kBurstGapMs);
+  CHECK(busy.publishes.summary(99 + runtime::kBurstGapMs).count == 1);
+  CHECK(busy.returned == 0);
+  CHECK(busy.routing_key == "again");
+}
+
+}  // namespace
+}  // namespace ringtail::broker::http::explanation_test
