@@ -1,9 +1,9 @@
 #!/usr/bin/python3
-"""`ringtailctl migrate` between real nodes, with Ringtail as the source.
+"""`ringtailctl migrate` between two Ringtail clusters.
 
   tests/cluster/migrate.py --broker-binary build/ringtail [--only NAME] [--slow X] [--keep]
 
-migrate_rabbitmq.py has RabbitMQ as the source. The last line is `N passed, N failed`.
+migrate_rabbitmq.py has RabbitMQ as the other broker. The last line is `N passed, N failed`.
 """
 import contextlib
 import os
@@ -15,7 +15,8 @@ from bridging import Ringtail  # noqa: E402
 from cluster import arguments_of, run_cases  # noqa: E402
 from http_api import path_of  # noqa: E402
 from migrating import (EVERYTHING, PASSWORD, BulkClient, Message, Migrate,  # noqa: E402
-                       add_user, bind, declare, decode, encode, expect_no_traces, lengths)
+                       add_user, bind, declare, decode, encode, entry_exchanges,
+                       expect_no_traces, lengths)
 from replicated import expect  # noqa: E402
 
 JSON = ('--formatter', 'json')
@@ -174,7 +175,84 @@ def cancel_undoes_an_interrupted_run(arguments):
         expect_no_traces(new)
 
 
+def queues_take_turns_within_a_connection_limit(arguments):
+    names = [f'q{i}' for i in range(6)]
+    with brokers(arguments) as (old, new, source), BulkClient(old, 1) as client:
+        old.api('PUT', 'vhost-limits/%2F/max-connections', {'value': 7})
+        for name in names:
+            declare(old, name)
+            client.publish(numbered(name, range(5)))
+        most = 0
+
+        def have_arrived(count):
+            nonlocal most
+            most = max(most, sum(row['name'].startswith('migrate-q')
+                                 for row in new.api('GET', 'parameters/shovel')))
+            return [lengths(new).get(name) for name in names] == [count] * len(names)
+
+        with Migrate(new, 1, *source, '--follow') as run:
+            new.await_that('the backlogs move', lambda: have_arrived(5))
+            for name in names:
+                client.publish(numbered(name, [5]))
+            new.await_that('every queue gets another turn', lambda: have_arrived(6))
+            old.connect(1).close()
+            run.interrupt()
+            expect('max-connections 7, 1 in use' in run.output(), True, 'the limit in the plan')
+        expect(most, 2, 'shovels at once')
+
+
+def a_stalled_shovel_spends_no_delivery(arguments):
+    limits = {'x-queue-type': 'quorum', 'x-delivery-limit': 0, 'x-overflow': 'reject-publish'}
+    with brokers(arguments) as (old, new, source):
+        new.api('PUT', 'policies/%2F/short', {'pattern': '^a$', 'definition': {'max-length': 3}})
+        for name in 'ab':
+            declare(old, name, limits)
+            publish(old, numbered(name, range(20)))
+        with Migrate(new, 1, *source, *JSON, '--concurrency', '1', '--patience', '3') as run:
+            expect(run.report(75)['running_shovels'], 1, 'shovels that are left running')
+        new.api('DELETE', 'policies/%2F/short')
+        with Migrate(new, 1, *source, '--window', '7') as run:
+            run.output()
+        for name in 'ab':
+            expect(sorted(int(one.body) for one in contents(new, name)), list(range(20)), name)
+        expect_no_traces(new)
+
+
+def it_moves_to_another_broker(arguments):
+    with brokers(arguments) as (there, here, _):
+        target = ('--to', there.url(login='mover'))
+        add_user(there, 'mover', PASSWORD, 'administrator,impersonator', ['/'])
+        sent = [Message('amq.direct', 'k', encode(user_id='guest', headers={'n': i}), b'%d' % i)
+                for i in range(1200)]
+        declare(here, 'q')
+        bind(here, 'amq.direct', 'q', 'k')
+        publish(here, sent)
+        for broker, numbers in ((there, range(6)), (here, range(6, 16))):
+            declare(broker, 'ring', {'x-max-length': 10})
+            publish(broker, numbered('ring', numbers))
+
+        with Migrate(here, 1, *target, '--follow') as run:
+            there.await_that('the backlog moves', lambda: lengths(there).get('q') == 1200)
+            here.await_that('the obstacle is named', lambda: 'would drop' in run.text(1))
+        with Migrate(here, 1, '--cancel') as run:
+            run.output(65)
+        exchange, = entry_exchanges(there)
+        with Migrate(here, 1, '--cancel', *target) as run:
+            run.output()
+        expect(entry_exchanges(there), [], 'exchanges after --cancel')
+        expect(contents(there, 'q'), [one._replace(exchange=exchange) for one in sent], 'q')
+
+        expect(contents(there, 'ring'), numbered('ring', range(6)), 'the queue without room')
+        with Migrate(here, 1, *target, *JSON) as run:
+            expect(row_of(run.report(), 'ring')['moved'], 10, 'the count once there is room')
+        expect([int(one.body) for one in contents(there, 'ring')], list(range(6, 16)), 'ring')
+        expect(entry_exchanges(there), [], 'exchanges after the migration')
+        expect_no_traces(here)
+
+
 if __name__ == '__main__':
     sys.exit(run_cases(
         [messages_arrive_unchanged, retries_dead_letter_after_the_move, a_full_queue_drops_nothing,
-         it_follows_and_resumes, cancel_undoes_an_interrupted_run], arguments_of(__doc__)))
+         it_follows_and_resumes, cancel_undoes_an_interrupted_run,
+         queues_take_turns_within_a_connection_limit, a_stalled_shovel_spends_no_delivery,
+         it_moves_to_another_broker], arguments_of(__doc__)))

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`ringtailctl migrate` from real RabbitMQ nodes, and the guide's way back.
+"""`ringtailctl migrate` from real RabbitMQ nodes, and back.
 
   tests/cluster/migrate_rabbitmq.py --broker-binary build/ringtail [--only NAME] [--rabbitmq DIR]
       [--queues 300] [--messages 1000000] [--kill destination|source]
@@ -9,9 +9,6 @@
 import collections
 import functools
 import os
-import pathlib
-import re
-import subprocess
 import sys
 import threading
 import time
@@ -24,12 +21,12 @@ from authority import Authority  # noqa: E402
 from bridging import Ringtail  # noqa: E402
 from cluster import Wrong, arguments_of, free_ports, run_cases  # noqa: E402
 from http_api import path_of  # noqa: E402
-from migrating import (PASSWORD, BulkClient, Message, Migrate, add_user,  # noqa: E402
-                       bind, declare, decode, encode, expect_no_traces, lengths)
+from migrating import (EVERYTHING, PASSWORD, BulkClient, Message, Migrate,  # noqa: E402
+                       add_user, bind, declare, decode, encode, entry_exchanges,
+                       expect_no_traces, lengths)
 from rabbitmq_cluster import DEBIAN_SCRIPTS, RabbitCluster  # noqa: E402
 from replicated import expect  # noqa: E402
 
-GUIDE = pathlib.Path(__file__).resolve().parents[2] / 'docs/FROM-RABBITMQ.md'
 VHOSTS = ('/', 'shop front/ü')
 WINDOW = 200
 RETRY_MS = 20_000
@@ -239,43 +236,50 @@ def enable_tls(rabbit, authority):
     return f'https://mover@{rabbit.addresses[1]}:{https}', f'amqps://{rabbit.addresses[1]}:{amqps}'
 
 
-def run_guide(new, rabbit, blocks):
-    """Runs shell blocks of the section on moving back, with the variables of its first block."""
-    section = GUIDE.read_text(encoding='utf-8').split('## Moving back')[1].split('\n## ')[0]
-    script = ''.join(re.findall(r'```sh\n(.*?)```', section, re.DOTALL)[blocks])
-    version = rabbit.api('GET', 'overview')['rabbitmq_version'][0]
-    done = subprocess.run(
-        ['bash', '-e', '-o', 'pipefail', '-c', script], cwd=new.path(''), text=True, check=False,
-        stdin=subprocess.DEVNULL, capture_output=True,
-        env={'PATH': os.path.dirname(new.binary) + os.pathsep + os.environ['PATH'],
-             'RINGTAILCTL_DATA_DIR': new.path('data1'), 'version': version,
-             'old': rabbit.url(login='mover:secret'),
-             'old_amqp': rabbit.uri(login='mover:secret').rpartition('/')[0]})
-    expect(done.returncode, 0, f"the guide's commands ({done.stderr})")
-
-
 def move_back(new, rabbit, queues):
     new.api('PUT', 'policies/%2F/safe', {'pattern': '^plain', 'definition': {
         'ha-mode': 'all', 'ha-min-in-sync': 1, 'max-length': 1000}})
     new.api('PUT', 'operator-policies/%2F/floor',
             {'pattern': '^plain', 'definition': {'ha-min-in-sync': 1}})
-    queues = [*queues, Queue(99, '/', 'plain')]
-    declare(new, queues[-1].name, {'x-ha-min-in-sync': 1})
-    bind(new, 'amq.direct', queues[-1].name, 'key.99')
+    new.api('PUT', 'vhosts/later', {'default_queue_type': 'quorum'})
+    add_user(new, 'app', 'app', '', ['later'])
+    added = {Queue(97, 'later', 'plain'): {'x-queue-type': 'classic'},
+             Queue(98, 'later', 'quorum'): {},
+             Queue(99, '/', 'plain'): {'x-ha-min-in-sync': 1, 'x-delivery-limit': 5}}
+    new.api('PUT', 'permissions/later/guest', EVERYTHING)
+    for queue, arguments in added.items():
+        declare(new, queue.name, arguments, queue.vhost)
+        bind(new, 'amq.direct', queue.name, f'key.{queue.index}', queue.vhost)
+    queues = [*queues, *added]
     for queue in queues:
         with BulkClient(new, 1, queue.vhost, 'app', 'app') as client:
             client.publish(map(queue.message, range(20)))
-    add_user(rabbit, 'mover', 'secret', 'administrator', VHOSTS)
-    run_guide(new, rabbit, slice(1, -1))
-    new.await_that('Ringtail is empty', lambda: not any(lengths(new).values()), 60)
-    run_guide(new, rabbit, slice(-1, None))
+    with rabbit.connect(1) as there, new.connect(1) as here:
+        new.api('POST', 'definitions', {'queues': [
+            {'vhost': '/', 'name': there.channel().queue_declare('', durable=True).method.queue,
+             'durable': True, 'auto_delete': False, 'arguments': {}}]})
+        here.channel().queue_declare('', durable=True)
+    with BulkClient(new, 1) as client:
+        client.publish(Message('', name, encode(), b'generated')
+                       for name in lengths(new) if name.startswith('amq.gen-'))
+
+    target = ('--to', rabbit.url(login='mover'))
+    with Migrate(new, 1, *target, '--dry-run') as dry:
+        expect([part for part in ('impersonator', 'ha-min-in-sync', 'generated name')
+                if part not in dry.output()], [], 'missing from the dry run')
+    add_user(rabbit, 'mover', PASSWORD, 'administrator,impersonator', VHOSTS)
+    with Migrate(new, 1, *target, '--formatter', 'json') as run:
+        report = run.report()
+    expect((report['total']['moved'], report['immovable_messages']), (20 * len(queues) + 1, 1),
+           'the counts')
     expect(rabbit.api('GET', 'policies/%2F/safe')['definition']['max-length'], 1000, 'a policy')
-    expect([row['name'] for row in new.api('GET', 'parameters/shovel')], ['own'], 'the shovels')
+    expect(rabbit.api('GET', 'queues/later/plain.97')['type'], 'classic', 'the type')
+    expect(entry_exchanges(rabbit), [], 'exchanges after the migration')
+    expect_no_traces(new)
     for queue in queues:
-        with BulkClient(rabbit, 1, queue.vhost) as client:
-            back = [view_of(one) for one in client.take_all(queue.name)]
-        sent = [view_of(queue.message(i))._replace(exchange='back.' + queue.name)
-                for i in range(20)]
+        with BulkClient(rabbit, 1, queue.vhost, 'app', 'app') as client:
+            back = [view_of(one)._replace(exchange='') for one in client.take_all(queue.name)]
+        sent = [view_of(queue.message(i))._replace(exchange='') for i in range(20)]
         expect(back == sent, True, f'{queue.name} is back')
 
 

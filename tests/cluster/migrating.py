@@ -142,6 +142,11 @@ def expect_no_traces(cluster: Ringtail) -> None:
             if row['name'] == 'ringtail_migration'], [], 'the saved state after the migration')
 
 
+def entry_exchanges(broker: Any) -> list[str]:
+    return [row['name'] for row in broker.api('GET', 'exchanges')
+            if row['name'].startswith('ringtail-migrate.to.')]
+
+
 class Migrate:
     """The running command. `node` is a node's number, for its control socket, or a URL."""
 
@@ -154,7 +159,8 @@ class Migrate:
             self.process = subprocess.Popen(
                 [os.path.join(os.path.dirname(cluster.binary), 'ringtailctl'), *way, 'migrate',
                  *words],
-                env={**os.environ, 'RINGTAILCTL_FROM_PASSWORD': PASSWORD, **variables},
+                env={**os.environ, f'RINGTAILCTL_{"TO" if "--to" in words else "FROM"}_PASSWORD':
+                     PASSWORD, **variables},
                 stdin=subprocess.DEVNULL, stdout=out, stderr=err)
 
     def __enter__(self) -> 'Migrate':

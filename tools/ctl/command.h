@@ -41,8 +41,10 @@ class Context {
   std::ostream& err;
   // Where it is kept which plug-ins are enabled.
   std::string plugins_file = "/etc/ringtail/enabled_plugins";
-  // For `migrate`: RINGTAILCTL_FROM_PASSWORD, and a test's replacement for the machine, or null.
+  // For `migrate`: RINGTAILCTL_FROM_PASSWORD, RINGTAILCTL_TO_PASSWORD, and a test's replacement for
+  // the machine, or null.
   std::string source_password;
+  std::string destination_password;
   migrate::Host* host = nullptr;
 
   const std::string& argument(std::size_t index) const { return line.arguments[index]; }

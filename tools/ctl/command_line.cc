@@ -128,6 +128,7 @@ constexpr std::array kOptions = {
     Option{"force", 0, false, false},
     Option{"from", 0, true, false},
     Option{"from-amqp", 0, true, false},
+    Option{"to-amqp", 0, true, false},
     Option{"password-file", 0, true, false},
     Option{"node-map", 0, true, false},
     Option{"window", 0, true, false},

@@ -55,6 +55,7 @@ int main(int argc, char** argv) {
     context.plugins_file = std::move(file);
   }
   context.source_password = environment("RINGTAILCTL_FROM_PASSWORD");
+  context.destination_password = environment("RINGTAILCTL_TO_PASSWORD");
   const int code = ringtail::ctl::run_command(context);
   std::cout.flush();
   if (code == 0 && !std::cout) {

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <sstream>
 #include <string>
@@ -59,6 +60,7 @@ struct World final : Host {
   FakeApi source;
   FakeApi destination;
   Broker target{destination};
+  bool outbound = false;  // the command runs against the source
   Json definitions = Json::parse(R"({"vhosts":[{"name":"/"}]})");
   Json queues = Json::array();
   std::vector<Url> opened;
@@ -70,7 +72,7 @@ struct World final : Host {
       api->answer("GET whoami", R"({"name":"mover"})");
       api->answer("GET definitions", R"({"vhosts":[{"name":"/"}]})");
       for (const char* list : {"global-parameters", "queues", "exchanges", "consumers", "shovels",
-                               "parameters/shovel"}) {
+                               "parameters/shovel", "vhost-limits", "user-limits"}) {
         api->answer(std::string("GET ") + list, "[]");
       }
     }
@@ -86,15 +88,17 @@ struct World final : Host {
     destination.answer("GET overview",
                        R"({"cluster_name":"new","exchange_types":[{"name":"direct"}]})");
     destination.answer("GET feature-flags", R"([{"name":"relocation","state":"enabled"}])");
-    destination.pauses_left = kPauses;
+    source.pauses_left = destination.pauses_left = kPauses;
   }
 
   std::unique_ptr<Api> open(const Url& url) override {
     opened.push_back(url);
-    return std::make_unique<Broker>(source);
+    return std::make_unique<Broker>(outbound ? destination : source);
   }
   std::uint64_t now_ms() override {
-    return 1 + static_cast<std::uint64_t>(kPauses - destination.pauses_left) * kPauseMs;
+    return 1 +
+           static_cast<std::uint64_t>(2 * kPauses - source.pauses_left - destination.pauses_left) *
+               kPauseMs;
   }
   void catch_interrupts() override {}
   int interrupts() override { return 0; }
@@ -110,6 +114,45 @@ struct World final : Host {
     definitions["queues"].push_back(queue);
     queue["messages"] = messages;
     queues.push_back(queue);
+  }
+
+  static void set_version(FakeApi& api, const char* version) {
+    Json overview = api.replies.at("GET overview").json();
+    overview["rabbitmq_version"] = version;
+    api.answer("GET overview", overview.dump());
+  }
+
+  void leave_for_rabbitmq(const char* version) {
+    outbound = true;
+    destination.answer("GET overview", R"({"listeners":[{"protocol":"amqp","port":5672}]})");
+    set_version(destination, version);
+    source.replies["GET feature-flags"] = destination.replies.at("GET feature-flags");
+  }
+
+  // Each shovel of these queues is listed with the members in `status`, and moves nothing.
+  void script_shovels(const std::string& status) {
+    Json rows = queues;
+    for (Json& row : rows) row["messages"] = 0;
+    destination.answer("GET queues", rows.dump());
+    target.after_request =
+        [=, this, listed = std::map<std::string, Json>()](const Request& request) mutable {
+          if (!request.path.starts_with("parameters/shovel/")) return;
+          const std::string name = request.path.substr(request.path.rfind('/') + 1);
+          listed.erase(name);
+          if (request.method == "PUT") {
+            listed[name] = {{"vhost", "/"}, {"name", name}, {"instance", std::to_string(now_ms())}};
+            listed[name].update(Json::parse(status));
+          }
+          Json shovels = Json::array();
+          for (const auto& entry : listed) shovels.push_back(entry.second);
+          destination.answer("GET shovels", shovels.dump());
+          destination.answer("GET parameters/shovel", shovels.dump());
+        };
+  }
+
+  std::ptrdiff_t count_sent(const std::string& start) const {
+    return std::count_if(destination.changes.begin(), destination.changes.end(),
+                         [&](const std::string& change) { return change.starts_with(start); });
   }
 
   // The one queue `q`, whose shovel moves `moved` messages at once.
@@ -140,16 +183,17 @@ struct World final : Host {
   Ran run(std::vector<const char*> words, const char* from = "http://mover:s3cret@a") {
     source.answer("GET definitions", definitions.dump());
     source.answer(std::string("GET ") + kCounts, queues.dump());
-    words.insert(words.begin(), {"ringtailctl", "migrate", "--from", from});
+    words.insert(words.begin(), {"ringtailctl", "migrate", outbound ? "--to" : "--from", from});
     const auto line = parse_command_line(static_cast<int>(words.size()), words.data());
     std::istringstream in("typed\n");
     std::ostringstream out;
     std::ostringstream err;
-    Context context(line.value(), target, in, out, err);
+    Broker origin(source);
+    Context context(line.value(), outbound ? origin : target, in, out, err);
     context.host = this;
     context.source_password = password;
     const int code = run_command(context);
-    CHECK(source.changes.empty());
+    CHECK((outbound || source.changes.empty()));
     CHECK_FALSE(has(out.str() + err.str(), "s3cret"));
     return {code, out.str(), err.str()};
   }
@@ -375,6 +419,164 @@ TEST_CASE("migrate: no message enters a queue that could drop it") {
   CHECK(ran.code == kExitTimeout);
   CHECK(has(ran.out, "x-overflow cannot be suspended"));
   CHECK(world.sent("PUT parameters/shovel").is_null());
+}
+
+TEST_CASE("migrate: a shovel that holds messages is never stopped to give way") {
+  World world;
+  World::set_version(world.source, "4.2.5");
+  std::string type = "classic";
+  SUBCASE("without a delivery limit it is removed at the end") {}
+  SUBCASE("with one it is left running") { type = "quorum"; }
+  for (const char* name : {"a", "b"}) world.add_queue(name, 50, Json{{"type", type}}.dump());
+  world.script_shovels(R"({"state":"running","blocked_status":"blocked","pending":50})");
+  const Ran ran = world.run({"--concurrency", "1", "--patience", "300"});
+  CHECK(ran.code == kExitTimeout);
+  CHECK(world.count_sent("PUT parameters/shovel") == 1);
+  CHECK(world.count_sent("DELETE parameters/shovel") == (type == "quorum" ? 0 : 1));
+  CHECK(has(ran.out, "Still running: 1 shovel") == (type == "quorum"));
+  CHECK(has(ran.out, "'b' in vhost '/': waits for a connection"));
+}
+
+TEST_CASE("migrate: no shovel starts while the destination cannot take a message") {
+  World world;
+  world.add_queue("q", 10);
+  world.script_move(10, 0, 10);
+  std::string obstacle;
+  SUBCASE("an alarm") {
+    world.destination.answer("GET nodes", R"([{"name":"x","running":true,"mem_alarm":true}])");
+    obstacle = "has a memory or disk alarm";
+  }
+  SUBCASE("a full queue") {
+    world.destination.answer("GET queues", R"([{"vhost":"/","name":"q","messages":3,
+        "arguments":{"x-max-length":9},"effective_policy_definition":{"max-length":3}}])");
+    obstacle = "is full";
+  }
+  SUBCASE("no free connection") {
+    world.source.answer("GET user-limits", R"([{"user":"mover","value":{"max-connections":2}}])");
+    world.source.answer("GET connections", R"([{"user":"mover","client_properties":{"a":1}}])");
+    obstacle = "'q' in vhost '/': the source's connection limit leaves no room";
+  }
+  const Ran ran = world.run({});
+  CHECK(ran.code == kExitTimeout);
+  CHECK_MESSAGE(has(ran.out, obstacle), ran.out);
+  CHECK(world.count_sent("PUT parameters/shovel") == 0);
+}
+
+TEST_CASE("migrate: a shovel that has stopped at a message frees its slot and is not restarted") {
+  World world;
+  for (const char* name : {"a", "b"}) world.add_queue(name, 50);
+  world.script_shovels(R"({"state":"terminated","reason":"stopped at a message: too large"})");
+  const Ran ran = world.run({"--concurrency", "1", "--patience", "300"});
+  CHECK(ran.code == kExitTimeout);
+  CHECK(world.count_sent("PUT parameters/shovel") == 2);
+  CHECK(has(ran.out, "'b' in vhost '/': stopped at a message: too large"));
+  CHECK(world.now_ms() < 10'000);
+}
+
+TEST_CASE("migrate: the shovels get half of the free connections") {
+  World world;
+  world.source.answer("GET vhost-limits", R"([{"vhost":"/","value":{"max-connections":11}}])");
+  world.source.answer("GET connections", R"([{"vhost":"/","user":"app"},
+      {"vhost":"/","user":"mover","client_properties":{"connection_name":"Shovel 'migrate-q'"}}])");
+  CHECK(has(world.run({"--dry-run"}).out, "max-connections 11, 1 in use, at most 5 shovels"));
+  CHECK(has(world.run({"--dry-run", "--follow"}).out, "1 in use, at most 4 shovels"));
+}
+
+TEST_CASE("migrate: the report counts everything that stays behind") {
+  World world;
+  World::set_version(world.source, "4.2.5");
+  world.source.answer("GET nodes",
+                      R"([{"name":"a","running":true,"enabled_plugins":["rabbitmq_mqtt"]}])");
+  world.add_queue("log", 0, R"({"type":"stream"})");
+  world.queues[0].erase("messages");
+  world.source.answer("GET queues", R"([{"vhost":"/","name":"log","type":"stream","messages":100},
+                                    {"vhost":"/","name":"new","type":"stream","messages":20}])");
+  world.add_queue("reply", 7, R"({"auto_delete":true})");
+  world.add_queue("private", 3, R"({"exclusive":true})");
+  world.add_queue("ringtail-migrate.broadcasts", 1000);
+  const Ran ran = world.run({"--quiet"});
+  CHECK_MESSAGE(has(ran.out,
+                    "keeps at least 130 messages that the migration does not move:\n"
+                    "  7 in auto-delete queues\n  3 in exclusive queues\n  120 in streams\n"
+                    "  an unknown number retained for MQTT subscribers\n"),
+                ran.out);
+  CHECK(world.sent("POST definitions").is_null());
+}
+
+TEST_CASE("migrate: the dry run names defaults that differ") {
+  World world;
+  World::set_version(world.source, "4.2.5");
+  world.add_queue("q", 1, R"({"type":"quorum"})");
+  world.add_queue("mqtt-subscription-aqos1", 1);
+  const Ran ran = world.run({"--dry-run"});
+  for (const char* part : {"default delivery limit of 20", "consumer_timeout", "own expiration",
+                           "mqtt.session_replicas", "max_message_size"}) {
+    CHECK_MESSAGE(has(ran.out, part), part);
+  }
+}
+
+TEST_CASE("migrate: it asks for what the source does not tell") {
+  World world;
+  SUBCASE("the AMQP port") {
+    world.source.answer("GET overview", R"({"cluster_name":"old","disable_stats":true})");
+    CHECK(has(world.run({}).out, "Name its AMQP port with --from-amqp"));
+    CHECK(world.run({"--from-amqp", "amqp://a"}).code == kExitOk);
+  }
+  SUBCASE("the path prefix") {
+    world.source.replies.erase("GET whoami");
+    const Ran ran = world.run({});
+    CHECK(has(ran.err, "path_prefix"));
+    CHECK_FALSE(has(ran.err, "administrator"));
+  }
+  SUBCASE("message counts") {
+    World::set_version(world.source, "3.8.1");
+    CHECK(world.run({}).code == kExitData);
+    CHECK(world.run({"--definitions-only"}).code == kExitOk);
+  }
+}
+
+TEST_CASE("migrate: --to leaves out what that release of RabbitMQ refuses") {
+  World world;
+  world.define("policies", R"({"vhost":"/","name":"p","definition":{"ha-mode":"nodes",
+      "ha-params":["rabbit@b"],"ha-min-in-sync":2,"consumer-timeout":5,"max-length":3}})");
+  world.define("policies", R"({"vhost":"/","name":"o","definition":{"ha-min-in-sync":2}})");
+  world.define("parameters", R"({"vhost":"/","component":"shovel","name":"s","value":{}})");
+  world.add_queue("q", 0, R"({"arguments":{"x-ha-policy":"all","x-delivery-limit":3}})");
+  world.add_queue("amq.gen-x", 4);
+  std::string definition = R"({"ha-mode":"nodes","ha-params":["ringtail@y"],"max-length":3})";
+  std::string arguments = "{}";
+  SUBCASE("3.10") { world.leave_for_rabbitmq("3.10.8"); }
+  SUBCASE("4.2") {
+    world.leave_for_rabbitmq("4.2.5");
+    definition = R"({"consumer-timeout":5,"max-length":3})";
+    arguments = R"({"x-queue-type":"classic"})";
+  }
+  const Ran ran = world.run({"--definitions-only"});
+  CHECK(ran.code == kExitOk);
+  Json sent = world.sent("POST definitions");
+  REQUIRE(sent["policies"].size() == 1);
+  CHECK(sent["policies"][0]["definition"].dump() == definition);
+  REQUIRE(sent["queues"].size() == 1);
+  CHECK(sent["queues"][0]["arguments"].dump() == arguments);
+  CHECK(world.count_sent("POST definitions") == 1);
+  for (const char* part :
+       {"policy 'o' in vhost '/': ha-min-in-sync", "shovel 's'", "x-ha-policy, x-delivery-limit",
+        "'amq.gen-x' in vhost '/': 4 messages"}) {
+    CHECK_MESSAGE(has(ran.out, part), part);
+  }
+}
+
+TEST_CASE("migrate: --to names each object that RabbitMQ refuses") {
+  World world;
+  world.leave_for_rabbitmq("3.10.8");
+  world.add_queue("q", 0);
+  world.destination.answer("POST definitions", R"({"reason":["amqp_error",[98,97,100]]})", 400);
+  const Ran ran = world.run({});
+  CHECK(ran.code == kExitUnavailable);
+  CHECK(has(ran.err,
+            "queue 'q' in vhost '/': http://there:15672 refuses POST /api/definitions: bad"));
+  CHECK(world.run({"--from", "http://a"}).code == kExitUsage);
+  CHECK(world.run({"--from-amqp", "amqp://a"}).code == kExitUsage);
 }
 
 TEST_CASE("migrate: a ledger adds up the instances of a shovel, each once") {

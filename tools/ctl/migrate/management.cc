@@ -13,28 +13,52 @@ using runtime::Code;
 using runtime::Result;
 using runtime::Status;
 
+namespace {
+
+// RabbitMQ 3 sends some reasons as a list, in which a text is a list of bytes.
+std::string reason_of(const Reply& reply) {
+  const Json body = reply.json();
+  const auto is_byte = [](const Json& one) { return one.is_number_unsigned() && one < 256; };
+  for (const Json& part : field(body, "reason")) {
+    if (!part.is_array() || part.empty() || !std::all_of(part.begin(), part.end(), is_byte)) {
+      continue;
+    }
+    std::string text;
+    for (const Json& byte : part) text += static_cast<char>(byte.get<unsigned>());
+    return text;
+  }
+  return reply.reason();
+}
+
+}  // namespace
+
+bool reply_may_pass(const Reply& reply) { return reply.status >= 500 || reply.status == 429; }
+
+std::string failure_text(const Status& status) {
+  // The general advice that comes first is about --url.
+  const std::size_t last = status.text().rfind("\n * ");
+  return last == std::string::npos ? status.text() : status.text().substr(last + 4);
+}
+
 Result<Json> request(Api& api, const char* method, const std::string& path, const Json& body,
                      std::uint32_t timeout_ms) {
   Request message{method, path};
   if (!body.is_null()) message.body = json_line(body);
   message.timeout_ms = timeout_ms;
   const Result<Reply> result = api.call(message);
-  if (!result.ok()) {
-    // The general advice that comes first is about --url; the last line names the failure.
-    const std::string& text = result.status().text();
-    const std::size_t last = text.rfind("\n * ");
-    return Status(result.status().code(), last == std::string::npos ? text : text.substr(last + 4));
-  }
+  if (!result.ok()) return Status(result.status().code(), failure_text(result.status()));
   const Reply& reply = result.value();
   if (reply.good()) {
     Json json = reply.json();
     if (json.is_structured() || message.method != "GET") return json;
     return Status(Code::kInvalid, api.where() + " is not a management API: it does not send JSON");
   }
-  std::string reason = reply.reason();
+  std::string reason = reason_of(reply);
   std::replace(reason.begin(), reason.end(), '\n', ' ');
-  if (reason.starts_with("Not ")) reason += " (the user needs the tag 'administrator')";
-  Code code = reply.status >= 500 || reply.status == 429 ? Code::kUnavailable : Code::kInvalid;
+  if ((reply.status == 401 || reply.status == 403) && reason.starts_with("Not ")) {
+    reason += " (the user needs the tag 'administrator')";
+  }
+  Code code = reply_may_pass(reply) ? Code::kUnavailable : Code::kInvalid;
   if (reply.status == 404) code = Code::kNotFound;
   return Status(code, fmt::format("{} refuses {} /api/{}: {}", api.where(), method,
                                   path.substr(0, path.find('?')), cell_text(reason)));
@@ -76,6 +100,10 @@ const Json& queue_setting(const Json& queue, const char* key) {
 bool has_length_limit(const Json& queue) {
   return !queue_setting(queue, "max-length").is_null() ||
          !queue_setting(queue, "max-length-bytes").is_null();
+}
+
+bool rejects_when_full(const Json& queue) {
+  return queue_setting(queue, "overflow") == "reject-publish";
 }
 
 bool equivalent(const Json& a, const Json& b) {

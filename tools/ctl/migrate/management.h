@@ -21,6 +21,15 @@ inline constexpr std::uint32_t kDefinitionsTimeoutMs = 600'000;
 runtime::Result<Json> request(Api& api, const char* method, const std::string& path,
                               const Json& body = {}, std::uint32_t timeout_ms = kRequestTimeoutMs);
 
+// For an Api that passes requests on: whether another node may give a better reply, and the line
+// of an error that names the failure.
+bool reply_may_pass(const Reply& reply);
+std::string failure_text(const runtime::Status& status);
+
+// The queues and exchanges that a migration creates for itself. They are never migrated.
+inline constexpr std::string_view kTemporaryPrefix = "ringtail-migrate.";
+inline bool is_temporary(std::string_view name) { return name.starts_with(kTemporaryPrefix); }
+
 // A queue, exchange or policy.
 struct Name {
   std::string vhost;
@@ -43,6 +52,7 @@ bool flag_at(const Json& object, const char* key);
 // Of a row of /api/queues: the argument x-KEY, or else the policies' KEY, or else null.
 const Json& queue_setting(const Json& queue, const char* key);
 bool has_length_limit(const Json& queue);
+bool rejects_when_full(const Json& queue);
 
 // Equality without regard to the order of members. Empty lists, empty objects and null are equal.
 bool equivalent(const Json& a, const Json& b);

@@ -1,4 +1,4 @@
-// `migrate`: copies another broker's definitions and moves its messages into this cluster.
+// `migrate`: copies definitions and moves messages between this cluster and another broker.
 #include <fmt/format.h>
 
 #include <array>
@@ -15,13 +15,13 @@
 #include "tools/ctl/migrate/migration.h"
 #include "tools/ctl/migrate/overrides.h"
 #include "tools/ctl/migrate/plan.h"
+#include "tools/ctl/migrate/remote.h"
 #include "tools/ctl/migrate/report.h"
 #include "tools/ctl/migrate/review.h"
 #include "tools/ctl/migrate/saved_state.h"
 #include "tools/ctl/migrate/settings.h"
 #include "tools/ctl/migrate/shovels.h"
 #include "tools/ctl/migrate/snapshot.h"
-#include "tools/ctl/migrate/source.h"
 #include "tools/ctl/table.h"
 
 namespace ringtail::ctl::migrate {
@@ -36,40 +36,75 @@ int fail_with(Context& context, const Status& status, const std::string& advice 
                       status.text() + advice);
 }
 
-Status undo_migration(Api& destination, SavedState& state) {
-  const auto shovels = stored_shovels(destination, state);
+Status undo_migration(Api& home, SavedState& state) {
+  const auto shovels = stored_shovels(home, state);
   RT_TRY(shovels.status());
-  for (const auto& [queue, definition] : shovels.value()) RT_TRY(delete_shovel(destination, queue));
+  for (const auto& [queue, definition] : shovels.value()) RT_TRY(delete_shovel(home, queue));
   // A queue must not drop its head for a message that is still in flight.
   while (true) {
-    const auto rows = shovel_rows(destination, state);
+    const auto rows = shovel_rows(home, state);
     RT_TRY(rows.status());
     if (rows.value().empty()) break;
-    if (!destination.pause()) return {Code::kTimeout, "the shovels have not stopped yet"};
+    if (!home.pause()) return {Code::kTimeout, "the shovels have not stopped yet"};
   }
-  RT_TRY(restore_overrides(destination, state));
-  return state.erase();
+  return restore_overrides(home, state);
+}
+
+Host& chosen_host(const Context& context) {
+  return context.host == nullptr ? system_host() : *context.host;
+}
+
+// Only a migration with --to has left something in the other broker.
+Status clean_destination(Context& context, const Settings& settings, const SavedState& state) {
+  Remote remote(settings, chosen_host(context));
+  const auto id = read_cluster_id(remote);
+  RT_TRY(id.status());
+  if (id.value() == state.remote_id) return delete_entry_exchanges(remote, state);
+  return {Code::kInvalid,
+          fmt::format("--to names another cluster than '{}'", cell_text(state.remote_name))};
 }
 
 int cancel_migration(Context& context) {
-  for (const auto& [option, value] : context.line.options) {
-    if (option == "cancel" || (is_common_option(option) && option != "dry-run")) continue;
+  const CommandLine& line = context.line;
+  for (const auto& [option, value] : line.options) {
+    if (option == "cancel" || option == "to" ||
+        option == (line.has("to") ? "password-file" : "force") ||
+        (is_common_option(option) && option != "dry-run")) {
+      continue;
+    }
     return context.misused(fmt::format("--cancel cannot be combined with --{}.", option));
   }
+  const auto settings = line.has("to") ? read_settings(context) : Settings();
+  if (!settings.ok()) return context.misused(settings.status().text() + ".");
   SavedState state(context.api);
   if (const Status status = state.load(); !status.ok()) return fail_with(context, status);
-  if (state.source_id.empty()) return context.done("There is no migration to cancel.");
-  if (const Status status = undo_migration(context.api, state); !status.ok()) {
-    return fail_with(context, status);
+  if (state.remote_id.empty()) return context.done("There is no migration to cancel.");
+  const std::string name = cell_text(state.remote_name);
+  if (line.has("to") && !state.outbound) {
+    return context.misused(fmt::format("The migration is from '{}': omit --to.", name));
   }
-  return context.done(fmt::format("Cancelled the migration from '{}'. Moved messages stay here.",
-                                  cell_text(state.source_name)));
+  Status status = undo_migration(context.api, state);
+  if (status.ok() && state.outbound && state.active && !line.has("force")) {
+    if (!line.has("to")) {
+      return context.fail(
+          kExitData,
+          fmt::format("The shovels are removed, but '{}' still has their exchanges. Run migrate "
+                      "--cancel --to URL to delete them, or --cancel --force to leave them.",
+                      name));
+    }
+    status = clean_destination(context, settings.value(), state);
+  }
+  if (status.ok()) status = state.erase();
+  if (!status.ok()) return fail_with(context, status);
+  return context.done(fmt::format("Cancelled the migration {} '{}'. Moved messages stay {}.",
+                                  state.outbound ? "to" : "from", name,
+                                  state.outbound ? "there" : "here"));
 }
 
 // Decides whether the saved state belongs to this migration.
 void resume_or_reset(SavedState& state, const Snapshot& snapshot, Plan& plan) {
-  if (state.source_id.empty()) return;
-  if (state.source_id == snapshot.source.cluster_id) {
+  if (state.remote_id.empty()) return;
+  if (state.remote_id == snapshot.remote().cluster_id && state.outbound == snapshot.outbound) {
     plan.add(Finding::Kind::kNote, "This run resumes an earlier one, and continues its counts");
     std::set<Name> selected;
     for (const PlannedQueue& queue : plan.queues) selected.insert(queue.name);
@@ -84,8 +119,8 @@ void resume_or_reset(SavedState& state, const Snapshot& snapshot, Plan& plan) {
     });
   } else if (state.active) {
     plan.add(Finding::Kind::kBlocker,
-             "A migration from another cluster is unfinished. Resume it, or run migrate --cancel",
-             cell_text(state.source_name));
+             "Another migration is unfinished. Resume it, or run migrate --cancel",
+             fmt::format("{} '{}'", state.outbound ? "to" : "from", cell_text(state.remote_name)));
   } else {
     state.ledgers.clear();
   }
@@ -137,20 +172,22 @@ int carry_out(Context& context, Migration& migration, const Settings& settings,
 
 int run_migrate(Context& context) {
   if (context.line.has("cancel")) return cancel_migration(context);
+  if (context.line.has("force")) return context.misused("--force goes only with --cancel.");
   if (!context.json() && context.line.formatter() != Formatter::kTable) {
     return context.misused("migrate has the formatters table and json.");
   }
   const auto parsed = read_settings(context);
   if (!parsed.ok()) return context.misused(parsed.status().text() + ".");
   const Settings& settings = parsed.value();
-  Host& host = context.host == nullptr ? system_host() : *context.host;
-  Source source(settings, host);
+  Host& host = chosen_host(context);
+  Remote remote(settings, host);
+  const Brokers brokers{context.api, remote, settings.outbound};
   context.banner("Reading the definitions and queues of both brokers ...");
-  auto snapshot = take_snapshot(source, context.api);
+  auto snapshot = take_snapshot(brokers, settings);
   if (!snapshot.ok()) return fail_with(context, snapshot.status());
   SavedState state(context.api);
   if (const Status status = state.load(); !status.ok()) return fail_with(context, status);
-  hide_overrides(state, snapshot.value().destination.definitions);
+  if (!settings.outbound) hide_overrides(state, snapshot.value().destination.definitions);
   // The consumers of these queues include the migration's own shovels.
   for (const auto& [queue, ledger] : state.ledgers) {
     if (state.active) snapshot.value().consumed.erase(queue);
@@ -160,8 +197,8 @@ int run_migrate(Context& context) {
   std::vector<AmqpEndpoint> endpoints;
   if (!settings.definitions_only) {
     resume_or_reset(state, snapshot.value(), plan);
-    endpoints = source.endpoints(snapshot.value().source.overview);
-    review_endpoints(endpoints, source, snapshot.value(), plan);
+    endpoints = remote.endpoints(snapshot.value().remote().overview);
+    review_endpoints(endpoints, remote, snapshot.value(), settings, plan);
   }
   const std::string refusal = refusal_of(plan, settings);
   const bool only_plan = context.line.has("dry-run") || !refusal.empty();
@@ -174,17 +211,18 @@ int run_migrate(Context& context) {
   }
   if (!refusal.empty()) return context.fail(kExitData, refusal);
   if (only_plan) return context.json() ? kExitOk : context.done("Dry run: nothing was changed.");
-  Migration migration(context, host, settings, source, endpoints, state);
+  Migration migration(context, host, settings, brokers, endpoints, state);
   return carry_out(context, migration, settings, snapshot.value(), plan);
 }
 
 constexpr char kMigrateDetails[] =
-    R"(Run it against the destination. The source needs its management API, and an administrator
-who may read its queues. Nothing in the destination is overwritten. Run it again to resume.
+    R"(Run it against Ringtail. The other broker needs its management API, and an administrator with
+permissions in its virtual hosts. Nothing in the destination is overwritten. Run it again to resume.
 
---from <url>[,<url>]       the source's nodes: http[s]://user@host:port
---password-file <file|->   the source's password; or set RINGTAILCTL_FROM_PASSWORD
---from-amqp <uri>[,<uri>]  amqp[s]://host:port?tls-parameters (default: the hosts of --from)
+--from <url>[,<url>]       move here from these nodes: http[s]://user@host:port
+--to <url>[,<url>]         move from here to these nodes
+--password-file <file|->   their password; or RINGTAILCTL_FROM_PASSWORD, RINGTAILCTL_TO_PASSWORD
+--from-amqp, --to-amqp     amqp[s]://host:port?tls-parameters,... (default: the hosts of the URLs)
 --dry-run                  report what would be copied and what would differ; change nothing
 --definitions-only         move no messages
 --follow                   keep moving new messages and definitions until Ctrl-C
@@ -194,9 +232,10 @@ who may read its queues. Nothing in the destination is overwritten. Run it again
 --queue-pattern <regex>    move only these queues' messages
 --node-map <old=new>,...   node names for policies and arguments (default: by host, then in order)
 --window <n>               unconfirmed messages per queue, which bounds duplicates (default: 500)
---concurrency <n>          shovels at once, each with a connection (default: 500)
+--concurrency <n>          shovels at once, each with a connection (default: 32)
 --patience <s>             stop when the backlog has not shrunk for this long (default: 30)
---cancel                   remove the shovels and the state of an interrupted migration
+--cancel                   remove the shovels and the state of an interrupted migration;
+                           after --to, add it again, or --force to leave its exchanges
 
 Exit codes: 0 complete, 75 messages remain, 65 blocked or the counts differ, 69 a broker failed.)";
 
@@ -208,11 +247,12 @@ namespace ringtail::ctl {
 
 std::span<const Command> migrate_commands() {
   static constexpr std::array kCommands = {
-      Command{"Migration", "migrate", "--from <url> [--dry-run] [--follow] [<options>] | --cancel",
-              "Copies a RabbitMQ cluster's definitions and moves its messages here", 0, 0,
+      Command{"Migration", "migrate",
+              "(--from | --to) <url> [--dry-run] [--follow] [<options>] | --cancel",
+              "Copies definitions and moves messages from or to a RabbitMQ cluster", 0, 0,
               "from from-amqp password-file dry-run definitions-only follow compete "
               "accept-differences vhost vhost-pattern queue-pattern node-map window concurrency "
-              "patience cancel",
+              "patience cancel to to-amqp force",
               migrate::run_migrate, migrate::kMigrateDetails,
               "--from http://mover@rabbit1:15672 --password-file secret.txt --dry-run"},
   };

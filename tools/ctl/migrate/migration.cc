@@ -10,6 +10,8 @@
 
 #include "tools/ctl/migrate/management.h"
 #include "tools/ctl/migrate/overrides.h"
+#include "tools/ctl/migrate/sections.h"
+#include "tools/ctl/migrate/shovels.h"
 
 namespace ringtail::ctl::migrate {
 
@@ -23,6 +25,8 @@ namespace {
 // way between two queues. RabbitMQ counts the messages of a quorum queue every 5 s.
 constexpr std::uint64_t kQuietMs = 1000;
 constexpr std::uint64_t kQuorumQuietMs = 6000;
+// RabbitMQ's statistics, such as its consumers, are up to two intervals of 5 s old.
+constexpr std::uint64_t kStatisticsLagMs = 11'000;
 // How often the source's definitions are read again, and how often when it has a new queue.
 constexpr std::uint64_t kReplanMs = 60'000;
 constexpr std::uint64_t kReplanMinMs = 2000;
@@ -31,22 +35,43 @@ constexpr std::size_t kQueuesPerPause = 500;
 
 }  // namespace
 
-Migration::Migration(Context& context, Host& host, const Settings& settings, Source& source,
+Migration::Migration(Context& context, Host& host, const Settings& settings, const Brokers& brokers,
                      const std::vector<AmqpEndpoint>& endpoints, SavedState& state)
     : context_(context),
       host_(host),
       settings_(settings),
-      source_(source),
+      brokers_(brokers),
       state_(state),
-      mover_(settings, source, endpoints, context.api, state),
+      mover_(settings, brokers, endpoints, state),
       progress_(context.err, host, context.line.quiet()) {}
+
+Status Migration::import_definitions(const Json& definitions) {
+  return persist([&] {
+    return request(brokers_.destination(), "POST", "definitions", definitions,
+                   kDefinitionsTimeoutMs)
+        .status();
+  });
+}
+
+// RabbitMQ gives up at the first object that it refuses.
+Status Migration::import_singly(const Json& definitions) {
+  std::string refusals;
+  for (const Section* section : kSectionsInOrder) {
+    for (const Json& object : field(definitions, section->key)) {
+      Status status = import_definitions({{section->key, Json::array({object})}});
+      if (status.ok()) continue;
+      if (status.code() != Code::kInvalid) return status;
+      refusals += fmt::format("\n  {}: {}", subject_of(*section, object), status.text());
+    }
+  }
+  return refusals.empty() ? Status()
+                          : Status(Code::kInvalid, "definitions were refused:" + refusals);
+}
 
 Status Migration::copy_definitions(const Plan& plan, bool tolerant) {
   const auto import = [this](const Json& definitions, bool optional) {
-    Status status = persist([&] {
-      return request(context_.api, "POST", "definitions", definitions, kDefinitionsTimeoutMs)
-          .status();
-    });
+    Status status = import_definitions(definitions);
+    if (status.code() == Code::kInvalid && brokers_.outbound) status = import_singly(definitions);
     if (status.code() != Code::kInvalid || !optional) return status;
     progress_.end_line();
     context_.err << "Warning: " << status.text() << '\n';
@@ -55,17 +80,18 @@ Status Migration::copy_definitions(const Plan& plan, bool tolerant) {
   if (!plan.definitions.empty()) RT_TRY(import(plan.definitions, tolerant));
   if (!plan.links.empty()) RT_TRY(import({{"parameters", plan.links}}, true));
   considered_ = plan.considered;
-  immovable_messages_ = plan.immovable_messages;
+  leftovers_ = plan.leftovers;
   planned_ms_ = host_.now_ms();
   return {};
 }
 
 Result<Reconciliation> Migration::move_messages(const Snapshot& snapshot, const Plan& plan) {
-  state_.source_id = snapshot.source.cluster_id;
-  state_.source_name = text_at(snapshot.source.overview, "cluster_name");
+  state_.remote_id = snapshot.remote().cluster_id;
+  state_.remote_name = text_at(snapshot.remote().overview, "cluster_name");
+  state_.outbound = brokers_.outbound;
   state_.active = true;
   host_.catch_interrupts();
-  mover_.track(plan, snapshot.consumed);
+  mover_.track(plan, snapshot);
   RT_TRY(persist([this] { return mover_.adopt_shovels(); }));
   if (settings_.follow) progress_.say("Following the source. Press Ctrl-C to finish.");
   RT_TRY(watch());
@@ -109,7 +135,7 @@ bool Migration::step() {
 }
 
 Status Migration::copy_new_definitions() {
-  const auto snapshot = take_snapshot(source_, context_.api);
+  const auto snapshot = take_snapshot(brokers_, settings_);
   RT_TRY(snapshot.status());
   const Plan plan = make_plan(snapshot.value(), settings_, considered_);
   // One bad definition must not stop the queues that are already moving.
@@ -118,7 +144,7 @@ Status Migration::copy_new_definitions() {
   for (const Tally& tally : plan.tallies) created += tally.created;
   if (created > 0) progress_.say(fmt::format("Copied {}.", counted(created, "new definition")));
   const std::size_t known = mover_.queues().size();
-  mover_.track(plan, snapshot.value().consumed);
+  mover_.track(plan, snapshot.value());
   if (mover_.queues().size() == known) return {};
   RT_TRY(mover_.survey_destination());
   return mover_.survey_source();
@@ -165,8 +191,14 @@ bool Migration::is_finished(bool healthy, const Totals& now) {
     advanced_ms_ = now_ms;
   }
   const bool still = std::exchange(last_moved_, now.moved) == now.moved;
-  if (!healthy || !still || now.remaining > 0 || now.queues_done < now.queues ||
-      mover_.source_has_new_queues()) {
+  // Waiting does not help a shovel that has stopped at a message.
+  const bool over = std::all_of(mover_.queues().begin(), mover_.queues().end(),
+                                [](const auto& entry) {
+                                  return entry.second.is_done() || entry.second.stopped;
+                                }) &&
+                    std::all_of(mover_.delayed().begin(), mover_.delayed().end(),
+                                [](const auto& entry) { return entry.second == 0; });
+  if (!healthy || !still || !over || mover_.source_has_new_queues()) {
     quiet_since_ms_.reset();
     return now_ms - advanced_ms_ >= patience_ms() + kQuietMs;
   }
@@ -183,21 +215,41 @@ Result<Reconciliation> Migration::conclude() {
   // A deleted shovel first settles its messages in flight.
   const auto shovels_gone = [this] {
     RT_TRY(mover_.survey_destination());
-    return mover_.listed_shovels() == 0 ? Status()
-                                        : Status(Code::kUnavailable, "the shovels do not stop");
+    return mover_.closing_shovels() == 0 ? Status()
+                                         : Status(Code::kUnavailable, "the shovels do not stop");
   };
   RT_TRY(persist(shovels_gone));
-  if (const Status status = mover_.survey_source(); !status.ok()) progress_.say(status.text());
-  Reconciliation result = reconcile(mover_, state_);
-  result.immovable_messages = immovable_messages_;
-  if (mover_.source_has_new_queues()) {
-    result.outcome = std::max(result.outcome, Outcome::kIncomplete);
+  Reconciliation result = count_finally();
+  if (result.kept_shovels > 0) {
+    RT_TRY(persist([this] { return state_.save(); }));
+    return result;
   }
-  RT_TRY(persist([this] { return restore_overrides(context_.api, state_); }));
+  if (brokers_.outbound) {
+    RT_TRY(persist([this] { return delete_entry_exchanges(brokers_.remote, state_); }));
+  }
+  RT_TRY(persist([this] { return restore_overrides(brokers_.home, state_); }));
   state_.active = false;
   // A mismatch is reported once: the next run starts new counts.
   const bool resumable = result.outcome == Outcome::kIncomplete;
   RT_TRY(persist([&] { return resumable ? state_.save() : state_.erase(); }));
+  return result;
+}
+
+Reconciliation Migration::count_finally() {
+  const std::uint64_t deadline_ms = host_.now_ms() + kStatisticsLagMs;
+  Reconciliation result;
+  // A mismatch may be due to counts that lag.
+  do {
+    if (const Status status = mover_.survey_source(); !status.ok()) progress_.say(status.text());
+    result = reconcile(mover_, state_);
+  } while (brokers_.outbound && result.outcome == Outcome::kMismatch &&
+           host_.now_ms() < deadline_ms && wait_for_next_survey().ok() &&
+           mover_.survey_destination().ok());
+  if (mover_.source_has_new_queues()) {
+    result.outcome = std::max(result.outcome, Outcome::kIncomplete);
+  }
+  const auto snapshot = take_snapshot(brokers_, settings_);
+  result.leftovers = snapshot.ok() ? make_plan(snapshot.value(), settings_).leftovers : leftovers_;
   return result;
 }
 

@@ -16,16 +16,16 @@
 #include "tools/ctl/migrate/plan.h"
 #include "tools/ctl/migrate/progress.h"
 #include "tools/ctl/migrate/reconciliation.h"
+#include "tools/ctl/migrate/remote.h"
 #include "tools/ctl/migrate/saved_state.h"
 #include "tools/ctl/migrate/settings.h"
 #include "tools/ctl/migrate/snapshot.h"
-#include "tools/ctl/migrate/source.h"
 
 namespace ringtail::ctl::migrate {
 
 class Migration {
  public:
-  Migration(Context& context, Host& host, const Settings& settings, Source& source,
+  Migration(Context& context, Host& host, const Settings& settings, const Brokers& brokers,
             const std::vector<AmqpEndpoint>& endpoints, SavedState& state);
 
   // Imports what the destination lacks. `tolerant`: a refused object is only a warning.
@@ -34,6 +34,8 @@ class Migration {
   runtime::Result<Reconciliation> move_messages(const Snapshot& snapshot, const Plan& plan);
 
  private:
+  runtime::Status import_definitions(const Json& definitions);
+  runtime::Status import_singly(const Json& definitions);
   runtime::Status watch();
   // False: a broker could not be read or changed.
   bool step();
@@ -42,6 +44,7 @@ class Migration {
   void report_obstacles();
   bool is_finished(bool healthy, const Totals& now);
   runtime::Result<Reconciliation> conclude();
+  Reconciliation count_finally();
   // Repeats the action while a broker is unavailable, for up to --patience.
   runtime::Status persist(const std::function<runtime::Status()>& action);
   // kTimeout: --timeout has passed.
@@ -51,12 +54,12 @@ class Migration {
   Context& context_;
   Host& host_;
   const Settings& settings_;
-  Source& source_;
+  const Brokers brokers_;
   SavedState& state_;
   Mover mover_;
   Progress progress_;
   std::set<std::string> considered_;
-  std::uint64_t immovable_messages_ = 0;
+  Leftovers leftovers_;
   std::uint64_t planned_ms_ = 0;
   std::uint64_t advanced_ms_ = 0;  // when the backlog last shrank
   std::optional<std::uint64_t> quiet_since_ms_;

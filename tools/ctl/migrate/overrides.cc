@@ -63,8 +63,7 @@ Result<std::vector<Override>> missing_overrides(Api& destination, const Json& qu
   std::vector<Override> missing;
   const Name name = name_of(queue);
   const Json& arguments = field(queue, "arguments");
-  if (receiving && has_length_limit(queue) &&
-      queue_setting(queue, "overflow") != "reject-publish") {
+  if (receiving && has_length_limit(queue) && !rejects_when_full(queue)) {
     missing.push_back({"queues", name, "x-overflow", field(arguments, "x-overflow")});
   }
   if (expires_too_soon(arguments, "x-expires")) {

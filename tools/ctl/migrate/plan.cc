@@ -1,17 +1,21 @@
 #include "tools/ctl/migrate/plan.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <string_view>
 #include <utility>
 
 #include "broker/runtime/base64.h"
 #include "tools/ctl/migrate/node_map.h"
+#include "tools/ctl/migrate/portable.h"
 #include "tools/ctl/migrate/review.h"
 #include "tools/ctl/migrate/saved_state.h"
 #include "tools/ctl/migrate/sections.h"
+#include "tools/ctl/migrate/shovels.h"
 #include "tools/ctl/password.h"
 #include "tools/ctl/table.h"
 
@@ -28,6 +32,8 @@ constexpr std::array<std::string_view, 5> kClusterParameters = {
     "cluster_name", "cluster_tags", "internal_cluster_id", "imported_definition_hash_value",
     kStateParameter};
 
+constexpr char kUnselectedPlace[] = "in queues that are not selected";
+
 bool has_default_password(const Json& user) {
   const std::string hash = text_at(user, "password_hash");
   const auto bytes = broker::base64_decode(hash);
@@ -39,27 +45,39 @@ bool is_link(const Json& parameter) {
   return component == "shovel" || component == "federation-upstream";
 }
 
-// Why a queue is neither copied nor moved; empty if it is both.
-std::string obstacle_of(const Json& queue) {
+// Why a queue is neither copied nor moved.
+struct Exclusion {
+  const char* place;  // the key of its Leftover
+  std::string reason;
+};
+
+std::optional<Exclusion> exclusion_of(const Json& queue) {
   const std::string type = text_at(queue, "type");
   const std::string name = text_at(queue, "name");
+  if (name == "amq.mqtt.retained") {
+    return Exclusion{kRetainedPlace, "Retained MQTT messages are not moved. Publish them again"};
+  }
   if (flag_at(queue, "exclusive")) {
-    return "Exclusive queues belong to a connection. Their clients declare them again";
+    return Exclusion{"in exclusive queues",
+                     "Exclusive queues belong to a connection. Their clients declare them again"};
   }
   if (!type.empty() && type != "classic" && type != "quorum") {
-    return fmt::format("Ringtail has no queues of type {}", cell_text(type));
+    return Exclusion{type == "stream" ? "in streams" : "in queues of other types",
+                     fmt::format("Ringtail has no queues of type {}", cell_text(type))};
   }
   if (flag_at(queue, "auto_delete")) {
-    return "An auto-delete queue would be deleted, with its messages, when a shovel disconnects. "
-           "Its consumers declare it again";
+    return Exclusion{"in auto-delete queues",
+                     "An auto-delete queue would be deleted, with its messages, when a shovel "
+                     "disconnects. Its consumers declare it again"};
   }
   if (field(queue, "arguments").contains("x-internal-purpose")) {
-    return "A downstream broker's federation link declares its own queue";
+    return Exclusion{"in the queues of federation links",
+                     "A downstream broker's federation link declares its own queue"};
   }
   if (name.starts_with("amq.") && !name.starts_with("amq.gen-")) {
-    return "Names that start with amq. are reserved";
+    return Exclusion{"in queues with reserved names", "Names that start with amq. are reserved"};
   }
-  return {};
+  return std::nullopt;
 }
 
 class Planner {
@@ -71,7 +89,8 @@ class Planner {
         nodes_(data_nodes(snapshot.source.nodes), data_nodes(snapshot.destination.nodes),
                settings.node_map),
         listed_(by_name(snapshot.queues)),
-        vhosts_(by_name(snapshot.vhosts)) {}
+        vhosts_(by_name(snapshot.vhosts)),
+        destination_queues_(by_name(field(snapshot.destination.definitions, "queues"))) {}
 
   void run() {
     for (const Json& permission : field(snapshot_.source.definitions, "permissions")) {
@@ -127,7 +146,10 @@ class Planner {
     plan_.tallies.push_back(std::move(tally));
   }
 
-  bool compare(const Section& section, const Json& wanted, const Json& existing) {
+  bool compare(const Section& section, const Json& wanted, Json existing) {
+    // RabbitMQ stores the x-ha- arguments that clients declare, and ignores them.
+    if (&section == &kQueues)
+      remove_unsupported_arguments(existing["arguments"], snapshot_.destination);
     const std::string difference = difference_of(section, wanted, existing);
     if (difference.empty()) return true;
     const std::string subject = subject_ + ": " + difference;
@@ -152,7 +174,7 @@ class Planner {
     const std::string name = text_at(user, "name");
     if (!settings_.selects_all_vhosts() && !members_.contains(name)) return Verdict::kUnselected;
     const bool well_known = name == "guest" && has_default_password(user);
-    if (exists_ || (!well_known && name != settings_.sources.front().user)) return Verdict::kCopy;
+    if (exists_ || (!well_known && name != settings_.remotes.front().user)) return Verdict::kCopy;
     skipped_users_.insert(name);
     return skip(well_known
                     ? "This user has the default password, and the destination does not have it"
@@ -170,6 +192,11 @@ class Planner {
         if (!value.empty() && value != "undefined") vhost[key] = value;
       }
     }
+    // RabbitMQ 4 imports the default type only from here.
+    if (snapshot_.destination.rabbitmq && vhost.contains("default_queue_type")) {
+      const Json type = vhost["default_queue_type"];
+      vhost["metadata"]["default_queue_type"] = type;
+    }
     return Verdict::kCopy;
   }
 
@@ -185,10 +212,19 @@ class Planner {
 
   Verdict adapt_parameter(Json& parameter) {
     const std::string component = text_at(parameter, "component");
-    if (component == "operator_policy") return adapt_policy(parameter["value"]);
-    if (component == "vhost-limits" || component == "federation-upstream-set") {
-      return Verdict::kCopy;
+    if (component == "operator_policy") return adapt_policy_of(parameter["value"], true);
+    if (component == "vhost-limits") return Verdict::kCopy;
+    if (component == "shovel" && text_at(parameter, "name").starts_with(kShovelPrefix) &&
+        !snapshot_.source.rabbitmq) {
+      return Verdict::kUnselected;
     }
+    if (snapshot_.destination.rabbitmq) {
+      return exists_ ? Verdict::kCopy
+                     : skip(
+                           "RabbitMQ would start shovels and upstreams at once, so that they ran "
+                           "in both brokers. Define these there when you remove them here");
+    }
+    if (component == "federation-upstream-set") return Verdict::kCopy;
     if (!is_link(parameter)) return skip("Ringtail does not have the plugin that uses these");
     const Json& value = field(parameter, "value");
     if (text_at(value, "src-protocol") == "amqp10" || text_at(value, "dest-protocol") == "amqp10") {
@@ -204,14 +240,40 @@ class Planner {
     return Verdict::kCopy;
   }
 
-  Verdict adapt_policy(Json& policy) {
-    if (text_at(policy, "apply-to") == "streams") return skip("Ringtail has no streams");
+  Verdict adapt_policy(Json& policy) { return adapt_policy_of(policy, false); }
+
+  Verdict adapt_policy_of(Json& policy, bool operator_policy) {
+    const BrokerSnapshot& destination = snapshot_.destination;
+    const std::string target = text_at(policy, "apply-to");
+    if (target == "streams" && !destination.rabbitmq) return skip("Ringtail has no streams");
+    if (destination.rabbitmq && *destination.rabbitmq < Version{3, 12, 0} &&
+        (target == "streams" || target.ends_with("_queues"))) {
+      return skip(
+          "RabbitMQ before 3.12 cannot apply a policy to one type of queue, so these are "
+          "not copied",
+          Kind::kConflict);
+    }
     Json& definition = policy["definition"];
+    const auto removed = remove_unsupported_keys(definition, operator_policy, destination);
+    if (!removed.empty() && definition.empty()) {
+      subject_ += fmt::format(": {}", fmt::join(removed, ", "));
+      return skip(
+          "RabbitMQ supports no key of these policies. A policy with a lower priority may "
+          "apply instead");
+    }
+    report_removed(removed, "These policy keys are left out, because RabbitMQ refuses them");
     if (text_at(definition, "ha-mode") == "nodes") {
       rename_nodes(definition["ha-params"], "ha-params gets the destination's node names");
     }
     review_policy(definition, subject_, snapshot_, plan_);
     return Verdict::kCopy;
+  }
+
+  void report_removed(const std::vector<std::string>& names, const char* text) {
+    if (names.empty()) return;
+    plan_.add(
+        Kind::kChanged, text,
+        fmt::format("{}: {}", subject_, cell_text(fmt::format("{}", fmt::join(names, ", ")))));
   }
 
   void rename_nodes(Json& names, const char* text) {
@@ -230,20 +292,43 @@ class Planner {
       return skip("A downstream broker's federation link declares its own exchange");
     }
     if (name.name.starts_with("amq.")) return skip("Names that start with amq. are reserved");
+    // Its messages fall due at the source, whether or not the destination has the exchange.
+    if (type == "x-delayed-message" && !settings_.definitions_only && !settings_.queue_pattern) {
+      plan_.delayed_exchanges.insert(name);
+    }
     const Json& types = field(snapshot_.destination.overview, "exchange_types");
     if (std::none_of(types.begin(), types.end(),
                      [&](const Json& known) { return text_at(known, "name") == type; })) {
-      return skip(fmt::format("Ringtail has no exchanges of type {}, so these and their bindings "
+      return skip(fmt::format("{} has no exchanges of type {}, so these and their bindings "
                               "are not copied",
-                              cell_text(type)),
+                              snapshot_.destination.product(), cell_text(type)),
                   Kind::kConflict);
-    }
-    if (type == "x-delayed-message" && !settings_.definitions_only && !settings_.queue_pattern) {
-      plan_.delayed_exchanges.insert(name);
     }
     review_exchange(type, subject_, plan_);
     exchanges_.insert(name);
     return Verdict::kCopy;
+  }
+
+  // RabbitMQ does not import the member `type`. Early releases refuse a declaration without
+  // x-queue-type of a queue that has it.
+  bool needs_explicit_type(const std::string& vhost) const {
+    const auto& version = snapshot_.destination.rabbitmq;
+    const auto row = vhosts_.find({"", vhost});
+    return version &&
+           (*version >= kRabbitMq4 || (*version >= Version{3, 11, 0} && row != vhosts_.end() &&
+                                       text_at(*row->second, "default_queue_type") == "quorum"));
+  }
+
+  std::optional<Exclusion> why_excluded(const Json& queue) const {
+    const Name name = name_of(queue);
+    std::optional<Exclusion> exclusion = exclusion_of(queue);
+    if (exclusion || !snapshot_.destination.rabbitmq || !name.name.starts_with("amq.gen-") ||
+        destination_queues_.contains(name)) {
+      return exclusion;
+    }
+    return Exclusion{"in queues with reserved names",
+                     "RabbitMQ cannot create a queue with a generated name. Use move_messages to "
+                     "put their messages into another queue"};
   }
 
   Verdict adapt_queue(Json& queue) {
@@ -255,7 +340,9 @@ class Planner {
     std::string type = row == listed_.end() ? "" : text_at(*row->second, "type");
     if (type.empty()) type = text_at(arguments, "x-queue-type");
     if (type.empty() || type == "undefined") type = "classic";
-    if (type != "classic") arguments["x-queue-type"] = type;
+    if (type != "classic" || needs_explicit_type(name.vhost)) arguments["x-queue-type"] = type;
+    report_removed(remove_unsupported_arguments(arguments, snapshot_.destination),
+                   "These queue arguments are left out, because RabbitMQ ignores or refuses them");
     if (text_at(arguments, "x-ha-policy") == "nodes" && arguments.contains("x-ha-policy-params")) {
       rename_nodes(arguments["x-ha-policy-params"],
                    "x-ha-policy-params gets the destination's node names. Clients that declare "
@@ -263,7 +350,7 @@ class Planner {
     }
     queue["type"] = type;
     // Reported by select_messages(), which also sees the queues that no export has.
-    if (!obstacle_of(queue).empty()) return Verdict::kSkip;
+    if (why_excluded(queue)) return Verdict::kSkip;
     queues_.insert(name);
     return Verdict::kCopy;
   }
@@ -287,22 +374,33 @@ class Planner {
 
   void select_messages(const Name& name, const Json& queue) {
     plan_.listed_queues.insert(name);
-    if (!settings_.selects_vhost(name.vhost) || queue.contains("delayed_exchange") ||
-        name.name.starts_with("amq.mqtt."))
+    // The MQTT state of clients ends with their connections or sessions.
+    if (queue.contains("delayed_exchange") ||
+        (name.name.starts_with("amq.mqtt.") && name.name != "amq.mqtt.retained")) {
       return;
-    const std::uint64_t messages = count_at(queue, "messages").value_or(0);
-    const bool selected = settings_.selects_queue(name.name);
+    }
+    const auto messages = count_at(queue, "messages");
+    if (!settings_.selects_vhost(name.vhost)) return leave(kUnselectedPlace, messages);
     const std::string subject = "queue " + describe(name);
-    if (const std::string obstacle = obstacle_of(queue); !obstacle.empty()) {
-      plan_.add(Kind::kSkipped, obstacle,
-                messages == 0 ? subject : subject + ": " + counted(messages, "message"));
-      if (selected && !flag_at(queue, "exclusive")) plan_.immovable_messages += messages;
+    if (const auto exclusion = why_excluded(queue)) {
+      const std::string count = messages ? counted(*messages, "message") : "not counted yet";
+      plan_.add(Kind::kSkipped, exclusion->reason,
+                messages == 0 ? subject : subject + ": " + count);
+      leave(exclusion->place, messages);
     } else if (queues_.contains(name)) {
       review_queue(queue, subject, snapshot_, plan_);
-      if (!selected) return;
-      plan_.queues.push_back({name, text_at(queue, "type") == "quorum", messages});
+      if (!settings_.selects_queue(name.name)) return leave(kUnselectedPlace, messages);
+      plan_.queues.push_back({name, text_at(queue, "type") == "quorum", messages.value_or(0),
+                              has_delivery_limit(queue, snapshot_.source)});
       review_move(queue, subject, snapshot_, settings_, plan_);
     }
+  }
+
+  void leave(const char* place, std::optional<std::uint64_t> messages) {
+    if (messages == 0 || settings_.definitions_only) return;
+    Leftover& leftover = plan_.leftovers[place];
+    leftover.messages += messages.value_or(0);
+    leftover.exact = leftover.exact && messages.has_value();
   }
 
   const Snapshot& snapshot_;
@@ -311,6 +409,7 @@ class Planner {
   NodeMap nodes_;
   const std::map<Name, const Json*> listed_;
   const std::map<Name, const Json*> vhosts_;
+  const std::map<Name, const Json*> destination_queues_;
   std::set<std::string> members_;  // users with permissions in a selected virtual host
   std::set<std::string> skipped_users_;
   // Those that the destination will have.
@@ -342,6 +441,7 @@ Plan make_plan(const Snapshot& snapshot, const Settings& settings,
   }
   Planner(snapshot, settings, plan).run();
   review_clusters(snapshot, settings, plan);
+  review_behaviour(snapshot, settings, plan);
   review_access(snapshot, settings, plan);
   return plan;
 }

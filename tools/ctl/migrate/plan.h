@@ -43,7 +43,17 @@ struct PlannedQueue {
   Name name;
   bool quorum = false;
   std::uint64_t messages = 0;
+  bool delivery_limited = false;
 };
+
+// The messages that stay at the source for one reason.
+struct Leftover {
+  std::uint64_t messages = 0;
+  bool exact = true;  // false: the source does not report them all
+};
+// By where they are, as in "in streams".
+using Leftovers = std::map<std::string, Leftover>;
+inline constexpr char kRetainedPlace[] = "retained for MQTT subscribers";
 
 struct Plan {
   // The objects that the destination lacks, to import.
@@ -57,8 +67,7 @@ struct Plan {
   std::vector<PlannedQueue> queues;  // whose messages are moved
   std::set<Name> listed_queues;      // all that the source had
   std::set<Name> delayed_exchanges;
-  // In queues that are selected but cannot be moved, other than exclusive ones.
-  std::uint64_t immovable_messages = 0;
+  Leftovers leftovers;
   std::vector<Finding> findings;
 
   void add(Finding::Kind kind, std::string text, std::string subject = {});

@@ -16,14 +16,19 @@ void add_remark(QueueBalance& balance, Outcome outcome, const std::string& text)
   balance.remark += (balance.remark.empty() ? "" : "; ") + text;
 }
 
-void check_counts(const QueueLedger& ledger, QueueBalance& balance) {
+void check_counts(const QueueMove& queue, const QueueLedger& ledger, bool outbound,
+                  QueueBalance& balance) {
   const std::uint64_t expected = ledger.destination_before + balance.moved;
   if (const std::uint64_t missing = excess(expected, *balance.at_destination); missing > 0) {
+    const char* place = outbound ? "at the destination" : "here";
+    const char* limit = queue.may_overflow ? "; its length limit may have dropped them" : "";
     if (ledger.destination_drains) {
-      add_remark(balance, Outcome::kComplete, grouped(missing) + " consumed or expired here");
+      add_remark(balance, Outcome::kComplete,
+                 fmt::format("{} consumed or expired {}{}", grouped(missing), place, limit));
     } else {
       add_remark(balance, Outcome::kMismatch,
-                 grouped(missing) + " missing here, although no consumer or TTL was seen");
+                 fmt::format("{} missing {}, although no consumer or TTL was seen{}",
+                             grouped(missing), place, limit));
     }
   }
   std::uint64_t arrived = balance.moved;
@@ -41,11 +46,12 @@ void check_counts(const QueueLedger& ledger, QueueBalance& balance) {
   }
 }
 
-QueueBalance balance_of(const Name& name, const QueueMove& queue, const QueueLedger* ledger) {
+QueueBalance balance_of(const Name& name, const QueueMove& queue, const QueueLedger* ledger,
+                        bool outbound) {
   QueueBalance balance{name, queue.at_source.value_or(0)};
   balance.at_source = queue.at_source;
   balance.at_destination = queue.at_destination;
-  if (queue.at_source != 0 || (ledger != nullptr && !queue.at_destination)) {
+  if (queue.at_source != 0 || queue.has_shovel || (ledger != nullptr && !queue.at_destination)) {
     const std::string obstacle = queue.obstacle();
     add_remark(balance, Outcome::kIncomplete,
                obstacle.empty() ? "the source still has or receives messages" : obstacle);
@@ -57,7 +63,7 @@ QueueBalance balance_of(const Name& name, const QueueMove& queue, const QueueLed
   balance.moved = ledger->moved();
   balance.exact = ledger->exact;
   balance.possible_duplicates = ledger->redelivered();
-  if (queue.at_source && queue.at_destination) check_counts(*ledger, balance);
+  if (queue.at_source && queue.at_destination) check_counts(queue, *ledger, outbound, balance);
   return balance;
 }
 
@@ -65,10 +71,12 @@ QueueBalance balance_of(const Name& name, const QueueMove& queue, const QueueLed
 
 Reconciliation reconcile(const Mover& mover, const SavedState& state) {
   Reconciliation result;
+  result.outbound = state.outbound;
   for (const auto& [name, queue] : mover.queues()) {
     const auto ledger = state.ledgers.find(name);
-    QueueBalance balance =
-        balance_of(name, queue, ledger == state.ledgers.end() ? nullptr : &ledger->second);
+    QueueBalance balance = balance_of(
+        name, queue, ledger == state.ledgers.end() ? nullptr : &ledger->second, state.outbound);
+    if (queue.has_shovel) ++result.kept_shovels;
     result.outcome = std::max(result.outcome, balance.outcome);
     result.queues.push_back(std::move(balance));
     const std::string node = text_at(queue.destination_row, "node");

@@ -33,7 +33,10 @@ struct Reconciliation {
   std::vector<QueueBalance> queues;
   std::map<Name, std::uint64_t> delayed;       // exchanges of the source that still hold messages
   std::map<std::string, std::size_t> masters;  // of the migrated queues, by node
-  std::uint64_t immovable_messages = 0;
+  Leftovers leftovers;
+  // Shovels that still run, because stopping them would spend a delivery limit.
+  std::size_t kept_shovels = 0;
+  bool outbound = false;
   Outcome outcome = Outcome::kComplete;
 };
 

@@ -48,6 +48,36 @@ std::uint64_t planned_messages(const Plan& plan) {
   return sum;
 }
 
+Leftover total_of(const Leftovers& leftovers) {
+  Leftover total;
+  for (const auto& [place, leftover] : leftovers) {
+    total.messages += leftover.messages;
+    total.exact = total.exact && leftover.exact;
+  }
+  return total;
+}
+
+void print_leftovers(const Leftovers& leftovers, std::ostream& out) {
+  if (leftovers.empty()) return;
+  const Leftover total = total_of(leftovers);
+  out << fmt::format("The source keeps {}{} that the migration does not move:\n",
+                     total.exact ? "" : "at least ", counted(total.messages, "message"));
+  for (const auto& [place, leftover] : leftovers) {
+    std::string count = grouped(leftover.messages);
+    if (!leftover.exact) count = leftover.messages == 0 ? "an unknown number" : "at least " + count;
+    out << fmt::format("  {} {}\n", count, place);
+  }
+}
+
+Json leftovers_json(const Leftovers& leftovers) {
+  Json rows = Json::array();
+  for (const auto& [place, leftover] : leftovers) {
+    rows.push_back(
+        {{"where", place}, {"messages", leftover.messages}, {"is_exact", leftover.exact}});
+  }
+  return rows;
+}
+
 void print_findings(const Plan& plan, std::size_t kind, std::ostream& out) {
   std::map<std::string, std::vector<std::string>> subjects;
   for (const Finding& finding : plan.findings) {
@@ -139,6 +169,7 @@ void print_plan(const Snapshot& snapshot, const std::vector<AmqpEndpoint>& endpo
   }
   out << fmt::format("Messages:     {} in {}\n", grouped(planned_messages(plan)),
                      counted(plan.queues.size(), "queue"));
+  print_leftovers(plan.leftovers, out);
   constexpr char kRow[] = "{:<20}{:>9}{:>9}{:>11}{:>9}\n";
   out << '\n'
       << fmt::format(fmt::runtime(kRow), "Definitions", "new", "present", "different", "skipped");
@@ -155,6 +186,7 @@ void print_plan(const Snapshot& snapshot, const std::vector<AmqpEndpoint>& endpo
 Json plan_json(const Plan& plan) {
   Json json = {{"queues", plan.queues.size()},
                {"messages", planned_messages(plan)},
+               {"left_behind", leftovers_json(plan.leftovers)},
                {"node_map", plan.node_map},
                {"definitions", Json::object()},
                {"findings", Json::array()}};
@@ -174,7 +206,9 @@ Json plan_json(const Plan& plan) {
 
 void print_reconciliation(const Reconciliation& result, std::ostream& out) {
   out << '\n';
-  print_row({"found", "moved", "duplicates", "at source", "here", "queue"}, out);
+  print_row(
+      {"found", "moved", "duplicates", "at source", result.outbound ? "there" : "here", "queue"},
+      out);
   for (const QueueBalance& queue : result.queues) {
     if (queue.found + queue.moved == 0 && queue.remark.empty()) continue;
     print_balance(queue, describe(queue.name), out);
@@ -193,9 +227,13 @@ void print_reconciliation(const Reconciliation& result, std::ostream& out) {
     out << fmt::format("The source's exchange {} still delays {}.\n", describe(exchange),
                        counted(count, "message"));
   }
-  if (result.immovable_messages > 0) {
-    out << fmt::format("The source keeps {} in queues that are not migrated.\n",
-                       counted(result.immovable_messages, "message"));
+  print_leftovers(result.leftovers, out);
+  if (result.kept_shovels > 0) {
+    out << fmt::format(
+        "Still running: {}. Stopping would count against the delivery limit of the messages that "
+        "the destination refuses. Remove the obstacle and run the command again, or use "
+        "--cancel.\n",
+        counted(result.kept_shovels, "shovel"));
   }
   std::vector<std::string> masters;
   masters.reserve(result.masters.size());
@@ -212,7 +250,9 @@ Json reconciliation_json(const Reconciliation& result) {
   };
   Json json = {{"outcome", outcome_name(result.outcome)},
                {"total", counts_json(total_of(result))},
-               {"immovable_messages", result.immovable_messages},
+               {"immovable_messages", total_of(result.leftovers).messages},
+               {"left_behind", leftovers_json(result.leftovers)},
+               {"running_shovels", result.kept_shovels},
                {"masters", result.masters},
                {"delayed", Json::array()},
                {"queues", Json::array()}};

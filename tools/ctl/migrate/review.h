@@ -6,11 +6,14 @@
 
 #include "tools/ctl/api.h"
 #include "tools/ctl/migrate/plan.h"
+#include "tools/ctl/migrate/remote.h"
 #include "tools/ctl/migrate/settings.h"
 #include "tools/ctl/migrate/snapshot.h"
-#include "tools/ctl/migrate/source.h"
 
 namespace ringtail::ctl::migrate {
+
+// Of a row of the broker's listing of queues.
+bool has_delivery_limit(const Json& queue, const BrokerSnapshot& broker);
 
 void review_policy(const Json& definition, const std::string& subject, const Snapshot& snapshot,
                    Plan& plan);
@@ -24,8 +27,9 @@ void review_move(const Json& queue, const std::string& subject, const Snapshot& 
 // These need the plan's queues. review_access() also adds the permissions that the destination's
 // user needs in new virtual hosts.
 void review_clusters(const Snapshot& snapshot, const Settings& settings, Plan& plan);
+void review_behaviour(const Snapshot& snapshot, const Settings& settings, Plan& plan);
 void review_access(const Snapshot& snapshot, const Settings& settings, Plan& plan);
-void review_endpoints(const std::vector<AmqpEndpoint>& endpoints, Source& source,
-                      const Snapshot& snapshot, Plan& plan);
+void review_endpoints(const std::vector<AmqpEndpoint>& endpoints, Remote& remote,
+                      const Snapshot& snapshot, const Settings& settings, Plan& plan);
 
 }  // namespace ringtail::ctl::migrate

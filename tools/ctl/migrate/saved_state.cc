@@ -11,7 +11,9 @@ using runtime::Status;
 
 namespace {
 
-constexpr std::uint64_t kStateFormat = 1;
+// They have the same members. A release without --to refuses the second.
+constexpr std::uint64_t kInboundFormat = 1;
+constexpr std::uint64_t kOutboundFormat = 2;
 // Older instances are added up. Recent ones stay apart, because a former owner may still list one.
 constexpr std::size_t kInstancesMax = 4;
 
@@ -77,16 +79,17 @@ std::uint64_t QueueLedger::redelivered() const {
 }
 
 Status SavedState::load() {
-  const Result<Json> parameter = request(destination_, "GET", state_path());
+  const Result<Json> parameter = request(home_, "GET", state_path());
   if (parameter.status().code() == Code::kNotFound) return {};
   RT_TRY(parameter.status());
   stored_ = field(parameter.value(), "value");
-  if (count_at(stored_, "format") != kStateFormat) {
+  outbound = count_at(stored_, "format") == kOutboundFormat;
+  if (!outbound && count_at(stored_, "format") != kInboundFormat) {
     return {Code::kInvalid, std::string("the global parameter ") + kStateParameter +
                                 " was not written by this version of ringtailctl"};
   }
-  source_id = text_at(stored_, "source_id");
-  source_name = text_at(stored_, "source_name");
+  remote_id = text_at(stored_, "source_id");
+  remote_name = text_at(stored_, "source_name");
   active = flag_at(stored_, "active");
   for (const Json& one : field(stored_, "queues")) {
     ledgers[{one.at(0).get<std::string>(), one.at(1).get<std::string>()}] = ledger_of(one);
@@ -99,8 +102,12 @@ Status SavedState::load() {
 }
 
 Status SavedState::save() {
-  Json value = {{"format", kStateFormat}, {"source_id", source_id},  {"source_name", source_name},
-                {"active", active},       {"queues", Json::array()}, {"overrides", Json::array()}};
+  Json value = {{"format", outbound ? kOutboundFormat : kInboundFormat},
+                {"source_id", remote_id},
+                {"source_name", remote_name},
+                {"active", active},
+                {"queues", Json::array()},
+                {"overrides", Json::array()}};
   for (const auto& [name, ledger] : ledgers) value["queues"].push_back(ledger_json(name, ledger));
   for (const Override& one : overrides) {
     value["overrides"].push_back({{"collection", one.collection},
@@ -110,13 +117,13 @@ Status SavedState::save() {
                                   {"original", one.original}});
   }
   if (value == stored_) return {};
-  RT_TRY(request(destination_, "PUT", state_path(), {{"value", value}}).status());
+  RT_TRY(request(home_, "PUT", state_path(), {{"value", value}}).status());
   stored_ = std::move(value);
   return {};
 }
 
 Status SavedState::erase() {
-  const Status status = request(destination_, "DELETE", state_path()).status();
+  const Status status = request(home_, "DELETE", state_path()).status();
   return status.code() == Code::kNotFound ? Status() : status;
 }
 

@@ -1,4 +1,4 @@
-// The state of a migration, stored in a global parameter of the destination. A later run, on any
+// The state of a migration, stored in a global parameter of this cluster. A later run, on any
 // node, resumes from it. It holds no password.
 #pragma once
 
@@ -52,7 +52,7 @@ struct Override {
 
 class SavedState {
  public:
-  explicit SavedState(Api& destination) : destination_(destination) {}
+  explicit SavedState(Api& home) : home_(home) {}
 
   // Leaves the state empty if none is stored.
   runtime::Status load();
@@ -60,15 +60,16 @@ class SavedState {
   runtime::Status save();
   runtime::Status erase();
 
-  std::string source_id;  // empty: no migration
-  std::string source_name;
-  // Shovels or overrides may exist.
+  std::string remote_id;  // empty: no migration
+  std::string remote_name;
+  bool outbound = false;
+  // Shovels, their exchanges or overrides may exist.
   bool active = false;
   std::map<Name, QueueLedger> ledgers;
   std::vector<Override> overrides;
 
  private:
-  Api& destination_;
+  Api& home_;
   Json stored_;
 };
 

@@ -69,8 +69,8 @@ std::string difference_of(const Section& section, const Json& source, const Json
     } else if (key == "value") {
       differences.emplace_back("the value differs");
     } else {
-      differences.push_back(
-          fmt::format("{} {} at the source, {} here", key, json_line(wanted), json_line(found)));
+      differences.push_back(fmt::format("{} {} at the source, {} at the destination", key,
+                                        json_line(wanted), json_line(found)));
     }
   }
   return fmt::format("{}", fmt::join(differences, "; "));

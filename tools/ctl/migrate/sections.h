@@ -39,6 +39,11 @@ inline constexpr Section kBindings{
     "binding",
     {"vhost", "source", "destination", "destination_type", "routing_key", "arguments"}};
 
+// Each may refer to objects of the earlier ones.
+inline constexpr std::array kSectionsInOrder = {
+    &kUsers,      &kVhosts,   &kPermissions, &kTopicPermissions, &kGlobalParameters,
+    &kParameters, &kPolicies, &kExchanges,   &kQueues,           &kBindings};
+
 // Unique among the objects of all sections.
 std::string identity_of(const Section& section, const Json& object);
 // "queue 'orders' in vhost 'shop'".

@@ -46,37 +46,38 @@ Result<std::string> read_password(const Context& context) {
   return text;
 }
 
-Status read_sources(const Context& context, Settings& settings) {
-  const std::string list = context.line.value("from", "");
-  if (list.empty()) return bad_option("--from must name the source's management URL");
+Status read_remotes(const Context& context, Settings& settings) {
+  const std::string list = context.line.value(settings.remote_option(), "");
+  if (list.empty()) return bad_option("--from or --to must name the other broker's management URL");
   for (const std::string& item : comma_separated(list)) {
     const auto url = parse_url(item);
     // An unescaped character may have cut a password in two, so no part of the list is quoted.
-    const bool misplaced_login = item.find('@') != std::string::npos && !settings.sources.empty() &&
-                                 url.ok() && url.value().user != settings.sources.front().user;
+    const bool misplaced_login = item.find('@') != std::string::npos && !settings.remotes.empty() &&
+                                 url.ok() && url.value().user != settings.remotes.front().user;
     if (!url.ok() || misplaced_login || url.value().prefix.find('@') != std::string::npos) {
       return bad_option(fmt::format(
-          "--from takes URLs like http[s]://user@host:port with one user, separated by commas, "
+          "--{} takes URLs like http[s]://user@host:port with one user, separated by commas, "
           "not '{}'. Percent-encode any comma or slash in a password",
-          without_password(list)));
+          settings.remote_option(), without_password(list)));
     }
-    settings.sources.push_back(url.value());
+    settings.remotes.push_back(url.value());
   }
-  Url login = settings.sources.front();
+  Url login = settings.remotes.front();
+  const std::string& preset =
+      settings.outbound ? context.destination_password : context.source_password;
   if (context.line.has("password-file")) {
     auto password = read_password(context);
     RT_TRY(password.status());
     login.password = std::move(password).value();
-  } else if (!context.source_password.empty() &&
-             (login.password.empty() || list.find('@') == std::string::npos)) {
-    login.password = context.source_password;
+  } else if (!preset.empty() && (login.password.empty() || list.find('@') == std::string::npos)) {
+    login.password = preset;
   }
   if (login.password.empty()) {
     return bad_option(fmt::format(
-        "the password of '{}' is missing: use --password-file or RINGTAILCTL_FROM_PASSWORD",
-        login.user));
+        "the password of '{}' is missing: use --password-file or RINGTAILCTL_{}_PASSWORD",
+        login.user, settings.outbound ? "TO" : "FROM"));
   }
-  for (Url& url : settings.sources) {
+  for (Url& url : settings.remotes) {
     url.user = login.user;
     url.password = login.password;
   }
@@ -96,9 +97,9 @@ Status read_endpoints(const std::string& list, Settings& settings) {
     const auto url = parse_url(address);
     if (!url.ok() || address.find_first_of("@/") != std::string::npos) {
       return bad_option(fmt::format(
-          "--from-amqp takes URIs like amqp[s]://host:port?parameters, without a user or virtual "
+          "--{}-amqp takes URIs like amqp[s]://host:port?parameters, without a user or virtual "
           "host and separated by commas, not '{}'",
-          without_password(list)));
+          settings.remote_option(), without_password(list)));
     }
     endpoint.host = url.value().host;
     endpoint.port = url.value().port;
@@ -162,8 +163,15 @@ bool Settings::selects_queue(const std::string& name) const {
 Result<Settings> read_settings(const Context& context) {
   const CommandLine& line = context.line;
   Settings settings;
-  RT_TRY(read_sources(context, settings));
-  if (line.has("from-amqp")) RT_TRY(read_endpoints(line.value("from-amqp", ""), settings));
+  settings.outbound = line.has("to");
+  for (const char* other :
+       {settings.outbound ? "from" : "to", settings.outbound ? "from-amqp" : "to-amqp"}) {
+    if (!line.has(other)) continue;
+    return bad_option(fmt::format("--{} does not go with --{}", other, settings.remote_option()));
+  }
+  RT_TRY(read_remotes(context, settings));
+  const std::string amqp = fmt::format("{}-amqp", settings.remote_option());
+  if (line.has(amqp)) RT_TRY(read_endpoints(line.value(amqp, ""), settings));
   if (line.has("node-map")) RT_TRY(read_node_map(line.value("node-map", ""), settings));
   if (line.has("vhost")) settings.vhost = line.vhost();
   RT_TRY(read_pattern(line, "vhost-pattern", settings.vhost_pattern));

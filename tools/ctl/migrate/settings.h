@@ -26,20 +26,23 @@ struct AmqpEndpoint {
 };
 
 struct Settings {
-  std::vector<Url> sources;        // at least one; all have the same login
-  std::vector<AmqpEndpoint> amqp;  // empty: the source's listeners say
+  bool outbound = false;           // --to: this cluster is the source
+  std::vector<Url> remotes;        // at least one; all have the same login
+  std::vector<AmqpEndpoint> amqp;  // empty: the remote broker's listeners say
   std::map<std::string, std::string> node_map;
   std::optional<std::string> vhost;
   std::optional<runtime::Pattern> vhost_pattern;
   std::optional<runtime::Pattern> queue_pattern;
   std::uint32_t window = 500;
-  std::uint32_t concurrency = 500;
+  std::uint32_t concurrency = 32;
   std::uint32_t patience_s = 30;
   bool follow = false;
   bool compete = false;
   bool definitions_only = false;
   bool accept_differences = false;
 
+  const char* remote_option() const { return outbound ? "to" : "from"; }
+  const char* remote_role() const { return outbound ? "destination" : "source"; }
   bool selects_all_vhosts() const { return !vhost && !vhost_pattern; }
   bool selects_vhost(const std::string& name) const;
   // Whether the messages of that queue are to be moved.

@@ -25,9 +25,8 @@ std::string shovel_path(const Name& queue) {
   return path_of({"parameters", "shovel", queue.vhost, shovel_name(queue.name)});
 }
 
-Result<std::map<Name, Json>> rows_by_queue(Api& destination, const char* path,
-                                           const SavedState& state) {
-  const Result<Json> listing = request(destination, "GET", path);
+Result<std::map<Name, Json>> rows_by_queue(Api& home, const char* path, const SavedState& state) {
+  const Result<Json> listing = request(home, "GET", path);
   RT_TRY(listing.status());
   const auto index = by_name(listing.value());
   std::map<Name, Json> rows;
@@ -45,48 +44,84 @@ std::string shovel_name(const std::string& queue) {
   for (char& c : readable) {
     if (encoded({&c, 1}).size() > 1) c = '_';
   }
-  return fmt::format("migrate-{}-{:016x}", readable, stable_hash(queue));
+  return fmt::format("{}{}-{:016x}", kShovelPrefix, readable, stable_hash(queue));
 }
 
-Json shovel_definition(const Name& queue, const Settings& settings,
-                       const std::vector<AmqpEndpoint>& endpoints) {
+Json remote_uris(const Name& queue, const Settings& settings,
+                 const std::vector<AmqpEndpoint>& endpoints) {
   Json uris = Json::array();
   // Each queue starts with another node, to spread the connections.
   const std::size_t first = stable_hash(queue.name) % endpoints.size();
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     const AmqpEndpoint& endpoint = endpoints[(first + i) % endpoints.size()];
-    uris.push_back(endpoint.uri(settings.sources.front(), queue.vhost));
+    uris.push_back(endpoint.uri(settings.remotes.front(), queue.vhost));
   }
-  return {{"src-uri", std::move(uris)},
-          {"src-queue", queue.name},
-          {"src-predeclared", true},
-          {"src-prefetch-count", settings.window},
-          {"dest-uri", "amqp:///" + encoded(queue.vhost)},
-          {"dest-queue", queue.name},
-          {"dest-predeclared", true},
-          {"dest-keep-route", true},
-          {"ack-mode", "on-confirm"},
-          {"reconnect-delay", 1}};
+  return uris;
 }
 
-Status put_shovel(Api& destination, const Name& queue, const Json& definition) {
-  return request(destination, "PUT", shovel_path(queue), {{"value", definition}}).status();
+Json shovel_definition(const Name& queue, const Settings& settings,
+                       const std::vector<AmqpEndpoint>& endpoints) {
+  const Json remote = remote_uris(queue, settings, endpoints);
+  const Json local = "amqp:///" + encoded(queue.vhost);
+  Json definition = {{"src-uri", settings.outbound ? local : remote},
+                     {"src-queue", queue.name},
+                     {"src-predeclared", true},
+                     {"src-prefetch-count", settings.window},
+                     {"dest-uri", settings.outbound ? remote : local},
+                     {"ack-mode", "on-confirm"},
+                     {"reconnect-delay", 1}};
+  if (settings.outbound) {
+    definition["dest-exchange"] = entry_exchange_name(queue.name);
+  } else {
+    definition["dest-queue"] = queue.name;
+    definition["dest-predeclared"] = true;
+    definition["dest-keep-route"] = true;
+  }
+  return definition;
 }
 
-Status delete_shovel(Api& destination, const Name& queue) {
-  const Status status = request(destination, "DELETE", shovel_path(queue)).status();
+std::string entry_exchange_name(const std::string& queue) {
+  return fmt::format("{}to.{:016x}", kTemporaryPrefix, stable_hash(queue));
+}
+
+Status put_entry_exchange(Api& destination, const Name& queue) {
+  const std::string exchange = entry_exchange_name(queue.name);
+  RT_TRY(request(destination, "PUT", path_of({"exchanges", queue.vhost, exchange}),
+                 {{"type", "fanout"}, {"durable", true}})
+             .status());
+  return request(destination, "POST",
+                 path_of({"bindings", queue.vhost, "e", exchange, "q", queue.name}),
+                 {{"routing_key", ""}})
+      .status();
+}
+
+Status delete_entry_exchanges(Api& destination, const SavedState& state) {
+  for (const auto& [queue, ledger] : state.ledgers) {
+    const std::string path = path_of({"exchanges", queue.vhost, entry_exchange_name(queue.name)});
+    Status status = request(destination, "DELETE", path).status();
+    if (!status.ok() && status.code() != Code::kNotFound) return status;
+  }
+  return {};
+}
+
+Status put_shovel(Api& home, const Name& queue, const Json& definition) {
+  return request(home, "PUT", shovel_path(queue), {{"value", definition}}).status();
+}
+
+Status delete_shovel(Api& home, const Name& queue) {
+  const Status status = request(home, "DELETE", shovel_path(queue)).status();
   return status.code() == Code::kNotFound ? Status() : status;
 }
 
-Result<std::map<Name, Json>> stored_shovels(Api& destination, const SavedState& state) {
-  auto rows = rows_by_queue(destination, "parameters/shovel", state);
+Result<std::map<Name, Json>> stored_shovels(Api& home, const SavedState& state) {
+  auto rows = rows_by_queue(home, "parameters/shovel", state);
   RT_TRY(rows.status());
   for (auto& [queue, row] : rows.value()) row = Json(field(row, "value"));
   return rows;
 }
 
-Result<std::map<Name, Json>> shovel_rows(Api& destination, const SavedState& state) {
-  return rows_by_queue(destination, "shovels", state);
+Result<std::map<Name, Json>> shovel_rows(Api& home, const SavedState& state) {
+  return rows_by_queue(home, "shovels", state);
 }
 
 }  // namespace ringtail::ctl::migrate

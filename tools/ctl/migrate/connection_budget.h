@@ -1,0 +1,48 @@
+// How many connections the shovels may open to the remote broker without locking applications out.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "broker/runtime/status.h"
+#include "tools/ctl/api.h"
+#include "tools/ctl/migrate/settings.h"
+
+namespace ringtail::ctl::migrate {
+
+struct ConnectionLimit {
+  std::uint64_t limit = 0;
+  std::uint64_t others = 0;   // connections that are not the migration's
+  std::uint64_t shovels = 0;  // half of the free room
+};
+
+struct ConnectionBudget {
+  std::map<std::string, ConnectionLimit> vhosts;  // the selected ones that have a limit
+  std::optional<ConnectionLimit> user;
+};
+
+runtime::Result<ConnectionBudget> read_connection_budget(Api& remote, const Settings& settings);
+
+// Counts shovels against a budget and --concurrency.
+class Slots {
+ public:
+  Slots(const ConnectionBudget& budget, const Settings& settings);
+
+  void take(const std::string& vhost);
+  void release(const std::string& vhost);
+  // Whether that many more shovels are within all limits, or within the virtual host's.
+  bool fit(const std::string& vhost, std::uint64_t more) const;
+  bool fit_in_vhost(const std::string& vhost, std::uint64_t more) const;
+  // The most shovels that the virtual host can have.
+  std::uint64_t capacity(const std::string& vhost) const;
+
+ private:
+  const ConnectionBudget& budget_;
+  std::uint64_t capacity_;
+  std::uint64_t taken_ = 0;
+  std::map<std::string, std::uint64_t> taken_in_;
+};
+
+}  // namespace ringtail::ctl::migrate
