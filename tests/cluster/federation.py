@@ -117,7 +117,7 @@ def sets_and_patterns_choose_upstreams(arguments):
                   node.ctl(1, 'set_policy', 'typo', '^y$', '{"federation-upstream":"eats"}'))
         expect(node.ctl(1, 'set_policy', 'typo', '^y$', '{"federation-upstream":"east"}'), '',
                'the warning')
-        expect_in('max-hops is 0', refusal(lambda: federate(node, 'x', 'amqp://', max_hops=0)))
+        expect_in('max-hops is -1', refusal(lambda: federate(node, 'x', 'amqp://', max_hops=-1)))
         expect(node.ctl(1, 'federation_status', '--only-down'), '', 'the links that are down')
         node.ctl(1, 'delete_vhost', 'east')
         await_link(node, 'error', error='east')
