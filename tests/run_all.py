@@ -298,6 +298,7 @@ def run_cluster(runner):
                                      ("shovels", "shovels.py", "1"),
                                      ("federation", "federation.py", "1"),
                                      ("bridge_sources", "bridge_sources.py", "1"),
+                                     ("link_definitions", "link_definitions.py", "1"),
                                      ("migrate", "migrate.py", "1"),
                                      ("browse", "browse.py", "1"), ("move", "move.py", "1"),
                                      ("queue_arguments", "queue_arguments.py", "1"),

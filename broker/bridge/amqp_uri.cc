@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
+#include <set>
 #include <utility>
 
 #include "broker/runtime/limits.h"
@@ -14,8 +16,38 @@ namespace ringtail::broker {
 namespace {
 
 constexpr std::size_t kUriBytesMax = 4096;
+constexpr std::uint64_t kBindingCheckMaxS = 20;
+
+constexpr std::array<std::string_view, 4> kNumberParameters = {"heartbeat", "channel_max",
+                                                               "frame_max", "connection_timeout"};
+constexpr std::array<std::string_view, 8> kTlsParameters = {"cacertfile",
+                                                            "certfile",
+                                                            "keyfile",
+                                                            "password",
+                                                            "server_name_indication",
+                                                            "verify",
+                                                            "depth",
+                                                            "fail_if_no_peer_cert"};
+// RabbitMQ refuses these too. Ignoring one would connect to another place or as another user.
+constexpr std::array<std::string_view, 4> kAddressParameters = {"username", "virtual_host", "host",
+                                                                "port"};
+
+template <typename Names>
+bool is_one_of(const Names& names, std::string_view name) {
+  return std::find(names.begin(), names.end(), name) != names.end();
+}
+
+std::string in_upper_case(std::string_view text) {
+  std::string result(text);
+  for (char& c : result) c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+  return result;
+}
 
 runtime::Status uri_error(std::string text) { return {runtime::Code::kInvalid, std::move(text)}; }
+
+runtime::Status unencoded_credentials() {
+  return uri_error("'/' and '?' in the credentials, and '@' after them, must be percent-encoded");
+}
 
 // Removes and returns what precedes the first separator, or all of `text`.
 std::string_view take_until(std::string_view& text, char separator) {
@@ -44,7 +76,9 @@ runtime::Status read_host(std::string_view text, AmqpUri& uri) {
   const bool bracketed = text.starts_with('[');
   const std::size_t end = bracketed ? text.find(']') : std::min(text.find(':'), text.size());
   if (end == std::string_view::npos) return uri_error("an IPv6 address lacks its ']'");
-  uri.host = bracketed ? text.substr(1, end - 1) : text.substr(0, end);
+  const std::string_view host = bracketed ? text.substr(1, end - 1) : text.substr(0, end);
+  RT_TRY(decode_part(host, "host", uri.host));
+  uri.extended |= uri.host != host;
   text.remove_prefix(bracketed ? end + 1 : end);
   if (!std::all_of(uri.host.begin(), uri.host.end(), is_host_character)) {
     return uri_error("the host is neither a name nor an address");
@@ -82,46 +116,101 @@ runtime::Status read_tls_parameter(std::string_view key, const std::string& valu
       return uri_error(fmt::format("verify is '{}'; it must be verify_peer or verify_none", value));
     }
     uri.verify = value == "verify_peer";
-  } else if (key != "fail_if_no_peer_cert") {  // a server's setting, common in copied URIs
-    return uri_error(
-        "a query parameter is unknown; those supported are heartbeat, connection_timeout, "
-        "frame_max, channel_max, auth_mechanism, verify, server_name_indication, cacertfile, "
-        "certfile, keyfile and password");
+  } else if (key == "depth") {
+    uri.extended = true;
+    return read_uri_number<std::uint8_t>(key, value, 0, uri.depth);
   }
-  if (uri.tls) return {};
-  return uri_error(fmt::format("the query parameter {} needs amqps://", key));
+  return {};  // fail_if_no_peer_cert is a server's setting, common in copied URIs
 }
 
-runtime::Status read_uri_parameter(std::string_view key, const std::string& value, AmqpUri& uri) {
+runtime::Status read_number_parameter(std::string_view key, const std::string& value,
+                                      AmqpUri& uri) {
   std::uint16_t channel_max = 0;  // any limit admits the one channel that is used
   if (key == "heartbeat") return read_uri_number<std::uint16_t>(key, value, 0, uri.heartbeat_s);
   if (key == "channel_max") return read_uri_number<std::uint16_t>(key, value, 0, channel_max);
-  if (key == "frame_max") {
-    if (value == "0") return {};
-    return read_uri_number<std::uint32_t>(key, value, 4096, uri.frame_max);
+  if (value == "0") {
+    uri.extended |= key == "connection_timeout";
+    return {};
   }
-  if (key == "connection_timeout") {
-    return read_uri_number<std::uint32_t>(key, value, 1, uri.connection_timeout_ms);
-  }
-  if (key != "auth_mechanism") return read_tls_parameter(key, value, uri);
-  uri.external = value == "external";
-  if (uri.external ? uri.tls : value == "plain") return {};
-  return uri_error(
-      fmt::format("auth_mechanism is '{}'; it must be plain, or external with amqps://", value));
+  if (key == "frame_max") return read_uri_number<std::uint32_t>(key, value, 4096, uri.frame_max);
+  return read_uri_number<std::uint32_t>(key, value, 1, uri.connection_timeout_ms);
 }
 
+runtime::Status add_mechanism(std::string_view value, bool is_first, AmqpUri& uri) {
+  uri.extended |= value != "plain" && value != "external";
+  // RabbitMQ takes the name of an Erlang function, with or without its module.
+  constexpr std::string_view kModule = "amqp_auth_mechanisms:";
+  std::string name = in_upper_case(value.substr(value.starts_with(kModule) ? kModule.size() : 0));
+  if (name != "PLAIN" && name != "AMQPLAIN" && name != "EXTERNAL") {
+    return uri_error(
+        fmt::format("auth_mechanism is '{}'; it must be plain, amqplain or external", value));
+  }
+  if (is_first) uri.mechanisms.clear();
+  uri.mechanisms.push_back(std::move(name));
+  return {};
+}
+
+void ignore_parameter(std::string_view key, AmqpUri& uri) {
+  uri.extended = true;
+  uri.ignored.emplace_back(key);
+}
+
+runtime::Status read_uri_parameter(std::string_view key, std::string_view text, bool is_first,
+                                   AmqpUri& uri) {
+  if (is_one_of(kAddressParameters, key)) {
+    return uri_error(fmt::format("{} cannot be a query parameter; it belongs before the '?'", key));
+  }
+  const bool is_number = is_one_of(kNumberParameters, key);
+  const bool is_tls = is_one_of(kTlsParameters, key);
+  if (!is_number && !is_tls && key != "auth_mechanism") {
+    // An unencoded '&' in the key's password makes the rest of it look like a parameter.
+    const bool is_word = key.find_first_not_of("abcdefghijklmnopqrstuvwxyz_-") == key.npos;
+    ignore_parameter(is_word && uri.key_password.empty() ? key : "", uri);
+    return {};
+  }
+  std::string value;
+  RT_TRY(decode_part(text, "query", value));
+  uri.extended |= !is_first;
+  if (!is_number && !is_tls) return add_mechanism(value, is_first, uri);
+  if (is_first && is_number) return read_number_parameter(key, value, uri);
+  if (is_first && uri.tls) return read_tls_parameter(key, value, uri);
+  // It is still a secret, which listings must hide.
+  if (key == "password" && uri.key_password.empty()) uri.key_password = value;
+  ignore_parameter(key, uri);
+  return {};
+}
+
+// As in RabbitMQ, the first value of a parameter counts, and unknown parameters are ignored.
 runtime::Status read_query(std::string_view query, AmqpUri& uri) {
+  std::set<std::string_view> seen;
   while (!query.empty()) {
     std::string_view pair = take_until(query, '&');
-    if (pair.empty()) continue;
-    const std::string_view key = take_until(pair, '=');
-    std::string value;
-    RT_TRY(decode_part(pair, "query", value));
-    RT_TRY(read_uri_parameter(key, value, uri));
+    if (pair.find('@') < pair.find('=')) return unencoded_credentials();
+    if (pair.find('=') != std::string_view::npos) {
+      const std::string_view key = take_until(pair, '=');
+      RT_TRY(read_uri_parameter(key, pair, seen.insert(key).second, uri));
+    } else if (!pair.empty()) {
+      ignore_parameter("", uri);
+    }
   }
-  if (uri.cert_file.empty() && !uri.key_file.empty()) return uri_error("keyfile needs certfile");
-  if (uri.key_file.empty()) uri.key_file = uri.cert_file;
+  if (!uri.tls) std::erase(uri.mechanisms, "EXTERNAL");
+  if (uri.mechanisms.empty()) return uri_error("auth_mechanism external works only with amqps://");
+  if (uri.cert_file.empty() && !uri.key_file.empty()) ignore_parameter("keyfile", uri);
+  if (uri.cert_file.empty() || uri.key_file.empty()) uri.key_file = uri.cert_file;
   return {};
+}
+
+// Whether `text`, whose authority has no '@', may be credentials with an unencoded '/' or '?'. The
+// password would then be shown as the port and the vhost.
+bool may_be_credentials(std::string_view text) {
+  const std::size_t at = text.rfind('@');
+  return at != std::string_view::npos && text.find(':') < at;
+}
+
+std::string with_encoded_at_signs(std::string_view path) {
+  std::string result;
+  for (const char c : path) c == '@' ? result += "%40" : result += c;
+  return result;
 }
 
 }  // namespace
@@ -132,18 +221,17 @@ runtime::Result<AmqpUri> parse_amqp_uri(std::string_view text) {
         fmt::format("the URI has {} bytes; the limit is {}", text.size(), kUriBytesMax));
   }
   AmqpUri uri;
-  uri.tls = text.starts_with("amqps://");
-  if (!uri.tls && !text.starts_with("amqp://")) {
-    return uri_error("the URI must begin with amqp:// or amqps://");
-  }
-  uri.shown = uri.tls ? "amqps://" : "amqp://";
+  uri.shown = amqp_scheme_of(text);
+  if (uri.shown.empty()) return uri_error("the URI must begin with amqp:// or amqps://");
+  uri.tls = uri.shown == "amqps://";
+  uri.extended = !text.starts_with(uri.shown);
   text.remove_prefix(uri.shown.size());
   std::string_view authority = text.substr(0, text.find_first_of("/?"));
-  text.remove_prefix(authority.size());
-  // Otherwise the rest of a password with '/' or '?' would be shown as the vhost.
-  if (text.find('@') != std::string_view::npos) {
-    return uri_error("'/' and '?' in the credentials, and '@' after them, must be percent-encoded");
+  if (authority.find('@') == std::string_view::npos && may_be_credentials(text)) {
+    return unencoded_credentials();
   }
+  text.remove_prefix(authority.size());
+  uri.extended |= text.find('@') != std::string_view::npos;
   if (const std::size_t at = authority.rfind('@'); at != std::string_view::npos) {
     std::string_view credentials = authority.substr(0, at);
     authority.remove_prefix(at + 1);
@@ -156,15 +244,29 @@ runtime::Result<AmqpUri> parse_amqp_uri(std::string_view text) {
   if (path.find('/', 1) != std::string_view::npos) {
     return uri_error("a '/' in the vhost must be written %2F");
   }
+  uri.has_path = !path.empty();
   if (path.size() > 1) RT_TRY(decode_part(path.substr(1), "vhost", uri.vhost));
   if (uri.vhost.size() > runtime::kShortStringMax) {
     return uri_error(fmt::format("the vhost has more than {} bytes", runtime::kShortStringMax));
   }
-  uri.shown += fmt::format("{}{}", authority, path);
+  uri.shown += fmt::format("{}{}", authority, with_encoded_at_signs(path));
   uri.server_name = uri.host;
   RT_TRY(read_query(text, uri));
   if (uri.is_local() && uri.tls) return uri_error("amqps:// needs a host");
   return uri;
+}
+
+std::string_view amqp_scheme_of(std::string_view text) {
+  for (const std::string_view scheme : {"amqp://", "amqps://"}) {
+    if (in_upper_case(text.substr(0, scheme.size())) == in_upper_case(scheme)) return scheme;
+  }
+  return {};
+}
+
+// A lost binding is noticed as soon as a lost connection: after two heartbeats.
+std::uint64_t binding_check_interval_ms(const AmqpUri& uri) {
+  const std::uint64_t seconds = std::uint64_t{2} * uri.heartbeat_s;
+  return (seconds == 0 ? kBindingCheckMaxS : std::min(seconds, kBindingCheckMaxS)) * 1000;
 }
 
 }  // namespace ringtail::broker

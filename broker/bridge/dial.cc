@@ -20,7 +20,8 @@ StreamResult with_tls(std::unique_ptr<runtime::Stream> stream, runtime::TlsHands
                                   .key_file = uri.key_file,
                                   .key_password = uri.key_password,
                                   .ca_file = uri.ca_file,
-                                  .verify_peer = uri.verify};
+                                  .verify_peer = uri.verify,
+                                  .depth = uri.depth};
   const auto files = runtime::read_tls_files(config);
   RT_TRY(files.status());
   auto context = runtime::TlsContext::client(config, files.value());

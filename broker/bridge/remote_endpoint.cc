@@ -36,8 +36,7 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
                  .user = uri.user.value_or("guest"),
                  .password = uri.password.value_or("guest"),
                  .vhost = uri.vhost,
-                 .mechanisms = uri.external ? std::vector<std::string>{"EXTERNAL"}
-                                            : std::vector<std::string>{"PLAIN", "AMQPLAIN"},
+                 .mechanisms = uri.mechanisms,
                  .heartbeat_s = uri.heartbeat_s,
                  .frame_max = uri.frame_max}) {}
 

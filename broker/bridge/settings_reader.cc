@@ -24,7 +24,12 @@ std::string shortened(std::string text) {
 
 }  // namespace
 
-SettingsReader::SettingsReader(const Json& object) : object_(object) {
+bool is_whole_number(const Json& value) {
+  return value.is_number() && std::trunc(value.get<double>()) == value.get<double>();
+}
+
+SettingsReader::SettingsReader(const Json& object, runtime::FeatureLevel level)
+    : object_(object), level_(level) {
   if (!object.is_object()) fail(fmt::format("expected a JSON object, not {}", object.type_name()));
 }
 
@@ -63,11 +68,29 @@ std::optional<std::int64_t> SettingsReader::number(std::string_view key, std::in
                                                    std::int64_t most) {
   const Json* value = find(key);
   if (value == nullptr) return std::nullopt;
-  if (value->is_number_integer() && value->get<double>() >= static_cast<double>(least) &&
+  if (is_whole_number(*value) && value->get<double>() >= static_cast<double>(least) &&
       value->get<double>() <= static_cast<double>(most)) {
+    if (value->is_number_float()) mark_extended(key);
     return value->get<std::int64_t>();
   }
   fail_value(key, fmt::format("a whole number from {} to {}", least, most));
+  return std::nullopt;
+}
+
+std::optional<std::int64_t> SettingsReader::capped(std::string_view key, std::int64_t most) {
+  const Json* value = find(key);
+  if (value == nullptr || !value->is_number() ||
+      value->get<double>() <= static_cast<double>(most)) {
+    return number(key, 0, most);
+  }
+  mark_extended(key);
+  return most;
+}
+
+std::optional<std::int64_t> SettingsReader::positive(std::string_view key, std::int64_t most) {
+  const auto value = capped(key, most);
+  if (value != 0) return value;
+  mark_extended(key);
   return std::nullopt;
 }
 
@@ -79,7 +102,8 @@ std::optional<std::string> SettingsReader::choice(std::string_view key,
       std::count(choices.begin(), choices.end(), value->get_ref<const std::string&>()) != 0) {
     return value->get<std::string>();
   }
-  fail_value(key, fmt::format("one of {}", fmt::join(choices, ", ")));
+  *value == "" ? mark_extended(key)
+               : fail_value(key, fmt::format("one of {}", fmt::join(choices, ", ")));
   return std::nullopt;
 }
 
@@ -87,7 +111,13 @@ std::string SettingsReader::table(std::string_view key) {
   const Json* value = find(key);
   // RabbitMQ exports an empty table as an empty list.
   if (value == nullptr || (value->is_array() && value->empty())) return {};
-  auto table = arguments_of_json(*value);
+  Json entries = *value;
+  if (entries.is_object() &&
+      std::erase_if(entries.get_ref<Json::object_t&>(),
+                    [](const auto& entry) { return entry.second.is_null(); }) > 0) {
+    mark_extended(key);
+  }
+  auto table = arguments_of_json(entries);
   if (table.ok()) return std::move(table).value();
   fail(fmt::format("{}: {}", key, table.status().text()));
   return {};
@@ -103,6 +133,7 @@ std::vector<AmqpUri> SettingsReader::uris(std::string_view key) {
   for (const Json& text : *value) {  // a scalar iterates as itself
     auto uri = parse_amqp_uri(text.is_string() ? text.get<std::string>() : "");
     if (uri.ok()) {
+      if (uri.value().extended) mark_extended(key);
       uris.push_back(std::move(uri).value());
     } else {
       fail(fmt::format("{}: {}", key, uri.status().text()));
@@ -121,12 +152,21 @@ std::optional<AckMode> SettingsReader::ack_mode() {
 std::optional<std::uint64_t> SettingsReader::reconnect_delay_ms() {
   const Json* value = find("reconnect-delay");
   if (value == nullptr) return std::nullopt;
-  if (value->is_number() && value->get<double>() >= 0 &&
-      value->get<double>() <= kReconnectDelayMaxS) {
-    return static_cast<std::uint64_t>(std::ceil(value->get<double>() * 1000));
+  if (!value->is_number()) {
+    fail_value("reconnect-delay", "a number of seconds");
+    return std::nullopt;
   }
-  fail_value("reconnect-delay", fmt::format("from 0 to {} seconds", kReconnectDelayMaxS));
-  return std::nullopt;
+  const double seconds = std::clamp(value->get<double>(), 0.0, kReconnectDelayMaxS);
+  if (seconds != value->get<double>()) mark_extended("reconnect-delay");
+  return static_cast<std::uint64_t>(std::ceil(seconds * 1000));
+}
+
+void SettingsReader::mark_extended(std::string_view key) {
+  if (level_ >= runtime::kLossProtectionLevel) return;
+  fail(
+      fmt::format("{}: nodes of release 0.2.0 cannot read this value, so it needs the feature "
+                  "flag loss_protection: run enable_feature_flag all",
+                  key));
 }
 
 void SettingsReader::fail(std::string text) {

@@ -1,5 +1,9 @@
 #include "broker/definitions/bridge_parameters.h"
 
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <set>
 #include <utility>
 
 #include "broker/federation/upstream.h"
@@ -13,23 +17,37 @@ bool is_bridge_component(std::string_view component) {
   return component == kShovelComponent || component == kUpstreamComponent;
 }
 
-runtime::Result<std::vector<AmqpUri>> check_bridge_parameter(const ParameterRecord& parameter) {
+runtime::Result<std::vector<AmqpUri>> check_bridge_parameter(const ParameterRecord& parameter,
+                                                             runtime::FeatureLevel level) {
   std::vector<AmqpUri> uris;
   const auto value = parse_json(parameter.value);
   RT_TRY(value.status());
   if (parameter.component == kUpstreamSetComponent) {
-    RT_TRY(check_upstream_set(value.value()));
+    RT_TRY(check_upstream_set(value.value(), level));
   } else if (parameter.component == kUpstreamComponent) {
-    auto upstream = parse_upstream(value.value());
+    auto upstream = parse_upstream(value.value(), level);
     RT_TRY(upstream.status());
+    apply_default_vhost(upstream.value(), parameter.vhost, level);
     uris = std::move(upstream.value().uris);
   } else if (parameter.component == kShovelComponent) {
-    auto shovel = parse_shovel(value.value());
+    auto shovel = parse_shovel(value.value(), level);
     RT_TRY(shovel.status());
     uris = std::move(shovel.value().source.uris);
     for (AmqpUri& uri : shovel.value().destination.uris) uris.push_back(std::move(uri));
   }
   return uris;
+}
+
+std::string ignored_parameters_warning(const std::vector<AmqpUri>& uris) {
+  std::set<std::string_view> names;
+  for (const AmqpUri& uri : uris) {
+    for (const std::string& name : uri.ignored) {
+      names.insert(name.empty() ? std::string_view("(name not shown)") : name);
+    }
+  }
+  if (names.empty()) return {};
+  return fmt::format("these query parameters of a URI have no effect: {:.200}",
+                     fmt::format("{}", fmt::join(names, ", ")));
 }
 
 runtime::Status check_bridge_level(const cluster::metadata::View& view) {

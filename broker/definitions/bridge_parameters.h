@@ -1,6 +1,7 @@
 // The runtime parameters that define shovels and federation, as they come from an operator.
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -16,7 +17,10 @@ bool is_bridge_component(std::string_view component);
 // Validates the value of a shovel, an upstream or an upstream set, and returns its URIs. Any value
 // of another component is accepted.
 runtime::Result<std::vector<AmqpUri>> check_bridge_parameter(
-    const cluster::metadata::ParameterRecord& parameter);
+    const cluster::metadata::ParameterRecord& parameter, runtime::FeatureLevel level);
+
+// Names the query parameters of these URIs that have no effect. Empty: there are none.
+std::string ignored_parameters_warning(const std::vector<AmqpUri>& uris);
 
 // Fails if the cluster's feature level does not allow bridges.
 runtime::Status check_bridge_level(const cluster::metadata::View& view);

@@ -147,7 +147,7 @@ bool PendingImport::admit_parameter(BrokerShard& shard, Command& command) {
   if (record.value.find("://[hidden]@") != std::string::npos) {
     return reject(command, "a URI has '[hidden]' in place of its user and password");
   }
-  runtime::Status usable = check_bridge_parameter(record).status();
+  runtime::Status usable = check_bridge_parameter(record, shard.view().feature_level()).status();
   if (!is_bridge_component(record.component)) return usable.ok() || reject(command, usable.text());
   const auto current = find_parameter(shard.view(), record.component, record.vhost, record.name);
   if (usable.ok()) usable = check_bridge_level(shard.view());

@@ -6,6 +6,7 @@
 #include <limits>
 
 #include "broker/bridge/relayed_message.h"
+#include "broker/message/mqtt_message.h"
 #include "broker/routing/federation_exchange.h"
 #include "broker/routing/stable_hash.h"
 #include "broker/topology/cluster_name.h"
@@ -15,7 +16,8 @@ namespace ringtail::broker {
 namespace {
 
 constexpr std::size_t kBindingsInFlightMax = 64;
-constexpr std::uint64_t kInternalExchangeCheckMs = 90000;
+// Each is a write to the metadata of the upstream.
+constexpr std::size_t kRepeatsPerCheckMax = 1000;
 // Room for the suffix of the internal exchange.
 constexpr std::size_t kUpstreamQueueNameMax = runtime::kShortStringMax - 2;
 
@@ -30,8 +32,7 @@ amqp::FieldTable federation_purpose() {
 FederatedExchange::FederatedExchange(const BridgeServices& services, FederationLink link)
     : Bridge(services, link.bridge_options()),
       link_(std::move(link)),
-      check_timer_(
-          services.sessions.shard.env().timers().make([this] { check_internal_exchange(); })) {}
+      check_timer_(services.sessions.shard.env().timers().make([this] { repeat_bindings(); })) {}
 
 std::string FederatedExchange::upstream_queue_name() const {
   const std::string& vhost = link_.exchange->vhost;
@@ -100,12 +101,6 @@ void FederatedExchange::declare_internal_exchange() {
                             });
 }
 
-// Binding the queue again changes nothing, but fails the link if the exchange has been deleted.
-void FederatedExchange::check_internal_exchange() {
-  if (!is_running()) return;
-  source().set_binding({.source = internal_exchange(suffix_), .destination = queue_}, true, [] {});
-}
-
 // The internal exchange is deleted with its last binding.
 void FederatedExchange::clean_up(const Done& done) {
   link_.upstream.clean_up ? source().delete_queue(queue_, done) : done();
@@ -114,18 +109,36 @@ void FederatedExchange::clean_up(const Done& done) {
 // --- bindings -----------------------------------------------------------------------------------
 
 void FederatedExchange::copy_all_bindings() {
+  copies_.clear();
+  changed_.clear();
+  bindings_in_flight_ = repeats_due_ = 0;
+  replacing_ = true;
+  services().view.visit_bindings_from(
+      link_.exchange->vhost, link_.name, 0, std::numeric_limits<std::size_t>::max(),
+      [this](const auto& binding) { record_change(binding, true); });
+  replies_before_start_ = changed_.size();
+  changed_.empty() ? start_relay() : send_bindings();
+}
+
+void FederatedExchange::start_relay() {
+  replies_before_start_ = 0;
   const Upstream& upstream = link_.upstream;
   run({.queue = queue_, .tag = upstream.consumer_tag, .prefetch = upstream.prefetch}, [this] {
-    copies_.clear();
-    changed_.clear();
-    bindings_in_flight_ = 0;
-    replacing_ = true;
-    services().view.visit_bindings_from(
-        link_.exchange->vhost, link_.name, 0, std::numeric_limits<std::size_t>::max(),
-        [this](const auto& binding) { binding_changed(binding, true); });
-    check_timer_->start(kInternalExchangeCheckMs, kInternalExchangeCheckMs);
+    const std::uint64_t interval_ms = binding_check_interval_ms(source_uri());
+    check_timer_->start(interval_ms, interval_ms);
     set_consuming(true);
+    relay().on_writable();
   });
+}
+
+// A binding that exists stays as it is. If one of its exchanges is missing, the link fails, and
+// declares it on its next connection.
+void FederatedExchange::repeat_bindings() {
+  if (!is_running() || bindings_in_flight_ > 0) return;
+  repeats_due_ = std::min(copies_.size(), kRepeatsPerCheckMax);
+  ++bindings_in_flight_;
+  source().set_binding({.source = internal_exchange(suffix_), .destination = queue_}, true,
+                       [this] { binding_answered(); });
 }
 
 // None: the binding has made its last hop, or it came from this upstream.
@@ -154,7 +167,12 @@ std::optional<std::string> FederatedExchange::upstream_arguments(
 
 void FederatedExchange::binding_changed(const cluster::metadata::BindingRecord& binding,
                                         bool added) {
-  if (!is_running()) return;  // the next connection copies all bindings
+  record_change(binding, added);
+  // While it starts, the next reply sends the change. The next connection copies all bindings.
+  if (is_running()) relay().on_writable();
+}
+
+void FederatedExchange::record_change(const cluster::metadata::BindingRecord& binding, bool added) {
   auto arguments = upstream_arguments(binding.arguments);
   if (!arguments) return;
   BindingKey key(binding.routing_key, std::move(*arguments));
@@ -172,29 +190,52 @@ void FederatedExchange::binding_changed(const cluster::metadata::BindingRecord& 
   } else {
     changed_.insert(std::move(key));
   }
-  relay().on_writable();
 }
 
 void FederatedExchange::send_bindings() {
-  while (!changed_.empty() && bindings_in_flight_ < kBindingsInFlightMax && is_running()) {
+  while (!changed_.empty() && bindings_in_flight_ < kBindingsInFlightMax) {
     const BindingKey key = std::move(changed_.extract(changed_.begin()).value());
     Copy& copy = copies_[key];
     const bool wanted = copy.local_bindings > 0;
     const bool was_bound = std::exchange(copy.bound, wanted);
     if (!wanted) copies_.erase(key);
-    if (wanted == was_bound) continue;
-    ++bindings_in_flight_;
-    source().set_binding({.source = link_.upstream_name,
-                          .kind = cluster::metadata::DestinationKind::kExchange,
-                          .destination = internal_exchange(suffix_),
-                          .routing_key = key.first,
-                          .arguments = key.second},
-                         wanted, [this] {
-                           --bindings_in_flight_;
-                           relay().on_writable();
-                         });
+    if (wanted != was_bound) send_binding(key, wanted);
   }
-  if (!replacing_ || !changed_.empty() || bindings_in_flight_ > 0) return;
+}
+
+void FederatedExchange::send_repeats() {
+  for (; repeats_due_ > 0 && !copies_.empty() && bindings_in_flight_ < kBindingsInFlightMax;
+       --repeats_due_) {
+    const auto next = copies_.upper_bound(last_repeated_);
+    last_repeated_ = (next == copies_.end() ? copies_.begin() : next)->first;
+    send_binding(last_repeated_, true);
+  }
+}
+
+void FederatedExchange::send_binding(const BindingKey& key, bool bound) {
+  ++bindings_in_flight_;
+  source().set_binding({.source = link_.upstream_name,
+                        .kind = cluster::metadata::DestinationKind::kExchange,
+                        .destination = internal_exchange(suffix_),
+                        .routing_key = key.first,
+                        .arguments = key.second},
+                       bound, [this] { binding_answered(); });
+}
+
+void FederatedExchange::binding_answered() {
+  --bindings_in_flight_;
+  if (replies_before_start_ == 0) return relay().on_writable();
+  extend_timeout();
+  if (--replies_before_start_ == 0) return start_relay();
+  send_bindings();
+  if (bindings_in_flight_ == 0) start_relay();
+}
+
+void FederatedExchange::on_progress() {
+  send_bindings();
+  if (!changed_.empty()) return;
+  send_repeats();
+  if (!replacing_ || bindings_in_flight_ > 0) return;
   replacing_ = false;
   source().delete_exchange(internal_exchange(suffix_ == 'A' ? 'B' : 'A'), [] {});
 }
@@ -211,6 +252,7 @@ queue::MessageRef FederatedExchange::transform(const queue::MessageRef& message,
   if (!upstream_cluster_.empty()) hop.set("cluster-name", upstream_cluster_);
   hop.set("vhost", source_uri().vhost);
   prepend_to_array(*properties.headers, kReceivedFromHeader, std::move(hop));
+  add_topic_keys(*message, *properties.headers);
   return rewritten(*message, link_.name, message->routing_key(),
                    runtime::as_bytes(properties.encode()));
 }

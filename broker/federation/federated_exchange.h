@@ -3,6 +3,9 @@
 // At the upstream it keeps a durable queue, and an internal exchange that leads to that queue. Each
 // binding of the local exchange is copied as a binding from the upstream's exchange to the internal
 // one. Names and arguments are RabbitMQ's, so either broker can be the upstream.
+//
+// The link runs only once the upstream has accepted the bindings. The upstream does not report that
+// it has deleted them with their exchange, so the link repeats them from time to time.
 #pragma once
 
 #include <cstddef>
@@ -34,7 +37,7 @@ class FederatedExchange final : public Bridge {
   void on_connected() override;
   void clean_up(const Done& done) override;
   queue::MessageRef transform(const queue::MessageRef& message, bool redelivered) override;
-  void on_progress() override { send_bindings(); }
+  void on_progress() override;
 
   std::string upstream_queue_name() const;
   std::string internal_exchange(char suffix) const { return queue_ + ' ' + suffix; }
@@ -43,8 +46,13 @@ class FederatedExchange final : public Bridge {
   void declare_internal_exchange();
   void copy_all_bindings();
   std::optional<std::string> upstream_arguments(const std::string& arguments) const;
+  void record_change(const cluster::metadata::BindingRecord& binding, bool added);
   void send_bindings();
-  void check_internal_exchange();
+  void repeat_bindings();
+  void send_repeats();
+  void send_binding(const BindingKey& key, bool bound);
+  void binding_answered();
+  void start_relay();
 
   const FederationLink link_;
   std::string cluster_;
@@ -57,6 +65,11 @@ class FederatedExchange final : public Bridge {
   std::map<BindingKey, Copy> copies_;
   std::set<BindingKey> changed_;
   std::size_t bindings_in_flight_ = 0;
+  // The link starts after this many more replies, even if bindings keep changing. 0: it has
+  // started.
+  std::size_t replies_before_start_ = 0;
+  BindingKey last_repeated_;
+  std::size_t repeats_due_ = 0;
   std::unique_ptr<runtime::Timer> check_timer_;
 };
 

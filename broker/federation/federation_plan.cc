@@ -22,7 +22,8 @@ constexpr std::string_view kUpstreamPatternKey = "federation-upstream-pattern";
 // The upstreams and sets of one vhost. A link without a resource stands for an upstream.
 class VhostUpstreams {
  public:
-  void add(const std::shared_ptr<const cluster::metadata::ParameterRecord>& parameter) {
+  void add(const std::shared_ptr<const cluster::metadata::ParameterRecord>& parameter,
+           runtime::FeatureLevel level) {
     auto value = parse_json(parameter->value);
     if (!value.ok()) return;
     if (parameter->component == kUpstreamSetComponent) {
@@ -31,6 +32,7 @@ class VhostUpstreams {
       FederationLink& link = upstreams_[parameter->name];
       link.parameter = parameter;
       link.upstream = std::move(upstream).value();
+      apply_default_vhost(link.upstream, parameter->vhost, level);
     }
   }
 
@@ -92,6 +94,14 @@ std::string FederationLink::id() const {
   return fmt::format("{:016x}", hash);
 }
 
+std::string FederationLink::version() const {
+  std::string text =
+      fmt::format("{} {} {}", parameter->run, queue != nullptr ? queue->qid.value : 0, overrides);
+  // A default vhost depends on the feature level.
+  for (const AmqpUri& uri : upstream.uris) text += " " + uri.vhost;
+  return text;
+}
+
 std::string FederationLink::description() const {
   return fmt::format("Federation link of {} '{}' in vhost '{}' (upstream '{}')",
                      queue != nullptr ? "queue" : "exchange", name, parameter->vhost,
@@ -123,10 +133,10 @@ bool asks_for_federation(const EffectivePolicy* policy) {
 
 std::vector<FederationLink> federation_links(const cluster::metadata::View& view) {
   std::map<std::string, VhostUpstreams> vhosts;
-  view.for_each_parameter([&vhosts](const auto& parameter) {
+  view.for_each_parameter([&vhosts, &view](const auto& parameter) {
     if (parameter->component == kUpstreamComponent ||
         parameter->component == kUpstreamSetComponent) {
-      vhosts[parameter->vhost].add(parameter);
+      vhosts[parameter->vhost].add(parameter, view.feature_level());
     }
   });
   std::vector<FederationLink> links;

@@ -17,6 +17,8 @@ namespace ringtail::broker {
 struct FederationLink {
   // Stable across nodes and restarts.
   std::string id() const;
+  // A running link must be restarted when this changes.
+  std::string version() const;
   // For the log and as the connection name.
   std::string description() const;
   // The options of its bridge, which leads to the local vhost.

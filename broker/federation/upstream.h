@@ -10,6 +10,7 @@
 #include "broker/bridge/amqp_uri.h"
 #include "broker/bridge/relay.h"
 #include "broker/message/json_table.h"
+#include "broker/runtime/feature_level.h"
 
 namespace ringtail::broker {
 
@@ -36,9 +37,15 @@ struct Upstream {
   std::string queue_type;
 };
 
-// The text of an error never contains a password.
-runtime::Result<Upstream> parse_upstream(const Json& value);
-runtime::Status check_upstream_set(const Json& value);
+// `level` is that of the cluster in which the value is to be stored. The text of an error never
+// contains a password.
+runtime::Result<Upstream> parse_upstream(const Json& value,
+                                         runtime::FeatureLevel level = runtime::kSupportedLevel);
+runtime::Status check_upstream_set(const Json& value,
+                                   runtime::FeatureLevel level = runtime::kSupportedLevel);
+// Gives each URI without a path the vhost that the upstream is defined in, as RabbitMQ does. Below
+// runtime::kLossProtectionLevel it stays "/", as on nodes of release 0.2.0.
+void apply_default_vhost(Upstream& upstream, const std::string& vhost, runtime::FeatureLevel level);
 // The upstream with the settings of a valid member of an upstream set.
 Upstream with_overrides(Upstream upstream, const Json& member);
 

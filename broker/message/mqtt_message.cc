@@ -21,6 +21,7 @@ namespace {
 
 constexpr std::string_view kReplyToTopic = "x-reply-to-topic";
 constexpr std::string_view kLongCorrelationId = "x-correlation-id";
+constexpr std::string_view kTopicHeader = "x-mqtt-topic";
 constexpr std::uint8_t kRetainedFlag = 4;
 
 queue::MessageRef with_payload(std::span<const std::uint8_t> route, std::string_view head,
@@ -77,6 +78,7 @@ void append_converted(std::string& out, const queue::Message& message, std::stri
   auto basic = amqp::BasicProperties::decode(BasicView(message).properties())
                    .value_or(amqp::BasicProperties());
   amqp::FieldTable headers = basic.headers.value_or(amqp::FieldTable());
+  if (!carried_topic(message).empty()) headers.erase(kTopicHeader);
   std::optional<std::string> reply_key = take_text_header(headers, kReplyToTopic);
   if (message.format() == queue::Format::kAmqp10) {
     if (basic.type == kEncodedBodyType) basic.content_type = "message/vnd.rabbitmq.amqp";
@@ -166,6 +168,10 @@ amqp::BasicProperties basic_of_mqtt(const queue::Message& message) {
   amqp::BasicProperties basic;
   basic.delivery_mode = given.qos == 0 ? 1 : 2;
   std::vector<amqp::FieldEntry> headers;
+  if (given.topic.find('.') != std::string_view::npos ||
+      given.topic.size() > runtime::kShortStringMax) {
+    headers.push_back({std::string(kTopicHeader), given.topic});
+  }
   mqtt::PropertyWalk walk(given.properties);
   for (mqtt::Property property; walk.next(property);) {
     const std::string_view text = property.text;
@@ -194,6 +200,28 @@ amqp::BasicProperties basic_of_mqtt(const queue::Message& message) {
   return basic;
 }
 
+std::string_view carried_topic(const queue::Message& message) {
+  if (message.format() != queue::Format::kAmqp091) return {};
+  const auto headers = amqp::PropertiesView(message.properties()).headers();
+  const auto value = headers ? amqp::find_in_table(*headers, kTopicHeader) : std::nullopt;
+  const std::string_view topic = value ? value->as_text().value_or("") : "";
+  const bool valid = mqtt::is_topic_name(topic) && topic.size() <= mqtt::kStringMax &&
+                     mqtt::is_mqtt_text(topic) &&
+                     mqtt::is_routing_key_of(message.routing_key(), topic);
+  return valid ? topic : std::string_view();
+}
+
+void add_topic_keys(const queue::Message& message, amqp::FieldTable& headers) {
+  const std::string_view topic = carried_topic(message);
+  if (topic.empty()) return;
+  amqp::FieldArray keys;
+  if (topic.size() > runtime::kShortStringMax)
+    keys.items().emplace_back(mqtt::routing_key_of(topic));
+  if (topic.find('.') != std::string_view::npos)
+    keys.items().emplace_back(mqtt::level_key_of(topic));
+  headers.set("BCC", std::move(keys));
+}
+
 MqttView::MqttView(const queue::MessageRef& message, std::string_view exchange)
     : message_(*message), exchange_(exchange) {
   if (message_.format() == queue::Format::kMqtt) {
@@ -204,6 +232,8 @@ MqttView::MqttView(const queue::MessageRef& message, std::string_view exchange)
   } else {
     given_.qos = message_.traits().persistent ? 1 : 0;
     if (message_.format() == queue::Format::kAmqp10) joined_ = joined_data(message_);
+    given_.topic = carried_topic(message_);
+    if (!given_.topic.empty()) return;
   }
   converted_topic_ = mqtt::topic_of(message_.routing_key());
   given_.topic = converted_topic_;

@@ -32,6 +32,13 @@ queue::MessageRef with_remaining_expiry(const queue::Message& message,
 mqtt::ApplicationMessage read_mqtt(const queue::Message& message);
 amqp::BasicProperties basic_of_mqtt(const queue::Message& message);
 
+// A routing key does not tell the dots of a topic from its slashes, and holds only 255 bytes. In
+// AMQP 0-9-1 form, such a topic is therefore also in the header x-mqtt-topic. This returns it, or
+// nothing if the message has another format or its routing key does not belong to that topic.
+std::string_view carried_topic(const queue::Message& message);
+// Adds BCC keys to the headers of `message`, so that it is routed as its carried topic would be.
+void add_topic_keys(const queue::Message& message, amqp::FieldTable& headers);
+
 // What an MQTT subscriber receives of a message in any format.
 class MqttView {
  public:

@@ -134,9 +134,7 @@ std::map<std::string, BridgeRunner::Wanted> BridgeRunner::wanted_bridges() {
     const std::string key = link.id();
     const bool is_queue = link.queue != nullptr;
     wanted[key] = {
-        link.owner(), is_queue ? link.queue->shard.value == here : hashes_here(key),
-        fmt::format("{} {} {}", link.parameter->run, is_queue ? link.queue->qid.value : 0,
-                    link.overrides),
+        link.owner(), is_queue ? link.queue->shard.value == here : hashes_here(key), link.version(),
         is_queue ? std::nullopt : std::optional(ExchangeName(link.exchange->vhost, link.name)),
         [this, link] { return make_link(link); }};
   }

@@ -39,6 +39,7 @@ class BridgeRunner final : public cluster::metadata::Observer {
   void shut_down(std::function<void()> done);
 
   void access_changed() override { schedule(); }
+  void feature_level_changed(runtime::FeatureLevel /*level*/) override { schedule(); }
   void node_changed(const std::shared_ptr<const cluster::metadata::NodeRecord>& /*node*/) override {
     schedule();
   }

@@ -7,6 +7,7 @@
 
 #include "broker/bridge/relayed_message.h"
 #include "broker/message/container.h"
+#include "broker/message/mqtt_message.h"
 #include "broker/topology/cluster_name.h"
 
 namespace ringtail::broker {
@@ -23,6 +24,12 @@ BridgeOptions shovel_options(const std::string& vhost, const std::string& name,
           .reconnect_delay_ms = shovel.reconnect_delay_ms};
 }
 
+// An exclusive queue is always a classic one. RabbitMQ ignores all arguments here.
+std::string exclusive_queue_arguments(const std::string& arguments) {
+  const auto type = amqp::find_in_table(runtime::as_bytes(arguments), "x-queue-type");
+  return type && type->as_text() != "classic" ? "" : arguments;
+}
+
 }  // namespace
 
 Shovel::Shovel(const BridgeServices& services, std::string vhost, std::string name,
@@ -35,7 +42,8 @@ Shovel::Shovel(const BridgeServices& services, std::string vhost, std::string na
                           definition_.destination.add_timestamp_header ||
                           definition_.destination.properties != amqp::BasicProperties()),
       finished_(std::move(finished)),
-      total_(definition_.source.delete_after) {}
+      total_(definition_.source.delete_after),
+      check_timer_(services.sessions.shard.env().timers().make([this] { repeat_binding(); })) {}
 
 void Shovel::on_connected() {
   const ShovelDefinition::Destination& to = definition_.destination;
@@ -68,13 +76,34 @@ void Shovel::prepare_source() {
         from.predeclared, [this](const QueueStatus& queue) { consume_from(queue); });
   }
   const QueueDeclaration temporary{
-      .name = "", .exclusive = true, .arguments = from.queue_arguments};
-  source().declare_queue(temporary, [this, &from](const QueueStatus& queue) {
-    source().set_binding({.source = *from.exchange,
-                          .destination = queue.name,
-                          .routing_key = from.exchange_key.value_or("")},
-                         true, [this, queue] { consume_from(queue); });
+      .name = "", .exclusive = true, .arguments = exclusive_queue_arguments(from.queue_arguments)};
+  source().declare_queue(temporary, [this](const QueueStatus& queue) {
+    source_queue_ = queue.name;
+    // Twice as often, because the first check after a message does nothing.
+    const std::uint64_t interval_ms = binding_check_interval_ms(source_uri()) / 2;
+    check_timer_->start(interval_ms, interval_ms);
+    bind_source_queue([this, queue] { consume_from(queue); });
   });
+}
+
+void Shovel::bind_source_queue(const Done& done) {
+  const ShovelDefinition::Source& from = definition_.source;
+  binding_ = true;
+  source().set_binding({.source = *from.exchange,
+                        .destination = source_queue_,
+                        .routing_key = from.exchange_key.value_or("")},
+                       true, [this, done] {
+                         binding_ = false;
+                         done();
+                       });
+}
+
+// The source does not report that it has deleted the binding with its exchange. If the exchange is
+// missing, the shovel fails and loses its exclusive queue, so that queue must be idle.
+void Shovel::repeat_binding() {
+  const bool was_idle = std::exchange(forwarded_at_check_, forwarded()) == forwarded();
+  if (!is_running() || !destination_is_open() || binding_) return;
+  if (was_idle && relay().pending() == 0) bind_source_queue([] {});
 }
 
 void Shovel::consume_from(const QueueStatus& queue) {
@@ -109,7 +138,12 @@ queue::MessageRef Shovel::transform(const queue::MessageRef& message, bool /*red
     exchange = "";
     key = *to.queue;
   }
-  if (!changes_properties_) {
+  // Topic permissions would apply to the further keys, and the default exchange would read them as
+  // the names of queues.
+  const bool routes_topic = !exchange.empty() && key == message->routing_key() &&
+                            destination_uri().is_local() && !destination_uri().user && !to.queue &&
+                            !carried_topic(*message).empty();
+  if (!changes_properties_ && !routes_topic) {
     const bool same = exchange == message->exchange() && key == message->routing_key();
     return same ? message : rewritten(*message, exchange, key, BasicView(*message).properties());
   }
@@ -121,6 +155,7 @@ queue::MessageRef Shovel::transform(const queue::MessageRef& message, bool /*red
     const std::uint64_t now_s = services().shard.env().clock().wall_ms() / 1000;
     properties.headers->set("x-shovelled-timestamp", static_cast<std::int64_t>(now_s));
   }
+  if (routes_topic) add_topic_keys(*message, *properties.headers);
   if (properties.headers->empty()) properties.headers.reset();
   return rewritten(*message, exchange, key, runtime::as_bytes(properties.encode()));
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -33,6 +34,8 @@ class Shovel final : public Bridge {
   void prepare_queue(Endpoint& endpoint, const QueueDeclaration& queue, bool predeclared,
                      const Endpoint::QueueDone& done);
   void prepare_source();
+  void bind_source_queue(const Done& done);
+  void repeat_binding();
   void consume_from(const QueueStatus& queue);
   amqp::FieldTable forward_header() const;
 
@@ -42,6 +45,12 @@ class Shovel final : public Bridge {
   const bool changes_properties_;
   const Done finished_;
   std::optional<std::uint64_t> total_;  // the messages to move; unset: no limit
+
+  // With src-exchange.
+  std::string source_queue_;
+  std::uint64_t forwarded_at_check_ = 0;
+  bool binding_ = false;  // the source has yet to answer
+  std::unique_ptr<runtime::Timer> check_timer_;
 };
 
 }  // namespace ringtail::broker

@@ -9,6 +9,7 @@
 
 #include "broker/bridge/settings_reader.h"
 #include "broker/message/expiration.h"
+#include "broker/runtime/percent.h"
 
 namespace ringtail::broker {
 
@@ -28,10 +29,14 @@ constexpr std::array<std::pair<std::string_view, std::optional<std::string> Basi
                         {"app_id", &BasicProperties::app_id},
                         {"cluster_id", &BasicProperties::cluster_id}}};
 
-runtime::Status read_publish_properties(const Json& object, BasicProperties& properties) {
-  SettingsReader reader(object);
+constexpr double kDeleteAfterFloatMax = 1e18;
+
+runtime::Status read_publish_properties(const Json& object, runtime::FeatureLevel level,
+                                        BasicProperties& properties) {
+  SettingsReader reader(object, level);
   for (const auto& [key, member] : kTextProperties) properties.*member = reader.name(key);
-  if (const auto mode = reader.number("delivery_mode", 1, 2)) {
+  if (const auto mode = reader.number("delivery_mode", 0, 2)) {
+    if (*mode == 0) reader.mark_extended("delivery_mode");
     properties.delivery_mode = static_cast<std::uint8_t>(*mode);
   }
   if (const auto priority = reader.number("priority", 0, 255)) {
@@ -54,13 +59,62 @@ bool all_local(const std::vector<AmqpUri>& uris) {
   return std::all_of(uris.begin(), uris.end(), [](const AmqpUri& uri) { return uri.is_local(); });
 }
 
+// Of a URI, the protocol `local` uses only the login and the vhost.
+AmqpUri without_host(const AmqpUri& uri) {
+  AmqpUri local;
+  local.shown = "amqp:///" + runtime::percent_encode(uri.vhost);
+  local.user = uri.user;
+  local.password = uri.password;
+  local.vhost = uri.vhost;
+  return local;
+}
+
 std::vector<AmqpUri> read_shovel_uris(SettingsReader& reader, std::string_view side) {
   const auto protocol = reader.choice(fmt::format("{}-protocol", side), {"amqp091", "local"});
-  std::vector<AmqpUri> uris = reader.uris(fmt::format("{}-uri", side));
-  if (protocol == "local" && !all_local(uris)) {
-    reader.fail(fmt::format("{0}-protocol is local, so {0}-uri must have no host", side));
+  const std::string key = fmt::format("{}-uri", side);
+  std::vector<AmqpUri> uris = reader.uris(key);
+  for (AmqpUri& uri : uris) {
+    if (protocol != "local" || uri.is_local()) continue;
+    reader.mark_extended(key);
+    uri = without_host(uri);
   }
   return uris;
+}
+
+// An empty name beside its alternative is a field that was left unset.
+void drop_empty_name(SettingsReader& reader, std::string_view key, std::optional<std::string>& name,
+                     const std::optional<std::string>& alternative) {
+  if (name != "" || alternative.value_or("").empty()) return;
+  reader.mark_extended(key);
+  name.reset();
+}
+
+// It comes before all other errors, which would follow from it.
+runtime::Status refuse_amqp10(SettingsReader& reader) {
+  for (const char* key : {"src-protocol", "dest-protocol"}) {
+    const Json* protocol = reader.find(key);
+    if (protocol == nullptr || *protocol != "amqp10") continue;
+    return {runtime::Code::kInvalid,
+            fmt::format("{} is \"amqp10\", but shovels over AMQP 1.0 are not supported; it must "
+                        "be one of amqp091, local",
+                        key)};
+  }
+  return {};
+}
+
+// Keys of RabbitMQ that are accepted only while they ask for nothing.
+void read_unsupported_keys(SettingsReader& reader, const Json& shovel) {
+  const auto must_be_unset = [&](const char* key, const char* feature) {
+    const Json* value = reader.find(key);
+    if (shovel.contains(key)) reader.mark_extended(key);
+    if (value == nullptr || value->empty() || *value == "" || *value == false) return;
+    reader.fail(fmt::format("{} is for {}, which are not supported", key, feature));
+  };
+  for (const char* key : {"src-address", "dest-address", "dest-application-properties",
+                          "dest-properties", "dest-message-annotations"}) {
+    must_be_unset(key, "shovels over AMQP 1.0");
+  }
+  for (const char* key : {"internal", "internal_owner"}) must_be_unset(key, "protected shovels");
 }
 
 void read_delete_after(SettingsReader& reader, ShovelDefinition::Source& source) {
@@ -71,6 +125,11 @@ void read_delete_after(SettingsReader& reader, ShovelDefinition::Source& source)
     source.delete_after_queue_length = true;
   } else if (value->is_number_unsigned()) {
     source.delete_after = value->get<std::uint64_t>();
+  } else if (is_whole_number(*value) && *value >= 0 && *value <= kDeleteAfterFloatMax) {
+    reader.mark_extended(key);
+    source.delete_after = value->get<std::uint64_t>();
+  } else if (*value == "") {
+    reader.mark_extended(key);
   } else {
     reader.fail_value(key, "never, queue-length or a number of messages");
   }
@@ -86,10 +145,12 @@ ShovelDefinition::Source read_source(SettingsReader& reader) {
   source.consumer_arguments = reader.table("src-consumer-args");
   source.consumer_tag = reader.name("src-consumer-name").value_or("");
   source.predeclared = reader.flag("src-predeclared").value_or(false);
-  const auto prefetch = reader.number(reader.either("src-prefetch-count", "prefetch-count"), 0,
+  const auto prefetch = reader.capped(reader.either("src-prefetch-count", "prefetch-count"),
                                       std::numeric_limits<std::uint16_t>::max());
   source.prefetch = static_cast<std::uint16_t>(prefetch.value_or(1000));
   read_delete_after(reader, source);
+  drop_empty_name(reader, "src-queue", source.queue, source.exchange);
+  drop_empty_name(reader, "src-exchange", source.exchange, source.queue);
   if (source.queue.has_value() == source.exchange.has_value()) {
     reader.fail("exactly one of src-queue and src-exchange is required");
   } else if (source.queue == "" || source.exchange == "") {
@@ -115,9 +176,12 @@ ShovelDefinition::Destination read_destination(SettingsReader& reader) {
   const std::string_view key = reader.either("dest-publish-properties", "publish-properties");
   if (const Json* properties = reader.find(key);
       properties != nullptr && *properties != Json::array()) {
-    const runtime::Status status = read_publish_properties(*properties, to.properties);
+    const runtime::Status status =
+        read_publish_properties(*properties, reader.level(), to.properties);
     if (!status.ok()) reader.fail(fmt::format("{}: {}", key, status.text()));
   }
+  drop_empty_name(reader, "dest-queue", to.queue, to.exchange);
+  drop_empty_name(reader, "dest-exchange", to.exchange, to.queue);
   if (to.queue && to.exchange) reader.fail("dest-queue and dest-exchange exclude each other");
   if (to.queue == "") reader.fail("dest-queue is empty");
   if (to.keep_route && (!to.queue || !all_local(to.uris))) {
@@ -136,8 +200,10 @@ bool feeds_itself(const ShovelDefinition& shovel) {
 
 }  // namespace
 
-runtime::Result<ShovelDefinition> parse_shovel(const Json& value) {
-  SettingsReader reader(value);
+runtime::Result<ShovelDefinition> parse_shovel(const Json& value, runtime::FeatureLevel level) {
+  SettingsReader reader(value, level);
+  RT_TRY(refuse_amqp10(reader));
+  read_unsupported_keys(reader, value);
   ShovelDefinition shovel;
   shovel.source = read_source(reader);
   shovel.destination = read_destination(reader);

@@ -11,6 +11,7 @@
 #include "broker/bridge/relay.h"
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/message/json_table.h"
+#include "broker/runtime/feature_level.h"
 
 namespace ringtail::broker {
 
@@ -52,8 +53,10 @@ struct ShovelDefinition {
   std::uint64_t reconnect_delay_ms = 0;
 };
 
-// The text of an error never contains a password.
-runtime::Result<ShovelDefinition> parse_shovel(const Json& value);
+// `level` is that of the cluster in which the value is to be stored. The text of an error never
+// contains a password.
+runtime::Result<ShovelDefinition> parse_shovel(
+    const Json& value, runtime::FeatureLevel level = runtime::kSupportedLevel);
 
 // Replaces those of `properties` that `overrides` has.
 void override_properties(amqp::BasicProperties& properties, const amqp::BasicProperties& overrides);

@@ -32,6 +32,7 @@ int put(Context& context, const std::vector<std::string>& path, const std::strin
   Reply reply;
   if (!context.send({"PUT", path_of(path), json_line(body)}, reply, code)) return code;
   if (reply.status == 404) return context.no_vhost(context.line.vhost());
+  if (!reply.warning.empty()) context.err << "Warning: " << reply.warning << '\n';
   return reply.good() ? context.done() : context.refused(reply);
 }
 

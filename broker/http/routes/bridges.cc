@@ -236,9 +236,13 @@ Response control_upstream(Call& call) {
 
 }  // namespace
 
-std::optional<Response> refuse_bridge(Call& call, const ParameterRecord& parameter) {
-  const auto uris = check_bridge_parameter(parameter);
+std::optional<Response> refuse_bridge(Call& call, const ParameterRecord& parameter,
+                                      std::string* warning) {
+  runtime::FeatureLevel level = runtime::kBaseLevel;
+  call.read([&level](const cluster::metadata::View& view) { level = view.feature_level(); });
+  const auto uris = check_bridge_parameter(parameter, level);
   if (!uris.ok()) return invalid_bridge(uris.status().text());
+  if (warning != nullptr) *warning = ignored_parameters_warning(uris.value());
   std::string fault;
   call.read([&](const cluster::metadata::View& view) {
     if (is_bridge_component(parameter.component)) fault = check_bridge_level(view).text();

@@ -131,7 +131,8 @@ Response put_parameter(Call& call) {
     return bad_request("Validation failed\n\ncomponent " + call.part(0) + " not found\n");
   }
   ParameterRecord record{call.part(0), call.part(1), call.part(2), json_text(*body.find("value"))};
-  if (auto refused = refuse_bridge(call, record)) return *refused;
+  std::string warning;
+  if (auto refused = refuse_bridge(call, record, &warning)) return *refused;
   if (auto refused = refusal_of_size(call, record)) return *refused;
   if (is_bridge_component(record.component)) {
     call.on_shard(runtime::ShardId{0}, [&record](BrokerShard& shard) {
@@ -139,7 +140,9 @@ Response put_parameter(Call& call) {
     });
   }
   const auto result = call.propose(PutParameter{std::move(record)});
-  return result.outcome == Outcome::kDone ? created() : no_content();
+  Response response = result.outcome == Outcome::kDone ? created() : no_content();
+  if (!warning.empty()) add_warning(response, warning);
+  return response;
 }
 
 Response delete_parameter(Call& call) {

@@ -44,14 +44,14 @@ bool names_another_user(const Call& call, const cluster::metadata::View& view, c
 
 void hide_login(const Call& call, const cluster::metadata::View& view, bool always,
                 std::string& text) {
-  const std::string_view scheme = text.starts_with("amqps://") ? "amqps://" : "amqp://";
-  if (!text.starts_with(scheme) || text.find_first_of("@?") == std::string::npos) return;
+  const std::string_view scheme = amqp_scheme_of(text);
+  if (scheme.empty() || text.find_first_of("@?") == std::string::npos) return;
   // Older releases stored any text.
   const auto parsed = parse_amqp_uri(text);
   std::string address;
   if (parsed.ok()) {
     const AmqpUri& uri = parsed.value();
-    if (!uri.password && uri.key_password.empty()) return;
+    if (!uri.password && uri.key_password.empty() && uri.ignored.empty()) return;
     if (!always && uri_fault(call, view, uri).empty() && !names_another_user(call, view, uri)) {
       return;
     }

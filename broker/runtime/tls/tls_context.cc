@@ -245,7 +245,9 @@ Result<TlsContext> TlsContext::client(const TlsConfig& config, const TlsFiles& f
     return wrong("certificate authorities file '" + config.ca_file + "'", "it is empty");
   }
   Result<TlsContext> context = client(config.verify_peer, files.authorities);
-  if (!context.ok() || config.cert_file.empty()) return context;
+  if (!context.ok()) return context;
+  SSL_CTX_set_verify_depth(context.value().get(), static_cast<int>(config.depth));
+  if (config.cert_file.empty()) return context;
   RT_TRY(use_certificate(context.value().get(), config, files));
   RT_TRY(use_key(context.value().get(), config, files));
   return context;

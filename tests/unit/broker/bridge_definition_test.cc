@@ -63,10 +63,41 @@ TEST_CASE("amqp uri: an error names the rule and never the password") {
   }
 }
 
-runtime::Result<ShovelDefinition> shovel_with(const std::string& keys) {
+TEST_CASE("amqp uri: the forms that RabbitMQ accepts") {
+  using Names = std::vector<std::string>;
+  const auto extended = [](const char* text) {
+    CAPTURE(text);
+    const auto uri = parse_amqp_uri(text);
+    REQUIRE(uri.ok());
+    CHECK(uri.value().extended);
+    return uri.value();
+  };
+  CHECK(extended("AMQPS://h").shown == "amqps://h");
+  CHECK(extended("amqp://u:p@h:1/a@b").vhost == "a@b");
+  CHECK(extended("amqp://h/a@b").shown == "amqp://h/a%40b");
+  CHECK(extended("amqp://h%2D1").host == "h-1");
+  CHECK(extended("amqps://h?depth=3").depth == 3);
+  CHECK(extended("amqp://h?heartbeat=1&heartbeat=x").heartbeat_s == 1);
+  CHECK(extended("amqp://h?connection_timeout=0").connection_timeout_ms == 30000);
+  CHECK(extended("amqps://h?keyfile=k").key_file.empty());
+  CHECK(extended("amqps://h?auth_mechanism=external&auth_mechanism=amqplain").mechanisms ==
+        Names{"EXTERNAL", "AMQPLAIN"});
+  CHECK(extended("amqp://h?auth_mechanism=amqp_auth_mechanisms:plain").mechanisms ==
+        Names{"PLAIN"});
+  const AmqpUri plain = extended("amqp://h?cacertfile=/a&retry=%&password=a&b=c&d");
+  CHECK(plain.ignored == Names{"cacertfile", "retry", "password", "", ""});
+  CHECK(plain.ca_file.empty());
+  CHECK(plain.key_password == "a");
+  CHECK_FALSE(parse_amqp_uri("amqps://u:p@h/v?verify=verify_none&heartbeat=0").value().extended);
+  CHECK_FALSE(parse_amqp_uri("amqp://h?auth_mechanism=crdemo").ok());
+  CHECK_FALSE(parse_amqp_uri("amqp://u/s:SECRET@h").ok());
+}
+
+runtime::Result<ShovelDefinition> shovel_with(
+    const std::string& keys, runtime::FeatureLevel level = runtime::kSupportedLevel) {
   Json value = {{"src-uri", "amqp://"}, {"src-queue", "q"}, {"dest-uri", "amqp://h"}};
   value.update(Json::parse("{" + keys + "}"));
-  return parse_shovel(value);
+  return parse_shovel(value, level);
 }
 
 TEST_CASE("shovel definition: defaults, and the keys of RabbitMQ 3.6") {
@@ -110,6 +141,58 @@ TEST_CASE("shovel definition: an error names the key and the rule") {
     CAPTURE(text);
     CHECK(text.find(rule) != std::string::npos);
   }
+}
+
+TEST_CASE("shovel definition: values that release 0.2.0 refuses need the feature level") {
+  const auto extended = [](const char* keys) {
+    CAPTURE(keys);
+    CHECK(shovel_with(keys, runtime::kAnnotationLevel).status().text().find("loss_protection") !=
+          std::string::npos);
+    const auto shovel = shovel_with(keys);
+    REQUIRE(shovel.ok());
+    return shovel.value();
+  };
+  CHECK(extended(R"("src-prefetch-count":65536)").source.prefetch == 65535);
+  CHECK(extended(R"("src-prefetch-count":7.0)").source.prefetch == 7);
+  CHECK(extended(R"("src-delete-after":1e3)").source.delete_after == 1000);
+  CHECK(extended(R"("reconnect-delay":-1)").reconnect_delay_ms == 0);
+  CHECK(extended(R"("ack-mode":"")").ack_mode == AckMode::kOnConfirm);
+  CHECK_FALSE(extended(R"("delete-after":"")").source.delete_after);
+  CHECK_FALSE(extended(R"("src-exchange":"")").source.exchange);
+  CHECK_FALSE(extended(R"("dest-queue":"a","dest-exchange":"")").destination.exchange);
+  CHECK(extended(R"("dest-queue-args":{"a":null})").destination.queue_arguments.empty());
+  CHECK(extended(R"("dest-protocol":"local")").destination.uris.front().is_local());
+  CHECK(extended(R"("publish-properties":{"priority":2.0})").destination.properties.priority == 2);
+  extended(R"("dest-uri":"amqp://h?a=b")");
+  extended(R"("src-address":"","dest-properties":{},"dest-address":null,"internal":false)");
+  CHECK(shovel_with(R"("dest-exchange":"")", runtime::kAnnotationLevel)
+            .value()
+            .destination.exchange == "");
+  for (const char* keys : {R"("src-protocol":"amqp10","src-address":"a","src-queue":null)",
+                           R"("dest-properties":{"to":"a"})", R"("internal":true)"}) {
+    CHECK(shovel_with(keys).status().text().find("not supported") != std::string::npos);
+  }
+  CHECK_FALSE(shovel_with(R"("src-prefetch-count":1.5)").ok());
+}
+
+TEST_CASE("upstream: zeros, and the vhost of a URI without a path") {
+  const Json value = {{"uri", {"amqp://h", "amqp://h/", "amqp://h/v"}},
+                      {"reconnect-delay", 0},
+                      {"expires", 0},
+                      {"max-hops", 0},
+                      {"message-ttl", 0}};
+  CHECK_FALSE(parse_upstream(value, runtime::kAnnotationLevel).ok());
+  Upstream upstream = parse_upstream(value).value();
+  CHECK(upstream.reconnect_delay_ms == 1000);
+  CHECK_FALSE(upstream.expires_ms);
+  CHECK(upstream.max_hops == 1);
+  CHECK(upstream.message_ttl_ms == 0);
+  apply_default_vhost(upstream, "shop", runtime::kAnnotationLevel);
+  CHECK(upstream.uris[0].vhost == "/");
+  apply_default_vhost(upstream, "shop", runtime::kLossProtectionLevel);
+  CHECK(upstream.uris[0].vhost == "shop");
+  CHECK(upstream.uris[1].vhost == "/");
+  CHECK(upstream.uris[2].vhost == "v");
 }
 
 TEST_CASE("upstream: a set overrides only what it names") {
