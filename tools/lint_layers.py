@@ -49,7 +49,8 @@ QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.
                     "queue/letters_codec.h", "queue/annotation_table.h",
                     "queue/dead_letters.h", "queue/queue_process.h", "queue/queue_registry.h",
                     "queue/recovery.h", "queue/store/store_shard.h",
-                    "queue/store/deleted_queues.h", "queue/flow_facts.h"]
+                    "queue/store/deleted_queues.h", "queue/store/backup_page.h",
+                    "queue/flow_facts.h"]
 MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],
@@ -151,6 +152,7 @@ L1_EXEMPT = {
     "broker/runtime/tls/tls_reloader.cc": "uses OpenSSL's clock, and reports to the HTTP threads",
     "tools/ctl/http_api.cc": "waits between attempts",
     "tools/ctl/migrate/system_host.cc": "takes signals, reads the clock and measures the terminal",
+    "tools/ctl/backup/system.cc": "reads and writes backup files, and dates them",
     "tools/ctl/files.cc": "reads and writes definitions files",
     "tools/ctl/data_disk.cc": "reads the files of a node that does not run",
     "tools/dump/main.cc": "reads the files it is asked for",

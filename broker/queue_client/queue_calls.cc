@@ -6,6 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "broker/queue_client/numbered_publish.h"
+
 namespace ringtail::broker {
 
 QueueCalls::QueueCalls(runtime::Shard& shard) : shard_(shard), address_(shard.add(*this)) {}
@@ -40,6 +42,10 @@ void QueueCalls::send(const cluster::metadata::QueueRecord& queue, queue::Reques
   const QueueQuestion& question = waiting.question;
   if (question.what == QueueQuestion::What::kTry) {
     try_queue(queue, request, waiting);
+  } else if (question.what == QueueQuestion::What::kPublish && question.source != runtime::Qid{}) {
+    waiting.sender = std::make_unique<NumberedPublish>(
+        shard_, queue, question,
+        [this, request](const QueueAnswer& answer) { answered(request, answer); });
   } else if (question.what == QueueQuestion::What::kPublish) {
     waiting.published_to = queue.qid;
     publish(queue, question.messages, waiting);
@@ -51,6 +57,7 @@ void QueueCalls::send(const cluster::metadata::QueueRecord& queue, queue::Reques
     auto letter = std::make_unique<queue::Inspect>(queue.qid);
     letter->request = request;
     letter->counts_as_use = false;
+    letter->source = question.source;
     post(queue, std::move(letter));
   } else if (question.what == QueueQuestion::What::kBrowse) {
     auto letter = std::make_unique<queue::Browse>(queue.qid);
@@ -150,7 +157,8 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
                         .messages_paged_out = inspected.messages_paged_out,
                         .head_timestamp = inspected.head_timestamp,
                         .messages_dlx = inspected.messages_dlx,
-                        .message_bytes_dlx = inspected.message_bytes_dlx}});
+                        .message_bytes_dlx = inspected.message_bytes_dlx},
+              .source_mark = inspected.source_mark});
   }
 }
 

@@ -352,6 +352,11 @@ OWN = [
     row('GET flow-problems', rule=managers),
     *rows('''GET flow-problems/<%2F>
              GET queues/<%2F>/<home-queue>/explanation''', rule=like('GET queues/%2F')),
+    row('GET backup/queues', rule=administrators),
+    row('GET backup/queues/<%2F>/<home-queue>', rule=administrators, also=[400]),
+    row('GET backup/queues/<%2F>/<home-queue>/messages', rule=administrators),
+    *rows('''PUT backup/queues/<%2F>/<absent>
+             POST backup/queues/<%2F>/<absent>/messages''', rule=administrators, also=[400]),
     row('GET deleted-queues', rule=managers, undo=[keep_deleted_queue]),
     row('GET deleted-queues/<%2F>', rule=managers),
     row('GET ' + DELETED, rule=like('GET queues/%2F')),

@@ -176,6 +176,7 @@ void add_routes(Router& router) {
   add_feature_routes(router);
   add_replica_routes(router);
   add_import_routes(router);
+  add_backup_routes(router);
   add_deleted_queue_routes(router);
   add_health_routes(router);
   add_certificate_routes(router);

@@ -30,6 +30,7 @@ void add_move_routes(Router& router);
 void add_queue_argument_routes(Router& router);
 void add_replica_routes(Router& router);
 void add_import_routes(Router& router);
+void add_backup_routes(Router& router);
 void add_deleted_queue_routes(Router& router);
 void add_rebalance_routes(Router& router);
 void add_exchange_routes(Router& router);

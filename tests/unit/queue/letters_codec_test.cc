@@ -399,9 +399,13 @@ void check(const Taken& got, const Taken& sent) {
 
 void fill(Chance& chance, Browse& letter) {
   letter.request = chance.number();
-  letter.range = {chance.number(), chance.number(), chance.number32(), chance.number()};
+  letter.range = {chance.number(), chance.number(), chance.number32(), chance.number(),
+                  chance.coin(),   chance.number(), chance.number()};
 }
 void check(const Browse& got, const Browse& sent) {
+  CHECK(got.range.everything == sent.range.everything);
+  CHECK(got.range.above == sent.range.above);
+  CHECK(got.range.up_to == sent.range.up_to);
   CHECK(got.request == sent.request);
   CHECK(got.range.after == sent.range.after);
   CHECK(got.range.skip == sent.range.skip);
@@ -412,7 +416,13 @@ void check(const Browse& got, const Browse& sent) {
 void fill(Chance& chance, Browsed& letter) {
   letter.request = chance.number();
   letter.answer = chance.answer();
-  letter.page = {{}, chance.number(), chance.number(), chance.coin(), chance.number()};
+  letter.page = {{},
+                 chance.number(),
+                 chance.number(),
+                 chance.coin(),
+                 chance.number(),
+                 chance.number(),
+                 chance.number()};
   letter.page.messages.resize(chance.below(5));
   for (BrowsedMessage& one : letter.page.messages) {
     one = {chance.number(), chance.number(), chance.coin(),
@@ -427,6 +437,8 @@ void check(const Browsed& got, const Browsed& sent) {
   CHECK(got.page.skipped == sent.page.skipped);
   CHECK(got.page.last == sent.page.last);
   CHECK(got.page.more == sent.page.more);
+  CHECK(got.page.up_to == sent.page.up_to);
+  CHECK(got.page.forwarded_up_to == sent.page.forwarded_up_to);
   CHECK(got.page.messages_ready == sent.page.messages_ready);
   REQUIRE(got.page.messages.size() == sent.page.messages.size());
   for (std::size_t i = 0; i < sent.page.messages.size(); ++i) {

@@ -1,0 +1,294 @@
+// What `ringtailctl backup` and `restore_backup` ask of a node (docs/BACKUP.md). The node keeps
+// nothing between two requests, and each of them can be repeated.
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/http/body.h"
+#include "broker/http/queue_access.h"
+#include "broker/http/queue_rows.h"
+#include "broker/http/restored_message.h"
+#include "broker/http/router.h"
+#include "broker/http/routes/routes.h"
+#include "broker/mqtt_cluster/will_record.h"
+#include "broker/runtime/base64.h"
+#include "broker/runtime/parse_number.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/topology/placement.h"
+#include "queue/store/backup_page.h"
+
+namespace ringtail::broker::http {
+
+namespace {
+
+using cluster::metadata::QueueRecord;
+
+Response backup_unavailable(std::string_view why) {
+  return failure(503, "service_unavailable", why);
+}
+
+// Exclusive queues and stored wills belong to connections, which no backup can bring back.
+bool is_backed_up(const QueueRecord& queue) {
+  return !queue.exclusive() && queue.name != kWillsQueue;
+}
+
+// These have a replica count that is in none of their arguments, so definitions cannot create them.
+bool is_stored_mqtt_queue(const QueueRecord& queue) {
+  return queue.holds_mqtt_state() ||
+         (queue.durable && !queue.auto_delete &&
+          queue.name.starts_with(cluster::metadata::kMqttSubscriptionPrefix));
+}
+
+// Without a lease the node may not know of every queue, or of its present master.
+std::optional<Response> refuse_backup(Call& call) {
+  bool enabled = false;
+  bool leased = false;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    enabled = shard.view().feature_level() >= runtime::kLossProtectionLevel;
+    leased = shard.services().holds_lease();
+  });
+  if (!leased) return backup_unavailable("the node is not in contact with a majority of nodes");
+  if (enabled) return std::nullopt;
+  return bad_request(
+      "this needs the feature flag 'loss_protection': upgrade all nodes, then run "
+      "'ringtailctl enable_feature_flag loss_protection'");
+}
+
+std::optional<Response> open_backup_queue(Call& call, Call::QueuePtr& queue) {
+  if (auto refusal = refuse_backup(call)) return refusal;
+  call.read([&](const auto& view) { queue = view.queue(call.part(0), call.part(1)); });
+  if (queue == nullptr) return failure(404, "not_found", "the queue does not exist");
+  if (is_backed_up(*queue)) return std::nullopt;
+  return bad_request("the queue belongs to a connection: it is exclusive, or holds MQTT wills");
+}
+
+struct BackupParameter {
+  const char* name;
+  std::uint64_t& value;
+  std::uint64_t min = 0;  // above 0: it is required
+  std::uint64_t max = INT64_MAX;
+};
+
+std::optional<Response> read_backup_parameters(const Request& request,
+                                               std::initializer_list<BackupParameter> all) {
+  for (const BackupParameter& one : all) {
+    if (one.min == 0 && !request.query.contains(one.name)) continue;
+    const std::string_view text = request.parameter(one.name);
+    if (runtime::parse_number(text, one.value) && one.value >= one.min && one.value <= one.max) {
+      continue;
+    }
+    return bad_request(fmt::format("{} must be an integer from {} to {}, not '{}'", one.name,
+                                   one.min, one.max, text.substr(0, 40)));
+  }
+  return std::nullopt;
+}
+
+Response backup_failure(const QueueAnswer& answer) {
+  if (answer.answer == queue::Answer::kDamaged) {
+    return backup_unavailable("the queue's files are damaged; see the log of its node");
+  }
+  return backup_unavailable(answer.answer == queue::Answer::kInUse ? "the queue is busy"
+                                                                   : "the queue is down");
+}
+
+Response list_backup_queues(Call& call) {
+  if (auto refusal = refuse_backup(call)) return *refusal;
+  Json nodes = Json::array();
+  call.read([&](const auto& view) {
+    view.for_each_node([&](const auto& node) {
+      if (!node->witness) nodes.push_back(node->name);
+    });
+  });
+  Json queues = Json::array();
+  for (const Call::QueuePtr& queue : queue_records(call, "")) {
+    if (!is_backed_up(*queue)) continue;
+    Json row = {{"vhost", queue->vhost}, {"name", queue->name}, {"id", queue->qid.value}};
+    if (queue->delays) row["delayed_exchange"] = queue->delayed_exchange();
+    if (is_stored_mqtt_queue(*queue)) row["mqtt_arguments"] = base64_encode(queue->arguments);
+    queues.push_back(std::move(row));
+  }
+  return json_response({{"nodes", std::move(nodes)}, {"queues", std::move(queues)}});
+}
+
+Response get_backup_page(Call& call) {
+  QueueQuestion question{.what = QueueQuestion::What::kBrowse};
+  queue::BrowseRange& range = question.range;
+  range = {.count = queue::store::kBackupPageMessages, .everything = true};
+  std::uint64_t id = 0;
+  if (auto fault = read_backup_parameters(
+          call.request(),
+          {{"id", id}, {"after", range.after}, {"above", range.above}, {"up_to", range.up_to}})) {
+    return *fault;
+  }
+  Call::QueuePtr queue;
+  if (auto refusal = open_backup_queue(call, queue)) return *refusal;
+  if (id != 0 && id != queue->qid.value) return failure(404, "not_found", "the queue was deleted");
+  const QueueAnswer answer = call.ask_queue(*queue, question);
+  if (answer.answer != queue::Answer::kOk) return backup_failure(answer);
+  const queue::BrowsePage& page = answer.page;
+  Response response;
+  response.content_type = "application/octet-stream";
+  response.body =
+      queue::store::BackupCursor{page.last, page.up_to, page.forwarded_up_to, page.more}.encode();
+  for (const queue::BrowsedMessage& one : page.messages) {
+    queue::store::append_to_backup_page(response.body, *one.message, one.expires_in_ms);
+  }
+  return response;
+}
+
+constexpr std::uint64_t kBackupSourceMax = queue::kBackupSourceBit - 1;
+
+QueueAnswer inspect_for_restore(Call& call, const QueueRecord& queue, std::uint64_t source) {
+  return call.ask_queue(queue, {.what = QueueQuestion::What::kInspect,
+                                .source = runtime::Qid{source | queue::kBackupSourceBit}});
+}
+
+Response get_restore_state(Call& call) {
+  std::uint64_t source = 0;
+  if (auto fault =
+          read_backup_parameters(call.request(), {{"source", source, 1, kBackupSourceMax}})) {
+    return *fault;
+  }
+  Call::QueuePtr queue;
+  if (auto refusal = open_backup_queue(call, queue)) return *refusal;
+  const QueueAnswer answer = inspect_for_restore(call, *queue, source);
+  if (answer.answer != queue::Answer::kOk) return backup_failure(answer);
+  return json_response(
+      {{"messages", answer.stats.messages_ready + answer.stats.messages_unacknowledged},
+       {"restored", answer.source_mark}});
+}
+
+Response declare_mqtt_queue(Call& call) {
+  Body body(call.request());
+  allow_only(body, {"mqtt_arguments"});
+  body.require({"mqtt_arguments"});
+  const auto arguments = base64_decode(body.text("mqtt_arguments", ""));
+  if (!body.ok()) return body.fault();
+  if (!arguments || !amqp::validate_table(runtime::as_bytes(*arguments))) {
+    return bad_request("mqtt_arguments must be a field table in base64");
+  }
+  QueueRecord wanted;
+  wanted.vhost = call.part(0);
+  wanted.name = call.part(1);
+  wanted.durable = true;
+  wanted.arguments = *arguments;
+  if (!is_stored_mqtt_queue(wanted) || !is_backed_up(wanted) ||
+      wanted.name.size() > runtime::kShortStringMax) {
+    return bad_request("the name is not that of a queue with MQTT state");
+  }
+  if (auto refusal = refuse_backup(call)) return *refusal;
+  Refusal refusal;
+  std::optional<cluster::metadata::DeclareQueue> command;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    if (shard.view().queue(wanted.vhost, wanted.name) != nullptr) return;
+    wanted.home = shard.services().shard.node();
+    refusal = refuse_new_queue({shard.services(), call.user().name, wanted.vhost, true}, wanted);
+    const std::uint64_t replicas = call.config().mqtt.session_replicas;
+    if (replicas > 1 && wanted.options.type != cluster::metadata::QueueType::kQuorum) {
+      wanted.options.mirrors =
+          cluster::metadata::Mirrors{cluster::metadata::MirrorMode::kExactly, replicas};
+    }
+    if (!refusal) command = placed(shard.services(), wanted);
+  });
+  if (refusal) return bad_request(refusal->text);
+  if (!command) return no_content();
+  if (call.propose(*command).queue != nullptr) return created();
+  return bad_request("the vhost does not exist, or is at its queue limit");
+}
+
+// A queue with drop-head would confirm more than this, and drop other messages for them.
+std::size_t messages_that_fit(const QueueRecord& queue, const QueueAnswer& state,
+                              const QueueQuestion& batch) {
+  const auto limits = cluster::metadata::merged(queue.options, queue.policy.get());
+  std::uint64_t count = state.stats.messages_ready;
+  std::uint64_t bytes = state.stats.message_bytes_ready;
+  for (std::size_t at = 0; at < batch.messages.size(); ++at) {
+    if (batch.first_number + at <= state.source_mark) continue;
+    bytes += batch.messages[at]->body_size();
+    if (++count > limits.max_length.value_or(UINT64_MAX) ||
+        bytes > limits.max_length_bytes.value_or(UINT64_MAX)) {
+      return at;
+    }
+  }
+  return batch.messages.size();
+}
+
+std::optional<Response> read_restored_page(Call& call, const QueueRecord& queue,
+                                           std::uint64_t elapsed_ms, QueueQuestion& batch) {
+  const auto page = queue::store::read_backup_page(call.request().body);
+  if (!page || page->empty()) return bad_request("the body is not a page of a backup");
+  for (const queue::store::BackupMessage& stored : *page) {
+    const std::uint64_t number = batch.first_number + batch.messages.size();
+    if (stored.body.size() > call.config().max_message_size) {
+      return bad_request(fmt::format("message {} has {} bytes, but max_message_size is {}", number,
+                                     stored.body.size(), call.config().max_message_size));
+    }
+    auto message = restored_message(stored, queue, elapsed_ms);
+    if (!message.ok()) {
+      return bad_request(fmt::format("message {}: {}", number, message.status().text()));
+    }
+    batch.messages.push_back(std::move(message).value());
+  }
+  return std::nullopt;
+}
+
+Response restore_stopped(std::uint64_t restored, std::string_view why) {
+  return json_response({{"error", "conflict"}, {"reason", why}, {"restored", restored}}, 409);
+}
+
+Response restore_backup_page(Call& call) {
+  QueueQuestion batch{.what = QueueQuestion::What::kPublish};
+  std::uint64_t source = 0;
+  std::uint64_t elapsed_ms = 0;
+  if (auto fault = read_backup_parameters(call.request(), {{"source", source, 1, kBackupSourceMax},
+                                                           {"first", batch.first_number, 1},
+                                                           {"elapsed_ms", elapsed_ms}})) {
+    return *fault;
+  }
+  batch.source = runtime::Qid{source | queue::kBackupSourceBit};
+  Call::QueuePtr queue;
+  if (auto refusal = open_backup_queue(call, queue)) return *refusal;
+  bool blocked = false;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { blocked = shard.alarms().any(); });
+  if (blocked) return backup_unavailable("publishers are blocked by an alarm");
+  if (auto fault = read_restored_page(call, *queue, elapsed_ms, batch)) return *fault;
+  const std::uint64_t last = batch.first_number + batch.messages.size() - 1;
+  const QueueAnswer state = inspect_for_restore(call, *queue, source);
+  if (state.answer != queue::Answer::kOk) return backup_failure(state);
+  if (state.source_mark + 1 < batch.first_number) {
+    return restore_stopped(state.source_mark, "the queue has lost earlier messages of the restore");
+  }
+  if (queue->is_mqtt_log() && state.stats.consumers > 0 && state.source_mark < last) {
+    return restore_stopped(state.source_mark, "its MQTT client is connected");
+  }
+  batch.messages.resize(messages_that_fit(*queue, state, batch));
+  std::uint64_t restored = state.source_mark;
+  if (!batch.messages.empty()) {
+    // The master may have changed, and a request with its former epoch would get no reply.
+    const runtime::Qid qid = queue->qid;
+    if (auto refusal = open_backup_queue(call, queue)) return *refusal;
+    if (queue->qid != qid) return backup_unavailable("the queue was declared again");
+    const QueueAnswer answer = call.ask_queue(*queue, batch);
+    if (answer.answer != queue::Answer::kOk) return backup_failure(answer);
+    restored = std::max(restored, answer.source_mark);
+  }
+  if (restored >= last) return json_response({{"restored", restored}});
+  return restore_stopped(restored, "it is at its length limit, or cannot store more");
+}
+
+}  // namespace
+
+void add_backup_routes(Router& router) {
+  constexpr Access kAccess = Access::kAdministrator;
+  router.add({"GET", "/api/backup/queues", kAccess, list_backup_queues});
+  router.add({"GET", "/api/backup/queues/*/*", kAccess, get_restore_state});
+  router.add({"PUT", "/api/backup/queues/*/*", kAccess, declare_mqtt_queue});
+  router.add({"GET", "/api/backup/queues/*/*/messages", kAccess, get_backup_page});
+  router.add({"POST", "/api/backup/queues/*/*/messages", kAccess, restore_backup_page,
+              queue::store::kBackupPageBytesMax});
+}
+
+}  // namespace ringtail::broker::http
