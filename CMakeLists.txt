@@ -194,7 +194,7 @@ add_dependencies(ringtail raft_check)
 ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)
 ringtail_program(ringtail-perf tools/perf/main.cc rt_perf)
 
-ringtail_layer(rt_ctl DIRS tools/ctl tools/ctl/migrate
+ringtail_layer(rt_ctl DIRS tools/ctl tools/ctl/backup tools/ctl/migrate
                USES rt_runtime rt_message rt_http_client rt_cluster)
 ringtail_program(ringtailctl tools/ctl/main.cc rt_ctl)
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
@@ -296,6 +296,9 @@ foreach(source ${fuzz_sources})
   target_link_libraries(${name} PRIVATE rt_message rt_simulator ZLIB::ZLIB)
   if(name MATCHES "^(auth|bridge|http|mqtt|stomp|websocket)_")
     target_link_libraries(${name} PRIVATE rt_broker)
+  endif()
+  if(name STREQUAL "backup_file_fuzz")
+    target_link_libraries(${name} PRIVATE rt_ctl rt_broker)
   endif()
   if(name STREQUAL "bridge_frames_fuzz")
     target_sources(${name} PRIVATE tests/sim/sim_broker.cc)

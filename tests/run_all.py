@@ -316,6 +316,7 @@ def run_outages(runner):
                                      ("witness", "witness.py", "1"),
                                      ("witness_cuts", "witness_cuts.py", "1"),
                                      ("deleted_queues", "deleted_queues.py", "1"),
+                                     ("backup", "backup.py", "1"),
                                      ("stored_data", "stored_data.py", "1")))
 
 

@@ -148,6 +148,7 @@ std::span<const Command> queue_commands();
 std::span<const Command> mirror_commands();
 std::span<const Command> replica_commands();
 std::span<const Command> import_commands();
+std::span<const Command> backup_commands();
 std::span<const Command> deleted_queue_commands();
 std::span<const Command> connection_commands();
 std::span<const Command> node_commands();

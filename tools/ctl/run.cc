@@ -74,6 +74,7 @@ std::vector<const Command*> all_commands(std::string_view program) {
     add(commands);
   }
   add(explain_queue_commands());
+  add(backup_commands());
   add(deleted_queue_commands());
   add(bridge_commands());
   return all;

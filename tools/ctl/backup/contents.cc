@@ -1,0 +1,148 @@
+#include "tools/ctl/backup/contents.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "tools/ctl/backup/records.h"
+
+namespace ringtail::ctl::backup {
+
+using migrate::count_at;
+using runtime::Code;
+using runtime::Status;
+
+namespace {
+
+std::optional<std::string> optional_text(const Json& object, const char* key) {
+  const Json& value = field(object, key);
+  return value.is_string() ? std::optional(value.get<std::string>()) : std::nullopt;
+}
+
+std::vector<std::string> texts_at(const Json& object, const char* key) {
+  std::vector<std::string> texts;
+  for (const Json& one : field(object, key)) {
+    if (one.is_string()) texts.push_back(one.get<std::string>());
+  }
+  return texts;
+}
+
+// The records are: begin, queues and messages, definitions, end.
+class ContentsReader {
+ public:
+  ContentsReader(std::istream& in, const VisitPage& visit) : records_(in), visit_(visit) {}
+
+  runtime::Result<Contents> read() {
+    RT_TRY(next());
+    RT_TRY(take_begin());
+    RT_TRY(next());
+    while (type_ == RecordType::kQueue || type_ == RecordType::kMessages) {
+      RT_TRY(type_ == RecordType::kQueue ? take_queue() : take_messages());
+      RT_TRY(next());
+    }
+    RT_TRY(object_of(RecordType::kDefinitions, contents_.definitions));
+    RT_TRY(next());
+    RT_TRY(take_end());
+    contents_.file_bytes = records_.offset();
+    if (records_.at_end()) return std::move(contents_);
+    return Status(Code::kCorrupt,
+                  fmt::format("other data follows its {} bytes", records_.offset()));
+  }
+
+ private:
+  Status next() { return records_.read(type_, payload_); }
+
+  Status malformed() const {
+    return {Code::kCorrupt,
+            fmt::format("the record that ends at byte {} is malformed", records_.offset())};
+  }
+
+  Status object_of(RecordType type, Json& object) const {
+    if (type_ != type) return malformed();
+    object = Json::parse(payload_, nullptr, false);
+    return object.is_object() ? Status() : malformed();
+  }
+
+  Status take_begin() {
+    Json begin;
+    RT_TRY(object_of(RecordType::kBegin, begin));
+    contents_.id = count_at(begin, "id").value_or(0);
+    contents_.started_at_ms = count_at(begin, "started_at_ms").value_or(0);
+    contents_.nodes = texts_at(begin, "nodes");
+    return contents_.id == 0 ? malformed() : Status();
+  }
+
+  Status take_queue() {
+    Json row;
+    RT_TRY(object_of(RecordType::kQueue, row));
+    return contents_.queues.emplace_back(row).name.name.empty() ? malformed() : Status();
+  }
+
+  Status take_messages() {
+    constexpr std::size_t kHeadSize = 12;
+    if (payload_.size() <= kHeadSize) return malformed();
+    SavedPage page;
+    page.queue = number_in(payload_.substr(0, 4));
+    page.read_at_ms = number_in(payload_.substr(4, 8));
+    page.bytes = payload_.substr(kHeadSize);
+    const auto messages = queue::store::read_backup_page(page.bytes);
+    if (!messages || page.queue >= contents_.queues.size()) return malformed();
+    SavedQueue& saved = contents_.queues[page.queue];
+    page.first_number = saved.messages + 1;
+    page.messages = *messages;
+    saved.messages += messages->size();
+    for (const auto& message : *messages) saved.body_bytes += message.body.size();
+    return visit_ ? visit_(page) : Status();
+  }
+
+  Status take_end() {
+    Json end;
+    RT_TRY(object_of(RecordType::kEnd, end));
+    contents_.finished_at_ms = count_at(end, "finished_at_ms").value_or(0);
+    contents_.unsettled_vhosts = texts_at(end, "unsettled_vhosts");
+    RT_TRY(mark(field(end, "deleted"), &SavedQueue::deleted));
+    RT_TRY(mark(field(end, "incomplete"), &SavedQueue::incomplete));
+    return count_at(end, "messages") == contents_.message_count() ? Status() : malformed();
+  }
+
+  Status mark(const Json& indexes, bool SavedQueue::*flag) {
+    for (const Json& index : indexes) {
+      if (!index.is_number_unsigned() || index.get<std::size_t>() >= contents_.queues.size()) {
+        return malformed();
+      }
+      contents_.queues[index.get<std::size_t>()].*flag = true;
+    }
+    return {};
+  }
+
+  RecordReader records_;
+  const VisitPage& visit_;
+  RecordType type_ = RecordType::kBegin;
+  std::string_view payload_;
+  Contents contents_;
+};
+
+}  // namespace
+
+SavedQueue::SavedQueue(const Json& row)
+    : name(migrate::name_of(row)),
+      delayed_exchange(optional_text(row, "delayed_exchange")),
+      mqtt_arguments(optional_text(row, "mqtt_arguments")) {}
+
+std::uint64_t Contents::queue_count() const {
+  return static_cast<std::uint64_t>(
+      std::count_if(queues.begin(), queues.end(), [](const auto& one) { return !one.deleted; }));
+}
+
+std::uint64_t Contents::message_count() const {
+  std::uint64_t count = 0;
+  for (const SavedQueue& one : queues) count += one.deleted ? 0 : one.messages;
+  return count;
+}
+
+runtime::Result<Contents> read_contents(std::istream& in, const VisitPage& visit) {
+  return ContentsReader(in, visit).read();
+}
+
+}  // namespace ringtail::ctl::backup

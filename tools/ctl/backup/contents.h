@@ -1,0 +1,66 @@
+// What a backup file holds, and reading it from its first byte to its last.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <iosfwd>
+#include <optional>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "broker/runtime/status.h"
+#include "queue/store/backup_page.h"
+#include "tools/ctl/api.h"
+#include "tools/ctl/migrate/management.h"
+
+namespace ringtail::ctl::backup {
+
+using migrate::Name;
+
+struct SavedQueue {
+  // `row`: of GET /api/backup/queues, which a queue record holds too.
+  explicit SavedQueue(const Json& row);
+
+  Name name;
+  std::optional<std::string> delayed_exchange;  // it holds that exchange's delayed messages
+  std::optional<std::string> mqtt_arguments;    // it holds MQTT state
+  std::uint64_t messages = 0;
+  std::uint64_t body_bytes = 0;
+  bool deleted = false;     // before the backup ended, so it is not restored
+  bool incomplete = false;  // it was unavailable
+};
+
+struct Contents {
+  std::uint64_t id = 0;  // random, below 2^53
+  std::uint64_t started_at_ms = 0;
+  std::uint64_t finished_at_ms = 0;
+  std::vector<std::string> nodes;
+  std::vector<SavedQueue> queues;
+  // Messages were still moving between their queues when the last pass ended.
+  std::vector<std::string> unsettled_vhosts;
+  Json definitions;
+  std::uint64_t file_bytes = 0;
+
+  // Both leave out deleted queues.
+  std::uint64_t queue_count() const;
+  std::uint64_t message_count() const;
+};
+
+struct SavedPage {
+  std::size_t queue = 0;           // in Contents::queues
+  std::uint64_t first_number = 0;  // a queue's messages are numbered from 1, in the file's order
+  std::uint64_t read_at_ms = 0;
+  std::string_view bytes;
+  std::span<const queue::store::BackupMessage> messages;
+};
+
+using VisitPage = std::function<runtime::Status(const SavedPage&)>;
+
+// Checks everything, with one page in memory. kCorrupt: the file is damaged, truncated or no
+// backup. A failure of `visit`, which may be empty, ends the reading and is returned.
+runtime::Result<Contents> read_contents(std::istream& in, const VisitPage& visit);
+
+}  // namespace ringtail::ctl::backup
