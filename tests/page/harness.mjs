@@ -41,6 +41,12 @@ export async function ask(method, path, body) {
   return text;
 }
 
+// Makes a page or context count a queue as stalled after so many seconds, not after a minute.
+export const setStalledAfter = (scope, seconds) =>
+  scope.route(/\/api\/(flow-problems|.*\/explanation)$/, (route) =>
+    route.continue({ url: `${route.request().url()}?stalled_after=${seconds}` }),
+  );
+
 // Polls a condition that no event announces, such as the nodes' next sample.
 export async function until(what, condition) {
   const deadline = Date.now() + 60000 * SLOW;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 
 import { happens, launch, logIn, nodes, SLOW } from './browser.mjs';
-import { ask, checkLayout, finish, go, test, until } from './harness.mjs';
+import { ask, checkLayout, finish, go, setStalledAfter, test, until } from './harness.mjs';
 
 const startedAt = Date.now();
 const browser = await launch();
@@ -13,6 +13,8 @@ const complaints = [];
 async function open(options = {}) {
   const page = await (await browser.newContext(options)).newPage();
   page.setDefaultTimeout(20000 * SLOW);
+  // Most queues here have messages and no consumer, for as long as the earlier scripts took.
+  await setStalledAfter(page.context(), 86400);
   page.on('request', (request) => requests.add(new URL(request.url()).origin));
   page.on('pageerror', (error) => complaints.push(error.stack));
   page.on('console', (message) => message.type() === 'error' && complaints.push(message.text()));
@@ -296,7 +298,7 @@ await test('a quorum queue that has lost a member is under-replicated', async ()
   await go(page, 'queues?name=ledger');
   await page.getByRole('row', { name: /ledger.*2 of 3.*under-replicated/ }).waitFor();
   await go(page, 'queues/%2F/ledger');
-  await page.getByText('2 of 3 replicas synchronised').waitFor();
+  await page.getByText('2 of 3 replicas synchronised, 2 required for publishing').waitFor();
   await page.getByRole('row', { name: nodes[0].name }).getByText('node down').waitFor();
 });
 

@@ -5,6 +5,7 @@
 The browser is Chromium (PATH, or $CHROMIUM); Playwright comes from npm. The scripts in TESTS do
 the rest, and ask here for what happens to nodes. With --screens nothing is tested: pictures of all
 pages go to DIR. With --script too, that script saves the pictures."""
+import contextlib
 import json
 import os
 import re
@@ -12,6 +13,8 @@ import shutil
 import subprocess
 import sys
 import threading
+
+import pika
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), 'cluster'))
@@ -22,7 +25,8 @@ from operating import Operated  # noqa: E402
 SIZE = 3
 # The last two kill nodes.
 TESTS = ['forms_test.mjs', 'views_test.mjs', 'messages_test.mjs', 'links_test.mjs',
-         'deleted_test.mjs', 'charts_test.mjs', 'page_test.mjs', 'losses_test.mjs']
+         'deleted_test.mjs', 'charts_test.mjs', 'stuck_test.mjs', 'page_test.mjs',
+         'losses_test.mjs']
 QUEUES = ['orders', 'invoices', 'emails', 'payments', 'payments.retry', 'search.index',
           'thumbnails']
 MANY = 120  # more than the list shows at once
@@ -65,10 +69,27 @@ class Consumer(threading.Thread):
             pass  # its node was killed, or the test is over
 
 
+class Holder(threading.Thread):
+    """Takes five messages of a queue of stuck_test.mjs, and acknowledges none."""
+
+    def __init__(self, cluster, number):
+        super().__init__(daemon=True)
+        self.connection = cluster.connect(
+            number, virtual_host='stuck', client_properties={'connection_name': 'invoice-worker-7'})
+
+    def run(self):
+        channel = self.connection.channel()
+        channel.basic_qos(prefetch_count=5)
+        channel.basic_consume('held', lambda *_: None)
+        with contextlib.suppress(pika.exceptions.AMQPError):  # the virtual host is deleted
+            channel.start_consuming()
+
+
 def answer(cluster, order):
-    """'@kill 2': something happens to a node."""
+    """'@kill 2': something happens to a node, or on it."""
     what, number = order.split()
-    {'kill': cluster.kill, 'start': cluster.start}[what](int(number))
+    {'kill': cluster.kill, 'start': cluster.start,
+     'hold': lambda node: Holder(cluster, node).start()}[what](int(number))
 
 
 def run_browser(cluster, arguments, script, totals):

@@ -1,7 +1,7 @@
 // The consumers of a queue or of a channel.
 import { href } from './route.js';
 import { Arguments, Section, Table } from './ui.jsx';
-import { count } from './words.js';
+import { count, duration } from './words.js';
 
 const yesNo = (value) => (value ? 'yes' : 'no');
 
@@ -21,11 +21,16 @@ const CLIENT = {
   title: 'Client',
   cell: ({ channel_details: channel }) => channel.user_provided_name ?? '–',
 };
-// Only the queue knows whether a consumer waits behind a single active consumer.
-const ACTIVITY = {
-  title: 'Activity status',
-  cell: (one) => (one.activity_status ?? 'up').replace('_', ' '),
-};
+// Only the queue knows what a consumer holds, and whether it waits behind a single active consumer.
+const ACTIVITY = [
+  { title: 'Unacked', number: true, cell: (one) => count(one.messages_unacknowledged) },
+  {
+    title: 'Oldest unacked',
+    number: true,
+    cell: ({ oldest_unacknowledged_ms: ms }) => (typeof ms === 'number' ? duration(ms) : '–'),
+  },
+  { title: 'Activity status', cell: (one) => (one.activity_status ?? 'up').replace('_', ' ') },
+];
 
 // `link`: the other end of each consumer, 'channel' or 'queue'.
 export function Consumers({ rows, link, empty = 'No consumers.' }) {
@@ -36,7 +41,7 @@ export function Consumers({ rows, link, empty = 'No consumers.' }) {
     { title: 'Ack required', cell: (one) => yesNo(one.ack_required) },
     { title: 'Exclusive', cell: (one) => yesNo(one.exclusive) },
     { title: 'Prefetch count', number: true, cell: (one) => prefetch(one.prefetch_count) },
-    ...(link === 'channel' ? [ACTIVITY] : []),
+    ...(link === 'channel' ? ACTIVITY : []),
     { title: 'Arguments', cell: (one) => <Arguments of={one.arguments} /> },
   ];
   return (

@@ -3,6 +3,7 @@ import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 
 import { isMonitor, useNodes, usePoll } from './api.js';
 import { COPY_FIELDS } from './copies.js';
+import { flowTroubles, isPartial, stuckQueues } from './flow_troubles.js';
 import { MessageCharts } from './message_charts.jsx';
 import { NodeTable, nodeTroubles } from './nodes.jsx';
 import { queueTroubles } from './troubles.js';
@@ -54,12 +55,17 @@ function Trouble({ level, title, advice, links }) {
   );
 }
 
-function headline({ unsafe, lossy }, troubles, queues) {
+function headline({ unsafe, lossy }, troubles, queues, flow) {
   const all = many(queues.length, 'queue');
   if (unsafe > 0) return `${count(unsafe)} of ${all} ${unsafe === 1 ? 'is' : 'are'} at risk`;
   if (lossy > 0) return `${count(lossy)} of ${all} may have lost messages`;
   if (troubles.some(({ level }) => level === 'bad'))
     return 'The cluster needs attention; no queue is at risk';
+  const stuck = stuckQueues(flow).length;
+  if (stuck > 0) {
+    const verb = stuck === 1 ? 'needs' : 'need';
+    return `${isPartial(flow) ? 'At least ' : ''}${count(stuck)} of ${all} ${verb} attention`;
+  }
   if (queues.length === 0) return 'No queues';
   return 'All queues are healthy';
 }
@@ -73,18 +79,20 @@ function singles(queues, alone, single) {
   return `${count(single)} of ${all} ${verb} not mirrored and will be down if ${whose} node fails.`;
 }
 
-function Safety({ me, queues, nodes }) {
+function Safety({ me, queues, nodes, flow }) {
   const grown = useRef(new Map());
   const found = useMemo(
-    () => queueTroubles(queues.data, nodes.data, grown.current, queues.at),
-    [queues.data, nodes.data],
+    () => queueTroubles(queues.data, nodes.data, stuckQueues(flow), grown.current, queues.at),
+    [queues.data, nodes.data, flow],
   );
-  const troubles = [...(isMonitor(me) ? nodeTroubles(nodes.data) : []), ...found.troubles].sort(
-    (a, b) => (a.level === 'bad' ? 0 : 1) - (b.level === 'bad' ? 0 : 1),
-  );
+  const troubles = [
+    ...(isMonitor(me) ? nodeTroubles(nodes.data) : []),
+    ...found.troubles,
+    ...flowTroubles(flow),
+  ].sort((a, b) => (a.level === 'bad' ? 0 : 1) - (b.level === 'bad' ? 0 : 1));
   // What was so when the node last answered says little of now.
   const silent = Boolean(queues.error);
-  const level = silent ? 'warn' : (troubles[0]?.level ?? 'ok');
+  const level = silent ? 'warn' : (troubles.find((one) => one.level !== 'plain')?.level ?? 'ok');
   return (
     <div class={`safety ${level}`}>
       <div class="verdict">
@@ -93,7 +101,7 @@ function Safety({ me, queues, nodes }) {
           <h1>
             {silent
               ? `Status unknown since ${clock(queues.at)}`
-              : headline(found, troubles, queues.data)}
+              : headline(found, troubles, queues.data, flow)}
           </h1>
           <p>
             {!silent &&
@@ -119,6 +127,7 @@ export function Overview({ me }) {
   const queues = usePoll(`queues?columns=${QUEUE_FIELDS}`, 2);
   const nodes = useNodes(me, 2);
   const overview = usePoll('overview');
+  const flow = usePoll('flow-problems');
   // A long list is asked for seldom, but at once when a node has come or gone.
   const running = nodes.data?.filter((node) => node.running).length;
   useEffect(() => {
@@ -132,7 +141,9 @@ export function Overview({ me }) {
   return (
     <>
       <PollState poll={queues} />
-      {queues.data && nodes.data && <Safety me={me} queues={queues} nodes={nodes} />}
+      {queues.data && nodes.data && (
+        <Safety me={me} queues={queues} nodes={nodes} flow={flow.error ? undefined : flow.data} />
+      )}
       {overview.data && (
         <MessageCharts
           title="Totals"

@@ -5,6 +5,7 @@ import { api, ask, isAdministrator, useNodes, usePoll } from './api.js';
 import { Bind, BindingTable } from './bindings.jsx';
 import { Browse } from './browse.jsx';
 import { Consumers } from './consumers.jsx';
+import { Explanation } from './explanation.jsx';
 import { MessageCharts } from './message_charts.jsx';
 import { Get } from './messages.jsx';
 import { Moves } from './moves.jsx';
@@ -162,6 +163,7 @@ export function Queue({ me, names: [vhost, name] }) {
         <Remove queue={queue} path={path} reload={reload} />
       </div>
       <PollState poll={poll} />
+      <Explanation path={path} />
       <Replicas queue={queue} nodes={nodes} at={at} admin={isAdministrator(me)} act={act} />
       {queue.messages !== undefined && (
         <MessageCharts

@@ -58,7 +58,8 @@ function growing(queues, lows, at) {
   return found.sort((a, b) => b.gained - a.gained);
 }
 
-export function queueTroubles(queues, nodes, lows, at) {
+// `stuck`: queues that the overview already lists as not draining.
+export function queueTroubles(queues, nodes, stuck, lows, at) {
   const kinds = new Map();
   for (const queue of queues) {
     const { kind } = safetyOf(queue, nodes);
@@ -80,7 +81,9 @@ export function queueTroubles(queues, nodes, lows, at) {
       })),
     });
   }
-  const grown = growing(queues, lows, at);
+  const grown = growing(queues, lows, at).filter(
+    ({ vhost, name }) => !stuck.some((one) => one.vhost === vhost && one.name === name),
+  );
   if (grown.length > 0) {
     troubles.push({
       level: 'warn',
