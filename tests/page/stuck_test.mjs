@@ -47,6 +47,8 @@ async function testQueuePage(page) {
     assert.equal(await cell('Client').textContent(), 'invoice-worker-7');
     assert.equal(await cell('Unacked').textContent(), '5');
     assert.match(await cell('Oldest unacked').textContent(), /^\d+ (s|min)$/);
+    await page.setViewportSize({ width: 900, height: 800 });
+    await page.waitForFunction(() => document.documentElement.scrollWidth <= innerWidth);
     await checkLayout('queue-held', page.locator('main'));
     await status(page).getByRole('link', { name: 'Show connection' }).click();
     await page.getByRole('heading', { name: 'Connection invoice-worker-7' }).waitFor();

@@ -2,6 +2,7 @@
 import { href } from './route.js';
 import { Arguments, Section, Table } from './ui.jsx';
 import { count, duration } from './words.js';
+import './consumers.css';
 
 const yesNo = (value) => (value ? 'yes' : 'no');
 
@@ -46,13 +47,15 @@ export function Consumers({ rows, link, empty = 'No consumers.' }) {
   ];
   return (
     <Section title="Consumers">
-      <Table
-        label="Consumers"
-        columns={columns}
-        rows={rows}
-        keyOf={(one) => `${one.channel_details.name}\n${one.consumer_tag}`}
-        empty={empty}
-      />
+      <div class="consumers">
+        <Table
+          label="Consumers"
+          columns={columns}
+          rows={rows}
+          keyOf={(one) => `${one.channel_details.name}\n${one.consumer_tag}`}
+          empty={empty}
+        />
+      </div>
     </Section>
   );
 }
