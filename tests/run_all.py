@@ -300,6 +300,7 @@ def run_cluster(runner):
                                      ("bridge_sources", "bridge_sources.py", "1"),
                                      ("link_definitions", "link_definitions.py", "1"),
                                      ("migrate", "migrate.py", "1"),
+                                     ("migrate_follow", "migrate_follow.py", "1"),
                                      ("browse", "browse.py", "1"), ("move", "move.py", "1"),
                                      ("queue_arguments", "queue_arguments.py", "1"),
                                      ("explain", "explain.py", "1"),

@@ -66,7 +66,7 @@ class Bridge : private RelayOwner {
   BridgeStatus status() const;
   // Adds what only this kind of bridge knows to a status row.
   virtual void describe(Json& /*row*/) const {}
-  // For a federated exchange: one of its bindings was added or removed.
+  // A binding of a federated exchange, or of the vhost of a shovel, was added or removed.
   virtual void binding_changed(const cluster::metadata::BindingRecord& /*binding*/,
                                bool /*added*/) {}
 

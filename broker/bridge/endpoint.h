@@ -15,6 +15,7 @@
 
 #include "broker/bridge/amqp_uri.h"
 #include "broker/runtime/tls/tls_handshakes.h"
+#include "broker/session/publisher.h"
 #include "broker/session/services.h"
 #include "broker/session/session_events.h"
 #include "broker/topology/topology_client.h"
@@ -120,6 +121,9 @@ class Endpoint {
   // See Session::forward(). Local endpoints only.
   virtual std::optional<MessageFault> forward(const queue::MessageRef& message,
                                               const std::string& queue) = 0;
+  // See Session::distribute(). Local endpoints only.
+  virtual std::optional<MessageFault> distribute(const queue::MessageRef& message,
+                                                 const QueueFilter& admits) = 0;
   // Nothing more should be published now.
   virtual bool is_congested() const = 0;
   // The broker has a resource alarm.

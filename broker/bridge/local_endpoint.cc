@@ -166,6 +166,10 @@ class LocalEndpoint final : public Endpoint {
                                       const std::string& queue) override {
     return attempt([&] { client_->session().forward(message, queue); });
   }
+  std::optional<MessageFault> distribute(const queue::MessageRef& message,
+                                         const QueueFilter& admits) override {
+    return attempt([&] { client_->session().distribute(message, admits); });
+  }
   bool is_congested() const override { return !usable_ || is_blocked() || client_->is_throttled(); }
   bool is_blocked() const override { return services_.alarms.any(); }
 

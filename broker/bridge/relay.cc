@@ -315,6 +315,12 @@ void Relay::transform_next() {
   item.transformed = true;
 }
 
+std::optional<MessageFault> Relay::send(const queue::MessageRef& message, bool confirmed) {
+  if (options_.only_to) return destination_->distribute(message, options_.only_to);
+  if (!options_.forward_to.empty()) return destination_->forward(message, options_.forward_to);
+  return destination_->publish(message, confirmed && options_.mandatory);
+}
+
 void Relay::publish(Item item) {
   owner_.before_publish(*item.message);
   if (destination_ == nullptr) {
@@ -327,10 +333,7 @@ void Relay::publish(Item item) {
     published_.push_back(item);
   }
   publishing_ = true;
-  const std::optional<MessageFault> fault =
-      options_.forward_to.empty()
-          ? destination_->publish(item.message, confirmed && options_.mandatory)
-          : destination_->forward(item.message, options_.forward_to);
+  const std::optional<MessageFault> fault = send(item.message, confirmed);
   publishing_ = false;
   if (!fault) {
     if (!confirmed) forwarded(item);

@@ -27,6 +27,8 @@ struct RelayOptions {
   bool mandatory = true;  // false: the destination may drop unroutable messages
   // If set, messages go to this queue with their route unchanged (Endpoint::forward).
   std::string forward_to = {};
+  // If set, messages reach only the queues that it accepts (Endpoint::distribute).
+  QueueFilter only_to = {};
   bool retry_rejected = true;  // false: a message that the destination nacks counts as forwarded
 };
 
@@ -136,6 +138,7 @@ class Relay final : public EndpointEvents, private runtime::TurnTask {
   void publish_waiting();
   void transform_next();
   void publish(Item item);
+  std::optional<MessageFault> send(const queue::MessageRef& message, bool confirmed);
   void end_probe(Item& item, bool returned);
   void handle_fault(Item item, const MessageFault& fault);
   void release(const Item& item);

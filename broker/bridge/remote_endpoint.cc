@@ -174,6 +174,11 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     RT_CHECK(false, "AMQP cannot publish to a queue with another route");
     return std::nullopt;
   }
+  std::optional<MessageFault> distribute(const queue::MessageRef& /*message*/,
+                                         const QueueFilter& /*admits*/) override {
+    RT_CHECK(false, "AMQP cannot leave queues out of a publish");
+    return std::nullopt;
+  }
   bool is_congested() const override {
     return !usable() || reopening_ || blocked_ || unwritten_bytes_ >= kUnwrittenBytesMax;
   }

@@ -13,7 +13,9 @@
 #include "broker/message/container.h"
 #include "broker/message/expiration.h"
 #include "broker/routing/delayed_messages.h"
+#include "broker/routing/route_again.h"
 #include "broker/session/direct_reply.h"
+#include "broker/session/foreign_replies.h"
 #include "broker/topology/declarations.h"
 
 namespace ringtail::broker {
@@ -327,6 +329,35 @@ void Publisher::forward(const queue::MessageRef& message, const std::string& que
   send(message, true);
 }
 
+// Most such messages have no subscriber here, so these do not count as unroutable.
+void Publisher::distribute(const queue::MessageRef& message, const QueueFilter& admits) {
+  if (!check_size(message->body_size()) || !may_publish(RouteView{message->route()})) return;
+  forget_targets();
+  remembering_.clear();
+  delay_ms_ = 0;
+  context_.counts();
+  context_.traffic->exchange = nullptr;
+  routed_.clear();
+  if (const Exchange* exchange = usable_exchange(message->exchange(), false)) {
+    route_again(context_.services.routes, *exchange, *message, routed_);
+  }
+  std::erase_if(routed_, [&admits](const QueueRecord* record) { return !admits(*record); });
+  link_routed_queues();
+  if (!targets_.empty() || names_reply_to(message->routing_key())) return send(message, false);
+  if (!confirming_) return;
+  queues_.schedule_flush();
+  settle_unrouted(message, confirms_.open(1));
+}
+
+inline void Publisher::link_routed_queues() {
+  for (const QueueRecord* record : routed_) {
+    QueueLink* const known = queues_.find(record->qid);
+    targets_.push_back(known != nullptr ? known
+                                        : &queues_.link_to(context_.services.view.queue(
+                                              record->vhost, record->name)));
+  }
+}
+
 void Publisher::forget_targets() {
   targets_.clear();
   cached_version_ = 0;
@@ -360,13 +391,12 @@ bool Publisher::route(const queue::Message& message, const std::vector<std::stri
       if (report) queues_.fail(std::move(*refusal));
       return false;
     }
+    const QueueRecord* const replies =
+        queue_for_foreign_reply(services.view, services.queues.peers, RouteTable::record(*exchange),
+                                message.routing_key(), mandatory);
+    if (replies != nullptr) routed_.push_back(replies);
   }
-  for (const QueueRecord* record : routed_) {
-    QueueLink* const known = queues_.find(record->qid);
-    targets_.push_back(known != nullptr
-                           ? known
-                           : &queues_.link_to(services.view.queue(record->vhost, record->name)));
-  }
+  link_routed_queues();
   // In the default exchange the key alone decides. In others, headers may.
   if (message.exchange().empty() && extra_keys.empty()) {
     cached_route_.assign(runtime::as_text(message.route()));

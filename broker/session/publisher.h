@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -39,6 +40,8 @@ struct PublishTarget {
   std::string_view exchange;
   std::string_view key;
 };
+
+using QueueFilter = std::function<bool(const cluster::metadata::QueueRecord&)>;
 
 // A complete message whose transaction has not been committed.
 struct DeferredPublish {
@@ -106,6 +109,7 @@ class Publisher {
   void publish(const DeferredPublish& deferred);
   // See Session.
   void forward(const queue::MessageRef& message, const std::string& queue);
+  void distribute(const queue::MessageRef& message, const QueueFilter& admits);
   // Puts a message into a queue, even an internal one. The caller has made the checks.
   void enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue);
 
@@ -141,6 +145,7 @@ class Publisher {
   }
   bool route(const queue::Message& message, const std::vector<std::string>& extra_keys,
              bool mandatory, bool report, std::string_view full_key = {});
+  void link_routed_queues();
   Refusal refuse_route(const queue::Message& message, const Delay& delay) const;
   bool knows_all_bindings();
   void send(const queue::MessageRef& message, bool mandatory);

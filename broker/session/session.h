@@ -86,6 +86,11 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   void forward(const queue::MessageRef& message, const std::string& queue) {
     publisher_.forward(message, queue);
   }
+  // Routes a complete message that another broker has routed before, but only to the queues that
+  // `admits` accepts. It is not delayed again. Not in a transaction.
+  void distribute(const queue::MessageRef& message, const QueueFilter& admits) {
+    publisher_.distribute(message, admits);
+  }
 
   // A queue that it publishes to is behind.
   bool is_throttled() const { return queues_.has_full_link(); }

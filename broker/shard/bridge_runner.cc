@@ -8,6 +8,7 @@
 #include "broker/runtime/log.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shovel/shovel.h"
+#include "broker/shovel/subscriber_shovel.h"
 
 namespace ringtail::broker {
 
@@ -106,8 +107,10 @@ void BridgeRunner::binding_removed(const cluster::metadata::BindingRecord& bindi
 }
 
 void BridgeRunner::tell_of_binding(const cluster::metadata::BindingRecord& binding, bool added) {
-  const auto [first, end] = by_exchange_.equal_range({binding.vhost, binding.source});
-  for (auto at = first; at != end; ++at) at->second->binding_changed(binding, added);
+  for (const std::string& exchange : {binding.source, std::string()}) {
+    const auto [first, end] = by_exchange_.equal_range({binding.vhost, exchange});
+    for (auto at = first; at != end; ++at) at->second->binding_changed(binding, added);
+  }
 }
 
 void BridgeRunner::schedule() {
@@ -125,7 +128,8 @@ std::map<std::string, BridgeRunner::Wanted> BridgeRunner::wanted_bridges() {
   shard_.view().for_each_parameter([&](const auto& parameter) {
     if (parameter->component != kShovelComponent) return;
     const std::string key = shovel_key(parameter->vhost, parameter->name);
-    wanted[key] = {parameter->owner, hashes_here(key), std::to_string(parameter->run), std::nullopt,
+    wanted[key] = {parameter->owner, hashes_here(key), std::to_string(parameter->run),
+                   ExchangeName(parameter->vhost, ""),
                    [this, parameter] { return make_shovel(*parameter); }};
   });
   const std::vector<FederationLink> links = federation_links(shard_.view());
@@ -173,6 +177,10 @@ std::unique_ptr<Bridge> BridgeRunner::make_shovel(
     runtime::log(runtime::LogLevel::kError, "bridge", "shovel '{}' in vhost '{}' cannot run: {}",
                  parameter.name, parameter.vhost, definition.status().text());
     return nullptr;
+  }
+  if (definition.value().destination.subscribers) {
+    return std::make_unique<SubscriberShovel>(services_, parameter.vhost, parameter.name,
+                                              std::move(definition).value());
   }
   const cluster::metadata::ChangeLink removal{
       parameter.component, parameter.vhost, parameter.name, parameter.run, 0, true};

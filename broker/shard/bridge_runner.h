@@ -55,7 +55,7 @@ class BridgeRunner final : public cluster::metadata::Observer {
   void binding_removed(const cluster::metadata::BindingRecord& binding) override;
 
  private:
-  using ExchangeName = std::pair<std::string, std::string>;  // vhost, name
+  using ExchangeName = std::pair<std::string, std::string>;  // vhost, name; no name: all
 
   // A bridge that the metadata defines.
   struct Wanted {

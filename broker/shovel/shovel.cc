@@ -43,9 +43,18 @@ Shovel::Shovel(const BridgeServices& services, std::string vhost, std::string na
                           definition_.destination.properties != amqp::BasicProperties()),
       finished_(std::move(finished)),
       total_(definition_.source.delete_after),
-      check_timer_(services.sessions.shard.env().timers().make([this] { repeat_binding(); })) {}
+      check_timer_(services.sessions.shard.env().timers().make([this] { repeat_binding(); })) {
+  if (const auto& queue = definition_.destination.reply_queue) {
+    proxies_.emplace(services.sessions, definition_.source.uris.front().vhost, *queue);
+  }
+}
+
+void Shovel::on_destination_reconnected() {
+  if (proxies_) proxies_->forget_declarations();
+}
 
 void Shovel::on_connected() {
+  on_destination_reconnected();
   const ShovelDefinition::Destination& to = definition_.destination;
   if (to.queue) {
     return prepare_queue(destination(),
@@ -128,6 +137,14 @@ void Shovel::on_progress() {
 }
 
 queue::MessageRef Shovel::transform(const queue::MessageRef& message, bool /*redelivered*/) {
+  return proxies_ ? proxies_->redirected(routed(message)) : routed(message);
+}
+
+void Shovel::before_publish(const queue::Message& message) {
+  if (proxies_) proxies_->declare_for(message, destination());
+}
+
+queue::MessageRef Shovel::routed(const queue::MessageRef& message) {
   const ShovelDefinition::Destination& to = definition_.destination;
   std::string_view exchange = message->exchange();
   std::string_view key = message->routing_key();

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "broker/bridge/bridge.h"
+#include "broker/shovel/reply_proxies.h"
 #include "broker/shovel/shovel_definition.h"
 
 namespace ringtail::broker {
@@ -30,7 +31,10 @@ class Shovel final : public Bridge {
     return !definition_.source.queue && fault.kind == MessageFault::Kind::kInvalid;
   }
   queue::MessageRef transform(const queue::MessageRef& message, bool redelivered) override;
+  void before_publish(const queue::Message& message) override;
+  void on_destination_reconnected() override;
 
+  queue::MessageRef routed(const queue::MessageRef& message);
   void prepare_queue(Endpoint& endpoint, const QueueDeclaration& queue, bool predeclared,
                      const Endpoint::QueueDone& done);
   void prepare_source();
@@ -45,6 +49,8 @@ class Shovel final : public Bridge {
   const bool changes_properties_;
   const Done finished_;
   std::optional<std::uint64_t> total_;  // the messages to move; unset: no limit
+
+  std::optional<ReplyProxies> proxies_;
 
   // With src-exchange.
   std::string source_queue_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <limits>
+#include <set>
 #include <utility>
 
 #include "broker/bridge/settings_reader.h"
@@ -190,6 +191,52 @@ ShovelDefinition::Destination read_destination(SettingsReader& reader) {
   return to;
 }
 
+void read_subscribers(SettingsReader& reader, ShovelDefinition& shovel) {
+  const Json* object = reader.find("dest-subscribers");
+  if (object == nullptr) return;
+  reader.mark_extended("dest-subscribers");
+  ShovelDefinition::Destination& to = shovel.destination;
+  SettingsReader members(*object, reader.level());
+  to.subscribers = {.queues = {}, .keep_user_id = members.flag("keep-user-id").value_or(false)};
+  if (const Json* queues = members.find("queues")) {
+    const auto is_name = [](const Json& name) { return name.is_string(); };
+    if (queues->is_array() && std::all_of(queues->begin(), queues->end(), is_name)) {
+      to.subscribers->queues = queues->get<std::set<std::string>>();
+    } else {
+      members.fail_value("queues", "a list of names");
+    }
+  }
+  if (const runtime::Status status = members.finish(); !status.ok()) {
+    reader.fail("dest-subscribers: " + status.text());
+  }
+  const auto none_local = [](const std::vector<AmqpUri>& uris) {
+    return std::none_of(uris.begin(), uris.end(),
+                        [](const AmqpUri& uri) { return uri.is_local(); });
+  };
+  const ShovelDefinition::Source& from = shovel.source;
+  if (!from.queue || !((all_local(from.uris) && none_local(to.uris)) ||
+                       (none_local(from.uris) && all_local(to.uris)))) {
+    reader.fail("dest-subscribers needs a src-queue, and a host in either src-uri or dest-uri");
+  }
+  if (to.queue || to.exchange || to.exchange_key || to.add_forward_headers ||
+      to.add_timestamp_header || to.properties != BasicProperties() || from.predeclared ||
+      from.delete_after || from.delete_after_queue_length) {
+    reader.fail(
+        "dest-subscribers excludes src-predeclared, src-delete-after, and the keys that change a "
+        "message's route or properties");
+  }
+}
+
+void read_reply_queue(SettingsReader& reader, ShovelDefinition& shovel) {
+  ShovelDefinition::Destination& to = shovel.destination;
+  to.reply_queue = reader.name("dest-reply-queue");
+  if (!to.reply_queue) return;
+  reader.mark_extended("dest-reply-queue");
+  if (to.reply_queue->empty() || !all_local(shovel.source.uris) || all_local(to.uris)) {
+    reader.fail("dest-reply-queue needs a name, a src-uri without a host and a dest-uri with one");
+  }
+}
+
 bool feeds_itself(const ShovelDefinition& shovel) {
   const auto& from = shovel.source;
   const auto& to = shovel.destination;
@@ -207,6 +254,8 @@ runtime::Result<ShovelDefinition> parse_shovel(const Json& value, runtime::Featu
   ShovelDefinition shovel;
   shovel.source = read_source(reader);
   shovel.destination = read_destination(reader);
+  read_subscribers(reader, shovel);
+  read_reply_queue(reader, shovel);
   shovel.ack_mode = reader.ack_mode().value_or(AckMode::kOnConfirm);
   shovel.reconnect_delay_ms = reader.reconnect_delay_ms().value_or(5000);
   if (shovel.ack_mode == AckMode::kNoAck && shovel.source.delete_after) {

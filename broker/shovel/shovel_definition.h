@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,6 +34,11 @@ struct ShovelDefinition {
     std::optional<std::uint64_t> delete_after;
     bool delete_after_queue_length = false;
   };
+  // See SubscriberShovel.
+  struct Subscribers {
+    std::set<std::string> queues;
+    bool keep_user_id = false;
+  };
   // What is unset is taken from each message.
   struct Destination {
     std::vector<AmqpUri> uris;
@@ -45,6 +51,8 @@ struct ShovelDefinition {
     bool add_forward_headers = false;
     bool add_timestamp_header = false;
     amqp::BasicProperties properties;
+    std::optional<Subscribers> subscribers;
+    std::optional<std::string> reply_queue;  // see ReplyProxies
   };
 
   Source source;

@@ -24,6 +24,9 @@ bool belongs_to_migration(const Json& connection, const std::string& user) {
 }
 
 void share_out(ConnectionLimit& room, std::uint64_t forwarding) {
+  // It gets at most a quarter of the limit, so that the queues' shovels have their turns.
+  if (forwarding > room.limit / 4) forwarding = 0;
+  room.forwards = forwarding > 0 && room.others + forwarding < room.limit;
   const std::uint64_t free = room.limit - std::min(room.limit, room.others + forwarding);
   // The last place is taken only from a broker that nobody uses.
   room.shovels = (free + (room.others + forwarding == 0 ? 1 : 0)) / 2;
@@ -79,6 +82,11 @@ Result<ConnectionBudget> read_connection_budget(Api& remote, const Settings& set
   }
   share_out(*budget.user, forwarding);
   return budget;
+}
+
+bool ConnectionBudget::allows_forwarding(const std::string& vhost) const {
+  const auto room = vhosts.find(vhost);
+  return (room == vhosts.end() || room->second.forwards) && (!user || user->forwards);
 }
 
 Slots::Slots(const ConnectionBudget& budget, const Settings& settings)

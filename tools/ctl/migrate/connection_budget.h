@@ -16,11 +16,14 @@ struct ConnectionLimit {
   std::uint64_t limit = 0;
   std::uint64_t others = 0;   // connections that are not the migration's
   std::uint64_t shovels = 0;  // half of the free room
+  bool forwards = false;      // there is room for the shovels of broadcasts and replies
 };
 
 struct ConnectionBudget {
   std::map<std::string, ConnectionLimit> vhosts;  // the selected ones that have a limit
   std::optional<ConnectionLimit> user;
+
+  bool allows_forwarding(const std::string& vhost) const;
 };
 
 runtime::Result<ConnectionBudget> read_connection_budget(Api& remote, const Settings& settings);

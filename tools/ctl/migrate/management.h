@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "broker/runtime/migration_names.h"
 #include "broker/runtime/status.h"
 #include "tools/ctl/api.h"
 
@@ -27,8 +28,9 @@ bool reply_may_pass(const Reply& reply);
 std::string failure_text(const runtime::Status& status);
 
 // The queues and exchanges that a migration creates for itself. They are never migrated.
-inline constexpr std::string_view kTemporaryPrefix = "ringtail-migrate.";
-inline bool is_temporary(std::string_view name) { return name.starts_with(kTemporaryPrefix); }
+inline bool is_temporary(std::string_view name) {
+  return name.starts_with(runtime::kMigrationPrefix);
+}
 
 // A queue, exchange or policy.
 struct Name {

@@ -11,6 +11,7 @@
 
 #include "broker/runtime/status.h"
 #include "tools/ctl/command.h"
+#include "tools/ctl/migrate/forwarding.h"
 #include "tools/ctl/migrate/host.h"
 #include "tools/ctl/migrate/migration.h"
 #include "tools/ctl/migrate/overrides.h"
@@ -37,6 +38,7 @@ int fail_with(Context& context, const Status& status, const std::string& advice 
 }
 
 Status undo_migration(Api& home, SavedState& state) {
+  if (state.forwarding) RT_TRY(remove_forwarding(home));
   const auto shovels = stored_shovels(home, state);
   RT_TRY(shovels.status());
   for (const auto& [queue, definition] : shovels.value()) RT_TRY(delete_shovel(home, queue));
@@ -59,7 +61,10 @@ Status clean_destination(Context& context, const Settings& settings, const Saved
   Remote remote(settings, chosen_host(context));
   const auto id = read_cluster_id(remote);
   RT_TRY(id.status());
-  if (id.value() == state.remote_id) return delete_entry_exchanges(remote, state);
+  if (id.value() == state.remote_id) {
+    if (state.forwarding) RT_TRY(remove_forwarding_queues(remote));
+    return delete_entry_exchanges(remote, state);
+  }
   return {Code::kInvalid,
           fmt::format("--to names another cluster than '{}'", cell_text(state.remote_name))};
 }
@@ -176,9 +181,9 @@ int run_migrate(Context& context) {
   if (!context.json() && context.line.formatter() != Formatter::kTable) {
     return context.misused("migrate has the formatters table and json.");
   }
-  const auto parsed = read_settings(context);
+  auto parsed = read_settings(context);
   if (!parsed.ok()) return context.misused(parsed.status().text() + ".");
-  const Settings& settings = parsed.value();
+  Settings& settings = parsed.value();
   Host& host = chosen_host(context);
   Remote remote(settings, host);
   const Brokers brokers{context.api, remote, settings.outbound};
@@ -187,6 +192,7 @@ int run_migrate(Context& context) {
   if (!snapshot.ok()) return fail_with(context, snapshot.status());
   SavedState state(context.api);
   if (const Status status = state.load(); !status.ok()) return fail_with(context, status);
+  settings.forwards = settings.follow && supports_forwarding(snapshot.value());
   if (!settings.outbound) hide_overrides(state, snapshot.value().destination.definitions);
   // The consumers of these queues include the migration's own shovels.
   for (const auto& [queue, ledger] : state.ledgers) {
@@ -199,6 +205,7 @@ int run_migrate(Context& context) {
     resume_or_reset(state, snapshot.value(), plan);
     endpoints = remote.endpoints(snapshot.value().remote().overview);
     review_endpoints(endpoints, remote, snapshot.value(), settings, plan);
+    review_forwarding(snapshot.value(), settings, plan);
   }
   const std::string refusal = refusal_of(plan, settings);
   const bool only_plan = context.line.has("dry-run") || !refusal.empty();

@@ -43,7 +43,8 @@ Migration::Migration(Context& context, Host& host, const Settings& settings, con
       brokers_(brokers),
       state_(state),
       mover_(settings, brokers, endpoints, state),
-      progress_(context.err, host, context.line.quiet()) {}
+      progress_(context.err, host, context.line.quiet()),
+      forwarding_(settings, brokers, endpoints, host, progress_) {}
 
 Status Migration::import_definitions(const Json& definitions) {
   return persist([&] {
@@ -93,9 +94,43 @@ Result<Reconciliation> Migration::move_messages(const Snapshot& snapshot, const 
   host_.catch_interrupts();
   mover_.track(plan, snapshot);
   RT_TRY(persist([this] { return mover_.adopt_shovels(); }));
+  if (settings_.forwards) RT_TRY(start_forwarding());
   if (settings_.follow) progress_.say("Following the source. Press Ctrl-C to finish.");
   RT_TRY(watch());
   return conclude();
+}
+
+// Applications may start to move as soon as the command says that it follows.
+Status Migration::start_forwarding() {
+  state_.forwarding = true;
+  RT_TRY(persist([this] { return state_.save(); }));
+  const std::uint64_t deadline_ms = host_.now_ms() + patience_ms();
+  do {
+    RT_TRY(persist([this] { return forwarding_.update(); }));
+  } while (!forwarding_.has_started() && host_.now_ms() < deadline_ms && host_.interrupts() == 0 &&
+           context_.api.pause());
+  return {};
+}
+
+// It also ends the forwarding of an earlier run.
+Result<std::uint64_t> Migration::end_forwarding() {
+  std::uint64_t left = 0;
+  if (!state_.forwarding) return left;
+  const Status drained = persist([&] {
+    const Result<std::uint64_t> backlog = forwarding_backlog(brokers_);
+    RT_TRY(backlog.status());
+    left = backlog.value();
+    return left == 0 || host_.interrupts() > (settings_.follow ? 1 : 0)
+               ? Status()
+               : Status(Code::kUnavailable, "broadcasts or replies do not drain");
+  });
+  if (!drained.ok()) progress_.say(drained.text());
+  RT_TRY(persist([this] { return remove_forwarding(brokers_.home); }));
+  // The other broker may be down for good. Its queues then expire.
+  const Status removed = remove_forwarding_queues(brokers_.remote);
+  if (!removed.ok()) progress_.say("Warning: temporary queues may remain: " + removed.text());
+  state_.forwarding = false;
+  return left;
 }
 
 Status Migration::watch() {
@@ -125,6 +160,7 @@ Status Migration::watch() {
 bool Migration::step() {
   Status status = mover_.survey_destination();
   if (status.ok()) status = mover_.survey_source();
+  if (status.ok() && settings_.forwards) status = forwarding_.update();
   if (status.ok()) status = mover_.adjust_shovels();
   const std::uint64_t interval_ms = mover_.source_has_new_queues() ? kReplanMinMs : kReplanMs;
   if (status.ok() && (planned_ms_ == 0 || host_.now_ms() - planned_ms_ >= interval_ms)) {
@@ -219,7 +255,14 @@ Result<Reconciliation> Migration::conclude() {
                                          : Status(Code::kUnavailable, "the shovels do not stop");
   };
   RT_TRY(persist(shovels_gone));
+  const Result<std::uint64_t> unforwarded = end_forwarding();
+  RT_TRY(unforwarded.status());
   Reconciliation result = count_finally();
+  if (unforwarded.value() > 0) {
+    context_.err << "Warning: " << counted(unforwarded.value(), "message")
+                 << " for subscribers and callers could not be forwarded, and will not be.\n";
+    result.outcome = std::max(result.outcome, Outcome::kIncomplete);
+  }
   if (result.kept_shovels > 0) {
     RT_TRY(persist([this] { return state_.save(); }));
     return result;

@@ -11,6 +11,7 @@
 
 #include "broker/runtime/status.h"
 #include "tools/ctl/command.h"
+#include "tools/ctl/migrate/forwarding.h"
 #include "tools/ctl/migrate/host.h"
 #include "tools/ctl/migrate/mover.h"
 #include "tools/ctl/migrate/plan.h"
@@ -36,6 +37,9 @@ class Migration {
  private:
   runtime::Status import_definitions(const Json& definitions);
   runtime::Status import_singly(const Json& definitions);
+  runtime::Status start_forwarding();
+  // Returns the number of messages that it could not deliver.
+  runtime::Result<std::uint64_t> end_forwarding();
   runtime::Status watch();
   // False: a broker could not be read or changed.
   bool step();
@@ -58,6 +62,7 @@ class Migration {
   SavedState& state_;
   Mover mover_;
   Progress progress_;
+  Forwarding forwarding_;
   std::set<std::string> considered_;
   Leftovers leftovers_;
   std::uint64_t planned_ms_ = 0;

@@ -215,7 +215,7 @@ void review_entry_exchanges(const BrokerSnapshot& destination, Plan& plan) {
   plan.add(Kind::kChanged,
            fmt::format("A moved message keeps its routing key, but its exchange becomes {}to.HASH. "
                        "These exchanges are deleted at the end",
-                       kTemporaryPrefix));
+                       runtime::kMigrationPrefix));
   // RabbitMQ before 3.9 exports the tags as one text.
   const Json* user = row_named(field(destination.definitions, "users"), destination.user);
   if (user != nullptr &&

@@ -91,6 +91,7 @@ Status SavedState::load() {
   remote_id = text_at(stored_, "source_id");
   remote_name = text_at(stored_, "source_name");
   active = flag_at(stored_, "active");
+  forwarding = flag_at(stored_, "forwarding");
   for (const Json& one : field(stored_, "queues")) {
     ledgers[{one.at(0).get<std::string>(), one.at(1).get<std::string>()}] = ledger_of(one);
   }
@@ -106,6 +107,7 @@ Status SavedState::save() {
                 {"source_id", remote_id},
                 {"source_name", remote_name},
                 {"active", active},
+                {"forwarding", forwarding},
                 {"queues", Json::array()},
                 {"overrides", Json::array()}};
   for (const auto& [name, ledger] : ledgers) value["queues"].push_back(ledger_json(name, ledger));

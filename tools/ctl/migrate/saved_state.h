@@ -65,6 +65,7 @@ class SavedState {
   bool outbound = false;
   // Shovels, their exchanges or overrides may exist.
   bool active = false;
+  bool forwarding = false;  // so may the shovels and queues for broadcasts and replies
   std::map<Name, QueueLedger> ledgers;
   std::vector<Override> overrides;
 

@@ -37,6 +37,7 @@ struct Settings {
   std::uint32_t concurrency = 32;
   std::uint32_t patience_s = 30;
   bool follow = false;
+  bool forwards = false;  // broadcasts and replies: under --follow, if the feature level allows
   bool compete = false;
   bool definitions_only = false;
   bool accept_differences = false;

@@ -6,6 +6,8 @@
 #include <cstdint>
 #include <utility>
 
+#include "broker/runtime/migration_names.h"
+
 namespace ringtail::ctl::migrate {
 
 using runtime::Code;
@@ -72,6 +74,7 @@ Json shovel_definition(const Name& queue, const Settings& settings,
                      {"reconnect-delay", 1}};
   if (settings.outbound) {
     definition["dest-exchange"] = entry_exchange_name(queue.name);
+    if (settings.forwards) definition["dest-reply-queue"] = runtime::kReplyQueue;
   } else {
     definition["dest-queue"] = queue.name;
     definition["dest-predeclared"] = true;
@@ -81,7 +84,7 @@ Json shovel_definition(const Name& queue, const Settings& settings,
 }
 
 std::string entry_exchange_name(const std::string& queue) {
-  return fmt::format("{}to.{:016x}", kTemporaryPrefix, stable_hash(queue));
+  return fmt::format("{}to.{:016x}", runtime::kMigrationPrefix, stable_hash(queue));
 }
 
 Status put_entry_exchange(Api& destination, const Name& queue) {
