@@ -91,6 +91,8 @@ soak-mix: soak-build
 soak-upgrades: soak-build
 	@tools/build_release.sh $(LAST_RELEASE) $(BUILD)/last-release
 	@$(FEATURE_MIX) --old-binary $(BUILD)/last-release/build/ringtail
+	@$(PYTHON) tests/cluster/explain.py --broker-binary $(BUILD)/ringtail \
+	  --old-binary $(BUILD)/last-release/build/ringtail
 	@tools/build_release.sh $(FIRST_RELEASE) $(BUILD)/first-release
 	@$(PYTHON) tests/cluster/upgrade.py --broker-binary $(BUILD)/ringtail \
 	  --old-binary $(BUILD)/first-release/build/ringtail
