@@ -103,6 +103,7 @@ soak-faults: soak-build
 	@$(PYTHON) tests/protocols/failover.py --broker-binary $(BUILD)/ringtail --rounds 20
 	@$(PYTHON) tests/cluster/witness_cuts.py --broker-binary $(BUILD)/ringtail --partitions 63
 	@$(PYTHON) tests/cluster/move.py --broker-binary $(BUILD)/ringtail --million
+	@$(PYTHON) tests/cluster/backup_million.py --broker-binary $(BUILD)/ringtail
 
 soak-damage: soak-build
 	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
