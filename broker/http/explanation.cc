@@ -452,6 +452,12 @@ std::vector<Finding> explain(const QueueFacts& facts, std::uint64_t stalled_afte
   return Explainer(facts, stalled_after_ms).run();
 }
 
+bool may_have_problem(const queue::FlowFacts& flow, std::uint64_t stalled_after_ms) {
+  return flow.stalled_ms >= stalled_after_ms || flow.confirm_wait_ms >= kSlowConfirmMinMs ||
+         flow.full || flow.damaged || !flow.blocked_targets.empty() || is_ongoing(flow.rejected) ||
+         is_ongoing(flow.dropped) || is_ongoing(flow.unrouted);
+}
+
 std::string explain(const UnroutableFacts& facts) {
   const std::uint64_t count = facts.publishes.count;
   const std::string_view were = by_number(count, "was", "were");

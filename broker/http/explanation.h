@@ -85,6 +85,9 @@ struct Finding {
 // `stalled_after_ms` and none was consumed.
 std::vector<Finding> explain(const QueueFacts& facts, std::uint64_t stalled_after_ms);
 
+// A quick test for surveys. False: explain() finds no problem but those of replicas and alarms.
+bool may_have_problem(const queue::FlowFacts& flow, std::uint64_t stalled_after_ms);
+
 struct UnroutableFacts {
   std::string exchange;
   std::optional<std::string> routing_key;  // empty: the user may not see it

@@ -22,6 +22,10 @@ FactReader::FactReader(Call& call) : call_(call), nodes_(call) {
   }
 }
 
+bool FactReader::may_lack_replicas(const QueueRecord& queue) const {
+  return (cut_off_ && queue.view != nullptr) || trouble_of(queue, nodes_) != QueueTrouble::kNone;
+}
+
 ReplicaFacts FactReader::replicas_of(const QueueRecord& queue) const {
   ReplicaFacts facts;
   const QueueTrouble trouble = trouble_of(queue, nodes_);

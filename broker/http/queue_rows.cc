@@ -27,27 +27,6 @@ bool serves(const queue::QueueProcess& queue, runtime::NodeId node) {
   return record.view == nullptr || (record.home == node && !record.view->vacant());
 }
 
-// In no order. The long list grows here, not on the shard.
-std::vector<RecordPtr> records_in(Call& call, const std::vector<std::string>& vhosts) {
-  std::vector<RecordPtr> records;
-  std::vector<RecordPtr> some;
-  Pace pace(kRecordCost);
-  std::size_t place = 0;
-  for (auto vhost = vhosts.begin(); vhost != vhosts.end() && !call.failed();) {
-    const std::size_t portion = pace.portion();
-    call.on_shard(ShardId{0}, [&](BrokerShard& shard) {
-      while (vhost != vhosts.end() && some.size() < portion) {
-        place = shard.view().visit_some_queues(*vhost, place, portion - some.size(),
-                                               [&](const RecordPtr& one) { some.push_back(one); });
-        if (place == 0) ++vhost;
-      }
-    });
-    std::move(some.begin(), some.end(), std::back_inserter(records));
-    some.clear();
-  }
-  return records;
-}
-
 std::vector<std::string> all_vhosts(Call& call) {
   std::vector<std::string> names;
   call.read([&](const View& view) {
@@ -89,6 +68,27 @@ void ask_for_figures(Call& call, std::span<QueueRow* const> rows) {
 }
 
 }  // namespace
+
+// The long list grows here, not on the shard.
+std::vector<RecordPtr> records_in(Call& call, const std::vector<std::string>& vhosts) {
+  std::vector<RecordPtr> records;
+  std::vector<RecordPtr> some;
+  Pace pace(kRecordCost);
+  std::size_t place = 0;
+  for (auto vhost = vhosts.begin(); vhost != vhosts.end() && !call.failed();) {
+    const std::size_t portion = pace.portion();
+    call.on_shard(ShardId{0}, [&](BrokerShard& shard) {
+      while (vhost != vhosts.end() && some.size() < portion) {
+        place = shard.view().visit_some_queues(*vhost, place, portion - some.size(),
+                                               [&](const RecordPtr& one) { some.push_back(one); });
+        if (place == 0) ++vhost;
+      }
+    });
+    std::move(some.begin(), some.end(), std::back_inserter(records));
+    some.clear();
+  }
+  return records;
+}
 
 void for_each_queue(Call& call,
                     const std::function<void(const QueueRecord&, const QueueStats&)>& visit) {

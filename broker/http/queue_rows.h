@@ -45,6 +45,8 @@ void read_figures(Call& call, std::span<QueueRow* const> rows);
 // Whoever asks; of one vhost (empty: of all) and all nodes, by vhost and age.
 std::vector<std::shared_ptr<const cluster::metadata::QueueRecord>> queue_records(
     Call& call, std::string_view vhost);
+// Whoever asks; of these vhosts and all nodes, in no order.
+std::vector<Call::QueuePtr> records_in(Call& call, const std::vector<std::string>& vhosts);
 // A list of the tags of those consumers that do not wait behind a single active one; null where
 // this node does not serve the queue.
 Json active_consumer_tags(Call& call, const cluster::metadata::QueueRecord& queue);

@@ -135,13 +135,17 @@ std::optional<Problem> problem_of(const Call::QueuePtr& queue, const QueueFacts&
   return problem;
 }
 
-// Puts the most serious first, and keeps those that are listed.
-void keep_worst(std::vector<Problem>& problems) {
-  std::sort(problems.begin(), problems.end(), [](const Problem& a, const Problem& b) {
+// Keeps those that are listed, the most serious first. Returns how many others there were.
+std::size_t keep_worst(std::vector<Problem>& problems) {
+  const std::size_t found = problems.size();
+  const auto end =
+      problems.begin() + static_cast<std::ptrdiff_t>(std::min(found, kProblemsListedMax));
+  std::partial_sort(problems.begin(), end, problems.end(), [](const Problem& a, const Problem& b) {
     return std::tie(a.finding.cause, b.messages, a.queue->vhost, a.queue->name) <
            std::tie(b.finding.cause, a.messages, b.queue->vhost, b.queue->name);
   });
-  problems.resize(std::min(problems.size(), kProblemsListedMax));
+  problems.erase(end, problems.end());
+  return found - problems.size();
 }
 
 // The problems of one node or of several, in the form in which nodes exchange them.
@@ -193,7 +197,10 @@ void add_served_queues(Call& call, FactReader& reader, const std::set<std::strin
   std::deque<std::tuple<Call::QueuePtr, queue::QueueStats, queue::FlowFacts>> surveyed;
   visit_served_queues(call, [&](const queue::QueueProcess& process) {
     if (!vhosts.contains(process.record().vhost)) return;
-    surveyed.emplace_back(process.shared_record(), process.stats(), process.flow_facts());
+    queue::FlowFacts flow = process.flow_facts();
+    if (may_have_problem(flow, stalled_after_ms) || reader.may_lack_replicas(process.record())) {
+      surveyed.emplace_back(process.shared_record(), process.stats(), std::move(flow));
+    }
   });
   std::vector<Problem> problems;
   for (auto& [queue, stats, flow] : surveyed) {
@@ -204,9 +211,7 @@ void add_served_queues(Call& call, FactReader& reader, const std::set<std::strin
       problems.push_back(std::move(*problem));
     }
   }
-  const std::size_t found = problems.size();
-  keep_worst(problems);
-  list.add_unlisted(found - problems.size());
+  list.add_unlisted(keep_worst(problems));
   for (const Problem& suspect : problems) {
     const std::optional<QueueFacts> facts = reader.served_here(*suspect.queue);
     if (!facts) continue;
@@ -216,20 +221,19 @@ void add_served_queues(Call& call, FactReader& reader, const std::set<std::strin
 }
 
 // Those that no node has reported on, as far as the metadata shows a problem.
-void add_unreported_queues(Call& call, const FactReader& reader, std::string_view vhost,
+void add_unreported_queues(Call& call, const FactReader& reader,
+                           const std::vector<std::string>& vhosts,
                            const std::set<std::string>& reporters, ProblemList& list) {
   std::vector<Problem> problems;
-  for (const QueueRow& row : queue_rows(call, vhost)) {
-    const QueueTrouble trouble = trouble_of(*row.record, reader.nodes());
+  for (const Call::QueuePtr& queue : records_in(call, vhosts)) {
+    const QueueTrouble trouble = trouble_of(*queue, reader.nodes());
     if (trouble == QueueTrouble::kNone || trouble == QueueTrouble::kUnderRepair) continue;
-    const QueueFacts facts = reader.declared(*row.record);
-    const bool vacant = row.record->view != nullptr && row.record->view->vacant();
+    const QueueFacts facts = reader.declared(*queue);
+    const bool vacant = queue->view != nullptr && queue->view->vacant();
     if (!vacant && reporters.contains(facts.replicas.master)) continue;
-    if (auto problem = problem_of(row.record, facts, 0)) problems.push_back(std::move(*problem));
+    if (auto problem = problem_of(queue, facts, 0)) problems.push_back(std::move(*problem));
   }
-  const std::size_t found = problems.size();
-  keep_worst(problems);
-  list.add_unlisted(found - problems.size());
+  list.add_unlisted(keep_worst(problems));
   for (const Problem& problem : problems) list.add(problem);
 }
 
@@ -251,7 +255,7 @@ Response problems_response(Call& call, const std::string& vhost) {
     list.merge(share.json);
     reporters.insert(share.node);
   }
-  add_unreported_queues(call, reader, vhost, reporters, list);
+  add_unreported_queues(call, reader, names, reporters, list);
   Json answer = list.json();
   name_clients(call, answer["queues"], "summary");
   answer["complete"] = std::ranges::all_of(reader.nodes().all(), [&](const ClusterNode& node) {

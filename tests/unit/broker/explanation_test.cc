@@ -44,6 +44,10 @@ struct Facts : QueueFacts {
     QueueFacts survey = *this;
     survey.holders.clear();
     CHECK(explain(survey, kMinuteMs).front().problem == findings.front().problem);
+    const Finding& first = findings.front();
+    if (first.problem && flow && first.cause >= Cause::kRejecting) {
+      CHECK(may_have_problem(*flow, kMinuteMs));
+    }
     std::string all;
     for (const Finding& one : findings) {
       CHECK(cause_named(name_of(one.cause)) == one.cause);
@@ -59,6 +63,7 @@ TEST_CASE_FIXTURE(Facts, "explanation: a busy queue with a backlog has no proble
   stall(1'000'000, 20);
   hold(HolderState::kAtPrefetch, 5, 5, 40);
   rate(queue::MessageEvent::kAck) = 120;
+  CHECK(!may_have_problem(*flow, kMinuteMs));
   CHECK(text() ==
         "The queue has 1,000,000 messages ready and 5 unacknowledged, and 120.0 a second are "
         "consumed.");
