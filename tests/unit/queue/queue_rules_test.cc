@@ -92,7 +92,7 @@ struct RulesFixture : test::Fixture {
 
 // --- expiry -------------------------------------------------------------------------------------
 
-TEST_CASE_FIXTURE(RulesFixture, "a plain queue has no timers, and reads the clock once a letter") {
+TEST_CASE_FIXTURE(RulesFixture, "a plain queue has no timers, and reads no clock per message") {
   const Qid qid = declare("q");
   publish(qid, {"a", "b"});
   channel.consume(qid, 1);
@@ -102,7 +102,10 @@ TEST_CASE_FIXTURE(RulesFixture, "a plain queue has no timers, and reads the cloc
   requeue(qid, {tokens[0]});
   channel.ack(qid, {tokens[1]});
   publish(qid, {"c"});
-  CHECK(env.clock_reads == 6);  // when it begins, and for its rates, however much a letter has
+  // Twice when it begins, once for each of five letters and three batches, once more for the Ack.
+  CHECK(env.clock_reads == 11);
+  publish(qid, std::vector<std::string>(100, "d"));
+  CHECK(env.clock_reads == 13);
   CHECK(env.timer_starts == 0);
 }
 
