@@ -132,7 +132,7 @@ class Chain : private Ledgers {
   static Json remote_uris() {
     Json uris = Json::array();
     for (std::uint32_t number = 1; number <= 3; ++number) {
-      uris.push_back(fmt::format("amqp://{}?heartbeat=2", BrokerCluster::address_of(number)));
+      uris.push_back(fmt::format("amqp://{}/%2F?heartbeat=2", BrokerCluster::address_of(number)));
     }
     return uris;
   }
