@@ -105,6 +105,11 @@ def await_tapped(broker, exchange, key):
         for row in broker.api('GET', path_of('exchanges', '/', exchange, 'bindings', 'source'))))
 
 
+def running_instance(broker):
+    return next((row['instance'] for row in broker.api('GET', 'shovels')
+                 if (row['name'], row['state']) == ('migrate-broadcasts', 'running')), None)
+
+
 def check_broadcasts(move, publisher, stays, stays_queue):
     """One of two subscribers has moved. Each gets every message once, from either publisher."""
     moved = App(move.new)
@@ -179,11 +184,14 @@ def a_migrated_queue_gets_no_second_copy(arguments):
         bind(move.old, 'events', 'audit', '#')
         with move.follow() as run:
             moved, publisher = App(move.new), App(move.old)
+            first = running_instance(move.new)
             declare(move.new, 'new')
             bind(move.new, 'events', 'new', 'order.*')
             private = moved.subscribe('events', 'order.paid')
             await_tapped(move.old, 'events', 'order.*')
             await_tapped(move.old, 'events', 'order.paid')
+            move.new.await_that('the shovel knows the new queue',
+                                lambda: running_instance(move.new) not in (None, first))
             for key in ('order.made', 'order.paid', 'other'):
                 publisher.publish('events', key, key.encode())
             expect(moved.bodies(private, 1), [b'order.paid'], 'the exclusive queue')
