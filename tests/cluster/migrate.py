@@ -178,7 +178,7 @@ def cancel_undoes_an_interrupted_run(arguments):
 def queues_take_turns_within_a_connection_limit(arguments):
     names = [f'q{i}' for i in range(6)]
     with brokers(arguments) as (old, new, source), BulkClient(old, 1) as client:
-        old.api('PUT', 'vhost-limits/%2F/max-connections', {'value': 7})
+        old.api('PUT', 'vhost-limits/%2F/max-connections', {'value': 5})
         for name in names:
             declare(old, name)
             client.publish(numbered(name, range(5)))
@@ -197,7 +197,7 @@ def queues_take_turns_within_a_connection_limit(arguments):
             new.await_that('every queue gets another turn', lambda: have_arrived(6))
             old.connect(1).close()
             run.interrupt()
-            expect('max-connections 7, 1 in use' in run.output(), True, 'the limit in the plan')
+            expect('max-connections 5, 1 in use' in run.output(), True, 'the limit in the plan')
         expect(most, 2, 'shovels at once')
 
 
