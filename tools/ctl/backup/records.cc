@@ -82,7 +82,7 @@ bool RecordReader::at_end() { return in_.peek() == std::istream::traits_type::eo
 
 Status RecordReader::read_header() {
   std::string bytes;
-  const Status status = get(kMagic.size(), bytes);
+  Status status = get(kMagic.size(), bytes);
   if (status.code() == Code::kIo) return status;
   if (!status.ok() || bytes != kMagic) return {Code::kCorrupt, "it is not a Ringtail backup"};
   RT_TRY(get(4, bytes));
