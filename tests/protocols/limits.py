@@ -461,13 +461,17 @@ def amqp10_transfers_after_an_alarm_may_take_an_eighth_of_the_watermark(node):
 
 
 @row(32)
-def amqp10_responses_and_replies_without_credit(node):
+def amqp10_responses_without_credit(node):
     with Amqp10(node.at('amqp'), ('none', 'secret')) as client:
         client.attach(0, '/management', name='pair')
         client.attach(1, '/management', receives=True, name='pair')
         for _ in range(141):
             client.publish(0, management_request(PART))
         expect(condition_of(client.reply(DETACH)[2]), LIMIT_EXCEEDED, 'the link of responses')
+
+
+@row(32)
+def amqp10_replies_without_credit(node):
     with Amqp10(node.at('amqp')) as client:
         client.attach(0, client.attach(1, None, True, True, described(
             SOURCE, *[None] * 4, True, *[None] * 5, symbol('rabbitmq:volatile-queue')))[5].value[0])
