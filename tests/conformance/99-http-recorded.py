@@ -170,6 +170,13 @@ POST /queues/V/none/get {"count": 1, "ackmode": "ack_requeue_true", "encoding": 
 '''.strip().splitlines()
 
 
+def of_own_vhost(value):
+    """Other scripts run at the same time, and listings of all vhosts include their objects."""
+    if not isinstance(value, list):
+        return value
+    return [row for row in value if not isinstance(row, dict) or row.get('vhost', 'V') == 'V']
+
+
 def answers(scene):
     """{request: {member: type or value}}, 'status' among them."""
     names = {'NODE': scene.node, 'USER': USER_NAME, 'CONNECTION': scene.connection,
@@ -181,7 +188,8 @@ def answers(scene):
                         lambda name: names[name[1]], path)
         answer = admin(method, filled, *(json.loads(text) for text in body))
         text = answer.body.decode().replace(scene.v.name, 'V').replace(ADMIN[0], 'ADMIN')
-        found[request] = {'status': answer.status, **(members(json.loads(text)) if text else {})}
+        found[request] = {'status': answer.status,
+                          **(members(of_own_vhost(json.loads(text))) if text else {})}
     return found
 
 
