@@ -218,7 +218,8 @@ std::uint64_t Master::tick_ms() const {
   const std::uint64_t at_rest = consumers_due_ms_ == 0 ? 0 : kMirrorAskAgainMs;
   if (view.members.size() == 1 && settling_.empty() && noting_.empty()) return at_rest;
   const bool soon = fenced_ || member.committed() < member.log().last().number ||
-                    !settling_.empty() || !noting_.empty() || brings_older(view);
+                    !settling_.empty() || !noting_.empty() || brings_older(view) ||
+                    slaves_hold_burst();
   if (soon) return kMirrorTickMs;
   return view.members.back().in_sync ? at_rest : kMirrorAskAgainMs;
 }
@@ -226,6 +227,9 @@ std::uint64_t Master::tick_ms() const {
 void Master::tick() {
   if (fenced_ && holds_lease()) process_->may_go_on();
   if (consumers_due_ms_ != 0 && copy_.now_ms() >= consumers_due_ms_) end_grace();
+  if (!slaves_hold_burst()) return;
+  announcement_due_ = true;
+  copy_.ask_turn();
 }
 
 void Master::end_grace() {

@@ -121,6 +121,8 @@ class Master final : private MasterRing {
   std::size_t take_repeats(const Publish& letter, const Producers::State& known);
   void take_new(Publish& letter, const Producer& producer, std::size_t skip);
   void flush_batch();
+  void count_unannounced(const PublishesUnderWay::Batch& applied);
+  bool slaves_hold_burst() const;
   void settle();
   void refuse_below_minimum(const Settling& publishes);
   void let_letters_go();
@@ -148,6 +150,10 @@ class Master final : private MasterRing {
   bool serves_ = false;
   ChangesWriter writer_;  // of this turn
   bool writes_expiries_ = false;
+  // Of the messages that were applied after the last entry was made. Slaves may not page them out
+  // until the next entry's `sure` covers them, so an idle queue sends an empty one.
+  std::uint64_t unannounced_bytes_ = 0;
+  bool announcement_due_ = false;
   PublishesUnderWay under_way_;
   DeliveryMarks marks_;
   runtime::Fifo<Settling> settling_;

@@ -15,6 +15,8 @@ namespace {
 
 // An entry of a turn that has more is followed by another one.
 constexpr std::size_t kBatchOctets = 512U << 10;
+// Less than this for each idle queue is not worth a ring entry.
+constexpr std::uint64_t kAnnouncedBurstBytes = 16 * 1024;
 
 }  // namespace
 
@@ -162,7 +164,9 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
 
 // The gathered changes become an entry of the log.
 void Master::flush_batch() {
-  if (writer_.empty() && !marks_.due()) return;
+  if (writer_.empty() && !marks_.due() && !announcement_due_) return;
+  announcement_due_ = false;
+  unannounced_bytes_ = 0;
   const std::uint64_t next = process_->next_number() + under_way_.messages_in_log();
   // Who consumes gets what is published here as soon as it is committed.
   if (process_->has_consumers()) {
@@ -183,6 +187,17 @@ void Master::flush_batch() {
 
 // --- what is committed --------------------------------------------------------------------------
 
+void Master::count_unannounced(const PublishesUnderWay::Batch& applied) {
+  for (const MessageRef& message : applied.messages) {
+    if (unannounced_bytes_ >= kAnnouncedBurstBytes) return;
+    unannounced_bytes_ += message->footprint();
+  }
+}
+
+bool Master::slaves_hold_burst() const {
+  return unannounced_bytes_ >= kAnnouncedBurstBytes && copy_.view().members.size() > 1;
+}
+
 // MR1
 void Master::apply(gm::Number entry) {
   const std::uint64_t before = std::exchange(copy_.mark, marks_.committed(entry, copy_.mark));
@@ -190,6 +205,7 @@ void Master::apply(gm::Number entry) {
     PublishesUnderWay::Batch one = under_way_.take_first();
     const std::uint64_t first = one.messages.empty() ? 0 : one.first;
     if (one.producer.is_queue()) process_->begin_source(one.producer.queue(), one.up_to);
+    count_unannounced(one);
     process_->publish_committed(one.messages, one.terms);
     // It may have gone meanwhile.
     if (copy_.producers.find(one.producer) != nullptr) {

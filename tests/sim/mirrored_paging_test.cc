@@ -1,6 +1,7 @@
 // Copies of a queue whose messages are on the disks alone, but for a few.
 #include <algorithm>
 
+#include "broker/runtime/memory_gauge.h"
 #include "tests/sim/mirror_world.h"
 
 namespace ringtail::queue::test {
@@ -101,6 +102,23 @@ TEST_CASE("a slave with a backlog on its disk leads with all of it") {
   stage.kill(2);
   stage.check_drained();
   CHECK(stage.segments(3) <= 1);
+}
+
+TEST_CASE("slaves page out the last publish of a queue that stays idle") {
+  constexpr std::int64_t kBodyBytes = 1'000'000;
+  Stage stage;
+  const auto memory_after_publish = [&stage](std::size_t bytes) {
+    stage.padding = "*" + std::string(bytes, '.');
+    stage.publish(1);
+    stage.expected.back().resize(stage.expected.back().find('*'));
+    stage.wait();
+    return runtime::MemoryGauge::total();
+  };
+  memory_after_publish(kBodyBytes);  // the journals' buffers grow once
+  const std::int64_t before = memory_after_publish(0);
+  CHECK(memory_after_publish(kBodyBytes) - before < kBodyBytes);
+  stage.kill(1);
+  stage.check_drained();
 }
 
 TEST_CASE("released bodies come back after a requeue, a transfer, a failover and a sync") {
