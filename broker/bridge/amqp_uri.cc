@@ -170,17 +170,17 @@ runtime::Status read_uri_parameter(std::string_view key, std::string_view text, 
   }
   std::string value;
   RT_TRY(decode_part(text, "query", value));
-  uri.extended |= !is_first;
   if (!is_number && !is_tls) return add_mechanism(value, is_first, uri);
-  if (is_first && is_number) return read_number_parameter(key, value, uri);
-  if (is_first && uri.tls) return read_tls_parameter(key, value, uri);
+  if (is_number) return read_number_parameter(key, value, uri);
+  if (uri.tls) return read_tls_parameter(key, value, uri);
   // It is still a secret, which listings must hide.
   if (key == "password" && uri.key_password.empty()) uri.key_password = value;
   ignore_parameter(key, uri);
   return {};
 }
 
-// As in RabbitMQ, the first value of a parameter counts, and unknown parameters are ignored.
+// Unknown parameters are ignored, as in RabbitMQ. The last value of a repeated one counts: stored
+// definitions rely on that, although RabbitMQ takes the first.
 runtime::Status read_query(std::string_view query, AmqpUri& uri) {
   std::set<std::string_view> seen;
   while (!query.empty()) {

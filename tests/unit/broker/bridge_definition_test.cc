@@ -77,7 +77,6 @@ TEST_CASE("amqp uri: the forms that RabbitMQ accepts") {
   CHECK(extended("amqp://h/a@b").shown == "amqp://h/a%40b");
   CHECK(extended("amqp://h%2D1").host == "h-1");
   CHECK(extended("amqps://h?depth=3").depth == 3);
-  CHECK(extended("amqp://h?heartbeat=1&heartbeat=x").heartbeat_s == 1);
   CHECK(extended("amqp://h?connection_timeout=0").connection_timeout_ms == 30000);
   CHECK(extended("amqps://h?keyfile=k").key_file.empty());
   CHECK(extended("amqps://h?auth_mechanism=external&auth_mechanism=amqplain").mechanisms ==
@@ -91,6 +90,15 @@ TEST_CASE("amqp uri: the forms that RabbitMQ accepts") {
   CHECK_FALSE(parse_amqp_uri("amqps://u:p@h/v?verify=verify_none&heartbeat=0").value().extended);
   CHECK_FALSE(parse_amqp_uri("amqp://h?auth_mechanism=crdemo").ok());
   CHECK_FALSE(parse_amqp_uri("amqp://u/s:SECRET@h").ok());
+}
+
+TEST_CASE("amqp uri: the last value of a repeated parameter counts, at every feature level") {
+  const auto uri =
+      parse_amqp_uri("amqps://h?verify=verify_none&heartbeat=1&verify=verify_peer&heartbeat=2");
+  REQUIRE(uri.ok());
+  CHECK(uri.value().verify);
+  CHECK(uri.value().heartbeat_s == 2);
+  CHECK_FALSE(uri.value().extended);
 }
 
 runtime::Result<ShovelDefinition> shovel_with(
