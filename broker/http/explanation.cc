@@ -202,6 +202,21 @@ class Explainer {
     return limits.empty() ? "a former length limit" : "its limit of " + enumeration(limits, "or");
   }
 
+  // Drops are forgotten a minute after the last one.
+  void explain_full_drop_head() {
+    using cluster::metadata::Overflow;
+    const auto& options = facts_.options;
+    if (options.overflow.value_or(Overflow::kDropHead) != Overflow::kDropHead ||
+        stats_.messages_ready == 0 ||
+        (stats_.messages_ready < options.max_length.value_or(UINT64_MAX) &&
+         stats_.message_bytes_ready < options.max_length_bytes.value_or(UINT64_MAX))) {
+      return;
+    }
+    add(Cause::kDropping, false,
+        fmt::format("The queue is at {}, so the next publish {} its oldest message.",
+                    limit_phrase(), options.dead_letter_exchange ? "dead-letters" : "drops"));
+  }
+
   void explain_limits() {
     constexpr const char* kAdvice = "Consume faster, or raise the limit.";
     const bool limited = facts_.options.max_length || facts_.options.max_length_bytes;
@@ -217,7 +232,7 @@ class Explainer {
       add(Cause::kRejecting, true,
           fmt::format("The queue is at {} and rejects publishes.", limit_phrase()), kAdvice);
     }
-    if (flow_.dropped.count == 0) return;
+    if (flow_.dropped.count == 0) return explain_full_drop_head();
     const bool problem = limited && is_ongoing(flow_.dropped);
     add(Cause::kDropping, problem,
         fmt::format("The queue reached {} and has {} {} from its head {}.", limit_phrase(),

@@ -125,6 +125,16 @@ TEST_CASE_FIXTURE(Facts, "explanation: a queue without a consumer may wait by de
   CHECK(!explain(*this, kMinuteMs).front().problem);
 }
 
+TEST_CASE_FIXTURE(Facts, "explanation: a full drop-head queue is named without recent drops") {
+  options.max_length = 3;
+  stall(2, 10);
+  CHECK(text() == "The queue has 2 ready messages and no consumer.");
+  stall(3, 10);
+  CHECK(text() ==
+        "The queue is at its limit of 3 messages, so the next publish drops its oldest message.\n"
+        "The queue has 3 ready messages and no consumer.");
+}
+
 TEST_CASE_FIXTURE(Facts, "explanation: rejections stop being a problem when they are over") {
   options.max_length = 100;
   options.max_length_bytes = 4096;
