@@ -2,6 +2,8 @@
 """Online backups: what they hold, what a failover does to them, and what a restore refuses.
 With --write-fixture, the given programs write fixtures/backup-1.backup."""
 
+import base64
+import http.client
 import json
 import os
 import pathlib
@@ -276,6 +278,69 @@ def a_restore_neither_drops_nor_repeats(arguments):
         site.await_messages('other', 60)
 
 
+def a_chosen_queue_brings_the_targets_of_its_dead_letters(arguments):
+    with Site(arguments) as site:
+        site.start_stopped()
+        site.ctl(1, 'set_policy', 'onward', '^retry$', json.dumps(
+            {'dead-letter-exchange': '', 'dead-letter-routing-key': 'parked'}))
+        site.declare(1, 'q', {'x-dead-letter-exchange': 'dlx', 'x-dead-letter-routing-key': 'q'})
+        for name in ('retry', 'parked', 'unrelated'):
+            site.declare(1, name)
+        with site.connect(1) as connection:
+            channel = connection.channel()
+            channel.exchange_declare('dlx', 'direct', durable=True)
+            channel.queue_bind('retry', 'dlx', 'q')
+            channel.queue_bind('unrelated', 'dlx', 'other')
+            site.publish(1, 'q', [1])
+            site.publish(1, 'parked', [2])
+            path = site.path('q.backup')
+            site.ctl(1, 'backup', path)
+            channel.exchange_delete('dlx')
+            for name in ('q', 'retry', 'parked', 'unrelated'):
+                channel.queue_delete(name)
+        notes = site.report('restore_backup', path, 'q')['notes']
+        for name, target in (('q', 'retry'), ('retry', 'parked')):
+            reject_all(site, name)
+            site.await_messages(target, 1)
+        expect((site.drain(1, 'parked'), site.queue('unrelated')), ([1], {}), 'the other queues')
+        expect([("'parked'" in note, "'retry'" in note) for note in notes], [(True, True)], notes)
+
+
+def no_option_is_ignored(arguments):
+    with Site(arguments) as site:
+        site.start_stopped()
+        path = site.path('shop.backup')
+        site.ctl(1, 'add_vhost', 'shop')
+        site.ctl(1, 'add_user', 'clerk', 'secret')
+        site.ctl(1, 'set_permissions', '-p', 'shop', 'clerk', '.*', '.*', '.*')
+        site.ctl(1, 'backup', path, '--vhost', 'shop', code=64)
+        site.ctl(1, 'backup', path)
+        site.ctl(1, 'verify_backup', path, '--vhost', 'shop', code=64)
+        site.ctl(1, 'delete_vhost', 'shop')
+        site.ctl(1, 'delete_user', 'clerk')
+        before = site.ctl(1, 'export_definitions', '-')
+        refusal = site.ctl(1, 'restore_backup', path, '--node-map', 'typo=' + site.name(1), code=65)
+        expect("'typo'" in refusal, True, refusal)
+        report = site.report('restore_backup', path, '--vhost', 'shop', '--dry-run')
+        expect((report['missing_definitions'] > 0, ["'clerk'" in one for one in report['notes']]),
+               (True, [True]), report)
+        os.truncate(path, os.path.getsize(path) - 1)
+        site.ctl(1, 'restore_backup', path, '--dry-run', code=65)
+        expect(site.ctl(1, 'export_definitions', '-'), before, 'the definitions')
+
+
+def an_oversized_page_is_refused_before_it_is_read(arguments):
+    with Site(arguments) as site:
+        site.start_stopped()
+        site.declare(1, 'q')
+        connection = http.client.HTTPConnection(site.addresses[1], site.management, timeout=30)
+        connection.request('POST', '/api/backup/queues/%2F/q/messages?source=1&first=1', headers={
+            'Authorization': 'Basic ' + base64.b64encode(b'guest:guest').decode(),
+            'Content-Length': str(520 * 2**20 + 1)})
+        expect(connection.getresponse().status, 413, 'the status')
+        connection.close()
+
+
 def time_goes_on_unless_it_is_kept(arguments):
     with Site(arguments) as site:
         site.start_stopped()
@@ -356,6 +421,8 @@ CASES = [every_kind_of_message_is_restored_elsewhere, the_first_format_is_restor
          a_backup_under_load_outlasts_a_failover,
          messages_that_move_to_a_queue_already_read_are_saved,
          a_backlog_on_disk_and_large_messages_are_saved, a_restore_neither_drops_nor_repeats,
+         a_chosen_queue_brings_the_targets_of_its_dead_letters, no_option_is_ignored,
+         an_oversized_page_is_refused_before_it_is_read,
          time_goes_on_unless_it_is_kept, a_damaged_file_changes_nothing,
          an_unavailable_queue_fails_the_backup_unless_it_is_skipped]
 

@@ -80,6 +80,9 @@ int take_backup(Context& context) {
   std::uint32_t patience_s = kDefaultPatienceS;
   int code = kExitOk;
   if (!context.number("patience", patience_s, code)) return code;
+  if (context.line.has("vhost")) {
+    return context.misused("A backup covers all virtual hosts. restore_backup takes --vhost.");
+  }
   const bool to_output = context.argument(0) == "-";
   if (to_output && output_is_terminal()) {
     return context.misused("A backup is binary: name a file, or redirect standard output.");
@@ -107,6 +110,9 @@ int take_backup(Context& context) {
 }
 
 int verify_backup(Context& context) {
+  if (context.line.has("vhost")) {
+    return context.misused("verify_backup checks the whole file, so it takes no --vhost.");
+  }
   std::unique_ptr<std::istream> file;
   if (context.argument(0) != "-") {
     auto opened = open_input(context.argument(0));
@@ -180,6 +186,27 @@ void print_report(Context& context, const RestoreReport& report, bool complete) 
   }
 }
 
+int print_dry_run(Context& context, const Restore& restore, const Contents& contents) {
+  const RestoreReport& report = restore.report();
+  std::vector<std::string> notes = warnings_of(contents);
+  notes.insert(notes.end(), report.notes.begin(), report.notes.end());
+  if (context.json()) {
+    context.out << json_line({{"result", "ok"},
+                              {"queues", report.queues},
+                              {"missing_definitions", restore.missing_definition_count()},
+                              {"restored_earlier", report.earlier},
+                              {"not_restored", report.left},
+                              {"notes", notes}})
+                << '\n';
+    return kExitOk;
+  }
+  for (const std::string& note : notes) context.err << "Note: " << note << '\n';
+  context.out << fmt::format("Dry run: nothing was changed. It would restore {} and {} of {}\n",
+                             counted(restore.missing_definition_count(), "definition"),
+                             counted(report.left, "message"), counted(report.queues, "queue"));
+  return kExitOk;
+}
+
 int run_restore(Context& context, const RestoreOptions& options, std::uint32_t patience_s) {
   constexpr std::string_view kUnchanged = "\nNothing was changed.";
   const auto file = open_rewindable(context);
@@ -192,6 +219,7 @@ int run_restore(Context& context, const RestoreOptions& options, std::uint32_t p
   if (const Status prepared = restore.prepare(); !prepared.ok()) {
     return fail_with(context, prepared, kUnchanged);
   }
+  if (context.line.has("dry-run")) return print_dry_run(context, restore, contents.value());
   in.clear();
   in.seekg(0);
   const Status status = restore.run(in);
@@ -250,11 +278,13 @@ std::span<const Command> backup_commands() {
               "Needs no node. --list prints the queues and their message counts."},
       Command{kGroup, "restore_backup",
               "<file | \"-\"> [--vhost <vhost>] [<queue> ...] [--append] [--keep-time-left] "
-              "[--repeat <n>] [--node-map <from=to,...>] [--patience <s>]",
+              "[--repeat <n>] [--node-map <from=to,...>] [--patience <s>] [--dry-run]",
               "Restores a backup, one vhost of it or chosen queues", 1, kAnyNumber,
-              "vhost append keep-time-left repeat node-map patience", backup::restore_backup,
+              "vhost append keep-time-left repeat node-map patience dry-run",
+              backup::restore_backup,
               "Verifies the file, creates the definitions that are missing, and appends the\n"
               "messages. A second run continues the first one and restores no message twice.\n"
+              "--dry-run         make all checks and report what is missing; change nothing\n"
               "--append          restore also into queues that have messages\n"
               "--keep-time-left  do not count the time since the backup for TTLs and delays\n"
               "--repeat          restore messages once more: 1 the first time, then 2, and so on\n"

@@ -87,6 +87,11 @@ Status Restore::plan_definitions(const Json& listing) {
   std::sort(former.begin(), former.end());
   std::map<std::string, std::string> chosen = options_.node_map;
   for (const auto& [from, to] : chosen) {
+    if (!std::binary_search(former.begin(), former.end(), from)) {
+      return {Code::kNotFound,
+              fmt::format("--node-map names '{}', but the backup's nodes are {}", from,
+                          cell_text(fmt::to_string(fmt::join(former, ", "))))};
+    }
     if (std::binary_search(nodes.begin(), nodes.end(), to)) continue;
     return {Code::kNotFound, fmt::format("--node-map names '{}', but the cluster's nodes are {}",
                                          to, fmt::join(nodes, ", "))};
@@ -98,8 +103,17 @@ Status Restore::plan_definitions(const Json& listing) {
   const Result<Reply> existing = cluster_.require(
       {.method = "GET", .path = "definitions", .timeout_ms = migrate::kDefinitionsTimeoutMs});
   RT_TRY(existing.status());
-  missing_ = missing_definitions(contents_, options_.selection, existing.value().json(), map);
+  MissingDefinitions missing =
+      missing_definitions(contents_, options_.selection, existing.value().json(), map);
+  missing_ = std::move(missing.sections);
+  report_.notes = std::move(missing.notes);
   return {};
+}
+
+std::uint64_t Restore::missing_definition_count() const {
+  std::uint64_t count = 0;
+  for (const Json& section : missing_) count += section.size();
+  return count;
 }
 
 Status Restore::run(std::istream& file) {
@@ -125,7 +139,7 @@ Status Restore::create_definitions() {
     report_.problems.push_back(
         fmt::format("queue {}: {}", describe(saved.name), reply.value().reason()));
   }
-  for (const Json& section : missing_) report_.definitions += section.size();
+  report_.definitions = missing_definition_count();
   const auto links = static_cast<std::uint64_t>(
       std::count_if(missing_["parameters"].begin(), missing_["parameters"].end(),
                     [](const Json& one) { return migrate::flag_at(one, "paused"); }));

@@ -1,6 +1,7 @@
 #include "tools/ctl/backup/selection.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -8,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "tools/ctl/backup/onward_routes.h"
 #include "tools/ctl/table.h"
 
 namespace ringtail::ctl::backup {
@@ -39,7 +41,9 @@ std::set<std::string> names_in(const Json& rows) {
 class DefinitionFilter {
  public:
   DefinitionFilter(const Contents& contents, const Selection& selection, const Json& existing)
-      : selection_(selection), users_(names_in(field(existing, "users"))) {
+      : selection_(selection),
+        users_(names_in(field(existing, "users"))),
+        onward_(contents.definitions, selection.vhost.value_or("")) {
     vhost_exists_ = names_in(field(existing, "vhosts")).contains(selection.vhost.value_or(""));
     for (const Json& binding : field(contents.definitions, "bindings")) {
       if (is_in_vhost(binding) && leads_to_chosen(binding)) {
@@ -47,9 +51,9 @@ class DefinitionFilter {
       }
     }
     for (const SavedQueue& saved : contents.queues) {
-      if (saved.delayed_exchange && selection.includes(saved)) {
-        exchanges_.insert(*saved.delayed_exchange);
-      }
+      if (selection.queues.empty() || !selection.includes(saved)) continue;
+      saved.delayed_exchange ? onward_.follow_exchange(*saved.delayed_exchange)
+                             : onward_.follow_queue(saved.name.name);
     }
   }
 
@@ -62,12 +66,18 @@ class DefinitionFilter {
       return !vhost_exists_ && users_.contains(text_at(object, "user"));
     }
     if (selection_.queues.empty()) return true;
-    if (section == "queues") return selection_.queues.contains(name);
-    if (section == "exchanges") return exchanges_.contains(name);
-    if (section == "bindings") return leads_to_chosen(object);
+    if (section == "queues") return onward_.has_queue(name);
+    if (section == "exchanges") return exchanges_.contains(name) || onward_.has_exchange(name);
+    if (section == "bindings") return leads_to_chosen(object) || onward_.has_binding(object);
     // In a vhost that is in use, a policy would also apply to queues that were not chosen.
     return !vhost_exists_ &&
            (section == "policies" || text_at(object, "component") == "operator_policy");
+  }
+
+  // Whether it would be selected if the cluster had the user.
+  bool lacks_user_of(const Json& permission) const {
+    return !vhost_exists_ && is_in_vhost(permission) &&
+           !users_.contains(text_at(permission, "user"));
   }
 
  private:
@@ -81,7 +91,8 @@ class DefinitionFilter {
 
   const Selection& selection_;
   const std::set<std::string> users_;
-  std::set<std::string> exchanges_;
+  OnwardRoutes onward_;
+  std::set<std::string> exchanges_;  // to which the chosen queues are bound
   bool vhost_exists_ = false;
 };
 
@@ -97,6 +108,27 @@ void adapt(std::string_view section, Json& object, migrate::NodeMap& nodes) {
   // A copy of a cluster must not start to consume from the original's sources.
   const std::string component = text_at(object, "component");
   if (component == "shovel" || component == "federation-upstream") object["paused"] = true;
+}
+
+std::vector<std::string> notes_on(const Contents& contents, const Selection& selection,
+                                  const DefinitionFilter& filter, const Json& missing) {
+  std::vector<std::string> notes;
+  const auto note = [&notes](std::string_view text, const std::vector<std::string>& names) {
+    if (!names.empty()) notes.push_back(fmt::format("{}: '{}'", text, fmt::join(names, "', '")));
+  };
+  std::vector<std::string> users;
+  for (const Json& permission : field(contents.definitions, "permissions")) {
+    if (filter.lacks_user_of(permission)) users.push_back(cell_text(field(permission, "user")));
+  }
+  note("These users do not exist here, so their permissions are not restored", users);
+  std::vector<std::string> targets;
+  for (const Json& queue : field(missing, "queues")) {
+    if (selection.queues.empty() || selection.queues.contains(text_at(queue, "name"))) continue;
+    targets.push_back(cell_text(field(queue, "name")));
+  }
+  note("These targets of dead letters or delayed messages are created without their messages",
+       targets);
+  return notes;
 }
 
 }  // namespace
@@ -121,8 +153,8 @@ runtime::Status Selection::check(const Contents& contents) const {
           "the backup has no queue " + migrate::describe({*vhost, *lacking.begin()})};
 }
 
-Json missing_definitions(const Contents& contents, const Selection& selection, const Json& existing,
-                         migrate::NodeMap& nodes) {
+MissingDefinitions missing_definitions(const Contents& contents, const Selection& selection,
+                                       const Json& existing, migrate::NodeMap& nodes) {
   const DefinitionFilter filter(contents, selection, existing);
   Json missing = Json::object();
   for (const char* section : kDefinitionSections) {
@@ -139,7 +171,8 @@ Json missing_definitions(const Contents& contents, const Selection& selection, c
     }
     missing[section] = std::move(list);
   }
-  return missing;
+  std::vector<std::string> notes = notes_on(contents, selection, filter, missing);
+  return {std::move(missing), std::move(notes)};
 }
 
 }  // namespace ringtail::ctl::backup

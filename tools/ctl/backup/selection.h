@@ -4,6 +4,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "broker/runtime/status.h"
 #include "tools/ctl/backup/contents.h"
@@ -20,9 +21,14 @@ struct Selection {
   runtime::Status check(const Contents& contents) const;
 };
 
+struct MissingDefinitions {
+  Json sections;  // it has every section
+  std::vector<std::string> notes;
+};
+
 // The selected definitions that are not among the `existing` ones, ready to be imported: with the
-// destination's node names, and with shovels and federation upstreams paused. It has every section.
-Json missing_definitions(const Contents& contents, const Selection& selection, const Json& existing,
-                         migrate::NodeMap& nodes);
+// destination's node names, and with shovels and federation upstreams paused.
+MissingDefinitions missing_definitions(const Contents& contents, const Selection& selection,
+                                       const Json& existing, migrate::NodeMap& nodes);
 
 }  // namespace ringtail::ctl::backup

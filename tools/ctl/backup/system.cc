@@ -26,6 +26,8 @@ using runtime::Status;
 
 namespace {
 
+constexpr std::uint64_t kWriteBackBytes = std::uint64_t{1024} * 1024;
+
 Status system_failure(std::string_view action, const std::string& path) {
   return {Code::kIo, fmt::format("cannot {} {}: {}", action, path, std::strerror(errno))};
 }
@@ -74,8 +76,18 @@ Status OutputFile::write(std::string_view bytes) {
     const ssize_t size = ::write(descriptor_, bytes.data(), bytes.size());
     if (size < 0) return failure();
     bytes.remove_prefix(static_cast<std::size_t>(size));
+    size_ += static_cast<std::uint64_t>(size);
   }
-  return {};
+  return temporary_.empty() || size_ - written_back_ < kWriteBackBytes ? Status() : write_back();
+}
+
+// A node on the same disk would wait with its syncs behind one large flush at the end.
+Status OutputFile::write_back() {
+  written_back_ = size_;
+  const int result =
+      ::sync_file_range(descriptor_, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE);
+  // A write error is reported only once, so the final fsync() might not see it.
+  return result != 0 && errno != ENOSYS && errno != EINVAL ? failure() : Status();
 }
 
 Status OutputFile::commit() {

@@ -26,6 +26,7 @@ class OutputFile {
 
  private:
   runtime::Status failure() const;
+  runtime::Status write_back();
 
   const std::string path_;
   std::string target_;  // the path without symbolic links
@@ -33,6 +34,8 @@ class OutputFile {
   std::string temporary_;  // its name before commit(); empty for a pipe or device
   bool linked_ = false;    // it has that name now
   int descriptor_ = -1;
+  std::uint64_t size_ = 0;
+  std::uint64_t written_back_ = 0;  // the bytes before this are on their way to the disk
 };
 
 runtime::Result<std::unique_ptr<std::istream>> open_input(const std::string& path);
