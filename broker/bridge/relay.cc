@@ -185,7 +185,7 @@ void Relay::settle(Item item, bool accepted) {
   --in_flight_;
   const bool returned = std::exchange(item.returned, false);
   end_probe(item, returned);
-  if (!returned && (accepted || !options_.retry_rejected)) return forwarded(item);
+  if (!returned && (accepted || !owner_.retries_rejected(*item.message))) return forwarded(item);
   retry_later();
   if (returned) {
     owner_.on_refused(fmt::format("a message for exchange '{}' with routing key '{}' is unroutable",
@@ -289,6 +289,12 @@ void Relay::publish_waiting() {
     if (!waiting_.front().transformed) {
       transform_next();
       continue;
+    }
+    if (const std::string reason = owner_.reason_to_wait(*waiting_.front().message);
+        !reason.empty()) {
+      retrying_rejected_ = backing_off_ = true;
+      retry_later();
+      return owner_.on_refused(reason, false);
     }
     const std::uint64_t body_bytes = waiting_.front().message->body_size();
     if (body_bytes > usual_body_bytes_) {

@@ -29,7 +29,6 @@ struct RelayOptions {
   std::string forward_to = {};
   // If set, messages reach only the queues that it accepts (Endpoint::distribute).
   QueueFilter only_to = {};
-  bool retry_rejected = true;  // false: a message that the destination nacks counts as forwarded
 };
 
 struct RelayCounts {
@@ -51,6 +50,10 @@ class RelayOwner {
   virtual queue::MessageRef transform(const queue::MessageRef& message, bool redelivered) = 0;
   // Before each attempt to publish a result of transform(). It may call the destination.
   virtual void before_publish(const queue::Message& /*message*/) {}
+  // Why the next message must not be published yet; empty if it may be.
+  virtual std::string reason_to_wait(const queue::Message& /*message*/) const { return {}; }
+  // The destination has nacked the message. False: it counts as forwarded all the same.
+  virtual bool retries_rejected(const queue::Message& /*message*/) { return true; }
   // After each round of work. It may call the relay and the endpoints.
   virtual void on_relay_progress() = 0;
   // A message was rejected or returned. It is retried unless the owner closes the relay.

@@ -22,9 +22,19 @@ constexpr std::string_view kForwardedHeader = "x-ringtail-forwarded";
 // Each publish to a missing exchange closes the channel.
 constexpr std::uint64_t kMissingExchangeMs = 30'000;
 constexpr std::size_t kMissingExchangesMax = 1000;
+// The other broker answers no request during an alarm. `migrate` adds the bindings beyond this.
+constexpr std::size_t kUnansweredBindingBytesMax = std::size_t{1024} * 1024;
+constexpr std::size_t kBindingOverheadBytes = 2048;
 
 bool is_subscriber(const QueueRecord& queue, const ShovelDefinition::Subscribers& subscribers) {
   return queue.exclusive() || queue.auto_delete || subscribers.queues.contains(queue.name);
+}
+
+bool rejects_at_limit(const QueueRecord& queue) {
+  using cluster::metadata::Overflow;
+  const auto options = cluster::metadata::merged(queue.options, queue.policy.get());
+  return (options.max_length || options.max_length_bytes) &&
+         options.overflow.value_or(Overflow::kDropHead) != Overflow::kDropHead;
 }
 
 BridgeOptions subscriber_options(const std::string& vhost, const std::string& name,
@@ -34,8 +44,6 @@ BridgeOptions subscriber_options(const std::string& vhost, const std::string& na
                         .destinations = shovel.destination.uris,
                         .relay = {.ack_mode = shovel.ack_mode, .mandatory = false},
                         .reconnect_delay_ms = shovel.reconnect_delay_ms};
-  // A repetition for one full queue would reach all other subscribers again.
-  options.relay.retry_rejected = false;
   if (shovel.destination.uris.front().is_local()) {
     options.relay.only_to = [subscribers =
                                  *shovel.destination.subscribers](const QueueRecord& queue) {
@@ -72,6 +80,7 @@ void SubscriberShovel::on_connected() {
 }
 
 void SubscriberShovel::on_destination_reconnected() {
+  unanswered_binding_bytes_ = 0;
   if (proxies_) proxies_->forget_declarations();
 }
 
@@ -92,11 +101,14 @@ void SubscriberShovel::binding_changed(const cluster::metadata::BindingRecord& b
       !is_subscriber(*queue, *definition_.destination.subscribers)) {
     return;
   }
+  const std::size_t bytes = kBindingOverheadBytes + exchange->arguments.size();
+  if (unanswered_binding_bytes_ + bytes > kUnansweredBindingBytesMax) return;
+  unanswered_binding_bytes_ += bytes;
   if (!exchange->predeclared) destination().declare_exchange(*exchange, [] {});
   destination().set_binding({.source = binding.source,
                              .destination = *definition_.destination.reply_queue,
                              .routing_key = binding.routing_key},
-                            true, [] {});
+                            true, [this, bytes] { unanswered_binding_bytes_ -= bytes; });
 }
 
 // No subscriber can be bound to an exchange that does not exist.
@@ -114,6 +126,42 @@ queue::MessageRef SubscriberShovel::transform(const queue::MessageRef& message,
 
 void SubscriberShovel::before_publish(const queue::Message& message) {
   if (proxies_) proxies_->declare_for(message, destination());
+}
+
+// The queues that the definition names outlive their node's failure, so their messages must too.
+std::string SubscriberShovel::reason_to_wait(const queue::Message& message) const {
+  const auto& named = definition_.destination.subscribers->queues;
+  if (sends_ || named.empty()) return {};
+  for (const QueueRecord* queue : queues_reached_by(message)) {
+    if (named.contains(queue->name) && is_down(*queue)) {
+      return fmt::format("the subscriber's queue '{}' is down", queue->name);
+    }
+  }
+  return {};
+}
+
+// A repetition reaches all other subscribers again. That is accepted only for a named queue that
+// has failed, and not for one that is full. The other broker does not say why it rejects.
+bool SubscriberShovel::retries_rejected(const queue::Message& message) {
+  const ShovelDefinition::Subscribers& subscribers = *definition_.destination.subscribers;
+  if (!sends_) {
+    bool reaches_named = false;
+    bool may_be_full = false;
+    for (const QueueRecord* queue : queues_reached_by(message)) {
+      const bool named = subscribers.queues.contains(queue->name);
+      if (named && is_down(*queue)) return true;
+      reaches_named = reaches_named || named;
+      may_be_full = may_be_full || (is_subscriber(*queue, subscribers) && rejects_at_limit(*queue));
+    }
+    if (reaches_named && !may_be_full) return true;
+  }
+  ++rejected_;
+  return false;
+}
+
+bool SubscriberShovel::is_down(const QueueRecord& queue) const {
+  return (queue.view != nullptr && queue.view->vacant()) ||
+         !services().queues.peers.is_up(queue.home);
 }
 
 queue::MessageRef SubscriberShovel::for_this_cluster(const queue::MessageRef& message) const {
@@ -145,12 +193,18 @@ queue::MessageRef SubscriberShovel::for_other_broker(const queue::MessageRef& me
   return proxies_ ? proxies_->redirected(marked) : marked;
 }
 
+std::vector<const QueueRecord*> SubscriberShovel::queues_reached_by(
+    const queue::Message& message) const {
+  std::vector<const QueueRecord*> reached;
+  if (const Exchange* exchange = services().routes.find(vhost_, message.exchange())) {
+    route_again(services().routes, *exchange, message, reached);
+  }
+  return reached;
+}
+
 // The other broker's exchange would put a second copy into its queue of the same name.
 bool SubscriberShovel::reaches_migrated_queue(const queue::Message& message) const {
-  const Exchange* exchange = services().routes.find(vhost_, message.exchange());
-  if (exchange == nullptr) return false;
-  std::vector<const QueueRecord*> reached;
-  route_again(services().routes, *exchange, message, reached);
+  const std::vector<const QueueRecord*> reached = queues_reached_by(message);
   return std::any_of(reached.begin(), reached.end(), [this](const QueueRecord* queue) {
     return !queue->name.starts_with(runtime::kMigrationPrefix) &&
            !is_subscriber(*queue, *definition_.destination.subscribers);
@@ -161,6 +215,7 @@ void SubscriberShovel::describe(Json& row) const {
   row["src_queue"] = *definition_.source.queue;
   row["remaining"] = "unlimited";
   row["withheld"] = withheld_;
+  row["rejected"] = rejected_;
 }
 
 }  // namespace ringtail::broker

@@ -4,10 +4,12 @@
 // their copies through shovels of their own.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "broker/bridge/bridge.h"
 #include "broker/shovel/reply_proxies.h"
@@ -30,9 +32,15 @@ class SubscriberShovel final : public Bridge {
   bool skips(const MessageFault& fault, const queue::Message* message) override;
   queue::MessageRef transform(const queue::MessageRef& message, bool redelivered) override;
   void before_publish(const queue::Message& message) override;
+  std::string reason_to_wait(const queue::Message& message) const override;
+  bool retries_rejected(const queue::Message& message) override;
 
   queue::MessageRef for_this_cluster(const queue::MessageRef& message) const;
   queue::MessageRef for_other_broker(const queue::MessageRef& message);
+  // In this cluster.
+  std::vector<const cluster::metadata::QueueRecord*> queues_reached_by(
+      const queue::Message& message) const;
+  bool is_down(const cluster::metadata::QueueRecord& queue) const;
   bool reaches_migrated_queue(const queue::Message& message) const;
   std::uint64_t now_ms() const { return services().shard.env().clock().monotonic_ms(); }
 
@@ -42,7 +50,9 @@ class SubscriberShovel final : public Bridge {
   std::optional<ReplyProxies> proxies_;
   // When the other broker last lacked each of these exchanges.
   std::map<std::string, std::uint64_t, std::less<>> missing_exchanges_;
+  std::size_t unanswered_binding_bytes_ = 0;
   std::uint64_t withheld_ = 0;
+  std::uint64_t rejected_ = 0;  // and not retried
 };
 
 }  // namespace ringtail::broker

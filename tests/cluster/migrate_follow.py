@@ -8,6 +8,7 @@ Both brokers are Ringtail clusters; tests/soak/moving/ has RabbitMQ as one of th
 """
 import contextlib
 import os
+import signal
 import sys
 
 import pika
@@ -86,8 +87,11 @@ class Move:
 
     def finish(self, run):
         run.interrupt()
-        run.output()
+        output = run.output()
         expect(self.traces(), [], 'temporary objects after the migration')
+        expect('the source still has' in output, True, output)
+        expect([line for line in self.here.log(1).splitlines() if 'reconnecting' in line], [],
+               'warnings about the shovels')
         expect_no_traces(self.here)
 
 
@@ -166,6 +170,8 @@ def applications_move_one_at_a_time(arguments, outbound):
         with move.follow() as run:
             leaves.connection.close()
             check_broadcasts(move, publisher, stays, stays_queue)
+            move.here.await_that('a warning of the full queue',
+                                 lambda: 'has missed messages' in run.text(1))
             check_replies(move, publisher)
             move.finish(run)
 
@@ -209,6 +215,7 @@ def cancel_removes_what_a_killed_run_made(arguments):
             expect(len(move.traces()), 2, 'temporary queues')
         with Migrate(move.new, 1, '--cancel') as run:
             run.output()
+            expect('are dropped: 0 here' in run.text(1), True, run.text(1))
         move.old.await_that('the temporary queues are gone', lambda: not move.traces())
         expect_no_traces(move.new)
         try:
@@ -219,7 +226,37 @@ def cancel_removes_what_a_killed_run_made(arguments):
         expect(returned, True, 'an unroutable message is returned again')
 
 
+def a_silent_broker_bounds_what_forwarding_holds(arguments):
+    callers = 1100
+    with moving(arguments, True) as move:
+        declare(move.old, 'outgoing')
+        declare(move.new, 'collected')
+        move.old.api('PUT', path_of('parameters', 'shovel', '/', 'migrate-broadcasts'), {'value': {
+            'src-uri': 'amqp://', 'src-queue': 'outgoing', 'dest-subscribers': {'queues': []},
+            'dest-uri': f'amqp://{move.new.addresses[1]}:{move.new.port}?heartbeat=0',
+            'dest-reply-queue': 'collected'}})
+        move.old.await_that('the shovel runs', lambda: running_instance(move.old))
+        app = App(move.old)
+        move.new.processes[1].send_signal(signal.SIGSTOP)
+        try:
+            addresses = [app.subscribe('answers', str(number)) for number in range(callers)]
+        finally:
+            move.new.processes[1].send_signal(signal.SIGCONT)
+        for address in addresses:
+            app.publish('', 'outgoing', b'ask', reply_to=address)
+
+        def count(path, key, start):
+            return sum(row[key].startswith(start) for row in move.new.api('GET', path))
+        move.new.await_that('each caller has a proxy', lambda: count(
+            'queues?disable_stats=true', 'name', PREFIX + 'reply-to.') == callers)
+        expect(count('bindings', 'source', 'answers'), 512, 'bindings requested during the silence')
+        app.subscribe('answers', 'late')
+        move.new.await_that('bindings are forwarded again',
+                            lambda: count('bindings', 'source', 'answers') == 513)
+
+
 if __name__ == '__main__':
     sys.exit(run_cases(
         [applications_move_in, applications_move_out, a_migrated_queue_gets_no_second_copy,
-         cancel_removes_what_a_killed_run_made], arguments_of(__doc__)))
+         cancel_removes_what_a_killed_run_made, a_silent_broker_bounds_what_forwarding_holds],
+        arguments_of(__doc__)))

@@ -410,6 +410,19 @@ TEST_CASE("migrate: a quorum queue is consumed even if its count is zero") {
   CHECK(world.now_ms() > 6000);
 }
 
+TEST_CASE("migrate: no shovel competes with a consumer that is listed only after the plan") {
+  World world;
+  world.add_queue("q", 5);
+  world.script_move(5, 0, 5);
+  world.target.after_request = [&world, move = world.target.after_request](const Request& request) {
+    move(request);
+    if (request.method == "GET") return;
+    world.source.answer("GET consumers", R"([{"queue":{"vhost":"/","name":"q"}}])");
+  };
+  CHECK(world.run({}).code == kExitTimeout);
+  CHECK(world.count_sent("PUT parameters/shovel") == 0);
+}
+
 TEST_CASE("migrate: no message enters a queue that could drop it") {
   World world;
   world.add_queue("q", 10);

@@ -14,6 +14,7 @@ namespace {
 
 // Under --follow, for broadcasts and for replies.
 constexpr std::uint64_t kForwardingConnections = 2;
+constexpr char kConnectionsPath[] = "connections?columns=vhost,user,client_properties";
 
 // Without statistics, RabbitMQ lists no client properties.
 bool belongs_to_migration(const Json& connection, const std::string& user) {
@@ -57,12 +58,24 @@ Status read_limits(Api& remote, const Settings& settings, ConnectionBudget& budg
 
 }  // namespace
 
+Result<std::uint64_t> count_source_clients(const Brokers& brokers, const Settings& settings) {
+  const Result<Json> connections = request(brokers.source(), "GET", kConnectionsPath);
+  RT_TRY(connections.status());
+  std::uint64_t clients = 0;
+  for (const Json& connection : connections.value()) {
+    if (!brokers.outbound && belongs_to_migration(connection, settings.remotes.front().user)) {
+      continue;
+    }
+    if (settings.selects_vhost(text_at(connection, "vhost"))) ++clients;
+  }
+  return clients;
+}
+
 Result<ConnectionBudget> read_connection_budget(Api& remote, const Settings& settings) {
   ConnectionBudget budget;
   RT_TRY(read_limits(remote, settings, budget));
   if (budget.vhosts.empty() && !budget.user) return budget;
-  const Result<Json> connections =
-      request(remote, "GET", "connections?columns=vhost,user,client_properties");
+  const Result<Json> connections = request(remote, "GET", kConnectionsPath);
   RT_TRY(connections.status());
   const std::string& user = settings.remotes.front().user;
   for (const Json& connection : connections.value()) {

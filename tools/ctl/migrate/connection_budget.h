@@ -8,6 +8,7 @@
 
 #include "broker/runtime/status.h"
 #include "tools/ctl/api.h"
+#include "tools/ctl/migrate/remote.h"
 #include "tools/ctl/migrate/settings.h"
 
 namespace ringtail::ctl::migrate {
@@ -27,6 +28,9 @@ struct ConnectionBudget {
 };
 
 runtime::Result<ConnectionBudget> read_connection_budget(Api& remote, const Settings& settings);
+// The source's connections to the selected virtual hosts, without those of the migration.
+runtime::Result<std::uint64_t> count_source_clients(const Brokers& brokers,
+                                                    const Settings& settings);
 
 // Counts shovels against a budget and --concurrency.
 class Slots {

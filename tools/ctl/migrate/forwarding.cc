@@ -208,6 +208,10 @@ Status Forwarding::check_shovels() {
           "it withholds messages that also match a migrated queue. Move their publishers "
           "and subscribers together";
     }
+    if (problem.empty() && count_at(row, "rejected").value_or(0) > 0) {
+      problem =
+          "a subscriber's queue was full, unavailable or being deleted, and has missed messages";
+    }
     if (problem.empty()) continue;
     const std::string text = fmt::format("Warning: shovel {}: {}", describe(name_of(row)), problem);
     progress_.say_once(text, text);
@@ -245,9 +249,9 @@ void review_forwarding(const Snapshot& snapshot, const Settings& settings, Plan&
                        runtime::kMigrationPrefix, settings.remote_role()));
 }
 
-Result<std::uint64_t> forwarding_backlog(const Brokers& brokers) {
+Result<std::uint64_t> forwarding_backlog(std::initializer_list<Api*> brokers) {
   std::uint64_t messages = 0;
-  for (Api* broker : {&brokers.source(), &brokers.destination()}) {
+  for (Api* broker : brokers) {
     const Result<Json> queues =
         request(*broker, "GET", "queues?disable_stats=true&enable_queue_totals=true");
     RT_TRY(queues.status());
@@ -261,14 +265,19 @@ Result<std::uint64_t> forwarding_backlog(const Brokers& brokers) {
 }
 
 Status remove_forwarding(Api& home) {
-  const Result<Json> rows = request(home, "GET", "shovels");
-  RT_TRY(rows.status());
-  for (const Json& row : rows.value()) {
-    if (!is_forwarding_shovel(row)) continue;
-    const Name name = name_of(row);
-    RT_TRY(unless_missing(
-        request(home, "DELETE", path_of({"parameters", "shovel", name.vhost, name.name}))
-            .status()));
+  // A deleted shovel is listed until it has settled its messages, for which it needs its queue.
+  for (std::set<Name> deleted;;) {
+    const Result<Json> rows = request(home, "GET", "shovels");
+    RT_TRY(rows.status());
+    if (std::none_of(rows.value().begin(), rows.value().end(), is_forwarding_shovel)) break;
+    for (const Json& row : rows.value()) {
+      const Name name = name_of(row);
+      if (!is_forwarding_shovel(row) || !deleted.insert(name).second) continue;
+      RT_TRY(unless_missing(
+          request(home, "DELETE", path_of({"parameters", "shovel", name.vhost, name.name}))
+              .status()));
+    }
+    if (!home.pause()) return {Code::kTimeout, "the shovels have not stopped yet"};
   }
   return remove_forwarding_queues(home);
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <map>
 #include <set>
 #include <string>
@@ -67,7 +68,7 @@ bool supports_forwarding(const Snapshot& snapshot);
 void review_forwarding(const Snapshot& snapshot, const Settings& settings, Plan& plan);
 
 // The messages that wait in the queues of those shovels, of this run or an earlier one.
-runtime::Result<std::uint64_t> forwarding_backlog(const Brokers& brokers);
+runtime::Result<std::uint64_t> forwarding_backlog(std::initializer_list<Api*> brokers);
 // Deletes the shovels, and their queues in this cluster. A shovel that is running deletes its queue
 // in the other broker.
 runtime::Status remove_forwarding(Api& home);

@@ -69,6 +69,14 @@ Status clean_destination(Context& context, const Settings& settings, const Saved
           fmt::format("--to names another cluster than '{}'", cell_text(state.remote_name))};
 }
 
+void warn_of_ended_forwarding(Context& context, const std::string& remote_name) {
+  const runtime::Result<std::uint64_t> waiting = forwarding_backlog({&context.api});
+  context.err << fmt::format(
+      "Warning: broadcasts and replies are no longer forwarded. Those that are still waiting are "
+      "dropped: {} here, and any in '{}'.\n",
+      waiting.ok() ? grouped(waiting.value()) : "any", remote_name);
+}
+
 int cancel_migration(Context& context) {
   const CommandLine& line = context.line;
   for (const auto& [option, value] : line.options) {
@@ -88,6 +96,7 @@ int cancel_migration(Context& context) {
   if (line.has("to") && !state.outbound) {
     return context.misused(fmt::format("The migration is from '{}': omit --to.", name));
   }
+  if (state.forwarding) warn_of_ended_forwarding(context, name);
   Status status = undo_migration(context.api, state);
   if (status.ok() && state.outbound && state.active && !line.has("force")) {
     if (!line.has("to")) {

@@ -8,6 +8,7 @@
 #include <ostream>
 #include <utility>
 
+#include "tools/ctl/migrate/connection_budget.h"
 #include "tools/ctl/migrate/management.h"
 #include "tools/ctl/migrate/overrides.h"
 #include "tools/ctl/migrate/sections.h"
@@ -117,7 +118,7 @@ Result<std::uint64_t> Migration::end_forwarding() {
   std::uint64_t left = 0;
   if (!state_.forwarding) return left;
   const Status drained = persist([&] {
-    const Result<std::uint64_t> backlog = forwarding_backlog(brokers_);
+    const Result<std::uint64_t> backlog = forwarding_backlog({&brokers_.home, &brokers_.remote});
     RT_TRY(backlog.status());
     left = backlog.value();
     return left == 0 || host_.interrupts() > (settings_.follow ? 1 : 0)
@@ -255,9 +256,14 @@ Result<Reconciliation> Migration::conclude() {
                                          : Status(Code::kUnavailable, "the shovels do not stop");
   };
   RT_TRY(persist(shovels_gone));
+  const bool was_forwarding = state_.forwarding;
   const Result<std::uint64_t> unforwarded = end_forwarding();
   RT_TRY(unforwarded.status());
   Reconciliation result = count_finally();
+  if (was_forwarding) {
+    const Result<std::uint64_t> clients = count_source_clients(brokers_, settings_);
+    if (clients.ok()) result.source_clients = clients.value();
+  }
   if (unforwarded.value() > 0) {
     context_.err << "Warning: " << counted(unforwarded.value(), "message")
                  << " for subscribers and callers could not be forwarded, and will not be.\n";

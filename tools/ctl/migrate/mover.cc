@@ -237,6 +237,19 @@ Status Mover::release_held_queues() {
   return {};
 }
 
+// A consumer may be younger than the plan, or than the source's statistics were then.
+Status Mover::hold_consumed_queues(std::set<Name>& starters) {
+  const auto is_first = [this](const Name& name) { return !state_.ledgers.contains(name); };
+  if (settings_.compete || std::none_of(starters.begin(), starters.end(), is_first)) return {};
+  const auto consumed = consumed_queues(brokers_.source());
+  RT_TRY(consumed.status());
+  for (const Name& name : consumed.value()) {
+    if (!is_first(name) || starters.erase(name) == 0) continue;
+    queues_.at(name).held = queues_.at(name).was_held = true;
+  }
+  return {};
+}
+
 Status Mover::read_alarms() {
   const Result<Json> nodes =
       request(brokers_.destination(), "GET", "nodes?columns=name,mem_alarm,disk_free_alarm");
@@ -256,6 +269,7 @@ Status Mover::adjust_shovels() {
   }
   std::set<Name> starters;
   RT_TRY(choose_starters(starters));
+  RT_TRY(hold_consumed_queues(starters));
   if (!brokers_.outbound) RT_TRY(protect_queues(starters));
   for (const Name& name : starters) open_ledger(name);
   // A later run finds the shovels and their exchanges by their ledgers.

@@ -60,6 +60,7 @@ class Mover {
   runtime::Status read_source();
   runtime::Status read_alarms();
   runtime::Status release_held_queues();
+  runtime::Status hold_consumed_queues(std::set<Name>& starters);
   runtime::Status start_shovel(const Name& name);
   runtime::Status stop_shovel(const Name& name);
   // The queues that could use a shovel now, those that have waited longest first.

@@ -30,7 +30,7 @@ struct QueueMove {
   // The destination's queue drops or dead-letters messages when it is full, and cannot be changed.
   bool may_overflow = false;
 
-  // It waits for the source's consumers to leave. Once false, it stays false.
+  // It waits for the source's consumers to leave. After its first shovel, it is never held again.
   bool held = false;
   bool was_held = false;
   bool has_shovel = false;

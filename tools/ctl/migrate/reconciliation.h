@@ -36,6 +36,8 @@ struct Reconciliation {
   Leftovers leftovers;
   // Shovels that still run, because stopping them would spend a delivery limit.
   std::size_t kept_shovels = 0;
+  // Connections that the source still had when forwarding ended.
+  std::uint64_t source_clients = 0;
   bool outbound = false;
   Outcome outcome = Outcome::kComplete;
 };

@@ -242,6 +242,13 @@ void print_reconciliation(const Reconciliation& result, std::ostream& out) {
   }
   if (masters.size() > 1) out << fmt::format("Masters: {}.\n", fmt::join(masters, ", "));
   print_verdict(result, out);
+  if (result.source_clients > 0) {
+    out << fmt::format(
+        "Warning: the source still has {}. Broadcasts and replies are no longer forwarded, and "
+        "what is published there stays there. Run the command with --follow until all clients "
+        "have moved.\n",
+        counted(result.source_clients, "client connection"));
+  }
 }
 
 Json reconciliation_json(const Reconciliation& result) {
@@ -253,6 +260,7 @@ Json reconciliation_json(const Reconciliation& result) {
                {"immovable_messages", total_of(result.leftovers).messages},
                {"left_behind", leftovers_json(result.leftovers)},
                {"running_shovels", result.kept_shovels},
+               {"source_connections", result.source_clients},
                {"masters", result.masters},
                {"delayed", Json::array()},
                {"queues", Json::array()}};
