@@ -5,9 +5,12 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include "broker/mqtt_cluster/will_record.h"
+#include "broker/runtime/migration_names.h"
+#include "tests/sim/product/backups.h"
 #include "tests/sim/product/workload.h"
 
 namespace ringtail::sim::product {
@@ -281,25 +284,82 @@ void exclusive_queues(Workload& w, Queue& /*queue*/) {
   });
 }
 
+std::string remote_uri(Scenario& s) {
+  return fmt::format("amqp://{}?heartbeat=2", BrokerCluster::address_of(s.any_node()));
+}
+
+void define_shovel(Scenario& s, Queue& q, const broker::Json& value, const char* event) {
+  // The ledger does not see the shovel's deliveries, which count towards a delivery limit.
+  q.history.subscriptions.insert(q.history.subscriptions.end(), 4, {.closed = kNever / 2});
+  const auto defined = std::make_shared<bool>(false);
+  s.repeat(100, 3000, [&s, &q, value, defined, event] {
+    if (*defined) return;
+    *defined = s.request("PUT", "/parameters/shovel/%2F/" + q.key, {{"value", value}}).status < 300;
+    if (*defined) s.ledger.note(event);
+  });
+}
+
 void shovel(Workload& w, Queue& q) {
   if (!forbid_deletion(q)) return;
   Scenario& s = w.scenario;
   Queue& target = add_forwarding_target(w, q, "shovelled");
-  const auto uri = [&s] {
-    if (s.chance(0.5)) return std::string("amqp://");
-    return fmt::format("amqp://{}?heartbeat=2", BrokerCluster::address_of(s.any_node()));
-  };
+  const auto uri = [&s] { return s.chance(0.5) ? "amqp://" : remote_uri(s); };
   const broker::Json value = {{"src-uri", uri()},         {"src-queue", q.key},
                               {"src-predeclared", true},  {"src-prefetch-count", 3},
                               {"dest-uri", uri()},        {"dest-queue", target.key},
                               {"dest-predeclared", true}, {"reconnect-delay", 1}};
-  // The ledger does not see the shovel's deliveries, which count towards a delivery limit.
-  q.history.subscriptions.insert(q.history.subscriptions.end(), 4, {.closed = kNever / 2});
-  const auto defined = std::make_shared<bool>(false);
-  s.repeat(100, 3000, [&s, &q, value, defined] {
-    if (*defined) return;
-    *defined = s.request("PUT", "/parameters/shovel/%2F/" + q.key, {{"value", value}}).status < 300;
-    if (*defined) s.ledger.note("shovel defined");
+  define_shovel(s, q, value, "shovel defined");
+}
+
+// As it arrives from a reply proxy.
+void publish_proxied_reply(Scenario& s, Queue& tap, const Queue& caller) {
+  Amqp091Client client(s.endpoint());
+  amqp::FieldArray deaths;
+  deaths.add(amqp::FieldTable().set("queue", std::string(runtime::kReplyProxyPrefix) + caller.key));
+  amqp::BasicProperties properties;
+  properties.headers = amqp::FieldTable().set("x-death", std::move(deaths));
+  Message& message = s.ledger.sent(tap.history, 0);
+  if (client.publish("", tap.key, message.body(), properties)) s.ledger.confirmed(message);
+}
+
+// The shovel of `migrate --follow`, in either direction. The cluster is both brokers, so broadcasts
+// are restored into the shovel's queue: a publish would also reach the subscriber directly.
+void forwarding(Workload& w, Queue& /*queue*/) {
+  Scenario& s = w.scenario;
+  Queue& tap = w.add_queue("tap");
+  tap.consumer_count = 0;
+  Queue& subscriber = add_forwarding_target(w, tap, "subscriber");
+  if (!subscriber.quorum && s.chance(0.5)) subscriber.arguments.set("x-ha-policy", "all");
+  const bool sends = s.chance(0.5);
+  // What the other broker rejects is not repeated, and it rejects what an unavailable queue misses.
+  subscriber.history.drop_rules.emplace_back([&s, &subscriber, sends](const Message& message) {
+    return sends && (s.was_down(subscriber.key, message.sent) ||
+                     (!subscriber.arguments.find("x-ha-policy") &&
+                      s.ledger.disturbances_since(message.sent) > 0));
+  });
+  const broker::Json value = {{"src-uri", sends ? "amqp://" : remote_uri(s)},
+                              {"src-queue", tap.key},
+                              {"src-queue-args", broker::json_of_table(tap.arguments)},
+                              {"src-prefetch-count", 3},
+                              {"dest-uri", sends ? remote_uri(s) : "amqp://"},
+                              {"dest-subscribers", {{"queues", {subscriber.key}}}},
+                              {"reconnect-delay", 1}};
+  define_shovel(s, tap, value, "forwarding defined");
+  s.repeat(10, 1000, [&s, &tap, &subscriber, sends] {
+    if (!sends && s.chance(0.5)) return publish_proxied_reply(s, tap, subscriber);
+    std::set<std::size_t> restored;
+    restore_messages(s, tap.history, "amq.topic", subscriber.key, restored);
+  });
+}
+
+void backups(Workload& w, Queue& q) {
+  Scenario& s = w.scenario;
+  const auto restored = std::make_shared<std::set<std::size_t>>();
+  s.repeat(100, 3000,
+           [&s, &q, restored] { restore_messages(s, q.history, "amq.topic", q.key, *restored); });
+  s.repeat(100, 2000, [&s, &q, restored] {
+    // A late publish is confirmed before it is in the queue.
+    if (!q.has_late_publishes) check_backup(s, q.history, *restored);
   });
 }
 
@@ -417,6 +477,8 @@ constexpr Feature kFeatures[] = {
     {"transactions", transactions},
     {"exclusive queues", exclusive_queues},
     {"shovel", shovel},
+    {"forwarding", forwarding},
+    {"backups", backups},
     {"moves", moves},
     {"restores", restores},
     {"STOMP", stomp},

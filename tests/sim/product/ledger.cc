@@ -71,6 +71,11 @@ bool QueueHistory::is_waived(const Message& message) const {
   return std::ranges::any_of(waivers, [&](Ms until) { return message.sent <= until; });
 }
 
+bool QueueHistory::may_have_left(const Message& message) const {
+  return message.consumed || may_drop(message) || is_waived(message) || !forwards_to.empty() ||
+         (!deletions.empty() && message.sent <= available);
+}
+
 QueueHistory& Ledger::add_queue(const std::string& name) {
   queues_.emplace_back().name = name;
   return queues_.back();

@@ -76,6 +76,8 @@ struct QueueHistory {
 
   bool may_drop(const Message& message) const;
   bool is_waived(const Message& message) const;
+  // Whether a message that was published to the queue may be elsewhere or gone by now.
+  bool may_have_left(const Message& message) const;
 };
 
 class Ledger {

@@ -84,10 +84,16 @@ void Management::node_started(std::uint32_t number) {
 
 broker::http::Response Management::request(std::uint32_t number, const std::string& method,
                                            const std::string& target, const broker::Json& body) {
+  return request_with_bytes(number, method, target, body.is_null() ? "" : broker::json_text(body));
+}
+
+broker::http::Response Management::request_with_bytes(std::uint32_t number,
+                                                      const std::string& method,
+                                                      const std::string& target, std::string body) {
   broker::http::Request request;
   request.method = method;
   RT_CHECK(broker::http::read_target("/api" + target, request), "not a valid request target");
-  if (!body.is_null()) request.body = broker::json_text(body);
+  request.body = std::move(body);
   request.peer = "127.0.0.1";
   request.peer_is_loopback = true;
   request.headers["authorization"] = "Basic " + broker::base64_encode("guest:guest");

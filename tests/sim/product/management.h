@@ -20,6 +20,8 @@ class Management {
   // `target` is below /api. A status from 500 on means that the outcome is unknown.
   broker::http::Response request(std::uint32_t number, const std::string& method,
                                  const std::string& target, const broker::Json& body = {});
+  broker::http::Response request_with_bytes(std::uint32_t number, const std::string& method,
+                                            const std::string& target, std::string body);
 
  private:
   class Server;

@@ -89,9 +89,10 @@ void run_seeds(std::uint64_t count) {
   MESSAGE(fmt::format("{}", counts));
   if (count == 1) return;
   // A workload that has stopped doing these things would pass without proving anything.
-  for (const char* event : {"confirmed", "delivered from another queue", "queue deleted", "purged",
-                            "committed", "shovel defined", "move", "session resumed",
-                            "node forgotten", "disk lost", "restore", "will set"}) {
+  for (const char* event :
+       {"confirmed", "delivered from another queue", "queue deleted", "purged", "committed",
+        "shovel defined", "move", "session resumed", "node forgotten", "disk lost", "restore",
+        "will set", "message backed up", "backup page restored", "forwarding defined"}) {
     CHECK_MESSAGE(counts[event] > 0, std::string(event));
   }
 }
