@@ -283,6 +283,7 @@ def a_chosen_queue_brings_the_targets_of_its_dead_letters(arguments):
         site.start_stopped()
         site.ctl(1, 'set_policy', 'onward', '^retry$', json.dumps(
             {'dead-letter-exchange': '', 'dead-letter-routing-key': 'parked'}))
+        site.ctl(1, 'set_policy', 'wide', '^q', '{"max-length": 10}')
         site.declare(1, 'q', {'x-dead-letter-exchange': 'dlx', 'x-dead-letter-routing-key': 'q'})
         for name in ('retry', 'parked', 'unrelated'):
             site.declare(1, name)
@@ -298,12 +299,17 @@ def a_chosen_queue_brings_the_targets_of_its_dead_letters(arguments):
             channel.exchange_delete('dlx')
             for name in ('q', 'retry', 'parked', 'unrelated'):
                 channel.queue_delete(name)
+        for name in ('onward', 'wide'):
+            site.ctl(1, 'clear_policy', name)
+        site.declare(1, 'queue-in-use')
         notes = site.report('restore_backup', path, 'q')['notes']
+        expect([one['name'] for one in site.get(1, 'policies')], ['onward'], 'the policies')
         for name, target in (('q', 'retry'), ('retry', 'parked')):
             reject_all(site, name)
             site.await_messages(target, 1)
         expect((site.drain(1, 'parked'), site.queue('unrelated')), ([1], {}), 'the other queues')
-        expect([("'parked'" in note, "'retry'" in note) for note in notes], [(True, True)], notes)
+        expect([set(note.split(': ')[-1].split(', ')) for note in notes],
+               [{"'wide'"}, {"'parked'", "'retry'"}], notes)
 
 
 def no_option_is_ignored(arguments):
@@ -322,8 +328,8 @@ def no_option_is_ignored(arguments):
         refusal = site.ctl(1, 'restore_backup', path, '--node-map', 'typo=' + site.name(1), code=65)
         expect("'typo'" in refusal, True, refusal)
         report = site.report('restore_backup', path, '--vhost', 'shop', '--dry-run')
-        expect((report['missing_definitions'] > 0, ["'clerk'" in one for one in report['notes']]),
-               (True, [True]), report)
+        expect((report['missing_definitions'][0], ["'clerk'" in one for one in report['notes']]),
+               ("vhost 'shop'", [True]), report)
         os.truncate(path, os.path.getsize(path) - 1)
         site.ctl(1, 'restore_backup', path, '--dry-run', code=65)
         expect(site.ctl(1, 'export_definitions', '-'), before, 'the definitions')

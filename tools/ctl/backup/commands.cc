@@ -188,12 +188,13 @@ void print_report(Context& context, const RestoreReport& report, bool complete) 
 
 int print_dry_run(Context& context, const Restore& restore, const Contents& contents) {
   const RestoreReport& report = restore.report();
+  const std::vector<std::string> missing = restore.missing_definition_names();
   std::vector<std::string> notes = warnings_of(contents);
   notes.insert(notes.end(), report.notes.begin(), report.notes.end());
   if (context.json()) {
     context.out << json_line({{"result", "ok"},
                               {"queues", report.queues},
-                              {"missing_definitions", restore.missing_definition_count()},
+                              {"missing_definitions", missing},
                               {"restored_earlier", report.earlier},
                               {"not_restored", report.left},
                               {"notes", notes}})
@@ -201,9 +202,10 @@ int print_dry_run(Context& context, const Restore& restore, const Contents& cont
     return kExitOk;
   }
   for (const std::string& note : notes) context.err << "Note: " << note << '\n';
+  for (const std::string& name : missing) context.out << "Missing: " << name << '\n';
   context.out << fmt::format("Dry run: nothing was changed. It would restore {} and {} of {}\n",
-                             counted(restore.missing_definition_count(), "definition"),
-                             counted(report.left, "message"), counted(report.queues, "queue"));
+                             counted(missing.size(), "definition"), counted(report.left, "message"),
+                             counted(report.queues, "queue"));
   return kExitOk;
 }
 
@@ -232,7 +234,7 @@ int run_restore(Context& context, const RestoreOptions& options, std::uint32_t p
   if (complete) return kExitOk;
   std::string rest;
   for (const std::string& problem : report.problems) rest += "\n" + problem;
-  rest += "\nRun the same command again to continue. It restores no message twice.";
+  rest += "\nRemove the cause and run the same command again. It restores no message twice.";
   return fail_with(context,
                    status.ok() ? Status(Code::kUnavailable, "The restore is incomplete:") : status,
                    rest);
@@ -284,7 +286,7 @@ std::span<const Command> backup_commands() {
               backup::restore_backup,
               "Verifies the file, creates the definitions that are missing, and appends the\n"
               "messages. A second run continues the first one and restores no message twice.\n"
-              "--dry-run         make all checks and report what is missing; change nothing\n"
+              "--dry-run         verify the file and list the missing definitions; change nothing\n"
               "--append          restore also into queues that have messages\n"
               "--keep-time-left  do not count the time since the backup for TTLs and delays\n"
               "--repeat          restore messages once more: 1 the first time, then 2, and so on\n"

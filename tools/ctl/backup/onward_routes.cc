@@ -23,6 +23,16 @@ bool policy_applies_to(const Json& policy, const Json& object, std::string_view 
   return kind == "queues" && target == (quorum ? "quorum_queues" : "classic_queues");
 }
 
+// From the object's arguments, or else from its policy.
+std::optional<std::string> setting_of(const Json& object, const char* argument, const Json* policy,
+                                      const char* policy_key) {
+  const Json* value = &field(field(object, "arguments"), argument);
+  if (!value->is_string() && policy != nullptr) {
+    value = &field(field(*policy, "definition"), policy_key);
+  }
+  return value->is_string() ? std::optional(value->get<std::string>()) : std::nullopt;
+}
+
 }  // namespace
 
 OnwardRoutes::OnwardRoutes(const Json& definitions, const std::string& vhost) {
@@ -58,10 +68,11 @@ void OnwardRoutes::add_queue(const std::string& name) {
   const auto found = queues_.find(name);
   if (found == queues_.end() || !reached_queues_.insert(name).second) return;
   const Json& queue = *found->second;
-  const auto exchange = setting(queue, "queues", "x-dead-letter-exchange", "dead-letter-exchange");
+  const Json* const policy = add_policy_of(queue, "queues");
+  const auto exchange = setting_of(queue, "x-dead-letter-exchange", policy, "dead-letter-exchange");
   if (!exchange) return;
   add_route({*exchange,
-             setting(queue, "queues", "x-dead-letter-routing-key", "dead-letter-routing-key")});
+             setting_of(queue, "x-dead-letter-routing-key", policy, "dead-letter-routing-key")});
 }
 
 void OnwardRoutes::add_route(Route route) {
@@ -81,7 +92,8 @@ void OnwardRoutes::follow_pending() {
     if (const auto found = exchanges_.find(name); found != exchanges_.end()) {
       direct = text_at(*found->second, "type") == "direct";
       constexpr char kAlternate[] = "alternate-exchange";
-      if (const auto alternate = setting(*found->second, "exchanges", kAlternate, kAlternate)) {
+      const Json* const policy = add_policy_of(*found->second, "exchanges");
+      if (const auto alternate = setting_of(*found->second, kAlternate, policy, kAlternate)) {
         add_route({*alternate, key});
       }
     }
@@ -96,18 +108,29 @@ void OnwardRoutes::follow_pending() {
   }
 }
 
-std::optional<std::string> OnwardRoutes::setting(const Json& object, std::string_view kind,
-                                                 const char* argument,
-                                                 const char* policy_key) const {
-  const Json* value = &field(field(object, "arguments"), argument);
-  if (!value->is_string()) {
-    const auto policy = std::find_if(policies_.begin(), policies_.end(), [&](const auto& one) {
-      return policy_applies_to(*one.second, object, kind) &&
-             one.first.matches(text_at(object, "name"));
-    });
-    if (policy != policies_.end()) value = &field(field(*policy->second, "definition"), policy_key);
+const Json* OnwardRoutes::add_policy_of(const Json& object, std::string_view kind) {
+  for (const auto& [pattern, policy] : policies_) {
+    if (!policy_applies_to(*policy, object, kind) || !pattern.matches(text_at(object, "name"))) {
+      continue;
+    }
+    reached_policies_.insert(policy);
+    return policy;
   }
-  return value->is_string() ? std::optional(value->get<std::string>()) : std::nullopt;
+  return nullptr;
+}
+
+bool OnwardRoutes::affects_others(const Json& policy, const Json& definitions) const {
+  const auto pattern = runtime::Pattern::compile(text_at(policy, "pattern"));
+  if (!pattern.ok()) return true;
+  const auto affects = [&](const char* kind, const std::set<std::string>& reached) {
+    const Json& objects = field(definitions, kind);
+    return std::any_of(objects.begin(), objects.end(), [&](const Json& object) {
+      const std::string name = text_at(object, "name");
+      return text_at(object, "vhost") == text_at(policy, "vhost") && !reached.contains(name) &&
+             policy_applies_to(policy, object, kind) && pattern.value().matches(name);
+    });
+  };
+  return affects("queues", reached_queues_) || affects("exchanges", reached_exchanges_);
 }
 
 }  // namespace ringtail::ctl::backup

@@ -28,6 +28,10 @@ class OnwardRoutes {
   bool has_queue(const std::string& name) const { return reached_queues_.contains(name); }
   bool has_exchange(const std::string& name) const { return reached_exchanges_.contains(name); }
   bool has_binding(const Json& binding) const { return reached_bindings_.contains(&binding); }
+  // Whether it is the effective policy of a queue or exchange that was reached.
+  bool has_policy(const Json& policy) const { return reached_policies_.contains(&policy); }
+  // Whether the policy matches a queue or exchange of these other definitions that was not reached.
+  bool affects_others(const Json& policy, const Json& definitions) const;
 
  private:
   // An exchange, and the routing key if all messages have the same one.
@@ -36,9 +40,8 @@ class OnwardRoutes {
   void add_queue(const std::string& name);
   void add_route(Route route);
   void follow_pending();
-  // From the object's arguments, or else from its policy. `kind` is "queues" or "exchanges".
-  std::optional<std::string> setting(const Json& object, std::string_view kind,
-                                     const char* argument, const char* policy_key) const;
+  // Returns the object's policy, which may be null. `kind` is "queues" or "exchanges".
+  const Json* add_policy_of(const Json& object, std::string_view kind);
 
   std::map<std::string, const Json*> queues_;
   std::map<std::string, const Json*> exchanges_;
@@ -49,6 +52,7 @@ class OnwardRoutes {
   std::set<std::string> reached_queues_;
   std::set<std::string> reached_exchanges_;
   std::set<const Json*> reached_bindings_;
+  std::set<const Json*> reached_policies_;
 };
 
 }  // namespace ringtail::ctl::backup

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "tools/ctl/backup/system.h"
+#include "tools/ctl/migrate/sections.h"
 
 namespace ringtail::ctl::backup {
 
@@ -110,10 +111,14 @@ Status Restore::plan_definitions(const Json& listing) {
   return {};
 }
 
-std::uint64_t Restore::missing_definition_count() const {
-  std::uint64_t count = 0;
-  for (const Json& section : missing_) count += section.size();
-  return count;
+std::vector<std::string> Restore::missing_definition_names() const {
+  std::vector<std::string> names;
+  for (const migrate::Section* section : migrate::kSectionsInOrder) {
+    for (const Json& object : field(missing_, section->key)) {
+      names.push_back(migrate::subject_of(*section, object));
+    }
+  }
+  return names;
 }
 
 Status Restore::run(std::istream& file) {
@@ -139,7 +144,7 @@ Status Restore::create_definitions() {
     report_.problems.push_back(
         fmt::format("queue {}: {}", describe(saved.name), reply.value().reason()));
   }
-  report_.definitions = missing_definition_count();
+  for (const Json& section : missing_) report_.definitions += section.size();
   const auto links = static_cast<std::uint64_t>(
       std::count_if(missing_["parameters"].begin(), missing_["parameters"].end(),
                     [](const Json& one) { return migrate::flag_at(one, "paused"); }));

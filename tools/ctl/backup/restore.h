@@ -41,7 +41,7 @@ class Restore {
   // Changes nothing. Fails if the restore should not begin.
   runtime::Status prepare();
   // What run() would create.
-  std::uint64_t missing_definition_count() const;
+  std::vector<std::string> missing_definition_names() const;
   // `file` is at the start of what `contents` was read from. A queue that cannot take all of its
   // messages is a problem in the report, and does not stop the others.
   runtime::Status run(std::istream& file);

@@ -42,6 +42,7 @@ class DefinitionFilter {
  public:
   DefinitionFilter(const Contents& contents, const Selection& selection, const Json& existing)
       : selection_(selection),
+        existing_(existing),
         users_(names_in(field(existing, "users"))),
         onward_(contents.definitions, selection.vhost.value_or("")) {
     vhost_exists_ = names_in(field(existing, "vhosts")).contains(selection.vhost.value_or(""));
@@ -69,9 +70,19 @@ class DefinitionFilter {
     if (section == "queues") return onward_.has_queue(name);
     if (section == "exchanges") return exchanges_.contains(name) || onward_.has_exchange(name);
     if (section == "bindings") return leads_to_chosen(object) || onward_.has_binding(object);
-    // In a vhost that is in use, a policy would also apply to queues that were not chosen.
-    return !vhost_exists_ &&
-           (section == "policies" || text_at(object, "component") == "operator_policy");
+    if (section != "policies") {
+      return !vhost_exists_ && text_at(object, "component") == "operator_policy";
+    }
+    return !vhost_exists_ || (onward_.has_policy(object) && !withholds_policy(object));
+  }
+
+  // The chosen queues need it, but it would also change objects that are in use.
+  bool withholds_policy(const Json& policy) const {
+    if (!onward_.has_policy(policy)) return false;
+    for (const Json& present : field(existing_, "policies")) {
+      if (identity_of("policies", present) == identity_of("policies", policy)) return false;
+    }
+    return onward_.affects_others(policy, existing_);
   }
 
   // Whether it would be selected if the cluster had the user.
@@ -90,6 +101,7 @@ class DefinitionFilter {
   }
 
   const Selection& selection_;
+  const Json& existing_;
   const std::set<std::string> users_;
   OnwardRoutes onward_;
   std::set<std::string> exchanges_;  // to which the chosen queues are bound
@@ -121,6 +133,14 @@ std::vector<std::string> notes_on(const Contents& contents, const Selection& sel
     if (filter.lacks_user_of(permission)) users.push_back(cell_text(field(permission, "user")));
   }
   note("These users do not exist here, so their permissions are not restored", users);
+  std::vector<std::string> policies;
+  for (const Json& policy : field(contents.definitions, "policies")) {
+    if (filter.withholds_policy(policy)) policies.push_back(cell_text(field(policy, "name")));
+  }
+  note(
+      "These policies are not restored, because they would also change other queues or exchanges "
+      "here. Set them yourself, or their mirroring and dead-lettering will not apply",
+      policies);
   std::vector<std::string> targets;
   for (const Json& queue : field(missing, "queues")) {
     if (selection.queues.empty() || selection.queues.contains(text_at(queue, "name"))) continue;
