@@ -14,6 +14,7 @@ namespace {
 constexpr std::uint64_t kBridgeCloseMs = 1000;
 constexpr std::uint64_t kBridgeDrainMs = Bridge::kStopMs - kBridgeCloseMs;
 constexpr std::uint64_t kRefusalLogIntervalMs = 60000;
+constexpr std::uint64_t kSlowConfirmMs = 10'000;
 constexpr std::uint64_t kSkipLogIntervalMs = 1000;
 // Half of the default delivery limit of RabbitMQ 4.
 constexpr int kSourceTimeoutsMax = 10;
@@ -393,6 +394,10 @@ BridgeStatus Bridge::status() const {
     status.reason = "the destination has a memory or disk alarm";
   } else if (relay_->is_retrying()) {
     status.reason = refusal_;
+  } else if (relay_->confirm_wait_ms() >= kSlowConfirmMs) {
+    status.reason = fmt::format(
+        "the destination has not confirmed a message for {} s; a restart sends it again",
+        kSlowConfirmMs / 1000);
   }
   status.blocked = !status.reason.empty();
   return status;

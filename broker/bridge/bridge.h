@@ -100,6 +100,8 @@ class Bridge : private RelayOwner {
   // Starts the relay. The consumer follows set_consuming().
   void run(ConsumeRequest request, const Done& done);
   void set_consuming(bool wanted);
+  // Reconnects the destination, and repeats the unconfirmed publishes.
+  void destination_failed(const std::string& reason);
   bool is_running() const { return state_ == State::kRunning; }
   // False while only the destination reconnects. Do not call it then.
   bool destination_is_open() const { return destination_state_ == DestinationState::kOpen; }
@@ -136,7 +138,6 @@ class Bridge : private RelayOwner {
   void connect();
   std::unique_ptr<Endpoint> make_endpoint(const AmqpUri& uri, bool is_source);
   void source_failed(const std::string& reason);
-  void destination_failed(const std::string& reason);
   void on_destination_timer();
   void restore_destination(std::size_t queues_done);
   void update_consumer();

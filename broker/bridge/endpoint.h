@@ -124,6 +124,8 @@ class Endpoint {
   // See Session::distribute(). Local endpoints only.
   virtual std::optional<MessageFault> distribute(const queue::MessageRef& message,
                                                  const QueueFilter& admits) = 0;
+  // `done` runs once the broker has routed all earlier publishes.
+  virtual void round_trip(const Done& done) { done(); }
   // Nothing more should be published now.
   virtual bool is_congested() const = 0;
   // The broker has a resource alarm.

@@ -71,6 +71,16 @@ void Relay::resume(Endpoint& destination) {
   schedule();
 }
 
+std::size_t Relay::give_up_confirms() {
+  const std::size_t count = in_flight_;
+  on_confirm(first_published_ + published_.size() - 1, true, true);
+  return count;
+}
+
+std::uint64_t Relay::confirm_wait_ms() const {
+  return published_.empty() ? 0 : now_ms() - oldest_since_ms_;
+}
+
 bool Relay::is_full() const { return pending_bytes_ > kRelayBytesMax; }
 
 bool Relay::has_stopped() const {
@@ -127,6 +137,7 @@ void Relay::on_confirm(PublishId id, bool multiple, bool accepted) {
     Item& item = published_[at - first_published_];
     if (item.message) settle(std::exchange(item, {}), accepted);
   }
+  if (!published_.front().message) oldest_since_ms_ = now_ms();
   for (; !published_.empty() && !published_.front().message; ++first_published_) {
     published_.pop_front();
   }
@@ -336,6 +347,7 @@ void Relay::publish(Item item) {
   const bool confirmed = options_.ack_mode == AckMode::kOnConfirm;
   if (confirmed) {
     ++in_flight_;
+    if (published_.empty()) oldest_since_ms_ = now_ms();
     published_.push_back(item);
   }
   publishing_ = true;

@@ -83,11 +83,15 @@ class Relay final : public EndpointEvents, private runtime::TurnTask {
   // Takes only this many more deliveries. The source requeues later ones when it closes.
   void set_limit(std::uint64_t deliveries) { limit_ = deliveries; }
   bool limit_reached() const { return limit_ == 0; }
+  // The unconfirmed publishes count as forwarded. Returns how many they are.
+  std::size_t give_up_confirms();
   // Acknowledges what has been confirmed, and does nothing more.
   void halt();
 
   // Deliveries that have not been forwarded yet.
   std::size_t pending() const { return pending_; }
+  // For how long the oldest unconfirmed publish has been the oldest; 0 if there is none.
+  std::uint64_t confirm_wait_ms() const;
   // The source had delivered one of those before.
   bool has_redelivered() const { return pending_redelivered_ > 0; }
   // It buffers all that it may, so the source is not read.
@@ -134,6 +138,7 @@ class Relay final : public EndpointEvents, private runtime::TurnTask {
   bool has_next(const std::deque<Item>& items) const {
     return !items.empty() && items.front().id < stop_at_;
   }
+  std::uint64_t now_ms() const { return services_.sessions.shard.env().clock().monotonic_ms(); }
   void schedule();
   void turn_end() noexcept override;
   void send_acks();
@@ -157,6 +162,7 @@ class Relay final : public EndpointEvents, private runtime::TurnTask {
   Endpoint* source_ = nullptr;
   Endpoint* destination_ = nullptr;  // null: not started, or suspended
   bool halted_ = false;
+  std::uint64_t oldest_since_ms_ = 0;
   std::uint64_t limit_ = std::numeric_limits<std::uint64_t>::max();
   DeliveryId stop_at_ = kNoStop;
 

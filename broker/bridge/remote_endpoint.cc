@@ -179,6 +179,9 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
     RT_CHECK(false, "AMQP cannot leave queues out of a publish");
     return std::nullopt;
   }
+  void round_trip(const Done& done) override {
+    call<amqp::BasicQosOk>(amqp::BasicQos{.prefetch_count = prefetch_}, done);
+  }
   bool is_congested() const override {
     return !usable() || reopening_ || blocked_ || unwritten_bytes_ >= kUnwrittenBytesMax;
   }

@@ -25,6 +25,9 @@ constexpr std::size_t kMissingExchangesMax = 1000;
 // The other broker answers no request during an alarm. `migrate` adds the bindings beyond this.
 constexpr std::size_t kUnansweredBindingBytesMax = std::size_t{1024} * 1024;
 constexpr std::size_t kBindingOverheadBytes = 2048;
+// Before the probe, and again after its answer.
+constexpr std::uint64_t kConfirmPatienceMs = 4000;
+constexpr std::uint64_t kConfirmCheckMs = 500;
 
 bool is_subscriber(const QueueRecord& queue, const ShovelDefinition::Subscribers& subscribers) {
   return queue.exclusive() || queue.auto_delete || subscribers.queues.contains(queue.name);
@@ -60,9 +63,35 @@ SubscriberShovel::SubscriberShovel(const BridgeServices& services, const std::st
     : Bridge(services, subscriber_options(vhost, name, definition)),
       definition_(std::move(definition)),
       sends_(definition_.source.uris.front().is_local()),
-      vhost_((sends_ ? definition_.source.uris : definition_.destination.uris).front().vhost) {
+      vhost_((sends_ ? definition_.source.uris : definition_.destination.uris).front().vhost),
+      confirm_timer_(services.sessions.shard.env().timers().make([this] { watch_confirms(); })) {
+  if (sends_) confirm_timer_->start(kConfirmCheckMs);
   if (const auto& queue = definition_.destination.reply_queue) {
     proxies_.emplace(services.sessions, vhost_, *queue);
+  }
+}
+
+// A mirror in RabbitMQ 3 can stop confirming one channel's publishes for good, although they are
+// delivered. Only another channel helps, and a repetition would reach all subscribers again.
+void SubscriberShovel::watch_confirms() {
+  confirm_timer_->start(kConfirmCheckMs);
+  if (!is_running() || !destination_is_open() || relay().confirm_wait_ms() < kConfirmPatienceMs) {
+    probe_ = Probe::kNone;
+  } else if (probe_ == Probe::kNone) {
+    probe_ = Probe::kSent;
+    probe_ms_ = now_ms();
+    destination().round_trip([this, sent_ms = probe_ms_] {
+      if (probe_ != Probe::kSent || probe_ms_ != sent_ms) return;
+      probe_ = Probe::kAnswered;
+      probe_ms_ = now_ms();
+    });
+  } else if (probe_ == Probe::kAnswered && now_ms() - probe_ms_ >= kConfirmPatienceMs) {
+    const std::size_t count = relay().give_up_confirms();
+    unconfirmed_ += count;
+    probe_ = Probe::kNone;
+    destination_failed(fmt::format(
+        "the destination has routed {} messages but does not confirm them; they are not repeated",
+        count));
   }
 }
 
@@ -130,6 +159,7 @@ void SubscriberShovel::before_publish(const queue::Message& message) {
 
 // The queues that the definition names outlive their node's failure, so their messages must too.
 std::string SubscriberShovel::reason_to_wait(const queue::Message& message) const {
+  if (probe_ != Probe::kNone) return "the destination does not confirm messages";
   const auto& named = definition_.destination.subscribers->queues;
   if (sends_ || named.empty()) return {};
   for (const QueueRecord* queue : queues_reached_by(message)) {
@@ -216,6 +246,7 @@ void SubscriberShovel::describe(Json& row) const {
   row["remaining"] = "unlimited";
   row["withheld"] = withheld_;
   row["rejected"] = rejected_;
+  row["unconfirmed"] = unconfirmed_;
 }
 
 }  // namespace ringtail::broker

@@ -7,6 +7,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -26,6 +27,10 @@ class SubscriberShovel final : public Bridge {
   void binding_changed(const cluster::metadata::BindingRecord& binding, bool added) override;
 
  private:
+  // The round trip that asks the other broker whether it has routed what it does not confirm.
+  enum class Probe : std::uint8_t { kNone, kSent, kAnswered };
+
+  void watch_confirms();
   void on_connected() override;
   void on_destination_reconnected() override;
   void clean_up(const Done& done) override;
@@ -51,6 +56,10 @@ class SubscriberShovel final : public Bridge {
   // When the other broker last lacked each of these exchanges.
   std::map<std::string, std::uint64_t, std::less<>> missing_exchanges_;
   std::size_t unanswered_binding_bytes_ = 0;
+  std::unique_ptr<runtime::Timer> confirm_timer_;
+  Probe probe_ = Probe::kNone;
+  std::uint64_t probe_ms_ = 0;  // when it was sent, or answered
+  std::uint64_t unconfirmed_ = 0;
   std::uint64_t withheld_ = 0;
   std::uint64_t rejected_ = 0;  // and not retried
 };

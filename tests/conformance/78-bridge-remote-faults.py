@@ -142,6 +142,49 @@ def publishes_behind_an_unconfirmed_one_are_limited():
         until('the source is empty', lambda: node.get('/queues/%2F/local')['messages'] == 0)
 
 
+@case(only=HAVE, slow=4)
+def forwarding_leaves_a_channel_that_never_confirms():
+    def accept():
+        remote = stack.enter_context(listener.accept()[0])
+        remote.settimeout(20 * raw.DEADLINE)
+        equal(read(remote, 8), raw.HEADER, 'the protocol header')
+        remote.sendall(handshake('remote'))
+        answer(remote, 'confirm.select')
+        return remote
+
+    with contextlib.ExitStack() as stack:
+        node = stack.enter_context(Configured())
+        listener = stack.enter_context(socket.create_server(('127.0.0.1', 0)))
+        listener.settimeout(4 * raw.DEADLINE)
+        node.api('PUT', '/parameters/shovel/%2F/s', {'value': {
+            'src-uri': 'amqp://', 'src-queue': 'local', 'dest-subscribers': {'queues': []},
+            'dest-uri': 'amqp://127.0.0.1:%d?heartbeat=0' % listener.getsockname()[1],
+            'reconnect-delay': 1}})
+        first = accept()
+        until('the shovel runs', lambda: status(node).get('state') == 'running')
+        conn = node.connect()
+        for body in ('routed', 'waiting'):
+            conn.publish(1, '', 'local', body)
+        answer(first, 'basic.qos')
+        answer(first, 'channel.close')
+        second, received = accept(), b''
+        while b'routed' not in received and b'waiting' not in received:
+            received += read(second, 1)
+        equal((b'routed' in received, status(node)['unconfirmed']), (False, 1), 'the repetition')
+
+
+@case(only=HAVE, slow=4)
+def a_shovel_without_confirms_says_that_it_is_blocked():
+    with running('dest') as (node, remote):
+        node.connect().publish(1, '', 'local', 'first')
+
+        def is_reported():
+            remote.sendall(raw.frame(raw.HEARTBEAT, 0, b''))
+            return 'has not confirmed' in (status(node).get('reason') or '')
+        until('the missing confirm is reported', is_reported)
+        equal(status(node)['blocked_status'], 'blocked', 'the status')
+
+
 @case(only=HAVE)
 def a_cluster_name_has_a_limit():
     with connected('src', 'n' * 1025) as (node, _):

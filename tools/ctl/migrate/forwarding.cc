@@ -212,6 +212,9 @@ Status Forwarding::check_shovels() {
       problem =
           "a subscriber's queue was full, unavailable or being deleted, and has missed messages";
     }
+    if (problem.empty() && count_at(row, "unconfirmed").value_or(0) > 0) {
+      problem = "the other broker never confirmed some messages, so a queue there may lack them";
+    }
     if (problem.empty()) continue;
     const std::string text = fmt::format("Warning: shovel {}: {}", describe(name_of(row)), problem);
     progress_.say_once(text, text);
