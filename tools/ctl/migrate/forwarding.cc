@@ -23,6 +23,8 @@ namespace {
 constexpr std::uint64_t kListingShare = 5;
 // The other broker deletes its queue after this long without the shovel.
 constexpr std::int64_t kRemoteQueueExpiryMs = 3'600'000;
+// The oldest release whose quorum queues are known to support that.
+constexpr Version kFirstQuorumTapVersion = {3, 10, 0};
 
 Result<Topology> list_topology(Api& broker) {
   Topology topology;
@@ -43,6 +45,12 @@ bool is_forwarding_shovel(const Json& row) {
 
 bool is_forwarding_queue(std::string_view name) {
   return name == runtime::kBroadcastQueue || name == runtime::kReplyQueue;
+}
+
+bool is_flag_enabled(const Json& flags, std::string_view name) {
+  return std::ranges::any_of(flags, [name](const Json& flag) {
+    return text_at(flag, "name") == name && text_at(flag, "state") == "enabled";
+  });
 }
 
 Status unless_missing(const Status& status) {
@@ -150,10 +158,11 @@ Status Forwarding::define_shovels(const std::string& vhost, const std::set<std::
   const Json local = "amqp:///" + encoded(vhost);
   for (const bool broadcasts : {false, true}) {
     const bool sends = broadcasts == settings_.outbound;
-    // RabbitMQ would give a quorum queue a delivery limit.
+    // RabbitMQ 4 would give a quorum queue a delivery limit.
+    const char* const remote_type = settings_.remote_tap_is_quorum ? "quorum" : "classic";
     const Json arguments =
         sends ? Json{{"x-queue-type", "quorum"}}
-              : Json{{"x-queue-type", "classic"}, {"x-expires", kRemoteQueueExpiryMs}};
+              : Json{{"x-queue-type", remote_type}, {"x-expires", kRemoteQueueExpiryMs}};
     Json shovel = {{"src-uri", sends ? local : remote},
                    {"src-queue", broadcasts ? runtime::kBroadcastQueue : runtime::kReplyQueue},
                    {"src-queue-args", arguments},
@@ -234,9 +243,15 @@ void Forwarding::warn_of(const Subscribers& subscribers) {
 }
 
 bool supports_forwarding(const Snapshot& snapshot) {
-  return std::ranges::any_of(snapshot.feature_flags, [](const Json& flag) {
-    return text_at(flag, "name") == "loss_protection" && text_at(flag, "state") == "enabled";
-  });
+  return is_flag_enabled(snapshot.feature_flags, "loss_protection");
+}
+
+Result<bool> needs_quorum_tap(const Snapshot& snapshot, Api& remote) {
+  const std::optional<Version>& version = snapshot.remote().rabbitmq;
+  if (!version || *version < kFirstQuorumTapVersion || *version >= kRabbitMq4) return false;
+  const Result<Json> flags = request(remote, "GET", "feature-flags");
+  RT_TRY(flags.status());
+  return is_flag_enabled(flags.value(), "quorum_queue");
 }
 
 void review_forwarding(const Snapshot& snapshot, const Settings& settings, Plan& plan) {
@@ -252,9 +267,10 @@ void review_forwarding(const Snapshot& snapshot, const Settings& settings, Plan&
                        runtime::kMigrationPrefix, settings.remote_role()));
 }
 
-Result<std::uint64_t> forwarding_backlog(std::initializer_list<Api*> brokers) {
+Result<std::uint64_t> forwarding_backlog(Api& home, Api* remote) {
   std::uint64_t messages = 0;
-  for (Api* broker : brokers) {
+  for (Api* broker : {&home, remote}) {
+    if (broker == nullptr) continue;
     const Result<Json> queues =
         request(*broker, "GET", "queues?disable_stats=true&enable_queue_totals=true");
     RT_TRY(queues.status());
@@ -264,7 +280,28 @@ Result<std::uint64_t> forwarding_backlog(std::initializer_list<Api*> brokers) {
       }
     }
   }
-  return messages;
+  // RabbitMQ's count of a quorum queue lags, but a shovel has deliveries until its queue is empty.
+  const Result<Json> shovels = request(home, "GET", "shovels");
+  RT_TRY(shovels.status());
+  std::uint64_t pending = 0;
+  for (const Json& row : shovels.value()) {
+    if (is_forwarding_shovel(row)) pending += count_at(row, "pending").value_or(0);
+  }
+  return std::max(messages, pending);
+}
+
+Status unbind_forwarding_queues(Api& broker) {
+  const Result<Json> bindings = request(broker, "GET", "bindings");
+  RT_TRY(bindings.status());
+  for (const Json& row : bindings.value()) {
+    const std::string exchange = text_at(row, "source");
+    const std::string queue = text_at(row, "destination");
+    if (exchange.empty() || !is_forwarding_queue(queue)) continue;
+    const std::string path = path_of({"bindings", text_at(row, "vhost"), "e", exchange, "q", queue,
+                                      text_at(row, "properties_key")});
+    RT_TRY(unless_missing(request(broker, "DELETE", path).status()));
+  }
+  return {};
 }
 
 Status remove_forwarding(Api& home) {

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <initializer_list>
 #include <map>
 #include <set>
 #include <string>
@@ -64,11 +63,18 @@ class Forwarding {
 
 // Whether this cluster's feature level allows it.
 bool supports_forwarding(const Snapshot& snapshot);
+// Whether the queue in the other broker must be a quorum queue, so that no policy mirrors it. A
+// mirror of RabbitMQ 3 stops confirming a channel that mixes messages for its queue alone with
+// messages for several queues, and that is what this queue receives.
+runtime::Result<bool> needs_quorum_tap(const Snapshot& snapshot, Api& remote);
 // Adds what changes under --follow, or what is lost without it, to the plan.
 void review_forwarding(const Snapshot& snapshot, const Settings& settings, Plan& plan);
 
-// The messages that wait in the queues of those shovels, of this run or an earlier one.
-runtime::Result<std::uint64_t> forwarding_backlog(std::initializer_list<Api*> brokers);
+// The messages that wait in the queues of those shovels, of this run or an earlier one. `remote`
+// may be null.
+runtime::Result<std::uint64_t> forwarding_backlog(Api& home, Api* remote);
+// Removes the bindings of those queues. A publish that meets their deletion may be nacked.
+runtime::Status unbind_forwarding_queues(Api& broker);
 // Deletes the shovels, and their queues in this cluster. A shovel that is running deletes its queue
 // in the other broker.
 runtime::Status remove_forwarding(Api& home);

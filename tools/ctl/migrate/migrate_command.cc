@@ -70,7 +70,7 @@ Status clean_destination(Context& context, const Settings& settings, const Saved
 }
 
 void warn_of_ended_forwarding(Context& context, const std::string& remote_name) {
-  const runtime::Result<std::uint64_t> waiting = forwarding_backlog({&context.api});
+  const runtime::Result<std::uint64_t> waiting = forwarding_backlog(context.api, nullptr);
   context.err << fmt::format(
       "Warning: broadcasts and replies are no longer forwarded. Those that are still waiting are "
       "dropped: {} here, and any in '{}'.\n",
@@ -202,6 +202,11 @@ int run_migrate(Context& context) {
   SavedState state(context.api);
   if (const Status status = state.load(); !status.ok()) return fail_with(context, status);
   settings.forwards = settings.follow && supports_forwarding(snapshot.value());
+  if (settings.forwards) {
+    const runtime::Result<bool> quorum = needs_quorum_tap(snapshot.value(), remote);
+    if (!quorum.ok()) return fail_with(context, quorum.status());
+    settings.remote_tap_is_quorum = quorum.value();
+  }
   if (!settings.outbound) hide_overrides(state, snapshot.value().destination.definitions);
   // The consumers of these queues include the migration's own shovels.
   for (const auto& [queue, ledger] : state.ledgers) {

@@ -117,8 +117,14 @@ Status Migration::start_forwarding() {
 Result<std::uint64_t> Migration::end_forwarding() {
   std::uint64_t left = 0;
   if (!state_.forwarding) return left;
+  for (Api* broker : {&brokers_.source(), &brokers_.destination()}) {
+    if (const Status status = unbind_forwarding_queues(*broker); !status.ok()) {
+      progress_.say(status.text());
+    }
+  }
+  RT_TRY(wait_for_next_survey());  // for the publishes that were routed before
   const Status drained = persist([&] {
-    const Result<std::uint64_t> backlog = forwarding_backlog({&brokers_.home, &brokers_.remote});
+    const Result<std::uint64_t> backlog = forwarding_backlog(brokers_.home, &brokers_.remote);
     RT_TRY(backlog.status());
     left = backlog.value();
     return left == 0 || host_.interrupts() > (settings_.follow ? 1 : 0)

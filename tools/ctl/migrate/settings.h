@@ -38,6 +38,7 @@ struct Settings {
   std::uint32_t patience_s = 30;
   bool follow = false;
   bool forwards = false;  // broadcasts and replies: under --follow, if the feature level allows
+  bool remote_tap_is_quorum = false;  // see needs_quorum_tap()
   bool compete = false;
   bool definitions_only = false;
   bool accept_differences = false;
