@@ -131,10 +131,13 @@ class Fleet:
         ledger.update()
         awaited = {one for one in ledger.owed - ledger.overdue
                    if receiver in (None, one.receiver) and one.flow not in but}
-        if not self.holds_within(self.patience, lambda: awaited.isdisjoint(ledger.owed)):
-            missing = awaited & ledger.owed
-            ledger.overdue |= missing
-            note('overdue: ' + ', '.join(sorted({one.flow for one in missing})))
+        while not self.holds_within(self.patience, lambda: awaited.isdisjoint(ledger.owed)):
+            before = len(awaited)
+            awaited &= ledger.owed
+            if len(awaited) > before // 2:  # a backlog that drains well gets more time
+                ledger.overdue |= awaited
+                note('overdue: ' + ', '.join(sorted({one.flow for one in awaited})))
+                return
 
     def check_service(self):
         self.run_for(self.arguments.dwell)

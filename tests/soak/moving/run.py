@@ -156,7 +156,7 @@ def add_options(parser):
     add('--hold', type=float, default=30, metavar='SECONDS',
         help='how long each obstacle lasts; the default outlasts 20 retries at one per second')
     add('--patience', type=float, default=30, metavar='SECONDS',
-        help='after this long, times --slow, a delivery is overdue')
+        help='deliveries are overdue unless half of them arrive in this time, times --slow')
 
 
 if __name__ == '__main__':
