@@ -86,6 +86,9 @@ EXTRA = {
     # Which queues a node that does not run has.
     "tools/ctl/import_commands.cc": ["queue/mirror/cut_tails.h"],
     "tools/ctl/data_directory.cc": ["cluster/offline.h"],
+    # A restore must choose among policies exactly as a node does.
+    "tools/ctl/backup/onward_routes.h": ["cluster/metadata/policies.h"],
+    "tools/ctl/backup/onward_routes.cc": ["cluster/metadata/policy_rules.h"],
     # The mark that such a node is to start alone.
     "tools/ctl/cluster_commands.cc": ["cluster/data_directory.h"],
 }

@@ -312,6 +312,26 @@ def a_chosen_queue_brings_the_targets_of_its_dead_letters(arguments):
                [{"'wide'"}, {"'parked'", "'retry'"}], notes)
 
 
+def a_chosen_quorum_queue_brings_the_policy_that_suits_it(arguments):
+    with Site(arguments) as site:
+        site.start_stopped()
+        site.ctl(1, 'set_policy', '--priority', '9', 'mirrors', '^q$', '{"ha-mode": "all"}')
+        site.ctl(1, 'set_policy', 'letters', '^q$', json.dumps(
+            {'dead-letter-exchange': '', 'dead-letter-routing-key': 'dead'}))
+        site.declare(1, 'q', QUORUM)
+        site.declare(1, 'dead')
+        site.publish(1, 'q', [1])
+        path = site.path('q.backup')
+        site.ctl(1, 'backup', path)
+        for policy, queue in (('mirrors', 'q'), ('letters', 'dead')):
+            site.ctl(1, 'clear_policy', policy)
+            site.ctl(1, 'delete_queue', queue)
+        site.ctl(1, 'restore_backup', path, 'q')
+        expect([one['name'] for one in site.get(1, 'policies')], ['letters'], 'the policies')
+        reject_all(site, 'q')
+        site.await_messages('dead', 1)
+
+
 def no_option_is_ignored(arguments):
     with Site(arguments) as site:
         site.start_stopped()
@@ -428,6 +448,7 @@ CASES = [every_kind_of_message_is_restored_elsewhere, the_first_format_is_restor
          messages_that_move_to_a_queue_already_read_are_saved,
          a_backlog_on_disk_and_large_messages_are_saved, a_restore_neither_drops_nor_repeats,
          a_chosen_queue_brings_the_targets_of_its_dead_letters, no_option_is_ignored,
+         a_chosen_quorum_queue_brings_the_policy_that_suits_it,
          an_oversized_page_is_refused_before_it_is_read,
          time_goes_on_unless_it_is_kept, a_damaged_file_changes_nothing,
          an_unavailable_queue_fails_the_backup_unless_it_is_skipped]

@@ -2,25 +2,40 @@
 
 #include <algorithm>
 
+#include "cluster/metadata/policy_rules.h"
 #include "tools/ctl/migrate/management.h"
 #include "tools/ctl/table.h"
 
 namespace ringtail::ctl::backup {
 
+namespace metadata = cluster::metadata;
 using migrate::text_at;
 
 namespace {
 
-double priority_of_policy(const Json& policy) {
+// Only the keys of its definition decide which objects a policy is for.
+void add_to_matcher(metadata::Policies& matcher, const Json& policy) {
+  metadata::PolicyRecord record{.vhost = text_at(policy, "vhost"),
+                                .name = text_at(policy, "name"),
+                                .pattern = text_at(policy, "pattern")};
+  record.apply_to = metadata::policy_target(text_at(policy, "apply-to")).value_or(record.apply_to);
   const Json& priority = field(policy, "priority");
-  return priority.is_number() ? priority.get<double>() : 0;
+  if (priority.is_number_integer()) record.priority = priority.get<std::int64_t>();
+  for (const auto& entry : field(policy, "definition").items()) record.definition[entry.key()];
+  matcher.set_level(runtime::kSupportedLevel);
+  matcher.put(record);
 }
 
-bool policy_applies_to(const Json& policy, const Json& object, std::string_view kind) {
-  const std::string target = text_at(policy, "apply-to");
-  if (target.empty() || target == "all" || target == kind) return true;
+// Empty if there is none.
+std::string policy_name_of(const metadata::Policies& matcher, const Json& object,
+                           std::string_view kind) {
+  const std::string vhost = text_at(object, "vhost");
+  const std::string name = text_at(object, "name");
   const bool quorum = text_at(field(object, "arguments"), "x-queue-type") == "quorum";
-  return kind == "queues" && target == (quorum ? "quorum_queues" : "classic_queues");
+  const metadata::EffectivePolicyPtr policy =
+      matcher.of({vhost, name, kind == "exchanges",
+                  quorum ? metadata::QueueType::kQuorum : metadata::QueueType::kClassic});
+  return policy == nullptr ? "" : policy->policy;
 }
 
 // From the object's arguments, or else from its policy.
@@ -46,11 +61,8 @@ OnwardRoutes::OnwardRoutes(const Json& definitions, const std::string& vhost) {
   for_each("bindings",
            [this](const Json& one) { bindings_.emplace(text_at(one, "source"), &one); });
   for_each("policies", [this](const Json& one) {
-    auto pattern = runtime::Pattern::compile(text_at(one, "pattern"));
-    if (pattern.ok()) policies_.emplace_back(std::move(pattern).value(), &one);
-  });
-  std::stable_sort(policies_.begin(), policies_.end(), [](const auto& a, const auto& b) {
-    return priority_of_policy(*a.second) > priority_of_policy(*b.second);
+    policies_[text_at(one, "name")] = &one;
+    add_to_matcher(matcher_, one);
   });
 }
 
@@ -109,25 +121,20 @@ void OnwardRoutes::follow_pending() {
 }
 
 const Json* OnwardRoutes::add_policy_of(const Json& object, std::string_view kind) {
-  for (const auto& [pattern, policy] : policies_) {
-    if (!policy_applies_to(*policy, object, kind) || !pattern.matches(text_at(object, "name"))) {
-      continue;
-    }
-    reached_policies_.insert(policy);
-    return policy;
-  }
-  return nullptr;
+  const auto found = policies_.find(policy_name_of(matcher_, object, kind));
+  if (found == policies_.end()) return nullptr;
+  reached_policies_.insert(found->second);
+  return found->second;
 }
 
 bool OnwardRoutes::affects_others(const Json& policy, const Json& definitions) const {
-  const auto pattern = runtime::Pattern::compile(text_at(policy, "pattern"));
-  if (!pattern.ok()) return true;
+  metadata::Policies matcher;
+  add_to_matcher(matcher, policy);
   const auto affects = [&](const char* kind, const std::set<std::string>& reached) {
     const Json& objects = field(definitions, kind);
     return std::any_of(objects.begin(), objects.end(), [&](const Json& object) {
-      const std::string name = text_at(object, "name");
-      return text_at(object, "vhost") == text_at(policy, "vhost") && !reached.contains(name) &&
-             policy_applies_to(policy, object, kind) && pattern.value().matches(name);
+      return !reached.contains(text_at(object, "name")) &&
+             !policy_name_of(matcher, object, kind).empty();
     });
   };
   return affects("queues", reached_queues_) || affects("exchanges", reached_exchanges_);

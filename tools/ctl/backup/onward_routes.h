@@ -9,9 +9,8 @@
 #include <string>
 #include <string_view>
 #include <utility>
-#include <vector>
 
-#include "broker/runtime/pattern.h"
+#include "cluster/metadata/policies.h"
 #include "tools/ctl/api.h"
 
 namespace ringtail::ctl::backup {
@@ -43,10 +42,11 @@ class OnwardRoutes {
   // Returns the object's policy, which may be null. `kind` is "queues" or "exchanges".
   const Json* add_policy_of(const Json& object, std::string_view kind);
 
+  cluster::metadata::Policies matcher_;
+  std::map<std::string, const Json*> policies_;
   std::map<std::string, const Json*> queues_;
   std::map<std::string, const Json*> exchanges_;
-  std::multimap<std::string, const Json*> bindings_;                // by source
-  std::vector<std::pair<runtime::Pattern, const Json*>> policies_;  // highest priority first
+  std::multimap<std::string, const Json*> bindings_;  // by source
   std::set<Route> routes_;
   std::deque<Route> pending_;
   std::set<std::string> reached_queues_;
