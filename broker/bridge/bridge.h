@@ -102,6 +102,8 @@ class Bridge : private RelayOwner {
   void set_consuming(bool wanted);
   // Reconnects the destination, and repeats the unconfirmed publishes.
   void destination_failed(const std::string& reason);
+  // Logs a message that is lost, at most once a second.
+  void log_skipped(const std::string& reason);
   bool is_running() const { return state_ == State::kRunning; }
   // False while only the destination reconnects. Do not call it then.
   bool destination_is_open() const { return destination_state_ == DestinationState::kOpen; }
@@ -141,7 +143,6 @@ class Bridge : private RelayOwner {
   void on_destination_timer();
   void restore_destination(std::size_t queues_done);
   void update_consumer();
-  void log_skipped(const std::string& reason);
   void close();
   void close_endpoints();
   void closed();

@@ -186,6 +186,8 @@ bool SubscriberShovel::retries_rejected(const queue::Message& message) {
     if (reaches_named && !may_be_full) return true;
   }
   ++rejected_;
+  log_skipped(fmt::format("the destination rejects it for at least one queue (exchange '{}')",
+                          message.exchange()));
   return false;
 }
 

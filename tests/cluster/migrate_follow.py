@@ -207,6 +207,25 @@ def a_migrated_queue_gets_no_second_copy(arguments):
         expect(move.new.queue('audit')['messages'], 3, 'messages in the migrated queue')
 
 
+def one_warning_does_not_hide_another(arguments):
+    with moving(arguments, True) as move:
+        declare(move.old, 'audit')
+        bind(move.old, 'events', 'audit', '#')
+        publisher = App(move.old)
+        publisher.subscribe('events', '#')
+        publisher.subscribe('news')
+        with move.follow() as run:
+            publisher.publish('events', 'key', b'')
+            move.old.await_that('the first warning', lambda: 'it withholds' in run.text(1))
+            moved = App(move.new)
+            full = moved.channel.queue_declare('', exclusive=True, arguments={
+                'x-max-length': 0, 'x-overflow': 'reject-publish'}).method.queue
+            moved.channel.queue_bind(full, 'news')
+            publisher.publish('news', '', b'')
+            move.old.await_that('the second warning', lambda: 'has missed' in run.text(1))
+            expect("at least one queue (exchange 'news')" in move.old.log(1), True, 'the log')
+
+
 def cancel_removes_what_a_killed_run_made(arguments):
     with moving(arguments, False) as move:
         subscriber = App(move.old)
@@ -258,5 +277,6 @@ def a_silent_broker_bounds_what_forwarding_holds(arguments):
 if __name__ == '__main__':
     sys.exit(run_cases(
         [applications_move_in, applications_move_out, a_migrated_queue_gets_no_second_copy,
-         cancel_removes_what_a_killed_run_made, a_silent_broker_bounds_what_forwarding_holds],
+         cancel_removes_what_a_killed_run_made, a_silent_broker_bounds_what_forwarding_holds,
+         one_warning_does_not_hide_another],
         arguments_of(__doc__)))

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <string_view>
 #include <utility>
 
@@ -25,6 +26,17 @@ constexpr std::uint64_t kListingShare = 5;
 constexpr std::int64_t kRemoteQueueExpiryMs = 3'600'000;
 // The oldest release whose quorum queues are known to support that.
 constexpr Version kFirstQuorumTapVersion = {3, 10, 0};
+
+// A counter in a shovel's status, and what it means when it is above 0.
+constexpr std::array<std::pair<const char*, const char*>, 3> kCountedProblems = {{
+    {"withheld",
+     "it withholds messages that also match a migrated queue. Move their publishers and "
+     "subscribers together"},
+    {"rejected",
+     "a subscriber's queue was full, unavailable or being deleted, and has missed messages"},
+    {"unconfirmed",
+     "the other broker never confirmed some messages, so a queue there may lack them"},
+}};
 
 Result<Topology> list_topology(Api& broker) {
   Topology topology;
@@ -211,22 +223,16 @@ Status Forwarding::check_shovels() {
     if (!is_forwarding_shovel(row)) continue;
     ready_ = ready_ && text_at(row, "state") == "running";
     failed_ = failed_ || text_at(row, "state") == "terminated";
-    std::string problem = cell_text(text_at(row, "reason"));
-    if (problem.empty() && count_at(row, "withheld").value_or(0) > 0) {
-      problem =
-          "it withholds messages that also match a migrated queue. Move their publishers "
-          "and subscribers together";
+    const auto warn = [&](std::string_view problem) {
+      const std::string text =
+          fmt::format("Warning: shovel {}: {}", describe(name_of(row)), problem);
+      progress_.say_once(text, text);
+    };
+    const std::string reason = cell_text(text_at(row, "reason"));
+    if (!reason.empty()) warn(reason);
+    for (const auto& [counter, problem] : kCountedProblems) {
+      if (count_at(row, counter).value_or(0) > 0) warn(problem);
     }
-    if (problem.empty() && count_at(row, "rejected").value_or(0) > 0) {
-      problem =
-          "a subscriber's queue was full, unavailable or being deleted, and has missed messages";
-    }
-    if (problem.empty() && count_at(row, "unconfirmed").value_or(0) > 0) {
-      problem = "the other broker never confirmed some messages, so a queue there may lack them";
-    }
-    if (problem.empty()) continue;
-    const std::string text = fmt::format("Warning: shovel {}: {}", describe(name_of(row)), problem);
-    progress_.say_once(text, text);
   }
   return {};
 }
@@ -280,6 +286,7 @@ Result<std::uint64_t> forwarding_backlog(Api& home, Api* remote) {
       }
     }
   }
+  if (remote == nullptr) return messages;
   // RabbitMQ's count of a quorum queue lags, but a shovel has deliveries until its queue is empty.
   const Result<Json> shovels = request(home, "GET", "shovels");
   RT_TRY(shovels.status());
@@ -304,7 +311,7 @@ Status unbind_forwarding_queues(Api& broker) {
   return {};
 }
 
-Status remove_forwarding(Api& home) {
+Status remove_forwarding(Api& home, const std::function<bool()>& wait) {
   // A deleted shovel is listed until it has settled its messages, for which it needs its queue.
   for (std::set<Name> deleted;;) {
     const Result<Json> rows = request(home, "GET", "shovels");
@@ -317,7 +324,7 @@ Status remove_forwarding(Api& home) {
           request(home, "DELETE", path_of({"parameters", "shovel", name.vhost, name.name}))
               .status()));
     }
-    if (!home.pause()) return {Code::kTimeout, "the shovels have not stopped yet"};
+    if (!wait()) return {Code::kTimeout, "the shovels have not stopped yet"};
   }
   return remove_forwarding_queues(home);
 }

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -30,6 +31,8 @@ class Forwarding {
   // Brings the shovels and bindings up to date, unless the last update was too recent for its cost.
   // Only a broker that does not respond is a failure; other problems are reported as warnings.
   runtime::Status update();
+  // Warns of the shovels' failures, and of messages that they have not forwarded.
+  runtime::Status check_shovels();
   // At the last update, each shovel was running with its queue bound, or had failed.
   bool has_started() const { return ready_ || failed_; }
 
@@ -40,7 +43,6 @@ class Forwarding {
   runtime::Status define_shovels(const std::string& vhost, const std::set<std::string>& queues);
   runtime::Status copy_exchanges(const Subscribers& subscribers, const Topology& source,
                                  Topology& destination);
-  runtime::Status check_shovels();
   void warn_of(const Subscribers& subscribers);
   runtime::Status tolerate(const runtime::Status& status);
 
@@ -76,8 +78,8 @@ runtime::Result<std::uint64_t> forwarding_backlog(Api& home, Api* remote);
 // Removes the bindings of those queues. A publish that meets their deletion may be nacked.
 runtime::Status unbind_forwarding_queues(Api& broker);
 // Deletes the shovels, and their queues in this cluster. A shovel that is running deletes its queue
-// in the other broker.
-runtime::Status remove_forwarding(Api& home);
+// in the other broker. `wait` pauses while the shovels stop, or returns false to give up.
+runtime::Status remove_forwarding(Api& home, const std::function<bool()>& wait);
 // Deletes the reply proxies, and the queues of shovels that were not running when they were
 // deleted.
 runtime::Status remove_forwarding_queues(Api& broker);

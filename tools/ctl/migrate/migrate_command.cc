@@ -38,7 +38,7 @@ int fail_with(Context& context, const Status& status, const std::string& advice 
 }
 
 Status undo_migration(Api& home, SavedState& state) {
-  if (state.forwarding) RT_TRY(remove_forwarding(home));
+  if (state.forwarding) RT_TRY(remove_forwarding(home, [&home] { return home.pause(); }));
   const auto shovels = stored_shovels(home, state);
   RT_TRY(shovels.status());
   for (const auto& [queue, definition] : shovels.value()) RT_TRY(delete_shovel(home, queue));

@@ -31,6 +31,8 @@ constexpr std::uint64_t kStatisticsLagMs = 11'000;
 // How often the source's definitions are read again, and how often when it has a new queue.
 constexpr std::uint64_t kReplanMs = 60'000;
 constexpr std::uint64_t kReplanMinMs = 2000;
+// A deleted shovel settles its messages for less than this.
+constexpr std::uint64_t kShovelStopMs = 5000;
 // Each of these queues adds kPauseMs to the second between two surveys.
 constexpr std::size_t kQueuesPerPause = 500;
 
@@ -132,7 +134,10 @@ Result<std::uint64_t> Migration::end_forwarding() {
                : Status(Code::kUnavailable, "broadcasts or replies do not drain");
   });
   if (!drained.ok()) progress_.say(drained.text());
-  RT_TRY(persist([this] { return remove_forwarding(brokers_.home); }));
+  RT_TRY(persist([this] { return forwarding_.check_shovels(); }));  // their counters end with them
+  const std::uint64_t deadline_ms = host_.now_ms() + patience_ms() + kShovelStopMs;
+  const auto wait = [&] { return host_.now_ms() < deadline_ms && context_.api.pause(); };
+  RT_TRY(persist([&] { return remove_forwarding(brokers_.home, wait); }));
   // The other broker may be down for good. Its queues then expire.
   const Status removed = remove_forwarding_queues(brokers_.remote);
   if (!removed.ok()) progress_.say("Warning: temporary queues may remain: " + removed.text());
@@ -268,7 +273,11 @@ Result<Reconciliation> Migration::conclude() {
   Reconciliation result = count_finally();
   if (was_forwarding) {
     const Result<std::uint64_t> clients = count_source_clients(brokers_, settings_);
-    if (clients.ok()) result.source_clients = clients.value();
+    if (clients.ok()) {
+      result.source_clients = clients.value();
+    } else {
+      progress_.say("Warning: cannot check for clients at the source: " + clients.status().text());
+    }
   }
   if (unforwarded.value() > 0) {
     context_.err << "Warning: " << counted(unforwarded.value(), "message")
