@@ -74,7 +74,10 @@ void check_backup(Scenario& s, const QueueHistory& queue, const std::set<std::si
     if (copies > 0) s.ledger.note("message backed up");
     if (copies > 1 && unique.contains(message->id)) s.ledger.fail(what + " is there twice");
     if (copies > 0 && message->rolled_back) s.ledger.fail(what + " was rolled back");
-    if (copies == 0 && message->confirmed < began && !queue.may_have_left(*message)) {
+    // A delayed message or a will is confirmed before it is in the queue.
+    const bool arrived =
+        message->confirmed < began && message->first_queue == &queue && !queue.receives_wills;
+    if (copies == 0 && arrived && !queue.may_have_left(*message)) {
       s.ledger.fail(what + " is missing");
     }
   }

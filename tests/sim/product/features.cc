@@ -357,10 +357,7 @@ void backups(Workload& w, Queue& q) {
   const auto restored = std::make_shared<std::set<std::size_t>>();
   s.repeat(100, 3000,
            [&s, &q, restored] { restore_messages(s, q.history, "amq.topic", q.key, *restored); });
-  s.repeat(100, 2000, [&s, &q, restored] {
-    // A late publish is confirmed before it is in the queue.
-    if (!q.has_late_publishes) check_backup(s, q.history, *restored);
-  });
+  s.repeat(100, 2000, [&s, &q, restored] { check_backup(s, q.history, *restored); });
 }
 
 void moves(Workload& w, Queue& q) {
