@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <memory>
 #include <set>
 #include <utility>
@@ -322,6 +323,13 @@ void publish_proxied_reply(Scenario& s, Queue& tap, const Queue& caller) {
   if (client.publish("", tap.key, message.body(), properties)) s.ledger.confirmed(message);
 }
 
+// A node rejects publishes also for a mirrored queue while it cannot reach the master.
+bool had_unreachable_node(const Ledger& ledger) {
+  return std::ranges::any_of(
+      std::array{"fault: isolation", "fault: partial partition", "fault: suspend", "fault: freeze"},
+      [&ledger](const char* event) { return ledger.counts().contains(event); });
+}
+
 // The shovel of `migrate --follow`, in either direction. The cluster is both brokers, so broadcasts
 // are restored into the shovel's queue: a publish would also reach the subscriber directly.
 void forwarding(Workload& w, Queue& /*queue*/) {
@@ -333,9 +341,10 @@ void forwarding(Workload& w, Queue& /*queue*/) {
   const bool sends = s.chance(0.5);
   // What the other broker rejects is not repeated, and it rejects what an unavailable queue misses.
   subscriber.history.drop_rules.emplace_back([&s, &subscriber, sends](const Message& message) {
-    return sends && (s.was_down(subscriber.key, message.sent) ||
-                     (!subscriber.arguments.find("x-ha-policy") &&
-                      s.ledger.disturbances_since(message.sent) > 0));
+    return sends &&
+           (s.was_down(subscriber.key, message.sent) ||
+            ((!subscriber.arguments.find("x-ha-policy") || had_unreachable_node(s.ledger)) &&
+             s.ledger.disturbances_since(message.sent) > 0));
   });
   const broker::Json value = {{"src-uri", sends ? "amqp://" : remote_uri(s)},
                               {"src-queue", tap.key},
