@@ -74,9 +74,9 @@ void check_backup(Scenario& s, const QueueHistory& queue, const std::set<std::si
     if (copies > 0) s.ledger.note("message backed up");
     if (copies > 1 && unique.contains(message->id)) s.ledger.fail(what + " is there twice");
     if (copies > 0 && message->rolled_back) s.ledger.fail(what + " was rolled back");
-    // A delayed message or a will is confirmed before it is in the queue.
-    const bool arrived =
-        message->confirmed < began && message->first_queue == &queue && !queue.receives_wills;
+    // A delayed message, a will or a QoS 2 message is confirmed before it is in the queue.
+    const bool arrived = message->confirmed < began && message->first_queue == &queue &&
+                         !queue.receives_wills && !queue.receives_qos_2;
     if (copies == 0 && arrived && !queue.may_have_left(*message)) {
       s.ledger.fail(what + " is missing");
     }

@@ -416,6 +416,7 @@ void amqp_1_0(Workload& /*workload*/, Queue& q) {
 }
 
 void mqtt_publisher(Workload& w, Queue& q) {
+  q.history.receives_qos_2 = true;
   q.publishers.emplace_back([&w, &q](const Endpoint& endpoint) {
     bool session_present = false;
     // A stored session completes a QoS 2 publish before a full queue can refuse it.

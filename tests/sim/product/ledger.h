@@ -63,6 +63,7 @@ struct QueueHistory {
   // A deletion takes only the messages that the queue had not confirmed by then.
   bool restored_after_deletion = false;
   bool receives_wills = false;
+  bool receives_qos_2 = false;  // MQTT messages, which wait in their publisher's session first
   QueueHistory* dead_letter_target = nullptr;
   std::vector<QueueHistory*> forwards_to;  // by a delay, a shovel, a move or a restore
 
