@@ -1,9 +1,10 @@
 // What tools are told of versions over HTTP.
 #pragma once
 
+#include "broker/runtime/version.h"
+
 namespace ringtail::broker::http {
 
-// The RabbitMQ whose behaviour this node has; tools switch on it.
-inline constexpr const char* kRabbitVersion = "3.10.8";
+using runtime::kRabbitVersion;
 
 }  // namespace ringtail::broker::http

@@ -210,6 +210,7 @@ struct Config {
   MqttConfig mqtt;
   StompConfig stomp;
   Amqp10Config amqp10;
+  InterceptorConfig interceptors;
   // HTTP, on every address of `bind`; kept apart from 0, which is any free port.
   std::uint16_t management_port = 15672;
   bool management_enabled = true;
@@ -257,12 +258,12 @@ struct Config {
   std::string default_permissions_configure = ".*";
   std::string default_permissions_write = ".*";
   std::string default_permissions_read = ".*";
-  std::vector<std::string> auth_mechanisms = {"PLAIN", "AMQPLAIN"};  // and EXTERNAL
-  std::uint64_t consumer_timeout_ms = 0;                             // 0: off
-  std::uint32_t consumer_max_per_channel = 0;                        // 0: no limit
-  std::uint64_t connection_max = 0;                                  // 0: no limit
-  std::uint64_t vhost_max = 0;                                       // 0: no limit
-  std::uint64_t cluster_queue_limit = 0;                             // 0: no limit
+  std::vector<std::string> auth_mechanisms = {"PLAIN", "AMQPLAIN", "ANONYMOUS"};  // and EXTERNAL
+  std::uint64_t consumer_timeout_ms = 0;                                          // 0: off
+  std::uint32_t consumer_max_per_channel = 0;                                     // 0: no limit
+  std::uint64_t connection_max = 0;                                               // 0: no limit
+  std::uint64_t vhost_max = 0;                                                    // 0: no limit
+  std::uint64_t cluster_queue_limit = 0;                                          // 0: no limit
   // What a declaration with x-queue-type = quorum gets: a durable queue mirrored on a majority, or
   // a refusal (queue_types.quorum.accept = false).
   bool accept_quorum_queues = true;
@@ -280,7 +281,7 @@ struct Config {
   // client-local, min-masters, random or balanced.
   std::string queue_master_locator = "client-local";
   std::string product = "Ringtail";   // server-properties; some clients switch on "RabbitMQ"
-  std::string product_version;        // empty: this release
+  std::string product_version;        // empty: that of the protocol (version.h)
   std::string cluster_name;           // empty: the node name
   std::vector<std::string> warnings;  // known keys that this node does not act on, to be logged
 };

@@ -116,7 +116,7 @@ constexpr std::array kAccessKeys = {
             "`none` lets every user connect from any address"),
     applied("auth_mechanisms.**", apply_mechanism,
             "SASL mechanisms to offer: `PLAIN`, `AMQPLAIN`, `EXTERNAL`, `ANONYMOUS` (default: "
-            "`PLAIN` and `AMQPLAIN`)"),
+            "all but `EXTERNAL`)"),
     applied("anonymous_login_user", apply_anonymous_user,
             "user for `ANONYMOUS` logins; `none` refuses them (default: `guest`)"),
     applied("anonymous_login_pass", apply_anonymous_pass,

@@ -87,6 +87,11 @@ std::string apply_product_version(ConfigDraft& draft, std::string_view value) {
   return apply_text(draft.config.product_version, value);
 }
 
+template <std::optional<bool> InterceptorConfig::*kOverwrite>
+std::string apply_interceptor(ConfigDraft& draft, std::string_view value) {
+  return apply_boolean((draft.config.interceptors.*kOverwrite).emplace(), value);
+}
+
 std::string apply_proxy_protocol(ConfigDraft& draft, std::string_view value) {
   return apply_boolean(draft.config.proxy_protocol, value);
 }
@@ -177,7 +182,15 @@ constexpr std::array kNodeKeys = {
             "for a token of 64 KiB)"),
     applied("product.name", apply_product,
             "`product` in the server properties (default: `Ringtail`)"),
-    applied("product.version", apply_product_version, "`version` in the server properties"),
+    applied("product.version", apply_product_version,
+            "`version` in the server properties (default: 3.10.8, and 4.2.5 on AMQP 1.0)"),
+    applied("message_interceptors.incoming.set_header_timestamp.overwrite",
+            apply_interceptor<&InterceptorConfig::timestamp>,
+            "[adds the time](PROTOCOLS.md#message-interceptors) to each published message; `true` "
+            "replaces the publisher's"),
+    applied("message_interceptors.incoming.set_header_routing_node.overwrite",
+            apply_interceptor<&InterceptorConfig::routing_node>,
+            "adds the node's name as the header `x-routed-by`; `true` replaces the publisher's"),
     applied("cluster_name", apply_cluster_name,
             "name of a new cluster (default: the name of its first node)"),
     applied("connection_max ranch_connection_max max_connections",

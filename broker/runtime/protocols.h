@@ -103,6 +103,15 @@ struct Amqp10Config {
   std::uint64_t link_max = 256;    // of a session
 };
 
+// message_interceptors.incoming.*: headers that the node adds to published messages. Each value
+// says whether a header that the publisher has set is overwritten. None: the header is not added.
+struct InterceptorConfig {
+  std::optional<bool> timestamp = {};
+  std::optional<bool> routing_node = {};
+
+  bool any() const { return timestamp || routing_node; }
+};
+
 using PluginNames = std::set<std::string, std::less<>>;
 
 // The names in RabbitMQ's list "[rabbitmq_mqtt,rabbitmq_stomp].", or in one without the brackets.

@@ -11,4 +11,8 @@ inline constexpr std::string_view kVersion = "0.3.0";
 inline constexpr std::string_view kVersionLine =
     "Ringtail 0.3.0 (AMQP 0-9-1, with RabbitMQ's extensions)";
 
+// The RabbitMQ release whose behaviour a protocol has. Clients test it for features.
+inline constexpr const char* kRabbitVersion = "3.10.8";
+inline constexpr const char* kRabbitVersionOfAmqp10 = "4.2.5";
+
 }  // namespace ringtail::runtime
