@@ -92,6 +92,10 @@ Fault fault_of_delaying(std::string_view arguments) {
   if (*type == kDelayingType) {
     return "Invalid argument, 'x-delayed-message' can't be used for 'x-delayed-type'";
   }
+  if (*type == kLocalRandomExchangeType) {
+    return "Invalid argument, 'x-local-random' can't be used for 'x-delayed-type': delayed "
+           "messages do not wait on their publisher's node";
+  }
   const ExchangeType* found = find_exchange_type(*type);
   if (found == nullptr) return "unknown exchange type '" + std::string(*type) + "'";
   return found->fault_of_declaration == nullptr ? std::nullopt

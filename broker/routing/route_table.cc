@@ -49,6 +49,7 @@ std::string_view name_of(const Target& target) {
 }
 
 struct RouteTable::State {
+  runtime::NodeId node;
   std::unordered_map<std::string, VhostRoutes, TextHash, std::equal_to<>> vhosts;
 
   // Of the call that is running.
@@ -62,10 +63,15 @@ struct RouteTable::State {
     if (record.kind == DestinationKind::kQueue) return where.queue(record.destination);
     return where.exchange(record.destination);
   }
+  bool is_local(const QueueRecord& record) const {
+    return record.home == node && (record.view == nullptr || !record.view->vacant());
+  }
   static void match(const Exchange& exchange, const Routable& message, Matches& matches);
 };
 
-RouteTable::RouteTable(cluster::metadata::View& view) : state_(std::make_unique<State>()) {
+RouteTable::RouteTable(cluster::metadata::View& view, runtime::NodeId node)
+    : state_(std::make_unique<State>()) {
+  state_->node = node;
   view.add_observer(*this);
 }
 
@@ -177,7 +183,8 @@ void RouteTable::exchange_removed(const ExchangeRecord& record) {
 }
 
 void RouteTable::queue_added(const std::shared_ptr<const QueueRecord>& record) {
-  state_->vhost(record->vhost).queues.add(record->name, std::make_unique<QueueTarget>(record));
+  state_->vhost(record->vhost)
+      .queues.add(record->name, std::make_unique<QueueTarget>(record, state_->is_local(*record)));
 }
 
 void RouteTable::queue_changed(const std::shared_ptr<const QueueRecord>& record) {
@@ -186,6 +193,7 @@ void RouteTable::queue_changed(const std::shared_ptr<const QueueRecord>& record)
   RT_CHECK(queue != nullptr, "a queue has changed that was never added");
   const auto before = std::exchange(queue->record, record);  // holds the name until it has moved
   where.queues.move_name(record->name);
+  queue->local = state_->is_local(*record);
 }
 
 void RouteTable::queue_removed(const QueueRecord& record) {

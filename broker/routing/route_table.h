@@ -34,6 +34,9 @@ struct Routable {
   }
 };
 
+// From runtime::kLossProtectionLevel on.
+inline constexpr std::string_view kLocalRandomExchangeType = "x-local-random";
+
 // What exchange.declare may name, and what RabbitMQ says of it.
 struct ExchangeTypeInfo {
   std::string_view name;
@@ -46,7 +49,8 @@ class Exchange;
 // Lives as long as its shard, on its thread.
 class RouteTable : public cluster::metadata::Observer {
  public:
-  explicit RouteTable(cluster::metadata::View& view);
+  // `node` is the one that the shard belongs to.
+  explicit RouteTable(cluster::metadata::View& view, runtime::NodeId node = {});
   ~RouteTable() override;
 
   // Null when there is none. Valid until the view's version changes.

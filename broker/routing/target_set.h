@@ -21,9 +21,11 @@ struct Target {
 };
 
 struct QueueTarget : Target {
-  explicit QueueTarget(std::shared_ptr<const cluster::metadata::QueueRecord> of)
-      : Target(Kind::kQueue), record(std::move(of)) {}
+  explicit QueueTarget(std::shared_ptr<const cluster::metadata::QueueRecord> of,
+                       bool is_local = false)
+      : Target(Kind::kQueue), record(std::move(of)), local(is_local) {}
   std::shared_ptr<const cluster::metadata::QueueRecord> record;  // a policy may replace it
+  bool local;                                                    // its master is on this node
 };
 
 // Where one route() call gathers what it reaches, each target once.

@@ -72,7 +72,7 @@ TEST_CASE("all types are named, in order, with RabbitMQ's descriptions") {
   }
   CHECK(names ==
         "direct fanout headers topic x-consistent-hash x-delayed-message x-federation-upstream "
-        "x-modulus-hash x-random x-recent-history ");
+        "x-local-random x-modulus-hash x-random x-recent-history ");
 }
 
 TEST_CASE("x-random: one binding, each as likely, whatever the keys are") {
@@ -117,6 +117,41 @@ TEST_CASE("x-random: the same message and number, the same choice; chained ones 
   CHECK(std::abs(counts["c"] - 10000) < 600);
 }
 
+TEST_CASE("x-local-random: one queue of this node, each as likely, however few are local") {
+  using cluster::metadata::QueueRecord;
+  Routes routes;
+  routes.exchange("x", "x-local-random");
+  const auto route = [&](std::size_t i) {
+    return routes.route("x", Routable{.routing_key = "key", .properties = {}, .chance = i});
+  };
+  const auto move_to = [&](const std::string& name, runtime::NodeId node) {
+    auto record = std::make_shared<QueueRecord>(*routes.store.queue("/", name));
+    record->home = node;
+    routes.table.queue_moved(record);
+  };
+  CHECK(route(1).empty());
+  for (std::size_t i = 0; i < 100; ++i) {
+    routes.queue("q" + number(i));
+    routes.bind("x", "q" + number(i));
+    move_to("q" + number(i), runtime::NodeId{7});
+  }
+  CHECK(route(1).empty());
+  for (const char* name : {"q3", "q50", "q99"}) move_to(name, runtime::NodeId{});
+  // A second binding does not count, and a binding with a key leads nowhere.
+  routes.bind("x", "q3", "", argument("a", true));
+  routes.queue("keyed");
+  routes.bind("x", "keyed", "key");
+  auto counts = spread(routes, 6000, route);
+  CHECK(counts.size() == 3);
+  for (const auto& [name, count] : counts) CHECK(std::abs(count - 2000) < 200);
+  routes.unbind("x", "q3");
+  routes.unbind("x", "keyed", "key");
+  routes.delete_queue("q50");
+  CHECK(spread(routes, 100, route).size() == 2);
+  routes.delete_queue("q99");
+  CHECK(spread(routes, 10, route) == std::map<std::string, int>{{"q3", 10}});
+}
+
 TEST_CASE("x-modulus-hash: a key has its queue, in whatever order they were bound") {
   Routes routes;
   Routes other;
@@ -158,7 +193,8 @@ TEST_CASE("x-consistent-hash: every queue gets its weight, within a few per cent
   auto counts =
       spread(routes, 20 * unit, [&](std::size_t i) { return routes.route("x", number(i)); });
   for (const auto& [name, weight] : weights) {
-    INFO(name, " ", counts[name]);
+    const std::string& queue = name;  // INFO cannot capture a structured binding
+    INFO(queue, " ", counts[queue]);
     CHECK(std::abs(counts[name] - weight * unit) < weight * unit * 6 / 100);
   }
 }
@@ -257,7 +293,8 @@ TEST_CASE("x-consistent-hash: what is hashed") {
       }
     }
     for (const auto& [exchange_name, queues] : reached) {
-      INFO(varied, " ", exchange_name);
+      const std::string& exchange = exchange_name;  // INFO cannot capture a structured binding
+      INFO(varied, " ", exchange);
       CHECK(queues.size() == (exchange_name == varied ? 3 : 1));
     }
   }
