@@ -8,6 +8,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/session/client_limits.h"
 #include "broker/session/short_tag.h"
+#include "broker/topology/argument_warnings.h"
 #include "broker/topology/queue_arguments.h"
 
 namespace ringtail::broker {
@@ -24,6 +25,7 @@ void Subscriptions::subscribe(const ReadableQueue& readable, SubscribeOptions op
                                  queue->options.type, arguments, error)) {
     return queues_.fail(std::move(error));
   }
+  warn_of_consumer(*queue, options.arguments);
   if (options.exclusive && queue->options.single_active_consumer) {
     return queues_.fail(amqp::queue_in_exclusive_use(queue->vhost, queue->name));
   }
@@ -197,6 +199,12 @@ void Subscriptions::set_ack_timeout(QueueLink& link, std::uint64_t queue_timeout
   ack_timeout_->add_timeout(link.ack_timeout_ms);
 }
 
+void Subscriptions::follow_timeout(QueueLink& link, const cluster::metadata::QueueRecord& queue) {
+  if (by_id_.empty() && unacked_.count() == 0) return;
+  const auto options = cluster::metadata::merged(queue.options, queue.policy.get());
+  set_ack_timeout(link, options.consumer_timeout_ms.value_or(0));
+}
+
 // --- deliveries ---------------------------------------------------------------------------------
 
 void Subscriptions::deliver(const queue::Deliver& letter) {
@@ -363,6 +371,10 @@ void Subscriptions::send_settlement(const Unacked::Entry& entry, Settlement how)
       break;
     case Settlement::kRequeue:
       add(link.requeues);
+      break;
+    case Settlement::kRelease:
+      add(link.releases);
+      link.releases->released = true;
       break;
   }
   if (entry.consumer == 0) return;

@@ -35,7 +35,8 @@ struct SubscribeOptions {
   std::optional<std::uint32_t> credit = std::nullopt;
 };
 
-enum class Settlement : std::uint8_t { kAccept, kReject, kRequeue };
+// kRelease requeues too, but not as a failed delivery. It needs runtime::kLossProtectionLevel.
+enum class Settlement : std::uint8_t { kAccept, kReject, kRequeue, kRelease };
 
 // A settlement whose transaction has not been committed.
 struct DeferredSettlement {
@@ -102,6 +103,8 @@ class Subscriptions {
   void link_retired(const QueueLink& link) { prefetch_.released(link.prefetched); }
   void move_consumers();
   void resubscribe();
+  // `queue` is the present record of the link's queue, whose consumer timeout may have changed.
+  void follow_timeout(QueueLink& link, const cluster::metadata::QueueRecord& queue);
   void refresh_request(runtime::LetterPtr& request);
   QueueRecordPtr end_consumers(const std::vector<QueueLink*>& links, bool notify);
 

@@ -68,6 +68,19 @@ Refusal refuse_one_more_queue(const Declarer& who, const std::string& name) {
   return amqp::cluster_queue_limit_reached(name, limit);
 }
 
+// An x-local-random exchange leads only to classic queues.
+Refusal refuse_local_destination(const Declarer& who, const BindingRecord& record) {
+  if (record.kind == DestinationKind::kExchange) {
+    return amqp::precondition_failed(
+        fmt::format("exchange '{}' cannot be bound to an exchange of type {}: only queues can",
+                    record.destination, kLocalRandomExchangeType));
+  }
+  const auto queue = who.services.view.queue(record.vhost, record.destination);
+  if (queue == nullptr || queue->options.type == cluster::metadata::QueueType::kClassic) return {};
+  return amqp::precondition_failed(
+      "Queue type rabbit_quorum_queue not valid for this exchange type");
+}
+
 // The operator and the broker itself are not limited.
 template <typename Record>
 Refusal refuse_over_budget(const Declarer& who, const Record& record) {
@@ -123,6 +136,12 @@ Refusal refuse_exchange(const Declarer& who, const ExchangeRecord& wanted) {
       who.services.view.feature_level() < runtime::kRelocationLevel) {
     return amqp::precondition_failed(fmt::format(
         "exchange type {} needs the feature flag relocation: run enable_feature_flag all",
+        wanted.type));
+  }
+  if (wanted.type == kLocalRandomExchangeType &&
+      who.services.view.feature_level() < runtime::kLossProtectionLevel) {
+    return amqp::precondition_failed(fmt::format(
+        "exchange type {} needs the feature flag loss_protection: run enable_feature_flag all",
         wanted.type));
   }
   if (const auto fault = RouteTable::fault_of_declaration(wanted)) {
@@ -221,10 +240,7 @@ Refusal refuse_new_queue(const Declarer& who, QueueRecord& wanted) {
                               .accept_quorum = config.accept_quorum_queues,
                               .honor_ha_policy = config.honor_ha_policy_argument},
                              wanted.options, error)) {
-    if (wanted.options.type == cluster::metadata::QueueType::kQuorum &&
-        wanted.options.group_size == 0) {
-      wanted.options.group_size = config.quorum_group_size;
-    }
+    settle_group_size(wanted, config.quorum_group_size);
     return first_node_is_up(who, wanted) ? refuse_over_budget(who, wanted)
                                          : refuse_missing_master(wanted);
   }
@@ -321,8 +337,11 @@ Refusal refuse_binding(const Declarer& who, const BindingRecord& record, bool un
   if (unbind) return std::nullopt;
   if (source == nullptr) return amqp::not_found_exchange(record.vhost, record.source);
   const auto fault = RouteTable::fault_of_binding(*source, record.routing_key, record.arguments);
-  if (!fault) return refuse_over_budget(who, record);
-  return amqp::precondition_failed(*fault);
+  if (fault) return amqp::precondition_failed(*fault);
+  if (RouteTable::record(*source).type == kLocalRandomExchangeType) {
+    if (auto refusal = refuse_local_destination(who, record)) return refusal;
+  }
+  return refuse_over_budget(who, record);
 }
 
 std::string sorted_arguments(std::string_view entries) {

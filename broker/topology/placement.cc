@@ -18,11 +18,18 @@ using cluster::metadata::QueueRecord;
 namespace {
 
 std::string locator_of(const TopologyServices& services, const QueueRecord& record) {
-  const auto argument =
-      amqp::find_in_table(runtime::as_bytes(record.arguments), "x-queue-master-locator");
-  if (argument) return std::string(argument->as_text().value_or(""));
-  // x-ha-policy is older than any locator: the master is where the client is.
-  if (record.options.mirrors && !record.options.mirrors->is_default()) return "client-local";
+  const auto argument = [&record](std::string_view name) {
+    const auto value = amqp::find_in_table(runtime::as_bytes(record.arguments), name);
+    return std::string(value ? value->as_text().value_or("") : "");
+  };
+  // x-ha-policy is older than any locator: unless an argument says otherwise, the master is where
+  // the client is.
+  const bool ignores_policies = record.options.mirrors && !record.options.mirrors->is_default();
+  std::string leader = ignores_policies ? "" : services.view.leader_locator(record);
+  if (leader.empty()) leader = argument("x-queue-leader-locator");
+  if (!leader.empty()) return leader == "client-local" ? leader : "balanced";
+  if (std::string master = argument("x-queue-master-locator"); !master.empty()) return master;
+  if (ignores_policies) return "client-local";
   const auto policy = services.view.effective_policy(record);
   if (policy != nullptr) {
     const auto found = policy->definition.find("queue-master-locator");
@@ -58,7 +65,7 @@ DeclareQueue placed(const TopologyServices& services, QueueRecord record) {
   if (command.record.home == runtime::NodeId{}) command.record.home = services.shard.node();
   if (command.record.exclusive()) return command;
   const std::string locator = locator_of(services, command.record);
-  if (locator == "min-masters" || locator == "balanced") {
+  if (locator == "min-masters" || locator == "balanced" || locator == "least-leaders") {
     command.fewest_queues = true;
   } else if (locator == "random") {
     const std::vector<runtime::NodeId> up = candidates(services, command.record);

@@ -1,6 +1,6 @@
-// Where a new queue is to live: RabbitMQ's queue-master-locator, of the argument, else of the
-// policy, else of the configuration. Nodes that are named for its mirrors come before
-// (DeclareQueue).
+// Where a new queue is to live: the queue-leader-locator of its policy or else its argument, as in
+// RabbitMQ 4; failing that, the queue-master-locator of its argument, its policy or the
+// configuration. Nodes that are named for its mirrors come before (DeclareQueue).
 #pragma once
 
 #include "cluster/metadata/commands.h"

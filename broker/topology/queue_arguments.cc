@@ -8,7 +8,9 @@
 
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
+#include "broker/topology/channel_names.h"
 #include "broker/topology/mirror_arguments.h"
+#include "cluster/metadata/quorum_group.h"
 
 namespace ringtail::broker {
 
@@ -27,6 +29,8 @@ constexpr std::int64_t kExpiryMaxMs = 315'360'000'000;
 constexpr std::int64_t kPriorityMax = 255;
 
 constexpr std::string_view kTypeArgument = "x-queue-type";
+// Some RabbitMQ releases export this for a queue without a type.
+constexpr std::string_view kNoType = "undefined";
 
 using Detail = std::optional<std::string>;  // behind the colon; none: all is well
 
@@ -190,7 +194,7 @@ Detail queue_type(Decoding& decoding, const ValueView& value) {
   if (*text == "quorum" && !decoding.context.accept_quorum) {
     return "\"queue type 'quorum' is refused by the configuration of this node\"";
   }
-  if (*text != "classic" && *text != "quorum") {
+  if (*text != "classic" && *text != "quorum" && *text != kNoType) {
     return fmt::format("\"unsupported queue type '{}'\"", *text);
   }
   return {};
@@ -212,20 +216,12 @@ Detail delivery_limit(Decoding& decoding, const ValueView& value) {
   return {};
 }
 
-Detail leader_locator(Decoding&, const ValueView& value) {
+// placed() reads it.
+Detail locator(Decoding&, const ValueView& value) {
   const auto text = value.as_text();
   if (!text) return unacceptable(value);
-  static constexpr std::array<std::string_view, 4> kKnown = {"client-local", "balanced", "random",
-                                                             "least-leaders"};
-  if (!one_of(*text, kKnown)) return "invalid_queue_locator_arg";
-  return {};
-}
-
-Detail master_locator(Decoding&, const ValueView& value) {
-  const auto text = value.as_text();
-  if (!text) return unacceptable(value);
-  static constexpr std::array<std::string_view, 4> kKnown = {"client-local", "min-masters",
-                                                             "random", "balanced"};
+  static constexpr std::array<std::string_view, 5> kKnown = {"client-local", "balanced", "random",
+                                                             "least-leaders", "min-masters"};
   if (!one_of(*text, kKnown)) return "invalid_queue_locator_arg";
   return {};
 }
@@ -263,7 +259,7 @@ constexpr std::array<Argument, 25> kArguments = {{
     {"x-max-priority", max_priority, true, false},
     {"x-overflow", overflow, true, true},
     {"x-queue-mode", queue_mode, true, false},
-    {"x-queue-master-locator", master_locator, true, false},
+    {"x-queue-master-locator", locator, true, false},
     {"x-queue-version", queue_version, true, false},
     {"x-single-active-consumer", single_active_consumer, true, true},
     {kTypeArgument, queue_type, true, true},
@@ -271,7 +267,7 @@ constexpr std::array<Argument, 25> kArguments = {{
     {"x-max-in-memory-length", max_in_memory, false, true},
     {"x-max-in-memory-bytes", max_in_memory, false, true},
     {"x-quorum-initial-group-size", initial_group_size, false, true},
-    {"x-queue-leader-locator", leader_locator, true, true},
+    {"x-queue-leader-locator", locator, true, true},
     {"x-consumer-timeout", consumer_timeout, true, true},
     {"x-ha-min-in-sync", min_in_sync, true, true},
     {"x-max-age", nothing, false, false},
@@ -379,8 +375,13 @@ std::span<const std::string_view> compared_queue_arguments(QueueType type) {
 
 void settle_queue_type(const VhostRecord* vhost, const QueueRecord* current, QueueRecord& wanted,
                        std::string_view node_default) {
-  const bool named =
-      amqp::find_in_table(runtime::as_bytes(wanted.arguments), kTypeArgument).has_value();
+  const auto given = amqp::find_in_table(runtime::as_bytes(wanted.arguments), kTypeArgument);
+  const bool named = given && given->as_text() != kNoType;
+  if (given && !named) {
+    amqp::FieldTable table = decoded(wanted.arguments);
+    table.erase(kTypeArgument);
+    wanted.arguments = table.encode();
+  }
   const std::string_view usual = vhost != nullptr && !vhost->default_queue_type.empty()
                                      ? std::string_view(vhost->default_queue_type)
                                      : node_default;
@@ -392,14 +393,25 @@ void settle_queue_type(const VhostRecord* vhost, const QueueRecord* current, Que
       type = usual;
     }
     if (!type.empty() && type != "classic") {
-      auto table = amqp::FieldTable::decode(runtime::as_bytes(wanted.arguments))
-                       .value_or(amqp::FieldTable());
+      amqp::FieldTable table = decoded(wanted.arguments);
       table.set(kTypeArgument, type);
       wanted.arguments = table.encode();
     }
   }
   if (type_of(runtime::as_bytes(wanted.arguments)) == QueueType::kQuorum && !wanted.exclusive()) {
     wanted.durable = true;
+  }
+}
+
+void settle_group_size(QueueRecord& wanted, std::uint32_t configured) {
+  if (wanted.options.type != QueueType::kQuorum) return;
+  std::uint32_t& size = wanted.options.group_size;
+  if (size == 0) size = configured;
+  const auto argument =
+      amqp::find_in_table(runtime::as_bytes(wanted.arguments), "x-quorum-target-group-size");
+  const std::int64_t target = argument ? argument->as_int().value_or(0) : 0;
+  if (target > (size == 0 ? cluster::metadata::kDefaultGroupSize : size)) {
+    size = static_cast<std::uint32_t>(std::min<std::int64_t>(target, UINT32_MAX));
   }
 }
 

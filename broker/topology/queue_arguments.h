@@ -11,6 +11,8 @@
 //   publishes
 //                            are refused while fewer members are in sync
 //   x-queue-master-locator   an unknown value is 406; RabbitMQ fails with 541
+//
+// tests/arguments lists the differences from RabbitMQ 4.2.5.
 #pragma once
 
 #include <cstdint>
@@ -52,6 +54,10 @@ std::span<const std::string_view> compared_queue_arguments(cluster::metadata::Qu
 void settle_queue_type(const cluster::metadata::VhostRecord* vhost,
                        const cluster::metadata::QueueRecord* current,
                        cluster::metadata::QueueRecord& wanted, std::string_view node_default = {});
+
+// Gives a new quorum queue, whose arguments are decoded, the configured group size (0: not set) if
+// it names none, and then raises that to its x-quorum-target-group-size.
+void settle_group_size(cluster::metadata::QueueRecord& wanted, std::uint32_t configured);
 
 // The dead letter exchange of a declaration, as its permissions need it before anything else is
 // looked at: kAbsent, kName (in `name`) or kWrongType (its type name in `name`).

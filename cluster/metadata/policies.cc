@@ -32,6 +32,7 @@ std::pair<bool, std::int64_t> extent_of(const PolicyValue& params) {
 
 bool promises_more(std::string_view key, const PolicyValue& mine, const PolicyValue& theirs) {
   if (key == "ha-mode") return width_of(mine) > width_of(theirs);
+  if (key == "target-group-size") return extent_of(mine) > extent_of(theirs);
   return key == "ha-params" && extent_of(mine) > extent_of(theirs);
 }
 
@@ -58,6 +59,8 @@ bool applies_to(PolicyTarget target, const PolicySubject& subject) {
       return !subject.exchange && subject.type == QueueType::kClassic;
     case PolicyTarget::kQuorumQueues:
       return !subject.exchange && subject.type == QueueType::kQuorum;
+    case PolicyTarget::kStreams:
+      return false;
   }
   return false;
 }
@@ -85,12 +88,20 @@ constexpr std::array<std::string_view, 12> kNotOfQuorum = {"max-priority",
                                                            "max-age",
                                                            "stream-max-segment-size-bytes"};
 
-bool suits(const PolicyDefinition& definition, const PolicySubject& subject) {
+// `despite`: a key that does not count.
+bool suits(const PolicyRecord& policy, const PolicySubject& subject, std::string_view despite) {
   if (subject.exchange) return true;
+  const PolicyDefinition& definition = policy.definition;
+  // RabbitMQ skips users' policies with this key too, but earlier releases have applied those.
+  if (policy.of_operator && subject.type == QueueType::kClassic &&
+      definition.contains("target-group-size")) {
+    return false;
+  }
   std::span<const std::string_view> unknown = kNotOfClassic;
   if (subject.type == QueueType::kQuorum) unknown = kNotOfQuorum;
-  return std::none_of(unknown.begin(), unknown.end(),
-                      [&](std::string_view key) { return definition.contains(key); });
+  return std::none_of(unknown.begin(), unknown.end(), [&](std::string_view key) {
+    return key != despite && definition.contains(key);
+  });
 }
 
 }  // namespace
@@ -114,9 +125,9 @@ PolicyDefinition merged_definition(const PolicyDefinition& user,
   return merged;
 }
 
-bool Policies::Compiled::matches(const PolicySubject& subject) const {
+bool Policies::Compiled::matches(const PolicySubject& subject, std::string_view despite) const {
   return pattern != nullptr && applies_to(record->apply_to, subject) &&
-         suits(record->definition, subject) && pattern->matches(subject.name);
+         suits(*record, subject, despite) && pattern->matches(subject.name);
 }
 
 void Policies::OfVhost::forget(bool of_operator, const std::string& name) {
@@ -174,6 +185,20 @@ EffectivePolicyPtr Policies::of(const PolicySubject& subject) const {
   const OfVhost& vhost = found->second;
   return vhost.merge(first_match(vhost.user, subject, 0),
                      first_match(vhost.by_operator, subject, 0));
+}
+
+std::string Policies::leader_locator(const PolicySubject& subject) const {
+  constexpr std::string_view kKey = "queue-leader-locator";
+  const auto vhost = vhosts_.find(subject.vhost);
+  if (vhost == vhosts_.end()) return "";
+  for (const Compiled& policy : vhost->second.user) {
+    if (!policy.matches(subject, kKey)) continue;
+    const auto found = policy.record->definition.find(kKey);
+    if (found == policy.record->definition.end()) return "";
+    const auto* text = std::get_if<std::string>(&found->second);
+    return text == nullptr ? "" : *text;
+  }
+  return "";
 }
 
 // `from`: what stands before this place in the list is as it was, and did not match those subjects

@@ -36,6 +36,10 @@ class Policies {
   // Null: no policy matches.
   EffectivePolicyPtr of(const PolicySubject& subject) const;
 
+  // The queue-leader-locator for a queue; empty: none. As in RabbitMQ 3, a policy with this key is
+  // never in force for a classic queue, but as in RabbitMQ 4 it places the queue.
+  std::string leader_locator(const PolicySubject& subject) const;
+
   // A change, and what it means for one subject: given what was in force for it before, what is
   // now. Valid until the next change.
   using Recompute =
@@ -56,7 +60,8 @@ class Policies {
     std::shared_ptr<const PolicyRecord> record;
     std::unique_ptr<runtime::Pattern> pattern;  // null: it does not compile, and matches nothing
 
-    bool matches(const PolicySubject& subject) const;
+    // `despite`: a key that does not keep the policy from a queue whose type lacks it.
+    bool matches(const PolicySubject& subject, std::string_view despite = {}) const;
   };
   // The first that matches is in force.
   using Ordered = std::vector<Compiled>;
@@ -87,8 +92,9 @@ class Policies {
 };
 
 // The definitions of both merged: of numbers that limit a queue the smaller, of mirrors the more
-// (all before exactly before nodes, the larger number, the longer list), of anything else the
-// operator's. RabbitMQ 3.10.8's operator policies hold such numbers only; the rest is as in 3.12.
+// (all before exactly before nodes, the larger number, the longer list) and the larger
+// target-group-size, of anything else the operator's.
+// RabbitMQ 3.10.8's operator policies hold such numbers only; the rest is as in 3.12.
 PolicyDefinition merged_definition(const PolicyDefinition& user,
                                    const PolicyDefinition& by_operator);
 

@@ -13,14 +13,23 @@ namespace ringtail::cluster::metadata {
 
 namespace {
 
-enum class Shape : std::uint8_t { kInteger, kFromZero, kFromOne, kText, kOneOf, kVersion, kAge };
+enum class Shape : std::uint8_t {
+  kInteger,
+  kFromZero,
+  kFromOne,
+  kText,
+  kOneOf,
+  kVersion,
+  kAge,
+  kFilterSize,
+};
 
 struct Rule {
   std::string_view key;
   Shape shape;
   std::string_view fault;  // behind the value
   bool operator_too = false;
-  std::array<std::string_view, 4> words = {};  // kOneOf
+  std::array<std::string_view, 5> words = {};  // kOneOf
 };
 
 // By key: of several faults the first is named.
@@ -60,12 +69,14 @@ constexpr Rule kRules[] = {
     {"queue-master-locator",
      Shape::kOneOf,
      "invalid queue-master-locator value",
-     false,
-     {"min-masters", "client-local", "random"}},
+     true,
+     {"min-masters", "client-local", "random", "balanced", "least-leaders"}},
     {"queue-mode", Shape::kOneOf, "is not a valid queue-mode value", false, {"default", "lazy"}},
     {"queue-version", Shape::kVersion, "is not a valid queue-version value", true},
+    {"stream-filter-size-bytes", Shape::kFilterSize,
+     "is not a valid filter size. Valid range is 16-255"},
     {"stream-max-segment-size-bytes", Shape::kFromZero, "is not a valid segment size"},
-    {"target-group-size", Shape::kFromZero, "is not a valid group size"},
+    {"target-group-size", Shape::kFromZero, "is not a valid group size", true},
 };
 
 constexpr std::string_view kHaKeys[] = {"ha-mode",
@@ -122,6 +133,8 @@ bool fits(const Rule& rule, const PolicyValue& value) {
       return text != nullptr && !text->empty() && holds(rule.words, *text);
     case Shape::kVersion:
       return number != nullptr && (*number == 1 || *number == 2);
+    case Shape::kFilterSize:
+      return number != nullptr && *number >= 16 && *number <= 255;
     case Shape::kAge:
       return text != nullptr && is_age(*text);
   }
@@ -229,6 +242,21 @@ std::string unknown_fault(const PolicyDefinition& definition, bool of_operator) 
   return line(fmt::format("[{}] are not recognised policy settings", settings));
 }
 
+// What releases before runtime::kLossProtectionLevel refuse; empty: nothing.
+std::string newer_part(const PolicyRecord& policy) {
+  if (policy.apply_to == PolicyTarget::kStreams) return "apply-to 'streams'";
+  const PolicyDefinition& definition = policy.definition;
+  if (definition.contains("stream-filter-size-bytes")) return "stream-filter-size-bytes";
+  for (const std::string_view key : {"queue-master-locator", "target-group-size"}) {
+    if (policy.of_operator && definition.contains(key)) {
+      return fmt::format("{} in an operator policy", key);
+    }
+  }
+  const std::string* locator = text_at(definition, "queue-master-locator");
+  if (locator == nullptr || (*locator != "balanced" && *locator != "least-leaders")) return "";
+  return fmt::format("queue-master-locator '{}'", *locator);
+}
+
 // --- Erlang terms --------------------------------------------------------------------------------
 
 // The character that follows a backslash; 0: printed as it is; none: not printable (Latin-1).
@@ -293,6 +321,7 @@ constexpr std::pair<PolicyTarget, std::string_view> kTargets[] = {
     {PolicyTarget::kExchanges, "exchanges"},
     {PolicyTarget::kClassicQueues, "classic_queues"},
     {PolicyTarget::kQuorumQueues, "quorum_queues"},
+    {PolicyTarget::kStreams, "streams"},
 };
 
 // Erlang's regular expressions are PCRE 8, whose texts differ here and there.
@@ -313,6 +342,11 @@ std::string definition_fault(const PolicyDefinition& definition, bool of_operato
     if (rule != nullptr && !fits(*rule, value)) {
       return line(fmt::format("{} {}", erlang_term(value), rule->fault));
     }
+  }
+  // In users' policies, earlier releases have accepted it.
+  if (const PolicyValue* size = find(definition, "target-group-size");
+      of_operator && size != nullptr && *size == PolicyValue(std::int64_t{0})) {
+    return line("0 is not a valid group size");
   }
   std::string fault = ha_fault(definition, of_operator);
   if (fault.empty() && !of_operator) fault = sharding_fault(definition);
@@ -384,6 +418,13 @@ std::string policy_fault(const PolicyRecord& policy) {
   const std::string faults =
       definition_fault(policy.definition, policy.of_operator) + pattern_fault(policy.pattern);
   return faults.empty() ? "" : std::string(kValidationFailed) + faults;
+}
+
+std::optional<std::string> policy_level_fault(const PolicyRecord& policy,
+                                              runtime::FeatureLevel level) {
+  const std::string part = level < runtime::kLossProtectionLevel ? newer_part(policy) : "";
+  if (part.empty()) return std::nullopt;
+  return part + " needs the feature flag loss_protection: run enable_feature_flag all";
 }
 
 }  // namespace ringtail::cluster::metadata

@@ -1,9 +1,8 @@
 // Whether a policy is one, in RabbitMQ 3.10.8's words. Pure functions; whoever takes policies from
 // outside (HTTP, definitions) asks before it proposes them.
 //
-// Accepted beyond 3.10.8: `consumer-timeout`, `target-group-size`, the federation keys,
-// the targets classic_queues and quorum_queues, and operator policies with `overflow`,
-// `queue-version`, `ha-mode`, `ha-params` and `ha-sync-mode`, as later 3.x have them.
+// Also accepted: the keys, values and targets that RabbitMQ 4.2.5 accepts, and operator policies
+// with `ha-mode`, `ha-params` and `ha-sync-mode`, as later 3.x have them.
 #pragma once
 
 #include <optional>
@@ -18,6 +17,11 @@ namespace ringtail::cluster::metadata {
 // per fault, of the definition the first.
 std::string policy_fault(const PolicyRecord& policy);
 
+// For a valid policy: what in it nodes of earlier releases do not know, if the cluster's level
+// still admits such nodes.
+std::optional<std::string> policy_level_fault(const PolicyRecord& policy,
+                                              runtime::FeatureLevel level);
+
 // For input that does not fit into a PolicyRecord: the line (ending in a newline) for each part;
 // join them in this order behind kValidationFailed. Empty: no fault.
 inline constexpr std::string_view kValidationFailed = "Validation failed\n\n";
@@ -30,7 +34,7 @@ std::string pattern_fault(std::string_view pattern);
 std::string pattern_type_fault(std::string_view term);   // a pattern that is no string
 std::string priority_type_fault(std::string_view term);  // a priority that is no number
 
-// "all", "queues", "exchanges", "classic_queues", "quorum_queues".
+// "all", "queues", "exchanges", "classic_queues", "quorum_queues", "streams".
 std::optional<PolicyTarget> policy_target(std::string_view apply_to);
 std::string_view name_of(PolicyTarget target);
 

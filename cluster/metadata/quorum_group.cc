@@ -9,10 +9,17 @@ std::uint32_t replicas_of(const QueueView& view, std::size_t nodes) {
   return static_cast<std::uint32_t>(std::min<std::size_t>(view.group_size, usable));
 }
 
-void size_group(QueueView& view, std::size_t nodes) {
+std::uint32_t target_group_size(const QueueRecord& queue, runtime::FeatureLevel level) {
+  if (queue.policy == nullptr || level < runtime::kLossProtectionLevel) return 0;
+  const std::uint64_t target = queue.policy->number("target-group-size").value_or(0);
+  return static_cast<std::uint32_t>(std::min<std::uint64_t>(target, UINT32_MAX));
+}
+
+void size_group(QueueView& view, std::size_t nodes, std::uint32_t target) {
   if (view.group_size == 0) {
     view.group_size = std::max(kDefaultGroupSize, static_cast<std::uint32_t>(view.members.size()));
   }
+  view.group_size = std::max(view.group_size, target);
   view.quorum = replicas_of(view, nodes) / 2 + 1;
 }
 

@@ -25,6 +25,10 @@ PolicySubject subject_of(const QueueRecord& record) {
 
 }  // namespace
 
+std::string Store::leader_locator(const QueueRecord& queue) const {
+  return state_->policies.leader_locator(subject_of(queue));
+}
+
 EffectivePolicyPtr Store::State::policy_of(const QueueRecord& record) const {
   return policies.of(subject_of(record));
 }
@@ -119,6 +123,7 @@ void Store::State::set_arguments(Vhost& where, QueueEntry& entry, const QueueRec
   auto record = std::make_shared<QueueRecord>(*entry.record);
   record->arguments = wanted.arguments;
   record->options = wanted.options;
+  record->options.max_priority = entry.record->options.max_priority;  // its files depend on it
   record->former_arguments = wanted.former_arguments;
   replace_record(where.queues, entry, std::shared_ptr<const QueueRecord>(std::move(record)));
   // Notifies the observers and places the replicas, as for a new policy.

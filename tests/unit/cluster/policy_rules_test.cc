@@ -132,7 +132,8 @@ TEST_CASE("a whole policy, and what does not fit into one") {
   CHECK(target_fault("foo") ==
         "apply-to 'foo' unrecognised; should be 'queues', 'exchanges' or 'all'\n");
   CHECK(policy_target("classic_queues") == PolicyTarget::kClassicQueues);
-  CHECK_FALSE(policy_target("streams"));
+  CHECK(policy_target("streams") == PolicyTarget::kStreams);
+  CHECK_FALSE(policy_target("stream"));
   CHECK(name_of(PolicyTarget::kExchanges) == "exchanges");
   CHECK(priority_type_fault("<<\"x\">>") ==
         "priority should be a number, actually was <<\"x\">>\n");

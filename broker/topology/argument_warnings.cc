@@ -1,0 +1,142 @@
+#include "broker/topology/argument_warnings.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/runtime/bytes.h"
+#include "broker/runtime/log.h"
+
+namespace ringtail::broker {
+
+using cluster::metadata::PolicyRecord;
+using cluster::metadata::PolicyTarget;
+using cluster::metadata::QueueRecord;
+using cluster::metadata::QueueType;
+
+namespace {
+
+struct Warning {
+  std::string_view text;
+  std::atomic<bool> logged = false;
+};
+
+Warning timeout_argument{"x-consumer-timeout has no effect unless it is a positive integer"};
+Warning target_size_argument{
+    "x-quorum-target-group-size has no effect unless it is a positive integer on a quorum queue"};
+Warning overridden_overflow{
+    "x-overflow overrides the policy's overflow; on RabbitMQ's quorum queues the policy wins"};
+Warning overridden_locator{
+    "x-queue-master-locator overrides the policy's locator; on RabbitMQ 4 the policy wins"};
+Warning zero_priority{"with an x-max-priority of 0, message priorities have no effect"};
+Warning wide_priority{"x-priority is limited to the range of a signed 32-bit integer"};
+Warning stream_filter{
+    "x-stream-filter and x-stream-match-unfiltered have no effect: the consumer receives all "
+    "messages"};
+Warning zero_timeout_key{"a consumer-timeout of 0 selects the node's consumer_timeout"};
+Warning zero_target_key{"a target-group-size of 0 has no effect"};
+Warning sharding_keys{"shards-per-node and routing-key have no effect: no queues are created"};
+Warning stream_policy{"the policy is for streams, which are not supported, and matches no queue"};
+Warning several_upstreams{
+    "only the first of federation-upstream, federation-upstream-set and "
+    "federation-upstream-pattern has an effect"};
+Warning strategy_key{
+    "a policy with dead-letter-strategy applies only to quorum queues; give classic queues the "
+    "argument x-dead-letter-strategy"};
+Warning locator_key{
+    "of a policy with queue-leader-locator, classic queues use only that key; give them the others "
+    "in a policy with queue-master-locator"};
+
+void log_once(Warning& warning, std::string_view kind, std::string_view vhost,
+              std::string_view name) {
+  if (warning.logged.exchange(true, std::memory_order_relaxed)) return;
+  runtime::log(runtime::LogLevel::kWarning, "arguments",
+               "{} '{}' in vhost '{}': {} (further cases are not logged)", kind, name, vhost,
+               warning.text);
+}
+
+bool is_for_streams(const PolicyRecord& policy) {
+  const auto& keys = policy.definition;
+  return policy.apply_to == PolicyTarget::kStreams || keys.contains("max-age") ||
+         keys.contains("stream-max-segment-size-bytes") || keys.contains("initial-cluster-size");
+}
+
+std::vector<Warning*> warnings_of(const PolicyRecord& policy) {
+  if (is_for_streams(policy)) return {&stream_policy};
+  const auto& keys = policy.definition;
+  const auto is_zero = [&keys](std::string_view key) {
+    const auto found = keys.find(key);
+    return found != keys.end() && found->second == cluster::metadata::PolicyValue(std::int64_t{0});
+  };
+  std::vector<Warning*> found;
+  if (is_zero("consumer-timeout")) found.push_back(&zero_timeout_key);
+  if (is_zero("target-group-size")) found.push_back(&zero_target_key);
+  if (keys.contains("shards-per-node")) found.push_back(&sharding_keys);
+  const std::size_t upstream_keys = keys.count("federation-upstream") +
+                                    keys.count("federation-upstream-set") +
+                                    keys.count("federation-upstream-pattern");
+  if (upstream_keys > 1) found.push_back(&several_upstreams);
+  if (policy.apply_to == PolicyTarget::kQuorumQueues) return found;
+  if (keys.contains("dead-letter-strategy")) {
+    found.push_back(&strategy_key);
+  } else if (keys.contains("queue-leader-locator") && keys.size() > 1) {
+    found.push_back(&locator_key);
+  }
+  return found;
+}
+
+}  // namespace
+
+void warn_of_queue(const QueueRecord& queue) {
+  if (queue.arguments.empty()) return;
+  const auto argument = [&queue](std::string_view name) {
+    return amqp::find_in_table(runtime::as_bytes(queue.arguments), name);
+  };
+  const auto warn = [&queue](Warning& warning) {
+    log_once(warning, "queue", queue.vhost, queue.name);
+  };
+  const bool quorum = queue.options.type == QueueType::kQuorum;
+  if (argument("x-consumer-timeout") && !queue.options.consumer_timeout_ms) warn(timeout_argument);
+  if (const auto size = argument("x-quorum-target-group-size")) {
+    if (!quorum || size->as_int().value_or(0) <= 0) warn(target_size_argument);
+  }
+  if (argument("x-max-priority") && queue.options.max_priority == 0) warn(zero_priority);
+  const auto overrides = [&](std::string_view name) {
+    const auto own = argument(name);
+    const std::string* const other =
+        own && queue.policy ? queue.policy->text(name.substr(2)) : nullptr;
+    return other != nullptr && own->as_text() != *other;
+  };
+  if (quorum && overrides("x-overflow")) warn(overridden_overflow);
+  if (overrides("x-queue-master-locator")) warn(overridden_locator);
+}
+
+void warn_of_consumer(const QueueRecord& queue, std::string_view arguments) {
+  const auto table = runtime::as_bytes(arguments);
+  if (amqp::find_in_table(table, "x-stream-filter") ||
+      amqp::find_in_table(table, "x-stream-match-unfiltered")) {
+    log_once(stream_filter, "a consumer of queue", queue.vhost, queue.name);
+  }
+  const auto priority = amqp::find_in_table(table, "x-priority");
+  if (priority && !std::in_range<std::int32_t>(priority->as_int().value_or(0))) {
+    log_once(wide_priority, "a consumer of queue", queue.vhost, queue.name);
+  }
+}
+
+std::string warn_of_policy(const PolicyRecord& policy) {
+  std::vector<std::string_view> texts;
+  for (Warning* warning : warnings_of(policy)) {
+    log_once(*warning, policy.of_operator ? "operator policy" : "policy", policy.vhost,
+             policy.name);
+    texts.push_back(warning->text);
+  }
+  return fmt::format("{}", fmt::join(texts, "; "));
+}
+
+}  // namespace ringtail::broker
