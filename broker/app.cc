@@ -36,6 +36,14 @@ class Nobody final : public Gateway {
   }
 };
 
+// In RabbitMQ's words, which Testcontainers and start scripts wait for.
+void log_startup_complete(const runtime::Config& config) {
+  if (config.amqps_port != 0 && std::ranges::count(config.bind, "::") > 0) {
+    log(LogLevel::kInfo, "node", "started TLS (SSL) listener on [::]:{}", config.amqps_port);
+  }
+  log(LogLevel::kInfo, "node", "Server startup complete");
+}
+
 }  // namespace
 
 App::App(runtime::Config config)
@@ -173,6 +181,7 @@ void App::start_node() {
   }
   first_start_ = false;
   set_reloadable(true);
+  log_startup_complete(config_);
   log(LogLevel::kInfo, "node", "ready");
   runtime::tell_service_ready();
 }
