@@ -92,6 +92,12 @@ class Package(unittest.TestCase):
         self.assertNotIn("libraft", fields)  # Debian 12 has the version in backports only
         self.assertEqual(run("dpkg-deb", "--field", self.names, "Conflicts"), "rabbitmq-server\n")
 
+    def test_holds_every_manual(self):
+        manuals = glob.glob("**/*.md", root_dir=os.path.join(ROOT, "docs"), recursive=True)
+        self.assertIn("MQTT.md", manuals)
+        for manual in manuals:
+            self.assertTrue(os.path.isfile(f"{self.root}/usr/share/doc/ringtail/{manual}"), manual)
+
     def test_configuration_starts_a_node_that_says_when_it_is_ready(self):
         with node(os.path.join(self.root, "usr/bin/ringtail"), "--config",
                   os.path.join(self.root, "etc/ringtail/ringtail.conf")) as (process, manager):
@@ -159,9 +165,23 @@ class Kubernetes(unittest.TestCase):
         for variable in self.container["env"]:
             self.assertLessEqual(set(re.findall(r"\$\((\w+)\)", variable.get("value", ""))), known)
             known.add(variable["name"])
+        files = "".join(self.parts["ConfigMap", "ringtail"]["data"].values())
+        self.assertLessEqual(set(re.findall(r"\$\((\w+)\)", files)), known)
         entry_point = read("tools/packaging/container/entrypoint.sh")
-        for name in known - {"POD_NAME", "CPU_REQUEST"}:
-            self.assertIn(f"setting {name} ", entry_point)
+        for name in known - {"POD_NAME", "CPU_REQUEST", "ZONE"}:
+            self.assertIn(f"${{{name}:-}}", entry_point.replace(":-guest}", ":-}"))
+
+    def test_the_network_policy_admits_every_port_of_the_service(self):
+        offered = {port["port"] for port in self.parts["Service", "ringtail"]["spec"]["ports"]}
+        self.assertLessEqual({5671, 5672, 1883, 8883, 61613, 61614}, offered)
+        clients = self.parts["NetworkPolicy", "ringtail"]["spec"]["ingress"][0]
+        self.assertEqual({port["port"] for port in clients["ports"]}, offered | {15692})
+
+    def test_the_examples_name_this_version(self):
+        example = yaml.safe_load(read("tools/packaging/kubernetes/rabbitmq-operator.yaml"))
+        services = yaml.safe_load(read("tools/packaging/compose/compose.yaml"))["services"]
+        for user in (example["spec"], *services.values()):
+            self.assertEqual(user["image"], self.container["image"])
 
     def test_shards_follow_the_cpu_request(self):
         source = next(one["valueFrom"] for one in self.container["env"]

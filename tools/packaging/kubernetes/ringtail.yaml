@@ -14,6 +14,19 @@ data:
   shards.conf: |
     # Without a CPU limit the default would follow the host's cores, not the pod's share of them.
     shards = $(CPU_REQUEST)
+  node.conf: |
+    # Replicas are spread across zones. Empty, and so no zone, if the pod lacks the label.
+    node_tags.zone = $(ZONE)
+    # A tenth of the volume.
+    disk_free_limit.absolute = 2GB
+    # The Service and the NetworkPolicy have the ports of these listeners too:
+    # mqtt.listeners.tcp.default = 1883
+    # stomp.listeners.tcp.default = 61613
+    # With a certificate mounted and named by ssl_options.* and management.ssl.*:
+    # listeners.ssl.default = 5671
+    # management.ssl.port = 15671
+    # mqtt.listeners.ssl.default = 8883
+    # stomp.listeners.ssl.default = 61614
 ---
 # Headless service for the nodes' DNS names, which must resolve before the pods are ready.
 apiVersion: v1
@@ -39,7 +52,13 @@ spec:
   selector: {app.kubernetes.io/name: ringtail}
   ports:
     - {name: amqp, port: 5672}
+    - {name: amqps, port: 5671}
     - {name: http, port: 15672}
+    - {name: https, port: 15671}
+    - {name: mqtt, port: 1883}
+    - {name: mqtts, port: 8883}
+    - {name: stomp, port: 61613}
+    - {name: stomps, port: 61614}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -51,8 +70,8 @@ spec:
   selector:
     matchLabels: {app.kubernetes.io/name: ringtail}
 ---
-# Allows clients from pods in this namespace, and inter-node traffic only from Ringtail pods. If
-# Prometheus runs in another namespace, allow that namespace on the metrics port (15692).
+# Allows clients and Prometheus from this namespace and from those labelled ringtail-client=true,
+# and inter-node traffic only from Ringtail pods.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -65,9 +84,17 @@ spec:
   ingress:
     - from:
         - podSelector: {}
+        - namespaceSelector:
+            matchLabels: {ringtail-client: "true"}
       ports:
         - {port: 5672}
+        - {port: 5671}
         - {port: 15672}
+        - {port: 15671}
+        - {port: 1883}
+        - {port: 8883}
+        - {port: 61613}
+        - {port: 61614}
         - {port: 15692}
     - from:
         - podSelector:
@@ -104,6 +131,12 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: ringtail}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: ringtail}
       securityContext:
         runAsNonRoot: true
         runAsUser: 999
@@ -131,6 +164,10 @@ spec:
             # Rounded up to whole cores.
             - name: CPU_REQUEST
               valueFrom: {resourceFieldRef: {resource: requests.cpu}}
+            # Kubernetes copies this label from the machine if PodTopologyLabelsAdmission is on.
+            - name: ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
             - name: RABBITMQ_NODENAME
               value: ringtail@$(POD_NAME).ringtail-nodes
             - name: RABBITMQ_ERLANG_COOKIE

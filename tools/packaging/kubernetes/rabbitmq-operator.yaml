@@ -1,0 +1,18 @@
+# A three-node cluster run by RabbitMQ's cluster operator. See docs/INSTALLING.md.
+apiVersion: rabbitmq.com/v1beta1
+kind: RabbitmqCluster
+metadata:
+  name: ringtail
+spec:
+  image: ringtail:0.3.0
+  replicas: 3
+  resources:
+    requests: {cpu: "2", memory: 2Gi}
+    limits: {memory: 2Gi}
+  persistence:
+    storage: 20Gi
+  rabbitmq:
+    additionalPlugins: [rabbitmq_mqtt]
+    additionalConfig: |
+      # Without a CPU limit the default would follow the host's cores, not the pod's share of them.
+      shards = 2
