@@ -7,7 +7,8 @@ BUILD ?= build
 BUILD_TYPE ?= Release
 JOBS ?= $(shell nproc)
 PYTHON ?= /usr/bin/python3
-# What `make run`, `make compare` and `make soak-moving` pass on: make run ARGS="--amqp-port 5673"
+# What `make run`, `make compare`, `make soak-moving` and `make soak-container` pass on:
+# make run ARGS="--amqp-port 5673"
 ARGS ?=
 # The broker that `make conformance AGAINST=rabbitmq` speaks to.
 URL ?= amqp://guest:guest@127.0.0.1:5672
@@ -31,7 +32,7 @@ SOAK_SECONDS ?= 600
 RABBITMQ4 ?= $(BUILD)/rabbitmq4
 # Each is a target of its own. `make -j2 soak` runs two at a time.
 SOAK_PARTS := soak-simulation soak-mix soak-upgrades soak-faults soak-damage soak-rabbitmq \
-  soak-moving
+  soak-moving soak-container
 
 SANITIZED := BUILD_TYPE=Debug
 # The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
@@ -119,6 +120,11 @@ soak-rabbitmq: rabbitmq4 soak-build
 soak-moving: rabbitmq4 soak-build
 	@$(MOVING) --queues mirrored $(ARGS)
 	@$(MOVING) --queues quorum --rabbitmq $(RABBITMQ4) $(ARGS)
+
+# Needs root, and Debian's mirror.
+soak-container: soak-build
+	@tools/packaging/deb.sh $(BUILD)
+	@$(PYTHON) tests/container/run.py --build $(BUILD) $(ARGS)
 
 unit: ## run the quick tests: lint and unit tests
 	@tools/deps.sh --check build

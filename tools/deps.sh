@@ -3,7 +3,7 @@
 # network when none is.
 #   tools/deps.sh [--check] build|page|test|soak|package|fuzz|model
 # build: what compiles and runs the node; page: what builds the page for browsers; test: both and
-# what `make test` needs; soak: that of test, libfaketime and RabbitMQ, without its service;
+# what `make test` needs; soak: that of test, libfaketime, mmdebstrap and RabbitMQ (not started);
 # package: what `make deb` and `make dist` need; fuzz: that of build and clang; model: what
 # `make model` needs.
 # --check installs nothing and fails when something is missing.
@@ -25,7 +25,7 @@ test_packages=(
   slapd python3-jwt python3-cryptography
   python3-paho-mqtt python3-stomp python3-qpid-proton python3-websocket amqp-specs
 )
-soak_packages=(libfaketime rabbitmq-server libcpp-jwt-dev)  # 0.2.0 needs the last
+soak_packages=(libfaketime mmdebstrap rabbitmq-server libcpp-jwt-dev)  # 0.2.0 needs the last
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
 model_packages=(spin gcc:gcc python3:/usr/bin/python3)
