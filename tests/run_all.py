@@ -219,6 +219,8 @@ def run_formats(runner):
 def run_packaging(runner):
     runner.run("packaging_test", [sys.executable, "tests/packaging/packaging_test.py", "--build",
                                   runner.build], 300, tally_of_unittest)
+    runner.run("entrypoint_test", [sys.executable, "tests/packaging/entrypoint_test.py", "--build",
+                                   runner.build], 300, tally_of_unittest)
     runner.run("build_test", [sys.executable, "tests/packaging/build_test.py"], 300,
                tally_of_unittest)
     if not sanitizer_of(runner.build):  # a sanitizer's runtime must be the first library loaded
@@ -303,6 +305,8 @@ def run_cluster(runner):
                                      ("migrate_follow", "migrate_follow.py", "1"),
                                      ("browse", "browse.py", "1"), ("move", "move.py", "1"),
                                      ("queue_arguments", "queue_arguments.py", "1"),
+                                     ("newer_arguments", "newer_arguments.py", "1"),
+                                     ("compare_arguments", "../arguments/compare.py", "1"),
                                      ("explain", "explain.py", "1"),
                                      ("damage", "damage.py", "1"),
                                      ("readme", "readme.py", "1")))
@@ -330,7 +334,7 @@ def run_auth(runner):
 def run_protocols(runner):
     run_clusters(runner, "protocols", [(name, f"../protocols/{name}.py", "1") for name in (
         "mqtt_malformed", "mqtt_sessions", "stomp_frames", "amqp10_links", "amqp10_annotations",
-        "backpressure", "matrix", "transports", "logins", "node_loss")]
+        "backpressure", "matrix", "transports", "logins", "node_loss", "rabbitmq4")]
         + [("protocol_failover", "../protocols/failover.py", "2")])
 
 
