@@ -15,6 +15,8 @@
 #include "broker/federation/upstream.h"
 #include "broker/runtime/base64.h"
 #include "broker/runtime/bytes.h"
+#include "broker/topology/argument_warnings.h"
+#include "cluster/metadata/policy_rules.h"
 
 namespace ringtail::broker {
 
@@ -29,7 +31,6 @@ using cluster::metadata::ParameterRecord;
 using cluster::metadata::PasswordHashing;
 using cluster::metadata::PermissionRecord;
 using cluster::metadata::PolicyRecord;
-using cluster::metadata::PolicyTarget;
 using cluster::metadata::PutParameter;
 using cluster::metadata::PutPermission;
 using cluster::metadata::PutPolicy;
@@ -54,6 +55,7 @@ namespace {
 enum Stage : std::size_t {
   kUsers,
   kVhosts,
+  kVhostProtection,
   kUserLimits,
   kVhostLimits,
   kLimitParameters,
@@ -70,7 +72,7 @@ enum Stage : std::size_t {
 
 constexpr std::size_t kSaltSize = 4;
 // Keys that say where the file comes from.
-constexpr std::array<std::string_view, 10> kRemarks = {"rabbit_version",
+constexpr std::array<std::string_view, 12> kRemarks = {"rabbit_version",
                                                        "rabbitmq_version",
                                                        "product_name",
                                                        "product_version",
@@ -79,10 +81,12 @@ constexpr std::array<std::string_view, 10> kRemarks = {"rabbit_version",
                                                        "original_vhost_name",
                                                        "explanation",
                                                        "metadata",
+                                                       "description",
+                                                       "limits",  // repeated among the parameters
                                                        "bunny_version"};
 
 // Keys of policies that something here acts on, or that ask for what is so anyway.
-constexpr std::array<std::string_view, 23> kActing = {"message-ttl",
+constexpr std::array<std::string_view, 26> kActing = {"message-ttl",
                                                       "expires",
                                                       "max-length",
                                                       "max-length-bytes",
@@ -95,6 +99,9 @@ constexpr std::array<std::string_view, 23> kActing = {"message-ttl",
                                                       "queue-mode",
                                                       "queue-version",
                                                       "queue-master-locator",
+                                                      "queue-leader-locator",
+                                                      "target-group-size",
+                                                      "dead-letter-strategy",
                                                       "federation-upstream",
                                                       "federation-upstream-set",
                                                       "federation-upstream-pattern",
@@ -105,13 +112,6 @@ constexpr std::array<std::string_view, 23> kActing = {"message-ttl",
                                                       "ha-promote-on-failure",
                                                       "ha-promote-on-shutdown",
                                                       "ha-min-in-sync"};
-
-constexpr std::array<std::pair<std::string_view, PolicyTarget>, 5> kTargets = {
-    std::pair{std::string_view("all"), PolicyTarget::kAll},
-    std::pair{std::string_view("queues"), PolicyTarget::kQueues},
-    std::pair{std::string_view("exchanges"), PolicyTarget::kExchanges},
-    std::pair{std::string_view("classic_queues"), PolicyTarget::kClassicQueues},
-    std::pair{std::string_view("quorum_queues"), PolicyTarget::kQuorumQueues}};
 
 // A problem is one line, whatever a name holds.
 std::string one_line(std::string line) {
@@ -473,12 +473,14 @@ void Import::vhost(DefinitionItem& item) {
   } else if (!type.empty() && type != "undefined") {
     remark(fmt::format("created without its default_queue_type '{}', which is not known", type));
   }
-  if (inner.flag("protected_from_deletion", false)) {
-    remark("created, but it can be deleted: protected_from_deletion is not known");
-  }
+  constexpr std::string_view kProtected = "protected_from_deletion";
+  const bool names_protection = inner.find(kProtected) != nullptr;
+  const bool is_protected = inner.flag(kProtected, false);
   item.fail(inner.fault());
   const std::string name = record.name;
   add(kVhosts, item, PutVhost{std::move(record)});
+  if (names_protection)
+    add(kVhostProtection, item, cluster::metadata::ProtectVhost{name, is_protected});
   if (const std::optional<Json> limits = limits_in(item, "limits")) {
     check_limit_names(item, *limits, {"max-connections", "max-queues"});
     DefinitionItem values(*limits);
@@ -555,16 +557,15 @@ void Import::read_policy(DefinitionItem& item, PolicyRecord record) {
   record.pattern = item.text("pattern");
   record.priority = item.number_or("priority", 0);
   const std::string target = item.text_or("apply-to", "all");
-  const auto found = std::find_if(kTargets.begin(), kTargets.end(),
-                                  [&](const auto& known) { return known.first == target; });
-  if (found == kTargets.end()) {
+  const auto found = cluster::metadata::policy_target(target);
+  if (!found) {
     item.fail(
-        fmt::format("apply-to is '{}': all, queues, exchanges, classic_queues and "
-                    "quorum_queues are known",
+        fmt::format("apply-to is '{}': all, queues, exchanges, classic_queues, "
+                    "quorum_queues and streams are known",
                     target));
     return;
   }
-  record.apply_to = found->second;
+  record.apply_to = *found;
   const Json* definition = item.find("definition");
   if (definition == nullptr) {
     item.fail("definition is missing");
@@ -584,6 +585,7 @@ void Import::read_policy(DefinitionItem& item, PolicyRecord record) {
   if (item.fault().empty() && !idle.empty()) {
     remark(fmt::format("kept, but nothing here acts on {}", fmt::join(idle, ", ")));
   }
+  if (item.fault().empty()) (void)warn_of_policy(record);
   add(kPolicies, item, PutPolicy{std::move(record)});
 }
 

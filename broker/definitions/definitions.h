@@ -73,6 +73,7 @@ struct ExportNames {
   std::string rabbitmq_version;
   std::string product_name;
   std::string product_version;
+  std::string cluster_name = {};
 };
 
 // What there is to export: records, which never change, so that they are gathered on the shards in

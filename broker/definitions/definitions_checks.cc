@@ -64,6 +64,7 @@ std::optional<std::string> fault_of_policy(const PolicyRecord& record,
         return wrong;
       }
     }
+    if (auto needs = cluster::metadata::policy_level_fault(record, level)) return needs;
     return level < runtime::kPolicySyntaxLevel ? fault_below_syntax_level(record) : std::nullopt;
   }
   // Lines of a report say already that something is wrong.

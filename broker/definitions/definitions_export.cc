@@ -21,15 +21,31 @@ using cluster::metadata::View;
 
 namespace {
 
-// RabbitMQ 3.10 leaves out all but the name and loses it; later ones read these.
-OrderedJson vhost_json(const VhostRecord& record) {
-  OrderedJson json{{"name", record.name}};
-  if (!record.description.empty()) json["description"] = record.description;
-  if (!record.tags.empty()) json["tags"] = record.tags;
-  if (!record.default_queue_type.empty()) {
-    json["default_queue_type"] = record.default_queue_type;
-  }
+OrderedJson vhost_metadata_json(const VhostRecord& record) {
+  OrderedJson json{{"description", record.description}, {"tags", record.tags}};
+  if (!record.default_queue_type.empty()) json["default_queue_type"] = record.default_queue_type;
+  if (record.protected_from_deletion) json["protected_from_deletion"] = true;
   return json;
+}
+
+// RabbitMQ 4 imports the default type and the protection only from `metadata`.
+OrderedJson vhost_json(const VhostRecord& record) {
+  OrderedJson json{
+      {"name", record.name}, {"description", record.description}, {"tags", record.tags}};
+  if (!record.default_queue_type.empty()) json["default_queue_type"] = record.default_queue_type;
+  json["metadata"] = vhost_metadata_json(record);
+  return json;
+}
+
+OrderedJson heading_json(const ExportNames& names, const char* format, const char* name_key,
+                         const char* noun, const std::string& name) {
+  return {{"rabbit_version", names.rabbitmq_version},
+          {"rabbitmq_version", names.rabbitmq_version},
+          {"product_name", names.product_name},
+          {"product_version", names.product_version},
+          {"rabbitmq_definition_format", format},
+          {name_key, name},
+          {"explanation", std::string("Definitions of ") + noun + " '" + name + "'"}};
 }
 
 OrderedJson parameter_json(OrderedJson value, const std::string& vhost, const char* component,
@@ -200,10 +216,8 @@ void Definitions::add_queue(QueuePtr record) {
 }
 
 std::string export_definitions(const Definitions& definitions, const ExportNames& names) {
-  OrderedJson json{{"rabbit_version", names.rabbitmq_version},
-                   {"rabbitmq_version", names.rabbitmq_version},
-                   {"product_name", names.product_name},
-                   {"product_version", names.product_version}};
+  OrderedJson json =
+      heading_json(names, "cluster", "original_cluster_name", "cluster", names.cluster_name);
   json["users"] = list_of(definitions.users, user_as<OrderedJson>);
   json["vhosts"] = list_of(definitions.vhosts, vhost_json);
   json["permissions"] = list_of(definitions.permissions, [](const PermissionRecord& record) {
@@ -218,7 +232,14 @@ std::string export_definitions(const Definitions& definitions, const ExportNames
 }
 
 std::string export_definitions_of_vhost(const Definitions& definitions, const ExportNames& names) {
-  OrderedJson json{{"rabbit_version", names.rabbitmq_version}};
+  // The vhost may have been deleted just now.
+  const VhostRecord vhost =
+      definitions.vhosts.empty() ? VhostRecord() : *definitions.vhosts.front();
+  OrderedJson json =
+      heading_json(names, "single_virtual_host", "original_vhost_name", "virtual host", vhost.name);
+  json["metadata"] = vhost_metadata_json(vhost);
+  json["description"] = vhost.description;
+  json["limits"] = limits_as<OrderedJson>(vhost.limits);
   json["parameters"] = parameters_json(definitions);
   return with_topology(json, definitions, false);
 }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <charconv>
+#include <cmath>
 #include <limits>
 #include <utility>
 
@@ -98,6 +99,11 @@ std::optional<std::int64_t> whole_number(const Json& json) {
     return static_cast<std::int64_t>(number);
   }
   if (json.is_number_integer()) return json.get<std::int64_t>();
+  if (json.is_number_float()) {  // some tools write every number with a fraction
+    const auto real = json.get<double>();
+    if (std::trunc(real) != real || std::abs(real) >= 0x1p63) return std::nullopt;
+    return static_cast<std::int64_t>(real);
+  }
   if (!json.is_string()) return std::nullopt;
   const std::string& text = json.get_ref<const std::string&>();
   std::int64_t number = 0;

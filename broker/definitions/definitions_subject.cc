@@ -48,6 +48,7 @@ std::string of_binding(const BindingRecord& record) {
 struct Subject {
   std::string operator()(const PutVhost& c) const { return vhost(c.record.name); }
   std::string operator()(const DeleteVhost& c) const { return vhost(c.name); }
+  std::string operator()(const cluster::metadata::ProtectVhost& c) const { return vhost(c.vhost); }
   std::string operator()(const SetVhostLimits& c) const {
     return fmt::format("limits of vhost '{}'", c.vhost);
   }

@@ -94,6 +94,9 @@ std::vector<PendingImport::Command> PendingImport::next_batch(BrokerShard& shard
 bool PendingImport::admit(BrokerShard& shard, Command& command) {
   namespace metadata = cluster::metadata;
   if (std::holds_alternative<metadata::PutVhost>(command)) return admit_vhost(shard, command);
+  if (std::holds_alternative<metadata::ProtectVhost>(command)) {
+    return admit_protection(shard, command);
+  }
   if (std::holds_alternative<metadata::PutPolicy>(command)) return admit_policy(shard, command);
   if (std::holds_alternative<metadata::PutParameter>(command)) {
     return admit_parameter(shard, command);
@@ -119,6 +122,18 @@ bool PendingImport::admit_vhost(BrokerShard& shard, const Command& command) {
   std::uint64_t count = 0;
   shard.view().for_each_vhost([&count](const auto&) { ++count; });
   return count < limit || reject(command, fmt::format("vhost_max ({}) is reached", limit));
+}
+
+bool PendingImport::admit_protection(BrokerShard& shard, const Command& command) {
+  const auto& protect = std::get<cluster::metadata::ProtectVhost>(command);
+  if (!shard.view().has_vhost(protect.vhost)) return false;  // that has been reported
+  if (shard.view().feature_level() >= runtime::kLossProtectionLevel) return true;
+  if (protect.enabled) {
+    definitions_.problems.push_back(subject_of(command) +
+                                    ": created, but it can be deleted: protected_from_deletion "
+                                    "needs the feature flag loss_protection");
+  }
+  return false;
 }
 
 bool PendingImport::admit_policy(BrokerShard& shard, const Command& command) {

@@ -47,6 +47,7 @@ class PendingImport {
  private:
   bool admit(BrokerShard& shard, Command& command);
   bool admit_vhost(BrokerShard& shard, const Command& command);
+  bool admit_protection(BrokerShard& shard, const Command& command);
   bool admit_policy(BrokerShard& shard, const Command& command);
   bool admit_parameter(BrokerShard& shard, Command& command);
   bool admit_exchange(BrokerShard& shard, const Command& command);

@@ -28,7 +28,7 @@ runtime::Result<cluster::metadata::PolicyRecord> default_policy_record(
   const auto target = cluster::metadata::policy_target(policy.apply_to);
   if (!target) {
     return invalid("apply_to '" + policy.apply_to +
-                   "' is not all, queues, exchanges, classic_queues or quorum_queues");
+                   "' is not all, queues, exchanges, classic_queues, quorum_queues or streams");
   }
   cluster::metadata::PolicyRecord record;
   record.name = name;

@@ -49,6 +49,8 @@ class Call {
     user_ = std::move(user);
     external_ = std::move(external);
   }
+  // True only on routes that need no login. There is no user() then.
+  bool is_anonymous() const { return user_ == nullptr; }
   const ExternalCaller* external() const { return external_.get(); }
   bool authorised_externally() const {
     return external_ != nullptr && external_->authorised_externally();

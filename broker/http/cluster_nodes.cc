@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/http/node_alias.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
@@ -60,7 +61,9 @@ const ClusterNode* ClusterNodes::find(NodeId id) const {
 const ClusterNode* ClusterNodes::named(std::string_view name) const {
   const auto found = std::find_if(nodes_.begin(), nodes_.end(),
                                   [name](const ClusterNode& node) { return node.name == name; });
-  return found == nodes_.end() ? nullptr : &*found;
+  if (found != nodes_.end()) return &*found;
+  const std::string aliased = aliased_node_name(name);
+  return aliased.empty() ? nullptr : named(aliased);
 }
 
 bool ClusterNodes::majority_without_own() const {

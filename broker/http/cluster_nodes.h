@@ -42,7 +42,7 @@ class ClusterNodes {
   std::vector<cluster::metadata::PlacementNode> data_nodes() const;
   // Null when there is none.
   const ClusterNode* find(runtime::NodeId id) const;
-  const ClusterNode* named(std::string_view name) const;
+  const ClusterNode* named(std::string_view name) const;  // or by its alias (node_alias.h)
   // Those that run, without this one, are a majority of those that vote then.
   bool majority_without_own() const;
 

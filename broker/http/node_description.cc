@@ -1,5 +1,7 @@
 #include "broker/http/node_description.h"
 
+#include <openssl/crypto.h>
+
 #include <array>
 
 #include "broker/routing/route_table.h"
@@ -14,13 +16,14 @@ struct KnownType {
   const char* name;
   const char* description;
 };
-constexpr std::array<KnownType, 9> kKnownTypes = {{
+constexpr std::array<KnownType, 10> kKnownTypes = {{
     {"direct", "AMQP direct exchange, as per the AMQP specification"},
     {"fanout", "AMQP fanout exchange, as per the AMQP specification"},
     {"headers", "AMQP headers exchange, as per the AMQP specification"},
     {"topic", "AMQP topic exchange, as per the AMQP specification"},
     {"x-consistent-hash", "Spreads messages by a hash, with weights"},
     {"x-delayed-message", "Hands messages on when their delay is over"},
+    {"x-local-random", "Sends each message to one bound queue on the publisher's node"},
     {"x-modulus-hash", "Spreads messages by a hash"},
     {"x-random", "Sends each message to one bound queue by chance"},
     {"x-recent-history", "A fanout that gives new queues the last messages"},
@@ -37,6 +40,12 @@ Json exchange_types() {
   return types;
 }
 
+const char* node_default_queue_type(const Call& call) {
+  return call.config().default_queue_type == "quorum" ? "quorum" : "classic";
+}
+
+const char* crypto_library_version() { return OpenSSL_version(OPENSSL_VERSION); }
+
 std::vector<ListenerFact> all_listeners(Call& call) {
   std::vector<ListenerFact> listeners = call.facts().listeners;
   call.on_shard(runtime::ShardId{0}, [&listeners](BrokerShard& shard) {
@@ -52,11 +61,13 @@ std::vector<ListenerFact> all_listeners(Call& call) {
 Json listeners_json(Call& call) {
   Json listeners = Json::array();
   for (const ListenerFact& listener : all_listeners(call)) {
-    listeners.push_back({{"node", call.config().node_name},
-                         {"protocol", listener.protocol},
-                         {"ip_address", listener.address},
-                         {"port", listener.port},
-                         {"socket_opts", Json::object()}});
+    listeners.push_back(
+        {{"node", call.config().node_name},
+         {"protocol", listener.protocol},
+         {"ip_address", listener.address},
+         {"port", listener.port},
+         {"tls", listener.protocol.starts_with("https") || listener.protocol.ends_with("/ssl")},
+         {"socket_opts", Json::object()}});
   }
   return listeners;
 }

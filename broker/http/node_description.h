@@ -7,6 +7,9 @@
 namespace ringtail::broker::http {
 
 Json exchange_types();
+// For virtual hosts that have no default of their own.
+const char* node_default_queue_type(const Call& call);
+const char* crypto_library_version();
 // Its sockets; those of other nodes are theirs to say.
 Json listeners_json(Call& call);
 // With the open listeners of MQTT, STOMP and WebSocket, which may change while the node runs.

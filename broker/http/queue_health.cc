@@ -47,6 +47,40 @@ std::vector<TroubledQueue> troubled_queues(Call& call) {
   return found;
 }
 
+bool is_served(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes) {
+  const ClusterNode* const home = nodes.find(queue.home);
+  return home != nullptr && home->running && (queue.view == nullptr || !queue.view->vacant());
+}
+
+std::vector<QuorumMember> quorum_members(const cluster::metadata::QueueRecord& queue,
+                                         const ClusterNodes& nodes) {
+  std::vector<QuorumMember> members;
+  const auto add = [&](runtime::NodeId id, bool ended, bool in_sync) {
+    const ClusterNode* const node = nodes.find(id);
+    if (node != nullptr) members.push_back({node, node->running && !ended, in_sync});
+  };
+  if (queue.view == nullptr) {
+    add(queue.home, false, true);
+    return members;
+  }
+  for (const auto& member : queue.view->members) add(member.node, member.ended, member.in_sync);
+  for (const auto& replica : queue.view->former) {
+    const auto& excluded = queue.view->excluded;
+    if (members.size() < queue.view->group_size && queue.view->member_on(replica.node) == nullptr &&
+        std::count(excluded.begin(), excluded.end(), replica.node) == 0)
+      add(replica.node, true, false);
+  }
+  return members;
+}
+
+Json queue_reference_json(const cluster::metadata::QueueRecord& queue) {
+  const bool quorum = queue.options.type == cluster::metadata::QueueType::kQuorum;
+  return {{"readable_name", "queue '" + queue.name + "' in vhost '" + queue.vhost + "'"},
+          {"name", queue.name},
+          {"virtual_host", queue.vhost},
+          {"type", quorum ? "quorum" : "classic"}};
+}
+
 Json former_replicas_json(const cluster::metadata::QueueView& view, const ClusterNodes& nodes) {
   constexpr std::array kStates = {"complete", "outdated", "damaged", "superseded"};
   Json list = Json::array();

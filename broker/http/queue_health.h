@@ -36,6 +36,21 @@ struct TroubledQueue {
 // Those of the whole cluster that the metadata shows, and the damaged ones of this node.
 std::vector<TroubledQueue> troubled_queues(Call& call);
 
+// Whether it has a master on a node that runs.
+bool is_served(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes);
+
+struct QuorumMember {
+  const ClusterNode* node = nullptr;  // borrowed from `nodes`
+  bool online = false;
+  bool in_sync = false;
+};
+// The nodes with a replica of a quorum queue, including those that are down.
+std::vector<QuorumMember> quorum_members(const cluster::metadata::QueueRecord& queue,
+                                         const ClusterNodes& nodes);
+
+// How a failing health check names a queue.
+Json queue_reference_json(const cluster::metadata::QueueRecord& queue);
+
 // Node, state and position of each.
 Json former_replicas_json(const cluster::metadata::QueueView& view, const ClusterNodes& nodes);
 

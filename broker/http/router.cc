@@ -8,6 +8,7 @@
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/http/app_control.h"
 #include "broker/http/audit.h"
+#include "broker/http/node_alias.h"
 #include "broker/runtime/gzip.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log.h"
@@ -215,6 +216,7 @@ std::optional<Response> Router::refuse(const Route& route, Call& call) const {
   if (call.failed()) return unavailable(call.failure());
   switch (route.access) {
     case Access::kEverybody:
+    case Access::kProbe:
     case Access::kManagement:
       return std::nullopt;
     case Access::kMonitoring:
@@ -285,9 +287,15 @@ Router::Begun Router::begin(const Request& request, std::uint64_t now_ms) {
   Call call(request, gateway_, facts_);
   call.set_parts(begun.parts);
   begun.refused = log_in(request, now_ms, begun);
-  if (begun.refused) return begun;
-  call.set_user(begun.user, begun.external);
-  begun.refused = refuse(*begun.route, call);
+  if (!begun.refused) {
+    call.set_user(begun.user, begun.external);
+    begun.refused = refuse(*begun.route, call);
+  }
+  if (begun.refused && begun.route->access == Access::kProbe) {
+    Begun anonymous;
+    anonymous.route = begun.route;
+    return anonymous;
+  }
   if (!begun.refused) begun.refused = refuse_restricted(*begun.route, call);
   if (!begun.refused && request.method == "PUT") begun.refused = refuse_names(begun.parts);
   return begun;
@@ -295,6 +303,13 @@ Router::Begun Router::begin(const Request& request, std::uint64_t now_ms) {
 
 Response Router::finish(const Request& request, Begun begun) {
   if (begun.refused) return *begun.refused;
+  if (stopped_) return run(request, std::move(begun));
+  Call call(request, gateway_, facts_);
+  const auto renamed = with_real_node_name(call, begun.route->path, begun.parts);
+  return run(renamed ? *renamed : request, std::move(begun));
+}
+
+Response Router::run(const Request& request, Begun begun) {
   Call call(request, gateway_, facts_);
   call.set_parts(std::move(begun.parts));
   call.set_user(std::move(begun.user), std::move(begun.external));

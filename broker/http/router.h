@@ -18,6 +18,7 @@ namespace ringtail::broker::http {
 // Whom a route lets in.
 enum class Access : unsigned char {
   kEverybody,      // also who has not logged in
+  kProbe,          // the same, but a valid login of a management user is taken note of
   kManagement,     // every user with a tag of the management
   kVhost,          // ... who may enter the vhost, the route's first open part
   kVhostVisible,   // ... or is an administrator
@@ -79,6 +80,7 @@ class Router {
   std::optional<Response> authenticate(const LoginRequest& login, Begun& begun);
   LoginOutcome log_in_while_stopped(const LoginRequest& login) const;
   std::optional<Response> refuse(const Route& route, Call& call) const;
+  Response run(const Request& request, Begun begun);
 
   Gateway& gateway_;
   const NodeFacts& facts_;

@@ -8,6 +8,7 @@
 #include <cmath>
 
 #include "broker/definitions/record_json.h"
+#include "broker/http/erlang_hash.h"
 #include "broker/http/message.h"
 #include "broker/runtime/base64.h"
 #include "broker/runtime/check.h"
@@ -31,16 +32,21 @@ namespace {
 
 constexpr std::size_t kDigestSize = 15;  // 20 characters of Base64, no padding
 
-// For paths: RFC 4648, section 5.
+// RFC 4648, section 5, without padding.
+std::string base64_for_paths(std::string_view bytes) {
+  std::string encoded = base64_encode(bytes);
+  std::replace(encoded.begin(), encoded.end(), '+', '-');
+  std::replace(encoded.begin(), encoded.end(), '/', '_');
+  std::erase(encoded, '=');
+  return encoded;
+}
+
 std::string digest_of(std::string_view text) {
   std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
   unsigned size = 0;
   RT_CHECK(EVP_Digest(text.data(), text.size(), digest.data(), &size, EVP_sha256(), nullptr) == 1,
            "a digest failed");
-  std::string encoded = base64_encode({reinterpret_cast<const char*>(digest.data()), kDigestSize});
-  std::replace(encoded.begin(), encoded.end(), '+', '-');
-  std::replace(encoded.begin(), encoded.end(), '/', '_');
-  return encoded;
+  return base64_for_paths({reinterpret_cast<const char*>(digest.data()), kDigestSize});
 }
 
 // As a form is encoded, with '~' too: it is what stands between key and digest.
@@ -116,8 +122,16 @@ Json binding_json(const BindingRecord& binding) {
 
 std::string properties_key(const BindingRecord& binding) {
   const std::string key = encoded_key(binding.routing_key);
-  if (!binding.arguments.empty()) return key + "~" + digest_of(binding.arguments);
-  return key.empty() ? "~" : key;
+  if (binding.arguments.empty()) return key.empty() ? "~" : key;
+  const std::uint32_t hash = erlang_hash_of_table(binding.arguments);
+  std::string bytes;
+  for (const int shift : {24, 16, 8, 0}) bytes += static_cast<char>(hash >> shift);
+  return key + "~" + base64_for_paths(bytes);
+}
+
+std::string long_properties_key(const BindingRecord& binding) {
+  if (binding.arguments.empty()) return properties_key(binding);
+  return encoded_key(binding.routing_key) + "~" + digest_of(binding.arguments);
 }
 
 void put_count(Json& object, const char* name, std::uint64_t value, double rate) {

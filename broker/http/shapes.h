@@ -25,6 +25,8 @@ Json binding_json(const cluster::metadata::BindingRecord& binding);
 // encoded and, where there are arguments, "~" and a digest of them, which is the same on every node
 // and after a restart.
 std::string properties_key(const cluster::metadata::BindingRecord& binding);
+// The key that releases before 0.3.0 gave out. Unlike RabbitMQ's 32-bit hash, it never collides.
+std::string long_properties_key(const cluster::metadata::BindingRecord& binding);
 
 // Sets `name`, and the sibling with its rate that readers expect.
 void put_count(Json& object, const char* name, std::uint64_t value, double rate = 0);

@@ -14,15 +14,21 @@
 
 namespace ringtail::cluster::metadata {
 
-// Creates or replaces (a vhost's limits stay as they are); creation brings the pre-declared
-// exchanges.
+// Creates or replaces (a vhost's limits and deletion protection stay as they are); creation brings
+// the pre-declared exchanges.
 struct PutVhost {
   VhostRecord record;
 };
 
-// Removes all that is in the vhost, its permissions and policies too.
+// Removes all that is in the vhost, its permissions and policies too. kInUse: it is protected.
 struct DeleteVhost {
   std::string name;
+};
+
+// Enables or disables a vhost's deletion protection. Needs runtime::kLossProtectionLevel.
+struct ProtectVhost {
+  std::string vhost;
+  bool enabled = true;
 };
 
 struct SetVhostLimits {
@@ -325,7 +331,7 @@ using Command =
                  DeleteExchange, DeclareQueue, DeleteQueue, Bind, Unbind, NodeUp, NodeDown,
                  ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
                  PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments,
-                 MoveReplicas, DecommissionNode, SetNodeZone, AcknowledgeLoss>;
+                 MoveReplicas, DecommissionNode, SetNodeZone, AcknowledgeLoss, ProtectVhost>;
 
 // Whether this is a verdict of a leader in an entry of another leader's term.
 inline bool is_void(const Command& command, std::uint64_t term) {

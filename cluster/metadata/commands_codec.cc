@@ -25,6 +25,10 @@ struct CommandEncoder {
 
   void operator()(const PutVhost& c) const { encode(c.record, *to.mutable_put_vhost()); }
   void operator()(const DeleteVhost& c) const { to.set_delete_vhost(c.name); }
+  void operator()(const ProtectVhost& c) const {
+    to.mutable_protect_vhost()->set_name(c.vhost);
+    to.mutable_protect_vhost()->set_protected_from_deletion(c.enabled);
+  }
   void operator()(const SetVhostLimits& c) const {
     wire::VhostLimits& limits = *to.mutable_set_vhost_limits();
     limits.set_vhost(c.vhost);
@@ -262,6 +266,9 @@ std::optional<Command> decode_access(const wire::Command& from) {
       return PutVhost{decode(from.put_vhost())};
     case wire::Command::kDeleteVhost:
       return DeleteVhost{from.delete_vhost()};
+    case wire::Command::kProtectVhost:
+      return ProtectVhost{from.protect_vhost().name(),
+                          from.protect_vhost().protected_from_deletion()};
     case wire::Command::kSetVhostLimits:
       return limits_of(from.set_vhost_limits());
     case wire::Command::kPutUser:

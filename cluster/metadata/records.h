@@ -77,7 +77,8 @@ struct VhostRecord {
   std::vector<std::string> tags = {};
   std::string default_queue_type = {};  // "classic", "quorum"; empty: not set
   VhostLimits limits = {};
-  bool tracing = false;  // broker/session/tracer.h
+  bool tracing = false;                  // broker/session/tracer.h
+  bool protected_from_deletion = false;  // from runtime::kLossProtectionLevel on
 };
 
 enum class PasswordHashing : std::uint8_t { kSha256, kSha512, kMd5 };
@@ -116,7 +117,14 @@ struct TopicPermissionRecord {
   std::string read = {};
 };
 
-enum class PolicyTarget : std::uint8_t { kAll, kQueues, kExchanges, kClassicQueues, kQuorumQueues };
+enum class PolicyTarget : std::uint8_t {
+  kAll,
+  kQueues,
+  kExchanges,
+  kClassicQueues,
+  kQuorumQueues,
+  kStreams,  // from runtime::kLossProtectionLevel on
+};
 
 struct PolicyRecord {
   std::string vhost = {};

@@ -14,6 +14,7 @@ void encode(const VhostRecord& from, wire::Vhost& to) {
   for (const std::string& tag : from.tags) to.add_tags(tag);
   to.set_default_queue_type(from.default_queue_type);
   to.set_tracing(from.tracing);
+  to.set_protected_from_deletion(from.protected_from_deletion);
   if (from.limits.max_connections) to.set_max_connections(*from.limits.max_connections);
   if (from.limits.max_queues) to.set_max_queues(*from.limits.max_queues);
 }
@@ -248,6 +249,7 @@ VhostRecord decode(const wire::Vhost& from) {
   to.tags = {from.tags().begin(), from.tags().end()};
   to.default_queue_type = from.default_queue_type();
   to.tracing = from.tracing();
+  to.protected_from_deletion = from.protected_from_deletion();
   if (from.has_max_connections()) to.limits.max_connections = from.max_connections();
   if (from.has_max_queues()) to.limits.max_queues = from.max_queues();
   return to;
@@ -278,7 +280,7 @@ PolicyRecord decode(const wire::Policy& from) {
   to.name = from.name();
   to.of_operator = from.of_operator();
   to.pattern = from.pattern();
-  to.apply_to = enum_of(from.apply_to(), PolicyTarget::kQuorumQueues);
+  to.apply_to = enum_of(from.apply_to(), PolicyTarget::kStreams);
   to.priority = from.priority();
   for (const wire::PolicySetting& setting : from.definition()) {
     PolicyValue value;

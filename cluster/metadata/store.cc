@@ -265,12 +265,25 @@ CommandResult Store::State::access_result(Outcome outcome) {
 
 CommandResult Store::State::apply(const PutVhost& command) {
   Vhost* where = vhost(command.record.name);
+  VhostRecord record = command.record;
+  record.protected_from_deletion = where != nullptr && where->record->protected_from_deletion;
   if (where == nullptr) {
-    create_vhost(command.record);
+    create_vhost(record);
     return access_result(Outcome::kDone);
   }
-  VhostRecord record = command.record;
   record.limits = where->record->limits;
+  replace_vhost(*where, std::move(record));
+  return access_result(Outcome::kReplaced);
+}
+
+CommandResult Store::State::apply(const ProtectVhost& command) {
+  Vhost* where = vhost(command.vhost);
+  if (where == nullptr) return {Outcome::kNoVhost, nullptr, nullptr};
+  if (!guards_losses() || where->record->protected_from_deletion == command.enabled) {
+    return {Outcome::kUnchanged, nullptr, nullptr};
+  }
+  VhostRecord record = *where->record;
+  record.protected_from_deletion = command.enabled;
   replace_vhost(*where, std::move(record));
   return access_result(Outcome::kReplaced);
 }
@@ -296,6 +309,7 @@ CommandResult Store::State::apply(const DeleteVhost& command) {
   Vhost* where = vhost(command.name);
   if (where == nullptr) return {Outcome::kNoVhost, nullptr, nullptr};
   const std::shared_ptr<const VhostRecord> record = where->record;
+  if (record->protected_from_deletion) return {Outcome::kInUse, nullptr, nullptr};
   drop_vhost(*where, DeletionCause::kVhostDeleted);
   const CommandResult result = access_result(Outcome::kDone);
   for (Observer* observer : observers) observer->vhost_removed(*record);
@@ -356,6 +370,12 @@ std::shared_ptr<const QueueRecord> Store::State::place_queue(Vhost& where,
   NodeEntry* home = home_of(record, command.fewest_queues);
   if (home == nullptr) return nullptr;
   RT_CHECK(next_qid < kQidLimit, "out of queue ids");
+  // An MQTT session delivers in the order of publishing.
+  if (record.options.type == QueueType::kQuorum && !record.internal() &&
+      !record.name.starts_with(kMqttSubscriptionPrefix) &&
+      feature_level >= runtime::kLossProtectionLevel) {
+    record.options.max_priority = 1;
+  }
   record.qid = Qid{next_qid++};
   record.home = home->record->id;
   const bool with_client =
@@ -423,9 +443,31 @@ CommandResult Store::State::apply(const Unbind& command) {
   ++version;
   Vhost& where = *vhost(command.record.vhost);
   drop_binding(*found);
+  if (command.record.kind == DestinationKind::kQueue)
+    renew_unused_share(where, *where.queues.find(command.record.destination));
   drop_orphans();
   const ExchangeEntry* source = where.exchanges.find(command.record.source);
   return {Outcome::kDone, nullptr, source == nullptr ? nullptr : source->record};
+}
+
+// The messages of an MQTT shared subscription end with its last member. An empty queue takes the
+// place of the old one in the same step, so that a client that is just joining finds it.
+void Store::State::renew_unused_share(Vhost& where, QueueEntry& entry) {
+  const QueueRecord& old = *entry.record;
+  if (!entry.bindings_to.empty() || old.exclusive() ||
+      !old.name.starts_with("mqtt-subscription-$share/") || !old.name.ends_with("-shared") ||
+      feature_level < runtime::kLossProtectionLevel) {
+    return;
+  }
+  DeclareQueue command;
+  command.record.vhost = old.vhost;
+  command.record.name = old.name;
+  command.record.durable = old.durable;
+  command.record.arguments = old.arguments;
+  command.record.options = old.options;
+  command.fewest_queues = true;
+  drop_queue(where, entry, DeletionCause::kSessionEnded);
+  place_queue(where, command);
 }
 
 void Store::State::create_vhost(const VhostRecord& vhost_record) {

@@ -119,6 +119,8 @@ class Store final : public View {
       std::size_t limit, const std::function<void(const BindingRecord&)>& visit) const override;
   std::size_t queue_count(std::string_view vhost) const override;
   std::shared_ptr<const EffectivePolicy> effective_policy(const QueueRecord& queue) const override;
+  // The queue-leader-locator of the queue's policy; empty: none. See Policies::leader_locator().
+  std::string leader_locator(const QueueRecord& queue) const;
   std::shared_ptr<const NodeRecord> node(NodeId id) const override;
   std::shared_ptr<const NodeRecord> node_named(std::string_view name) const override;
   void for_each_node(

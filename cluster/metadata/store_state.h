@@ -224,6 +224,7 @@ struct Store::State {
 
   CommandResult apply(const PutVhost& command);
   CommandResult apply(const DeleteVhost& command);
+  CommandResult apply(const ProtectVhost& command);
   CommandResult apply(const SetVhostLimits& command);
   CommandResult apply(const DeleteUser& command);
   CommandResult apply(const PutPolicy& command);
@@ -270,6 +271,7 @@ struct Store::State {
   // Gives it a home, a qid and copies. Null: there is no node to have it.
   std::shared_ptr<const QueueRecord> place_queue(Vhost& vhost, const DeclareQueue& command);
   // False: there is no node to have it.
+  void renew_unused_share(Vhost& where, QueueEntry& entry);
   bool create_delay_queue(Vhost& vhost, const ExchangeRecord& exchange);
   // Of exchanges whose queues were lost with a node.
   void renew_delay_queues();

@@ -244,7 +244,7 @@ std::shared_ptr<const QueueView> Store::State::first_view(const QueueRecord& rec
   auto view = std::make_shared<QueueView>();
   if (wish->mode == MirrorMode::kMajority && tracks_formers()) {
     view->group_size = record.options.group_size;
-    size_group(*view, data_node_count());
+    size_group(*view, data_node_count(), target_group_size(record, feature_level));
     wish = Mirrors{.mode = MirrorMode::kExactly, .count = view->group_size};
   }
   view->members.push_back(
@@ -336,7 +336,7 @@ void Store::State::place(Vhost& where, QueueEntry& entry, const std::vector<Node
   }
   if (wish && wish->mode == MirrorMode::kMajority && tracks_formers()) {
     QueueView view = *entry.record->view;
-    size_group(view, data_node_count());
+    size_group(view, data_node_count(), target_group_size(*entry.record, feature_level));
     if (view != *entry.record->view) set_view(where, entry, std::move(view));
   }
   for (bool more = true; more;) {

@@ -15,6 +15,7 @@ MARKERS = [f'{word}-{kind}' for word in VHOSTS for kind in (
     'secret')] + ['"other"', '"resident"', RESIDENT[1], '1987654301', '1987654302', '1987654303',
                   'global-value', '"password_hash"', '"listeners"', '"configure"']
 DURABLE = {'durable': True}
+QUORUM = {'x-queue-type': 'quorum'}
 DURABLE_MESSAGE = pika.BasicProperties(delivery_mode=2)
 POLICY = {'pattern': '^none$', 'apply-to': 'queues', 'definition': {'max-length': 1}}
 TOPICS = {'exchange': 'amq.topic', 'write': '', 'read': ''}
@@ -83,6 +84,7 @@ def put_and_delete(target, body, *needed):
 
 READS = rows('''
     GET overview
+    GET version
     GET whoami
     GET extensions
     GET auth
@@ -90,6 +92,7 @@ READS = rows('''
     GET nodes
     GET nodes/<{node}>
     GET nodes/<{node}>/memory
+    GET nodes/<{node}>/memory/relative
     GET auth/attempts/<{node}>
     GET auth/attempts/<{node}>/source
     GET auth/hash_password/<word>
@@ -103,9 +106,14 @@ READS = rows('''
     GET health/checks/port-listener/<{port}>
     GET health/checks/protocol-listener/<amqp>
     GET health/checks/node-is-quorum-critical
+    GET health/checks/quorum-queues-without-elected-leaders/all-vhosts
+    GET health/checks/quorum-queues-without-elected-leaders/all-vhosts/pattern/<q>
+    GET health/checks/quorum-queues-without-elected-leaders/vhost/<%2F>
+    GET health/checks/quorum-queues-without-elected-leaders/vhost/<%2F>/pattern/<q>
     GET health/checks/is-in-service
     GET health/checks/below-node-connection-limit
     GET health/checks/ready-to-serve-clients
+    GET health/checks/reached-target-cluster-size
     GET health/checks/metadata-store/initialized
     GET health/checks/metadata-store/initialized/with-data
     GET healthchecks/node
@@ -211,11 +219,17 @@ CHANGES = [
     row('POST users/bulk-delete', {'users': ['spare']}, undo=[('PUT', 'users/spare', NEW_USER)]),
     *put_and_delete('permissions/<%2F>/<spare>', EVERYTHING, ('PUT', 'users/spare', NEW_USER)),
     *put_and_delete('topic-permissions/<%2F>/<spare>', TOPICS),
+    row('PUT topic-permissions/<%2F>/<spare>/<amq.topic>', TOPICS),
     row('DELETE topic-permissions/<%2F>/<spare>/<amq.topic>',
         undo=[('PUT', 'topic-permissions/%2F/spare', TOPICS)]),
     *put_and_delete('user-limits/<spare>/<max-channels>', {'value': 9}),
     *put_and_delete('vhosts/<spare>', {}),
     row('POST vhosts/<%2F>/start/<{node}>'),
+    row('POST vhosts/<other>/deletion/protection', {}),
+    row('DELETE vhosts/<other>/deletion/protection',
+        undo=[('POST', 'vhosts/other/deletion/protection', {})]),
+    row('GET queues/quorum/<%2F>/<replicated>/status',
+        undo=[('PUT', 'queues/%2F/replicated', DURABLE | {'arguments': QUORUM})]),
     *put_and_delete('vhost-limits/<%2F>/<max-connections>', {'value': 9999}),
     row('PUT parameters/<vhost-limits>/<%2F>/<limits>', {'value': {'max-queues': 9999}}),
     *put_and_delete('policies/<%2F>/<spare>', POLICY),

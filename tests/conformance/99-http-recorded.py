@@ -15,8 +15,8 @@ import re
 from http_client import ADMIN, Vhost, admin, connect_to, enc, run
 from management import eventually
 from raw import *
+from recording import differences, kind, load, save, unexplained
 
-HERE = os.path.join(os.path.dirname(os.path.abspath(__file__)), 'recorded')
 RECORD = os.environ.get('CONFORMANCE_RECORD')
 USER_NAME = 'conf-recorded-user'
 # Text that depends on the time, the machine or the broker's insides: that it is one is enough.
@@ -28,11 +28,6 @@ CHANGES = re.compile(
 SETTLED = re.compile(r'(arguments|definition|value)\.|(prefetch_count|priority|number|status|page'
                      r'|page_size|page_count|item_count|filtered_count)$'
                      r'|^(\[\]\.)?(message_bytes\w*|messages_\w*(ram|persistent|paged_out))$')
-
-
-def kind(value):
-    return {bool: 'true or false', int: 'a number', float: 'a number', str: 'text', list: 'a list',
-            dict: 'an object', type(None): 'null'}[type(value)]
 
 
 def first_of(items, path):
@@ -193,36 +188,6 @@ def answers(scene):
     return found
 
 
-def load(name):
-    with open(os.path.join(HERE, name), encoding='utf-8') as file:
-        return json.load(file)
-
-
-def save(name, content):
-    with open(os.path.join(HERE, name), 'w', encoding='utf-8') as file:
-        json.dump(content, file, indent=1, sort_keys=True, ensure_ascii=False)
-        file.write('\n')
-
-
-def differences(theirs, ours):
-    """'REQUEST member: theirs, ours'. Where a whole object is missing that is said once."""
-    found = []
-    for request, wanted in theirs.items():
-        got = ours[request]
-        missing = set()
-        for path, value in sorted(wanted.items()):
-            if path in got and got[path] == value:
-                continue
-            above = re.sub(r'(\.[^.]*|\[\])$', '', path)
-            if path not in got:
-                missing.add(path)
-                if above != path and above in missing:
-                    continue
-            found.append('%s %s: %s, %s' % (request, path, json.dumps(value),
-                                            json.dumps(got[path]) if path in got else 'missing'))
-    return found
-
-
 @case
 def answers_are_those_of_rabbitmq():
     with Vhost() as v:
@@ -234,12 +199,8 @@ def answers_are_those_of_rabbitmq():
     if RECORD:
         save('management.json', ours)
         return
-    known = [re.compile(expression) for expressions in load('differences.json').values()
-             for expression in expressions]
-    found = differences(load('management.json'), ours)
-    new = [line for line in found if not any(expression.match(line) for expression in known)]
+    new, gone = unexplained(differences(load('management.json'), ours), load('differences.json'))
     assert not new, '%d new differences: %s' % (len(new), '; '.join(new))
-    gone = [expression.pattern for expression in known if not any(map(expression.match, found))]
     equal(gone, on([], gone), 'what is no longer different')
 
 

@@ -75,6 +75,7 @@ constexpr std::array kOptions = {
     Option{"description", 0, true, false},
     Option{"tags", 0, true, false},
     Option{"default-queue-type", 0, true, false},
+    Option{"protected-from-deletion", 0, true, false},
     Option{"pre-hashed-password", 0, false, false},
     Option{"global", 0, false, false},
     Option{"user", 0, true, false},

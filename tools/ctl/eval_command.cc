@@ -32,12 +32,13 @@ int running_nodes(Context& context, const std::vector<std::string>&) {
   return context.done(fmt::format("[{}]", fmt::join(names, ",")));
 }
 
-// A node serves only once it is in its cluster.
 int reached_target_size(Context& context, const std::vector<std::string>&) {
-  Json overview;
+  Reply reply;
   int code = kExitOk;
-  if (!context.get({"overview"}, overview, code)) return code;
-  return context.done("true");
+  if (!context.send({"GET", "health/checks/reached-target-cluster-size"}, reply, code)) return code;
+  if (reply.status == 503 && reply.json().contains("target")) return context.done("false");
+  // Releases before 0.3.0 lack the check.
+  return reply.good() || reply.status == 404 ? context.done("true") : context.refused(reply);
 }
 
 int check_login(Context& context, const std::vector<std::string>& words) {

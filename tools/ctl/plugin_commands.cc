@@ -25,24 +25,28 @@ using Names = std::set<std::string>;
 
 // Behind "rabbitmq_". Charts and playbooks enable them as a matter of course, used or not, and
 // would stop at a refusal; they are listed as enabled, never as running.
-constexpr std::array<std::string_view, 12> kAbsentPlugins = {"event_exchange",
+constexpr std::array<std::string_view, 10> kAbsentPlugins = {"event_exchange",
                                                              "message_deduplication",
                                                              "peer_discovery_aws",
-                                                             "peer_discovery_common",
                                                              "peer_discovery_consul",
                                                              "peer_discovery_etcd",
-                                                             "peer_discovery_k8s",
                                                              "sharding",
                                                              "stream",
                                                              "stream_management",
                                                              "top",
                                                              "tracing"};
 
-bool is_absent_plugin(std::string_view name) {
-  return std::any_of(kAbsentPlugins.begin(), kAbsentPlugins.end(), [name](std::string_view absent) {
-    return name == fmt::format("rabbitmq_{}", absent);
-  });
+// These are built in too, but are listed only once somebody has enabled them.
+constexpr std::array<std::string_view, 5> kOptionalPlugins = {
+    "exchange_federation", "federation_common", "peer_discovery_common", "peer_discovery_k8s",
+    "queue_federation"};
+
+bool is_among(std::span<const std::string_view> plugins, std::string_view name) {
+  return std::ranges::any_of(
+      plugins, [name](std::string_view one) { return name == fmt::format("rabbitmq_{}", one); });
 }
+
+bool is_absent_plugin(std::string_view name) { return is_among(kAbsentPlugins, name); }
 
 const BuiltInPlugin* find_plugin(std::string_view name) {
   const auto found =
@@ -156,7 +160,7 @@ int list(Context& context) {
   for (const std::string& name : services) listed.push_back({name});
   std::ranges::sort(listed, {}, &BuiltInPlugin::name);
   for (const std::string& name : enabled) {
-    if (is_absent_plugin(name)) listed.push_back({name});
+    if (is_absent_plugin(name) || is_among(kOptionalPlugins, name)) listed.push_back({name});
   }
   std::vector<const BuiltInPlugin*> plugins;
   for (const BuiltInPlugin& plugin : listed) {
@@ -179,12 +183,13 @@ bool all_known(Context& context, int& code) {
   std::vector<std::string> missing;
   for (const std::string& name : context.line.arguments) {
     if (name == "rabbitmq_event_exchange") {
-      context.err << "Warning: the event exchange is enabled by event_exchange.enabled = true in "
-                     "the configuration, not by this command\n";
+      context.err << "Warning: a change to rabbitmq_event_exchange takes effect when the node "
+                     "starts, unless the configuration sets event_exchange.enabled\n";
     } else if (is_absent_plugin(name)) {
       context.err << fmt::format("Warning: {} is not in this version: enabling it has no effect\n",
                                  name);
-    } else if (find_plugin(name) == nullptr && runtime::service_of_plugin(name) == nullptr) {
+    } else if (find_plugin(name) == nullptr && runtime::service_of_plugin(name) == nullptr &&
+               !is_among(kOptionalPlugins, name)) {
       missing.push_back(name);
     }
   }

@@ -103,7 +103,8 @@ constexpr std::string_view kSetSynopsis =
 constexpr std::string_view kSetDetails =
     "<pattern> is a regular expression for queue or exchange names.\n"
     "<definition> is a JSON object.\n"
-    "--apply-to is all (the default), queues, exchanges, classic_queues or quorum_queues.\n"
+    "--apply-to is all (the default), queues, exchanges, classic_queues, quorum_queues or "
+    "streams.\n"
     "If several policies match, the one with the highest --priority applies (default: 0).";
 
 }  // namespace

@@ -66,9 +66,37 @@ int change_vhost(Context& context, const std::string& vhost, const Json& changes
   return put_vhost(context, vhost, body, result);
 }
 
+// False: the error is printed.
+bool set_protection(Context& context, const std::string& vhost, bool enabled, int& code) {
+  if (!context.vhost_exists(vhost, code)) return false;
+  const std::string path = path_of({"vhosts", vhost, "deletion", "protection"});
+  Reply reply;
+  if (!context.send({enabled ? "POST" : "DELETE", path}, reply, code)) return false;
+  if (!reply.good()) code = context.refused(reply);
+  return reply.good();
+}
+
+template <bool Enabled>
+int set_deletion_protection(Context& context) {
+  const std::string& vhost = context.argument(0);
+  context.banner(Enabled ? "Protecting virtual host \"" + vhost +
+                               "\" from removal by updating its metadata..."
+                         : "Removing deletion protection from virtual host \"" + vhost +
+                               "\" by updating its metadata...");
+  int code = kExitOk;
+  return set_protection(context, vhost, Enabled, code) ? context.done() : code;
+}
+
 int update_vhost_metadata(Context& context) {
   const std::string& vhost = context.argument(0);
+  const std::string protect = context.line.value("protected-from-deletion", "");
+  if (context.line.has("protected-from-deletion") && protect != "true" && protect != "false") {
+    return context.misused(
+        fmt::format("--protected-from-deletion is true or false, not '{}'", protect));
+  }
   context.banner(fmt::format("Updating metadata of vhost \"{}\" ...", vhost));
+  int code = kExitOk;
+  if (!protect.empty() && !set_protection(context, vhost, protect == "true", code)) return code;
   return change_vhost(context, vhost, metadata_of(context.line));
 }
 
@@ -140,6 +168,7 @@ constexpr std::array kColumns = {
     Column{"description", "description"},
     Column{"tags", "tags"},
     Column{"default_queue_type", "default_queue_type"},
+    Column{"protected_from_deletion", "protected_from_deletion"},
     Column{"tracing", "tracing"},
     Column{"cluster_state", "cluster_state",
            [](const Json& vhost) {
@@ -247,6 +276,11 @@ std::span<const Command> vhost_commands() {
               0, 0, "vhost", clear_vhost_limits},
       Command{kGroup, "delete_vhost", "<vhost>", "Deletes a virtual host and everything in it", 1,
               1, "", delete_vhost},
+      Command{kGroup, "disable_vhost_deletion_protection", "<vhost>",
+              "Allows a virtual host to be deleted again", 1, 1, "",
+              set_deletion_protection<false>},
+      Command{kGroup, "enable_vhost_deletion_protection", "<vhost>",
+              "Protects a virtual host from deletion", 1, 1, "", set_deletion_protection<true>},
       Command{kGroup, "list_vhost_limits", "[--vhost <vhost>] [--global]",
               "Lists virtual host limits", 0, 0, "vhost global", list_vhost_limits},
       Command{kGroup, "list_vhosts", "[--no-table-headers] [<column> ...]", "Lists virtual hosts",
@@ -266,9 +300,10 @@ std::span<const Command> vhost_commands() {
           "Enables message tracing (the firehose) in a virtual host", 0, 0, "vhost", trace_on,
           "All nodes copy published and delivered messages to the amq.rabbitmq.trace exchange."},
       Command{kGroup, "update_vhost_metadata",
-              "<vhost> [--description <text>] [--tags <tag>,<tag>] [--default-queue-type <type>]",
-              "Updates a virtual host's description, tags or default queue type", 1, 1,
-              "description tags default-queue-type", update_vhost_metadata,
+              "<vhost> [--description <text>] [--tags <tag>,<tag>] [--default-queue-type <type>] "
+              "[--protected-from-deletion <true|false>]",
+              "Updates a virtual host's description, tags, default queue type or protection", 1, 1,
+              "description tags default-queue-type protected-from-deletion", update_vhost_metadata,
               "Fields that are not given keep their values."},
   };
   return kCommands;

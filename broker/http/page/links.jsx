@@ -10,7 +10,8 @@ import './links.css';
 const POLL_SECONDS = 2;
 const LEVELS = { running: 'ok', starting: 'busy', blocked: 'warn', paused: 'plain' };
 
-const keyOf = ({ vhost, name }) => `${vhost}\n${name}`;
+// A static shovel has no vhost, and each node runs its own.
+const keyOf = ({ vhost, name, node }) => `${vhost ?? node}\n${name}`;
 
 // Credentials and the query may hold passwords. A paused definition may be malformed.
 function shownUri(uri) {
@@ -26,7 +27,7 @@ const Uris = ({ of }) =>
 const Name = ({ name, vhost }) => (
   <span class="name">
     {name}
-    {vhost !== '/' && <small> in {vhost}</small>}
+    {vhost && vhost !== '/' && <small> in {vhost}</small>}
   </span>
 );
 
@@ -119,10 +120,15 @@ function Shovels({ monitor, maker }) {
   const statusByKey = new Map(states.data?.map((status) => [keyOf(status), status]));
   const definitionByKey = new Map(definitions.data?.map((one) => [keyOf(one), one]));
   const poll = maker ? definitions : states;
-  const rows = poll.data?.map(({ vhost, name }) => {
-    const key = keyOf({ vhost, name });
-    return { vhost, name, ...definitionByKey.get(key), status: statusByKey.get(key) };
-  });
+  const isStatic = ({ type }) => type === 'static';
+  const staticRows = (states.data ?? []).filter(isStatic).map((status) => ({ ...status, status }));
+  const rows = poll.data
+    ?.filter((one) => !isStatic(one))
+    .map(({ vhost, name }) => {
+      const key = keyOf({ vhost, name });
+      return { vhost, name, ...definitionByKey.get(key), status: statusByKey.get(key) };
+    })
+    .concat(staticRows);
   const columns = [
     { title: 'Name', cell: Name },
     { title: 'Source', cell: (shovel) => <ShovelEnd shovel={shovel} side="src" /> },

@@ -4,6 +4,8 @@ import { href } from './route.js';
 import { DialogButton, PollState, Field, notify, Table } from './ui.jsx';
 import { count, many } from './words.js';
 
+const PROTECTED = 'Protected from deletion. Run ringtailctl disable_vhost_deletion_protection.';
+
 function Add({ done }) {
   const submit = async (form) => {
     const name = form.get('name');
@@ -31,6 +33,8 @@ function Remove({ vhost, done }) {
       label="Delete"
       danger
       quiet
+      disabled={vhost.protected_from_deletion}
+      why={vhost.protected_from_deletion ? PROTECTED : undefined}
       title={`Delete virtual host ${vhost.name}?`}
       submit="Delete"
       onSubmit={remove}
@@ -65,6 +69,7 @@ export function Vhosts({ me }) {
     },
     { title: 'Description', cell: ({ description }) => description || '–' },
     { title: 'Tracing', cell: ({ tracing }) => (tracing ? 'yes' : 'no') },
+    { title: 'Protected', cell: (vhost) => (vhost.protected_from_deletion ? 'yes' : 'no') },
     { title: 'Messages', number: true, cell: ({ messages }) => count(messages) },
     ...(admin ? [{ title: '', cell: (vhost) => <Remove vhost={vhost} done={poll.reload} /> }] : []),
   ];

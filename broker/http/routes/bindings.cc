@@ -58,19 +58,32 @@ Bindings bindings_between(Call& call) {
 Response list_between(Call& call) { return bindings_response(call, bindings_between(call)); }
 
 // Some clients put the key into a path as it is, encoded once; others encode it again.
-std::optional<BindingRecord> find_binding(Call& call) {
-  std::optional<BindingRecord> once;
-  for (BindingRecord& binding : bindings_between(call)) {
-    const std::string key = properties_key(binding);
-    if (key == call.part(3)) return std::move(binding);
-    if (percent_decode(key) == call.part(3)) once = std::move(binding);
+Bindings bindings_with_key(Call& call) {
+  Bindings exact;
+  Bindings decoded;
+  for (const BindingRecord& binding : bindings_between(call)) {
+    for (const std::string& key : {properties_key(binding), long_properties_key(binding)}) {
+      if (key != call.part(3) && percent_decode(key) != call.part(3)) continue;
+      (key == call.part(3) ? exact : decoded).push_back(binding);
+      break;
+    }
   }
-  return once;
+  return exact.empty() ? decoded : exact;
 }
 
-Response get_binding(Call& call) {
-  const auto binding = find_binding(call);
-  return binding ? object_response(call.request(), binding_json(*binding)) : not_found();
+// Runs the handler on the binding that the path names, unless hashes collide.
+template <Response (*Handle)(Call&, const BindingRecord&)>
+Response with_binding(Call& call) {
+  const Bindings found = bindings_with_key(call);
+  if (found.empty()) return not_found();
+  if (found.size() == 1) return Handle(call, found.front());
+  std::string reason = "several bindings have this properties key; use one of these instead:";
+  for (const BindingRecord& binding : found) reason += " " + long_properties_key(binding);
+  return failure(409, "conflict", reason);
+}
+
+Response get_binding(Call& call, const BindingRecord& binding) {
+  return object_response(call.request(), binding_json(binding));
 }
 
 std::optional<amqp::AmqpError> missing_end(const BindingRecord& record, Outcome outcome) {
@@ -111,14 +124,11 @@ Response post_binding(Call& call) {
   return response;
 }
 
-Response delete_binding(Call& call) {
-  const auto binding = find_binding(call);
-  if (!binding) return not_found();
-  auto refused = refusal_of(call, binding->vhost, [&](const Declarer& who) {
-    return refuse_binding(who, *binding, true);
-  });
+Response delete_binding(Call& call, const BindingRecord& binding) {
+  auto refused = refusal_of(
+      call, binding.vhost, [&](const Declarer& who) { return refuse_binding(who, binding, true); });
   if (refused) return *refused;
-  call.propose(Unbind{*binding});
+  call.propose(Unbind{binding});
   return no_content();
 }
 
@@ -160,10 +170,10 @@ void add_binding_routes(Router& router) {
   router.add({"GET", "/api/bindings/*/e/*/e/*", kSee, list_between});
   router.add({"POST", "/api/bindings/*/e/*/q/*", Access::kVhost, post_binding});
   router.add({"POST", "/api/bindings/*/e/*/e/*", Access::kVhost, post_binding});
-  router.add({"GET", "/api/bindings/*/e/*/q/*/*", kSee, get_binding});
-  router.add({"GET", "/api/bindings/*/e/*/e/*/*", kSee, get_binding});
-  router.add({"DELETE", "/api/bindings/*/e/*/q/*/*", Access::kVhost, delete_binding});
-  router.add({"DELETE", "/api/bindings/*/e/*/e/*/*", Access::kVhost, delete_binding});
+  router.add({"GET", "/api/bindings/*/e/*/q/*/*", kSee, with_binding<get_binding>});
+  router.add({"GET", "/api/bindings/*/e/*/e/*/*", kSee, with_binding<get_binding>});
+  router.add({"DELETE", "/api/bindings/*/e/*/q/*/*", Access::kVhost, with_binding<delete_binding>});
+  router.add({"DELETE", "/api/bindings/*/e/*/e/*/*", Access::kVhost, with_binding<delete_binding>});
   router.add({"GET", "/api/queues/*/*/bindings", kSee, of_queue});
   router.add({"GET", "/api/exchanges/*/*/bindings/source", kSee, of_source});
   router.add({"GET", "/api/exchanges/*/*/bindings/destination", kSee, of_destination});

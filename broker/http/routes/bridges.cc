@@ -67,7 +67,9 @@ void add_link_status(const BridgeStatus& status, Json& row) {
 }
 
 // Each node knows the state of the bridges that it owns, and answers a peer with those rows alone.
-std::vector<Json> with_states(Call& call, BridgeRows rows, AddStatus add_status) {
+// Only a node itself knows its static shovels, so `with_static` adds those of the other nodes.
+std::vector<Json> with_states(Call& call, BridgeRows rows, AddStatus add_status,
+                              bool with_static = false) {
   const Json self = call.config().node_name;
   call.on_every_shard([&](BrokerShard& shard) {
     for (auto& [key, row] : rows) {
@@ -84,10 +86,17 @@ std::vector<Json> with_states(Call& call, BridgeRows rows, AddStatus add_status)
         Json::array({row.value("vhost", ""), row.value("name", ""), row.value("id", "")}));
   };
   std::map<std::string, Json> of_others;
-  for (Call::Share& share : rows.empty() ? std::vector<Call::Share>() : call.ask_others()) {
+  std::vector<Json> static_of_others;
+  const bool asks = with_static || !rows.empty();
+  for (Call::Share& share : asks ? call.ask_others() : std::vector<Call::Share>()) {
     if (share.json.is_object()) share.json = Json::array({share.json});
     for (Json& row : share.json) {
-      if (row.is_object() && row.contains("instance")) of_others[identity(row)] = row;
+      if (!row.is_object()) continue;
+      if (row.value("type", "") == "static") {
+        static_of_others.push_back(std::move(row));
+      } else if (row.contains("instance")) {
+        of_others[identity(row)] = row;
+      }
     }
   }
   std::vector<Json> result;
@@ -96,6 +105,7 @@ std::vector<Json> with_states(Call& call, BridgeRows rows, AddStatus add_status)
     if (other != of_others.end() && other->second["node"] == row["node"]) row = other->second;
     if (!call.for_peer() || row["node"] == self) result.push_back(std::move(row));
   }
+  result.insert(result.end(), static_of_others.begin(), static_of_others.end());
   return result;
 }
 
@@ -118,7 +128,16 @@ std::vector<Json> shovel_rows(Call& call, const std::string* vhost, const std::s
                              {"state", one->paused() ? "paused" : "starting"}});
     });
   });
-  return with_states(call, std::move(rows), add_shovel_status);
+  const bool with_static = vhost == nullptr;  // they belong to no vhost
+  for (const runtime::StaticShovelConfig& shovel : call.config().static_shovels) {
+    if (!with_static) break;
+    rows.emplace_back(BridgeRunner::static_shovel_key(shovel.name),
+                      Json{{"name", shovel.name},
+                           {"type", "static"},
+                           {"node", call.config().node_name},
+                           {"state", "starting"}});
+  }
+  return with_states(call, std::move(rows), add_shovel_status, with_static);
 }
 
 std::vector<Json> link_rows(Call& call, const std::string* vhost, bool only_down) {

@@ -2,6 +2,7 @@
 #include "broker/http/cluster_listing.h"
 #include "broker/http/connection_rows.h"
 #include "broker/http/consumer_holdings.h"
+#include "broker/http/consumer_timeouts.h"
 #include "broker/http/listing.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
@@ -160,11 +161,14 @@ Response channels_of_connection(Call& call) {
   });
 }
 
-Json consumers_json(Call& call, const ChannelRow& row) {
+Json consumers_json(Call& call, const std::vector<ChannelRow>& channels) {
   Json consumers = Json::array();
-  for (const auto& consumer : row.channel->consumers) {
-    consumers.push_back(consumer_json(call, row.connection->info, *row.channel, consumer));
+  for (const ChannelRow& row : channels) {
+    for (const auto& consumer : row.channel->consumers) {
+      consumers.push_back(consumer_json(call, row.connection->info, *row.channel, consumer));
+    }
   }
+  put_consumer_timeouts(call, consumers);
   return consumers;
 }
 
@@ -173,7 +177,7 @@ Response get_channel(Call& call) {
   for (const ChannelRow& row : channels_of(connections)) {
     if (row.name != call.part(0)) continue;
     Json json = channel_json(call, row.connection->info, *row.channel);
-    json["consumer_details"] = consumers_json(call, row);
+    json["consumer_details"] = consumers_json(call, {row});
     json["publishes"] = Json::array();
     json["deliveries"] = Json::array();
     return object_response(call.request(), std::move(json));
@@ -198,8 +202,8 @@ Json single_active_here(Call& call) {
 Response consumers_response(Call& call, const std::vector<ConnectionRow>& connections,
                             std::string_view vhost) {
   std::vector<Json> rows;
-  for (const ChannelRow& row : channels_of(connections)) {
-    for (Json& consumer : consumers_json(call, row)) rows.push_back(std::move(consumer));
+  for (Json& consumer : consumers_json(call, channels_of(connections))) {
+    rows.push_back(std::move(consumer));
   }
   Json active = single_active_here(call);
   Json holdings = holdings_here(call, vhost);

@@ -29,7 +29,8 @@ namespace {
 constexpr std::size_t kProblemsShown = 20;
 
 ExportNames names_of(Call& call) {
-  return {kRabbitVersion, call.config().product, std::string(runtime::kVersion)};
+  return {kRabbitVersion, call.config().product, std::string(runtime::kVersion),
+          cluster_name(call)};
 }
 
 Response exported(Call& call, std::string text) {

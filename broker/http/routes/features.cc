@@ -101,6 +101,9 @@ Response feature_flags(Call& call) {
                     {"doc_url", ""},
                     {"provided_by", "rabbit"},
                     {"stability", "stable"},
+                    {"experiment_level", "supported"},
+                    {"require_level", flag.level == runtime::kBaseLevel ? "hard" : "none"},
+                    {"callbacks", Json::array()},
                     {"state", flag.level <= enabled ? "enabled" : "disabled"}});
   }
   return list_response(call.request(), rows);

@@ -1,7 +1,11 @@
 // Health checks, for load balancers, probes and monitoring.
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <cctype>
 #include <charconv>
 
+#include "broker/definitions/definitions_item.h"
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
@@ -11,6 +15,7 @@
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/runtime/pattern.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
 #include "cluster/metadata/mirror_placement.h"
@@ -145,26 +150,54 @@ Response port_listener(Call& call) {
   return unhealthy("No active listener", {{"missing", port}, {"ports", ports}});
 }
 
-std::string plain_protocol(const std::string& name) {
-  for (const char* alias : {"amqp091", "amqp0.9.1", "amqp0-9-1", "amqp10", "amqp1.0", "amqp1-0"}) {
-    if (name == alias) return "amqp";
+// A listener's protocol for any of the names that RabbitMQ takes for it.
+std::string plain_protocol(std::string name) {
+  constexpr std::pair<std::string_view, std::string_view> kAliases[] = {
+      {"amqp(0[._-]?9[._-]?1|1[._-]?0)", "amqp"},
+      {"amqps", "amqp/ssl"},
+      {"mqtt(3[._]?1([._]?1)?|5([._]?0)?)", "mqtt"},
+      {"mqtt(s|\\+tls|\\+ssl)", "mqtt/ssl"},
+      {"stomp1[._]?[012]", "stomp"},
+      {"stomp(s|\\+tls|\\+ssl)", "stomp/ssl"},
+      {"http(1|1\\.1|_api|/management)|management(_ui)?|ui", "http"},
+      {"cli|distribution", "clustering"},
+      {"(cli|distribution)/(ssl|tls)", "clustering/ssl"},
+      {"web[_-]?mqtt", "http/web-mqtt"},
+      {"web[_-]?mqtt[/+](tls|ssl)", "https/web-mqtt"},
+      {"web[_-]?stomp", "http/web-stomp"},
+      {"web[_-]?stomp[/+](tls|ssl)", "https/web-stomp"},
+      {"web-amqp", "http/web-amqp"},
+  };
+  for (char& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+  for (const auto& [names, protocol] : kAliases) {
+    const auto pattern = runtime::Pattern::compile(fmt::format("^({})$", names));
+    if (pattern.value().matches(name)) return std::string(protocol);
   }
-  if (name == "mqtts" || name == "stomps") return name.substr(0, name.size() - 1) + "/ssl";
-  if (name.starts_with("web-")) return "http/" + name;
-  if (name == "amqps") return "amqp/ssl";
-  return name == "http/management" ? "http" : name;
+  return name;
 }
 
+// For one protocol, `protocol` and the text in `missing` are those of RabbitMQ 3.
 Response protocol_listener(Call& call) {
-  const std::string protocol = plain_protocol(call.part(0));
-  Json protocols = Json::array();
-  for (const ListenerFact& listener : open_listeners(call)) {
-    if (listener.protocol == protocol) return ok({{"protocol", protocol}});
-    if (std::find(protocols.begin(), protocols.end(), Json(listener.protocol)) == protocols.end()) {
-      protocols.push_back(listener.protocol);
-    }
+  constexpr std::size_t kProtocolsMax = 32;
+  const std::vector<std::string> wanted = words_of(call.part(0));
+  if (wanted.empty() || wanted.size() > kProtocolsMax) {
+    return bad_request(fmt::format("name 1 to {} protocols, separated by commas", kProtocolsMax));
   }
-  return unhealthy("No active listener", {{"missing", call.part(0)}, {"protocols", protocols}});
+  std::vector<std::string> open;
+  for (const ListenerFact& listener : open_listeners(call)) {
+    if (std::ranges::count(open, listener.protocol) == 0) open.push_back(listener.protocol);
+  }
+  Json missing = Json::array();
+  for (const std::string& name : wanted) {
+    if (std::ranges::count(open, plain_protocol(name)) == 0) missing.push_back(name);
+  }
+  Json details = {{"protocols", open}};
+  if (missing.empty()) {
+    if (wanted.size() == 1) details["protocol"] = plain_protocol(wanted.front());
+    return ok(details);
+  }
+  details["missing"] = wanted.size() == 1 ? missing.front() : missing;
+  return unhealthy("No active listener", details);
 }
 
 // Without this node nobody who runs would have all of it.
@@ -193,11 +226,7 @@ Json critical_queues(Call& call, const ClusterNodes& nodes, bool quorum) {
     if ((record->options.type == cluster::metadata::QueueType::kQuorum) != quorum) continue;
     const bool last = record->home == nodes.own().id && is_critical(*record, nodes);
     if (!last && !holds_majority(*record->view, nodes.own().id)) continue;
-    queues.push_back(
-        {{"readable_name", "queue '" + record->name + "' in vhost '" + record->vhost + "'"},
-         {"name", record->name},
-         {"virtual_host", record->vhost},
-         {"type", quorum ? "quorum" : "classic"}});
+    queues.push_back(queue_reference_json(*record));
   }
   return queues;
 }
@@ -252,6 +281,28 @@ Response ready_for_clients(Call& call) {
                 [&](BrokerShard& shard) { cut_off = shard.peers().is_cut_off(); });
   if (cut_off) return unhealthy("The node reaches no majority of its cluster", Json::object());
   return below_connection_limit(call);
+}
+
+// Why a node does not serve is only for management users.
+template <Handler Check>
+Response probe(Call& call) {
+  Response response = Check(call);
+  if (response.status == 200 || !call.is_anonymous()) return response;
+  return unhealthy(Check == below_connection_limit
+                       ? "node connection limit is reached"
+                       : "this node is not currently available to serve",
+                   Json::object());
+}
+
+// Stopped members count, as in RabbitMQ. Otherwise one absent pod would fail the others' startup.
+Response reached_target_size(Call& call) {
+  const ClusterNodes nodes(call);
+  const std::uint32_t target = call.config().cluster.discovery.size_hint;
+  if (nodes.all().size() >= target) return ok();
+  const auto online = std::ranges::count_if(nodes.all(), &ClusterNode::running);
+  const std::string reason =
+      fmt::format("target cluster size not reached: {} of {} nodes are online", online, target);
+  return unhealthy(reason.c_str(), {{"online", online}, {"target", target}});
 }
 
 // As the user: what he may not do fails, as it does in RabbitMQ. The queue stays for the next time.
@@ -319,10 +370,14 @@ void add_health_routes(Router& router) {
   router.add(
       {"GET", "/api/health/checks/node-is-mirror-sync-critical", kAny, mirror_sync_critical});
   router.add({"GET", "/api/health/checks/node-is-quorum-critical", kAny, quorum_critical});
-  router.add({"GET", "/api/health/checks/is-in-service", kAny, in_service});
+  constexpr Access kProbe = Access::kProbe;
+  router.add({"GET", "/api/health/checks/is-in-service", kProbe, probe<in_service>});
+  router.add({"GET", "/api/health/checks/below-node-connection-limit", kProbe,
+              probe<below_connection_limit>});
   router.add(
-      {"GET", "/api/health/checks/below-node-connection-limit", kAny, below_connection_limit});
-  router.add({"GET", "/api/health/checks/ready-to-serve-clients", kAny, ready_for_clients});
+      {"GET", "/api/health/checks/ready-to-serve-clients", kProbe, probe<ready_for_clients>});
+  router.add({"GET", "/api/health/checks/reached-target-cluster-size", Access::kEverybody,
+              reached_target_size});
   router.add({"GET", "/api/health/checks/metadata-store/initialized", kAny, virtual_hosts});
   router.add(
       {"GET", "/api/health/checks/metadata-store/initialized/with-data", kAny, virtual_hosts});

@@ -1,5 +1,7 @@
 // Limits of memory and disk that an operator changes while the node runs; until it stops. Routes of
 // our own: RabbitMQ has them for its command-line tool only.
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "broker/http/body.h"
@@ -30,8 +32,9 @@ runtime::Result<std::uint64_t> wanted_bytes(const Json* size, const Json* times,
     return runtime::parse_byte_size(size->is_string() ? size->get<std::string>() : size->dump());
   }
   const double factor = times->is_number() ? times->get<double>() : -1;
-  if (!(factor > 0) || factor > times_max) {
-    return Status(Code::kInvalid, times->dump() + " is not a part of the memory (over 0)");
+  if (!(factor >= 0) || factor > times_max) {
+    return Status(Code::kInvalid,
+                  times->dump() + fmt::format(" is not a part of the memory (0 to {})", times_max));
   }
   return static_cast<std::uint64_t>(factor *
                                     static_cast<double>(runtime::read_machine().memory_bytes));
@@ -74,6 +77,8 @@ Response get_memory_high_watermark(Call& call) {
     const MemoryMonitor* const monitor = shard.memory_monitor();
     if (monitor != nullptr && monitor->fraction() > 0) {
       setting["relative"] = monitor->fraction();
+    } else if (shard.alarms().memory_limit() <= 1) {  // the lowest limit stands for 0
+      setting["relative"] = 0;
     } else {
       setting["absolute"] = shard.alarms().memory_limit();
     }

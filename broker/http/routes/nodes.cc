@@ -8,9 +8,9 @@
 #include "broker/http/listing.h"
 #include "broker/http/losses.h"
 #include "broker/http/machine_facts.h"
+#include "broker/http/memory_parts.h"
 #include "broker/http/metrics/sample.h"
 #include "broker/http/node_description.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/shapes.h"
@@ -80,6 +80,14 @@ Json partitions_json(const ClusterNodes& nodes) {
   return names;
 }
 
+Json config_files_json(const runtime::Config& config) {
+  Json files = Json::array();
+  for (const std::string* file : {&config.config_file, &config.advanced_config_file}) {
+    if (!file->empty()) files.push_back(*file);
+  }
+  return files;
+}
+
 Json plugins_json(Call& call) {
   Json names = Json::array();
   for (const runtime::BuiltInPlugin& plugin : runtime::kBuiltInPlugins)
@@ -114,14 +122,14 @@ Json own_node_json(Call& call, const ClusterNodes& nodes) {
                {"auth_mechanisms", mechanisms_json(call)},
                {"contexts", contexts_json(call)},
                {"log_files", runtime::log_locations()},
-               {"config_files", call.config().config_file.empty()
-                                    ? Json::array()
-                                    : Json::array({call.config().config_file})},
+               {"config_files", config_files_json(call.config())},
                {"db_dir", call.config().data_dir},
                {"enabled_plugins", plugins_json(call)},
                {"ra_open_file_metrics", Json::object()},
                {"cluster_links", Json::array()},
                {"metrics_gc_queue_length", Json::object()}};
+  json["rabbitmq_version"] = kRabbitVersion;
+  json["crypto_lib_version"] = crypto_library_version();
   json["product_name"] = runtime::kProductName;
   json["product_version"] = runtime::kVersion;
   json["applications"] = Json::array();
@@ -135,6 +143,7 @@ Json own_node_json(Call& call, const ClusterNodes& nodes) {
   put_sync_time(json, node.journal);
   put_node_history(json, call);
   put_count(json, "sockets_used", connections);
+  if (call.request().flag("memory")) json["memory"] = memory_in_bytes(call);
   return json;
 }
 
@@ -144,6 +153,7 @@ Json silent_node_json(Call& call, const ClusterNode& node) {
                {"running", node.running},     {"being_drained", node.drained},
                {"partitions", Json::array()}, {"cluster_links", Json::array()}};
   put_role(json, node);
+  if (call.request().flag("memory")) json["memory"] = "not_available";
   if (node.running || call.facts().history == nullptr) return json;
   const auto since_ms = call.facts().history->outages().down_since_ms(node.id);
   if (since_ms) json["down_since"] = *since_ms;
@@ -178,77 +188,16 @@ Response get_node(Call& call) {
                          told ? std::move(share->json) : silent_node_json(call, *node));
 }
 
-// In bytes. The parts add up to `resident`.
-struct MemoryUse {
-  std::uint64_t resident = 0;
-  std::uint64_t queues = 0;   // ready messages of the queues that this node serves
-  std::uint64_t buffers = 0;  // whatever else counts towards the alarm
-  std::uint64_t definitions = 0;
-  std::uint64_t connections = 0;
-  std::uint64_t other = 0;
-};
-
-MemoryUse memory_use(Call& call) {
-  const NodeSample node = sample_node(call);
-  std::uint64_t in_queues = 0;
-  for_each_queue_row(call, [&](const QueueRow& row) { in_queues += bytes_in_memory(row.stats); });
-  MemoryUse use;
-  use.resident = use.other = machine_facts(call.config().data_dir).memory;
-  // The parts are estimates, and together may exceed what is resident.
-  const auto take = [&use](std::uint64_t bytes) {
-    const std::uint64_t taken = std::min(bytes, use.other);
-    use.other -= taken;
-    return taken;
-  };
-  // A body that several queues share is counted by each, but allocated once.
-  use.queues = take(std::min(in_queues, node.counted_bytes));
-  use.buffers = take(node.counted_bytes - use.queues);
-  use.definitions = take(node.definition_bytes);
-  use.connections = take(node.connection_bytes);
-  return use;
-}
-
+template <Json (*Parts)(Call&)>
 Response get_node_memory(Call& call) {
-  if (call.part(0) != call.config().node_name) {
-    if (ClusterNodes(call).named(call.part(0)) == nullptr) return not_found();
-    auto share = call.ask_node(call.part(0));
-    if (share && share->json.is_object()) {
-      return object_response(call.request(), std::move(share->json));
-    }
-    return object_response(call.request(), {{"memory", "not_available"}});
+  if (call.part(0) == call.config().node_name) {
+    return object_response(call.request(), {{"memory", Parts(call)}});
   }
-  const MemoryUse memory = memory_use(call);
-  return object_response(call.request(), {{"memory",
-                                           {{"connection_readers", 0},
-                                            {"connection_writers", 0},
-                                            {"connection_channels", 0},
-                                            {"connection_other", memory.connections},
-                                            {"queue_procs", memory.queues},
-                                            {"queue_slave_procs", 0},
-                                            {"quorum_queue_procs", 0},
-                                            {"quorum_queue_dlx_procs", 0},
-                                            {"quorum_ets", 0},
-                                            {"stream_queue_procs", 0},
-                                            {"stream_queue_replica_reader_procs", 0},
-                                            {"stream_queue_coordinator_procs", 0},
-                                            {"plugins", 0},
-                                            {"other_proc", memory.other},
-                                            {"metrics", 0},
-                                            {"mgmt_db", 0},
-                                            {"mnesia", memory.definitions},
-                                            {"other_ets", 0},
-                                            {"binary", memory.buffers},
-                                            {"msg_index", 0},
-                                            {"code", 0},
-                                            {"atom", 0},
-                                            {"other_system", 0},
-                                            {"allocated_unused", 0},
-                                            {"reserved_unallocated", 0},
-                                            {"strategy", "rss"},
-                                            {"total",
-                                             {{"rss", memory.resident},
-                                              {"allocated", memory.resident},
-                                              {"erlang", memory.resident}}}}}});
+  if (ClusterNodes(call).named(call.part(0)) == nullptr) return not_found();
+  auto share = call.ask_node(call.part(0));
+  const bool told = share && share->status == 200 && share->json.is_object();
+  return object_response(call.request(),
+                         told ? std::move(share->json) : Json{{"memory", "not_available"}});
 }
 
 Response reset_own_samples(Call& call) {
@@ -274,7 +223,9 @@ Response reset_samples_of_node(Call& call) {
 void add_node_routes(Router& router) {
   router.add({"GET", "/api/nodes", Access::kMonitoring, list_nodes});
   router.add({"GET", "/api/nodes/*", Access::kMonitoring, get_node});
-  router.add({"GET", "/api/nodes/*/memory", Access::kMonitoring, get_node_memory});
+  router.add({"GET", "/api/nodes/*/memory", Access::kMonitoring, get_node_memory<memory_in_bytes>});
+  router.add({"GET", "/api/nodes/*/memory/relative", Access::kMonitoring,
+              get_node_memory<memory_in_percent>});
   router.add({"DELETE", "/api/reset", Access::kAdministrator, reset_all_samples});
   router.add({"DELETE", "/api/reset/*", Access::kAdministrator, reset_samples_of_node});
   add_node_removal_routes(router);

@@ -66,6 +66,7 @@ void put_versions(Json& json, Call& call) {
   // Tools want one; no Erlang is here.
   json["erlang_version"] = "25";
   json["erlang_full_version"] = "none (" + std::string(runtime::kVersionLine) + ")";
+  json["crypto_lib_version"] = crypto_library_version();
   json["release_series_support_status"] = "supported";
 }
 
@@ -101,6 +102,7 @@ Response overview(Call& call) {
   Json json = {{"cluster_name", cluster_name(call)},
                {"cluster_tags", Json::object()},
                {"node_tags", call.config().cluster.node_tags},
+               {"default_queue_type", node_default_queue_type(call)},
                {"rates_mode", "basic"},
                {"sample_retention_policies",
                 {{"global", {600, 3600, 28800, 86400}},
@@ -150,6 +152,8 @@ Response overview_samples(Call& call) {
 
 Response empty_list(Call& call) { return list_response(call.request(), std::vector<Json>{}); }
 
+Response rabbitmq_version(Call&) { return json_response(kRabbitVersion); }
+
 Response extensions(Call&) {
   Json list = Json::array();
   list.push_back({{"javascript", "dispatcher.js"}});
@@ -162,6 +166,7 @@ void add_overview_routes(Router& router) {
   constexpr Access kAny = Access::kManagement;
   router.add({"GET", "/api/overview", kAny, overview});
   router.add({"GET", "/api/overview/samples", Access::kMonitoring, overview_samples});
+  router.add({"GET", "/api/version", Access::kEverybody, rabbitmq_version});
   router.add({"GET", "/api/extensions", kAny, extensions});
   router.add({"GET", "/api/deprecated-features", Access::kAdministrator, empty_list});
   router.add({"GET", "/api/deprecated-features/used", Access::kAdministrator, empty_list});
@@ -175,6 +180,7 @@ void add_routes(Router& router) {
   add_admission_routes(router);
   add_feature_routes(router);
   add_replica_routes(router);
+  add_quorum_status_routes(router);
   add_import_routes(router);
   add_backup_routes(router);
   add_deleted_queue_routes(router);

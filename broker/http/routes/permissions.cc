@@ -166,6 +166,14 @@ Response put_topic_permission(Call& call) {
   return first ? created() : no_content();
 }
 
+Response put_topic_permission_of_exchange(Call& call) {
+  Body body(call.request());
+  if (const std::string named = body.text("exchange", call.part(2)); named != call.part(2)) {
+    body.fail("the body names the exchange '" + named + "', but the path '" + call.part(2) + "'");
+  }
+  return body.ok() ? put_topic_permission(call) : body.fault();
+}
+
 Response delete_topic_permissions(Call& call) {
   const auto result = call.propose(DeleteTopicPermission{call.part(0), call.part(1), std::nullopt});
   return result.outcome == Outcome::kDone ? no_content() : not_found();
@@ -191,6 +199,7 @@ void add_permission_routes(Router& router) {
   router.add({"PUT", "/api/topic-permissions/*/*", kAdmin, put_topic_permission});
   router.add({"DELETE", "/api/topic-permissions/*/*", kAdmin, delete_topic_permissions});
   router.add({"GET", "/api/topic-permissions/*/*/*", kAdmin, get_topic_permission});
+  router.add({"PUT", "/api/topic-permissions/*/*/*", kAdmin, put_topic_permission_of_exchange});
   router.add({"DELETE", "/api/topic-permissions/*/*/*", kAdmin, delete_topic_permission});
   router.add({"GET", "/api/users/*/topic-permissions", kAdmin, topic_permissions_of_user});
   router.add({"GET", "/api/vhosts/*/topic-permissions", kAdmin, topic_permissions_of_vhost});

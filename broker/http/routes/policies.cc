@@ -3,6 +3,7 @@
 #include <fmt/ranges.h>
 
 #include "broker/definitions/definitions_checks.h"
+#include "broker/definitions/definitions_item.h"
 #include "broker/http/body.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
@@ -12,13 +13,14 @@
 #include "broker/http/routes/bridges.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/shapes.h"
+#include "broker/topology/argument_warnings.h"
+#include "cluster/metadata/policy_rules.h"
 
 namespace ringtail::broker::http {
 
 using cluster::metadata::DeletePolicy;
 using cluster::metadata::Outcome;
 using cluster::metadata::PolicyRecord;
-using cluster::metadata::PolicyTarget;
 using cluster::metadata::PutPolicy;
 using cluster::metadata::View;
 
@@ -58,19 +60,11 @@ std::string invalid(const std::string& why) { return "Validation failed\n\n" + w
 
 void read_target(Body& body, PolicyRecord& policy) {
   const std::string target = body.text("apply-to", "all");
-  if (target == "all") {
-    policy.apply_to = PolicyTarget::kAll;
-  } else if (target == "queues") {
-    policy.apply_to = PolicyTarget::kQueues;
-  } else if (target == "exchanges") {
-    policy.apply_to = PolicyTarget::kExchanges;
-  } else if (target == "classic_queues") {
-    policy.apply_to = PolicyTarget::kClassicQueues;
-  } else if (target == "quorum_queues") {
-    policy.apply_to = PolicyTarget::kQuorumQueues;
+  if (const auto known = cluster::metadata::policy_target(target)) {
+    policy.apply_to = *known;
   } else {
-    body.fail(invalid(fmt::format(
-        "apply-to '{}' unrecognised; should be 'queues', 'exchanges' or 'all'", target)));
+    body.fail(std::string(cluster::metadata::kValidationFailed) +
+              cluster::metadata::target_fault(target));
   }
 }
 
@@ -79,22 +73,15 @@ void read_priority(Body& body, PolicyRecord& policy) {
   if (body.is_null("priority"))
     body.fail(invalid("priority should be a number, actually was null"));
   if (value == nullptr) return;
-  if (!value->is_number_integer()) {
+  if (value->is_number()) {
+    const auto whole = whole_number(*value);
+    if (!whole) body.fail(invalid("priority should be a whole number, not " + json_text(*value)));
+    policy.priority = whole.value_or(0);
+  } else {
     body.fail(invalid(
         "priority should be a number, actually was " +
         (value->is_string() ? "<<\"" + value->get<std::string>() + "\">>" : json_text(*value))));
-    return;
   }
-  policy.priority = value->get<std::int64_t>();
-}
-
-std::string skipped_queues(const PolicyRecord& policy) {
-  if (policy.apply_to == cluster::metadata::PolicyTarget::kQuorumQueues ||
-      !policy.definition.contains("dead-letter-strategy")) {
-    return "";
-  }
-  return "a policy with dead-letter-strategy applies only to quorum queues; give classic queues "
-         "the argument x-dead-letter-strategy";
 }
 
 Response put_policy(Call& call) {
@@ -119,7 +106,7 @@ Response put_policy(Call& call) {
   call.read([&level](const auto& view) { level = view.feature_level(); });
   if (const auto fault = fault_of_policy(policy, level)) return bad_request(invalid(*fault));
   if (auto refused = refusal_of_size(call, policy)) return *refused;
-  std::vector<std::string> warnings = {missing_upstream(call, policy), skipped_queues(policy)};
+  std::vector<std::string> warnings = {missing_upstream(call, policy), warn_of_policy(policy)};
   const auto before = queue_records(call, call.part(0));
   const auto result = call.propose(PutPolicy{std::move(policy)});
   if (result.outcome == Outcome::kNoVhost) return failure(404, "not_found", "vhost_not_found");

@@ -10,6 +10,7 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/connection_rows.h"
 #include "broker/http/consumer_holdings.h"
+#include "broker/http/consumer_timeouts.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
 #include "broker/http/queue_health.h"
@@ -102,25 +103,14 @@ void put_members(Json& json, const QueueRecord& queue, const ClusterNodes& nodes
   json["open_files"] = Json::object();
   const auto options = cluster::metadata::merged(queue.options, queue.policy.get());
   if (options.delivery_limit) json["delivery_limit"] = *options.delivery_limit;
-  const auto put = [&](runtime::NodeId id, bool ended) {
-    const ClusterNode* const node = nodes.find(id);
-    if (node == nullptr) return;
-    json["members"].push_back(node->name);
-    json["open_files"][node->name] = 0;
-    if (node->running && !ended) json["online"].push_back(node->name);
-  };
-  if (queue.view == nullptr) return put(queue.home, false);
-  if (queue.view->group_size > 0) {
+  for (const QuorumMember& member : quorum_members(queue, nodes)) {
+    json["members"].push_back(member.node->name);
+    json["open_files"][member.node->name] = 0;
+    if (member.online) json["online"].push_back(member.node->name);
+  }
+  if (queue.view != nullptr && queue.view->group_size > 0) {
     json["members_wanted"] = replicas_of(*queue.view, nodes.data_nodes().size());
     json["members_required"] = queue.view->quorum;
-  }
-  for (const auto& member : queue.view->members) put(member.node, member.ended);
-  for (const auto& replica : queue.view->former) {
-    const auto& excluded = queue.view->excluded;
-    if (json["members"].size() < queue.view->group_size &&
-        queue.view->member_on(replica.node) == nullptr &&
-        std::count(excluded.begin(), excluded.end(), replica.node) == 0)
-      put(replica.node, true);
   }
 }
 
@@ -135,8 +125,7 @@ bool is_syncing(const QueueRecord& queue) {
 // What the metadata says of it, and whether its node serves it.
 Json declared_json(const QueueRecord& queue, const ClusterNodes& nodes) {
   const ClusterNode* const home = nodes.find(queue.home);
-  const bool running =
-      home != nullptr && home->running && (queue.view == nullptr || !queue.view->vacant());
+  const bool running = is_served(queue, nodes);
   const std::string node = home == nullptr ? "" : home->name;
   const bool quorum = queue.options.type == QueueType::kQuorum;
   Json json = {{"name", queue.name},
@@ -151,7 +140,12 @@ Json declared_json(const QueueRecord& queue, const ClusterNodes& nodes) {
                          : is_syncing(queue) ? "syncing"
                                              : "running"}};
   if (queue.former_arguments) json["former_arguments"] = former_arguments_json(queue);
-  if (queue.delays) json["delayed_exchange"] = queue.delayed_exchange();
+  json["internal"] = queue.internal();
+  json["internal_owner"] = false;
+  if (queue.delays) {
+    json["delayed_exchange"] = queue.delayed_exchange();
+    json["internal_owner"] = {{"name", queue.delayed_exchange()}, {"vhost", queue.vhost}};
+  }
   put_mirrors(json, queue, nodes);
   if (quorum) put_members(json, queue, nodes);
   return json;
@@ -189,7 +183,7 @@ Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row, bool
   const queue::QueueStats& stats = row.stats;
   Json json = declared_json(queue, nodes);
   const bool depth_only = wants_depth_only(call);
-  if (!depth_only) put_policy(json, queue);
+  put_policy(json, queue);
   if (!row.known || !wants_figures(call)) return json;
   QueueTotals totals;
   totals.add(stats);
@@ -306,12 +300,14 @@ void put_owner(Call& call, const QueueRecord& queue, Json& json) {
 // The consumers that are connected here.
 Json consumers_here(Call& call, const QueueRecord& queue) {
   Json consumers = Json::array();
+  const std::uint64_t timeout_ms = consumer_timeout_ms(call, &queue);
   const auto in_vhost = [&](const ConnectionInfo& info) { return info.vhost == queue.vhost; };
   for (const ConnectionRow& row : all_connection_rows(call, true, in_vhost)) {
     for (const ChannelInfo& channel : row.channels) {
       for (const ChannelInfo::Consumer& consumer : channel.consumers) {
-        if (consumer.queue == queue.name)
-          consumers.push_back(consumer_json(call, row.info, channel, consumer));
+        if (consumer.queue != queue.name) continue;
+        consumers.push_back(consumer_json(call, row.info, channel, consumer));
+        consumers.back()["consumer_timeout"] = timeout_ms;
       }
     }
   }

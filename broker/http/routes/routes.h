@@ -29,6 +29,7 @@ void add_browse_routes(Router& router);
 void add_move_routes(Router& router);
 void add_queue_argument_routes(Router& router);
 void add_replica_routes(Router& router);
+void add_quorum_status_routes(Router& router);
 void add_import_routes(Router& router);
 void add_backup_routes(Router& router);
 void add_deleted_queue_routes(Router& router);

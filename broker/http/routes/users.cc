@@ -23,9 +23,10 @@ using cluster::metadata::View;
 namespace {
 
 Response whoami(Call& call) {
-  return object_response(
-      call.request(),
-      {{"name", call.user().name}, {"tags", call.user().tags}, {"node", call.config().node_name}});
+  return object_response(call.request(), {{"name", call.user().name},
+                                          {"tags", call.user().tags},
+                                          {"node", call.config().node_name},
+                                          {"is_internal_user", call.external() == nullptr}});
 }
 
 Response list_users(Call& call) {
@@ -123,8 +124,11 @@ Response hash_of_password(Call& call) {
   return json_response({{"ok", base64_encode(hash_new_password(call.part(0), hashing))}});
 }
 
-Response auth_settings(Call&) {
-  return json_response({{"enable_uaa", false}, {"uaa_client_id", ""}, {"uaa_location", ""}});
+Response auth_settings(Call& call) {
+  return json_response({{"oauth_enabled", call.config().auth.browser.enabled},
+                        {"enable_uaa", false},
+                        {"uaa_client_id", ""},
+                        {"uaa_location", ""}});
 }
 
 }  // namespace

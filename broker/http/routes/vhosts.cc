@@ -7,6 +7,8 @@
 #include "broker/http/cluster_nodes.h"
 #include "broker/http/connection_rows.h"
 #include "broker/http/listing.h"
+#include "broker/http/losses.h"
+#include "broker/http/node_description.h"
 #include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
@@ -43,15 +45,19 @@ Json cluster_state(Call& call) {
   return state;
 }
 
-Json vhost_json(const VhostRecord& vhost, const Json& figures, const Json& state) {
+Json vhost_json(const Call& call, const VhostRecord& vhost, const Json& figures,
+                const Json& state) {
   const std::string type =
       vhost.default_queue_type.empty() ? "undefined" : vhost.default_queue_type;
   Json metadata = {{"description", vhost.description}, {"tags", vhost.tags}};
-  if (!vhost.default_queue_type.empty()) metadata["default_queue_type"] = type;
+  metadata["default_queue_type"] =
+      vhost.default_queue_type.empty() ? node_default_queue_type(call) : type;
+  if (vhost.protected_from_deletion) metadata["protected_from_deletion"] = true;
   Json json = {{"name", vhost.name},    {"description", vhost.description},
                {"tags", vhost.tags},    {"default_queue_type", type},
                {"metadata", metadata},  {"tracing", vhost.tracing},
                {"cluster_state", state}};
+  json["protected_from_deletion"] = vhost.protected_from_deletion;
   if (figures.is_object()) json.update(figures);
   return json;
 }
@@ -121,7 +127,7 @@ Response list_vhosts(Call& call) {
   listing.count = vhosts.size();
   listing.pages = true;
   listing.row = [&](std::size_t row) {
-    return vhost_json(*vhosts[row], figures[vhosts[row]->name], state);
+    return vhost_json(call, *vhosts[row], figures[vhosts[row]->name], state);
   };
   listing.name = [&](std::size_t row) { return std::string_view(vhosts[row]->name); };
   return list_response(call.request(), listing);
@@ -133,7 +139,7 @@ Response get_vhost(Call& call) {
   Json figures = vhost_figures(call, {vhost});
   if (call.for_peer()) return json_response(figures);
   return object_response(call.request(),
-                         vhost_json(*vhost, figures[vhost->name], cluster_state(call)));
+                         vhost_json(call, *vhost, figures[vhost->name], cluster_state(call)));
 }
 
 Response put_vhost(Call& call) {
@@ -174,8 +180,24 @@ Response put_vhost(Call& call) {
 
 Response delete_vhost(Call& call) {
   if (find_vhost(call, call.part(0)) == nullptr) return not_found();
-  call.propose(DeleteVhost{call.part(0)});
-  return no_content();
+  if (call.propose(DeleteVhost{call.part(0)}).outcome != Outcome::kInUse) return no_content();
+  return failure(412, "precondition_failed",
+                 "Refusing to delete virtual host '" + call.part(0) +
+                     "' because it is protected from deletion");
+}
+
+template <bool Enabled>
+Response set_deletion_protection(Call& call) {
+  if (find_vhost(call, call.part(0)) == nullptr) {
+    return Enabled ? failure(404, "not_found", "vhost_not_found") : not_found();
+  }
+  if (!has_loss_protection(call)) {
+    if (!Enabled) return no_content();
+    return bad_request(
+        "deletion protection needs the feature flag loss_protection: run enable_feature_flag all");
+  }
+  const auto result = call.propose(cluster::metadata::ProtectVhost{call.part(0), Enabled});
+  return result.outcome == Outcome::kNoVhost ? not_found() : no_content();
 }
 
 // It runs on all nodes as soon as it exists.
@@ -327,6 +349,9 @@ void add_vhost_routes(Router& router) {
   router.add({"GET", "/api/vhosts/*", kAdmin, get_vhost});
   router.add({"PUT", "/api/vhosts/*", kAdmin, put_vhost});
   router.add({"DELETE", "/api/vhosts/*", kAdmin, delete_vhost});
+  constexpr const char* kProtection = "/api/vhosts/*/deletion/protection";
+  router.add({"POST", kProtection, kAdmin, set_deletion_protection<true>});
+  router.add({"DELETE", kProtection, kAdmin, set_deletion_protection<false>});
   router.add({"POST", "/api/vhosts/*/start/*", kAdmin, start_vhost});
   router.add({"GET", "/api/vhost-limits", Access::kManagement, list_vhost_limits});
   router.add({"GET", "/api/vhost-limits/*", Access::kVhostTotals, get_vhost_limits});

@@ -197,6 +197,15 @@ class Planner {
       const Json type = vhost["default_queue_type"];
       vhost["metadata"]["default_queue_type"] = type;
     }
+    const auto& rabbitmq = snapshot_.destination.rabbitmq;
+    const bool protects = rabbitmq ? *rabbitmq >= Version{4, 1, 0}
+                                   : is_flag_enabled(snapshot_.feature_flags, "loss_protection");
+    if (field(field(vhost, "metadata"), "protected_from_deletion") == true && !protects) {
+      plan_.add(Kind::kNote,
+                "These may lose their deletion protection. Use RabbitMQ 4.1 or later, or enable "
+                "Ringtail's feature flag loss_protection",
+                subject_);
+    }
     return Verdict::kCopy;
   }
 

@@ -239,7 +239,6 @@ void review_quorum_queue(const Json& queue, const std::string& subject, const Sn
   if (!snapshot.source.rabbitmq) return;
   note("Quorum queues become mirrored queues that confirm on a majority");
   if (*snapshot.source.rabbitmq < kRabbitMq4) return;
-  note("RabbitMQ 4's quorum queues deliver by priority; Ringtail's do not");
   if (by_default) {
     note(
         "RabbitMQ 4's default delivery limit of 20 is not copied, so a message can be redelivered "
@@ -262,10 +261,9 @@ bool has_delivery_limit(const Json& queue, const BrokerSnapshot& broker) {
 
 void review_policy(const Json& definition, const std::string& subject, const Snapshot& snapshot,
                    Plan& plan) {
-  for (const char* key :
-       {"initial-cluster-size", "max-age", "max-in-memory-bytes", "max-in-memory-length",
-        "queue-leader-locator", "routing-key", "shards-per-node", "stream-filter-size-bytes",
-        "stream-max-segment-size-bytes", "target-group-size"}) {
+  for (const char* key : {"initial-cluster-size", "max-age", "max-in-memory-bytes",
+                          "max-in-memory-length", "routing-key", "shards-per-node",
+                          "stream-filter-size-bytes", "stream-max-segment-size-bytes"}) {
     if (!definition.contains(key) || snapshot.destination.rabbitmq) continue;
     plan.add(Kind::kNote, "These policy keys have no effect in Ringtail", subject + ": " + key);
   }

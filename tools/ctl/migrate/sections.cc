@@ -27,7 +27,10 @@ std::string canonical_text(const Json& value) {
 }
 
 // Some versions spell out that a queue is classic, and others omit it.
-Json without_default_type(Json value, std::string_view key) {
+Json compared_value(const Json& object, const char* member) {
+  const std::string_view key = member;
+  if (key == "protected_from_deletion") return field(field(object, "metadata"), member) == true;
+  Json value = field(object, member);
   const auto is_default = [](const Json& type) { return type == "classic" || type == "undefined"; };
   if (key == "default_queue_type" && is_default(value)) return {};
   if (key == "arguments" && is_default(field(value, "x-queue-type"))) value.erase("x-queue-type");
@@ -61,8 +64,8 @@ std::string difference_of(const Section& section, const Json& source, const Json
   for (const char* member : section.compared) {
     if (member == nullptr) break;
     const std::string_view key = member;
-    const Json wanted = without_default_type(field(source, member), key);
-    const Json found = without_default_type(field(destination, member), key);
+    const Json wanted = compared_value(source, member);
+    const Json found = compared_value(destination, member);
     if (equivalent(wanted, found)) continue;
     if (key == "password_hash") {
       differences.emplace_back("the password may differ");

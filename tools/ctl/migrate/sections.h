@@ -17,7 +17,8 @@ struct Section {
 };
 
 inline constexpr Section kUsers{"users", "user", {"name"}, {"password_hash", "tags", "limits"}};
-inline constexpr Section kVhosts{"vhosts", "vhost", {"name"}, {"default_queue_type"}};
+inline constexpr Section kVhosts{
+    "vhosts", "vhost", {"name"}, {"default_queue_type", "protected_from_deletion"}};
 inline constexpr Section kPermissions{
     "permissions", "permissions of", {"vhost", "user"}, {"configure", "write", "read"}};
 inline constexpr Section kTopicPermissions{
