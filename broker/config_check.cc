@@ -11,7 +11,9 @@
 #include "broker/control_options.h"
 #include "broker/definitions/definitions_loader.h"
 #include "broker/definitions/vhost_defaults.h"
+#include "broker/http/listen_socket.h"
 #include "broker/runtime/tls/tls_reloader.h"
+#include "broker/shovel/static_shovel.h"
 
 namespace ringtail::broker {
 
@@ -55,9 +57,42 @@ runtime::Status check_definitions(runtime::Config& config) {
   return {};
 }
 
+void drop_invalid_shovels(runtime::Config& config) {
+  std::erase_if(config.static_shovels, [&config](const runtime::StaticShovelConfig& shovel) {
+    const runtime::Status status = parse_static_shovel(shovel.terms).status();
+    if (status.ok()) return false;
+    config.warnings.push_back(fmt::format("{}: the static shovel '{}' does not run: {}",
+                                          config.advanced_config_file, shovel.name, status.text()));
+    return true;
+  });
+}
+
+// An empty address stands for every address of `bind`.
+std::vector<runtime::ListenAddress> client_listeners(const runtime::Config& config) {
+  std::vector<runtime::ListenAddress> all = config.extra_amqp_listeners;
+  const auto add = [&all](const std::vector<runtime::ListenAddress>& more) {
+    all.insert(all.end(), more.begin(), more.end());
+  };
+  const runtime::HttpConfig& web = config.http;
+  add(config.extra_amqps_listeners);
+  add({{"", config.amqps_port},
+       {web.tls_address, web.tls_port},
+       {web.metrics_tls_address, web.metrics_tls_port}});
+  if (config.amqp_listener_enabled) add({{"", config.amqp_port}});
+  if (config.management_enabled) add({{web.address, config.management_port}});
+  if (web.metrics_enabled) add({{web.metrics_address, web.metrics_port}});
+  for (const runtime::ServiceConfig& service : config.services) {
+    add(service.listeners);
+    add(service.tls_listeners);
+  }
+  std::erase_if(all, [](const runtime::ListenAddress& one) { return one.port == 0; });
+  return all;
+}
+
 }  // namespace
 
 runtime::Status check_settings(runtime::Config& config) {
+  drop_invalid_shovels(config);
   for (const runtime::TlsConfig* tls : tls_in_use(config)) {
     const std::vector<std::string> missing = runtime::unavailable_ciphers(*tls);
     if (missing.empty()) continue;
@@ -87,6 +122,35 @@ runtime::Status check_named_files(runtime::Config& config) {
   RT_TRY(BackendWorkers::create(config.auth, nullptr).status());
   RT_TRY(check_formation(config, {}));
   return check_definitions(config);
+}
+
+runtime::Status check_start_files(const runtime::Config& config) {
+  for (const runtime::TlsConfig* tls : tls_in_use(config)) {
+    const auto files = runtime::read_tls_files(*tls);
+    RT_TRY(files.status().within(tls->keys));
+    RT_TRY(runtime::TlsContext::server(*tls, files.value()).status().within(tls->keys));
+  }
+  RT_TRY(BackendWorkers::create(config.auth, nullptr).status());
+  return check_vhost_defaults(config.vhost_defaults);
+}
+
+runtime::Status check_start(const runtime::Config& config) {
+  RT_TRY(check_start_files(config));
+  std::vector<http::ListenSocket> sockets;  // they stay open, so that two listeners can collide
+  for (const runtime::ListenAddress& listener : client_listeners(config)) {
+    const bool everywhere = listener.address.empty();
+    for (const std::string& address : everywhere ? config.bind : std::vector{listener.address}) {
+      auto opened = http::ListenSocket::open(address, listener.port);
+      // A start skips an address of `bind` that the machine does not have, such as ::1.
+      if (everywhere && opened.status().code() == runtime::Code::kInvalid) continue;
+      if (!opened.ok()) {
+        const std::string& why = opened.status().text();  // it would call any listener HTTP
+        return {opened.status().code(), why.substr(why.find(' ') + 1)};
+      }
+      sockets.push_back(std::move(opened).value());
+    }
+  }
+  return {};
 }
 
 }  // namespace ringtail::broker

@@ -1,6 +1,8 @@
 // The node program: reads the configuration, then is an App until SIGTERM or SIGINT; SIGHUP makes
 // it look at its certificate files and open its log file anew.
+#include <algorithm>
 #include <cstdio>
+#include <string_view>
 
 #include "broker/app.h"
 #include "broker/config_check.h"
@@ -35,7 +37,10 @@ int check_config(ringtail::runtime::Config& config) {
 
 int main(int argc, char** argv) {
   ringtail::runtime::set_up_allocator();
-  auto parsed = ringtail::runtime::parse_command_line(argc, argv);
+  const bool opens_ports = std::count(argv, argv + argc, std::string_view("--check-config")) == 0;
+  auto parsed = ringtail::runtime::parse_command_line(
+      argc, argv,
+      opens_ports ? ringtail::broker::check_start : ringtail::broker::check_start_files);
   if (!parsed.ok()) return refuse_start(parsed.status());
   CommandLine& command_line = parsed.value();
   if (command_line.action == CommandLine::Action::kCheck) return check_config(command_line.config);

@@ -328,7 +328,8 @@ def run_outages(runner):
 def run_auth(runner):
     run_clusters(runner, "auth", [(name, f"../auth/{name}.py", "1") for name in (
         "verdicts", "ldap_logins", "tokens", "http_logins", "events", "examples", "browser_login",
-        "ldap_lockout", "ldap_directories", "backend_metrics", "providers", "redirects")])
+        "ldap_lockout", "ldap_directories", "backend_metrics", "providers", "redirects",
+        "provider_setups", "advanced_config")])
 
 
 def run_protocols(runner):
@@ -339,7 +340,8 @@ def run_protocols(runner):
 
 
 def run_access(runner):
-    run_clusters(runner, "access", [("access_table", "../access/table.py", "1")]
+    run_clusters(runner, "access", [("access_table", "../access/table.py", "1"),
+                                    ("api_comparison", "../access/api_comparison.py", "1")]
                  + [(name, f"../protocols/{name}.py", "1") for name in (
                      "routing_keys", "mqtt_access", "limits", "long_values", "mqtt_limits",
                      "mqtt_retained", "object_limits", "paused_input")]

@@ -31,6 +31,11 @@ runtime::Status KeySet::read_files() {
     RT_TRY(key.status().within(fmt::format("{}: '{}'", setting, path)));
     from_files_[id].push_back(std::move(key).value());
   }
+  for (const auto& [id, text] : config_.inline_keys) {
+    auto key = key_of_text(text);
+    RT_TRY(key.status().within(fmt::format("{}.inline_signing_keys.{}", config_.key_prefix, id)));
+    from_files_[id].push_back(std::move(key).value());
+  }
   return {};
 }
 

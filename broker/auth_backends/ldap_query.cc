@@ -5,14 +5,15 @@
 #include <algorithm>
 #include <span>
 
-#include "broker/auth_backends/erlang_term.h"
 #include "broker/auth_backends/ldap_text.h"
+#include "broker/runtime/erlang_term.h"
 #include "broker/runtime/pattern.h"
 
 namespace ringtail::broker {
 
 namespace {
 
+using runtime::ErlangTerm;
 using TermKind = ErlangTerm::Kind;
 using QueryOp = LdapQuery::Op;
 using Terms = std::span<const ErlangTerm>;
@@ -154,7 +155,7 @@ runtime::Status read_ldap_query(const ErlangTerm& term, LdapQuery& query) {
 runtime::Result<LdapQuery> parse_ldap_query(std::string_view text) {
   LdapQuery query;
   if (text.empty()) return query;
-  const auto term = parse_erlang_term(text);
+  const auto term = runtime::parse_erlang_term(text);
   RT_TRY(term.status());
   RT_TRY(read_ldap_query(term.value(), query));
   return query;
@@ -162,7 +163,7 @@ runtime::Result<LdapQuery> parse_ldap_query(std::string_view text) {
 
 runtime::Result<TagQueries> parse_tag_queries(std::string_view text) {
   TagQueries tags;
-  const auto term = parse_erlang_term(text.empty() ? "[]" : text);
+  const auto term = runtime::parse_erlang_term(text.empty() ? "[]" : text);
   RT_TRY(term.status());
   if (term.value().kind != TermKind::kList) return misshapen("a list of {tag, query}");
   for (const ErlangTerm& item : term.value().items) {

@@ -211,6 +211,10 @@ void Bridge::restore_destination(std::size_t queues_done) {
         destination_queues_[queues_done],
         [this, queues_done](const QueueStatus&) { restore_destination(queues_done + 1); });
   }
+  redeclare_destination([this] { resume_destination(); });
+}
+
+void Bridge::resume_destination() {
   destination_->enable_confirms([this] {
     if (state_ != State::kRunning || destination_state_ != DestinationState::kConnecting) return;
     destination_state_ = DestinationState::kOpen;

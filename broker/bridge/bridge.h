@@ -82,6 +82,8 @@ class Bridge : private RelayOwner {
   // Endpoint::ensure_queue() exist again. Declare anything else here: messages that transform() has
   // already seen are published next. Calls to the former connection will not complete.
   virtual void on_destination_reconnected() {}
+  // Before on_destination_reconnected(), for declarations that publishes must wait for.
+  virtual void redeclare_destination(const Done& done) { done(); }
   // Whether a message that cannot be carried is acknowledged, logged and lost. Otherwise the bridge
   // stops at an invalid message, and retries the others. See RelayOwner::on_fault() for `message`.
   // It must not call the endpoints.
@@ -142,6 +144,7 @@ class Bridge : private RelayOwner {
   void source_failed(const std::string& reason);
   void on_destination_timer();
   void restore_destination(std::size_t queues_done);
+  void resume_destination();
   void update_consumer();
   void close();
   void close_endpoints();

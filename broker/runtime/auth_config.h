@@ -117,6 +117,7 @@ struct TokenProvider {
   ClientTlsConfig tls = {};
   std::vector<std::string> algorithms = {};              // empty: all that fit the key
   std::map<std::string, std::string> signing_keys = {};  // key id to file
+  std::map<std::string, std::string> inline_keys = {};   // key id to PEM text or JWK
   std::string default_key = {};
   // For the management UI; empty: from discovery.
   std::string authorization_endpoint = {};

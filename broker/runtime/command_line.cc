@@ -4,12 +4,15 @@
 #define CXXOPTS_NO_REGEX true
 
 #include <algorithm>
+#include <array>
 #include <cstring>
 #include <cxxopts.hpp>
 #include <exception>
+#include <utility>
 
-#include "broker/runtime/config_file.h"
+#include "broker/runtime/advanced_config.h"
 #include "broker/runtime/config_key.h"
+#include "broker/runtime/config_sources.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/machine.h"
 #include "broker/runtime/version.h"
@@ -19,6 +22,12 @@ namespace ringtail::runtime {
 namespace {
 
 constexpr std::size_t kHelpColumn = 38;
+
+constexpr std::array<std::pair<const char*, std::string ConfigPaths::*>, 3> kPathFlags = {{
+    {"config", &ConfigPaths::file},
+    {"config-dir", &ConfigPaths::directory},
+    {"advanced-config", &ConfigPaths::advanced},
+}};
 
 void append_help_line(std::string& text, std::string flag, const std::string& help) {
   if (flag.size() + 2 > kHelpColumn) {
@@ -48,6 +57,10 @@ std::string help_text() {
   text += "\nOther:\n";
   append_help_line(text, "  --config FILE",
                    "read a rabbitmq.conf-style file, then conf.d/*.conf beside it");
+  append_help_line(text, "  --config-dir DIR",
+                   "then read rabbitmq.conf, conf.d and enabled_plugins in DIR");
+  append_help_line(text, "  --advanced-config FILE|none",
+                   "Erlang terms (default: advanced.config beside the above)");
   append_help_line(text, "  --check-config",
                    "validate the settings and the files they refer to, and exit");
   append_help_line(text, "  --list-config-keys", "list all configuration keys and exit");
@@ -66,7 +79,10 @@ std::string help_text() {
 cxxopts::Options all_flags() {
   cxxopts::Options options("ringtail");
   options.allow_unrecognised_options();
-  options.add_options()("h,help", "")("v,version", "")("config", "", cxxopts::value<std::string>());
+  options.add_options()("h,help", "")("v,version", "");
+  for (const auto& [flag, path] : kPathFlags) {
+    options.add_options()(flag, "", cxxopts::value<std::string>());
+  }
   options.add_options()("check-config", "")("list-config-keys", "");
   for (const Setting& setting : settings()) {
     const auto value = cxxopts::value<std::string>();
@@ -101,7 +117,8 @@ void fit_to_witness(Config& config) {
 // --- defaults of this machine ---
 
 void fill_defaults(Config& config, const Machine& machine) {
-  if (config.node_name.empty()) config.node_name = "ringtail@" + machine.short_host;
+  if (config.node_name.empty()) config.node_name = "ringtail";
+  if (config.node_name.find('@') == std::string::npos) config.node_name += "@" + machine.short_host;
   if (config.data_dir.empty()) {
     config.data_dir = machine.root && machine.system_data_dir ? kSystemDataDir : kCurrentDataDir;
   }
@@ -118,12 +135,6 @@ void fill_defaults(Config& config, const Machine& machine) {
   if (config.disk_free_limit_relative > 0) {
     config.disk_free_limit = static_cast<std::uint64_t>(config.disk_free_limit_relative * memory);
   }
-}
-
-Status apply_file(ConfigDraft& draft, const std::string& path) {
-  if (path.empty()) return wrong_flag("config", "'' is not a file name");
-  draft.config.config_file = path;
-  return apply_config_files(draft, path);
 }
 
 Status apply_flags(ConfigDraft& draft, const std::vector<cxxopts::KeyValue>& arguments) {
@@ -151,7 +162,44 @@ Status refuse_flag_as_value(const std::vector<cxxopts::KeyValue>& arguments) {
   return {};
 }
 
-Result<CommandLine> read_flags(int argc, const char* const* argv) {
+Result<Config> build_config(const ConfigSources& sources, ConfigLines lines,
+                            const std::vector<cxxopts::KeyValue>& arguments) {
+  ConfigDraft draft;
+  Config& config = draft.config;
+  config.config_file = sources.main_file;
+  config.plugins = sources.plugins;
+  config.event_exchange = config.plugins.contains(kEventExchangePlugin);
+  lines.prepend(sources.defaults.all());
+  lines.append(sources.overrides.all());
+  RT_TRY(lines.apply(draft));
+  RT_TRY(apply_flags(draft, arguments));
+  RT_TRY(all_done(draft));
+  if (config.cluster.witness) fit_to_witness(config);
+  fill_defaults(config, read_machine());
+  log_done(draft);
+  config.warnings.insert(config.warnings.end(), sources.warnings.begin(), sources.warnings.end());
+  return std::move(config);
+}
+
+Result<Config> configure(const cxxopts::ParseResult& parsed, StartCheck can_start) {
+  ConfigPaths paths;
+  for (const auto& [flag, path] : kPathFlags) {
+    if (parsed.count(flag) == 0) continue;
+    paths.*path = parsed[flag].as<std::string>();
+    if ((paths.*path).empty()) return wrong_flag(flag, "'' is not a file name");
+  }
+  const Result<ConfigSources> read = read_config_sources(paths);
+  RT_TRY(read.status());
+  const ConfigSources& sources = read.value();
+  const auto build = [&](const ConfigLines& lines) {
+    return build_config(sources, lines, parsed.arguments());
+  };
+  if (sources.advanced_file.empty()) return build(sources.lines);
+  return AdvancedConfig(sources.advanced_file, sources.advanced_is_named)
+      .configure(sources.lines, build, can_start);
+}
+
+Result<CommandLine> read_flags(int argc, const char* const* argv, StartCheck can_start) {
   cxxopts::Options options = all_flags();
   const cxxopts::ParseResult parsed = options.parse(argc, argv);
   CommandLine line;
@@ -169,28 +217,17 @@ Result<CommandLine> read_flags(int argc, const char* const* argv) {
   if (parsed.count("check-config") > 0) line.action = CommandLine::Action::kCheck;
   RT_TRY(refuse_flag_as_value(parsed.arguments()));
   if (!parsed.unmatched().empty()) return refuse_unknown(parsed.unmatched().front());
-  ConfigDraft draft;
-  if (parsed.count("config") > 0) RT_TRY(apply_file(draft, parsed["config"].as<std::string>()));
-  RT_TRY(apply_flags(draft, parsed.arguments()));
-  RT_TRY(all_done(draft));
-  Result<PluginNames> plugins = read_enabled_plugins();
-  if (plugins.ok()) {
-    draft.config.plugins = std::move(plugins).value();
-  } else {
-    draft.config.warnings.push_back(plugins.status().text() + "; it enables no listener");
-  }
-  if (draft.config.cluster.witness) fit_to_witness(draft.config);
-  fill_defaults(draft.config, read_machine());
-  log_done(draft);
-  line.config = std::move(draft.config);
+  Result<Config> config = configure(parsed, can_start);
+  RT_TRY(config.status());
+  line.config = std::move(config).value();
   return line;
 }
 
 }  // namespace
 
-Result<CommandLine> parse_command_line(int argc, const char* const* argv) {
+Result<CommandLine> parse_command_line(int argc, const char* const* argv, StartCheck can_start) {
   try {
-    return read_flags(argc, argv);
+    return read_flags(argc, argv, can_start);
   } catch (const cxxopts::exceptions::missing_argument&) {
     // Only the last argument can lack a value.
     std::string flag(argv[argc - 1]);

@@ -24,6 +24,7 @@ constexpr std::uint32_t kFrameMaxLargest = kReadHeadroom - 64;
 constexpr std::uint64_t kMessageSizeLargest = 512ULL * 1024 * 1024;
 constexpr std::uint64_t kShardsMost = 256;
 constexpr std::size_t kNodeNameMax = 255;
+constexpr std::size_t kHostLabelMax = 64;
 
 bool is_name_character(char c) {
   return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
@@ -32,13 +33,14 @@ bool is_name_character(char c) {
 
 std::string apply_node_name(ConfigDraft& draft, std::string_view value) {
   const std::size_t at = value.find('@');
-  const bool shaped = at != std::string_view::npos && at > 0 && at + 1 < value.size() &&
-                      value.size() <= kNodeNameMax;
-  const auto all_allowed = [](std::string_view part) {
-    return std::all_of(part.begin(), part.end(), is_name_character);
+  const auto is_name = [](std::string_view part) {
+    return !part.empty() && std::all_of(part.begin(), part.end(), is_name_character);
   };
-  if (!shaped || !all_allowed(value.substr(0, at)) || !all_allowed(value.substr(at + 1))) {
-    return "is not a node name (name@host of letters, digits, '-', '_' and '.')";
+  const bool valid = at == std::string_view::npos
+                         ? value.size() + 1 + kHostLabelMax <= kNodeNameMax
+                         : value.size() <= kNodeNameMax && is_name(value.substr(at + 1));
+  if (!valid || !is_name(value.substr(0, at))) {
+    return "is not a node name (name or name@host, of letters, digits, '-', '_' and '.')";
   }
   draft.config.node_name = value;
   return {};
@@ -124,7 +126,7 @@ constexpr const char* kClusterGroup = "Cluster";
 constexpr const char* kLimitsGroup = "Limits";
 
 constexpr std::array kSettings = {
-    Setting{"node-name", kNodeGroup, "NAME@HOST", "node name", "ringtail@<short host>",
+    Setting{"node-name", kNodeGroup, "NAME[@HOST]", "node name", "ringtail@<short host>",
             apply_node_name},
     Setting{"data-dir", kNodeGroup, "DIR", "data directory", "./ringtail-data; see below",
             apply_data_dir},

@@ -182,6 +182,12 @@ struct VhostDefaults {
   std::map<std::string, DefaultUser> users;
 };
 
+// A shovel of advanced.config. It runs on this node only.
+struct StaticShovelConfig {
+  std::string name;
+  std::string terms;  // its settings, as Erlang terms
+};
+
 struct Config {
   std::string node_name;  // name@host
   std::string data_dir;
@@ -220,6 +226,9 @@ struct Config {
   std::uint16_t tcp_backlog = kListenBacklog;
   unsigned shards = 0;      // set by parse_command_line(): cores available less one
   std::string config_file;  // empty: none
+  // Empty: none is read.
+  std::string advanced_config_file;
+  std::vector<StaticShovelConfig> static_shovels;
   LogLevel log_level = LogLevel::kInfo;
   LogConfig log;
   // 4096 to 131072. RabbitMQ takes more, and 0 for no limit; both become 131072 here, the largest
@@ -296,9 +305,14 @@ struct CommandLine {
   std::string text;  // what to print for kSayVersion and kSayHelp
 };
 
+// Finds what would stop a start in the files that a configuration names.
+using StartCheck = Status (*)(const Config& config);
+
 // Flags, then the file that --config names and conf.d/*.conf beside it (in the order of their
-// names, a later line beats an earlier one), then defaults of this machine.
-Result<CommandLine> parse_command_line(int argc, const char* const* argv);
+// names, a later line beats an earlier one), then defaults of this machine. An advanced.config
+// that is only found beside that file applies as far as `can_start` accepts the result.
+Result<CommandLine> parse_command_line(int argc, const char* const* argv,
+                                       StartCheck can_start = nullptr);
 
 // One file's lines into `config`, which stays as it was when a line is refused. Exposed for tests;
 // `name` is for messages. Sets no defaults of the machine.

@@ -154,7 +154,7 @@ Status ldap_done(ConfigDraft& draft) {
       ldap.resource_query.empty()) {
     draft.config.warnings.emplace_back(
         "every LDAP user has all permissions in all virtual hosts: set "
-        "auth_ldap.queries.vhost_access or .resource_access (advanced.config is not read)");
+        "auth_ldap.queries.vhost_access or .resource_access");
   }
   return {};
 }

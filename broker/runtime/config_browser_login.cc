@@ -180,9 +180,12 @@ Status browser_login_done(ConfigDraft& draft) {
   browser.offered.clear();
   for (const auto& [name, audience] : auth.oauth2.audiences) offer_login(draft, audience);
   if (!browser.offered.empty()) return {};
-  return {Code::kInvalid,
-          "management.oauth_enabled needs a resource server that is not disabled, with "
-          "management.oauth_client_id, and auth_oauth2.issuer or management.oauth_provider_url"};
+  // RabbitMQ starts too, and its own example for Entra ID has no issuer.
+  browser.enabled = false;
+  draft.config.warnings.emplace_back(
+      "management.oauth_enabled has no effect: it needs a resource server that is not disabled, "
+      "with management.oauth_client_id, and auth_oauth2.issuer or management.oauth_provider_url");
+  return {};
 }
 
 }  // namespace ringtail::runtime

@@ -15,8 +15,9 @@ constexpr std::array kIgnoredKeys = {
     ignored("amqp1_0.** mqtt.** stomp.** web_amqp.** web_mqtt.** web_stomp.**",
             "it tunes RabbitMQ's sockets or HTTP server, has no equivalent here, or is misspelt"),
     ignored("consistent_hashing.** event_exchange.** exchange_types.** federation.** shovel.** "
-            "tracing.** message_interceptors.** channel_interceptor.priorities.*",
+            "tracing.** channel_interceptor.priorities.*",
             "the plug-in or feature does not exist here, or has no settings"),
+    ignored("message_interceptors.**", "only the interceptors for the time and the node exist"),
     ignored("erlang.** advanced.** background_gc_enabled background_gc_target_interval "
             "credentials_obfuscation.** default_worker_pool_size delegate_count hipe_compile "
             "lazy_queue_explicit_gc_run_operation_threshold memory_monitor_interval "

@@ -136,7 +136,8 @@ std::string apply_token_algorithm(ConfigDraft& draft, std::string_view value) {
 
 Status check_provider(const TokenProvider& provider) {
   const std::string& prefix = provider.key_prefix;
-  if (provider.issuer.empty() && provider.jwks_uri.empty() && provider.signing_keys.empty()) {
+  if (provider.issuer.empty() && provider.jwks_uri.empty() && provider.signing_keys.empty() &&
+      provider.inline_keys.empty()) {
     return {Code::kInvalid,
             fmt::format("the back end 'oauth2' needs {}.issuer, .jwks_uri or .signing_keys.ID",
                         prefix)};
@@ -236,6 +237,9 @@ constexpr std::array kOAuth2Keys = {
     applied("auth_oauth2.signing_keys.** auth_oauth2.oauth_providers.*.signing_keys.**",
             apply_provider_entry<&TokenProvider::signing_keys>,
             "file with the key of this id: a PEM public key, a certificate or a JWK"),
+    applied("auth_oauth2.inline_signing_keys.** "
+            "auth_oauth2.oauth_providers.*.inline_signing_keys.**",
+            apply_provider_entry<&TokenProvider::inline_keys>, "the same key as text"),
     applied("auth_oauth2.default_key auth_oauth2.oauth_providers.*.default_key",
             apply_provider_text<&TokenProvider::default_key>, "key id for tokens without `kid`"),
     applied("auth_oauth2.algorithms.* auth_oauth2.oauth_providers.*.algorithms.*",

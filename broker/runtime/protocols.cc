@@ -28,14 +28,11 @@ std::string enabled_plugins_path() {
   return path != nullptr && *path != '\0' ? path : "/etc/ringtail/enabled_plugins";
 }
 
-Result<PluginNames> read_enabled_plugins() {
-  if (const char* const names = std::getenv("RABBITMQ_ENABLED_PLUGINS")) {
-    return parse_plugin_names(names);
-  }
-  const Result<std::string> text = read_text_file(enabled_plugins_path(), "plugins file", 1);
-  if (text.ok()) return parse_plugin_names(text.value());
-  if (text.status().code() == Code::kNotFound) return PluginNames();
-  return text.status();
+Result<PluginNames> read_plugins_file(const std::string& path) {
+  if (!file_exists(path)) return PluginNames();
+  const Result<std::string> text = read_text_file(path, "plugins file", 1);
+  RT_TRY(text.status());
+  return parse_plugin_names(text.value());
 }
 
 }  // namespace ringtail::runtime

@@ -118,7 +118,9 @@ using PluginNames = std::set<std::string, std::less<>>;
 PluginNames parse_plugin_names(std::string_view text);
 // RABBITMQ_ENABLED_PLUGINS_FILE, or its default.
 std::string enabled_plugins_path();
-// Those of RABBITMQ_ENABLED_PLUGINS if it is set, and otherwise those of that file. Blocks.
-Result<PluginNames> read_enabled_plugins();
+// A missing file enables none. Blocks.
+Result<PluginNames> read_plugins_file(const std::string& path);
+
+inline constexpr std::string_view kEventExchangePlugin = "rabbitmq_event_exchange";
 
 }  // namespace ringtail::runtime

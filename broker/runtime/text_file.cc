@@ -99,6 +99,16 @@ bool is_directory(const std::string& path) {
   return std::filesystem::is_directory(path, error);
 }
 
+bool file_exists(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::exists(path, error) && !is_directory(path);
+}
+
+bool is_same_file(const std::string& one, const std::string& other) {
+  std::error_code error;
+  return one == other || std::filesystem::equivalent(one, other, error);
+}
+
 Result<std::vector<std::string>> files_in(const std::string& directory, std::string_view kind) {
   std::vector<std::string> names;
   if (const int error = read_directory(directory, names); error != 0) {

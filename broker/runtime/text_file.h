@@ -22,6 +22,9 @@ Result<std::string> read_text_file(const std::string& path, std::string_view kin
                                    std::size_t limit_mib);
 
 bool is_directory(const std::string& path);
+// A directory does not count: a container engine mounts one in place of a missing file.
+bool file_exists(const std::string& path);
+bool is_same_file(const std::string& one, const std::string& other);
 // The paths of the regular files in a directory, sorted. Hidden files are skipped.
 Result<std::vector<std::string>> files_in(const std::string& directory, std::string_view kind);
 

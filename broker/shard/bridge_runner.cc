@@ -8,6 +8,7 @@
 #include "broker/runtime/log.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shovel/shovel.h"
+#include "broker/shovel/static_shovel.h"
 #include "broker/shovel/subscriber_shovel.h"
 
 namespace ringtail::broker {
@@ -132,6 +133,11 @@ std::map<std::string, BridgeRunner::Wanted> BridgeRunner::wanted_bridges() {
                    ExchangeName(parameter->vhost, ""),
                    [this, parameter] { return make_shovel(*parameter); }};
   });
+  for (const runtime::StaticShovelConfig& shovel : shard_.config().static_shovels) {
+    const std::string key = static_shovel_key(shovel.name);
+    wanted[key] = {shard_.shard().node(), hashes_here(key), "", std::nullopt,
+                   [this, &shovel] { return make_static_shovel(shovel); }};
+  }
   const std::vector<FederationLink> links = federation_links(shard_.view());
   has_links_ = !links.empty();
   for (const FederationLink& link : links) {
@@ -197,6 +203,13 @@ std::unique_ptr<Bridge> BridgeRunner::make_shovel(
   };
   return std::make_unique<Shovel>(services_, parameter.vhost, parameter.name,
                                   std::move(definition).value(), finished);
+}
+
+// The start has dropped those that do not parse.
+std::unique_ptr<Bridge> BridgeRunner::make_static_shovel(
+    const runtime::StaticShovelConfig& shovel) {
+  return std::make_unique<Shovel>(services_, "", shovel.name,
+                                  parse_static_shovel(shovel.terms).value(), nullptr);
 }
 
 std::unique_ptr<Bridge> BridgeRunner::make_link(const FederationLink& link) {

@@ -28,6 +28,7 @@ class BridgeRunner final : public cluster::metadata::Observer {
 
   // The key of a federation link is its id.
   static std::string shovel_key(const std::string& vhost, const std::string& name);
+  static std::string static_shovel_key(const std::string& name) { return "static " + name; }
   // Null: it does not run on this shard.
   const Bridge* find(const std::string& key) const;
   std::vector<BridgeStatus> statuses() const;
@@ -57,7 +58,7 @@ class BridgeRunner final : public cluster::metadata::Observer {
  private:
   using ExchangeName = std::pair<std::string, std::string>;  // vhost, name; no name: all
 
-  // A bridge that the metadata defines.
+  // A bridge that the metadata or the configuration defines.
   struct Wanted {
     std::optional<runtime::NodeId> owner;  // none: it is paused, or no node can run it
     bool on_this_shard = false;
@@ -76,6 +77,7 @@ class BridgeRunner final : public cluster::metadata::Observer {
   void reconcile();
   std::map<std::string, Wanted> wanted_bridges();
   std::unique_ptr<Bridge> make_shovel(const cluster::metadata::ParameterRecord& parameter);
+  std::unique_ptr<Bridge> make_static_shovel(const runtime::StaticShovelConfig& shovel);
   std::unique_ptr<Bridge> make_link(const FederationLink& link);
   void start(const std::string& key, const Wanted& wanted);
   void stop(const std::string& key, bool removed);

@@ -17,7 +17,8 @@ namespace {
 BridgeOptions shovel_options(const std::string& vhost, const std::string& name,
                              const ShovelDefinition& shovel) {
   const ShovelDefinition::Destination& to = shovel.destination;
-  return {.name = fmt::format("Shovel '{}' in vhost '{}'", name, vhost),
+  return {.name = shovel.is_static ? fmt::format("Static shovel '{}'", name)
+                                   : fmt::format("Shovel '{}' in vhost '{}'", name, vhost),
           .sources = shovel.source.uris,
           .destinations = to.uris,
           .relay = {.ack_mode = shovel.ack_mode, .forward_to = to.keep_route ? *to.queue : ""},
@@ -53,8 +54,20 @@ void Shovel::on_destination_reconnected() {
   if (proxies_) proxies_->forget_declarations();
 }
 
+void Shovel::redeclare_destination(const Done& done) {
+  const auto missing = [this](const std::string& object) {
+    destination_failed("the destination has no " + object);
+  };
+  run_declarations(destination(), {definition_.destination.declarations,
+                                   [done](const std::string&) { done(); }, missing});
+}
+
 void Shovel::on_connected() {
   on_destination_reconnected();
+  redeclare_destination([this] { prepare_destination(); });
+}
+
+void Shovel::prepare_destination() {
   const ShovelDefinition::Destination& to = definition_.destination;
   if (to.queue) {
     return prepare_queue(destination(),
@@ -77,7 +90,19 @@ void Shovel::prepare_queue(Endpoint& endpoint, const QueueDeclaration& queue, bo
   });
 }
 
+void Shovel::prepare_static_source() {
+  const ShovelDefinition::Source& from = definition_.source;
+  const auto declared = [this, &from](const std::string& last_queue) {
+    prepare_queue(source(), {.name = from.queue->empty() ? last_queue : *from.queue}, true,
+                  [this](const QueueStatus& queue) { consume_from(queue); });
+  };
+  run_declarations(source(), {from.declarations, declared, [this](const std::string& object) {
+                                fail("the source has no " + object);
+                              }});
+}
+
 void Shovel::prepare_source() {
+  if (definition_.is_static) return prepare_static_source();
   const ShovelDefinition::Source& from = definition_.source;
   if (from.queue) {
     return prepare_queue(
@@ -180,9 +205,10 @@ queue::MessageRef Shovel::routed(const queue::MessageRef& message) {
 amqp::FieldTable Shovel::forward_header() const {
   amqp::FieldTable entry;
   entry.set("shovelled-by", cluster_name(services().view, services().config))
-      .set("shovel-type", "dynamic")
-      .set("shovel-name", name_)
-      .set("shovel-vhost", vhost_)
+      .set("shovel-type", definition_.is_static ? "static" : "dynamic")
+      .set("shovel-name", name_);
+  if (definition_.is_static) return entry;
+  entry.set("shovel-vhost", vhost_)
       .set("src-uri", source_uri().shown)
       .set("dest-uri", destination_uri().shown);
   const auto add = [&entry](std::string_view key, const std::optional<std::string>& value) {

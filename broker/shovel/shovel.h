@@ -1,4 +1,4 @@
-// A running dynamic shovel.
+// A running shovel.
 #pragma once
 
 #include <cstdint>
@@ -28,16 +28,20 @@ class Shovel final : public Bridge {
   }
   // Stopping would delete the temporary queue of src-exchange, with this message and all others.
   bool skips(const MessageFault& fault, const queue::Message* /*message*/) override {
-    return !definition_.source.queue && fault.kind == MessageFault::Kind::kInvalid;
+    return definition_.source.queue.value_or("").empty() &&
+           fault.kind == MessageFault::Kind::kInvalid;
   }
   queue::MessageRef transform(const queue::MessageRef& message, bool redelivered) override;
   void before_publish(const queue::Message& message) override;
   void on_destination_reconnected() override;
+  void redeclare_destination(const Done& done) override;
 
   queue::MessageRef routed(const queue::MessageRef& message);
   void prepare_queue(Endpoint& endpoint, const QueueDeclaration& queue, bool predeclared,
                      const Endpoint::QueueDone& done);
+  void prepare_destination();
   void prepare_source();
+  void prepare_static_source();
   void bind_source_queue(const Done& done);
   void repeat_binding();
   void consume_from(const QueueStatus& queue);

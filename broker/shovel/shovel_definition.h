@@ -1,4 +1,4 @@
-// A dynamic shovel's parameter, with RabbitMQ's keys.
+// A shovel's settings, and a dynamic shovel's parameter with RabbitMQ's keys.
 #pragma once
 
 #include <cstdint>
@@ -13,6 +13,7 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/message/json_table.h"
 #include "broker/runtime/feature_level.h"
+#include "broker/shovel/declarations.h"
 
 namespace ringtail::broker {
 
@@ -33,6 +34,7 @@ struct ShovelDefinition {
     // The shovel deletes itself after this many messages, or as many as the queue had at its start.
     std::optional<std::uint64_t> delete_after;
     bool delete_after_queue_length = false;
+    std::vector<ShovelDeclaration> declarations;
   };
   // See SubscriberShovel.
   struct Subscribers {
@@ -53,8 +55,12 @@ struct ShovelDefinition {
     amqp::BasicProperties properties;
     std::optional<Subscribers> subscribers;
     std::optional<std::string> reply_queue;  // see ReplyProxies
+    std::vector<ShovelDeclaration> declarations;
   };
 
+  // It is from advanced.config, and declares nothing but its declarations. An empty name as its
+  // source queue means the queue that was declared last.
+  bool is_static = false;
   Source source;
   Destination destination;
   AckMode ack_mode = AckMode::kOnConfirm;

@@ -83,7 +83,7 @@ TEST_CASE("a file: definitions to load, under every name") {
 }
 
 TEST_CASE("a file: mechanisms in their order") {
-  CHECK(file_config("").auth_mechanisms == Texts{"PLAIN", "AMQPLAIN"});
+  CHECK(file_config("").auth_mechanisms == Texts{"PLAIN", "AMQPLAIN", "ANONYMOUS"});
   CHECK(file_config("auth_mechanisms.1 = EXTERNAL\nauth_mechanisms.2 = PLAIN").auth_mechanisms ==
         Texts{"EXTERNAL", "PLAIN"});
   CHECK(file_error("auth_mechanisms.1 = RABBIT-CR-DEMO") ==

@@ -68,6 +68,11 @@ class TemporaryFile {
 
 }  // namespace
 
+TEST_CASE("a node name without a host is on this host") {
+  const std::string host = config_of({}).node_name.substr(std::string("ringtail").size());
+  CHECK(config_of({"--node-name", "rabbit"}).node_name == "rabbit" + host);
+}
+
 TEST_CASE("without flags the machine decides") {
   const Config config = config_of({});
   CHECK(config.node_name.starts_with("ringtail@"));
@@ -142,7 +147,7 @@ TEST_CASE("a bad value names the flag, the value and the rule") {
       {"amqp-port", ""},
       {"amqp-port", " 5672"},
       {"amqp-port", "65536"},
-      {"node-name", "ringtail"},
+      {"node-name", "ring tail"},
       {"node-name", "@host"},
       {"node-name", "a@"},
       {"node-name", "a@b@c"},
