@@ -230,8 +230,9 @@ void Traffic::calm_down() {
     for (const Life& life : one.channels) {
       CHECK(life->gets.empty());
       for (const auto& [key, count] : life->owed) {
-        CAPTURE(amqp::method_name(static_cast<std::uint16_t>(key >> 16),
-                                  static_cast<std::uint16_t>(key)));
+        const auto method = amqp::method_name(static_cast<std::uint16_t>(key >> 16),
+                                              static_cast<std::uint16_t>(key));
+        CAPTURE(method);
         CHECK(count == 0);
       }
       if (life->mode == Mode::kConfirm) CHECK(life->unconfirmed.empty());

@@ -92,7 +92,7 @@ class Correspondent final : public runtime::Actor, public PeerWatcher {
 
 class Node final : public ControlReceiver {
  public:
-  explicit Node(std::uint32_t id) : id_(id), mailboxes_(kShards + 1) {
+  explicit Node(std::uint32_t id) : id_{id}, mailboxes_(kShards + 1) {
     for (std::uint16_t i = 0; i <= kShards; ++i) {
       parts_.push_back(std::make_unique<Parts>());
       Parts& parts = *parts_.back();

@@ -211,7 +211,8 @@ class CrashTest {
     if (!read.files.empty() && !read.files.front().ends_with("-0000000001")) ++recycled;
     for (auto& [qid, queue] : read.queues) CHECK(models_.contains(qid.value));
     for (auto& [qid, model] : models_) {
-      CAPTURE(qid);
+      const auto shown = qid;
+      CAPTURE(shown);
       check(model, read.queues[Qid{qid}]);
     }
   }
