@@ -40,12 +40,12 @@ void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive) {
     return;
   }
   waiting_.emplace(Successor{priority, consumer.age_}, &consumer);
-  if (active_ == nullptr) activate_next();
+  active_ == nullptr ? activate_next() : place(*active_);
 }
 
 HolderState Consumers::state_of(const Consumer& consumer) const {
   if (consumer.cancelled()) return HolderState::kCancelled;
-  if (!is_active(consumer)) return HolderState::kStandby;
+  if (!is_active(consumer) || is_outranked(consumer)) return HolderState::kStandby;
   if (consumer.can_take()) return HolderState::kReady;
   if (!consumer.written_messages_.open() || !consumer.written_bytes_.open()) {
     return HolderState::kNotReading;
@@ -74,7 +74,11 @@ void Consumers::remove(Consumer& consumer) {
   consumer.level_ = nullptr;
   --count_;
   if (exclusive_ == &consumer) exclusive_ = nullptr;
-  if (active_ == &consumer) activate_next();
+  if (active_ == &consumer) {
+    activate_next();
+  } else if (active_ != nullptr) {
+    place(*active_);  // this one may have outranked it
+  }
   if (--level.consumers == 0) levels_.erase(level.priority);
 }
 
@@ -102,7 +106,18 @@ bool Consumers::credit(Consumer& consumer, const Credit& letter) {
   return resumed;
 }
 
+bool Consumers::is_outranked(const Consumer& consumer) const {
+  return active_ == &consumer && preempts_ && !waiting_.empty() &&
+         waiting_.begin()->first.priority > consumer.priority();
+}
+
 void Consumers::place(Consumer& consumer) {
+  if (is_outranked(consumer)) {
+    if (consumer.is_linked()) unlist(consumer);
+    if (consumer.unacked_ > 0) return;
+    waiting_.emplace(Successor{consumer.priority(), consumer.age_}, &consumer);
+    return activate_next();
+  }
   if (!is_active(consumer) || consumer.can_take() == consumer.is_linked()) return;
   if (consumer.is_linked()) {
     unlist(consumer);

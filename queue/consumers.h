@@ -93,7 +93,10 @@ struct PriorityOrder {
 // be removed before they are destroyed.
 class Consumers {
  public:
-  explicit Consumers(bool single_active = false) : single_active_(single_active) {}
+  // `preempts`: while a consumer of a higher priority waits, the single active one gets no more
+  // messages, and it gives way when it has settled those that it holds.
+  explicit Consumers(bool single_active = false, bool preempts = false)
+      : single_active_(single_active), preempts_(preempts) {}
 
   // May a consumer be added? An exclusive one only as the first, none beside an exclusive one; none
   // is exclusive where one is active at a time anyway.
@@ -166,6 +169,7 @@ class Consumers {
   void place(Consumer& consumer);
   void unlist(Consumer& consumer);
   void activate_next();
+  bool is_outranked(const Consumer& consumer) const;
 
   // Who comes first as the single active consumer.
   struct Successor {
@@ -177,6 +181,7 @@ class Consumers {
   };
 
   const bool single_active_;
+  const bool preempts_;
   Consumer* active_ = nullptr;              // the single one
   std::map<Successor, Consumer*> waiting_;  // behind it
   std::uint64_t last_age_ = 0;

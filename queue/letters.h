@@ -153,6 +153,8 @@ struct Ack : QueueLetter {
 struct Requeue : QueueLetter {
   explicit Requeue(Qid queue) : QueueLetter(kRequeue, queue) {}
   bool redelivered = true;
+  // The consumer does not count these as failed deliveries. From runtime::kLossProtectionLevel on.
+  bool released = false;
   std::vector<DeliveryToken> tokens;
 };
 
@@ -308,6 +310,7 @@ struct Delivery {
   MessageRef message;
   // The message's number in its queue, on every replica. 0 unless the consumer has asked for it.
   std::uint64_t number = 0;
+  std::uint16_t released_count = 0;  // of delivery_count; see ReturnCount
 };
 
 struct Deliver : QueueLetter {

@@ -11,6 +11,7 @@
 #include "queue/letters.pb.h"
 #include "queue/message_wire.h"
 #include "queue/mirror/letters.h"
+#include "queue/return_counts.h"
 #include "queue/store/format_parts.h"
 
 namespace ringtail::queue {
@@ -129,11 +130,13 @@ constexpr bool Requeue::*kFlag<Requeue> = &Requeue::redelivered;
 template <typename LetterType>
 void put(const LetterType& letter, wire::Tokens& header) {
   header.set_flag(letter.*kFlag<LetterType>);
+  if constexpr (std::is_same_v<LetterType, Requeue>) header.set_released(letter.released);
   header.mutable_tokens()->Add(letter.tokens.begin(), letter.tokens.end());
 }
 template <typename LetterType>
 Fault take(const wire::Tokens& header, LetterType& letter) {
   letter.*kFlag<LetterType> = header.flag();
+  if constexpr (std::is_same_v<LetterType, Requeue>) letter.released = header.released();
   letter.tokens.assign(header.tokens().begin(), header.tokens().end());
   return nullptr;
 }
@@ -393,7 +396,9 @@ void put_deliveries(const LetterType& letter, Header& header, runtime::OutChain&
                                       (delivery.number != 0 ? kHasNumber : 0));
     at = write_varint(at, delivery.consumer);
     at = write_varint(at, delivery.token);
-    if (delivery.delivery_count != 0) at = write_varint(at, delivery.delivery_count);
+    if (delivery.delivery_count != 0)
+      at =
+          write_varint(at, ReturnCount{delivery.delivery_count, delivery.released_count}.encoded());
     if (delivery.number != 0) at = write_varint(at, delivery.number);
     at = write_message_head(at, *delivery.message);
     heads.append(reinterpret_cast<const char*>(head), static_cast<std::size_t>(at - head));
@@ -409,9 +414,12 @@ Fault take_delivery(ByteReader& heads, ByteReader& octets, Delivery& delivery) {
   const std::uint64_t count = (flags & kHasCount) != 0 ? heads.get_varint() : 0;
   if ((flags & kHasNumber) != 0) delivery.number = heads.get_varint();
   if (consumer > std::numeric_limits<ConsumerId>::max()) return "a consumer's id is too large";
-  if (count > std::numeric_limits<std::uint16_t>::max()) return "a delivery count is too large";
+  const ReturnCount returns = ReturnCount::decode(count);
+  if (returns.encoded() != count || returns.released > returns.times)
+    return "a delivery count is too large";
   delivery.consumer = static_cast<ConsumerId>(consumer);
-  delivery.delivery_count = static_cast<std::uint16_t>(count);
+  delivery.delivery_count = returns.times;
+  delivery.released_count = returns.released;
   delivery.message = take_message(heads, octets);
   return delivery.message ? nullptr : kNoMessage;
 }

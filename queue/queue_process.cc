@@ -7,6 +7,7 @@
 #include "broker/runtime/stray_letter.h"
 #include "queue/browser.h"
 #include "queue/holders.h"
+#include "queue/priorities.h"
 
 namespace ringtail::queue {
 
@@ -46,8 +47,9 @@ QueueProcess::QueueProcess(runtime::Shard& shard,
       ring_(ring),
       keeps_(stores != nullptr && record_->durable && !record_->exclusive()),
       held_(stores != nullptr && stores->starting()),
-      state_(record_->options.max_priority, record_->delays),
-      consumers_(record_->options.single_active_consumer),
+      state_(record_->options.max_priority, ordering_of(*record_)),
+      consumers_(record_->options.single_active_consumer,
+                 record_->options.type == cluster::metadata::QueueType::kQuorum),
       rates_(now_ms()) {
   if (ring_ == nullptr) shard_.add(address_.actor, *this);
   apply_options();
@@ -192,13 +194,8 @@ void QueueProcess::dispatch() {
 Entry QueueProcess::take_first(Terms& terms) {
   Entry entry = state_.take(terms);
   if (store::number_of(entry.position()) <= redelivered_up_to_) entry.mark_redelivered();
-  if (rules_ != nullptr && !rules_->returned_before.empty()) [[unlikely]] {
-    const auto before = rules_->returned_before.find(store::number_of(entry.position()));
-    if (before != rules_->returned_before.end()) {
-      while (terms.returns() < before->second) terms.count_return();
-      rules_->returned_before.erase(before);
-    }
-  }
+  if (rules_ != nullptr && !rules_->returns.empty()) [[unlikely]]
+    rules_->returns.hand_out(store::number_of(entry.position()), terms);
   return entry;
 }
 
@@ -214,7 +211,11 @@ void QueueProcess::deliver(Consumer& consumer, Entry entry, Terms terms, bool ke
   delivery.consumer = consumer.id();
   delivery.redelivered = entry.redelivered();
   if (consumer.numbered()) delivery.number = store::number_of(entry.position());
-  if (terms.returns() != 0) delivery.delivery_count = delivery_count(terms);
+  if (terms.returns() != 0) {
+    const ReturnCount count = return_count(entry.position(), terms);
+    delivery.delivery_count = count.times;
+    delivery.released_count = count.released;
+  }
   if (consumer.no_ack()) {
     progress_ms_ = link.sent_ms;
     if (kept) {
@@ -244,8 +245,9 @@ runtime::Rates<kQueueEvents + 2>::Totals QueueProcess::rated() const {
   return totals;
 }
 
-std::uint16_t QueueProcess::delivery_count(Terms terms) const {
-  return counts_returns(rules_.get()) ? terms.returns() : std::uint16_t{0};
+ReturnCount QueueProcess::return_count(Position position, Terms terms) const {
+  if (!counts_returns(rules_.get())) return {};
+  return rules_->returns.of(store::number_of(position), terms);
 }
 
 std::uint64_t QueueProcess::consumer_timeout() const {
@@ -302,7 +304,7 @@ void QueueProcess::give(const WaitingGet& get) {
     count_delivery(get.no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet, entry);
     order_.sent_to_get(entry.position());
     result->redelivered = entry.redelivered();
-    result->delivery_count = delivery_count(terms);
+    result->delivery_count = return_count(entry.position(), terms).times;
     result->message = annotated(entry.message(), entry.position());
     result->messages_ready = state_.ready();
     result->consumer_timeout_ms = consumer_timeout();
@@ -400,11 +402,7 @@ bool QueueProcess::describe(BrowsedMessage& message, Terms terms) const {
   if (outbox_ != nullptr && outbox_->awaits(message.position)) return false;
   const std::uint64_t number = store::number_of(message.position);
   message.redelivered = message.redelivered || number <= redelivered_up_to_;
-  message.delivery_count = delivery_count(terms);
-  if (counts_returns(rules_.get())) {
-    const auto before = rules_->returned_before.find(number);
-    if (before != rules_->returned_before.end()) message.delivery_count = before->second;
-  }
+  message.delivery_count = return_count(message.position, terms).times;
   if (terms.expires()) {
     message.expires_in_ms = terms.expires_at_ms() - std::min(terms.expires_at_ms(), now_ms());
   }
@@ -436,7 +434,7 @@ void QueueProcess::on_requeue(const Requeue& letter) {
     Unacked::Held held = unacked_.release(token, *link);
     if (!held.entry) continue;
     if (letter.redelivered) {
-      take_back(held);
+      take_back(held, letter.released);
     } else {
       // It never reached the client, so that it was no delivery.
       --counts_[MessageEvent::kDeliver];
@@ -469,10 +467,12 @@ void QueueProcess::on_annotate(const Annotate& letter) {
   settled();
 }
 
-void QueueProcess::take_back(Unacked::Held& held) {
+void QueueProcess::take_back(Unacked::Held& held, bool released) {
   if (may_return(held.terms)) {
-    if (ring_ != nullptr && counts_returns(rules_.get())) {
-      ring_->returned(store::number_of(held.entry.position()), held.terms.returns());
+    if (counts_returns(rules_.get())) {
+      const std::uint64_t number = store::number_of(held.entry.position());
+      if (released) rules_->returns.count_release(number, held.terms);
+      if (ring_ != nullptr) ring_->returned(number, rules_->returns.of(number, held.terms));
     }
     state_.put_back(std::move(held.entry), held.terms, true);
   } else {
@@ -617,11 +617,13 @@ void QueueProcess::on_purge(const Purge& letter) {
     reply->messages = state_.ready();
     reader_.reset();
     for (EntryFifo& entries : state_.take_all()) discard_.add(std::move(entries));
-    if (rules_ != nullptr) rules_->returned_before.clear();
-    if (!annotations_.empty()) {
-      std::set<Position> spared;
-      for (const store::CountedMessage& one : busy_messages()) spared.insert(one.position);
-      annotations_.erase_if([&](const Annotated& one) { return !spared.contains(one.position); });
+    if (!annotations_.empty() || (rules_ != nullptr && !rules_->returns.empty())) {
+      std::set<std::uint64_t> spared;
+      for (const auto& one : busy_messages()) spared.insert(store::number_of(one.position));
+      const auto is_gone = [&](std::uint64_t number) { return !spared.contains(number); };
+      annotations_.erase_if(
+          [&](const auto& one) { return is_gone(store::number_of(one.position)); });
+      if (rules_ != nullptr) rules_->returns.erase_if(is_gone);
     }
     if (ring_ != nullptr) purge_ring();
     if (store_ != nullptr) purge_store();

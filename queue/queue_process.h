@@ -184,7 +184,7 @@ class QueueProcess final : public runtime::Actor,
   // Whether there may be a message with a lower number than this; 0: any.
   bool has_older(std::uint64_t number) const;
   // Of all that are there: those that were handed out and came back, ascending, and how often.
-  void visit_returned(const std::function<void(std::uint64_t, std::uint16_t)>& visit) const;
+  void visit_returned(const std::function<void(std::uint64_t, ReturnCount)>& visit) const;
   const AnnotationTable& annotations() const override { return annotations_; }
   // Of an auto-delete queue that had consumers under another master: while they may come back it
   // stays, whoever leaves. False: it goes if nobody consumes.
@@ -261,7 +261,8 @@ class QueueProcess final : public runtime::Actor,
   // Whether a message with a lower number than this may be ready; 0: any.
   bool has_older_ready(std::uint64_t number) const;
   // Gives a delivery that has ended back to the queue, or drops it if it came back too often.
-  void take_back(Unacked::Held& held);
+  // `released`: the consumer does not count it as a failed delivery.
+  void take_back(Unacked::Held& held, bool released = false);
   // Before anything changes; once for all that comes together.
   void look_at_rates() {
     const std::uint64_t now = now_ms();
@@ -273,7 +274,7 @@ class QueueProcess final : public runtime::Actor,
   runtime::Rates<kQueueEvents + 2>::Totals rated() const;
   void count_delivery(MessageEvent event, const Entry& entry);
   // What the channel is told of it.
-  std::uint16_t delivery_count(Terms terms) const;
+  ReturnCount return_count(Position position, Terms terms) const;
   std::uint64_t consumer_timeout() const;
   // A delivery has ended: its consumer may take another one.
   void settle(Consumer* consumer);
@@ -357,6 +358,8 @@ class QueueProcess final : public runtime::Actor,
   store::QueueStore& make_store(Qid stored);
   // A message has left the queue for good.
   void gone(const Entry& entry, Terms terms) {
+    if (terms.returns() != 0 && rules_ != nullptr) [[unlikely]]
+      rules_->returns.erase(store::number_of(entry.position()));
     if (!annotations_.empty()) [[unlikely]]
       annotations_.erase(entry.position());
     if (store_ != nullptr) [[unlikely]]

@@ -66,7 +66,7 @@ void QueueProcess::take_over(Contents& contents, std::uint64_t delivered,
   });
   if (state_.ready_expiring() > 0) rules();
   if (auto returns = contents.take_returns(); !returns.empty()) {
-    rules().returned_before = std::move(returns);
+    rules().returns.restore(std::move(returns));
   }
   store_ = contents.take_store();
   if (store_ != nullptr) take_over_store(delivered, paged);
@@ -99,9 +99,8 @@ bool QueueProcess::give_up(Contents& contents, std::uint64_t purged_up_to) {
     const auto of = static_cast<std::uint8_t>(lane);
     on_disk.count += on_disk.lanes[of] = state_.paged(of);
   }
-  visit_returned([&contents](std::uint64_t number, std::uint16_t times) {
-    contents.came_back(number, times);
-  });
+  visit_returned(
+      [&contents](std::uint64_t number, ReturnCount count) { contents.came_back(number, count); });
   contents.merge_annotations(std::exchange(annotations_, {}));
   give_up_memory(contents, on_disk);
   Contents::Purge purge{purged_up_to, {}};
@@ -265,14 +264,14 @@ bool QueueProcess::has_older(std::uint64_t number) const {
 }
 
 void QueueProcess::visit_returned(
-    const std::function<void(std::uint64_t, std::uint16_t)>& visit) const {
+    const std::function<void(std::uint64_t, ReturnCount)>& visit) const {
   if (rules_ == nullptr) return;
-  Contents::Returns all = rules_->returned_before;
+  ReturnCountMap all = rules_->returns.all();
   visit_above(0, [&](const Entry& entry, Terms terms, Whereabouts where) {
-    if (terms.returns() > 0) all[store::number_of(entry.position())] = terms.returns();
+    if (terms.returns() > 0) all[store::number_of(entry.position())].times = terms.returns();
     return where != Whereabouts::kWaiting;
   });
-  for (const auto& [number, times] : all) visit(number, times);
+  for (const auto& [number, count] : all) visit(number, count);
 }
 
 std::unique_ptr<store::BacklogReader> QueueProcess::read_backlog(std::uint64_t above,

@@ -9,6 +9,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/log.h"
+#include "queue/priorities.h"
 #include "queue/queue_process.h"
 
 namespace ringtail::queue {
@@ -154,7 +155,7 @@ void QueueProcess::refuse(MessageRef message, ChannelLink& link, std::uint64_t n
 }
 
 void QueueProcess::enqueue(MessageRef message, Terms terms, bool may_pass) {
-  const std::uint8_t priority = message->traits().has_priority ? message->traits().priority : 0;
+  const std::uint8_t priority = priority_level(record_->options, *message);
   if (may_pass && state_.ready() == 0 && !outbox_is_full() && !going_) {
     Consumer* const consumer = consumers_.next();
     if (consumer != nullptr && (ring_ == nullptr || ring_->may_deliver(state_.next_number()))) {

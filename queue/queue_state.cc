@@ -16,17 +16,20 @@ constexpr std::size_t kReturnedKept = 64;
 // far its level is below the highest above them.
 constexpr unsigned kLevelShift = 55;
 constexpr Position kNumberMask = (Position{1} << kLevelShift) - 1;
+// Messages of a high priority for each normal one, in a weighted order.
+constexpr std::uint8_t kHighPriorityWeight = 2;
 
 }  // namespace
 
-QueueState::QueueState(std::uint8_t max_priority, bool by_time) {
-  if (by_time) {
+QueueState::QueueState(std::uint8_t max_priority, Ordering ordering) {
+  if (ordering == Ordering::kByTime) {
     schedule_ = std::make_unique<Schedule>();
     simple_ = false;
     return;
   }
   if (max_priority == 0) return;
   upper_ = std::make_unique<Upper>(max_priority);
+  upper_->weighted = ordering == Ordering::kWeighted;
   simple_ = false;
 }
 
@@ -71,7 +74,10 @@ Position QueueState::push(MessageRef message, Terms terms, std::uint8_t priority
   const std::uint8_t level = level_of(priority);
   const Position position = position_of(level);
   Line& line = level == 0 ? lowest_ : upper_->lines[level - 1U];
-  if (level > 0) upper_->pushed(level - 1U);
+  if (level > 0) {
+    upper_->pushed(level - 1U);
+    simple_ = false;
+  }
   ready_bytes_ += message->body_size();
   ++ready_;
   if (terms.expires()) {
@@ -95,8 +101,17 @@ Entry QueueState::take_any(Terms& terms) {
   return entry;
 }
 
+// A head that is paged out is awaited, so that the order does not depend on what is in memory.
+bool QueueState::yields_to_lowest(const Line& upper) const {
+  if (upper_->streak < kHighPriorityWeight || lowest_.empty() || upper.head.entries.empty())
+    return false;
+  return lowest_.head.entries.empty() || (lowest_.head.entries.front().position() & kNumberMask) <
+                                             (upper.head.entries.front().position() & kNumberMask);
+}
+
 bool QueueState::returned_comes_first(const Line& line) const {
   if (returned_.empty()) return false;
+  if (upper_ != nullptr && upper_->weighted) return true;
   const Position returned = returned_.front().entry.position();
   if (!line.head.entries.empty()) return returned < line.head.entries.front().position();
   if (line.empty()) return true;
@@ -130,6 +145,13 @@ Entry QueueState::take_first(Terms& terms) {
     if (terms.expires()) --ready_expiring_;
     ready_bytes_ -= returned.entry.message()->body_size();
     return std::move(returned.entry);
+  }
+  if (upper_ != nullptr && upper_->weighted) {
+    if (&line == &lowest_) {
+      upper_->streak = 0;
+    } else if (upper_->streak < kHighPriorityWeight) {
+      ++upper_->streak;
+    }
   }
   Entry entry = line.head.entries.pop();
   ready_bytes_ -= entry.message()->body_size();
@@ -259,6 +281,7 @@ std::vector<EntryFifo> QueueState::take_all() {
   if (upper_ != nullptr) {
     for (Line& line : upper_->lines) take_line(line);
     upper_->occupied = {};
+    upper_->streak = 0;
   }
   if (!returned_.empty()) {
     EntryFifo came_back;
@@ -415,7 +438,10 @@ void QueueState::restore(MessageRef message, Position position, Terms terms, boo
     return add_to_schedule(Entry(std::move(message), position, redelivered), terms);
   }
   Line& line = line_at(static_cast<std::uint8_t>(position >> kLevelShift));
-  if (&line != &lowest_) upper_->pushed(static_cast<std::size_t>(&line - upper_->lines.data()));
+  if (&line != &lowest_) {
+    upper_->pushed(static_cast<std::size_t>(&line - upper_->lines.data()));
+    simple_ = false;
+  }
   ++ready_;
   ready_bytes_ += message->body_size();
   if (terms.expires()) {

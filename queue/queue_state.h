@@ -8,6 +8,9 @@
 // level, messages that came back in a heap by position (they come in any order, so that a sorted
 // sequence could cost O(n) for each).
 //
+// With Ordering::kWeighted, that holds within each level only: messages that came back go first,
+// and the lowest level gets every third delivery while its next message is the oldest.
+//
 // A queue that delays has another order (schedule.h), and one lane.
 //
 // A long line need not be in memory: its head is, so that there is something to deliver, then come
@@ -34,12 +37,17 @@ namespace ringtail::queue {
 // Where a message of the queue is.
 enum class Whereabouts : std::uint8_t { kWaiting, kCameBack, kHandedOut };
 
+enum class Ordering : std::uint8_t {
+  kStrict,    // by priority
+  kWeighted,  // the same, but the lowest level does not starve
+  kByTime,    // in the order in which messages expire
+};
+
 // Lives in its queue, on the queue's shard.
 class QueueState {
  public:
-  // With levels 0 (a message's default) to `max_priority`, which comes first. `by_time`: messages
-  // are ready in the order in which they expire instead.
-  explicit QueueState(std::uint8_t max_priority = 0, bool by_time = false);
+  // With levels 0 (a message's default) to `max_priority`, which comes first.
+  explicit QueueState(std::uint8_t max_priority = 0, Ordering ordering = Ordering::kStrict);
   QueueState(const QueueState&) = delete;
   QueueState& operator=(const QueueState&) = delete;
   ~QueueState();
@@ -207,8 +215,12 @@ class QueueState {
     explicit Upper(std::size_t levels) : lines(levels) {}
     std::vector<Line> lines;                     // level 1 comes first
     std::array<std::uint64_t, 4> occupied = {};  // a bit for each line that is not empty
+    bool weighted = false;
+    // Messages taken from these lines since the last one from the lowest, up to the weight.
+    std::uint8_t streak = 0;
     // The highest line that is not empty; null: none.
     Line* highest();
+    bool idle() { return streak == 0 && highest() == nullptr; }
     void pushed(std::size_t line) { occupied[line / 64] |= std::uint64_t{1} << line % 64; }
     void emptied(std::size_t line) { occupied[line / 64] &= ~(std::uint64_t{1} << line % 64); }
   };
@@ -225,10 +237,12 @@ class QueueState {
   // The line with the next fresh message.
   Line& first_line() const {
     if (upper_ != nullptr) [[unlikely]] {
-      if (Line* line = upper_->highest()) return *line;
+      Line* const line = upper_->highest();
+      if (line != nullptr && !yields_to_lowest(*line)) return *line;
     }
     return const_cast<Line&>(lowest_);
   }
+  bool yields_to_lowest(const Line& upper) const;
   // What came back was taken once, so that it lies before all that is paged out in its line.
   bool returned_comes_first(const Line& line) const;
   bool first_is_here() const;
@@ -245,10 +259,11 @@ class QueueState {
   Returned take_returned();
   void returned_resized(std::size_t capacity_before);
 
-  // Whether one fifo is all there is: one level, nothing came back, expires or is paged out.
+  // Whether one fifo is all there is: only the lowest level is in use, and nothing came back,
+  // expires or is paged out.
   bool is_simple() const {
-    return upper_ == nullptr && schedule_ == nullptr && returned_.empty() && ready_expiring_ == 0 &&
-           lowest_.in == &lowest_.head;
+    return (upper_ == nullptr || upper_->idle()) && schedule_ == nullptr && returned_.empty() &&
+           ready_expiring_ == 0 && lowest_.in == &lowest_.head;
   }
 
   bool simple_ = true;  // only when is_simple(); take_any() looks again

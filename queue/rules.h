@@ -5,13 +5,13 @@
 #include <cstdint>
 #include <functional>
 #include <limits>
-#include <map>
 #include <memory>
 
 #include "broker/runtime/burst.h"
 #include "broker/runtime/timer.h"
 #include "cluster/metadata/queue_options.h"
 #include "queue/letters.h"
+#include "queue/return_counts.h"
 
 namespace ringtail::queue {
 
@@ -45,8 +45,7 @@ struct Rules {
     return ttl_ms != kNone || drops_head || refuses || options.max_priority != 0 || admits;
   }
 
-  // How often messages came back under former masters, by number, until they are handed out.
-  std::map<std::uint64_t, std::uint16_t> returned_before;
+  ReturnCounts returns;
 
   // The next look at the first message's expiry; kNone: none is due.
   std::unique_ptr<runtime::Timer> head_timer;

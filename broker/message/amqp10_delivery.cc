@@ -13,6 +13,7 @@
 #include "broker/message/amqp10_values.h"
 #include "broker/message/annotations.h"
 #include "broker/message/container.h"
+#include "broker/message/interceptors.h"
 #include "broker/message/mqtt_message.h"
 #include "broker/runtime/parse_number.h"
 
@@ -33,8 +34,8 @@ void append_header_section(std::string& out, const queue::Delivery& delivery, bo
     header.ttl =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(traits.expiration_ms, UINT32_MAX));
   }
-  if (const std::uint32_t count = earlier_count + delivery.delivery_count; count != 0)
-    header.delivery_count = count;
+  const std::uint32_t failures = earlier_count + delivery.delivery_count - delivery.released_count;
+  if (failures != 0) header.delivery_count = failures;
   amqp10::encode(header, out);
 }
 
@@ -78,6 +79,10 @@ void put_header_annotations(MapEncoder& map, const amqp::FieldTable& headers) {
         if (death.as_table() != nullptr) deaths.push_back(encoded_death(*death.as_table()));
       }
       map.key(Symbol{"x-opt-deaths"}).maps(deaths);
+    } else if (name == kTimestampHeader && value.as_int()) {
+      map.key(Symbol{kReceivedTimeAnnotation}).put(amqp10::Timestamp{*value.as_int()});
+    } else if (name == kReceivedTimeAnnotation && headers.find(kTimestampHeader) != nullptr) {
+      continue;
     } else if (name == "CC" ||
                (name.starts_with("x-") && is_ascii(name) && !is_route_annotation(name))) {
       put_field(map.key(Symbol{name == "CC" ? "x-cc" : std::string_view(name)}), value);
@@ -95,7 +100,11 @@ void append_message_annotations(std::string& out, const queue::Delivery& deliver
   MapEncoder map(out);
   amqp10::Items items(given);
   for (amqp10::Value key, value; items.next(key) && items.next(value);) {
-    const std::string_view header = key.data == "x-opt-deaths" ? "x-death" : key.data;
+    const std::string_view header =
+        key.data == "x-opt-deaths" ? "x-death"
+        : key.data == kReceivedTimeAnnotation && headers.find(kTimestampHeader) != nullptr
+            ? kTimestampHeader
+            : key.data;
     if (!is_route_annotation(key.data) && headers.find(header) == nullptr) map.key(key).put(value);
   }
   put_header_annotations(map, headers);

@@ -8,12 +8,13 @@ namespace ringtail::broker {
 
 namespace {
 
-constexpr std::array<std::pair<std::string_view, std::uint64_t Annotations::*>, 5>
+constexpr std::array<std::pair<std::string_view, std::uint64_t Annotations::*>, 6>
     kNumberAnnotations = {{{"expires", &Annotations::expires_at_ms},
                            {"received", &Annotations::received_at_ms},
                            {"sequence", &Annotations::sequence},
                            {"packet", &Annotations::packet_id},
-                           {"fetch", &Annotations::fetch}}};
+                           {"fetch", &Annotations::fetch},
+                           {"timestamp", &Annotations::timestamp_s}}};
 constexpr std::array<std::pair<std::string_view, std::string Annotations::*>, 2> kTextAnnotations =
     {{{"publisher", &Annotations::publisher}, {"retained-for", &Annotations::retained_for}}};
 

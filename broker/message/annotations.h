@@ -20,6 +20,7 @@ struct Annotations {
   amqp::FieldTable headers;
   std::vector<std::string> removed_headers;
   bool expiry_removed = false;
+  std::uint64_t timestamp_s = 0;  // replaces its own; 0: none
 
   // --- MQTT; times are since 1970 ---
   std::uint64_t expires_at_ms = 0;

@@ -41,6 +41,7 @@ bool record_changes(amqp::BasicProperties before, amqp::BasicProperties after,
       std::exchange(after.headers, {}).value_or(amqp::FieldTable());
   annotations.expiry_removed = before.expiration && !after.expiration;
   if (annotations.expiry_removed) before.expiration.reset();
+  if (annotations.timestamp_s != 0) before.timestamp = annotations.timestamp_s;
   annotations.headers = {};
   annotations.removed_headers.clear();
   for (const auto& [name, value] : new_headers.entries()) {
@@ -64,6 +65,7 @@ void BasicView::convert() const {
   if (!message_.blind_keys().empty()) {
     const Annotations annotations = Annotations::of(message_);
     if (annotations.expiry_removed) properties.expiration.reset();
+    if (annotations.timestamp_s != 0) properties.timestamp = annotations.timestamp_s;
     if (!properties.headers) properties.headers.emplace();
     for (const std::string& name : annotations.removed_headers) properties.headers->erase(name);
     for (const auto& [name, value] : annotations.headers.entries())

@@ -164,6 +164,9 @@ void record_death(const Death& death, amqp::BasicProperties& properties) {
   } else {
     headers.set(kXDeath, with_history(std::move(table), *history->as_array()));
   }
+  headers.set("x-last-death-reason", death_reason_name(death.reason))
+      .set("x-last-death-queue", death.queue)
+      .set("x-last-death-exchange", death.exchange);
   sort_by_name(headers);
   properties.expiration.reset();
 }

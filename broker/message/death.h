@@ -28,8 +28,8 @@ struct Death {
 
 std::string_view death_reason_name(queue::DeathReason reason);
 
-// Adds a death to the headers and takes the expiration away. An x-death that is no array is
-// replaced; what is no table in it is dropped.
+// Adds a death to the headers, x-last-death-* among them, and takes the expiration away. An x-death
+// that is no array is replaced; what is no table in it is dropped.
 void record_death(const Death& death, amqp::BasicProperties& properties);
 
 // Whether a message with these headers, which has just died for an automatic reason, would go round

@@ -171,6 +171,7 @@ void QueueClient::send_batches(QueueLink& link) {
   send(link.acks);
   send(link.rejects);
   send(link.requeues);
+  send(link.releases);
   if (!link.publishes) return;
   link.mark_batch();
   if (link.mirrored() || link.waiting()) link.kept.add(*link.publishes);
@@ -243,6 +244,7 @@ void QueueClient::queue_changed(Qid qid) {
   }
   // The record may be gone by the end of the turn, and a former master reports no deletion.
   if (current != nullptr && is_superseded(*link, *current)) link->waits = QueueLink::Wait::kEpoch;
+  if (current != nullptr) owner_.on_queue_changed(*link, *current);
   changed_.push_back(qid);
   schedule_flush();
 }
@@ -562,6 +564,7 @@ void QueueClient::retire(std::unique_ptr<QueueLink> link) {
   link->acks.reset();
   link->rejects.reset();
   link->requeues.reset();
+  link->releases.reset();
   link->bounces.reset();
   retired().links.push_back(std::move(link));
 }

@@ -68,6 +68,8 @@ class QueueClientOwner : public runtime::TurnTask {
 
   // Moves the consumers of lost links to their successors, or cancels them.
   virtual void move_consumers() = 0;
+  // The queue's policy, arguments or replicas have changed.
+  virtual void on_queue_changed(QueueLink& link, const cluster::metadata::QueueRecord& queue) = 0;
   // Subscribes the moved consumers whose master can be reached now.
   virtual void resubscribe() = 0;
   // Brings a request up to date before it is sent again.

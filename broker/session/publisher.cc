@@ -16,6 +16,7 @@
 #include "broker/routing/route_again.h"
 #include "broker/session/direct_reply.h"
 #include "broker/session/foreign_replies.h"
+#include "broker/session/interception.h"
 #include "broker/topology/declarations.h"
 
 namespace ringtail::broker {
@@ -170,7 +171,7 @@ queue::MessageRef Publisher::create(RouteView route, std::span<const std::uint8_
     return {};
   }
   if (!extra_keys_.empty()) take_extra_keys();
-  if (given.has_headers || given.has_reply_to) {
+  if (given.has_headers || given.has_reply_to || context_.services.config.interceptors.any()) {
     return begin_rewritten(route, properties, body_size, reply_name, given, traits);
   }
   return queue::MessageRef(queue::Message::create(route.bytes, properties, body_size, traits));
@@ -204,11 +205,12 @@ queue::MessageRef Publisher::begin_rewritten(RouteView route,
     return {};
   }
   std::string rewritten;
-  if (blind || direct_reply) {
+  if (blind || direct_reply || context_.services.config.interceptors.any()) {
     auto decoded = amqp::BasicProperties::decode(properties);
     RT_CHECK(decoded.has_value(), "the properties have just been validated");
     if (blind) decoded->headers->erase(kBcc);
     if (direct_reply) decoded->reply_to = std::string(reply_name);
+    interception(context_.services).apply(*decoded);
     rewritten = decoded->encode();
     properties = runtime::as_bytes(rewritten);
   }

@@ -173,6 +173,9 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   }
   void on_link_retired(const QueueLink& link) override { subscriptions_.link_retired(link); }
   void move_consumers() override { subscriptions_.move_consumers(); }
+  void on_queue_changed(QueueLink& link, const cluster::metadata::QueueRecord& queue) override {
+    subscriptions_.follow_timeout(link, queue);
+  }
   void resubscribe() override { subscriptions_.resubscribe(); }
   void refresh_request(runtime::LetterPtr& request) override {
     subscriptions_.refresh_request(request);

@@ -256,10 +256,10 @@ void ChangesWriter::consumed() {
   changes_.put(static_cast<std::uint8_t>(kChangeConsumed));
 }
 
-void ChangesWriter::came_back(std::uint64_t number, std::uint16_t times) {
+void ChangesWriter::came_back(std::uint64_t number, ReturnCount count) {
   changes_.put(static_cast<std::uint8_t>(kChangeCameBack));
   changes_.put_varint(number);
-  changes_.put_varint(times);
+  changes_.put_varint(count.encoded());
 }
 
 void ChangesWriter::annotated(const Annotated& annotated) {
@@ -334,9 +334,9 @@ bool read_changes(const gm::Entry& entry, ChangesReader& reader) {
         break;
       case kChangeCameBack: {
         const std::uint64_t number = in.get_varint();
-        const auto times = static_cast<std::uint16_t>(in.get_varint());
+        const ReturnCount count = ReturnCount::decode(in.get_varint());
         if (!in.ok()) return false;
-        reader.came_back(number, times);
+        reader.came_back(number, count);
         break;
       }
       case kChangeOutbox: {

@@ -8,7 +8,7 @@
 //             | 3:octet up-to:varint count:varint run*             ; purged, but for these
 //             | 4:octet producer                                   ; will publish no more
 //             | 5:octet                                            ; somebody consumes, or did
-//             | 6:octet number:varint times:varint        ; was handed out and came back so often
+//             | 6:octet number:varint times:varint        ; came back: ReturnCount::encoded()
 //             | 7:octet outbox                                     ; dead letters on their way
 //             | 8:octet annotated                                  ; queue/store/journal_format.h
 //   producer  = node:varint process:varint shard:varint actor:varint
@@ -35,6 +35,7 @@
 #include "queue/annotation_table.h"
 #include "queue/message.h"
 #include "queue/outbox_marks.h"
+#include "queue/return_counts.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/store/segment_table.h"
 
@@ -100,7 +101,7 @@ class ChangesWriter {
   void purge(std::uint64_t up_to, std::vector<store::CountedMessage> kept);
   void producer_gone(const Producer& producer);
   void consumed();
-  void came_back(std::uint64_t number, std::uint16_t times);
+  void came_back(std::uint64_t number, ReturnCount count);
   void annotated(const Annotated& annotated);
   // Messages are on their way to other queues (queue/outbox.h).
   void outbox(const OutboxRun& run);
@@ -131,7 +132,7 @@ class ChangesReader {
   // Somebody consumes, or did: told once, of an auto-delete queue.
   virtual void consumed() = 0;
   // A message was handed out and came back, so often by now: told where consumers see the count.
-  virtual void came_back(std::uint64_t number, std::uint16_t times) = 0;
+  virtual void came_back(std::uint64_t number, ReturnCount count) = 0;
   virtual void annotated(Annotated& annotated) = 0;
   virtual void outbox(const OutboxRun& run) = 0;
 

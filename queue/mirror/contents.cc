@@ -4,6 +4,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/log.h"
+#include "queue/priorities.h"
 
 namespace ringtail::queue {
 
@@ -31,9 +32,8 @@ Contents::~Contents() {
 // --- messages -----------------------------------------------------------------------------------
 
 std::uint8_t lane_in(const cluster::metadata::QueueRecord& record, const Message& message) {
-  const std::uint8_t most = record.options.max_priority;
-  const std::uint8_t priority = message.traits().has_priority ? message.traits().priority : 0;
-  return static_cast<std::uint8_t>(most - std::min(priority, most));
+  return static_cast<std::uint8_t>(record.options.max_priority -
+                                   priority_level(record.options, message));
 }
 
 Contents::Slot* Contents::find(std::uint64_t number) {
@@ -176,9 +176,9 @@ void Contents::remove_from_disk(const MessageRun& run) {
   }
 }
 
-void Contents::came_back(std::uint64_t number, std::uint16_t times) {
-  std::uint16_t& known = returns_[number];
-  known = std::max(known, times);
+void Contents::came_back(std::uint64_t number, ReturnCount count) {
+  ReturnCount& known = returns_[number];
+  if (count.times >= known.times) known = count;
 }
 
 void Contents::annotate(Annotated annotated, bool stored) {

@@ -25,6 +25,7 @@
 #include "queue/annotation_table.h"
 #include "queue/message.h"
 #include "queue/mirror/changes.h"
+#include "queue/return_counts.h"
 #include "queue/store/queue_store.h"
 #include "queue/terms.h"
 
@@ -80,7 +81,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   // What has left stays away, whatever comes later of a copy that joins (`remember`).
   void remove(const MessageRun& run, bool remember);
   // It was handed out and came back so often.
-  void came_back(std::uint64_t number, std::uint16_t times);
+  void came_back(std::uint64_t number, ReturnCount count);
   // `stored`: the store has all messages, so that it takes their annotations.
   void annotate(Annotated annotated, bool stored);
   // Those of messages that have left are skipped. The store takes them with store_annotations().
@@ -178,8 +179,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   const Purge& purged() const { return purged_; }
   void set_purged(Purge purge) { purged_ = std::move(purge); }
   // How often messages came back, by number, of those that did.
-  using Returns = std::map<std::uint64_t, std::uint16_t>;
-  Returns take_returns() { return std::exchange(returns_, {}); }
+  ReturnCountMap take_returns() { return std::exchange(returns_, {}); }
   AnnotationTable take_annotations() { return std::exchange(annotations_, {}); }
   // All of it goes, on the disk too.
   void erase();
@@ -252,7 +252,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   store::RangeSet gone_;               // numbers, of a copy that joins
   Absent absent_;
   Purge purged_;
-  Returns returns_;
+  ReturnCountMap returns_;
   AnnotationTable annotations_;
   std::size_t size_ = 0;     // in memory,
   std::uint64_t bytes_ = 0;  // as the memory budget counts them

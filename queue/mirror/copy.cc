@@ -31,7 +31,7 @@ class PublishesReader final : public ChangesReader {
   void purged(std::uint64_t, const std::vector<MessageRun>&) override {}
   void producer_gone(const Producer&) override {}
   void consumed() override {}
-  void came_back(std::uint64_t, std::uint16_t) override {}
+  void came_back(std::uint64_t, ReturnCount) override {}
   void annotated(Annotated&) override {}
   void outbox(const OutboxRun&) override {}
 

@@ -214,7 +214,8 @@ void Joining::take_older(Older& letter, Contents& contents) {
 
 // With the last portion comes what the queue knows beside its messages.
 void Joining::take_last(const Older& letter, Contents& contents) {
-  for (const Older::Returned& one : letter.returned) contents.came_back(one.number, one.times);
+  for (const Older::Returned& one : letter.returned)
+    contents.came_back(one.number, ReturnCount::decode(one.times));
   contents.merge_annotations(letter.annotations);
   for (const auto& [producer, applied] : letter.producers) {
     copy_.producers.applied(producer, applied);

@@ -66,7 +66,7 @@ struct Older : MirrorLetter {
   // Of all that are alive: who was handed out and came back, ascending.
   struct Returned {
     std::uint64_t number = 0;
-    std::uint16_t times = 0;
+    std::uint32_t times = 0;  // ReturnCount::encoded()
   };
   std::vector<Returned> returned;
   // There was no more. `next`: the number that the next message got behind `entry` of the ring.

@@ -38,7 +38,7 @@ class AbsentReader final : public ChangesReader {
   }
   void producer_gone(const Producer&) override {}
   void consumed() override {}
-  void came_back(std::uint64_t, std::uint16_t) override {}
+  void came_back(std::uint64_t, ReturnCount) override {}
   void annotated(Annotated&) override {}
   void outbox(const OutboxRun&) override {}
 
@@ -258,9 +258,9 @@ void Master::purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept
   copy_.ask_turn();
 }
 
-void Master::returned(std::uint64_t number, std::uint16_t times) {
+void Master::returned(std::uint64_t number, ReturnCount count) {
   if (copy_.view().members.size() == 1) return;
-  writer_.came_back(number, times);
+  writer_.came_back(number, count);
   copy_.ask_turn();
 }
 
@@ -345,8 +345,8 @@ void Master::send_older(const Missing& question, std::unique_ptr<Older> older) {
   if (older->last) {
     older->mark = std::max(copy_.mark, marks_.wanted());
     older->had_consumers = copy_.had_consumers;
-    process_->visit_returned([&](std::uint64_t number, std::uint16_t times) {
-      older->returned.push_back({number, times});
+    process_->visit_returned([&](std::uint64_t number, ReturnCount count) {
+      older->returned.push_back({number, count.encoded()});
     });
     for (const auto& [producer, state] : copy_.producers.all()) {
       older->producers.push_back({producer, state.applied});

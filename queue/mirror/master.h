@@ -130,7 +130,7 @@ class Master final : private MasterRing {
   // --- MasterRing ---
   void removed(const store::CountedMessage& message) override;
   void purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) override;
-  void returned(std::uint64_t number, std::uint16_t times) override;
+  void returned(std::uint64_t number, ReturnCount count) override;
   void annotated(const Annotated& annotated) override;
   bool note_outbox(const OutboxRun& run) override;
   bool may_deliver(std::uint64_t number) override;

@@ -7,6 +7,7 @@
 
 #include "queue/annotation_table.h"
 #include "queue/outbox_marks.h"
+#include "queue/return_counts.h"
 #include "queue/store/segment_table.h"
 
 namespace ringtail::queue {
@@ -18,7 +19,7 @@ class MasterRing {
   // All messages up to `up_to` have left but these, in no order.
   virtual void purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) = 0;
   // The message was handed out and came back, so often by now; told where consumers see that.
-  virtual void returned(std::uint64_t number, std::uint16_t times) = 0;
+  virtual void returned(std::uint64_t number, ReturnCount count) = 0;
   // A consumer has changed the annotations of a message.
   virtual void annotated(const Annotated& annotated) = 0;
   // Messages are on their way to other queues. False: nobody else has them; true:

@@ -40,8 +40,8 @@ class Slave final : private ChangesReader {
   void purged(std::uint64_t up_to, const std::vector<MessageRun>& kept) override;
   void producer_gone(const Producer& producer) override;
   void consumed() override { copy_.had_consumers = true; }
-  void came_back(std::uint64_t number, std::uint16_t times) override {
-    contents_->came_back(number, times);
+  void came_back(std::uint64_t number, ReturnCount count) override {
+    contents_->came_back(number, count);
   }
   void annotated(Annotated& annotated) override {
     contents_->annotate(std::move(annotated), joining_.is_stored());

@@ -141,6 +141,24 @@ def check_waiting_messages(node):
         expect(watcher.receive().payload, b'gone', 'the stored will')
 
 
+def write_rabbitmq4_objects(node):
+    node.ctl(1, 'add_vhost', 'guarded')
+    node.ctl(1, 'enable_vhost_deletion_protection', 'guarded')
+    node.ctl(1, 'set_policy', '--apply-to', 'streams', 'old', '.', '{"max-age":"1D"}')
+    with node.connect(1) as connection:
+        connection.channel().exchange_declare('near', 'x-local-random', durable=True)
+    node.declare(1, 'urgent', QUORUM)
+    node.publish(1, 'urgent', [0])
+    node.publish(1, 'urgent', [1], priority=5)
+
+
+def check_rabbitmq4_objects(node):
+    expect(node.get(1, 'vhosts/guarded')['protected_from_deletion'], True, 'the protection')
+    expect(node.get(1, 'policies/%2F/old')['apply-to'], 'streams', "the policy's target")
+    expect(node.get(1, 'exchanges/%2F/near')['type'], 'x-local-random', 'the exchange type')
+    expect(node.drain(1, 'urgent'), [1, 0], 'the order by priority')
+
+
 def write_fixture(arguments):
     with Single(arguments) as node:
         with open(node.path('cluster.conf'), 'a', encoding='ascii') as settings:
@@ -169,6 +187,7 @@ def write_fixture(arguments):
         write_forwarding(node)
         if LEVELS[arguments.write] >= 6:
             write_waiting_messages(node)
+            write_rabbitmq4_objects(node)
         node.stop(1)
         with tarfile.open(FIXTURES / (arguments.write + '.tar.xz'), 'w:xz') as archive:
             archive.add(node.data(1), '.')
@@ -206,6 +225,7 @@ def every_fixture_opens_whole(arguments):
                 check_forwarding(node)
             if level >= 6:
                 check_waiting_messages(node)
+                check_rabbitmq4_objects(node)
 
 
 def later_versions_are_refused_and_left_alone(arguments):

@@ -33,7 +33,8 @@ def nothing_is_sent_before_the_protocol_header():
 @case
 def start_announces_mechanisms_and_locale():
     start = greet().start
-    equal(set(start.mechanisms.split(' ')), {'PLAIN', 'AMQPLAIN'}, 'mechanisms')
+    equal(set(start.mechanisms.split(' ')),
+          {'PLAIN', 'AMQPLAIN'} | on(ringtail={'ANONYMOUS'}, rabbitmq=set()), 'mechanisms')
     equal(start.locales, 'en_US', 'locales')
 
 

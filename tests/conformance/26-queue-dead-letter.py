@@ -67,7 +67,12 @@ def the_table_of_a_rejected_message():
     equal(table, {'x-death': [{'count': 1, 'reason': 'rejected', 'queue': queue,
                                'exchange': exchange, 'routing-keys': ['key']}],
                   'x-first-death-exchange': exchange, 'x-first-death-queue': queue,
-                  'x-first-death-reason': 'rejected'}, 'headers')
+                  'x-first-death-reason': 'rejected'} | last_death(exchange, queue), 'headers')
+
+
+def last_death(exchange, queue):
+    return on(rabbitmq={}, ringtail={'x-last-death-exchange': exchange, 'x-last-death-queue': queue,
+                                     'x-last-death-reason': 'rejected'})
 
 
 @case
@@ -564,7 +569,7 @@ def first_death_headers_of_clients():
         'x-first-death-queue': 'mine', 'x-first-death-reason': 5}))
     equal({key: value for key, value in headers(got).items() if key != 'x-death'},
           {'x-first-death-exchange': exchange, 'x-first-death-queue': queue,
-           'x-first-death-reason': 'rejected'}, 'headers')
+           'x-first-death-reason': 'rejected'} | last_death(exchange, queue), 'headers')
 
 
 @case(only='ringtail')  # RabbitMQ's queue fails here and the message is gone

@@ -53,7 +53,7 @@ class Amqp10(Wire):
     """Has one session. Its own numbers are about to wrap around."""
 
     def __init__(self, where, login=('guest', 'guest'), frame_size=1 << 17, window=1 << 20,
-                 idle_ms=None):
+                 idle_ms=None, opens=True):
         super().__init__(where)
         self.early = collections.deque()
         self.next_delivery = self.next_outgoing = 2**32 - 2
@@ -66,6 +66,8 @@ class Amqp10(Wire):
         expect(self.next().fields[0], 0, 'the SASL outcome')
         self.send(b'AMQP\0\1\0\0')
         self.take(8)
+        if not opens:
+            return
         self.put(OPEN, 'test', None, uint(frame_size), None, idle_ms and uint(idle_ms))
         self.put(BEGIN, None, serial(self.next_outgoing), uint(window), uint(1 << 20))
         self.reply(OPEN)

@@ -214,6 +214,50 @@ def members_share_a_subscription(nodes):
         expect(sender.publish('s/4'), 0x10, 'PUBACK without members')
 
 
+def a_shared_subscription_ends_with_its_last_session(nodes):
+    share = '$share/ends/e'
+
+    def first_for_a_new_member():
+        with client(nodes, 2) as member:
+            member.subscribe(share)
+            sender.publish('e', b'new')
+            payload = member.receive().payload
+            member.disconnect()
+        return payload
+    with client(nodes, 3) as sender:
+        for leave in (Mqtt.disconnect, lambda one: (one.unsubscribe(share), one.publish('x'))):
+            with client(nodes, 1) as member:
+                member.subscribe(share)
+                sender.publish('e', b'old')
+                member.receive(acknowledge=False)
+                leave(member)
+                expect(first_for_a_new_member(), b'new', 'after the last member has left')
+        absent = client(nodes, 1, 'absent', expiry=60)
+        absent.subscribe(share)
+        absent.disconnect()
+        sender.publish('e', b'kept')
+        expect(first_for_a_new_member(), b'kept', 'while a member is offline')
+        sender.publish('e', b'stale')
+        nodes.ctl(1, 'delete_queue', 'mqtt-subscription-absentqos1')
+        expect(first_for_a_new_member(), b'new', 'after its session is gone')
+        expect(sender.publish('e'), 0x10, 'PUBACK without members')
+
+
+def acknowledgements_and_replies_follow_the_standard(nodes):
+    with client(nodes, 1) as one:
+        one.send(packet(0x50, b'\0\7'))
+        expect(one.reply(PUBREL)[:3], b'\0\7\x92', 'PUBREL for an unknown packet id')
+        one.subscribe('kind')
+        one.publish('kind')
+        one.send(packet(0x70, one.receive(acknowledge=False).id))
+        expect(one.disconnect_reason(), 0x82, 'the reason after PUBCOMP for QoS 1')
+    with client(nodes, 1, 'small', properties=number_property(39, 10), code=0x95) as one:
+        expect(len(one.connack), 3, 'the length of a refusing CONNACK')
+    with client(nodes, 1, 'small', properties=number_property(39, 30)) as one:
+        one.send(one.filters_packet(['f%d' % number for number in range(26)]))
+        expect(one.disconnect_reason(), 0x95, 'the reason for a SUBACK of 31 bytes')
+
+
 def a_reconnect_cancels_a_delayed_will(nodes):
     def will(payload, delay_s):
         return 'w', payload, 8, number_property(24, delay_s)
@@ -289,6 +333,8 @@ if __name__ == '__main__':
             a_session_is_resumed_on_another_node, exactly_once_goes_on_after_reconnects,
             a_full_queue_loses_no_acknowledged_message,
             retained_messages_match_wildcards_on_every_node, members_share_a_subscription,
+            a_shared_subscription_ends_with_its_last_session,
+            acknowledgements_and_replies_follow_the_standard,
             retained_messages_pass_the_limits_of_the_subscribers_queue,
             retained_messages_are_sent_again_when_others_have_displaced_them,
             a_reconnect_cancels_a_delayed_will, the_clients_limits_are_kept,

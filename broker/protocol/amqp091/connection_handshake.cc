@@ -22,6 +22,11 @@ namespace {
 
 constexpr std::size_t kClusterNameShownMax = 255;
 
+std::string_view reported_version(const runtime::Config& config) {
+  if (config.product_version.empty()) return runtime::kRabbitVersion;
+  return config.product_version;
+}
+
 std::string server_properties(const runtime::Config& config, std::string cluster_name) {
   amqp::FieldTable capabilities;
   for (const char* name : {"publisher_confirms", "exchange_exchange_bindings", "basic.nack",
@@ -36,8 +41,8 @@ std::string server_properties(const runtime::Config& config, std::string cluster
   table.set("information", "Licensed under the Apache License 2.0");
   table.set("platform", "C++20");
   table.set("product", config.product);
-  table.set("version", config.product_version.empty() ? std::string(runtime::kVersion)
-                                                      : config.product_version);
+  table.set("ringtail_version", runtime::kVersion);
+  table.set("version", reported_version(config));
   return table.encode();
 }
 
@@ -48,7 +53,7 @@ bool expects_spec_qos(const runtime::Config& config, std::span<const std::uint8_
   const std::string_view library = product ? product->as_text().value_or("") : "";
   if (library != "py-amqp") return false;
   std::pair<unsigned, unsigned> version;
-  const std::string& text = config.product_version;
+  const std::string_view text = reported_version(config);
   const char* const end = text.data() + text.size();
   const char* const dot = std::from_chars(text.data(), end, version.first).ptr;
   if (dot != end) std::from_chars(dot + 1, end, version.second);

@@ -245,6 +245,8 @@ void Amqp10Connection::on_open(const amqp10::Value& value) {
 void Amqp10Connection::on_admission(Refusal refusal) {
   if (refusal) {
     const bool limited = refusal->cause == amqp::AmqpError::Cause::kLimit;
+    // RabbitMQ sends no frame here, and its Python client dials again without end after `close`.
+    if (services().config.product == "RabbitMQ") stage_ = Stage::kHeader;
     return fail({limited ? "amqp:resource-limit-exceeded" : "amqp:not-allowed", refusal->text});
   }
   stage_ = Stage::kSessions;
@@ -268,7 +270,9 @@ void Amqp10Connection::send_open() {
       .put(amqp::utf8_prefix(cluster_name(services().view, node), kShownNameMax));
   map.key(amqp10::Symbol{"product"}).put(node.product);
   map.key(amqp10::Symbol{"version"})
-      .put(node.product_version.empty() ? runtime::kVersion : node.product_version);
+      .put(node.product_version.empty() ? std::string_view(runtime::kRabbitVersionOfAmqp10)
+                                        : node.product_version);
+  map.key(amqp10::Symbol{"ringtail_version"}).put(runtime::kVersion);
   map.end();
   amqp10::Open open{node_name, {}, accepted_frame_size(), channel_max_};
   // The standard advises announcing half of the real time-out.

@@ -13,7 +13,7 @@ class Amqp10IncomingLink : public Amqp10Link {
  public:
   void on_flow(const amqp10::Flow& flow) final;
   void on_transfer(const amqp10::Transfer& transfer, std::string_view payload) final;
-  void do_work() final { renew_credit(); }
+  void do_work() override { renew_credit(); }
   Intake intake() const final { return intake_; }
 
  protected:

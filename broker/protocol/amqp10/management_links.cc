@@ -11,6 +11,19 @@ namespace {
 
 constexpr std::size_t kManagementRequestMax = 128 * 1024;
 
+// RabbitMQ's Python client sends the body of a request before its properties.
+std::string with_body_last(std::string_view message) {
+  std::string head;
+  std::string body;
+  for (amqp10::Value section; !message.empty();) {
+    const std::string_view before = message;
+    if (!amqp10::read_value(message, section)) return head + body + std::string(before);
+    (section.descriptor.value_or(0) >= amqp10::kData ? body : head) +=
+        before.substr(0, before.size() - message.size());
+  }
+  return head + body;
+}
+
 }  // namespace
 
 void Amqp10ResponseLink::attach(const amqp10::Attach& attach) {
@@ -45,7 +58,8 @@ void Amqp10RequestLink::on_message(std::string_view bytes, Delivery delivery) {
   amqp10::Sections sections;
   amqp10::Properties properties;
   if (const Amqp10Refusal refusal = refuse_size(bytes.size())) return refuse(delivery, *refusal);
-  if (const char* const fault = amqp10::read_message(bytes, sections))
+  const std::string ordered = with_body_last(bytes);
+  if (const char* const fault = amqp10::read_message(ordered, sections))
     return refuse(delivery, {"amqp:decode-error", fault});
   if (amqp10::decode(sections.properties, properties) != nullptr || !properties.to.is_text() ||
       !properties.subject) {

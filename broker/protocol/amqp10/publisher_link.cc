@@ -5,6 +5,7 @@
 #include "broker/message/amqp10_message.h"
 #include "broker/message/container.h"
 #include "broker/session/direct_reply.h"
+#include "broker/session/interception.h"
 
 namespace ringtail::broker {
 
@@ -131,7 +132,12 @@ void Amqp10PublisherLink::on_message(std::string_view bytes, Delivery delivery) 
   if (const char* const fault = amqp10::read_message(bytes, sections))
     return refuse(delivery, {"amqp:decode-error", fault});
   if (const Amqp10Refusal refusal = route_of(sections)) return refuse(delivery, *refusal);
-  const queue::MessageRef message = make_amqp10_message(runtime::as_bytes(route_), bytes, sections);
+  queue::MessageRef message = make_amqp10_message(runtime::as_bytes(route_), bytes, sections);
+  if (client().services().config.interceptors.any()) {
+    Annotations annotations = Annotations::of(*message);
+    interception(client().services()).apply(*message, annotations);
+    message = annotated(*message, annotations, message->traits());
+  }
   if (publish(message, delivery)) return;
   client().await(&session());
   add_step([this, message, delivery] { publish(message, delivery); });
@@ -150,10 +156,32 @@ bool Amqp10PublisherLink::publish(const queue::MessageRef& message, Delivery del
   if (refusal) {
     const bool of_link = !address_.empty() && refusal->code != amqp::ReplyCode::kPreconditionFailed;
     of_link ? detach(Amqp10Error::of(*refusal)) : refuse(delivery, Amqp10Error::of(*refusal));
-  } else if (!delivery.settled) {
-    unconfirmed_.push_back({delivery.id, unroutable_ ? Outcome::kReleased : Outcome::kAccepted});
+    return true;
   }
+  if (!delivery.settled)
+    unconfirmed_.push_back({delivery.id, unroutable_ ? Outcome::kReleased : Outcome::kAccepted});
+  target_deleted_ = target_deleted_ || ((unroutable_ || delivery.settled) && lacks_target_queue());
+  if (target_deleted_) client().schedule(*this);
   return true;
+}
+
+// Version 1 addresses declare their queue, and a sender may rely on its return.
+bool Amqp10PublisherLink::lacks_target_queue() {
+  return !address_.empty() && target_.is_queue && !target_.declares &&
+         !names_reply_to(target_.key) &&
+         client().services().view.queue(client().vhost(), target_.key) == nullptr;
+}
+
+// The outcomes of earlier messages come first. A queue that is back meanwhile keeps its link.
+void Amqp10PublisherLink::do_work() {
+  if (target_deleted_ && unconfirmed_.empty() && !closed()) {
+    target_deleted_ = false;
+    if (lacks_target_queue()) {
+      return detach(
+          {"amqp:resource-deleted", fmt::format("the queue behind '{}' was deleted", address_)});
+    }
+  }
+  Amqp10IncomingLink::do_work();
 }
 
 void Amqp10PublisherLink::send_outcome(std::uint32_t first, std::uint32_t last, Outcome outcome) {
@@ -184,6 +212,7 @@ void Amqp10PublisherLink::on_confirm(PublishId id, bool multiple, bool accepted)
   for (; !unconfirmed_.empty() && unconfirmed_.front().outcome == Outcome::kSent;
        ++first_unconfirmed_)
     unconfirmed_.pop_front();
+  if (target_deleted_) client().schedule(*this);
 }
 
 }  // namespace ringtail::broker

@@ -16,6 +16,7 @@ class Amqp10PublisherLink final : public Amqp10IncomingLink {
       : Amqp10IncomingLink(flow, attach) {}
 
   void attach(const amqp10::Attach& attach) override;
+  void do_work() override;
 
  private:
   enum class Outcome : std::uint8_t { kAccepted, kReleased, kRejected, kSent };
@@ -25,6 +26,7 @@ class Amqp10PublisherLink final : public Amqp10IncomingLink {
   };
 
   Refusal refuse_target();
+  bool lacks_target_queue();
   void on_message(std::string_view bytes, Delivery delivery) override;
   Amqp10Refusal check_start(std::string_view bytes, bool& authorised) override;
   Amqp10Refusal read_target(const amqp10::Properties& properties, Amqp10Terminus& to) const;
@@ -39,6 +41,7 @@ class Amqp10PublisherLink final : public Amqp10IncomingLink {
   runtime::BusyFifo<Unconfirmed> unconfirmed_;
   PublishId first_unconfirmed_ = 1;
   bool unroutable_ = false;
+  bool target_deleted_ = false;
 };
 
 }  // namespace ringtail::broker

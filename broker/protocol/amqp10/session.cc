@@ -20,7 +20,9 @@ namespace {
 constexpr std::size_t kLinkNameMax = 1024;
 
 // None: the state is no outcome.
-std::optional<Settlement> settlement_of(const amqp10::Value& state) {
+std::optional<Settlement> settlement_of(const amqp10::Value& state, runtime::FeatureLevel level) {
+  const Settlement release =
+      level >= runtime::kLossProtectionLevel ? Settlement::kRelease : Settlement::kRequeue;
   amqp10::Modified modified;
   switch (state.descriptor.value_or(0)) {
     case amqp10::Accepted::kDescriptor:
@@ -28,11 +30,11 @@ std::optional<Settlement> settlement_of(const amqp10::Value& state) {
     case amqp10::Rejected::kDescriptor:
       return Settlement::kReject;
     case amqp10::Released::kDescriptor:
-      return Settlement::kRequeue;
+      return release;
     case amqp10::Modified::kDescriptor:
       amqp10::decode(state, modified);
-      return modified.undeliverable_here.value_or(false) ? Settlement::kReject
-                                                         : Settlement::kRequeue;
+      if (modified.undeliverable_here.value_or(false)) return Settlement::kReject;
+      return modified.delivery_failed.value_or(false) ? Settlement::kRequeue : release;
     default:
       return std::nullopt;
   }
@@ -192,7 +194,7 @@ void Amqp10Session::on_transfer(const amqp10::Value& value, std::string_view pay
 }
 
 // What the client sends, the broker settles first. A delivery that is settled without an outcome is
-// released.
+// requeued as a failure.
 void Amqp10Session::on_disposition(const amqp10::Value& value) {
   amqp10::Disposition disposition;
   if (!decode(value, disposition) || !*disposition.role) return;
@@ -203,12 +205,12 @@ void Amqp10Session::on_disposition(const amqp10::Value& value) {
   if (static_cast<std::int32_t>(last - first) < 0)
     return fail(
         {"amqp:invalid-field", fmt::format("a disposition from {} back to {}", first, last)});
-  const std::optional<Settlement> how = settlement_of(disposition.state);
+  const runtime::FeatureLevel level = client_.services().view.feature_level();
+  const std::optional<Settlement> how = settlement_of(disposition.state, level);
   const bool settled = disposition.settled.value_or(false);
   if (!how && !settled) return;
   std::string annotations;
-  if (const Amqp10Refusal refusal = read_annotations(
-          disposition.state, client_.services().view.feature_level(), annotations)) {
+  if (const Amqp10Refusal refusal = read_annotations(disposition.state, level, annotations)) {
     return refuse_disposition(first, last, *refusal);
   }
   flow_.unsettled().take(first, last, [&](Amqp10Link& link, DeliveryId id) {

@@ -170,7 +170,7 @@ bool MqttConnection::on_acknowledgement(PacketType type, std::string_view body) 
   } else if (!has_log()) {
     return false;
   } else if (type == PacketType::kPubrec) {
-    outbound().on_pubrec(packet);
+    outbound().on_pubrec(packet, stored_.is_resumed());
   } else if (type == PacketType::kPubrel) {
     inbound().release(packet.packet_id, *helpers_.log);
   } else {
@@ -179,9 +179,21 @@ bool MqttConnection::on_acknowledgement(PacketType type, std::string_view body) 
   return true;
 }
 
+// Ends the connection if a reply with this remaining length would be too large.
+bool MqttConnection::client_accepts(std::string_view reply, std::size_t length) {
+  const std::size_t size = 1 + mqtt::varint_size(length) + length;
+  if (size <= terms().packet_size_max) return true;
+  disconnect(Reason::kPacketTooLarge,
+             fmt::format("{} needs {} bytes, above the client's maximum packet size of {}", reply,
+                         size, terms().packet_size_max));
+  return false;
+}
+
 void MqttConnection::on_filters(PacketType type, std::string_view body) {
   filter_request_ = std::make_unique<MqttFilterRequest>(*this, stored_, type, body);
-  if (!accepts(filter_request_->fault())) return;
+  if (!accepts(filter_request_->fault()) ||
+      !client_accepts("the reply to its filters", 3 + filter_request_->entries().size()))
+    return;
   for (const mqtt::FilterList::Entry& entry : filter_request_->entries()) {
     if (type != PacketType::kSubscribe) break;
     const std::string_view filter = entry.filter;
@@ -251,6 +263,8 @@ void MqttConnection::on_connect(std::string_view body) {
     mqtt::append_property(opening_->properties, PropertyId::kAssignedClientId,
                           login.request.client_id);
   }
+  // The session expiry interval may still be added.
+  if (!client_accepts("CONNACK", 3 + opening_->properties.size() + 5)) return;
   if (packet.will) will_ = std::make_unique<MqttWill>(*this, *packet.will);
   opening_->vhost = login.request.vhost;
   opening_->mechanism = login.mechanism;

@@ -55,6 +55,7 @@ class MqttConnection final : public MqttClient,
   void agree_on_terms(const mqtt::Connect& packet);
   bool on_publish(std::uint8_t flags, std::string_view body);
   bool on_acknowledgement(mqtt::PacketType type, std::string_view body);
+  bool client_accepts(std::string_view reply, std::size_t length);
   void on_filters(mqtt::PacketType type, std::string_view body);
   void on_disconnect(std::string_view body);
   MqttInbound& inbound();

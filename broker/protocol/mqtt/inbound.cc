@@ -8,6 +8,7 @@
 #include "broker/codec/mqtt/properties.h"
 #include "broker/codec/mqtt/writer.h"
 #include "broker/message/mqtt_message.h"
+#include "broker/session/interception.h"
 
 namespace ringtail::broker {
 
@@ -106,7 +107,8 @@ bool MqttInbound::publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_
     return true;
   }
   if (packet.qos > 0 && exceeds_receive_maximum(log)) return true;
-  const bool plain = packet.qos < 2 && packet.properties.empty() && !mark_own;
+  const bool intercepts = client_.services().config.interceptors.any();
+  const bool plain = packet.qos < 2 && packet.properties.empty() && !mark_own && !intercepts;
   Session& session = client_.session();
   AuthorisedMessage message;
   const Refusal refusal = session.attempt([&] {
@@ -126,7 +128,8 @@ bool MqttInbound::publish(mqtt::Publish& packet, MqttSessionLog* log, bool mark_
     Annotations annotations = mqtt_annotations(client_, packet);
     if (mark_own) annotations.publisher = client_.client_id();
     if (packet.qos == 2) log->hold(packet.packet_id, annotations);
-    if (packet.qos == 2 || mark_own || annotations.expires_at_ms != 0)
+    if (intercepts) interception(client_.services()).apply(*message, annotations);
+    if (packet.qos == 2 || mark_own || intercepts || annotations.expires_at_ms != 0)
       message = message.annotated(annotations, message->traits());
   }
   if (packet.qos < 2 || !log->is_stored()) {

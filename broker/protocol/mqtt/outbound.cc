@@ -233,14 +233,19 @@ void MqttOutbound::on_puback(const mqtt::Acknowledgement& packet) {
   finish(*sent);
 }
 
-void MqttOutbound::on_pubrec(const mqtt::Acknowledgement& packet) {
+void MqttOutbound::on_pubrec(const mqtt::Acknowledgement& packet, bool resumed) {
   MqttSessionLog& log = *helpers_.log;
   MqttExactlyOnce& state = log.state();
   InFlight* const sent = find(packet.packet_id);
   if (sent == nullptr) {
-    // Otherwise it may be for a message that this connection has not sent again yet.
-    if (state.releasing.contains(packet.packet_id))
+    // In a resumed session it may be for a message that has not been sent again yet. After a
+    // PUBREL, the client would take that for a new one.
+    if (state.releasing.contains(packet.packet_id)) {
       log.reply_when_safe(mqtt::PacketType::kPubrel, packet.packet_id);
+    } else if (!resumed && !packet.failed) {
+      log.reply_when_safe(mqtt::PacketType::kPubrel, packet.packet_id,
+                          mqtt::Reason::kPacketIdentifierNotFound);
+    }
     return;
   }
   if (sent->qos != 2)
@@ -263,6 +268,8 @@ void MqttOutbound::on_pubrec(const mqtt::Acknowledgement& packet) {
 }
 
 void MqttOutbound::on_pubcomp(std::uint16_t packet_id) {
+  if (find(packet_id) != nullptr)
+    return client_.disconnect(mqtt::Reason::kProtocolError, "PUBCOMP for a message without PUBREL");
   if (helpers_.log->state().releasing.erase(packet_id) > 0) helpers_.log->changed();
 }
 

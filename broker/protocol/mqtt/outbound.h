@@ -39,7 +39,7 @@ class MqttOutbound {
                      DeliveryId first);
   void on_puback(const mqtt::Acknowledgement& packet);
   // These two need the session log.
-  void on_pubrec(const mqtt::Acknowledgement& packet);
+  void on_pubrec(const mqtt::Acknowledgement& packet, bool resumed);
   void on_pubcomp(std::uint16_t packet_id);
   // Sends what has waited, and settles what needs no acknowledgement.
   void do_work();

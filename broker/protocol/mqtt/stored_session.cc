@@ -284,13 +284,16 @@ void MqttStoredSession::add_sharing_steps(const std::string& subscription, bool 
       expiry_s = std::max(expiry_s, expiry_of_mqtt_queue(*current));
     client_.queues().ensure_shared(subscription, expiry_s);
   });
-  client_.steps().add([this, subscription, paused] {
+  client_.steps().add([this, subscription] {
     const Binding own = client_.queues().member_binding(subscription);
-    if (!client_.services().view.has_binding(own)) {
-      client_.queues().bind(own);
-      remove_stale_members(own);
-    }
-    if (!client_.interrupted()) consume(own.destination, subscription, paused);
+    if (client_.services().view.has_binding(own)) return;
+    // First, so that the messages of a subscription without members end with it.
+    remove_stale_members(own);
+    if (!client_.interrupted()) client_.queues().bind(own);
+  });
+  // Until the binding exists, the queue may be replaced.
+  client_.steps().add([this, subscription, paused] {
+    consume(mqtt_shared_queue(subscription), subscription, paused);
   });
 }
 
@@ -370,10 +373,12 @@ void MqttStoredSession::unsubscribe(std::string filter, Answer done) {
       if (client_.interrupted()) return;
       if (refusal) return done(reason_of_refusal(*refusal), refusal->text);
     }
-    for (const Binding& binding : bindings) client_.queues().unbind(binding);
-    unbind_others(filter, nullptr);
-    if (client_.interrupted()) return;
+    // The queue of a shared subscription is replaced when its last member is unbound.
     if (mqtt::is_shared(filter)) client_.session().cancel(filter, [] {});
+    client_.steps().add([this, filter, bindings] {
+      for (const Binding& binding : bindings) client_.queues().unbind(binding);
+      unbind_others(filter, nullptr);
+    });
     client_.steps().add([this, filter, done] {
       filters_.erase(filter);
       done(mqtt::Reason::kSuccess, {});

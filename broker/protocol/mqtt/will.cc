@@ -8,6 +8,7 @@
 #include "broker/codec/mqtt/properties.h"
 #include "broker/message/mqtt_message.h"
 #include "broker/protocol/mqtt/inbound.h"
+#include "broker/session/interception.h"
 
 namespace ringtail::broker {
 
@@ -44,6 +45,7 @@ bool MqttWill::is_permitted() {
 // Its expiry interval counts from when it is published.
 AuthorisedMessage MqttWill::stamped(std::uint32_t delay_s) const {
   Annotations annotations = mqtt_annotations(client_, read_mqtt(*message_));
+  interception(client_.services()).apply(*message_, annotations);
   queue::Message::Traits traits = message_->traits();
   if (delay_s != 0) {
     traits.persistent = true;

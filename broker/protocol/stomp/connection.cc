@@ -155,10 +155,12 @@ void StompConnection::on_admission(Refusal refusal) {
   session_id_ = generate_name(services().shard.env().rng(), "session-");
   set_timeouts(2 * std::uint64_t{receive_interval_ms_}, send_interval_ms_);
   if (implicit_) return;
-  const std::string server =
-      fmt::format("{}/{}", services().config.product,
-                  services().config.product_version.empty() ? runtime::kVersion
-                                                            : services().config.product_version);
+  const runtime::Config& node = services().config;
+  // The header has no room for two versions, so it gives that of the product that it names.
+  std::string_view version =
+      node.product == "RabbitMQ" ? runtime::kRabbitVersion : runtime::kVersion;
+  if (!node.product_version.empty()) version = node.product_version;
+  const std::string server = fmt::format("{}/{}", node.product, version);
   write_frame("CONNECTED",
               {{config().hide_server_info ? "" : "server", server},
                {"session", session_id_},

@@ -239,10 +239,9 @@ void delays(Workload& w, Queue& q) {
 }
 
 void priorities(Workload& w, Queue& q) {
-  if (q.quorum) return;
-  q.arguments.set("x-max-priority", 3);
+  if (!q.quorum) q.arguments.set("x-max-priority", 3);
   q.decorators.emplace_back([&w](Message&, amqp::BasicProperties& properties) {
-    properties.priority = static_cast<std::uint8_t>(w.scenario.between(0, 3));
+    properties.priority = static_cast<std::uint8_t>(w.scenario.between(0, 7));
   });
 }
 

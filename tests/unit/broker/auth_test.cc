@@ -159,8 +159,8 @@ TEST_CASE("only the mechanisms that are offered") {
   CHECK(verdict("", plain("", "guest", "guest")) == Verdict::kUnknownMechanism);
   CHECK(verdict("plain", plain("", "guest", "guest")) == Verdict::kUnknownMechanism);
   CHECK(verdict("EXTERNAL", "") == Verdict::kUnknownMechanism);
-  CHECK(offered_mechanisms({}, false) == "AMQPLAIN PLAIN");
-  CHECK(offered_mechanisms({}, true) == "AMQPLAIN PLAIN");
+  CHECK(offered_mechanisms({}, false) == "AMQPLAIN PLAIN ANONYMOUS");
+  CHECK(offered_mechanisms({}, true) == "AMQPLAIN PLAIN ANONYMOUS");
   CHECK(offered_mechanisms(with_external(), false) == "PLAIN");
   CHECK(offered_mechanisms(with_external(), true) == "PLAIN EXTERNAL");
   CHECK(attempt(with_external(), "AMQPLAIN", amqplain("guest", "guest")).verdict ==

@@ -38,6 +38,14 @@ void die(BasicProperties& properties, std::string_view queue,
                 .routing_key = key.empty() ? queue : key,
                 .seconds = kTime},
                properties);
+  // The recordings are of RabbitMQ 3.10, which lacks these.
+  for (const auto& [name, value] : {std::pair{"x-last-death-queue", queue},
+                                    {"x-last-death-exchange", exchange},
+                                    {"x-last-death-reason", death_reason_name(reason)}}) {
+    REQUIRE(properties.headers->find(name) != nullptr);
+    CHECK(properties.headers->find(name)->as_text() == value);
+    properties.headers->erase(name);
+  }
 }
 
 BasicProperties with_headers(FieldTable headers) {

@@ -230,6 +230,7 @@ void fill(Chance& chance, LetterType& letter) {
     letter.rejected = chance.coin();
   } else {
     letter.redelivered = chance.coin();
+    letter.released = chance.coin();
   }
 }
 void check(const Ack& got, const Ack& sent) {
@@ -238,6 +239,7 @@ void check(const Ack& got, const Ack& sent) {
 }
 void check(const Requeue& got, const Requeue& sent) {
   CHECK(got.redelivered == sent.redelivered);
+  CHECK(got.released == sent.released);
   CHECK(got.tokens == sent.tokens);
 }
 
@@ -336,6 +338,7 @@ void fill(Chance& chance, Deliver& letter) {
     delivery.consumer = chance.number32();
     delivery.redelivered = chance.coin();
     delivery.delivery_count = static_cast<std::uint16_t>(chance.number());
+    delivery.released_count = static_cast<std::uint16_t>(delivery.delivery_count / 2);
     delivery.token = chance.number();
     delivery.message = chance.message();
   }
@@ -346,6 +349,7 @@ void check(const Deliver& got, const Deliver& sent) {
     CHECK(got.deliveries[i].consumer == sent.deliveries[i].consumer);
     CHECK(got.deliveries[i].redelivered == sent.deliveries[i].redelivered);
     CHECK(got.deliveries[i].delivery_count == sent.deliveries[i].delivery_count);
+    CHECK(got.deliveries[i].released_count == sent.deliveries[i].released_count);
     CHECK(got.deliveries[i].token == sent.deliveries[i].token);
     check_same(got.deliveries[i].message, sent.deliveries[i].message);
   }

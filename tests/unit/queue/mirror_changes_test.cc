@@ -39,13 +39,14 @@ class Reader final : public ChangesReader {
   }
   void producer_gone(const Producer&) override {}
   void consumed() override {}
-  void came_back(std::uint64_t, std::uint16_t) override {}
+  void came_back(std::uint64_t, ReturnCount count) override { returns = count; }
   void annotated(Annotated&) override {}
   void outbox(const OutboxRun& run) override { dying.push_back(run); }
 
   std::vector<std::uint64_t> head;
   std::map<Position, store::MessageFacts> left;
   std::size_t runs = 0;
+  ReturnCount returns;
   std::uint64_t purged_up_to = 0;
   std::vector<OutboxRun> dying;
   std::vector<std::string> bodies;
@@ -131,6 +132,17 @@ TEST_CASE("changes: bodies of all sizes arrive, and the writer keeps no block fo
     CHECK(reader.bodies == bodies);
     CHECK(in_use() - before < 8192);
   }
+}
+
+TEST_CASE("changes: released deliveries are counted above the requeues") {
+  ChangesWriter writer;
+  writer.came_back(7, {.times = 3, .released = 2});
+  const ringtail::gm::Entry entry = writer.finish(8, 0, 1);
+  CHECK(ringtail::runtime::as_text(entry.changes.span()).substr(4) == "\x06\x07\x83\x80\x08");
+  Reader reader;
+  REQUIRE(read_changes(entry, reader));
+  CHECK(reader.returns.times == 3);
+  CHECK(reader.returns.released == 2);
 }
 
 TEST_CASE("changes: dead letters on their way") {

@@ -23,7 +23,7 @@ namespace {
 // What is out of memory lies in a map, as segments would hold it.
 class DelayedQueue {
  public:
-  explicit DelayedQueue(unsigned seed) : random_(seed), state_(0, true) {}
+  explicit DelayedQueue(unsigned seed) : random_(seed), state_(0, Ordering::kByTime) {}
 
   void step() {
     const auto dice = random_() % 100;
@@ -184,7 +184,7 @@ TEST_CASE("schedule: order, terms and counts, whatever is out of memory") {
 TEST_CASE("schedule: large messages leave memory though many small ones wait") {
   constexpr std::uint64_t kBody = 100'000;
   constexpr HeadLimit kKeep{1000, 10 * kBody};
-  QueueState state(0, true);
+  QueueState state(0, Ordering::kByTime);
   const std::string large(kBody, 'x');
   for (std::uint64_t number = 1; number <= 3000; ++number) {
     const bool is_large = number % 30 == 0;
@@ -203,7 +203,7 @@ TEST_CASE("schedule: large messages leave memory though many small ones wait") {
 }
 
 TEST_CASE("schedule: what does not come back is given up") {
-  QueueState state(0, true);
+  QueueState state(0, Ordering::kByTime);
   for (std::uint64_t number = 1; number <= 10; ++number) {
     state.push(make_message("abc"), Terms::expiring_at(100 - number), 0);
   }
