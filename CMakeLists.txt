@@ -78,11 +78,20 @@ function(ringtail_unity_groups target)
       set(group services)
     elseif(path MATCHES "^broker/(definitions/|[a-z_]+\\.cc)")
       set(group startup)
-    elseif(path MATCHES "^broker/http/(metrics/|routes/queues)")
-      # Names in routes/queues.cc clash with routes/exchanges.cc, in queue_rows.cc with metrics.
-      set(group http)
-    elseif(path MATCHES "^broker/http/queue_rows")
-      set(group routes)
+    elseif(path MATCHES "^broker/http/(history|metrics)/")
+      set(group statistics)
+    elseif(path MATCHES "^broker/runtime/(log|os|text)/")
+      set(group runtime)
+    elseif(path MATCHES "^cluster/metadata/")
+      set(group metadata)
+    elseif(path MATCHES "^queue/(classic|delivery)/")
+      set(group queue)  # the compiler inlines along the path of a message
+    elseif(path MATCHES "^queue/replica/")
+      set(group mirror)
+    elseif(path MATCHES "^queue/store/")
+      set(group store)
+    elseif(path MATCHES "^tools/ctl/offline/")
+      set(group ctl)
     else()
       cmake_path(GET source PARENT_PATH directory)
       cmake_path(GET directory FILENAME group)
@@ -128,7 +137,8 @@ function(ringtail_layer name)
   ringtail_unity_groups(${name})
 endfunction()
 
-ringtail_layer(rt_runtime DIRS broker/runtime broker/runtime/tls broker/runtime/uv
+ringtail_layer(rt_runtime DIRS broker/runtime broker/runtime/config broker/runtime/log
+                    broker/runtime/os broker/runtime/text broker/runtime/tls broker/runtime/uv
                USES PkgConfig::UV PkgConfig::PCRE2 PkgConfig::DEFLATE OpenSSL::SSL OpenSSL::Crypto fmt::fmt spdlog::spdlog
                     Boost::headers cxxopts::cxxopts Threads::Threads)
 if(use_mimalloc)
@@ -149,24 +159,28 @@ if(RINGTAIL_SANITIZE STREQUAL "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   target_compile_options(rt_http_client PUBLIC -Wno-tsan)
 endif()
 ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
-ringtail_layer(rt_cluster DIRS cluster cluster/metadata cluster/raft
+ringtail_layer(rt_cluster DIRS cluster cluster/link cluster/metadata cluster/metadata/placement
+                    cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
-ringtail_layer(rt_queue DIRS queue queue/mirror queue/store USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
+ringtail_layer(rt_queue DIRS queue queue/classic queue/delivery queue/mirror queue/replica
+                    queue/store queue/store/deleted queue/store/journal
+               USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
 ringtail_layer(rt_message DIRS broker/codec/amqp10 broker/codec/mqtt broker/codec/stomp broker/message
                USES rt_amqp rt_queue nlohmann_json::nlohmann_json)
 ringtail_layer(rt_broker DIRS broker broker/auth broker/auth_backends broker/bridge
                     broker/definitions broker/federation
-                    broker/http broker/http/metrics broker/http/routes broker/move broker/mqtt_cluster
+                    broker/http broker/http/history broker/http/metrics broker/http/routes
+                    broker/http/transport broker/http/views broker/move broker/mqtt_cluster
                     broker/protocol/amqp091 broker/protocol/amqp10 broker/protocol/mqtt
                     broker/protocol/stomp broker/protocol/websocket
-                    broker/queue_client broker/routing broker/session
+                    broker/queue_client broker/routing broker/session broker/session/connection
                     broker/shard broker/shovel broker/topology
                USES rt_message rt_cluster rt_http_client rt_runtime PkgConfig::PROMETHEUS
                     PkgConfig::LDAP ${WSLAY_LIBRARY})
 
 # The page for browsers, into share/page beside the programs: the one thing that is built from
 # packages of a network, and that may be missing (tools/page.sh).
-file(GLOB page_sources CONFIGURE_DEPENDS broker/http/page/*)
+file(GLOB_RECURSE page_sources CONFIGURE_DEPENDS broker/http/page/*)
 add_custom_command(
   OUTPUT share/page/index.html
   COMMAND ${CMAKE_SOURCE_DIR}/tools/page.sh ${CMAKE_BINARY_DIR}
@@ -194,7 +208,8 @@ add_dependencies(ringtail raft_check)
 ringtail_layer(rt_perf DIRS tools/perf USES rt_amqp rt_runtime)
 ringtail_program(ringtail-perf tools/perf/main.cc rt_perf)
 
-ringtail_layer(rt_ctl DIRS tools/ctl tools/ctl/backup tools/ctl/migrate
+ringtail_layer(rt_ctl DIRS tools/ctl tools/ctl/backup tools/ctl/commands tools/ctl/migrate
+                    tools/ctl/offline
                USES rt_runtime rt_message rt_http_client rt_cluster)
 ringtail_program(ringtailctl tools/ctl/main.cc rt_ctl)
 if(CMAKE_BUILD_TYPE STREQUAL "Release")

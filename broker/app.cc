@@ -5,7 +5,7 @@
 #include <future>
 #include <utility>
 
-#include "broker/runtime/log_output.h"
+#include "broker/runtime/log/log_output.h"
 #include "broker/runtime/uv/uv_service.h"
 #include "broker/runtime/uv/uv_side_env.h"
 #include "broker/runtime/version.h"

@@ -16,7 +16,7 @@
 #include "broker/http/local_door.h"
 #include "broker/http/server.h"
 #include "broker/node.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/uv/uv_signals.h"
 
 namespace ringtail::broker {

@@ -5,7 +5,7 @@
 #include "broker/auth/passwords.h"
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/message/json_table.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/topology/cluster_name.h"
 
 namespace ringtail::broker {

@@ -11,7 +11,7 @@
 #include "broker/control_options.h"
 #include "broker/definitions/definitions_loader.h"
 #include "broker/definitions/vhost_defaults.h"
-#include "broker/http/listen_socket.h"
+#include "broker/http/transport/listen_socket.h"
 #include "broker/runtime/tls/tls_reloader.h"
 #include "broker/shovel/static_shovel.h"
 

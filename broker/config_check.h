@@ -1,7 +1,7 @@
 // Checks of a configuration beyond its syntax.
 #pragma once
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/status.h"
 
 namespace ringtail::broker {

@@ -1,7 +1,7 @@
 // What a configuration and a data directory say of a node's place in its cluster.
 #pragma once
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "cluster/control_plane.h"
 #include "cluster/data_directory.h"
 

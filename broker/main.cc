@@ -6,11 +6,11 @@
 
 #include "broker/app.h"
 #include "broker/config_check.h"
-#include "broker/runtime/allocator.h"
-#include "broker/runtime/config.h"
-#include "broker/runtime/descriptors.h"
-#include "broker/runtime/log_output.h"
-#include "broker/runtime/process.h"
+#include "broker/runtime/config/config.h"
+#include "broker/runtime/log/log_output.h"
+#include "broker/runtime/os/allocator.h"
+#include "broker/runtime/os/descriptors.h"
+#include "broker/runtime/os/process.h"
 
 namespace {
 

@@ -9,10 +9,10 @@
 
 #include "broker/auth_backends/backend_workers.h"
 #include "broker/boot.h"
+#include "broker/http/history/traffic_history.h"
 #include "broker/http/server.h"
 #include "broker/http/shard_gateway.h"
-#include "broker/http/traffic_history.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/mailbox.h"
 #include "broker/runtime/status.h"
 #include "broker/runtime/uv/uv_shard.h"
@@ -23,7 +23,7 @@
 #include "broker/shard/memory_monitor.h"
 #include "cluster/control_plane.h"
 #include "cluster/data_directory.h"
-#include "cluster/message_bus.h"
+#include "cluster/link/message_bus.h"
 
 namespace ringtail::broker {
 

@@ -2,10 +2,10 @@
 // it.
 #include <algorithm>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "cluster/control.pb.h"
 #include "cluster/control_plane.h"
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 
 namespace ringtail::cluster {
 

@@ -1,7 +1,7 @@
 // The messages of a ControlBus, by number; they never change their meaning (docs/FORMATS.md).
 #pragma once
 
-#include "cluster/control_bus.h"
+#include "cluster/link/control_bus.h"
 
 namespace ringtail::cluster {
 

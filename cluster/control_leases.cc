@@ -4,7 +4,7 @@
 #include <cmath>
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "cluster/control.pb.h"
 #include "cluster/control_kinds.h"
 #include "cluster/control_plane.h"

@@ -2,12 +2,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "cluster/control.pb.h"
 #include "cluster/control_kinds.h"
 #include "cluster/control_plane.h"
 #include "cluster/data_directory.h"
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 #include "cluster/metadata/commands_codec.h"
 
 namespace ringtail::cluster {

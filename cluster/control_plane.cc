@@ -5,10 +5,10 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/limits.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "cluster/control_kinds.h"
 #include "cluster/data_directory.h"
-#include "cluster/metadata/node_removal.h"
+#include "cluster/metadata/placement/node_removal.h"
 #include "cluster/raft_files.h"
 
 namespace ringtail::cluster {

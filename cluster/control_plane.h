@@ -27,7 +27,7 @@
 #include "cluster/disk_watchdog.h"
 #include "cluster/formation.h"
 #include "cluster/identity.h"
-#include "cluster/link_hub.h"
+#include "cluster/link/link_hub.h"
 #include "cluster/liveness.h"
 #include "cluster/membership.h"
 #include "cluster/metadata/owner.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "broker/runtime/local_socket.h"
+#include "broker/runtime/os/local_socket.h"
 
 namespace ringtail::cluster {
 

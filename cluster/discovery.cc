@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "cluster/control.pb.h"
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 
 namespace ringtail::cluster {
 

@@ -15,7 +15,7 @@
 
 #include "broker/runtime/lifeline.h"
 #include "broker/runtime/shard.h"
-#include "cluster/control_bus.h"
+#include "cluster/link/control_bus.h"
 #include "cluster/membership.h"
 
 namespace ringtail::cluster {

@@ -4,7 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "cluster/raft_files.h"
 
 namespace ringtail::cluster {

@@ -19,10 +19,10 @@
 #include <vector>
 
 #include "broker/runtime/lifeline.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/shard.h"
-#include "cluster/control_bus.h"
 #include "cluster/discovery.h"
+#include "cluster/link/control_bus.h"
 #include "cluster/membership.h"
 #include "cluster/quiet_log.h"
 

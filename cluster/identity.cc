@@ -6,8 +6,8 @@
 
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/checksum.h"
-#include "broker/runtime/log.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/log/log.h"
+#include "broker/runtime/text/parse_number.h"
 
 namespace ringtail::cluster {
 

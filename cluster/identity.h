@@ -10,7 +10,7 @@
 #include "broker/runtime/disk.h"
 #include "broker/runtime/feature_level.h"
 #include "broker/runtime/rng.h"
-#include "cluster/link_identity.h"
+#include "cluster/link/link_identity.h"
 
 namespace ringtail::cluster {
 

@@ -4,7 +4,7 @@
 
 #include "broker/runtime/feature_level.h"
 #include "cluster/control.pb.h"
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 
 namespace ringtail::cluster {
 

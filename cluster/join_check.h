@@ -12,7 +12,7 @@
 
 #include "broker/runtime/lifeline.h"
 #include "broker/runtime/shard.h"
-#include "cluster/link_hub.h"
+#include "cluster/link/link_hub.h"
 #include "cluster/membership.h"
 
 namespace ringtail::cluster {

@@ -4,7 +4,7 @@
 
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/checksum.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "cluster/control.pb.h"
 
 namespace ringtail::cluster {

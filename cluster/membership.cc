@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 
 namespace ringtail::cluster {
 

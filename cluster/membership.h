@@ -16,7 +16,7 @@
 #include <string>
 #include <string_view>
 
-#include "cluster/link_identity.h"
+#include "cluster/link/link_identity.h"
 #include "cluster/metadata/view.h"
 #include "cluster/raft/types.h"
 

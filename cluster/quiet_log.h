@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 
 namespace ringtail::cluster {
 

@@ -7,7 +7,7 @@
 
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/checksum.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::cluster {
 

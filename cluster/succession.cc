@@ -4,10 +4,10 @@
 #include <tuple>
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "cluster/control.pb.h"
 #include "cluster/data_directory.h"
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 #include "cluster/offline.h"
 #include "cluster/raft/snapshot_file.h"
 #include "cluster/raft_files.h"

@@ -1,5 +1,5 @@
 // What members of a ring send each other. Sessions between members keep their order and lose
-// nothing but what was under way when they ended (cluster/message_bus.h).
+// nothing but what was under way when they ended (cluster/link/message_bus.h).
 #pragma once
 
 #include <cstdint>

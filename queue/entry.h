@@ -12,6 +12,9 @@ namespace ringtail::queue {
 // that comes back goes to its place. 63 bits are used.
 using Position = std::uint64_t;
 
+// Where a message of the queue is.
+enum class Whereabouts : std::uint8_t { kWaiting, kCameBack, kHandedOut };
+
 // Sixteen bytes, because a long queue holds very many: the mark shares a word with the position.
 class Entry {
  public:

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <string>
 
-#include "queue/store/deleted_queues.h"
-#include "queue/store/deletion_writer.h"
+#include "queue/store/deleted/deleted_queues.h"
+#include "queue/store/deleted/deletion_writer.h"
 
 namespace ringtail::queue {
 

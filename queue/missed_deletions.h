@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "cluster/metadata/records.h"
-#include "queue/store/deletion_format.h"
+#include "queue/store/deleted/deletion_format.h"
 #include "queue/store/queue_store.h"
 
 namespace ringtail::queue {

@@ -16,9 +16,9 @@
 #include "broker/runtime/letter.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
+#include "queue/classic/queue_process.h"
 #include "queue/discard.h"
 #include "queue/mirror/mirror_services.h"
-#include "queue/queue_process.h"
 #include "queue/removals.h"
 
 namespace ringtail::queue {

@@ -4,11 +4,11 @@
 #include <optional>
 #include <utility>
 
-#include "broker/runtime/log.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/stray_letter.h"
+#include "broker/runtime/text/parse_number.h"
 #include "queue/missed_deletions.h"
-#include "queue/store/deletion_writer.h"
+#include "queue/store/deleted/deletion_writer.h"
 
 namespace ringtail::queue {
 

@@ -18,7 +18,7 @@
 #include "broker/runtime/status.h"
 #include "cluster/metadata/view.h"
 #include "queue/queue_registry.h"
-#include "queue/store/journal_reader.h"
+#include "queue/store/journal/journal_reader.h"
 #include "queue/store/store_shard.h"
 
 namespace ringtail::queue {

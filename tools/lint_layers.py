@@ -21,6 +21,12 @@ BROKER_FOLDERS = ["http", "definitions", "shard", "move", "federation", "shovel"
 # The codecs beside that of AMQP 0-9-1, whose helpers they use.
 CODECS = ["broker/codec/amqp10/", "broker/codec/mqtt/", "broker/codec/stomp/"]
 
+# The folders of queue/, and those that each may include beside the files directly in queue/.
+QUEUE_FOLDERS = {"store": [], "delivery": ["store"], "replica": ["store"],
+                 "classic": ["delivery", "store"],
+                 "mirror": ["classic", "replica", "delivery", "store"],
+                 "stream": ["replica", "delivery", "store"]}
+
 # Longest prefix first: the layer of a file.
 LAYERS = [
     ("broker/runtime/uv/", "runtime/uv"),
@@ -34,6 +40,7 @@ LAYERS = [
     ("broker/", "broker"),
     ("gm/", "gm"),
     ("cluster/", "cluster"),
+    *((f"queue/{folder}/", f"queue/{folder}") for folder in QUEUE_FOLDERS),
     ("queue/", "queue"),
     ("tools/perf/", "tools/perf"),
     ("tools/ctl/", "tools/ctl"),
@@ -47,9 +54,10 @@ METADATA_READING = ["cluster/metadata/view.h", "cluster/metadata/records.h",
                     "cluster/metadata/queue_options.h"]
 QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.h",
                     "queue/letters_codec.h", "queue/annotation_table.h",
-                    "queue/dead_letters.h", "queue/queue_process.h", "queue/queue_registry.h",
+                    "queue/dead_letters.h", "queue/queue_actor.h", "queue/queue_registry.h",
+                    "queue/classic/queue_process.h",
                     "queue/recovery.h", "queue/store/store_shard.h",
-                    "queue/store/deleted_queues.h", "queue/store/backup_page.h",
+                    "queue/store/deleted/deleted_queues.h", "queue/store/backup_page.h",
                     "queue/flow_facts.h"]
 MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
@@ -61,7 +69,10 @@ MAY_INCLUDE = {
     "http_client": ["broker/runtime/", "broker/http_client/"],
     "gm": ["broker/runtime/", "gm/"],
     "cluster": ["broker/runtime/", "cluster/", "gm/directory.h"],
-    "queue": ["broker/runtime/", "gm/", "queue/"] + METADATA_READING,
+    "queue": ["broker/runtime/", "gm/", "queue/", "queue/store/"] + METADATA_READING,
+    **{f"queue/{folder}": ["broker/runtime/", "gm/", "queue/", *METADATA_READING,
+                           *(f"queue/{below}/" for below in (folder, *others))]
+       for folder, others in QUEUE_FOLDERS.items()},
     **{layer: ["broker/runtime/", "broker/codec/amqp091/", *CODECS, "cluster/", "gm/directory.h",
                "broker/" if layer == "broker" else f"broker/{layer}/", *QUEUE_FOR_BROKER,
                *(f"broker/{below}/" for below in BROKER_FOLDERS[rank:])]
@@ -73,6 +84,10 @@ MAY_INCLUDE = {
 }
 # Single files that may include more, each with its reason.
 EXTRA = {
+    # They know every type of queue.
+    "queue/queue_registry.h": ["queue/classic/", "queue/mirror/"],
+    "queue/queue_registry.cc": ["queue/classic/", "queue/mirror/"],
+    "queue/letters_codec.cc": ["queue/mirror/letters.h"],
     # They choose the real world for a program.
     "broker/app.h": ["broker/runtime/uv/"],
     "broker/app.cc": ["broker/runtime/uv/"],
@@ -84,13 +99,13 @@ EXTRA = {
     "broker/auth_backends/web_service.h": ["broker/http_client/"],
     "tools/perf/main.cc": ["broker/runtime/uv/"],
     # Which queues a node that does not run has.
-    "tools/ctl/import_commands.cc": ["queue/mirror/cut_tails.h"],
-    "tools/ctl/data_directory.cc": ["cluster/offline.h"],
+    "tools/ctl/commands/import_commands.cc": ["queue/mirror/cut_tails.h"],
+    "tools/ctl/offline/data_directory.cc": ["cluster/offline.h"],
     # A restore must choose among policies exactly as a node does.
     "tools/ctl/backup/onward_routes.h": ["cluster/metadata/policies.h"],
     "tools/ctl/backup/onward_routes.cc": ["cluster/metadata/policy_rules.h"],
     # The mark that such a node is to start alone.
-    "tools/ctl/cluster_commands.cc": ["cluster/data_directory.h"],
+    "tools/ctl/commands/cluster_commands.cc": ["cluster/data_directory.h"],
 }
 
 ROOT_FOLDERS = ("broker/", "gm/", "cluster/", "queue/", "tools/", "tests/")
@@ -137,27 +152,27 @@ L1_EXEMPT = {
     "broker/http_client/": "its library brings sockets",
     "broker/auth_backends/": "its libraries block, so it has threads of its own",
     "broker/app.": "the main thread takes signals while another starts and stops the node",
-    "broker/runtime/config.cc": "parses addresses as the system does",
-    "broker/runtime/config_file.cc": "reads the configuration file",
-    "broker/runtime/descriptors.cc": "accepts for the loops and for the HTTP server alike",
-    "broker/runtime/local_socket.cc": "for the HTTP server and for ringtailctl alike",
-    "broker/runtime/machine.cc": "asks the machine for its name, cores and memory",
-    "broker/runtime/log.cc": "writes the log",
-    "broker/runtime/log_file.cc": "writes the log",
-    "broker/runtime/log_writer.": "writes the log",
-    "broker/runtime/signals_blocked.h": "for those who start threads",
-    "broker/runtime/worker_threads.cc": "has the threads for the log and for the disk",
-    "broker/runtime/process.cc": "writes the pid file, and looks whether a process runs",
-    "broker/runtime/resolver.cc": "looks names up for an operator",
+    "broker/runtime/config/config.cc": "parses addresses as the system does",
+    "broker/runtime/config/config_file.cc": "reads the configuration file",
+    "broker/runtime/os/descriptors.cc": "accepts for the loops and for the HTTP server alike",
+    "broker/runtime/os/local_socket.cc": "for the HTTP server and for ringtailctl alike",
+    "broker/runtime/os/machine.cc": "asks the machine for its name, cores and memory",
+    "broker/runtime/log/log.cc": "writes the log",
+    "broker/runtime/log/log_file.cc": "writes the log",
+    "broker/runtime/log/log_writer.": "writes the log",
+    "broker/runtime/os/signals_blocked.h": "for those who start threads",
+    "broker/runtime/os/worker_threads.cc": "has the threads for the log and for the disk",
+    "broker/runtime/os/process.cc": "writes the pid file, and looks whether a process runs",
+    "broker/runtime/os/resolver.cc": "looks names up for an operator",
     "broker/runtime/proxy_header.cc": "parses addresses as the system does",
-    "broker/runtime/text_file.cc": "reads the files that operators write",
+    "broker/runtime/os/text_file.cc": "reads the files that operators write",
     "broker/runtime/tls/tls_certificate.cc": "prints addresses as the system does",
     "broker/runtime/tls/tls_reloader.cc": "uses OpenSSL's clock, and reports to the HTTP threads",
     "tools/ctl/http_api.cc": "waits between attempts",
     "tools/ctl/migrate/system_host.cc": "takes signals, reads the clock and measures the terminal",
     "tools/ctl/backup/system.cc": "reads and writes backup files, and dates them",
     "tools/ctl/files.cc": "reads and writes definitions files",
-    "tools/ctl/data_disk.cc": "reads the files of a node that does not run",
+    "tools/ctl/offline/data_disk.cc": "reads the files of a node that does not run",
     "tools/dump/main.cc": "reads the files it is asked for",
     "tools/packaging/openssl_defaults.cc": "looks for the certificate authorities before main()",
     "tests/": "tests",

@@ -1,6 +1,6 @@
 #include "broker/auth/access_control.h"
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

@@ -15,7 +15,7 @@
 #include <utility>
 
 #include "broker/codec/amqp091/errors.h"
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 #include "cluster/metadata/view.h"
 
 namespace ringtail::broker {

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "broker/auth/principal.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/net.h"
 #include "broker/runtime/status.h"
 

@@ -7,7 +7,7 @@
 
 #include "broker/auth/auth.h"
 #include "broker/auth/passwords.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

@@ -15,7 +15,7 @@
 
 #include "broker/auth/access_control.h"
 #include "broker/auth/principal.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
 

@@ -6,7 +6,7 @@
 
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 
 namespace ringtail::broker {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/rng.h"
 #include "cluster/metadata/records.h"
 

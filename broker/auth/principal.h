@@ -9,7 +9,7 @@
 
 #include "broker/auth/token_scopes.h"
 #include "broker/codec/amqp091/errors.h"
-#include "broker/runtime/auth_config.h"
+#include "broker/runtime/config/auth_config.h"
 
 namespace ringtail::broker {
 

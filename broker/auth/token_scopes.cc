@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "broker/auth/principal.h"
-#include "broker/runtime/percent.h"
+#include "broker/runtime/text/percent.h"
 
 namespace ringtail::broker {
 

@@ -13,8 +13,8 @@
 #include "broker/auth_backends/http_backend.h"
 #include "broker/auth_backends/ldap_backend.h"
 #include "broker/auth_backends/oauth2_backend.h"
-#include "broker/runtime/text_file.h"
-#include "broker/runtime/worker_threads.h"
+#include "broker/runtime/os/text_file.h"
+#include "broker/runtime/os/worker_threads.h"
 
 namespace ringtail::broker {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "broker/auth_backends/web_service.h"
-#include "broker/runtime/text_file.h"
+#include "broker/runtime/os/text_file.h"
 
 namespace ringtail::broker {
 

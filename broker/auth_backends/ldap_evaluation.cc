@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 
 namespace ringtail::broker {
 

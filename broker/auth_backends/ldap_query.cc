@@ -6,8 +6,8 @@
 #include <span>
 
 #include "broker/auth_backends/ldap_text.h"
-#include "broker/runtime/erlang_term.h"
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/config/erlang_term.h"
+#include "broker/runtime/text/pattern.h"
 
 namespace ringtail::broker {
 

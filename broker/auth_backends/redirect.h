@@ -4,7 +4,7 @@
 #include <string_view>
 
 #include "broker/runtime/status.h"
-#include "broker/runtime/web_url.h"
+#include "broker/runtime/text/web_url.h"
 
 namespace ringtail::broker {
 

@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "broker/auth/passwords.h"
-#include "broker/runtime/token_algorithms.h"
+#include "broker/runtime/config/token_algorithms.h"
 
 namespace ringtail::broker {
 

@@ -10,7 +10,7 @@
 #include <memory>
 #include <utility>
 
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::broker {
 

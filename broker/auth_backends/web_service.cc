@@ -5,8 +5,8 @@
 #include <memory>
 
 #include "broker/auth_backends/redirect.h"
-#include "broker/runtime/base64.h"
-#include "broker/runtime/percent.h"
+#include "broker/runtime/text/base64.h"
+#include "broker/runtime/text/percent.h"
 
 namespace ringtail::broker {
 

@@ -9,7 +9,7 @@
 
 #include "broker/auth_backends/idle_pool.h"
 #include "broker/http_client/http_client.h"
-#include "broker/runtime/web_url.h"
+#include "broker/runtime/text/web_url.h"
 
 namespace ringtail::broker {
 

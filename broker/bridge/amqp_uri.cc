@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "broker/runtime/limits.h"
-#include "broker/runtime/parse_number.h"
-#include "broker/runtime/percent.h"
+#include "broker/runtime/text/parse_number.h"
+#include "broker/runtime/text/percent.h"
 
 namespace ringtail::broker {
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/tls/tls_stream.h"
 
 namespace ringtail::broker {

@@ -13,8 +13,8 @@
 #include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/definitions_item.h"
 #include "broker/federation/upstream.h"
-#include "broker/runtime/base64.h"
 #include "broker/runtime/bytes.h"
+#include "broker/runtime/text/base64.h"
 #include "broker/topology/argument_warnings.h"
 #include "cluster/metadata/policy_rules.h"
 

@@ -6,7 +6,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/route_table.h"
 #include "broker/runtime/bytes.h"
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 #include "broker/topology/queue_arguments.h"
 #include "cluster/metadata/policy_rules.h"
 

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "broker/runtime/text_file.h"
+#include "broker/runtime/os/text_file.h"
 
 namespace ringtail::broker {
 

@@ -11,7 +11,7 @@
 #include "broker/definitions/bridge_parameters.h"
 #include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/vhost_defaults.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/definition_budget.h"
 #include "broker/topology/queue_arguments.h"

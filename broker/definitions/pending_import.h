@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "broker/definitions/definitions.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/topology/declarations.h"
 
 namespace ringtail::broker {

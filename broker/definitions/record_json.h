@@ -8,7 +8,7 @@
 
 #include "broker/definitions/definitions_names.h"
 #include "broker/message/json_table.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 #include "cluster/metadata/policy_rules.h"
 #include "cluster/metadata/records.h"
 

@@ -5,8 +5,8 @@
 
 #include "broker/auth/passwords.h"
 #include "broker/definitions/definitions_checks.h"
-#include "broker/runtime/log.h"
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/log/log.h"
+#include "broker/runtime/text/pattern.h"
 #include "broker/shard/broker_shard.h"
 #include "cluster/metadata/policy_rules.h"
 

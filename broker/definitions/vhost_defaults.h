@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/status.h"
 #include "cluster/metadata/commands.h"
 

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "broker/routing/stable_hash.h"
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 
 namespace ringtail::broker {
 

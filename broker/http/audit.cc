@@ -5,7 +5,7 @@
 
 #include <variant>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "cluster/metadata/policy_rules.h"
 
 namespace ringtail::broker::http {

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "broker/http/call.h"
-#include "broker/http/message.h"
+#include "broker/http/transport/message.h"
 #include "cluster/metadata/commands.h"
 
 namespace ringtail::broker::http {

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <span>
 
-#include "broker/http/limits.h"
+#include "broker/http/transport/limits.h"
 #include "broker/message/json_table.h"
 #include "broker/shard/broker_shard.h"
 

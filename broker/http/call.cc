@@ -4,10 +4,10 @@
 
 #include "broker/codec/amqp091/errors.h"
 #include "broker/http/audit.h"
-#include "broker/http/limits.h"
 #include "broker/http/listing.h"
-#include "broker/http/pace.h"
-#include "broker/runtime/gzip.h"
+#include "broker/http/transport/limits.h"
+#include "broker/http/transport/pace.h"
+#include "broker/runtime/text/gzip.h"
 #include "broker/shard/broker_shard.h"
 #include "cluster/metadata/commands_codec.h"
 

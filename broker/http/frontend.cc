@@ -12,10 +12,10 @@
 #include <system_error>
 #include <utility>
 
-#include "broker/runtime/descriptors.h"
 #include "broker/runtime/limits.h"
-#include "broker/runtime/local_socket.h"
-#include "broker/runtime/signals_blocked.h"
+#include "broker/runtime/os/descriptors.h"
+#include "broker/runtime/os/local_socket.h"
+#include "broker/runtime/os/signals_blocked.h"
 
 namespace ringtail::broker::http {
 

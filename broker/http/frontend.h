@@ -7,8 +7,8 @@
 #include <thread>
 #include <vector>
 
-#include "broker/http/certificate.h"
-#include "broker/http/http_connection.h"
+#include "broker/http/transport/certificate.h"
+#include "broker/http/transport/http_connection.h"
 
 namespace ringtail::broker::http {
 

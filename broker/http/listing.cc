@@ -7,8 +7,8 @@
 #include <numeric>
 #include <optional>
 
-#include "broker/runtime/parse_number.h"
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/parse_number.h"
+#include "broker/runtime/text/pattern.h"
 
 namespace ringtail::broker::http {
 

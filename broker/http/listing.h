@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/http/message.h"
+#include "broker/http/transport/message.h"
 #include "broker/message/json_table.h"
 
 namespace ringtail::broker::http {

@@ -8,7 +8,7 @@
 
 #include <string>
 
-#include "broker/runtime/local_socket.h"
+#include "broker/runtime/os/local_socket.h"
 
 namespace ringtail::broker::http {
 

@@ -9,8 +9,8 @@
 #include <iterator>
 
 #include "broker/auth/passwords.h"
-#include "broker/runtime/base64.h"
 #include "broker/runtime/check.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::broker::http {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 
 #include "broker/codec/amqp091/errors.h"
-#include "broker/http/queue_rows.h"
+#include "broker/http/views/queue_rows.h"
 #include "cluster/metadata/queue_options.h"
 
 namespace ringtail::broker::http {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "broker/http/cluster_nodes.h"
+#include "broker/http/views/cluster_nodes.h"
 
 namespace ringtail::broker::http {
 

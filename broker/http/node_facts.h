@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 namespace ringtail::broker::http {
 

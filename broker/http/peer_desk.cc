@@ -1,7 +1,7 @@
 #include "broker/http/peer_desk.h"
 
-#include "broker/http/limits.h"
-#include "broker/http/pace.h"
+#include "broker/http/transport/limits.h"
+#include "broker/http/transport/pace.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {

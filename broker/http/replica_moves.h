@@ -5,9 +5,9 @@
 
 #include "broker/http/body.h"
 #include "broker/http/call.h"
-#include "broker/http/cluster_nodes.h"
+#include "broker/http/views/cluster_nodes.h"
 #include "broker/message/json_table.h"
-#include "cluster/metadata/move_schedule.h"
+#include "cluster/metadata/placement/move_schedule.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker::http {

@@ -7,9 +7,9 @@
 #include <exception>
 #include <utility>
 
-#include "broker/http/cors.h"
-#include "broker/http/multipart.h"
-#include "broker/runtime/gzip.h"
+#include "broker/http/transport/cors.h"
+#include "broker/http/transport/multipart.h"
+#include "broker/runtime/text/gzip.h"
 
 namespace ringtail::broker::http {
 

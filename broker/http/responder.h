@@ -4,9 +4,9 @@
 
 #include <string>
 
-#include "broker/http/request_reader.h"
 #include "broker/http/router.h"
-#include "broker/runtime/config.h"
+#include "broker/http/transport/request_reader.h"
+#include "broker/runtime/config/config.h"
 
 namespace ringtail::broker::http {
 

@@ -9,9 +9,9 @@
 #include "broker/http/app_control.h"
 #include "broker/http/audit.h"
 #include "broker/http/node_alias.h"
-#include "broker/runtime/gzip.h"
 #include "broker/runtime/limits.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
+#include "broker/runtime/text/gzip.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {

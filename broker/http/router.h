@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "broker/http/call.h"
-#include "broker/http/limits.h"
 #include "broker/http/login.h"
-#include "broker/http/message.h"
+#include "broker/http/transport/limits.h"
+#include "broker/http/transport/message.h"
 #include "broker/shard/peer_calls.h"
 
 namespace ringtail::broker::http {

@@ -5,16 +5,16 @@
 #include <thread>
 
 #include "broker/http/app_control.h"
-#include "broker/http/certificate.h"
 #include "broker/http/frontend.h"
-#include "broker/http/limits.h"
-#include "broker/http/listen_socket.h"
 #include "broker/http/peer_desk.h"
 #include "broker/http/responder.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/any_port.h"
-#include "broker/runtime/log.h"
-#include "broker/runtime/signals_blocked.h"
+#include "broker/http/transport/certificate.h"
+#include "broker/http/transport/limits.h"
+#include "broker/http/transport/listen_socket.h"
+#include "broker/runtime/log/log.h"
+#include "broker/runtime/os/any_port.h"
+#include "broker/runtime/os/signals_blocked.h"
 
 namespace ringtail::broker::http {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/runtime/auth_config.h"
+#include "broker/runtime/config/auth_config.h"
 #include "broker/runtime/status.h"
 
 namespace ringtail::http_client {

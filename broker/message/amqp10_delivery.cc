@@ -15,7 +15,7 @@
 #include "broker/message/container.h"
 #include "broker/message/interceptors.h"
 #include "broker/message/mqtt_message.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 
 namespace ringtail::broker {
 

@@ -9,8 +9,8 @@
 
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/runtime/limits.h"
-#include "broker/runtime/parse_number.h"
-#include "broker/runtime/percent.h"
+#include "broker/runtime/text/parse_number.h"
+#include "broker/runtime/text/percent.h"
 
 namespace ringtail::broker {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <utility>
 
-#include "broker/runtime/base64.h"
 #include "broker/runtime/status.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::broker {
 

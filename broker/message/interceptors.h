@@ -6,7 +6,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/message/annotations.h"
-#include "broker/runtime/protocols.h"
+#include "broker/runtime/config/protocols.h"
 #include "queue/message.h"
 
 namespace ringtail::broker {

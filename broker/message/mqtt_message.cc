@@ -11,7 +11,7 @@
 #include "broker/message/amqp10_message.h"
 #include "broker/message/amqp10_values.h"
 #include "broker/message/container.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 
 namespace ringtail::broker {
 

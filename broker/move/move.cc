@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "broker/message/redrive.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

@@ -7,7 +7,7 @@
 #include "broker/queue_client/queue_calls.h"
 #include "broker/session/alarms.h"
 #include "cluster/metadata/view.h"
-#include "queue/store/deleted_queues.h"
+#include "queue/store/deleted/deleted_queues.h"
 
 namespace ringtail::broker {
 

@@ -6,7 +6,7 @@
 #include "broker/auth/auth.h"
 #include "broker/codec/mqtt/topics.h"
 #include "broker/message/mqtt_message.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/memory_gauge.h"
 #include "queue/queue_registry.h"
 

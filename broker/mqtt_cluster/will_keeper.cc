@@ -5,7 +5,7 @@
 
 #include "broker/auth/auth.h"
 #include "broker/message/container.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/session/client_limits.h"
 #include "broker/session/mqtt_queues.h"
 

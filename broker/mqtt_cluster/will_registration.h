@@ -11,7 +11,7 @@
 #include <string_view>
 
 #include "broker/mqtt_cluster/letters.h"
-#include "broker/session/client_connection.h"
+#include "broker/session/connection/client_connection.h"
 #include "broker/session/mqtt_queues.h"
 
 namespace ringtail::broker {

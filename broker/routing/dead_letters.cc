@@ -12,7 +12,7 @@
 #include "broker/message/death.h"
 #include "broker/message/mqtt_message.h"
 #include "broker/routing/delayed_messages.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

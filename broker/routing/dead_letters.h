@@ -2,7 +2,7 @@
 // message around the old body: its headers tell of the death (death.h), it has no expiration any
 // more, everything else stays as the publisher made it. It is routed from the queue's dead letter
 // exchange, under the queue's dead letter routing key or the keys it had (BCC included). The queue
-// sees to it that what it reaches gets it (queue/outbox.h).
+// sees to it that what it reaches gets it (queue/classic/outbox.h).
 //
 // The queue of an exchange that delays drops nothing: what it lets go is due (delayed_messages.h),
 // and is routed from that exchange as if it was published now.

@@ -1,7 +1,7 @@
 // A message on its way through the queue of an exchange that delays (cluster/metadata/records.h).
 // While it waits it is persistent, whatever its publisher said, and its expiration is its delay;
 // its bytes stay as they came. When it is due that queue lets it go as a dead letter
-// (queue/outbox.h).
+// (queue/classic/outbox.h).
 #pragma once
 
 #include <cstdint>

@@ -9,7 +9,7 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/routing/command_events.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

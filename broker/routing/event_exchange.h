@@ -12,7 +12,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/queue_client/queue_publisher.h"
 #include "broker/routing/route_table.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "cluster/metadata/commands.h"
 
 namespace ringtail::broker {

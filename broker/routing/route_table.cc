@@ -7,7 +7,7 @@
 #include "broker/routing/exchange.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

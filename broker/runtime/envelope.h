@@ -1,5 +1,5 @@
 // How a letter crosses to another node. The folder that owns a kind of letters registers how they
-// are written and read; the peer links (cluster/peer_link.h) know none of them.
+// are written and read; the peer links (cluster/link/peer_link.h) know none of them.
 #pragma once
 
 #include <cstdint>

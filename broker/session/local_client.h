@@ -9,7 +9,7 @@
 #include <string>
 #include <string_view>
 
-#include "broker/session/client_connection.h"
+#include "broker/session/connection/client_connection.h"
 #include "broker/session/session.h"
 
 namespace ringtail::broker {

@@ -5,7 +5,7 @@
 #include "broker/auth/external_permissions.h"
 #include "broker/runtime/check.h"
 #include "broker/runtime/stray_letter.h"
-#include "broker/session/connection_registry.h"
+#include "broker/session/connection/connection_registry.h"
 #include "broker/session/direct_reply.h"
 
 namespace ringtail::broker {

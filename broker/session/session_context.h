@@ -4,7 +4,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "broker/session/client_connection.h"
+#include "broker/session/connection/client_connection.h"
 #include "broker/session/services.h"
 #include "broker/session/session_events.h"
 

@@ -6,7 +6,7 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/message/container.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

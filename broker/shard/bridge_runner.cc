@@ -5,7 +5,7 @@
 #include "broker/federation/federated_exchange.h"
 #include "broker/federation/federated_queue.h"
 #include "broker/routing/stable_hash.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shovel/shovel.h"
 #include "broker/shovel/static_shovel.h"

@@ -5,7 +5,7 @@
 #include "broker/protocol/mqtt/connection.h"
 #include "broker/protocol/stomp/connection.h"
 #include "broker/protocol/websocket/websocket_stream.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/proxy_stream.h"
 
 namespace ringtail::broker {

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/shard/broker_shard.h"
-#include "queue/store/deleted_queues.h"
+#include "queue/store/deleted/deleted_queues.h"
 
 namespace ringtail::broker {
 

@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <span>
 
-#include "broker/runtime/any_port.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
+#include "broker/runtime/os/any_port.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/client_intake.h"
 

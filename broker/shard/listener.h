@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/net.h"
 #include "broker/runtime/shard.h"
 #include "broker/runtime/status.h"

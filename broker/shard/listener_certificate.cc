@@ -1,6 +1,6 @@
 #include "broker/shard/listener_certificate.h"
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/shard/client_intake.h"
 
 namespace ringtail::broker {

@@ -7,7 +7,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/shard.h"
 #include "broker/runtime/status.h"
 #include "broker/runtime/timer.h"

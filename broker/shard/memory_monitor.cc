@@ -2,9 +2,9 @@
 
 #include <algorithm>
 
-#include "broker/runtime/allocator.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/memory_gauge.h"
+#include "broker/runtime/os/allocator.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker {

@@ -10,7 +10,7 @@
 
 #include "broker/bridge/settings_reader.h"
 #include "broker/message/expiration.h"
-#include "broker/runtime/percent.h"
+#include "broker/runtime/text/percent.h"
 
 namespace ringtail::broker {
 

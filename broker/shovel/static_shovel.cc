@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "broker/bridge/settings_reader.h"
-#include "broker/runtime/erlang_term.h"
+#include "broker/runtime/config/erlang_term.h"
 
 namespace ringtail::broker {
 

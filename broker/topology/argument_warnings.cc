@@ -11,7 +11,7 @@
 
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

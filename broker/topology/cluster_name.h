@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "cluster/metadata/view.h"
 
 namespace ringtail::broker {

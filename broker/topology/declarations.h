@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "broker/codec/amqp091/errors.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker {

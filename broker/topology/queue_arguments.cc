@@ -10,7 +10,7 @@
 #include "broker/runtime/bytes.h"
 #include "broker/topology/channel_names.h"
 #include "broker/topology/mirror_arguments.h"
-#include "cluster/metadata/quorum_group.h"
+#include "cluster/metadata/placement/quorum_group.h"
 
 namespace ringtail::broker {
 

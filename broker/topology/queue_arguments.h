@@ -21,7 +21,7 @@
 #include <string_view>
 
 #include "broker/codec/amqp091/errors.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/status.h"
 #include "cluster/metadata/queue_options.h"
 #include "cluster/metadata/records.h"

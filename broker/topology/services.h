@@ -7,7 +7,7 @@
 #include "broker/routing/event_exchange.h"
 #include "broker/routing/recent_history.h"
 #include "broker/routing/route_table.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/service.h"
 

@@ -5,7 +5,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/limits.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/stray_letter.h"
 #include "cluster/metadata/snapshot_check.h"
 #include "cluster/metadata/transient.h"

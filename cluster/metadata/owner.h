@@ -58,7 +58,7 @@ class LifeWatcher {
 inline constexpr std::size_t kPreparedQueues = 1000;
 
 // The commands that share an entry of the log; a larger command is an entry by itself. Just below
-// the size from which a message between nodes counts as bulk (cluster/link_limits.h).
+// the size from which a message between nodes counts as bulk (cluster/link/link_limits.h).
 inline constexpr std::size_t kProposalBytes = std::size_t{60} * 1024;
 // A node submits no further entry while this much is not yet applied.
 inline constexpr std::size_t kProposalBytesUnderWay = std::size_t{2} * 1024 * 1024;

@@ -15,7 +15,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 #include "cluster/metadata/access_records.h"
 #include "cluster/metadata/records.h"
 

@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 
 namespace ringtail::cluster::metadata {
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <vector>
 
-#include "cluster/metadata/move_schedule.h"
+#include "cluster/metadata/placement/move_schedule.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::cluster::metadata {

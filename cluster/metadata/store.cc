@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
-#include "cluster/metadata/link_owners.h"
+#include "cluster/metadata/placement/link_owners.h"
 #include "cluster/metadata/store_state.h"
 
 namespace ringtail::cluster::metadata {

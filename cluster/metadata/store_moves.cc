@@ -6,7 +6,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/metadata/move_rules.h"
+#include "cluster/metadata/placement/move_rules.h"
 #include "cluster/metadata/store_state.h"
 
 namespace ringtail::cluster::metadata {

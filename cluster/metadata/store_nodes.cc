@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "cluster/metadata/former_replicas.h"
-#include "cluster/metadata/node_removal.h"
+#include "cluster/metadata/placement/node_removal.h"
 #include "cluster/metadata/store_state.h"
 
 namespace ringtail::cluster::metadata {

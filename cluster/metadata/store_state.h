@@ -17,8 +17,8 @@
 
 #include "broker/runtime/parted.h"
 #include "cluster/metadata/access_records.h"
-#include "cluster/metadata/mirror_placement.h"
-#include "cluster/metadata/move_schedule.h"
+#include "cluster/metadata/placement/mirror_placement.h"
+#include "cluster/metadata/placement/move_schedule.h"
 #include "cluster/metadata/policies.h"
 #include "cluster/metadata/store.h"
 

@@ -4,8 +4,8 @@
 #include <utility>
 
 #include "cluster/metadata/former_replicas.h"
-#include "cluster/metadata/mirror_placement.h"
-#include "cluster/metadata/quorum_group.h"
+#include "cluster/metadata/placement/mirror_placement.h"
+#include "cluster/metadata/placement/quorum_group.h"
 #include "cluster/metadata/store_state.h"
 
 namespace ringtail::cluster::metadata {

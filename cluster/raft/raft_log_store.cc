@@ -8,7 +8,7 @@
 #include "broker/runtime/buggify.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::cluster::raft {
 

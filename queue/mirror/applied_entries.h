@@ -5,7 +5,7 @@
 
 #include "broker/runtime/fifo.h"
 #include "gm/entry.h"
-#include "queue/store/journal.h"
+#include "queue/store/journal/journal.h"
 
 namespace ringtail::queue {
 

@@ -10,7 +10,8 @@
 //             | 5:octet                                            ; somebody consumes, or did
 //             | 6:octet number:varint times:varint        ; came back: ReturnCount::encoded()
 //             | 7:octet outbox                                     ; dead letters on their way
-//             | 8:octet annotated                                  ; queue/store/journal_format.h
+//             | 8:octet annotated                                  ;
+//             queue/store/journal/journal_format.h
 //   producer  = node:varint process:varint shard:varint actor:varint
 //   outbox    = reason:octet first:varint targets:varint (qid:varint name:short-string)*
 //               count:varint (position:varint)*
@@ -48,8 +49,8 @@ struct Producer {
   std::uint64_t process = 0;
   friend auto operator<=>(const Producer&, const Producer&) = default;
 
-  // Or a queue, of its dead letters (queue/outbox.h): it has no place, and its numbers go on
-  // wherever its master is.
+  // Or a queue, of its dead letters (queue/classic/outbox.h): it has no place, and its numbers go
+  // on wherever its master is.
   static Producer of_queue(runtime::Qid qid) {
     return {{runtime::NodeId{}, runtime::ShardId{}, runtime::ActorId{qid.value}}, 0};
   }
@@ -103,7 +104,7 @@ class ChangesWriter {
   void consumed();
   void came_back(std::uint64_t number, ReturnCount count);
   void annotated(const Annotated& annotated);
-  // Messages are on their way to other queues (queue/outbox.h).
+  // Messages are on their way to other queues (queue/classic/outbox.h).
   void outbox(const OutboxRun& run);
 
   bool empty() const { return changes_.empty() && removed_.empty(); }

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
-#include "queue/priorities.h"
+#include "broker/runtime/log/log.h"
+#include "queue/classic/priorities.h"
 
 namespace ringtail::queue {
 

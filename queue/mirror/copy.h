@@ -18,8 +18,8 @@
 #include "queue/mirror/master_clock.h"
 #include "queue/mirror/mirror_services.h"
 #include "queue/mirror/outbox_table.h"
-#include "queue/mirror/producers.h"
 #include "queue/mirror/retained_replica.h"
+#include "queue/replica/producers.h"
 
 namespace ringtail::queue {
 

@@ -6,9 +6,9 @@
 #include <deque>
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "queue/store/format_parts.h"
-#include "queue/store/journal_format.h"
+#include "queue/store/journal/journal_format.h"
 
 namespace ringtail::queue {
 

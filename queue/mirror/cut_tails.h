@@ -6,8 +6,8 @@
 //   cut = "RTCUTTL1" version:long epoch:longlong time:longlong vhost-size:short vhost
 //         name-size:short name crc:long journal
 //
-// `time` is in milliseconds since 1970. The journal (queue/store/journal_format.h) has number 0 and
-// one batch of publish records.
+// `time` is in milliseconds since 1970. The journal (queue/store/journal/journal_format.h) has
+// number 0 and one batch of publish records.
 #pragma once
 
 #include <cstddef>

@@ -10,9 +10,9 @@
 #include <memory>
 #include <vector>
 
+#include "queue/classic/queue_process.h"
 #include "queue/mirror/former.h"
 #include "queue/mirror/letters.h"
-#include "queue/queue_process.h"
 #include "queue/store/backlog_reader.h"
 
 namespace ringtail::queue {

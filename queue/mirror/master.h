@@ -1,6 +1,6 @@
-// What the master of a mirrored queue does beside its process (queue/queue_process.h): whatever
-// happens to the queue goes round the ring (MR1), and what others wait for leaves when all copies
-// that count know of it (MR2, MR5, MR13).
+// What the master of a mirrored queue does beside its process (queue/classic/queue_process.h):
+// whatever happens to the queue goes round the ring (MR1), and what others wait for leaves when all
+// copies that count know of it (MR2, MR5, MR13).
 //
 //   master_publish.cc   publishes, on their way into the ring and out of it
 //   master.cc           the rest: taking over, giving up, what the process tells, joining copies
@@ -11,15 +11,15 @@
 #include <vector>
 
 #include "broker/runtime/fifo.h"
+#include "queue/classic/master_ring.h"
+#include "queue/classic/queue_process.h"
 #include "queue/mirror/changes.h"
-#include "queue/mirror/confirm_gate.h"
 #include "queue/mirror/copy.h"
 #include "queue/mirror/delivery_marks.h"
 #include "queue/mirror/donor.h"
 #include "queue/mirror/letters.h"
-#include "queue/mirror/master_ring.h"
 #include "queue/mirror/publishes_under_way.h"
-#include "queue/queue_process.h"
+#include "queue/replica/confirm_gate.h"
 
 namespace ringtail::queue {
 

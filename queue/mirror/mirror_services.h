@@ -8,9 +8,9 @@
 #include "cluster/metadata/view.h"
 #include "gm/directory.h"
 #include "gm/member.h"
+#include "queue/classic/outbox.h"
 #include "queue/discard.h"
 #include "queue/mirror/cut_tails.h"
-#include "queue/outbox.h"
 #include "queue/removals.h"
 #include "queue/store/store_shard.h"
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::queue {
 

@@ -19,12 +19,12 @@
 #include "broker/runtime/shard.h"
 #include "broker/runtime/timer.h"
 #include "gm/member.h"
-#include "queue/mirror/candidacy.h"
+#include "queue/classic/queue_process.h"
 #include "queue/mirror/copy.h"
 #include "queue/mirror/master.h"
-#include "queue/mirror/replica_reporter.h"
 #include "queue/mirror/slave.h"
-#include "queue/queue_process.h"
+#include "queue/replica/candidacy.h"
+#include "queue/replica/replica_reporter.h"
 
 namespace ringtail::queue {
 

@@ -1,5 +1,6 @@
 // Which messages of a mirrored queue are dead letters on their way to other queues
-// (queue/outbox.h): each of its members knows it, so that the next master goes on with them. Pure.
+// (queue/classic/outbox.h): each of its members knows it, so that the next master goes on with
+// them. Pure.
 #pragma once
 
 #include <algorithm>

@@ -8,7 +8,7 @@
 
 #include "queue/mirror/contents.h"
 #include "queue/mirror/outbox_table.h"
-#include "queue/mirror/producers.h"
+#include "queue/replica/producers.h"
 
 namespace ringtail::queue {
 

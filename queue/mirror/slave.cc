@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::queue {
 

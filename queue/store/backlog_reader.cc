@@ -4,7 +4,7 @@
 #include <limits>
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::queue::store {
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "queue/store/disk_retry.h"
 
 namespace ringtail::queue::store {

@@ -6,8 +6,8 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
-#include "queue/store/deletion_writer.h"
+#include "broker/runtime/log/log.h"
+#include "queue/store/deleted/deletion_writer.h"
 #include "queue/store/disk_retry.h"
 #include "queue/store/segment_check.h"
 

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "queue/store/queue_store.h"
 #include "queue/store/segment_format.h"
 

@@ -2,7 +2,7 @@
 // put into another one, as a compaction does it.
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "queue/store/queue_store.h"
 
 namespace ringtail::queue::store {

@@ -6,11 +6,11 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
-#include "queue/store/deleted_queues.h"
-#include "queue/store/deletion_writer.h"
+#include "broker/runtime/log/log.h"
+#include "queue/store/deleted/deleted_queues.h"
+#include "queue/store/deleted/deletion_writer.h"
 #include "queue/store/directory_name.h"
-#include "queue/store/journal_reader.h"
+#include "queue/store/journal/journal_reader.h"
 #include "queue/store/queue_files.h"
 
 namespace ringtail::queue::store {

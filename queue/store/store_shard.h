@@ -14,9 +14,9 @@
 
 #include "broker/runtime/disk_calls.h"
 #include "broker/runtime/shard.h"
-#include "broker/runtime/wall_time.h"
+#include "broker/runtime/text/wall_time.h"
 #include "queue/store/index_format.h"
-#include "queue/store/journal.h"
+#include "queue/store/journal/journal.h"
 #include "queue/store/memory_budget.h"
 #include "queue/store/scrubber.h"
 #include "queue/store/slots.h"

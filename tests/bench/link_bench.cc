@@ -19,7 +19,7 @@
 #include "broker/runtime/copy_bytes.h"
 #include "broker/runtime/envelope.h"
 #include "broker/runtime/limits.h"
-#include "cluster/peer_session.h"
+#include "cluster/link/peer_session.h"
 
 namespace ringtail::cluster {
 namespace {

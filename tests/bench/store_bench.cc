@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/mailbox.h"
 #include "broker/runtime/uv/uv_shard.h"
 #include "queue/store/queue_store.h"

@@ -13,7 +13,7 @@
 #include <memory>
 #include <string>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/copy_bytes.h"
 #include "broker/runtime/sim/sim_env.h"
 #include "broker/runtime/tls/tls_stream.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "queue/store/index_format.h"
-#include "queue/store/journal_format.h"
+#include "queue/store/journal/journal_format.h"
 #include "queue/store/segment_format.h"
 #include "tests/unit/queue/store_fixture.h"
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <string_view>
 
-#include "broker/runtime/advanced_entries.h"
 #include "broker/runtime/check.h"
-#include "broker/runtime/config_variables.h"
+#include "broker/runtime/config/advanced_entries.h"
+#include "broker/runtime/config/config_variables.h"
 #include "broker/shovel/static_shovel.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

@@ -13,7 +13,7 @@
 #include "broker/auth_backends/token_claims.h"
 #include "broker/auth_backends/words.h"
 #include "broker/runtime/check.h"
-#include "broker/runtime/web_url.h"
+#include "broker/runtime/text/web_url.h"
 
 namespace auth_input_fuzz {
 

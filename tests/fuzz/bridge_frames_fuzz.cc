@@ -10,7 +10,7 @@
 
 #include "broker/federation/federated_exchange.h"
 #include "broker/federation/federated_queue.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/shovel/shovel.h"
 #include "tests/sim/sim_broker.h"
 

@@ -3,8 +3,8 @@
 #include <string>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/config.h"
-#include "broker/runtime/text_file.h"
+#include "broker/runtime/config/config.h"
+#include "broker/runtime/os/text_file.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const auto text = ringtail::runtime::decode_text({reinterpret_cast<const char*>(data), size});

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/http/multipart.h"
-#include "broker/http/request_reader.h"
+#include "broker/http/transport/multipart.h"
+#include "broker/http/transport/request_reader.h"
 #include "broker/message/json_table.h"
 #include "broker/runtime/check.h"
 

@@ -3,7 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "broker/http/sample_exchange.h"
+#include "broker/http/history/sample_exchange.h"
 #include "broker/runtime/check.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

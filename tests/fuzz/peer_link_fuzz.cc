@@ -13,9 +13,9 @@
 
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
-#include "cluster/link_frame.h"
-#include "cluster/peer_handshake.h"
-#include "cluster/peer_session.h"
+#include "cluster/link/link_frame.h"
+#include "cluster/link/peer_handshake.h"
+#include "cluster/link/peer_session.h"
 
 namespace {
 

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "broker/runtime/check.h"
-#include "queue/store/deletion_format.h"
+#include "queue/store/deleted/deletion_format.h"
 #include "tests/fuzz/queue_sums.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {

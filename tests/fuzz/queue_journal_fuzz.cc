@@ -6,7 +6,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/memory_gauge.h"
-#include "queue/store/journal_format.h"
+#include "queue/store/journal/journal_format.h"
 #include "tests/fuzz/queue_sums.h"
 
 namespace {

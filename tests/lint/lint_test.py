@@ -71,7 +71,7 @@ class Layers(LintCase):
         self.accepts_include("broker/a.cc", "queue/letters.h")
         self.accepts_include("broker/a.cc", "cluster/metadata/store.h")
         self.accepts_include("tests/unit/queue/a_test.cc", "queue/paged_queue.h")
-        self.accepts_include("tools/dump/a.cc", "queue/store/journal.h")
+        self.accepts_include("tools/dump/a.cc", "queue/store/journal/journal.h")
 
     def test_folders_of_the_broker_include_only_those_below(self):
         self.accepts_include("broker/protocol/amqp091/a.cc", "broker/session/b.h")
@@ -214,7 +214,7 @@ class Words(LintCase):
     def test_allowed_where_they_belong(self):
         self.accepts(lint_style, {
             "broker/runtime/a.cc": "std::shared_ptr<Thing> a;\n",
-            "broker/runtime/config.cc": "auto a = std::getenv(name);\n",
+            "broker/runtime/config/config.cc": "auto a = std::getenv(name);\n",
             "queue/b.cc": "std::shared_ptr<const metadata::QueueRecord> a;  // throw, rand()\n",
             "queue/c.cc": "operand(1);\nthis.rand(2);\nstd::ranges::sort(d);\nwaker.sleep(1);\n",
             "queue/d.cc": "auto a = std::make_shared<metadata::QueueRecord>();\n"})

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 #include "tests/sim/link_cluster.h"
 #include "tests/sim/seeds.h"
 

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <optional>
 
-#include "queue/store/deleted_queues.h"
+#include "queue/store/deleted/deleted_queues.h"
 #include "tests/sim/queue_client.h"
 #include "tests/sim/seeds.h"
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "tests/sim/seeds.h"
 
 namespace ringtail::sim {

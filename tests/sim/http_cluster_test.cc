@@ -9,7 +9,7 @@
 
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 #include "tests/sim/sim_peers.h"
 
 namespace http_cluster_test {

@@ -12,8 +12,8 @@
 
 #include "broker/runtime/envelope.h"
 #include "broker/runtime/sim/sim_shard.h"
-#include "cluster/link_hub.h"
-#include "cluster/message_bus.h"
+#include "cluster/link/link_hub.h"
+#include "cluster/link/message_bus.h"
 
 namespace ringtail::sim {
 

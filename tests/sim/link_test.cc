@@ -4,7 +4,7 @@
 #include <memory>
 #include <string>
 
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 #include "tests/sim/link_cluster.h"
 
 namespace link_test {

@@ -1,6 +1,6 @@
 // TLS on the links: what arrives is whole, and who has no certificate of the authority gets
 // nothing.
-#include "cluster/link_tls.h"
+#include "cluster/link/link_tls.h"
 
 #include <doctest/doctest.h>
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "cluster/metadata/move_rules.h"
+#include "cluster/metadata/placement/move_rules.h"
 
 namespace ringtail::sim {
 

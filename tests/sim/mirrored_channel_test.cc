@@ -5,7 +5,7 @@
 #include <set>
 #include <string>
 
-#include "broker/session/client_connection.h"
+#include "broker/session/connection/client_connection.h"
 #include "tests/sim/puppet_masters.h"
 
 namespace mirrored_channel_test {

@@ -6,7 +6,7 @@
 #include <cstring>
 #include <utility>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::sim {
 

@@ -8,7 +8,7 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/control_options.h"
-#include "broker/session/client_connection.h"
+#include "broker/session/connection/client_connection.h"
 #include "broker/shard/letters_codec.h"
 #include "queue/letters_codec.h"
 

@@ -14,7 +14,7 @@
 #include "broker/codec/amqp091/frame_reader.h"
 #include "broker/codec/amqp091/frame_writer.h"
 #include "broker/codec/amqp091/methods.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/sim/sim_client.h"
 #include "broker/runtime/sim/sim_shard.h"
 #include "broker/shard/broker_shard.h"
@@ -23,7 +23,7 @@
 #include "broker/shard/memory_monitor.h"
 #include "cluster/control_plane.h"
 #include "cluster/data_directory.h"
-#include "cluster/message_bus.h"
+#include "cluster/link/message_bus.h"
 
 namespace ringtail::sim {
 

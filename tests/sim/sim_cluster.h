@@ -14,7 +14,7 @@
 #include "broker/runtime/sim/sim_shard.h"
 #include "cluster/control_plane.h"
 #include "cluster/data_directory.h"
-#include "cluster/message_bus.h"
+#include "cluster/link/message_bus.h"
 #include "cluster/metadata/service.h"
 
 namespace ringtail::sim {

@@ -3,7 +3,7 @@
 #include <istream>
 #include <ostream>
 
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 #include "tools/ctl/command.h"
 #include "tools/ctl/named_node.h"
 

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "broker/http_client/http_client.h"
-#include "broker/runtime/base64.h"
-#include "broker/runtime/local_socket.h"
+#include "broker/runtime/os/local_socket.h"
+#include "broker/runtime/text/base64.h"
 #include "tools/ctl/named_node.h"
 
 namespace ringtail::ctl {

@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <iostream>
 
-#include "broker/runtime/machine.h"
+#include "broker/runtime/os/machine.h"
 #include "tools/ctl/command.h"
 #include "tools/ctl/http_api.h"
 #include "tools/ctl/named_node.h"

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "broker/runtime/config_settings.h"
+#include "broker/runtime/config/config_settings.h"
 #include "broker/runtime/version.h"
 #include "tools/ctl/command.h"
 

@@ -10,8 +10,8 @@
 #include "broker/codec/amqp091/table_json.h"
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/message/container.h"
-#include "broker/runtime/base64.h"
 #include "broker/runtime/bytes.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::ctl {
 

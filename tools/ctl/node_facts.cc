@@ -5,7 +5,7 @@
 #include <charconv>
 #include <ostream>
 
-#include "broker/runtime/protocols.h"
+#include "broker/runtime/config/protocols.h"
 
 namespace ringtail::ctl {
 

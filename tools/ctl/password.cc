@@ -5,8 +5,8 @@
 
 #include <array>
 
-#include "broker/runtime/base64.h"
 #include "broker/runtime/check.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::ctl {
 

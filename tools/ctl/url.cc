@@ -6,7 +6,7 @@
 #include <charconv>
 #include <string_view>
 
-#include "broker/runtime/machine.h"
+#include "broker/runtime/os/machine.h"
 
 namespace ringtail::ctl {
 

@@ -11,7 +11,7 @@
 #include "queue/mirror/cut_tails.h"
 #include "queue/store/directory_name.h"
 #include "queue/store/index_format.h"
-#include "queue/store/journal_format.h"
+#include "queue/store/journal/journal_format.h"
 #include "queue/store/segment_format.h"
 
 namespace ringtail::dump {

@@ -1,6 +1,6 @@
 #include "tools/perf/tls_env.h"
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 namespace ringtail::perf {
 

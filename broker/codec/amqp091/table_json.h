@@ -10,7 +10,7 @@
 
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/codec/amqp091/utf8.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::amqp {
 

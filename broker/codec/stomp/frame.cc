@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 
 namespace ringtail::stomp {
 

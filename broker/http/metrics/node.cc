@@ -4,12 +4,12 @@
 #include <algorithm>
 #include <array>
 
-#include "broker/http/cluster_nodes.h"
-#include "broker/http/limits.h"
-#include "broker/http/machine_facts.h"
 #include "broker/http/metrics/families.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/transport/limits.h"
 #include "broker/http/versions.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/machine_facts.h"
 #include "broker/runtime/version.h"
 #include "broker/shard/broker_shard.h"
 

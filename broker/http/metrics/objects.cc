@@ -2,8 +2,8 @@
 #include <algorithm>
 #include <span>
 
-#include "broker/http/connection_rows.h"
 #include "broker/http/metrics/families.h"
+#include "broker/http/views/connection_rows.h"
 
 namespace ringtail::broker::http {
 

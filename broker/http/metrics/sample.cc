@@ -2,16 +2,16 @@
 
 #include <algorithm>
 
-#include "broker/http/cluster_nodes.h"
-#include "broker/http/connection_rows.h"
 #include "broker/http/losses.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/connection_rows.h"
 #include "broker/runtime/memory_gauge.h"
-#include "broker/session/client_connection.h"
+#include "broker/session/connection/client_connection.h"
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_monitor.h"
 #include "broker/topology/definition_budget.h"
-#include "cluster/metadata/quorum_group.h"
+#include "cluster/metadata/placement/quorum_group.h"
 
 namespace ringtail::broker::http {
 

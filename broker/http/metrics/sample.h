@@ -8,12 +8,12 @@
 #include <vector>
 
 #include "broker/http/call.h"
-#include "broker/http/queue_health.h"
-#include "broker/http/queue_rows.h"
+#include "broker/http/views/queue_health.h"
+#include "broker/http/views/queue_rows.h"
 #include "broker/queue_client/traffic.h"
-#include "broker/session/connection_info.h"
+#include "broker/session/connection/connection_info.h"
 #include "queue/queue_registry.h"
-#include "queue/store/deleted_queues.h"
+#include "queue/store/deleted/deleted_queues.h"
 #include "queue/store/store_shard.h"
 
 namespace ringtail::broker::http {

@@ -3,7 +3,7 @@
 #include <vector>
 
 #include "broker/http/metrics/families.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/tls/tls_reloader.h"
 
 namespace ringtail::broker::http {

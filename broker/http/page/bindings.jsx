@@ -1,9 +1,9 @@
 // Bindings of a queue or an exchange: a table, a form, and taking them away.
-import { api, ask, usePoll } from './api.js';
-import { argumentsOf } from './forms.js';
-import { href } from './route.js';
+import { api, ask, usePoll } from './lib/api.js';
+import { argumentsOf } from './lib/forms.js';
+import { href } from './lib/route.js';
 import { Area, Arguments, DialogButton, Field, notify, Section, Select, Table } from './ui.jsx';
-import { exchangeKey, exchangeName } from './words.js';
+import { exchangeKey, exchangeName } from './lib/words.js';
 
 const pathOf = ({ vhost, source, destination, destination_type: type }) =>
   api`bindings/${vhost}/e/${exchangeKey(source)}/${type[0]}/${destination}`;

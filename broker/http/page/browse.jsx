@@ -1,10 +1,10 @@
 // Pages through the ready messages of a queue without changing them.
 import { useState } from 'preact/hooks';
 
-import { api, ask } from './api.js';
+import { api, ask } from './lib/api.js';
 import { Message } from './message.jsx';
 import { Section } from './ui.jsx';
-import { count } from './words.js';
+import { count } from './lib/words.js';
 
 const PAGE_SIZE = 10;
 const SHOWN_BYTES = 50000;

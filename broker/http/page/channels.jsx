@@ -1,10 +1,10 @@
 // The list of channels and the page of one channel.
-import { api, usePoll } from './api.js';
+import { api, usePoll } from './lib/api.js';
 import { Consumers, prefetch } from './consumers.jsx';
 import { Listing } from './listing.jsx';
-import { href } from './route.js';
+import { href } from './lib/route.js';
 import { Facts, PollState, Section, Status } from './ui.jsx';
-import { count, rate } from './words.js';
+import { count, rate } from './lib/words.js';
 
 const levelOf = (state) =>
   state === 'running' ? 'ok' : ['blocked', 'blocking', 'flow'].includes(state) ? 'warn' : 'plain';

@@ -3,8 +3,8 @@ import { useEffect, useRef } from 'preact/hooks';
 import uPlot from 'uplot';
 import 'uplot/dist/uPlot.min.css';
 
-import { bytes, clock } from './words.js';
-import './charts.css';
+import { bytes, clock } from './lib/words.js';
+import './styles/charts.css';
 
 const HEIGHT = 170;
 

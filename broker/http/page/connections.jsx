@@ -1,9 +1,9 @@
-import { api, ask, usePoll } from './api.js';
+import { api, ask, usePoll } from './lib/api.js';
 import { CHANNEL_COLUMNS, State } from './channels.jsx';
 import { Listing } from './listing.jsx';
-import { go, href } from './route.js';
+import { go, href } from './lib/route.js';
 import { Arguments, DialogButton, Facts, PollState, Field, Section, Table } from './ui.jsx';
-import { bytes, count, duration, nodeName, rate } from './words.js';
+import { bytes, count, duration, nodeName, rate } from './lib/words.js';
 
 const octets = (connection, field) =>
   rate(connection[`${field}_details`]?.rate).replace('/s', ' B/s');

@@ -1,8 +1,8 @@
 // The consumers of a queue or of a channel.
-import { href } from './route.js';
+import { href } from './lib/route.js';
 import { Arguments, Section, Table } from './ui.jsx';
-import { count, duration } from './words.js';
-import './consumers.css';
+import { count, duration } from './lib/words.js';
+import './styles/consumers.css';
 
 const yesNo = (value) => (value ? 'yes' : 'no');
 

@@ -1,8 +1,8 @@
 // Taking everything that is declared with one, and bringing it back. Files go as they are:
 // JavaScript would round the 64-bit numbers of arguments.
-import { api, send, usePoll } from './api.js';
+import { api, send, usePoll } from './lib/api.js';
 import { Field, InlineForm, notify, Section, Select } from './ui.jsx';
-import { many } from './words.js';
+import { many } from './lib/words.js';
 
 const pathOf = (vhost) => (vhost ? api`definitions/${vhost}` : 'definitions');
 

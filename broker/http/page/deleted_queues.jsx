@@ -1,10 +1,10 @@
 // Deleted queues whose messages are kept for a while.
 import { useRef } from 'preact/hooks';
 
-import { api, ask, isAdministrator } from './api.js';
+import { api, ask, isAdministrator } from './lib/api.js';
 import { Listing } from './listing.jsx';
 import { DialogButton, Field, notify, Status } from './ui.jsx';
-import { bytes, count, dateTime, many, nodeName } from './words.js';
+import { bytes, count, dateTime, many, nodeName } from './lib/words.js';
 
 const FIELDS =
   'vhost,name,id,cause,deleted_at,expires_at,messages,message_bytes,node,restored,restore';

@@ -1,12 +1,12 @@
 import { useRef } from 'preact/hooks';
 
-import { api, ask, usePoll } from './api.js';
+import { api, ask, usePoll } from './lib/api.js';
 import { Bind, BindingTable } from './bindings.jsx';
-import { argumentsOf } from './forms.js';
+import { argumentsOf } from './lib/forms.js';
 import { Listing } from './listing.jsx';
 import { Publish } from './publish.jsx';
 import { VhostSelect } from './queues.jsx';
-import { go, href } from './route.js';
+import { go, href } from './lib/route.js';
 import {
   Area,
   Arguments,
@@ -18,7 +18,7 @@ import {
   notify,
   Select,
 } from './ui.jsx';
-import { count, delayQueue, exchangeKey, exchangeName, rate } from './words.js';
+import { count, delayQueue, exchangeKey, exchangeName, rate } from './lib/words.js';
 
 function Add({ vhost, done }) {
   const { data: overview } = usePoll('overview?columns=exchange_types', 600);

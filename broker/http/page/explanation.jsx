@@ -1,8 +1,8 @@
 // Why a queue is not draining or not accepting messages, in the node's own sentences.
-import { usePoll } from './api.js';
-import { href } from './route.js';
+import { usePoll } from './lib/api.js';
+import { href } from './lib/route.js';
 import { Mark } from './ui.jsx';
-import './explanation.css';
+import './styles/explanation.css';
 
 const Finding = ({ problem, text, advice, connection }) => (
   <li class={problem ? 'finding warn' : 'finding'}>

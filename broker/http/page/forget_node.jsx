@@ -1,7 +1,7 @@
 // The dialog that removes a node from the cluster. It names the queues that lose messages with it.
-import { api, ask, usePoll } from './api.js';
+import { api, ask, usePoll } from './lib/api.js';
 import { Check, DialogButton, notify, PollState, Status, Table } from './ui.jsx';
-import { many } from './words.js';
+import { many } from './lib/words.js';
 
 const LISTED = 100;
 

@@ -1,9 +1,9 @@
 // What all groups of charts share: the choice of a time range, and the list of missing samples.
 import { useState } from 'preact/hooks';
 
-import { RANGES } from './history.js';
+import { RANGES } from './lib/history.js';
 import { Section, Select } from './ui.jsx';
-import { clock, dateTime } from './words.js';
+import { clock, dateTime } from './lib/words.js';
 
 export const POLL_SECONDS = 5;
 const RANGE_KEY = 'ringtail-chart-range';

@@ -1,8 +1,8 @@
 // Limits of virtual hosts and of users.
-import { api, ask, isAdministrator, usePoll } from './api.js';
+import { api, ask, isAdministrator, usePoll } from './lib/api.js';
 import { DeleteButton, DialogButton, Field, notify, PollState } from './ui.jsx';
 import { Section, Select, Table } from './ui.jsx';
-import { count } from './words.js';
+import { count } from './lib/words.js';
 
 const KINDS = [
   {

@@ -1,8 +1,8 @@
 // The forms that add a shovel or a federation upstream.
 import { useState } from 'preact/hooks';
 
-import { api, ask } from './api.js';
-import { argumentsOf, refuseExisting } from './forms.js';
+import { api, ask } from './lib/api.js';
+import { argumentsOf, refuseExisting } from './lib/forms.js';
 import { VhostSelect } from './queues.jsx';
 import { Area, DialogButton, Field, notify, Select } from './ui.jsx';
 

@@ -1,11 +1,11 @@
 // Shovels, federation upstreams and federation links. Their definitions need the policymaker tag
 // and their states the monitoring tag, so each table shows what the user has of the two.
-import { api, ask, isMonitor, isPolicymaker, usePoll } from './api.js';
+import { api, ask, isMonitor, isPolicymaker, usePoll } from './lib/api.js';
 import { AddShovel, AddUpstream } from './link_forms.jsx';
-import { href } from './route.js';
+import { href } from './lib/route.js';
 import { DeleteButton, notify, PollState, Section, Status, Table } from './ui.jsx';
-import { count, nodeName } from './words.js';
-import './links.css';
+import { count, nodeName } from './lib/words.js';
+import './styles/links.css';
 
 const POLL_SECONDS = 2;
 const LEVELS = { running: 'ok', starting: 'busy', blocked: 'warn', paused: 'plain' };

@@ -1,10 +1,10 @@
 // A long list: the node filters, sorts and cuts it into pages.
 import { useEffect, useRef } from 'preact/hooks';
 
-import { api, usePoll } from './api.js';
-import { goInstead } from './route.js';
+import { api, usePoll } from './lib/api.js';
+import { goInstead } from './lib/route.js';
 import { PollState, Select, Table } from './ui.jsx';
-import { count } from './words.js';
+import { count } from './lib/words.js';
 
 const PAGE = 50;
 

@@ -1,8 +1,8 @@
 // The login page, and the restoring of a login when the page loads.
 import { useState } from 'preact/hooks';
 
-import { ask, hasLogin, logIn } from './api.js';
-import { Issuer } from './issuer.js';
+import { ask, hasLogin, logIn } from './lib/api.js';
+import { Issuer } from './lib/issuer.js';
 import { Field, SubmitButton } from './ui.jsx';
 
 const issuerFailure = (error) => `Single sign-on failed: ${error.message}`;

@@ -1,7 +1,7 @@
 import { render } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 
-import { isAdministrator, isMonitor, logOut, usePoll, whenLoggedOut } from './api.js';
+import { isAdministrator, isMonitor, logOut, usePoll, whenLoggedOut } from './lib/api.js';
 import { Channel, Channels } from './channels.jsx';
 import { Connection, Connections } from './connections.jsx';
 import { Definitions } from './definitions.jsx';
@@ -16,11 +16,11 @@ import { Overview } from './overview.jsx';
 import { Policies } from './policies.jsx';
 import { Queue } from './queue.jsx';
 import { Queues } from './queues.jsx';
-import { href, useRoute } from './route.js';
+import { href, useRoute } from './lib/route.js';
 import { Notices } from './ui.jsx';
 import { Users } from './users.jsx';
 import { Vhosts } from './vhosts.jsx';
-import './style.css';
+import './styles/style.css';
 
 const PAGES = [
   { path: '', title: 'Overview', list: Overview },

@@ -1,8 +1,8 @@
 // One message: its properties, headers, dead-letter history and payload. Any publisher can set
 // these, so no value is assumed to have its usual type.
 import { Arguments, Facts, Table } from './ui.jsx';
-import { bytes, dateTime, duration, exchangeName } from './words.js';
-import './message.css';
+import { bytes, dateTime, duration, exchangeName } from './lib/words.js';
+import './styles/message.css';
 
 const text = (value) => (typeof value === 'string' ? value : (JSON.stringify(value) ?? '–'));
 

@@ -1,9 +1,9 @@
 // The message charts of a queue or of the whole cluster.
-import { usePoll } from './api.js';
+import { usePoll } from './lib/api.js';
 import { Chart } from './charts.jsx';
-import { axisOf, columnsOf, ratesOf, remember, samplesOf, samplesQuery } from './history.js';
+import { axisOf, columnsOf, ratesOf, remember, samplesOf, samplesQuery } from './lib/history.js';
 import { Gaps, HistorySection, POLL_SECONDS } from './history_section.jsx';
-import { count, rate } from './words.js';
+import { count, rate } from './lib/words.js';
 
 const LENGTHS = [
   { title: 'Ready', field: 'messages_ready', colour: 'blue' },

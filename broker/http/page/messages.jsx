@@ -1,10 +1,10 @@
 // The form that gets messages from a queue.
 import { useState } from 'preact/hooks';
 
-import { api, ask } from './api.js';
+import { api, ask } from './lib/api.js';
 import { Message } from './message.jsx';
 import { Field, InlineForm, Section, Select } from './ui.jsx';
-import { many } from './words.js';
+import { many } from './lib/words.js';
 
 const ACK_MODES = [
   ['ack_requeue_true', 'Nack message, requeue true'],

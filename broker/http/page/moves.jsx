@@ -1,11 +1,11 @@
 // Moves messages out of a queue, redrives its dead letters, and shows how both are going.
 import { useState } from 'preact/hooks';
 
-import { api, ask, usePoll } from './api.js';
-import { href } from './route.js';
+import { api, ask, usePoll } from './lib/api.js';
+import { href } from './lib/route.js';
 import { DialogButton, Field, notify, Section, Status, Table } from './ui.jsx';
-import { count, dateTime, many } from './words.js';
-import './message.css';
+import { count, dateTime, many } from './lib/words.js';
+import './styles/message.css';
 
 const SHOWN_MOVES = 5;
 const SUGGESTIONS = 20;

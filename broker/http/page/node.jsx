@@ -1,11 +1,11 @@
 // The page of one node: its state, its resources over time, and what its memory is used for.
-import { api, isAdministrator, usePoll } from './api.js';
+import { api, isAdministrator, usePoll } from './lib/api.js';
 import { ForgetNode } from './forget_node.jsx';
 import { NodeCharts } from './node_charts.jsx';
 import { NodeState } from './nodes.jsx';
 import { Facts, PollState, Section, Table } from './ui.jsx';
-import { bytes, count, duration } from './words.js';
-import './node.css';
+import { bytes, count, duration } from './lib/words.js';
+import './styles/node.css';
 
 // The API uses RabbitMQ's names for these.
 const MEMORY_PARTS = [

@@ -1,9 +1,9 @@
 // The charts of one node's resources.
-import { usePoll } from './api.js';
+import { usePoll } from './lib/api.js';
 import { Chart } from './charts.jsx';
-import { axisOf, columnsOf, ratesOf, remember, samplesOf, samplesQuery } from './history.js';
+import { axisOf, columnsOf, ratesOf, remember, samplesOf, samplesQuery } from './lib/history.js';
 import { Gaps, HistorySection, POLL_SECONDS } from './history_section.jsx';
-import { bytes, count, rate } from './words.js';
+import { bytes, count, rate } from './lib/words.js';
 
 const FIRST = { colour: 'blue' };
 const SECOND = { colour: 'orange', dash: [6, 3] };

@@ -1,8 +1,8 @@
-import { ask, isAdministrator, usePoll } from './api.js';
+import { ask, isAdministrator, usePoll } from './lib/api.js';
 import { ForgetNode } from './forget_node.jsx';
-import { href } from './route.js';
+import { href } from './lib/route.js';
 import { DialogButton, PollState, notify, Section, Status, Table } from './ui.jsx';
-import { bytes, count, duration, many, moment } from './words.js';
+import { bytes, count, duration, many, moment } from './lib/words.js';
 
 function stateOf(node) {
   if (!node.running) return { level: 'bad', word: 'down' };

@@ -1,16 +1,16 @@
 // The first screen: whether everything is safe, and what is not.
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
 
-import { isMonitor, useNodes, usePoll } from './api.js';
-import { COPY_FIELDS } from './copies.js';
-import { flowTroubles, isPartial, stuckQueues } from './flow_troubles.js';
+import { isMonitor, useNodes, usePoll } from './lib/api.js';
+import { COPY_FIELDS } from './lib/copies.js';
+import { flowTroubles, isPartial, stuckQueues } from './lib/flow_troubles.js';
 import { MessageCharts } from './message_charts.jsx';
 import { NodeTable, nodeTroubles } from './nodes.jsx';
-import { queueTroubles } from './troubles.js';
-import { href } from './route.js';
+import { queueTroubles } from './lib/troubles.js';
+import { href } from './lib/route.js';
 import { Facts, PollState, Mark, Section } from './ui.jsx';
-import { clock, count, many } from './words.js';
-import './overview.css';
+import { clock, count, many } from './lib/words.js';
+import './styles/overview.css';
 
 const QUEUE_FIELDS = [
   ...COPY_FIELDS,

@@ -1,8 +1,10 @@
 // Policies, with a form that knows what mirrored queues need.
 import { useState } from 'preact/hooks';
 
-import { api, ask, isAdministrator, isPolicymaker, readExactly, useNodes, usePoll } from './api.js';
-import { argumentsOf, linesOf, refuseExisting, withEdits } from './forms.js';
+import {
+  api, ask, isAdministrator, isPolicymaker, readExactly, useNodes, usePoll,
+} from './lib/api.js';
+import { argumentsOf, linesOf, refuseExisting, withEdits } from './lib/forms.js';
 import { VhostSelect } from './queues.jsx';
 import {
   Area,

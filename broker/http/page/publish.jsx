@@ -1,8 +1,8 @@
 // The form that publishes a message.
-import { api, ask } from './api.js';
-import { argumentsOf } from './forms.js';
+import { api, ask } from './lib/api.js';
+import { argumentsOf } from './lib/forms.js';
 import { Area, Field, InlineForm, notify, Section, Select } from './ui.jsx';
-import { exchangeKey } from './words.js';
+import { exchangeKey } from './lib/words.js';
 
 const PROPERTIES = [
   { name: 'content_type', placeholder: 'application/json' },

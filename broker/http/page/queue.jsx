@@ -1,7 +1,7 @@
 // One queue: where its copies are, what is in it, and what can be done to it.
 import { useEffect, useState } from 'preact/hooks';
 
-import { api, ask, isAdministrator, useNodes, usePoll } from './api.js';
+import { api, ask, isAdministrator, useNodes, usePoll } from './lib/api.js';
 import { Bind, BindingTable } from './bindings.jsx';
 import { Browse } from './browse.jsx';
 import { Consumers } from './consumers.jsx';
@@ -12,9 +12,9 @@ import { Moves } from './moves.jsx';
 import { Publish } from './publish.jsx';
 import { EditArguments, FormerArguments } from './queue_arguments.jsx';
 import { Replicas } from './replicas.jsx';
-import { go, href } from './route.js';
+import { go, href } from './lib/route.js';
 import { Arguments, DialogButton, Facts, PollState, notify, Section } from './ui.jsx';
-import { bytes, count, dateTime, many } from './words.js';
+import { bytes, count, dateTime, many } from './lib/words.js';
 
 const CAPACITY_READINGS = 20;
 

@@ -1,7 +1,7 @@
 // The form that changes the arguments of a queue.
 import { useState } from 'preact/hooks';
 
-import { parseExactly, send } from './api.js';
+import { parseExactly, send } from './lib/api.js';
 import { Arguments, Check, DialogButton, Field, notify, Select } from './ui.jsx';
 
 const NUMBERS = {

@@ -1,14 +1,14 @@
 import { useRef } from 'preact/hooks';
 
-import { api, ask, useNodes, usePoll } from './api.js';
-import { COPY_FIELDS, copiesOf, safetyOf } from './copies.js';
+import { api, ask, useNodes, usePoll } from './lib/api.js';
+import { COPY_FIELDS, copiesOf, safetyOf } from './lib/copies.js';
 import { Features } from './features.jsx';
-import { argumentsOf, TYPES_HINT } from './forms.js';
+import { argumentsOf, TYPES_HINT } from './lib/forms.js';
 import { Listing } from './listing.jsx';
-import { href } from './route.js';
+import { href } from './lib/route.js';
 import { Area, Check, DialogButton, Field, notify, Select, Status } from './ui.jsx';
-import { count, nodeName, rate } from './words.js';
-import './queues.css';
+import { count, nodeName, rate } from './lib/words.js';
+import './styles/queues.css';
 
 const FIELDS = [
   ...COPY_FIELDS,

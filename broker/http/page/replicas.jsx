@@ -1,11 +1,11 @@
 // The section of a queue's page that shows its master and mirrors.
 import { useEffect, useRef, useState } from 'preact/hooks';
 
-import { api, ask } from './api.js';
-import { awaitedBy, copiesOf, safetyOf, STATE_LABELS } from './copies.js';
+import { api, ask } from './lib/api.js';
+import { awaitedBy, copiesOf, safetyOf, STATE_LABELS } from './lib/copies.js';
 import { Ring } from './ring.jsx';
 import { DialogButton, notify, Section, Status, Table } from './ui.jsx';
-import { clock, count, many, moment } from './words.js';
+import { clock, count, many, moment } from './lib/words.js';
 
 const LEVELS = {
   'in sync': 'ok',

@@ -1,8 +1,8 @@
 // The ring of a queue's copies as a drawing. Each node keeps its place whoever leads, so that one
 // sees what changes.
-import { STATE_LABELS } from './copies.js';
-import { nodeName } from './words.js';
-import './ring.css';
+import { STATE_LABELS } from './lib/copies.js';
+import { nodeName } from './lib/words.js';
+import './styles/ring.css';
 
 const WIDTH = 360;
 const CENTRE = { x: WIDTH / 2, y: 0 };

@@ -1,10 +1,10 @@
 // Topic permissions: the routing keys that a user may use on a topic exchange.
-import { api, ask, usePoll } from './api.js';
-import { refuseExisting, withEdits } from './forms.js';
+import { api, ask, usePoll } from './lib/api.js';
+import { refuseExisting, withEdits } from './lib/forms.js';
 import { VhostSelect } from './queues.jsx';
 import { DeleteButton, DialogButton, Field, notify, PollState } from './ui.jsx';
 import { Section, Select, Table } from './ui.jsx';
-import { exchangeName } from './words.js';
+import { exchangeName } from './lib/words.js';
 
 const patternsOf = (form) => ({ write: form.get('write'), read: form.get('read') });
 

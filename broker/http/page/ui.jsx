@@ -1,8 +1,8 @@
 // What the pages are put together from.
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 
-import { ask, otherPages } from './api.js';
-import { clock } from './words.js';
+import { ask, otherPages } from './lib/api.js';
+import { clock } from './lib/words.js';
 
 const SHAPES = {
   ok: <path d="M3.5 8.5l3 3 6-7" />,

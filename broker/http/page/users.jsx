@@ -1,5 +1,5 @@
-import { api, ask, usePoll } from './api.js';
-import { refuseExisting, withEdits } from './forms.js';
+import { api, ask, usePoll } from './lib/api.js';
+import { refuseExisting, withEdits } from './lib/forms.js';
 import { VhostSelect } from './queues.jsx';
 import { TopicPermissions } from './topic_permissions.jsx';
 import {

@@ -1,8 +1,8 @@
-import { api, ask, isAdministrator, usePoll } from './api.js';
-import { refuseExisting } from './forms.js';
-import { href } from './route.js';
+import { api, ask, isAdministrator, usePoll } from './lib/api.js';
+import { refuseExisting } from './lib/forms.js';
+import { href } from './lib/route.js';
 import { DialogButton, PollState, Field, notify, Table } from './ui.jsx';
-import { count, many } from './words.js';
+import { count, many } from './lib/words.js';
 
 const PROTECTED = 'Protected from deletion. Run ringtailctl disable_vhost_deletion_protection.';
 

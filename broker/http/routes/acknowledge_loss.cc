@@ -10,7 +10,7 @@
 #include "broker/http/body.h"
 #include "broker/http/losses.h"
 #include "broker/http/router.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker::http {
 

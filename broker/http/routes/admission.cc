@@ -1,8 +1,8 @@
 // Whether a node takes new clients, and who has tried to log in.
-#include "broker/http/cluster_nodes.h"
-#include "broker/http/node_description.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/node_description.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
 

@@ -9,7 +9,7 @@
 #include "broker/http/routes/routes.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
-#include "cluster/metadata/mirror_placement.h"
+#include "cluster/metadata/placement/mirror_placement.h"
 
 namespace ringtail::broker::http {
 

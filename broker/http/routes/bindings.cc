@@ -1,12 +1,12 @@
 // Bindings.
-#include "broker/http/binding_rows.h"
 #include "broker/http/body.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/shapes.h"
+#include "broker/http/views/binding_rows.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/http/views/shapes.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {

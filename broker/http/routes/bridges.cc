@@ -11,9 +11,9 @@
 
 #include "broker/definitions/bridge_parameters.h"
 #include "broker/federation/federation_plan.h"
-#include "broker/http/cluster_listing.h"
 #include "broker/http/listing.h"
 #include "broker/http/routes/stored_logins.h"
+#include "broker/http/views/cluster_listing.h"
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shovel/shovel_definition.h"

@@ -8,10 +8,10 @@
 #include <string>
 #include <string_view>
 
-#include "broker/http/message_properties.h"
 #include "broker/http/queue_access.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/views/message_properties.h"
 #include "broker/message/container.h"
 
 namespace ringtail::broker::http {

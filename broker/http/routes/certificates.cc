@@ -5,10 +5,10 @@
 #include <charconv>
 #include <chrono>
 
-#include "broker/http/machine_facts.h"
-#include "broker/http/node_description.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/views/machine_facts.h"
+#include "broker/http/views/node_description.h"
 #include "broker/runtime/tls/tls_reloader.h"
 
 namespace ringtail::broker::http {

@@ -1,14 +1,14 @@
 // Connections, channels and consumers, of the whole cluster.
-#include "broker/http/cluster_listing.h"
-#include "broker/http/connection_rows.h"
-#include "broker/http/consumer_holdings.h"
-#include "broker/http/consumer_timeouts.h"
 #include "broker/http/listing.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/shapes.h"
-#include "broker/session/client_connection.h"
+#include "broker/http/views/cluster_listing.h"
+#include "broker/http/views/connection_rows.h"
+#include "broker/http/views/consumer_holdings.h"
+#include "broker/http/views/consumer_timeouts.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/http/views/shapes.h"
+#include "broker/session/connection/client_connection.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {

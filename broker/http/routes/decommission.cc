@@ -9,12 +9,12 @@
 #include <vector>
 
 #include "broker/http/body.h"
-#include "broker/http/cluster_nodes.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/replica_moves.h"
 #include "broker/http/router.h"
-#include "cluster/metadata/move_rules.h"
-#include "cluster/metadata/node_removal.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/queue_rows.h"
+#include "cluster/metadata/placement/move_rules.h"
+#include "cluster/metadata/placement/node_removal.h"
 
 namespace ringtail::broker::http {
 

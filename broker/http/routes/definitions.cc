@@ -8,14 +8,14 @@
 #include <span>
 
 #include "broker/definitions/pending_import.h"
-#include "broker/http/limits.h"
 #include "broker/http/listing.h"
 #include "broker/http/login.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/transport/limits.h"
 #include "broker/http/versions.h"
-#include "broker/runtime/text_file.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/runtime/os/text_file.h"
 #include "broker/runtime/version.h"
 
 namespace ringtail::broker::http {

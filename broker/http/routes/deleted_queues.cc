@@ -1,6 +1,6 @@
 // Lists, restores and discards deleted queues whose messages are kept (docs/DELETED-QUEUES.md).
 // Each node has its own list. Several nodes may have a copy of one mirrored queue.
-#include "queue/store/deleted_queues.h"
+#include "queue/store/deleted/deleted_queues.h"
 
 #include <fmt/format.h>
 
@@ -17,7 +17,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/move/restore_destination.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {

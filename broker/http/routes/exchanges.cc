@@ -4,15 +4,15 @@
 #include <optional>
 #include <tuple>
 
-#include "broker/http/binding_rows.h"
 #include "broker/http/body.h"
-#include "broker/http/cluster_listing.h"
 #include "broker/http/declaring.h"
-#include "broker/http/limits.h"
 #include "broker/http/listing.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/shapes.h"
+#include "broker/http/transport/limits.h"
+#include "broker/http/views/binding_rows.h"
+#include "broker/http/views/cluster_listing.h"
+#include "broker/http/views/shapes.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
 

@@ -10,13 +10,13 @@
 #include <tuple>
 #include <utility>
 
-#include "broker/http/client_names.h"
-#include "broker/http/queue_facts.h"
-#include "broker/http/queue_health.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/unroutable_rows.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/http/views/client_names.h"
+#include "broker/http/views/queue_facts.h"
+#include "broker/http/views/queue_health.h"
+#include "broker/http/views/unroutable_rows.h"
+#include "broker/runtime/text/parse_number.h"
 
 namespace ringtail::broker::http {
 

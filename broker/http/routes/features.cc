@@ -1,11 +1,11 @@
 // RabbitMQ's feature flags, which tools switch on.
 #include <array>
 
-#include "broker/http/cluster_nodes.h"
 #include "broker/http/listing.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/queue_rows.h"
 #include "broker/topology/queue_arguments.h"
 
 namespace ringtail::broker::http {

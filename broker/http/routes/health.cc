@@ -6,19 +6,19 @@
 #include <charconv>
 
 #include "broker/definitions/definitions_item.h"
-#include "broker/http/cluster_nodes.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
 #include "broker/http/losses.h"
-#include "broker/http/node_description.h"
-#include "broker/http/queue_health.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/pattern.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/node_description.h"
+#include "broker/http/views/queue_health.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/runtime/text/pattern.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
-#include "cluster/metadata/mirror_placement.h"
+#include "cluster/metadata/placement/mirror_placement.h"
 
 namespace ringtail::broker::http {
 

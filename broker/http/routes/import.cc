@@ -2,13 +2,13 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/http/body.h"
 #include "broker/http/call.h"
-#include "broker/http/message_properties.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/views/message_properties.h"
 #include "broker/message/container.h"
 #include "broker/message/expiration.h"
 #include "broker/message/exported_payload.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {

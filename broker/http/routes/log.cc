@@ -2,8 +2,8 @@
 // and so answer while the app is stopped.
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/log_output.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/log/log_output.h"
+#include "broker/runtime/text/parse_number.h"
 
 namespace ringtail::broker::http {
 

@@ -7,15 +7,15 @@
 #include <string>
 #include <utility>
 
-#include "broker/http/binding_rows.h"
 #include "broker/http/body.h"
-#include "broker/http/limits.h"
-#include "broker/http/message_properties.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/http/transport/limits.h"
+#include "broker/http/views/binding_rows.h"
+#include "broker/http/views/message_properties.h"
 #include "broker/message/container.h"
 #include "broker/message/delivery_count.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 #include "broker/session/local_client.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"

@@ -7,7 +7,7 @@
 #include "broker/http/body.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/machine.h"
+#include "broker/runtime/os/machine.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_monitor.h"
 #include "broker/shard/memory_monitor.h"

@@ -1,5 +1,5 @@
 // Forgetting a node, and showing beforehand which queues would lose messages.
-#include "cluster/metadata/node_removal.h"
+#include "cluster/metadata/placement/node_removal.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -13,11 +13,11 @@
 #include <vector>
 
 #include "broker/codec/amqp091/errors.h"
-#include "broker/http/cluster_nodes.h"
 #include "broker/http/losses.h"
 #include "broker/http/router.h"
-#include "broker/runtime/log.h"
-#include "cluster/metadata/mirror_placement.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/runtime/log/log.h"
+#include "cluster/metadata/placement/mirror_placement.h"
 
 namespace ringtail::broker::http {
 

@@ -1,18 +1,18 @@
 // The overview, and what else is asked of the node as a whole.
 #include <set>
 
-#include "broker/http/cluster_listing.h"
-#include "broker/http/connection_rows.h"
+#include "broker/http/history/sample_sum.h"
+#include "broker/http/history/traffic_history.h"
 #include "broker/http/listing.h"
-#include "broker/http/node_description.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/sample_sum.h"
-#include "broker/http/shapes.h"
-#include "broker/http/traffic_history.h"
 #include "broker/http/versions.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/http/views/cluster_listing.h"
+#include "broker/http/views/connection_rows.h"
+#include "broker/http/views/node_description.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/http/views/shapes.h"
+#include "broker/runtime/text/parse_number.h"
 #include "broker/runtime/version.h"
 #include "broker/shard/broker_shard.h"
 

@@ -11,7 +11,7 @@
 
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/web_url.h"
+#include "broker/runtime/text/web_url.h"
 
 namespace ringtail::broker::http {
 

@@ -7,7 +7,7 @@
 #include "broker/http/routes/bridges.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/routes/stored_logins.h"
-#include "broker/http/shapes.h"
+#include "broker/http/views/shapes.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/cluster_name.h"
 

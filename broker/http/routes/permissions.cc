@@ -3,8 +3,8 @@
 #include "broker/http/listing.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/shapes.h"
-#include "broker/runtime/pattern.h"
+#include "broker/http/views/shapes.h"
+#include "broker/runtime/text/pattern.h"
 
 namespace ringtail::broker::http {
 

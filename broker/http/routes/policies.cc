@@ -8,11 +8,11 @@
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
 #include "broker/http/losses.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/bridges.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/shapes.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/http/views/shapes.h"
 #include "broker/topology/argument_warnings.h"
 #include "cluster/metadata/policy_rules.h"
 

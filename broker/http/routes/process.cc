@@ -1,6 +1,6 @@
 // What the process was started with and what it sees of its machine: ours, for the commands of
 // rabbitmq-diagnostics. They answer while the app is stopped too. No secret is in an answer.
-#include "broker/runtime/process.h"
+#include "broker/runtime/os/process.h"
 
 #include <sys/resource.h>
 #include <unistd.h>
@@ -11,7 +11,7 @@
 
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/resolver.h"
+#include "broker/runtime/os/resolver.h"
 #include "broker/runtime/tls/tls_context.h"
 
 namespace ringtail::broker::http {

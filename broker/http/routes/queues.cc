@@ -7,22 +7,22 @@
 #include <utility>
 
 #include "broker/http/body.h"
-#include "broker/http/cluster_nodes.h"
-#include "broker/http/connection_rows.h"
-#include "broker/http/consumer_holdings.h"
-#include "broker/http/consumer_timeouts.h"
 #include "broker/http/declaring.h"
+#include "broker/http/history/traffic_history.h"
 #include "broker/http/listing.h"
-#include "broker/http/queue_health.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/shapes.h"
-#include "broker/http/traffic_history.h"
-#include "broker/session/client_connection.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/connection_rows.h"
+#include "broker/http/views/consumer_holdings.h"
+#include "broker/http/views/consumer_timeouts.h"
+#include "broker/http/views/queue_health.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/http/views/shapes.h"
+#include "broker/session/connection/client_connection.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
-#include "cluster/metadata/quorum_group.h"
+#include "cluster/metadata/placement/quorum_group.h"
 
 namespace ringtail::broker::http {
 

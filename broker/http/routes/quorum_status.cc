@@ -1,13 +1,13 @@
 // The state of quorum queues, in the terms of RabbitMQ's Raft groups. The master is the leader.
 #include <algorithm>
 
-#include "broker/http/cluster_nodes.h"
 #include "broker/http/listing.h"
-#include "broker/http/queue_health.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/pattern.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/queue_health.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/runtime/text/pattern.h"
 
 namespace ringtail::broker::http {
 

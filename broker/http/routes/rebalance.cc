@@ -1,5 +1,5 @@
 // Spreading the masters and replicas of mirrored queues over the nodes, on request.
-#include "broker/http/rebalance.h"
+#include "cluster/metadata/placement/rebalance.h"
 
 #include <algorithm>
 #include <optional>
@@ -7,19 +7,22 @@
 #include <vector>
 
 #include "broker/http/body.h"
-#include "broker/http/cluster_nodes.h"
 #include "broker/http/replica_moves.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/pattern.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/runtime/text/pattern.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 
+using cluster::metadata::MastersOfNodes;
 using cluster::metadata::MoveReplicas;
 using cluster::metadata::MoveSchedule;
 using cluster::metadata::QueueRecord;
 using cluster::metadata::QueueType;
+using cluster::metadata::RebalancePlan;
+using cluster::metadata::Transfer;
 using runtime::NodeId;
 using runtime::Pattern;
 

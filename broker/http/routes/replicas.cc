@@ -1,12 +1,12 @@
 // Promoting a replica of a queue that is down, and changing the replicas of quorum queues.
 #include "broker/http/body.h"
 #include "broker/http/losses.h"
-#include "broker/http/queue_health.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/pattern.h"
-#include "cluster/metadata/quorum_group.h"
+#include "broker/http/views/queue_health.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/runtime/text/pattern.h"
+#include "cluster/metadata/placement/quorum_group.h"
 
 namespace ringtail::broker::http {
 

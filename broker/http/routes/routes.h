@@ -1,7 +1,7 @@
 // The routes of the management interface, a file for each kind of object.
 #pragma once
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 namespace ringtail::broker::http {
 

@@ -8,8 +8,8 @@
 #include "broker/http/login.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/shapes.h"
-#include "broker/runtime/base64.h"
+#include "broker/http/views/shapes.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::broker::http {
 

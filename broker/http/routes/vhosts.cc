@@ -3,17 +3,17 @@
 
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/http/body.h"
-#include "broker/http/cluster_listing.h"
-#include "broker/http/cluster_nodes.h"
-#include "broker/http/connection_rows.h"
 #include "broker/http/listing.h"
 #include "broker/http/losses.h"
-#include "broker/http/node_description.h"
-#include "broker/http/queue_rows.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/http/shapes.h"
-#include "broker/session/client_connection.h"
+#include "broker/http/views/cluster_listing.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/connection_rows.h"
+#include "broker/http/views/node_description.h"
+#include "broker/http/views/queue_rows.h"
+#include "broker/http/views/shapes.h"
+#include "broker/session/connection/client_connection.h"
 
 namespace ringtail::broker::http {
 

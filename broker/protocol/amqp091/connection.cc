@@ -9,7 +9,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/protocol/amqp091/channel.h"
 #include "broker/runtime/copy_bytes.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::broker {
 

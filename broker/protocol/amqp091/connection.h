@@ -22,7 +22,7 @@
 #include "broker/codec/amqp091/reply_codes.h"
 #include "broker/protocol/amqp091/connection_state.h"
 #include "broker/runtime/net.h"
-#include "broker/session/client_connection.h"
+#include "broker/session/connection/client_connection.h"
 #include "broker/session/held_bytes.h"
 #include "broker/session/transaction_budget.h"
 #include "broker/session/warning_limit.h"

@@ -9,7 +9,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/protocol/amqp091/channel.h"
 #include "broker/protocol/amqp091/connection.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/version.h"
 #include "broker/topology/cluster_name.h"
 

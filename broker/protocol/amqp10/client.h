@@ -9,8 +9,8 @@
 
 #include "broker/codec/amqp10/composite.h"
 #include "broker/codec/amqp10/definitions.h"
+#include "broker/session/connection/stream_connection.h"
 #include "broker/session/session.h"
-#include "broker/session/stream_connection.h"
 #include "broker/session/warning_limit.h"
 
 namespace ringtail::broker {

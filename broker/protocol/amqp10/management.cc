@@ -9,7 +9,7 @@
 
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/message/amqp10_values.h"
-#include "broker/runtime/percent.h"
+#include "broker/runtime/text/percent.h"
 #include "broker/topology/channel_names.h"
 
 namespace ringtail::broker {

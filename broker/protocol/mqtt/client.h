@@ -10,9 +10,9 @@
 
 #include "broker/codec/mqtt/wire.h"
 #include "broker/protocol/mqtt/limits.h"
+#include "broker/session/connection/stream_connection.h"
 #include "broker/session/mqtt_queues.h"
 #include "broker/session/session.h"
-#include "broker/session/stream_connection.h"
 
 namespace ringtail::broker {
 

@@ -4,7 +4,7 @@
 
 #include "broker/auth/auth.h"
 #include "broker/message/json_table.h"
-#include "broker/session/connection_info.h"
+#include "broker/session/connection/connection_info.h"
 
 namespace ringtail::broker {
 

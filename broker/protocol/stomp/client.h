@@ -9,9 +9,9 @@
 #include "broker/codec/stomp/frame.h"
 #include "broker/protocol/stomp/destination.h"
 #include "broker/runtime/fifo.h"
+#include "broker/session/connection/stream_connection.h"
 #include "broker/session/held_bytes.h"
 #include "broker/session/session.h"
-#include "broker/session/stream_connection.h"
 
 namespace ringtail::broker {
 

@@ -9,7 +9,7 @@
 #include "broker/auth/auth.h"
 #include "broker/message/container.h"
 #include "broker/protocol/stomp/headers.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 #include "broker/runtime/version.h"
 #include "broker/topology/generated_name.h"
 

@@ -9,8 +9,8 @@
 #include <charconv>
 
 #include "broker/codec/amqp091/field_table.h"
-#include "broker/runtime/base64.h"
 #include "broker/runtime/bytes.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::broker {
 

@@ -4,7 +4,7 @@
 
 #include "broker/message/container.h"
 #include "broker/protocol/stomp/headers.h"
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 #include "broker/topology/generated_name.h"
 
 namespace ringtail::broker {

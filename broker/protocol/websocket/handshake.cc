@@ -11,8 +11,8 @@
 #include <boost/beast/http/rfc7230.hpp>
 
 #include "broker/auth/auth.h"
-#include "broker/runtime/base64.h"
 #include "broker/runtime/bytes.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::broker {
 

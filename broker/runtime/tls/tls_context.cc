@@ -8,7 +8,7 @@
 #include <memory>
 #include <vector>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/tls/tls_certificate.h"
 #include "broker/runtime/tls/tls_pem.h"
 

@@ -1,6 +1,6 @@
 // The one place of this folder that reads files.
-#include "broker/runtime/config.h"
-#include "broker/runtime/text_file.h"
+#include "broker/runtime/config/config.h"
+#include "broker/runtime/os/text_file.h"
 #include "broker/runtime/tls/tls_context.h"
 
 namespace ringtail::runtime {

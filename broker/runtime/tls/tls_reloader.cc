@@ -6,8 +6,8 @@
 #include <mutex>
 #include <utility>
 
-#include "broker/runtime/config.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/config/config.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::runtime {
 

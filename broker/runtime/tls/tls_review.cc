@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/tls/tls_certificate.h"
 #include "broker/runtime/tls/tls_pem.h"
 

@@ -10,7 +10,7 @@
 #include <optional>
 #include <vector>
 
-#include "broker/runtime/worker_threads.h"
+#include "broker/runtime/os/worker_threads.h"
 
 namespace ringtail::runtime {
 

@@ -13,7 +13,7 @@
 #include <system_error>
 #include <utility>
 
-#include "broker/runtime/descriptors.h"
+#include "broker/runtime/os/descriptors.h"
 #include "broker/runtime/uv/uv_error.h"
 #include "broker/runtime/uv/uv_file.h"
 

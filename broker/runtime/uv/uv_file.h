@@ -7,9 +7,9 @@
 #include <string>
 
 #include "broker/runtime/disk.h"
+#include "broker/runtime/os/worker_threads.h"
 #include "broker/runtime/uv/sync_batcher.h"
 #include "broker/runtime/uv/uv_loop.h"
-#include "broker/runtime/worker_threads.h"
 
 namespace ringtail::runtime {
 

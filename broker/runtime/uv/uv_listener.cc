@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <utility>
 
-#include "broker/runtime/descriptors.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
+#include "broker/runtime/os/descriptors.h"
 #include "broker/runtime/uv/uv_error.h"
 #include "broker/runtime/uv/uv_tcp.h"
 

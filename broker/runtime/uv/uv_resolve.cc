@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/runtime/resolver.h"
+#include "broker/runtime/os/resolver.h"
 #include "broker/runtime/uv/uv_error.h"
 #include "broker/runtime/uv/uv_listener.h"
 #include "broker/runtime/uv/uv_tcp.h"

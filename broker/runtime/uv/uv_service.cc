@@ -9,7 +9,7 @@
 #include <cstring>
 #include <string_view>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 namespace ringtail::runtime {
 

@@ -16,7 +16,7 @@
 #include <vector>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/signals_blocked.h"
+#include "broker/runtime/os/signals_blocked.h"
 #include "broker/runtime/uv/uv_env.h"
 
 namespace ringtail::runtime {

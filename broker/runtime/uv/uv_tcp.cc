@@ -11,9 +11,9 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/descriptors.h"
 #include "broker/runtime/limits.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
+#include "broker/runtime/os/descriptors.h"
 #include "broker/runtime/uv/uv_error.h"
 #include "broker/runtime/uv/uv_listener.h"
 

@@ -1,7 +1,7 @@
 // MR9: what a copy has that is not of the queue's history is kept aside, and never merged.
 #include <doctest/doctest.h>
 
-#include "queue/store/journal_format.h"
+#include "queue/store/journal/journal_format.h"
 #include "tests/sim/mirror_world.h"
 
 namespace mr9_kept_aside {

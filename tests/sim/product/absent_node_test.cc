@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "tests/sim/product/scenario.h"
 
 namespace ringtail::sim::product::absent_node_test {

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::sim::product {
 

@@ -6,7 +6,7 @@
 #include <map>
 #include <string>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "tests/sim/product/workload.h"
 #include "tests/sim/seeds.h"
 

@@ -18,7 +18,7 @@
 #include "broker/auth_backends/ldap_groups.h"
 #include "broker/auth_backends/redirect.h"
 #include "broker/auth_backends/token_claims.h"
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 namespace auth_backends_test {
 

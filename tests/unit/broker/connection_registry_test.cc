@@ -1,4 +1,4 @@
-#include "broker/session/connection_registry.h"
+#include "broker/session/connection/connection_registry.h"
 
 #include <doctest/doctest.h>
 

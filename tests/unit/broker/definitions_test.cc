@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "broker/definitions/definitions_checks.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 #include "cluster/metadata/store.h"
 
 namespace ringtail::broker::definitions_test {

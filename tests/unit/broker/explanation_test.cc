@@ -1,4 +1,4 @@
-#include "broker/http/explanation.h"
+#include "broker/http/views/explanation.h"
 
 #include <doctest/doctest.h>
 

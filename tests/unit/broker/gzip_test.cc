@@ -1,4 +1,4 @@
-#include "broker/runtime/gzip.h"
+#include "broker/runtime/text/gzip.h"
 
 #include <doctest/doctest.h>
 

@@ -3,10 +3,10 @@
 
 #include <vector>
 
-#include "broker/http/cluster_history.h"
-#include "broker/http/node_outages.h"
-#include "broker/http/sample_exchange.h"
-#include "broker/http/sample_sum.h"
+#include "broker/http/history/cluster_history.h"
+#include "broker/http/history/node_outages.h"
+#include "broker/http/history/sample_exchange.h"
+#include "broker/http/history/sample_sum.h"
 
 namespace ringtail::broker::http::http_cluster_history_test {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <map>
 
-#include "broker/http/cors.h"
+#include "broker/http/transport/cors.h"
 
 namespace http_cors_test {
 

@@ -3,8 +3,8 @@
 
 #include <vector>
 
-#include "broker/http/queue_history.h"
-#include "broker/http/sample_sum.h"
+#include "broker/http/history/queue_history.h"
+#include "broker/http/history/sample_sum.h"
 
 namespace ringtail::broker::http::http_history_test {
 namespace {

@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "broker/http/listing.h"
-#include "broker/http/pace.h"
+#include "broker/http/transport/pace.h"
 
 namespace http_listing_test {
 

@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
 #include "broker/http/login.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 
 namespace http_login_test {
 

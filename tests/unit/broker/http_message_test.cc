@@ -1,8 +1,8 @@
 #include <doctest/doctest.h>
 
 #include "broker/http/body.h"
-#include "broker/http/message.h"
-#include "broker/http/shapes.h"
+#include "broker/http/transport/message.h"
+#include "broker/http/views/shapes.h"
 
 namespace http_message_test {
 

@@ -1,7 +1,7 @@
 #include <doctest/doctest.h>
 
+#include "broker/http/history/traffic_history.h"
 #include "broker/http/metrics/families.h"
-#include "broker/http/traffic_history.h"
 
 namespace ringtail::broker::http::http_metrics_test {
 namespace {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/http/rebalance.h"
-#include "cluster/metadata/move_rules.h"
+#include "cluster/metadata/placement/move_rules.h"
+#include "cluster/metadata/placement/rebalance.h"
 #include "tests/unit/cluster/views_fixture.h"
 
 namespace http_rebalance_plan_test {
@@ -24,11 +24,11 @@ struct Rebalanced : Cluster {
     for (int at = 0; at < queues; ++at) declare(std::to_string(at), mirrors_exactly(replicas));
   }
   std::vector<std::shared_ptr<const QueueRecord>> queues() const { return store.save().queues; }
-  broker::http::RebalancePlan plan() const {
+  RebalancePlan plan() const {
     std::vector<PlacementNode> nodes;
     store.for_each_node(
         [&nodes](const auto& node) { nodes.push_back(placement_node(*node, 0, 0)); });
-    return broker::http::plan_rebalance(queues(), nodes, store.moves(), false);
+    return plan_rebalance(queues(), nodes, store.moves(), false);
   }
   void begin() {
     const auto steps = plan();

@@ -4,15 +4,12 @@
 #include <algorithm>
 #include <random>
 
-#include "broker/http/rebalance.h"
+#include "cluster/metadata/placement/rebalance.h"
 
 namespace http_rebalance_test {
 
 using namespace ringtail;
-using namespace ringtail::broker::http;
-using cluster::metadata::QueueMember;
-using cluster::metadata::QueueRecord;
-using cluster::metadata::QueueView;
+using namespace ringtail::cluster::metadata;
 using runtime::NodeId;
 using Queues = std::vector<std::shared_ptr<const QueueRecord>>;
 

@@ -2,7 +2,7 @@
 
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 
 namespace http_router_test {
 

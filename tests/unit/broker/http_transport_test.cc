@@ -5,11 +5,11 @@
 #include <thread>
 #include <vector>
 
-#include "broker/http/buffer_budget.h"
-#include "broker/http/multipart.h"
-#include "broker/http/request_reader.h"
 #include "broker/http/responder.h"
-#include "broker/http/worker_pool.h"
+#include "broker/http/transport/buffer_budget.h"
+#include "broker/http/transport/multipart.h"
+#include "broker/http/transport/request_reader.h"
+#include "broker/http/transport/worker_pool.h"
 
 namespace ringtail::broker::http::transport_test {
 

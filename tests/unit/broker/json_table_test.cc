@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 
 namespace ringtail::broker::json_table_test {
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "cluster/link_frame.h"
-#include "cluster/peer_handshake.h"
-#include "cluster/peer_session.h"
+#include "cluster/link/link_frame.h"
+#include "cluster/link/peer_handshake.h"
+#include "cluster/link/peer_session.h"
 
 namespace link_examples_test {
 

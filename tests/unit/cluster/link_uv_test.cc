@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "broker/runtime/uv/uv_shard.h"
-#include "cluster/link_hub.h"
-#include "cluster/message_bus.h"
+#include "cluster/link/link_hub.h"
+#include "cluster/link/message_bus.h"
 
 namespace link_uv_test {
 

@@ -1,5 +1,5 @@
 // Placement of mirrored queues: its steps, and walks of clusters by chance.
-#include "cluster/metadata/mirror_placement.h"
+#include "cluster/metadata/placement/mirror_placement.h"
 
 #include <doctest/doctest.h>
 

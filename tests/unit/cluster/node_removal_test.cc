@@ -1,5 +1,5 @@
 // Forgetting nodes, acknowledging losses, and decommissioning a node that crashes.
-#include "cluster/metadata/node_removal.h"
+#include "cluster/metadata/placement/node_removal.h"
 
 #include <doctest/doctest.h>
 

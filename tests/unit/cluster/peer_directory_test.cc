@@ -1,4 +1,4 @@
-#include "cluster/peer_directory.h"
+#include "cluster/link/peer_directory.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "cluster/peer_handshake.h"
+#include "cluster/link/peer_handshake.h"
 
 #include <doctest/doctest.h>
 
@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "broker/runtime/bytes.h"
-#include "cluster/link_limits.h"
+#include "cluster/link/link_limits.h"
 
 namespace peer_handshake_test {
 

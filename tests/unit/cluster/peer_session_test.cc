@@ -1,4 +1,4 @@
-#include "cluster/peer_session.h"
+#include "cluster/link/peer_session.h"
 
 #include <doctest/doctest.h>
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/sim/sim_env.h"
 #include "cluster/raft/raft_log_store.h"
 

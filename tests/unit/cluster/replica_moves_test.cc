@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/metadata/move_schedule.h"
+#include "cluster/metadata/placement/move_schedule.h"
 #include "tests/unit/cluster/views_fixture.h"
 
 namespace replica_moves_test {

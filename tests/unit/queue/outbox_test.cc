@@ -1,5 +1,5 @@
 // A queue's dead letters on their way: numbers, what is sent again, limits.
-#include "queue/outbox.h"
+#include "queue/classic/outbox.h"
 
 #include "tests/unit/queue/queue_fixture.h"
 

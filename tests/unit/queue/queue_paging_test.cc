@@ -7,7 +7,7 @@
 #include <random>
 #include <string>
 
-#include "queue/queue_state.h"
+#include "queue/classic/queue_state.h"
 #include "queue/store/segment_table.h"
 
 namespace queue_paging_test {

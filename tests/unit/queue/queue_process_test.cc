@@ -1,4 +1,4 @@
-#include "queue/queue_process.h"
+#include "queue/classic/queue_process.h"
 
 #include <doctest/doctest.h>
 

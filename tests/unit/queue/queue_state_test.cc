@@ -1,4 +1,4 @@
-#include "queue/queue_state.h"
+#include "queue/classic/queue_state.h"
 
 #include <doctest/doctest.h>
 
@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "broker/runtime/sim/sim_world.h"
-#include "queue/channel_link.h"
-#include "queue/unacked.h"
+#include "queue/delivery/channel_link.h"
+#include "queue/delivery/unacked.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace ringtail::queue::queue_state_test {

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "queue/due_index.h"
-#include "queue/queue_state.h"
+#include "queue/classic/due_index.h"
+#include "queue/classic/queue_state.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace schedule_test {

@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "queue/store/deletion_format.h"
+#include "queue/store/deleted/deletion_format.h"
 
 namespace store_deletion_test {
 

@@ -6,9 +6,9 @@
 #include <fstream>
 #include <string>
 
-#include "queue/store/deletion_format.h"
+#include "queue/store/deleted/deletion_format.h"
 #include "queue/store/index_format.h"
-#include "queue/store/journal_format.h"
+#include "queue/store/journal/journal_format.h"
 #include "queue/store/segment_format.h"
 #include "tests/unit/queue/store_fixture.h"
 

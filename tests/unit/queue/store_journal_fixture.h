@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "broker/runtime/bytes.h"
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/sim/sim_shard.h"
-#include "queue/store/journal.h"
-#include "queue/store/journal_reader.h"
+#include "queue/store/journal/journal.h"
+#include "queue/store/journal/journal_reader.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace ringtail::queue::store::test {

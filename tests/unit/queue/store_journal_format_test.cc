@@ -10,7 +10,7 @@
 #include <string>
 
 #include "broker/runtime/memory_gauge.h"
-#include "queue/store/journal_format.h"
+#include "queue/store/journal/journal_format.h"
 #include "tests/unit/queue/store_damage.h"
 #include "tests/unit/queue/store_fixture.h"
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <initializer_list>
 
-#include "queue/store/journal_pace.h"
+#include "queue/store/journal/journal_pace.h"
 
 namespace store_journal_pace_test {
 

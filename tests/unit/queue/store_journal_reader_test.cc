@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "queue/store/journal_reader.h"
+#include "queue/store/journal/journal_reader.h"
 #include "tests/unit/queue/store_journal_fixture.h"
 
 namespace store_journal_reader_test {

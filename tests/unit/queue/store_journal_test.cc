@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <memory>
 
-#include "queue/store/journal.h"
+#include "queue/store/journal/journal.h"
 #include "tests/unit/queue/store_journal_fixture.h"
 
 namespace store_journal_test {

@@ -11,7 +11,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/sim/sim_shard.h"
 #include "queue/store/backlog_reader.h"
 #include "queue/store/scattered_reader.h"

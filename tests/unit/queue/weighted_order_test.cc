@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "broker/runtime/sim/sim_world.h"
-#include "queue/queue_state.h"
+#include "queue/classic/queue_state.h"
 #include "queue/store/message_codec.h"
 #include "tests/unit/queue/queue_fixture.h"
 

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/advanced_entries.h"
+#include "broker/runtime/config/advanced_entries.h"
 
 namespace advanced_config_test {
 

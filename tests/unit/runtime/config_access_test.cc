@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 namespace config_access_test {
 

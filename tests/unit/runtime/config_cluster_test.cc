@@ -1,6 +1,6 @@
 #include <doctest/doctest.h>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 namespace config_cluster_test {
 

@@ -3,7 +3,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 namespace config_http_test {
 

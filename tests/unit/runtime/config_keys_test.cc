@@ -2,7 +2,7 @@
 
 #include <string>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 namespace config_keys_test {
 

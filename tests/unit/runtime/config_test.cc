@@ -1,4 +1,4 @@
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 
 #include <doctest/doctest.h>
 #include <unistd.h>
@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/config_settings.h"
+#include "broker/runtime/config/config_settings.h"
 #include "broker/runtime/version.h"
 
 namespace config_test {

@@ -1,5 +1,5 @@
 // The log's levels and the form of its lines.
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 
 #include <doctest/doctest.h>
 #include <unistd.h>
@@ -9,7 +9,7 @@
 #include <regex>
 #include <string>
 
-#include "broker/runtime/log_output.h"
+#include "broker/runtime/log/log_output.h"
 
 namespace log_test {
 

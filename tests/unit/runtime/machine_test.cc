@@ -1,4 +1,4 @@
-#include "broker/runtime/machine.h"
+#include "broker/runtime/os/machine.h"
 
 #include <doctest/doctest.h>
 #include <unistd.h>

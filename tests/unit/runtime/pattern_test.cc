@@ -1,4 +1,4 @@
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 
 #include <doctest/doctest.h>
 

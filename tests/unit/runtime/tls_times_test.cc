@@ -3,7 +3,7 @@
 #include <ctime>
 #include <string>
 
-#include "broker/runtime/config.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/tls/tls_reloader.h"
 #include "tests/unit/runtime/tls_certificates.h"
 

@@ -19,7 +19,7 @@
 #include <utility>
 #include <vector>
 
-#include "broker/runtime/log.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/memory_gauge.h"
 #include "broker/runtime/uv/uv_listener.h"
 #include "tests/unit/runtime/uv_fixture.h"

@@ -1,4 +1,4 @@
-#include "broker/runtime/wall_time.h"
+#include "broker/runtime/text/wall_time.h"
 
 #include <doctest/doctest.h>
 

@@ -1,4 +1,4 @@
-#include "broker/runtime/worker_threads.h"
+#include "broker/runtime/os/worker_threads.h"
 
 #include <doctest/doctest.h>
 
@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/log_writer.h"
+#include "broker/runtime/log/log_writer.h"
 
 namespace ringtail::runtime::worker_threads_test {
 

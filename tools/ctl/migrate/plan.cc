@@ -9,7 +9,7 @@
 #include <string_view>
 #include <utility>
 
-#include "broker/runtime/base64.h"
+#include "broker/runtime/text/base64.h"
 #include "tools/ctl/migrate/node_map.h"
 #include "tools/ctl/migrate/portable.h"
 #include "tools/ctl/migrate/review.h"

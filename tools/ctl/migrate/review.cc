@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "broker/runtime/pattern.h"
+#include "broker/runtime/text/pattern.h"
 #include "tools/ctl/migrate/management.h"
 #include "tools/ctl/migrate/node_map.h"
 #include "tools/ctl/table.h"

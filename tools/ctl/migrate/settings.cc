@@ -8,7 +8,7 @@
 #include <string_view>
 #include <utility>
 
-#include "broker/runtime/parse_number.h"
+#include "broker/runtime/text/parse_number.h"
 #include "tools/ctl/files.h"
 
 namespace ringtail::ctl::migrate {

@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "broker/runtime/pattern.h"
 #include "broker/runtime/status.h"
+#include "broker/runtime/text/pattern.h"
 #include "tools/ctl/command.h"
 #include "tools/ctl/url.h"
 

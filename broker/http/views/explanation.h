@@ -1,0 +1,99 @@
+// Turns facts about a queue into sentences that say why it does not drain or accept messages.
+// Pure functions, for any thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "cluster/metadata/queue_options.h"
+#include "queue/classic/queue_process.h"
+#include "queue/flow_facts.h"
+
+namespace ringtail::broker::http {
+
+// Most serious first.
+enum class Cause : std::uint8_t {
+  kNeedsPromotion,
+  kDown,
+  kNoMajority,
+  kDamaged,
+  kBelowMinimum,
+  kConfirmsWaiting,
+  kAlarm,
+  kRejecting,
+  kDropping,
+  kDeadLetterTarget,
+  kRequeued,
+  kHeld,
+  kNotReading,
+  kNoCredit,
+  kSingleActive,
+  kNoConsumer,
+  kNotDelivering,
+  kOk,
+  kReplicaDown,
+  kIncomplete,
+};
+std::string_view name_of(Cause cause);
+// Empty if this version has no such cause.
+std::optional<Cause> cause_named(std::string_view name);
+
+struct ReplicaFacts {
+  std::string master;                // the node where it runs, or ran last
+  std::vector<std::string> mirrors;  // other nodes that are in sync
+  std::vector<std::string> absent;   // nodes with a replica that are not running
+  std::vector<std::string> awaited;  // nodes that can bring the queue back
+  std::uint64_t minimum = 1;         // with fewer replicas in sync, publishes are rejected
+  std::uint64_t quorum = 0;          // with fewer, they are not confirmed
+  bool mirrored = false;
+  bool down = false;
+  bool needs_promotion = false;
+};
+
+struct AlarmFacts {
+  std::string node;
+  bool memory = false;  // otherwise it is the disk
+};
+
+struct QueueFacts {
+  cluster::metadata::QueueOptions options;  // arguments and policies merged
+  bool internal = false;                    // no client consumes from it
+  bool mqtt_session = false;                // it exists to keep messages for an absent client
+  bool dead_letter_exchange_missing = false;
+  ReplicaFacts replicas;
+  std::string cut_off_node;  // the node that reports, if it reaches no majority
+  std::vector<AlarmFacts> alarms;
+  std::optional<queue::QueueStats> stats;  // empty: the master has not answered
+  std::optional<queue::FlowFacts> flow;    // empty: the same, or it is too old to have them
+  // Whether a finding is a problem does not depend on these, so a survey may leave them out.
+  std::vector<queue::ConsumerStats> holders;
+};
+
+struct Finding {
+  Cause cause = Cause::kOk;
+  bool problem = false;  // false: a note
+  // A sentence. With `client` it lacks its subject, which is the name of that client.
+  std::string text;
+  std::string advice = {};
+  std::optional<runtime::Address> client = {};
+};
+
+// Never empty; problems come first. A queue counts as stalled when it has had messages for
+// `stalled_after_ms` and none was consumed.
+std::vector<Finding> explain(const QueueFacts& facts, std::uint64_t stalled_after_ms);
+
+// A quick test for surveys. False: explain() finds no problem but those of replicas and alarms.
+bool may_have_problem(const queue::FlowFacts& flow, std::uint64_t stalled_after_ms);
+
+struct UnroutableFacts {
+  std::string exchange;
+  std::optional<std::string> routing_key;  // empty: the user may not see it
+  runtime::Burst::Summary publishes;
+  std::uint64_t returned = 0;
+};
+std::string explain(const UnroutableFacts& facts);
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,109 @@
+#include "broker/http/views/message_properties.h"
+
+#include <array>
+#include <limits>
+
+#include "broker/codec/amqp091/content_header.h"
+#include "broker/codec/amqp091/utf8.h"
+#include "broker/runtime/limits.h"
+#include "broker/runtime/text/base64.h"
+
+namespace ringtail::broker::http {
+
+using amqp::BasicProperties;
+namespace {
+
+struct TextProperty {
+  const char* name;
+  std::optional<std::string> BasicProperties::*member;
+};
+constexpr std::array<TextProperty, 10> kTexts = {{
+    {"content_type", &BasicProperties::content_type},
+    {"content_encoding", &BasicProperties::content_encoding},
+    {"correlation_id", &BasicProperties::correlation_id},
+    {"reply_to", &BasicProperties::reply_to},
+    {"expiration", &BasicProperties::expiration},
+    {"message_id", &BasicProperties::message_id},
+    {"type", &BasicProperties::type},
+    {"user_id", &BasicProperties::user_id},
+    {"app_id", &BasicProperties::app_id},
+    {"cluster_id", &BasicProperties::cluster_id},
+}};
+
+template <typename Number>
+bool read_number(const Json& object, const char* name, std::optional<Number>& into) {
+  const auto found = object.find(name);
+  if (found == object.end()) return true;
+  const bool whole = found->is_number_unsigned();
+  if (!whole || found->get<std::uint64_t>() > std::numeric_limits<Number>::max()) return false;
+  into = found->get<Number>();
+  return true;
+}
+
+bool read_text(const Json& object, const char* name, std::optional<std::string>& into) {
+  const auto found = object.find(name);
+  if (found == object.end()) return true;
+  if (!found->is_string()) return false;
+  into = found->get<std::string>();
+  return into->size() <= runtime::kShortStringMax;
+}
+
+}  // namespace
+
+std::optional<std::string> properties_of_json(const Json& object, Json& fault) {
+  BasicProperties properties;
+  // So it has them where there are none.
+  if (object.is_array() && object.empty()) return properties.encode();
+  if (!object.is_object()) fault = "properties_not_object";
+  const auto wrong = [&](const char* rule, const char* name) { fault = Json::array({rule, name}); };
+  for (const TextProperty& text : kTexts) {
+    if (!read_text(object, text.name, properties.*text.member)) wrong("not_string", text.name);
+  }
+  if (!read_number(object, "delivery_mode", properties.delivery_mode)) {
+    wrong("not_int", "delivery_mode");
+  }
+  if (!read_number(object, "priority", properties.priority)) wrong("not_int", "priority");
+  if (!read_number(object, "timestamp", properties.timestamp)) wrong("not_int", "timestamp");
+  const auto headers = object.find("headers");
+  if (headers != object.end() && !headers->empty()) {
+    auto table = table_of_json(*headers);
+    if (table.ok()) {
+      properties.headers = std::move(table).value();
+    } else {
+      fault = table.status().text();
+    }
+  }
+  if (!fault.is_null()) return std::nullopt;
+  return properties.encode();
+}
+
+Json json_of_properties(std::span<const std::uint8_t> encoded) {
+  Json json = Json::object();
+  const auto properties = BasicProperties::decode(encoded);
+  if (!properties) return json;
+  for (const TextProperty& text : kTexts) {
+    if (const auto& value = (*properties).*text.member) json[text.name] = *value;
+  }
+  if (properties->delivery_mode) json["delivery_mode"] = *properties->delivery_mode;
+  if (properties->priority) json["priority"] = *properties->priority;
+  if (properties->timestamp) json["timestamp"] = *properties->timestamp;
+  if (properties->headers) json["headers"] = json_of_table(*properties->headers);
+  // As RabbitMQ has it.
+  return json.empty() ? Json::array() : json;
+}
+
+void put_payload(Json& message, std::string_view payload, bool base64) {
+  const bool text = !base64 && amqp::valid_utf8(payload);
+  message["payload"] = text ? std::string(payload) : base64_encode(payload);
+  message["payload_encoding"] = text ? "string" : "base64";
+}
+
+std::string_view without_cut_character(std::string_view payload) {
+  for (std::size_t cut = 0; cut <= 3 && cut < payload.size(); ++cut) {
+    const std::string_view rest = payload.substr(0, payload.size() - cut);
+    if (amqp::valid_utf8(rest)) return rest;
+  }
+  return payload;
+}
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,84 @@
+#include "broker/http/views/queue_facts.h"
+
+#include <algorithm>
+
+#include "broker/http/views/queue_health.h"
+#include "broker/shard/broker_shard.h"
+
+namespace ringtail::broker::http {
+
+using cluster::metadata::QueueRecord;
+
+FactReader::FactReader(Call& call) : call_(call), nodes_(call) {
+  Shortage own;
+  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+    own = {shard.alarms().memory(), shard.alarms().disk()};
+    cut_off_ = shard.peers().is_cut_off();
+  });
+  for (const ClusterNode& node : nodes_.all()) {
+    const Shortage& shortage = node.own ? own : node.shortage;
+    if (shortage.memory) alarms_.push_back({node.name, true});
+    if (shortage.disk) alarms_.push_back({node.name, false});
+  }
+}
+
+bool FactReader::may_lack_replicas(const QueueRecord& queue) const {
+  return (cut_off_ && queue.view != nullptr) || trouble_of(queue, nodes_) != QueueTrouble::kNone;
+}
+
+ReplicaFacts FactReader::replicas_of(const QueueRecord& queue) const {
+  ReplicaFacts facts;
+  const QueueTrouble trouble = trouble_of(queue, nodes_);
+  facts.needs_promotion = trouble == QueueTrouble::kNeedsPromotion;
+  facts.down = facts.needs_promotion || trouble == QueueTrouble::kDown;
+  if (const ClusterNode* const home = nodes_.find(queue.home)) facts.master = home->name;
+  if (queue.view == nullptr) {
+    if (facts.down) facts.awaited.push_back(facts.master);
+    return facts;
+  }
+  const auto& view = *queue.view;
+  facts.mirrored = true;
+  facts.minimum = wanted_in_sync(queue.options, queue.policy.get());
+  facts.quorum = view.quorum;
+  for (const ClusterNode& node : nodes_.all()) {
+    const auto* const member = view.member_on(node.id);
+    if (!node.running && (member != nullptr || view.former_on(node.id) != nullptr)) {
+      facts.absent.push_back(node.name);
+    }
+    if (member == nullptr) continue;
+    if (member->in_sync && !member->ended && node.id != queue.home) {
+      facts.mirrors.push_back(node.name);
+    }
+    if (!node.running && view.is_eligible(*member)) facts.awaited.push_back(node.name);
+  }
+  return facts;
+}
+
+QueueFacts FactReader::declared(const QueueRecord& queue) const {
+  QueueFacts facts;
+  facts.options = cluster::metadata::merged(queue.options, queue.policy.get());
+  facts.internal = queue.internal();
+  facts.mqtt_session = queue.name.starts_with(cluster::metadata::kMqttSubscriptionPrefix);
+  facts.replicas = replicas_of(queue);
+  if (cut_off_) facts.cut_off_node = nodes_.own().name;
+  return facts;
+}
+
+std::optional<QueueFacts> FactReader::served_here(const QueueRecord& queue) {
+  if (queue.home != nodes_.own().id) return std::nullopt;
+  QueueFacts facts = declared(queue);
+  call_.on_shard(call_.nearest_shard(queue), [&](BrokerShard& shard) {
+    const queue::QueueProcess* const process = served_queue(shard, queue.qid);
+    if (process == nullptr) return;
+    facts.stats = process->stats();
+    facts.flow = process->flow_facts();
+    facts.holders = process->holders();
+    const auto& exchange = facts.options.dead_letter_exchange;
+    facts.dead_letter_exchange_missing =
+        exchange && shard.routes().find(queue.vhost, *exchange) == nullptr;
+  });
+  if (!facts.flow) return std::nullopt;
+  return facts;
+}
+
+}  // namespace ringtail::broker::http

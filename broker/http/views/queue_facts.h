@@ -1,0 +1,38 @@
+// Collects the facts that explanation.h turns into sentences.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/http/call.h"
+#include "broker/http/views/cluster_nodes.h"
+#include "broker/http/views/explanation.h"
+#include "broker/http/views/queue_rows.h"
+
+namespace ringtail::broker::http {
+
+// Owned by a route, on its thread.
+class FactReader {
+ public:
+  explicit FactReader(Call& call);
+
+  const ClusterNodes& nodes() const { return nodes_; }
+  const std::vector<AlarmFacts>& alarms() const { return alarms_; }
+  // Whether declared() may show a problem. It is quick, and may run on a shard.
+  bool may_lack_replicas(const cluster::metadata::QueueRecord& queue) const;
+  // What the metadata says. It needs no trip to a shard, and has no alarms.
+  QueueFacts declared(const cluster::metadata::QueueRecord& queue) const;
+  // All facts but the alarms. Empty if this node does not serve the queue.
+  std::optional<QueueFacts> served_here(const cluster::metadata::QueueRecord& queue);
+
+ private:
+  ReplicaFacts replicas_of(const cluster::metadata::QueueRecord& queue) const;
+
+  Call& call_;
+  const ClusterNodes nodes_;
+  std::vector<AlarmFacts> alarms_;
+  bool cut_off_ = false;
+};
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,97 @@
+#include "broker/http/views/queue_health.h"
+
+#include <algorithm>
+#include <set>
+
+#include "broker/http/views/queue_rows.h"
+#include "broker/shard/broker_shard.h"
+
+namespace ringtail::broker::http {
+
+QueueTrouble trouble_of(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes) {
+  const auto* view = queue.view.get();
+  if (view != nullptr && view->needs_promotion()) return QueueTrouble::kNeedsPromotion;
+  const ClusterNode* const home = nodes.find(queue.home);
+  if (home == nullptr || !home->running) return QueueTrouble::kDown;
+  if (view == nullptr) return QueueTrouble::kNone;
+  if (view->vacant()) return QueueTrouble::kDown;
+  const auto in_sync = static_cast<std::uint64_t>(
+      std::count_if(view->members.begin(), view->members.end(),
+                    [](const auto& one) { return one.in_sync && !one.ended; }));
+  if (in_sync < view->quorum || in_sync < wanted_in_sync(queue.options, queue.policy.get())) {
+    return QueueTrouble::kBelowMinimum;
+  }
+  const bool damaged = std::any_of(view->former.begin(), view->former.end(), [](const auto& one) {
+    return one.fault == cluster::metadata::ReplicaFault::kDamaged;
+  });
+  return damaged ? QueueTrouble::kUnderRepair : QueueTrouble::kNone;
+}
+
+std::vector<TroubledQueue> troubled_queues(Call& call) {
+  std::set<runtime::Qid> damaged;
+  call.on_every_shard([&damaged](BrokerShard& shard) {
+    if (shard.stores().damage_found() == 0) return;
+    for (const auto& [id, one] : shard.stores().stores()) {
+      if (!one->damage().ok() || one->has_latent_damage())
+        damaged.insert(queue::store::queue_of(one->qid()));
+    }
+  });
+  const ClusterNodes nodes(call);
+  std::vector<TroubledQueue> found;
+  for (const auto& record : queue_records(call, "")) {
+    QueueTrouble trouble = trouble_of(*record, nodes);
+    if (trouble == QueueTrouble::kNone && damaged.contains(record->qid))
+      trouble = QueueTrouble::kDamaged;
+    if (trouble != QueueTrouble::kNone) found.push_back({record, trouble});
+  }
+  return found;
+}
+
+bool is_served(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes) {
+  const ClusterNode* const home = nodes.find(queue.home);
+  return home != nullptr && home->running && (queue.view == nullptr || !queue.view->vacant());
+}
+
+std::vector<QuorumMember> quorum_members(const cluster::metadata::QueueRecord& queue,
+                                         const ClusterNodes& nodes) {
+  std::vector<QuorumMember> members;
+  const auto add = [&](runtime::NodeId id, bool ended, bool in_sync) {
+    const ClusterNode* const node = nodes.find(id);
+    if (node != nullptr) members.push_back({node, node->running && !ended, in_sync});
+  };
+  if (queue.view == nullptr) {
+    add(queue.home, false, true);
+    return members;
+  }
+  for (const auto& member : queue.view->members) add(member.node, member.ended, member.in_sync);
+  for (const auto& replica : queue.view->former) {
+    const auto& excluded = queue.view->excluded;
+    if (members.size() < queue.view->group_size && queue.view->member_on(replica.node) == nullptr &&
+        std::count(excluded.begin(), excluded.end(), replica.node) == 0)
+      add(replica.node, true, false);
+  }
+  return members;
+}
+
+Json queue_reference_json(const cluster::metadata::QueueRecord& queue) {
+  const bool quorum = queue.options.type == cluster::metadata::QueueType::kQuorum;
+  return {{"readable_name", "queue '" + queue.name + "' in vhost '" + queue.vhost + "'"},
+          {"name", queue.name},
+          {"virtual_host", queue.vhost},
+          {"type", quorum ? "quorum" : "classic"}};
+}
+
+Json former_replicas_json(const cluster::metadata::QueueView& view, const ClusterNodes& nodes) {
+  constexpr std::array kStates = {"complete", "outdated", "damaged", "superseded"};
+  Json list = Json::array();
+  for (const auto& replica : view.former) {
+    const ClusterNode* const node = nodes.find(replica.node);
+    if (node == nullptr) continue;
+    list.push_back({{"node", node->name},
+                    {"state", kStates[static_cast<std::size_t>(replica.fault)]},
+                    {"position", replica.length == 0 ? Json() : Json(replica.length - 1)}});
+  }
+  return list;
+}
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,57 @@
+// What is wrong with queues, for listings, health checks and metrics.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <string_view>
+#include <vector>
+
+#include "broker/http/call.h"
+#include "broker/http/views/cluster_nodes.h"
+
+namespace ringtail::broker::http {
+
+// Most serious first.
+enum class QueueTrouble : std::uint8_t {
+  kNeedsPromotion,  // down, and no replica is known to have every confirmed message
+  kDown,            // until a node returns
+  kDamaged,         // its only replica is
+  kBelowMinimum,    // too few replicas are in sync for a confirm
+  kUnderRepair,     // a damaged replica is being replaced
+  kNone,
+};
+inline constexpr std::array<std::string_view, 6> kTroubleNames = {
+    "needs_promotion", "down", "damaged", "below_minimum", "under_repair", "ok"};
+inline std::string_view name_of(QueueTrouble trouble) {
+  return kTroubleNames[static_cast<std::size_t>(trouble)];
+}
+
+// What the metadata shows; never kDamaged.
+QueueTrouble trouble_of(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes);
+
+struct TroubledQueue {
+  Call::QueuePtr record;
+  QueueTrouble trouble = QueueTrouble::kNone;
+};
+// Those of the whole cluster that the metadata shows, and the damaged ones of this node.
+std::vector<TroubledQueue> troubled_queues(Call& call);
+
+// Whether it has a master on a node that runs.
+bool is_served(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes);
+
+struct QuorumMember {
+  const ClusterNode* node = nullptr;  // borrowed from `nodes`
+  bool online = false;
+  bool in_sync = false;
+};
+// The nodes with a replica of a quorum queue, including those that are down.
+std::vector<QuorumMember> quorum_members(const cluster::metadata::QueueRecord& queue,
+                                         const ClusterNodes& nodes);
+
+// How a failing health check names a queue.
+Json queue_reference_json(const cluster::metadata::QueueRecord& queue);
+
+// Node, state and position of each.
+Json former_replicas_json(const cluster::metadata::QueueView& view, const ClusterNodes& nodes);
+
+}  // namespace ringtail::broker::http

@@ -1,0 +1,34 @@
+// Where a node's settings come from: its files, the enabled plug-ins and the environment. It also
+// names what a RabbitMQ set-up has in those places without effect here.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "broker/runtime/config/config_file.h"
+
+namespace ringtail::runtime {
+
+// The flags that name files. Empty: not given.
+struct ConfigPaths {
+  std::string file;
+  std::string directory;
+  std::string advanced;  // "none": no advanced.config is read
+};
+
+struct ConfigSources {
+  ConfigLines lines;
+  // From a container's entry point. They come before and after all files.
+  ConfigLines defaults;
+  ConfigLines overrides;
+  std::string main_file;      // empty: none
+  std::string advanced_file;  // empty: none
+  bool advanced_is_named = false;
+  PluginNames plugins;
+  std::vector<std::string> warnings;
+};
+
+// Blocks.
+Result<ConfigSources> read_config_sources(const ConfigPaths& paths);
+
+}  // namespace ringtail::runtime

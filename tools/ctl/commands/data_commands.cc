@@ -1,0 +1,303 @@
+// What is done with the data directory of a node that does not run; nobody is asked.
+#include <fmt/format.h>
+
+#include <array>
+#include <map>
+#include <ostream>
+#include <string>
+#include <utility>
+
+#include "queue/store/directory_name.h"
+#include "queue/store/store_shard.h"
+#include "tools/ctl/command.h"
+#include "tools/ctl/files.h"
+#include "tools/ctl/message_json.h"
+#include "tools/ctl/offline/queue_contents.h"
+#include "tools/ctl/offline/queue_writer.h"
+
+namespace ringtail::ctl {
+
+namespace {
+
+using runtime::Code;
+using runtime::Qid;
+using runtime::Status;
+
+// The exit codes of programs that compare and check.
+constexpr int kExitDamaged = 1;
+constexpr int kExitNotRead = 2;
+
+// A directory that a deleted queue or a former copy has left, and that goes bit by bit.
+constexpr std::string_view kGone = ".gone";
+
+// --- check_data ----------------------------------------------------------------------------------
+
+class Check final : public Findings {
+ public:
+  Check(Context& context, DataDirectory& data) : context_(context), data_(data) {}
+
+  int run() {
+    const Status metadata = data_.read_queues();
+    if (!metadata.ok()) damage(metadata.text());
+    know_queues_ = metadata.ok();
+    if (const Status journals = data_.read_journals(); journals.ok()) {
+      tell_of_journals();
+    } else {
+      damage(journals.text());
+    }
+    data_.find_copies();
+    const auto names = data_.disk().list(data_.path() + "/queues");
+    if (names.ok()) {
+      for (const std::string& name : names.value()) check_directory(name);
+    } else if (names.status().code() != Code::kNotFound) {
+      damage(names.status().text());
+    }
+    for (const auto& [directory, queue] : data_.queues()) {
+      if (!seen_.contains(directory)) check_queue(directory, queue.qid);
+    }
+    summary();
+    return damages_ == 0 ? kExitOk : kExitDamaged;
+  }
+
+  void damage(const std::string& text) override {
+    ++damages_;
+    say("damage", text);
+  }
+  void note(const std::string& text) override { say("note", text); }
+
+ private:
+  void say(const char* kind, const std::string& text) {
+    if (context_.json()) {
+      context_.out << json_line(Json{{"finding", kind}, {"text", text}}) << '\n';
+    } else {
+      context_.out << kind << ": " << text << '\n';
+    }
+  }
+
+  // The reader tells damage and what was only cut off in one list; which of them is damage, the
+  // queues know.
+  void tell_of_journals() {
+    auto& journals = data_.journals();
+    for (const std::string& line : journals.missing) damage(line);
+    bool damaged = journals.unknown_damage;
+    for (const auto& [qid, queue] : journals.queues) damaged |= !queue.damage.empty();
+    for (const std::string& line : journals.report) {
+      const bool harmless = line.find(": the last write was cut off: ") != std::string::npos ||
+                            line.ends_with("as one that was not ready for use");
+      damaged && !harmless ? damage(line) : note(line);
+    }
+  }
+
+  void check_directory(const std::string& name) {
+    const std::string path = data_.queue_path(name);
+    if (name.find(kGone) != std::string::npos) {
+      return note(path + ": of a queue or a copy that is no more; the next start removes it");
+    }
+    if (name.find(queue::store::kRetainedInfix) != std::string::npos) {
+      return note(path + ": a former replica, kept until its replacement is in sync");
+    }
+    seen_[name] = true;
+    const auto known = data_.queues().find(name);
+    const auto content = data_.disk().read(path + "/queue");
+    Qid identified;
+    if (content.ok()) {
+      const auto identity = queue::store::read_identity(content.value(), path + "/queue");
+      if (identity.ok()) identified = identity.value().qid;
+      // Nothing relies on it.
+      if (!identity.ok()) note(identity.status().text());
+    } else {
+      note(content.status().text());
+    }
+    if (known != data_.queues().end()) {
+      if (identified != Qid{} && identified != known->second.qid) {
+        return note(
+            fmt::format("{}: of a queue with the number {} that is no more; the one of "
+                        "this name has {}",
+                        path, identified.value, known->second.qid.value));
+      }
+      return check_queue(name, known->second.qid);
+    }
+    if (know_queues_) return note(path + ": there is no durable queue of this name");
+    if (identified != Qid{}) check_queue(name, identified);
+  }
+
+  void check_queue(const std::string& directory, Qid qid) {
+    QueueContents contents(data_, data_.queue_path(directory), qid, *this);
+    contents.read();
+    ++queues_;
+    segments_ += contents.segments();
+    messages_ += contents.count();
+  }
+
+  void summary() {
+    const std::size_t journals = data_.journals().files.size();
+    if (context_.json()) {
+      context_.out << json_line(Json{{"journals", journals},
+                                     {"queues", queues_},
+                                     {"segments", segments_},
+                                     {"messages", messages_},
+                                     {"damages", damages_}})
+                   << '\n';
+      return;
+    }
+    context_.out << fmt::format("{}: {} journals, {} queues, {} segments, {} messages: {}\n",
+                                data_.path(), journals, queues_, segments_, messages_,
+                                damages_ == 0   ? "no damage"
+                                : damages_ == 1 ? "1 damage"
+                                                : fmt::format("{} damages", damages_));
+  }
+
+  Context& context_;
+  DataDirectory& data_;
+  bool know_queues_ = false;
+  std::map<std::string, bool> seen_;
+  std::uint64_t damages_ = 0;
+  std::uint64_t queues_ = 0;
+  std::uint64_t segments_ = 0;
+  std::uint64_t messages_ = 0;
+};
+
+int check_data(Context& context) {
+  context.banner(fmt::format("Checking the data directory {} ...", context.argument(0)));
+  DataDirectory data(context.argument(0));
+  if (const Status status = data.lock(); !status.ok()) {
+    return context.fail(kExitNotRead, status.text());
+  }
+  return Check(context, data).run();
+}
+
+// --- export_messages -----------------------------------------------------------------------------
+
+// On the standard error: the standard output has messages.
+class ExportFindings final : public Findings {
+ public:
+  explicit ExportFindings(Context& context) : context_(context) {}
+  void damage(const std::string& text) override {
+    damaged_ = true;
+    context_.err << "damage: " << text << '\n';
+  }
+  void note(const std::string&) override {}
+  bool damaged() const { return damaged_; }
+
+ private:
+  Context& context_;
+  bool damaged_ = false;
+};
+
+int export_from(Context& context, DataDirectory& data, const std::string& directory) {
+  ExportFindings findings(context);
+  const Status metadata = data.read_queues();
+  if (!metadata.ok()) findings.damage(metadata.text());
+  if (const Status journals = data.read_journals(); !journals.ok()) {
+    findings.damage(journals.text());
+  }
+  data.find_copies();
+  const auto known = data.queues().find(directory);
+  // What the metadata does not know, say what a former copy has left, says itself whose it is.
+  const Qid qid = known != data.queues().end() ? known->second.qid : data.identify(directory);
+  if (qid == Qid{}) {
+    return context.fail(kExitNotRead, fmt::format("{} has no durable queue of the directory {}",
+                                                  data.path(), directory));
+  }
+  if (const std::string& damage = data.journaled(qid).damage; !damage.empty()) {
+    findings.damage(damage);
+  }
+  if (data.journals().unknown_damage) {
+    findings.damage(data.path() + "/journal: what is damaged there may be of this queue");
+  }
+  QueueContents contents(data, data.queue_path(directory), qid, findings);
+  contents.read();
+  contents.for_each([&](const queue::store::StoredMessage& message) {
+    context.out << json_line(json_of_message(message)) << '\n';
+  });
+  return findings.damaged() ? kExitDamaged : kExitOk;
+}
+
+int export_messages(Context& context) {
+  const bool by_directory = context.line.has("directory");
+  if (by_directory != (context.line.arguments.size() == 1)) {
+    return context.fail(kExitUsage, "either a queue or --directory and its name is needed");
+  }
+  std::string directory = context.line.value("directory", "");
+  if (!by_directory) {
+    const auto made = queue::store::directory_name(context.line.vhost(), context.argument(1));
+    if (!made.ok()) return context.fail(kExitData, made.status().text());
+    directory = made.value();
+  }
+  DataDirectory data(context.argument(0));
+  if (const Status status = data.lock(); !status.ok()) {
+    return context.fail(kExitNotRead, status.text());
+  }
+  return export_from(context, data, directory);
+}
+
+// --- salvage_queue -------------------------------------------------------------------------------
+
+Status rebuild(DataDirectory& data, const std::string& directory, QueueContents& contents,
+               std::string& old) {
+  const DurableQueue& queue = data.queues().at(directory);
+  const std::string fresh = data.path() + "/salvage";
+  RT_TRY(make_empty_directory(fresh));
+  QueueWriter writer(fresh, {queue.qid, queue.vhost, queue.name});
+  contents.for_each([&writer](const auto& message) { writer.add(message); });
+  RT_TRY(writer.finish(contents.last_number()));
+  const auto swapped =
+      swap_in_directory(fresh, data.queue_path(directory), data.path() + "/set_aside");
+  if (swapped.ok()) old = swapped.value();
+  return swapped.status();
+}
+
+int salvage_queue(Context& context) {
+  const auto directory = queue::store::directory_name(context.line.vhost(), context.argument(1));
+  if (!directory.ok()) return context.fail(kExitData, directory.status().text());
+  DataDirectory data(context.argument(0));
+  Status status = data.lock();
+  if (status.ok()) status = data.read_queues();
+  if (status.ok()) status = data.read_journals();
+  if (!status.ok()) return context.fail(kExitNotRead, status.text());
+  data.find_copies();
+  const auto known = data.queues().find(directory.value());
+  if (known == data.queues().end()) {
+    return context.fail(kExitNotRead,
+                        fmt::format("{} has no durable queue '{}' in vhost '{}'", data.path(),
+                                    context.argument(1), context.line.vhost()));
+  }
+  if (!known->second.salvageable) {
+    return context.fail(kExitData,
+                        "the queue has other replicas: start the node, and a damaged replica is "
+                        "repaired from them");
+  }
+  ExportFindings findings(context);
+  const auto& journaled = data.journaled(known->second.qid);
+  if (!journaled.damage.empty()) findings.damage(journaled.damage);
+  if (journaled.checkpoint.damaged) findings.damage("an earlier start found the journal damaged");
+  QueueContents contents(data, data.queue_path(directory.value()), known->second.qid, findings);
+  contents.salvage();
+  if (!findings.damaged()) return context.done("No damage was found; nothing was changed");
+  std::string old;
+  status = rebuild(data, directory.value(), contents, old);
+  if (!status.ok()) return context.fail(kExitNotRead, status.text());
+  return context.done(
+      fmt::format("Kept {} messages; the damaged files are in {}", contents.count(), old));
+}
+
+}  // namespace
+
+std::span<const Command> data_commands() {
+  static constexpr std::string_view kGroup = "Data directory";
+  static constexpr std::array kCommands = {
+      Command{kGroup, "check_data", "<data directory>",
+              "Checks a stopped node's data directory for damage", 1, 1, "", check_data},
+      Command{kGroup, "export_messages",
+              "<data directory> [--vhost <vhost>] <queue> | <data directory> --directory <name>",
+              "Exports a queue's messages from a stopped node's data directory", 1, 2,
+              "vhost directory", export_messages,
+              "Prints one JSON object per message, one per line."},
+      Command{kGroup, "salvage_queue", "<data directory> [--vhost <vhost>] <queue>",
+              "Rebuilds a stopped node's damaged queue from its readable records", 2, 2, "vhost",
+              salvage_queue},
+  };
+  return kCommands;
+}
+
+}  // namespace ringtail::ctl
