@@ -10,6 +10,7 @@
 #include "broker/runtime/limits.h"
 #include "broker/runtime/text/parse_number.h"
 #include "broker/runtime/text/percent.h"
+#include "broker/runtime/text/url_parts.h"
 
 namespace ringtail::broker {
 
@@ -72,23 +73,21 @@ bool is_host_character(char c) {
          c == '-' || c == '_' || c == ':';
 }
 
-runtime::Status read_host(std::string_view text, AmqpUri& uri) {
-  const bool bracketed = text.starts_with('[');
-  const std::size_t end = bracketed ? text.find(']') : std::min(text.find(':'), text.size());
-  if (end == std::string_view::npos) return uri_error("an IPv6 address lacks its ']'");
-  const std::string_view host = bracketed ? text.substr(1, end - 1) : text.substr(0, end);
-  RT_TRY(decode_part(host, "host", uri.host));
-  uri.extended |= uri.host != host;
-  text.remove_prefix(bracketed ? end + 1 : end);
+runtime::Status read_host(const runtime::UrlParts& parts, AmqpUri& uri) {
+  constexpr const char* kPortRule = "the port must be a number from 1 to 65535";
+  if (parts.host_and_port.starts_with('[') && !parts.bracketed) {
+    const bool closed = parts.host.find(']') != std::string_view::npos;
+    return uri_error(closed ? kPortRule : "an IPv6 address lacks its ']'");
+  }
+  RT_TRY(decode_part(parts.host, "host", uri.host));
+  uri.extended |= uri.host != parts.host;
   if (!std::all_of(uri.host.begin(), uri.host.end(), is_host_character)) {
     return uri_error("the host is neither a name nor an address");
   }
-  uri.port = uri.tls ? 5671 : 5672;
-  if (text.empty()) return {};
-  if (text[0] != ':' || !runtime::parse_number(text.substr(1), uri.port) || uri.port == 0) {
-    return uri_error("the port must be a number from 1 to 65535");
-  }
-  if (uri.host.empty()) uri.host = "localhost";
+  const auto port = parts.port_or(uri.tls ? 5671 : 5672);
+  if (!port) return uri_error(kPortRule);
+  uri.port = *port;
+  if (parts.port && uri.host.empty()) uri.host = "localhost";
   return {};
 }
 
@@ -225,21 +224,15 @@ runtime::Result<AmqpUri> parse_amqp_uri(std::string_view text) {
   if (uri.shown.empty()) return uri_error("the URI must begin with amqp:// or amqps://");
   uri.tls = uri.shown == "amqps://";
   uri.extended = !text.starts_with(uri.shown);
-  text.remove_prefix(uri.shown.size());
-  std::string_view authority = text.substr(0, text.find_first_of("/?"));
-  if (authority.find('@') == std::string_view::npos && may_be_credentials(text)) {
+  const runtime::UrlParts parts = runtime::split_url(text, runtime::UrlQuery::kPossible);
+  if (!parts.user && may_be_credentials(text.substr(uri.shown.size()))) {
     return unencoded_credentials();
   }
-  text.remove_prefix(authority.size());
+  if (parts.user) RT_TRY(decode_part(*parts.user, "user name", uri.user.emplace()));
+  if (parts.password) RT_TRY(decode_part(*parts.password, "password", uri.password.emplace()));
+  RT_TRY(read_host(parts, uri));
+  text = parts.target;
   uri.extended |= text.find('@') != std::string_view::npos;
-  if (const std::size_t at = authority.rfind('@'); at != std::string_view::npos) {
-    std::string_view credentials = authority.substr(0, at);
-    authority.remove_prefix(at + 1);
-    const bool has_password = credentials.find(':') != std::string_view::npos;
-    RT_TRY(decode_part(take_until(credentials, ':'), "user name", uri.user.emplace()));
-    if (has_password) RT_TRY(decode_part(credentials, "password", uri.password.emplace()));
-  }
-  RT_TRY(read_host(authority, uri));
   const std::string_view path = take_until(text, '?');
   if (path.find('/', 1) != std::string_view::npos) {
     return uri_error("a '/' in the vhost must be written %2F");
@@ -249,7 +242,7 @@ runtime::Result<AmqpUri> parse_amqp_uri(std::string_view text) {
   if (uri.vhost.size() > runtime::kShortStringMax) {
     return uri_error(fmt::format("the vhost has more than {} bytes", runtime::kShortStringMax));
   }
-  uri.shown += fmt::format("{}{}", authority, with_encoded_at_signs(path));
+  uri.shown += fmt::format("{}{}", parts.host_and_port, with_encoded_at_signs(path));
   uri.server_name = uri.host;
   RT_TRY(read_query(text, uri));
   if (uri.is_local() && uri.tls) return uri_error("amqps:// needs a host");

@@ -10,6 +10,8 @@
 #include <exception>
 #include <string_view>
 
+#include "broker/runtime/text/percent.h"
+#include "broker/runtime/text/url_parts.h"
 #include "tools/perf/arguments.h"
 #include "tools/perf/stamp.h"
 
@@ -390,64 +392,10 @@ Result<Options> read_parsed(const cxxopts::Options& parser, const cxxopts::Parse
 
 // --- targets ---
 
-int hex_digit(char c) {
-  if (c >= '0' && c <= '9') return c - '0';
-  if (c >= 'a' && c <= 'f') return c - 'a' + 10;
-  if (c >= 'A' && c <= 'F') return c - 'A' + 10;
-  return -1;
-}
-
-Result<std::string> unescape(const std::string& text) {
-  std::string plain;
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      plain.push_back(text[i]);
-      continue;
-    }
-    const int high = i + 2 < text.size() ? hex_digit(text[i + 1]) : -1;
-    const int low = i + 2 < text.size() ? hex_digit(text[i + 2]) : -1;
-    if (high < 0 || low < 0) return bad("bad percent escape in " + text);
-    plain.push_back(static_cast<char>(high * 16 + low));
-    i += 2;
-  }
-  return plain;
-}
-
-Status parse_credentials(const std::string& text, Target& target) {
-  const std::size_t colon = text.find(':');
-  Result<std::string> user = unescape(text.substr(0, colon));
-  if (!user.ok()) return user.status();
-  target.user = std::move(user).value();
-  if (colon == std::string::npos) return {};
-  Result<std::string> password = unescape(text.substr(colon + 1));
-  if (!password.ok()) return password.status();
-  target.password = std::move(password).value();
-  return {};
-}
-
-Status parse_authority(const std::string& text, Target& target) {
-  std::string host = text;
-  std::string port;
-  // An IPv6 address stands in brackets, so that its colons are not the port's.
-  const std::size_t bracket = text.find(']');
-  const std::size_t colon =
-      text.find(':', !text.empty() && text[0] == '[' && bracket != std::string::npos ? bracket : 0);
-  if (colon != std::string::npos) {
-    host = text.substr(0, colon);
-    port = text.substr(colon + 1);
-  }
-  if (host.size() > 1 && host.front() == '[' && host.back() == ']') {
-    host = host.substr(1, host.size() - 2);
-  }
-  if (!host.empty()) target.host = host;
-  if (colon == std::string::npos) return {};
-  std::uint32_t number = 0;
-  for (const char c : port) {
-    if (c < '0' || c > '9' || number > 65535) return bad("bad port in " + text);
-    number = number * 10 + static_cast<std::uint32_t>(c - '0');
-  }
-  if (number == 0 || number > 65535) return bad("bad port in " + text);
-  target.port = static_cast<std::uint16_t>(number);
+Status decode_target_part(std::string_view text, std::string& decoded) {
+  auto plain = runtime::percent_decode(text);
+  if (!plain) return bad(fmt::format("bad percent escape in {}", text));
+  decoded = std::move(*plain);
   return {};
 }
 
@@ -467,32 +415,20 @@ std::string Options::key_at(int index) const {
 }
 
 Result<Target> parse_target(const std::string& text, bool tls) {
+  const runtime::UrlParts parts = runtime::split_url(text, runtime::UrlQuery::kNever);
+  const std::string_view scheme = parts.scheme.value_or("amqp");
+  if (scheme != "amqp" && scheme != "amqps") {
+    return bad("only amqp:// and amqps:// are understood: " + text);
+  }
   Target target;
-  std::string rest = text;
-  const std::size_t scheme = rest.find("://");
-  if (scheme != std::string::npos) {
-    const std::string name = rest.substr(0, scheme);
-    if (name != "amqp" && name != "amqps") {
-      return bad("only amqp:// and amqps:// are understood: " + text);
-    }
-    tls = tls || name == "amqps";
-    rest = rest.substr(scheme + 3);
-  }
-  target.tls = tls;
-  if (tls) target.port = kTlsPort;
-  const std::size_t slash = rest.find('/');
-  std::string authority = rest.substr(0, slash);
-  if (slash != std::string::npos && slash + 1 < rest.size()) {
-    Result<std::string> vhost = unescape(rest.substr(slash + 1));
-    if (!vhost.ok()) return vhost.status();
-    target.vhost = std::move(vhost).value();
-  }
-  const std::size_t at = authority.rfind('@');
-  if (at != std::string::npos) {
-    RT_TRY(parse_credentials(authority.substr(0, at), target));
-    authority = authority.substr(at + 1);
-  }
-  RT_TRY(parse_authority(authority, target));
+  target.tls = tls || scheme == "amqps";
+  if (parts.target.size() > 1) RT_TRY(decode_target_part(parts.target.substr(1), target.vhost));
+  if (parts.user) RT_TRY(decode_target_part(*parts.user, target.user));
+  if (parts.password) RT_TRY(decode_target_part(*parts.password, target.password));
+  const auto port = parts.port_or(target.tls ? kTlsPort : target.port);
+  if (!port) return bad(fmt::format("bad port in {}", parts.host_and_port));
+  target.port = *port;
+  if (!parts.host.empty()) target.host = parts.host;
   target.server_name = target.host;
   return target;
 }

@@ -18,23 +18,36 @@ bool unreserved(char c) {
          c == '_' || c == '.' || c == '~';
 }
 
+// Appends to `decoded`. False: a '%' lacked its two digits, and was copied.
+bool append_percent_decoded(std::string_view text, std::string& decoded) {
+  bool valid = true;
+  decoded.reserve(text.size());
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const bool escape = text[i] == '%' && i + 2 < text.size();
+    const int high = escape ? percent_digit(text[i + 1]) : -1;
+    const int low = escape ? percent_digit(text[i + 2]) : -1;
+    if (high >= 0 && low >= 0) {
+      decoded += static_cast<char>(high * 16 + low);
+      i += 2;
+    } else {
+      valid = valid && text[i] != '%';
+      decoded += text[i];
+    }
+  }
+  return valid;
+}
+
 }  // namespace
 
 std::optional<std::string> percent_decode(std::string_view text) {
   std::string decoded;
-  decoded.reserve(text.size());
-  for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] != '%') {
-      decoded += text[i];
-      continue;
-    }
-    if (i + 2 >= text.size()) return std::nullopt;
-    const int high = percent_digit(text[i + 1]);
-    const int low = percent_digit(text[i + 2]);
-    if (high < 0 || low < 0) return std::nullopt;
-    decoded += static_cast<char>(high * 16 + low);
-    i += 2;
-  }
+  if (!append_percent_decoded(text, decoded)) return std::nullopt;
+  return decoded;
+}
+
+std::string percent_decode_leniently(std::string_view text) {
+  std::string decoded;
+  append_percent_decoded(text, decoded);
   return decoded;
 }
 

@@ -3,9 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "broker/runtime/text/percent.h"
+#include "broker/runtime/text/url_parts.h"
 
 namespace ringtail::runtime {
 
@@ -15,22 +15,10 @@ bool consists_of(std::string_view text, std::string_view characters) {
   return !text.empty() && text.find_first_not_of(characters) == std::string_view::npos;
 }
 
-bool read_url_authority(std::string_view text, WebUrl& url) {
-  const bool ipv6 = text.starts_with('[');
-  const std::size_t end = ipv6 ? text.find(']') : std::min(text.find(':'), text.size());
-  if (end == std::string_view::npos) return false;
-  url.host = ipv6 ? text.substr(1, end - 1) : text.substr(0, end);
-  if (!consists_of(url.host, ipv6 ? "0123456789abcdefABCDEF:."
-                                  : "0123456789abcdefghijklmnopqrstuvwxyz"
-                                    "ABCDEFGHIJKLMNOPQRSTUVWXYZ-._")) {
-    return false;
-  }
-  text.remove_prefix(ipv6 ? end + 1 : end);
-  url.port = url.tls ? 443 : 80;
-  if (text.empty()) return true;
-  const char* const last = text.data() + text.size();
-  const auto [stop, error] = std::from_chars(text.data() + 1, last, url.port);
-  return text.front() == ':' && error == std::errc() && stop == last && url.port != 0;
+bool has_web_host(const UrlParts& parts) {
+  return consists_of(parts.host, parts.bracketed ? "0123456789abcdefABCDEF:."
+                                                 : "0123456789abcdefghijklmnopqrstuvwxyz"
+                                                   "ABCDEFGHIJKLMNOPQRSTUVWXYZ-._");
 }
 
 }  // namespace
@@ -50,20 +38,19 @@ std::optional<WebUrl> parse_web_url(std::string_view text) {
                   [](char c) { return c <= ' ' || c > '~' || c == '#'; })) {
     return std::nullopt;
   }
+  const UrlParts parts = split_url(text, UrlQuery::kPossible);
   WebUrl url;
-  url.tls = text.starts_with("https://");
-  if (!url.tls && !text.starts_with("http://")) return std::nullopt;
-  text.remove_prefix(text.find("//") + 2);
-  std::string_view authority = text.substr(0, text.find_first_of("/?"));
-  url.target = text.substr(authority.size());
+  url.tls = parts.scheme == "https";
+  if (!url.tls && parts.scheme != "http") return std::nullopt;
+  const auto user = percent_decode(parts.user.value_or(""));
+  const auto password = percent_decode(parts.password.value_or(""));
+  const auto port = parts.port_or(url.tls ? 443 : 80);
+  if (!user || !password || !port || !has_web_host(parts)) return std::nullopt;
+  url.login = parts.password ? *user + ':' + *password : *user;
+  url.host = parts.host;
+  url.port = *port;
+  url.target = parts.target;
   if (!url.target.starts_with('/')) url.target.insert(0, 1, '/');
-  if (const std::size_t at = authority.rfind('@'); at != std::string_view::npos) {
-    const auto login = percent_decode(authority.substr(0, at));
-    if (!login) return std::nullopt;
-    url.login = *login;
-    authority.remove_prefix(at + 1);
-  }
-  if (!read_url_authority(authority, url)) return std::nullopt;
   return url;
 }
 
