@@ -1,11 +1,8 @@
 #include "broker/auth/passwords.h"
 
-#include <openssl/evp.h>
-
 #include <array>
 
 #include "broker/runtime/bytes.h"
-#include "broker/runtime/check.h"
 #include "broker/runtime/text/pattern.h"
 
 namespace ringtail::broker {
@@ -18,32 +15,23 @@ namespace {
 // A digest that no password has: its salt is no byte string that hash_password() was given.
 constexpr std::string_view kNobodysSalt = "none";
 
-const EVP_MD* digest_of(PasswordHashing hashing) {
+runtime::DigestAlgorithm algorithm_of(PasswordHashing hashing) {
   switch (hashing) {
     case PasswordHashing::kSha256:
-      return EVP_sha256();
+      return runtime::DigestAlgorithm::kSha256;
     case PasswordHashing::kSha512:
-      return EVP_sha512();
+      return runtime::DigestAlgorithm::kSha512;
     case PasswordHashing::kMd5:
-      return EVP_md5();
+      return runtime::DigestAlgorithm::kMd5;
   }
-  return EVP_sha256();
+  return runtime::DigestAlgorithm::kSha256;
 }
 
 }  // namespace
 
 std::string hash_password(PasswordHashing hashing, std::string_view password,
                           std::string_view salt) {
-  std::string salted(salt);
-  salted += password;
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
-  unsigned size = 0;
-  const int done =
-      EVP_Digest(salted.data(), salted.size(), digest.data(), &size, digest_of(hashing), nullptr);
-  RT_CHECK(done == 1, "OpenSSL lacks a digest that passwords need");
-  std::string out(salt);
-  out.append(reinterpret_cast<const char*>(digest.data()), size);
-  return out;
+  return runtime::salted_hash(algorithm_of(hashing), password, salt);
 }
 
 PasswordHashing configured_hashing(const runtime::PasswordRules& rules) {

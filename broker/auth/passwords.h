@@ -2,17 +2,17 @@
 // (UserRecord::password_hash, not encoded). Any thread.
 #pragma once
 
-#include <cstddef>
 #include <string>
 #include <string_view>
 
 #include "broker/runtime/config/config.h"
 #include "broker/runtime/rng.h"
+#include "broker/runtime/text/digest.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker {
 
-inline constexpr std::size_t kPasswordSaltSize = 4;
+using runtime::kPasswordSaltSize;
 
 // What UserRecord::password_hash holds for this password. `salt` is kPasswordSaltSize bytes:
 // make_salt(). With an empty one it is the plain digest.

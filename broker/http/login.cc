@@ -1,7 +1,6 @@
 #include "broker/http/login.h"
 
 #include <arpa/inet.h>
-#include <openssl/evp.h>
 #include <openssl/rand.h>
 
 #include <algorithm>
@@ -11,6 +10,7 @@
 #include "broker/auth/passwords.h"
 #include "broker/runtime/check.h"
 #include "broker/runtime/text/base64.h"
+#include "broker/runtime/text/digest.h"
 
 namespace ringtail::broker::http {
 
@@ -26,11 +26,7 @@ std::string digest_of(std::string_view address, const Credentials& credentials) 
   std::string text = secret;
   text.append(address).append(1, '\0').append(credentials.user).append(1, '\0');
   text += credentials.password;
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned size = 0;
-  RT_CHECK(EVP_Digest(text.data(), text.size(), digest.data(), &size, EVP_sha256(), nullptr) == 1,
-           "a digest failed");
-  return {reinterpret_cast<const char*>(digest.data()), size};
+  return runtime::digest(runtime::DigestAlgorithm::kSha256, text);
 }
 
 // A name that is no user's may be of any length, and is remembered.

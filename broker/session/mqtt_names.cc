@@ -2,12 +2,11 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <openssl/evp.h>
-
-#include <array>
 
 #include "broker/codec/amqp091/utf8.h"
+#include "broker/runtime/bytes.h"
 #include "broker/runtime/limits.h"
+#include "broker/runtime/text/digest.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker {
@@ -21,11 +20,10 @@ std::string bounded_name(std::string_view prefix, std::string_view middle,
                          std::string_view suffix) {
   const std::size_t room = runtime::kShortStringMax - prefix.size() - suffix.size();
   if (middle.size() <= room) return fmt::format("{}{}{}", prefix, middle, suffix);
-  std::array<unsigned char, 32> digest{};
-  EVP_Digest(middle.data(), middle.size(), digest.data(), nullptr, EVP_sha256(), nullptr);
+  const std::string digest = runtime::digest(runtime::DigestAlgorithm::kSha256, middle);
   return fmt::format("{}{}~{:02x}{}", prefix,
-                     amqp::utf8_prefix(middle, room - 1 - 2 * digest.size()), fmt::join(digest, ""),
-                     suffix);
+                     amqp::utf8_prefix(middle, room - 1 - 2 * digest.size()),
+                     fmt::join(runtime::as_bytes(digest), ""), suffix);
 }
 
 }  // namespace

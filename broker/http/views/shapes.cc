@@ -1,7 +1,6 @@
 #include "broker/http/views/shapes.h"
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
 #include <algorithm>
 #include <array>
@@ -10,8 +9,8 @@
 #include "broker/definitions/record_json.h"
 #include "broker/http/transport/message.h"
 #include "broker/http/views/erlang_hash.h"
-#include "broker/runtime/check.h"
 #include "broker/runtime/text/base64.h"
+#include "broker/runtime/text/digest.h"
 #include "queue/message_counts.h"
 
 namespace ringtail::broker::http {
@@ -42,11 +41,8 @@ std::string base64_for_paths(std::string_view bytes) {
 }
 
 std::string digest_of(std::string_view text) {
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned size = 0;
-  RT_CHECK(EVP_Digest(text.data(), text.size(), digest.data(), &size, EVP_sha256(), nullptr) == 1,
-           "a digest failed");
-  return base64_for_paths({reinterpret_cast<const char*>(digest.data()), kDigestSize});
+  const std::string digest = runtime::digest(runtime::DigestAlgorithm::kSha256, text);
+  return base64_for_paths(digest.substr(0, kDigestSize));
 }
 
 // As a form is encoded, with '~' too: it is what stands between key and digest.

@@ -2,15 +2,14 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <openssl/evp.h>
 
 #include <algorithm>
 #include <array>
 #include <charconv>
 
 #include "broker/codec/amqp091/field_table.h"
-#include "broker/runtime/bytes.h"
 #include "broker/runtime/text/base64.h"
+#include "broker/runtime/text/digest.h"
 
 namespace ringtail::broker {
 
@@ -126,9 +125,8 @@ std::string subscription_queue_name(const StompDestination& destination,
   std::string term = {static_cast<char>(131), 104, 2};
   append_erlang_string(term, destination.key);
   append_erlang_string(term, frame.find("id").value_or(""));
-  std::array<unsigned char, 16> digest{};
-  EVP_Digest(term.data(), term.size(), digest.data(), nullptr, EVP_md5(), nullptr);
-  std::string name = base64_encode(runtime::as_text(digest)).substr(0, 22);
+  std::string name =
+      base64_encode(runtime::digest(runtime::DigestAlgorithm::kMd5, term)).substr(0, 22);
   std::ranges::replace(name, '+', '-');
   std::ranges::replace(name, '/', '_');
   return "stomp-subscription-" + name;

@@ -2,17 +2,15 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <openssl/evp.h>
 
 #include <algorithm>
-#include <array>
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/rfc7230.hpp>
 
 #include "broker/auth/auth.h"
-#include "broker/runtime/bytes.h"
 #include "broker/runtime/text/base64.h"
+#include "broker/runtime/text/digest.h"
 
 namespace ringtail::broker {
 
@@ -45,9 +43,7 @@ bool lists_token(const UpgradeRequest& request, beast_http::field name, std::str
 
 std::string accept_value(std::string_view key) {
   const std::string text = fmt::format("{}258EAFA5-E914-47DA-95CA-C5AB0DC85B11", key);
-  std::array<unsigned char, 20> digest{};
-  EVP_Digest(text.data(), text.size(), digest.data(), nullptr, EVP_sha1(), nullptr);
-  return base64_encode(runtime::as_text(digest));
+  return base64_encode(runtime::digest(runtime::DigestAlgorithm::kSha1, text));
 }
 
 }  // namespace
