@@ -3,13 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <limits>
 #include <set>
 #include <utility>
 
 #include "broker/bridge/settings_reader.h"
 #include "broker/message/expiration.h"
+#include "broker/message/property_table.h"
 #include "broker/runtime/text/percent.h"
 
 namespace ringtail::broker {
@@ -18,24 +18,13 @@ namespace {
 
 using amqp::BasicProperties;
 
-constexpr std::array<std::pair<std::string_view, std::optional<std::string> BasicProperties::*>, 10>
-    kTextProperties = {{{"content_type", &BasicProperties::content_type},
-                        {"content_encoding", &BasicProperties::content_encoding},
-                        {"correlation_id", &BasicProperties::correlation_id},
-                        {"reply_to", &BasicProperties::reply_to},
-                        {"expiration", &BasicProperties::expiration},
-                        {"message_id", &BasicProperties::message_id},
-                        {"type", &BasicProperties::type},
-                        {"user_id", &BasicProperties::user_id},
-                        {"app_id", &BasicProperties::app_id},
-                        {"cluster_id", &BasicProperties::cluster_id}}};
-
 constexpr double kDeleteAfterFloatMax = 1e18;
 
 runtime::Status read_publish_properties(const Json& object, runtime::FeatureLevel level,
                                         BasicProperties& properties) {
   SettingsReader reader(object, level);
-  for (const auto& [key, member] : kTextProperties) properties.*member = reader.name(key);
+  for_each_property_of_type<std::string>(
+      [&](const char* key, auto member) { properties.*member = reader.name(key); });
   if (const auto mode = reader.number("delivery_mode", 0, 2)) {
     if (*mode == 0) reader.mark_extended("delivery_mode");
     properties.delivery_mode = static_cast<std::uint8_t>(*mode);
@@ -270,14 +259,9 @@ runtime::Result<ShovelDefinition> parse_shovel(const Json& value, runtime::Featu
 }
 
 void override_properties(BasicProperties& properties, const BasicProperties& overrides) {
-  const auto take = [&](auto member) {
+  for_each_property([&](const char* /*name*/, auto member) {
     if (overrides.*member) properties.*member = overrides.*member;
-  };
-  for (const auto& [key, member] : kTextProperties) take(member);
-  take(&BasicProperties::headers);
-  take(&BasicProperties::delivery_mode);
-  take(&BasicProperties::priority);
-  take(&BasicProperties::timestamp);
+  });
 }
 
 }  // namespace ringtail::broker

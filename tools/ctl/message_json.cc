@@ -3,13 +3,13 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <type_traits>
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/codec/amqp091/table_json.h"
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/message/container.h"
+#include "broker/message/property_table.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/text/base64.h"
 
@@ -28,31 +28,7 @@ constexpr auto kNames = amqp::FieldNames::kBase64UnlessUtf8;
 Json json_of_properties(std::span<const std::uint8_t> encoded) {
   const auto properties = amqp::BasicProperties::decode(encoded);
   if (!properties) return {{"raw", base64_encode(runtime::as_text(encoded))}};
-  Json object = Json::object();
-  const auto add = [&object](const char* name, const auto& value) {
-    if (!value) return;
-    if constexpr (std::is_same_v<std::decay_t<decltype(*value)>, std::string>) {
-      object[name] = text_or_base64(*value);
-    } else {
-      object[name] = *value;
-    }
-  };
-  add("content_type", properties->content_type);
-  add("content_encoding", properties->content_encoding);
-  if (properties->headers)
-    object["headers"] = amqp::table_to_json<Json>(*properties->headers, kNames);
-  add("delivery_mode", properties->delivery_mode);
-  add("priority", properties->priority);
-  add("correlation_id", properties->correlation_id);
-  add("reply_to", properties->reply_to);
-  add("expiration", properties->expiration);
-  add("message_id", properties->message_id);
-  add("timestamp", properties->timestamp);
-  add("type", properties->type);
-  add("user_id", properties->user_id);
-  add("app_id", properties->app_id);
-  add("cluster_id", properties->cluster_id);
-  return object;
+  return broker::properties_to_json<Json>(*properties, kNames);
 }
 
 }  // namespace

@@ -1,10 +1,10 @@
 #include "broker/http/views/message_properties.h"
 
-#include <array>
 #include <limits>
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/utf8.h"
+#include "broker/message/property_table.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/text/base64.h"
 
@@ -12,23 +12,6 @@ namespace ringtail::broker::http {
 
 using amqp::BasicProperties;
 namespace {
-
-struct TextProperty {
-  const char* name;
-  std::optional<std::string> BasicProperties::*member;
-};
-constexpr std::array<TextProperty, 10> kTexts = {{
-    {"content_type", &BasicProperties::content_type},
-    {"content_encoding", &BasicProperties::content_encoding},
-    {"correlation_id", &BasicProperties::correlation_id},
-    {"reply_to", &BasicProperties::reply_to},
-    {"expiration", &BasicProperties::expiration},
-    {"message_id", &BasicProperties::message_id},
-    {"type", &BasicProperties::type},
-    {"user_id", &BasicProperties::user_id},
-    {"app_id", &BasicProperties::app_id},
-    {"cluster_id", &BasicProperties::cluster_id},
-}};
 
 template <typename Number>
 bool read_number(const Json& object, const char* name, std::optional<Number>& into) {
@@ -56,14 +39,14 @@ std::optional<std::string> properties_of_json(const Json& object, Json& fault) {
   if (object.is_array() && object.empty()) return properties.encode();
   if (!object.is_object()) fault = "properties_not_object";
   const auto wrong = [&](const char* rule, const char* name) { fault = Json::array({rule, name}); };
-  for (const TextProperty& text : kTexts) {
-    if (!read_text(object, text.name, properties.*text.member)) wrong("not_string", text.name);
-  }
-  if (!read_number(object, "delivery_mode", properties.delivery_mode)) {
-    wrong("not_int", "delivery_mode");
-  }
-  if (!read_number(object, "priority", properties.priority)) wrong("not_int", "priority");
-  if (!read_number(object, "timestamp", properties.timestamp)) wrong("not_int", "timestamp");
+  for_each_property_of_type<std::string>([&](const char* name, auto member) {
+    if (!read_text(object, name, properties.*member)) wrong("not_string", name);
+  });
+  const auto number = [&](const char* name, auto member) {
+    if (!read_number(object, name, properties.*member)) wrong("not_int", name);
+  };
+  for_each_property_of_type<std::uint8_t>(number);
+  for_each_property_of_type<std::uint64_t>(number);
   const auto headers = object.find("headers");
   if (headers != object.end() && !headers->empty()) {
     auto table = table_of_json(*headers);
@@ -78,16 +61,9 @@ std::optional<std::string> properties_of_json(const Json& object, Json& fault) {
 }
 
 Json json_of_properties(std::span<const std::uint8_t> encoded) {
-  Json json = Json::object();
   const auto properties = BasicProperties::decode(encoded);
-  if (!properties) return json;
-  for (const TextProperty& text : kTexts) {
-    if (const auto& value = (*properties).*text.member) json[text.name] = *value;
-  }
-  if (properties->delivery_mode) json["delivery_mode"] = *properties->delivery_mode;
-  if (properties->priority) json["priority"] = *properties->priority;
-  if (properties->timestamp) json["timestamp"] = *properties->timestamp;
-  if (properties->headers) json["headers"] = json_of_table(*properties->headers);
+  if (!properties) return Json::object();
+  const auto json = properties_to_json<Json>(*properties, amqp::FieldNames::kAsTheyAre);
   // As RabbitMQ has it.
   return json.empty() ? Json::array() : json;
 }
