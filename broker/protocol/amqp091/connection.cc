@@ -62,7 +62,7 @@ void Connection::start() {
 void Connection::transition(ConnectionState to) {
   if (state_ == to) return;
   RT_CHECK(may_move(state_, to), "illegal move of a connection");
-  if (std::exchange(refusal_held_, false)) services().connections.release_refusal();
+  login_.end_pause();
   state_ = to;
   login_input_.hold(0);
   if (to >= ConnectionState::kClosing) begin_close();

@@ -23,6 +23,7 @@
 #include "broker/protocol/amqp091/connection_state.h"
 #include "broker/runtime/net.h"
 #include "broker/session/connection/client_connection.h"
+#include "broker/session/connection/client_login.h"
 #include "broker/session/held_bytes.h"
 #include "broker/session/transaction_budget.h"
 #include "broker/session/warning_limit.h"
@@ -146,7 +147,6 @@ class Connection final : public ClientConnection,
   void fail_method(std::uint32_t key);
   void handle_start_ok(const amqp::ConnectionStartOk& method);
   void on_login(const std::string& name, LoginOutcome outcome);
-  void count_login(const std::string& name, bool accepted);
   void on_secret_checked(const AuthVerdict& verdict);
   void read_client_properties(std::span<const std::uint8_t> table);
   void refuse_login(const std::string& name, const std::string& reason);
@@ -188,6 +188,7 @@ class Connection final : public ClientConnection,
   runtime::Shard& shard_;
   Amqp10Intake& amqp10_;
   ClientSocket socket_;
+  ClientLogin login_{services(), socket_};
   ConnectionState state_ = ConnectionState::kAwaitHeader;
   bool overflowed_ = false;  // channels keep frames because too much output was waiting
 
@@ -215,7 +216,6 @@ class Connection final : public ClientConnection,
   std::uint16_t heartbeat_s_ = 0;
   ClientCapabilities client_;
 
-  bool refusal_held_ = false;  // counted by ConnectionSet::hold_refusal()
   std::size_t pending_frames_ = 0;
   bool blocked_by_alarm_ = false;
   bool told_blocked_ = false;

@@ -197,7 +197,7 @@ void Connection::handle_start_ok(const amqp::ConnectionStartOk& method) {
   auto read =
       read_sasl(services().config, {method.mechanism, method.response, socket_.stream().tls()});
   if (read.status().code() == runtime::Code::kUnsupported) {
-    count_login("", false);
+    login_.count_attempt("", false);
     log(LogLevel::kError, "connection", "{}: unknown authentication mechanism '{}'", peer_name(),
         for_log(method.mechanism));
     return refuse_silently();
@@ -205,12 +205,10 @@ void Connection::handle_start_ok(const amqp::ConnectionStartOk& method) {
   auth_mechanism_ = method.mechanism;
   if (!read.ok()) return refuse_login("", read.status().text());
   client_properties_ = runtime::as_text(method.client_properties);
-  LoginRequest& request = read.value();
-  request.address = split_host_port(peer_name()).host;
-  request.loopback = socket_.stream().peer_is_loopback();
+  const LoginRequest& request = read.value();
   transition(ConnectionState::kAwaitLogin);
-  services().authenticator.log_in(request, [&connections = services().connections, own = id(),
-                                            name = request.user](LoginOutcome outcome) {
+  login_.authenticate(request, [&connections = services().connections, own = id(),
+                                name = request.user](LoginOutcome outcome) {
     // The connection may have ended while a back end was asked.
     if (auto* connection = connections.find(own))
       static_cast<Connection*>(connection)->on_login(name, std::move(outcome));
@@ -222,8 +220,7 @@ void Connection::handle_start_ok(const amqp::ConnectionStartOk& method) {
 
 void Connection::on_login(const std::string& name, LoginOutcome outcome) {
   if (state_ != ConnectionState::kAwaitLogin) return;
-  if (!outcome.principal) return refuse_login(name, outcome.refusals());
-  count_login(outcome.principal->name, true);
+  if (!login_.accept(outcome)) return refuse_login(name, outcome.refusals());
   set_principal(std::move(*outcome.principal));
   transition(ConnectionState::kAwaitTuneOk);
   const runtime::Config& config = services().config;
@@ -236,14 +233,6 @@ void Connection::on_login(const std::string& name, LoginOutcome outcome) {
   parse(std::exchange(leftover_, {}));
 }
 
-void Connection::count_login(const std::string& name, bool accepted) {
-  Traffic& traffic = services().traffic;
-  ++(accepted ? traffic.logins_accepted : traffic.logins_refused);
-  const std::string address = split_host_port(peer_name()).host;
-  services().login_attempts.count(address, name, accepted);
-  services().events.login(name, address, accepted);
-}
-
 void Connection::on_secret_checked(const AuthVerdict& verdict) {
   if (state_ != ConnectionState::kOpen) return;
   if (verdict.allowed()) return send(0, amqp::ConnectionUpdateSecretOk{});
@@ -254,9 +243,8 @@ void Connection::on_secret_checked(const AuthVerdict& verdict) {
 }
 
 void Connection::refuse_login(const std::string& name, const std::string& reason) {
-  count_login(shown_user(name), false);
-  log(LogLevel::kError, "connection", "{}: login of user '{}' refused: {}", peer_name(),
-      for_log(shown_user(name)), reason);
+  const std::string refusal = login_.refuse(name, reason);
+  log(LogLevel::kError, "connection", "{}: {}", peer_name(), refusal);
   std::string().swap(client_properties_);
   if (!client_.authentication_failure_close) return refuse_silently();
   refuse(runtime::kLoginPauseMs, &Connection::explain_refusal);
@@ -268,9 +256,9 @@ void Connection::refuse_silently() { refuse(runtime::kRefusalPauseMs, &Connectio
 void Connection::refuse(std::uint64_t pause_ms, void (Connection::*then)()) {
   transition(ConnectionState::kRefusing);
   std::vector<std::uint8_t>().swap(leftover_);
-  refusal_held_ = services().connections.hold_refusal();
+  const bool pausing = login_.begin_pause();
   update_reading();
-  set_timer(refusal_held_ ? pause_ms : 0, 0, then);
+  set_timer(pausing ? pause_ms : 0, 0, then);
 }
 
 void Connection::explain_refusal() {

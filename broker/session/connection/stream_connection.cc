@@ -62,46 +62,30 @@ void StreamConnection::describe(ConnectionInfo& info) const {
 
 void StreamConnection::log_in(LoginRequest request) {
   timer_->stop();  // the back ends and the metadata have timeouts of their own
-  request.address = split_host_port(peer_name()).host;
-  request.loopback = stream().peer_is_loopback();
   steps_.hold();
   // The hold keeps the connection alive.
-  services().authenticator.log_in(
-      request, [this, name = request.user, client_id = request.client_id](LoginOutcome outcome) {
-        if (outcome.principal) outcome.principal->client_id = client_id;
-        on_login(name, std::move(outcome));
-        steps_.release();
-        resume();
-      });
+  auto done = [this, name = request.user, client_id = request.client_id](LoginOutcome outcome) {
+    if (outcome.principal) outcome.principal->client_id = client_id;
+    on_login(name, std::move(outcome));
+    steps_.release();
+    resume();
+  };
+  login_.authenticate(std::move(request), std::move(done));
 }
 
 void StreamConnection::on_login(const std::string& user, LoginOutcome outcome) {
   if (ending_) return;
-  backend_failed_ = outcome.any_failed() && !outcome.loopback_only;
-  if (!outcome.principal) return refuse_login(user, outcome.refusals());
-  count_login(outcome.principal->name, true);
+  if (!login_.accept(outcome)) return refuse_login(user, outcome.refusals());
   set_principal(std::move(*outcome.principal));
   on_logged_in();
 }
 
-void StreamConnection::count_login(const std::string& user, bool accepted) {
-  Traffic& traffic = services().traffic;
-  ++(accepted ? traffic.logins_accepted : traffic.logins_refused);
-  const std::string address = split_host_port(peer_name()).host;
-  services().login_attempts.count(address, user, accepted);
-  services().events.login(user, address, accepted);
-}
-
 // The answer is written after a pause, which makes guessing slow.
 void StreamConnection::refuse_login(const std::string& user, const std::string& reason) {
-  count_login(shown_user(user), false);
-  log(LogLevel::kError,
-      fmt::format("login of user '{}' refused: {}", for_log(shown_user(user)), reason));
+  log(LogLevel::kError, login_.refuse(user, reason));
   on_login_refused(shown_user(user));
   end();
-  if (!services().connections.hold_refusal()) return;
-  timing_ = Timing::kRefusal;
-  timer_->start(runtime::kLoginPauseMs);
+  if (login_.begin_pause()) timer_->start(runtime::kLoginPauseMs);
 }
 
 void StreamConnection::admit_to(std::string vhost) {
@@ -277,7 +261,7 @@ void StreamConnection::work() {
 // --- output -------------------------------------------------------------------------------------
 
 void StreamConnection::write_output() {
-  if (timing_ == Timing::kRefusal || removed()) return;
+  if (login_.is_pausing() || removed()) return;
   if (socket_.write(now_ms())) sent_ = true;
   if (ended_ && !lingering_ && !socket_.closed() && socket_.unwritten() == 0)
     socket_.stream().close();
@@ -307,9 +291,8 @@ void StreamConnection::set_timeouts(std::uint64_t receive_ms, std::uint64_t send
 }
 
 void StreamConnection::on_timer() {
-  if (timing_ == Timing::kRefusal) {
-    services().connections.release_refusal();
-    timing_ = Timing::kLogin;
+  if (login_.is_pausing()) {
+    login_.end_pause();
     timer_->start(runtime::kCloseTimeoutMs);
     resume();
     return write_output();
@@ -357,7 +340,7 @@ void StreamConnection::end() {
 
 void StreamConnection::linger() {
   constexpr std::uint64_t kLingerMs = 1000;
-  if (timing_ == Timing::kRefusal || std::exchange(lingering_, true)) return;
+  if (login_.is_pausing() || std::exchange(lingering_, true)) return;
   timer_->start(kLingerMs);
   update_reading();
 }
@@ -369,7 +352,7 @@ void StreamConnection::finish_if_done() {
     on_ending();
     delete_exclusive_queues();
   }
-  if (!is_released() || steps_.held() || timing_ == Timing::kRefusal || !is_finished()) return;
+  if (!is_released() || steps_.held() || login_.is_pausing() || !is_finished()) return;
   if (!std::exchange(ended_, true)) on_ended();
   socket_.closed() ? remove() : write_output();
 }

@@ -15,6 +15,7 @@
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/net.h"
 #include "broker/session/connection/client_connection.h"
+#include "broker/session/connection/client_login.h"
 #include "broker/session/held_bytes.h"
 #include "broker/session/steps.h"
 
@@ -96,7 +97,7 @@ class StreamConnection : public ClientConnection,
   void log_in(LoginRequest request);
   void refuse_login(const std::string& user, const std::string& reason);
   // A back end could not decide on the login, so the credentials may be right.
-  bool backend_failed() const { return backend_failed_; }
+  bool backend_failed() const { return login_.backend_failed(); }
   void admit_to(std::string vhost);
   // Call this from on_admission(). `mechanism` lasts as long as the connection.
   void open(std::string_view mechanism);
@@ -128,7 +129,6 @@ class StreamConnection : public ClientConnection,
   void on_released() final { resume(); }
 
   void on_login(const std::string& user, LoginOutcome outcome);
-  void count_login(const std::string& user, bool accepted);
   bool run_steps();
   std::size_t handle_all(std::string_view input);
   void look_ahead();
@@ -141,9 +141,10 @@ class StreamConnection : public ClientConnection,
   void on_timer();
   void check_idleness();
 
-  enum class Timing : std::uint8_t { kLogin, kRefusal, kIdleness };
+  enum class Timing : std::uint8_t { kLogin, kIdleness };
 
   ClientSocket socket_;
+  ClientLogin login_{services(), socket_};
   Steps steps_;
   std::string kept_;  // input that is incomplete or waits
   LoginInput login_input_{services().connections.login_input_bytes()};
@@ -156,7 +157,6 @@ class StreamConnection : public ClientConnection,
   std::uint32_t send_interval_ms_ = 0;
   std::string_view mechanism_;
   Timing timing_ = Timing::kLogin;
-  bool backend_failed_ = false;
   bool admitting_ = false;
   bool handling_ = false;
   bool waiting_ = false;  // for a step or request
