@@ -232,10 +232,6 @@ Result<FieldTable> table_of_json(const Json& object) {
   return members_of_json(object, "");
 }
 
-Json json_of_value(const FieldValue& value) {
-  return amqp::value_to_json<Json>(value, amqp::FieldNames::kAsTheyAre);
-}
-
 Json json_of_table(const FieldTable& table) {
   return amqp::table_to_json<Json>(table, amqp::FieldNames::kAsTheyAre);
 }

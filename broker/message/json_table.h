@@ -47,7 +47,6 @@ runtime::Result<amqp::FieldTable> table_of_json(const Json& object);
 // One value, as in a table; `name` is for the error.
 runtime::Result<amqp::FieldValue> value_of_json(const Json& json, std::string_view name);
 Json json_of_table(const amqp::FieldTable& table);
-Json json_of_value(const amqp::FieldValue& value);
 
 // The same with a table's bytes, as records keep them.
 runtime::Result<std::string> arguments_of_json(const Json& object);

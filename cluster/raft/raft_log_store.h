@@ -86,7 +86,6 @@ class RaftLogStore {
   // Reads the newest snapshot; one at a time.
   void get_snapshot(std::function<void(runtime::Result<StoredSnapshot>)> done);
   bool getting_snapshot() const { return get_done_ != nullptr; }
-  Index snapshot_index() const { return snapshot_; }  // 0: there is none
 
   // Of the log's files, with those that a snapshot covers and that are not yet removed.
   std::uint64_t log_bytes() const { return older_bytes_ + size_; }
@@ -173,7 +172,7 @@ class RaftLogStore {
   std::uint64_t next_records_ = 0;
   Done begun_;
 
-  Index snapshot_ = 0;
+  Index snapshot_ = 0;  // 0: there is none
   std::unique_ptr<SnapshotWriter> writer_;
   std::unique_ptr<SnapshotReader> reader_;
   bool writing_snapshot_ = false;

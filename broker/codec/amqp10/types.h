@@ -51,7 +51,6 @@ struct Value {
   bool is_null() const { return type == Type::kNull && !descriptor; }
   bool is_text() const { return type == Type::kString || type == Type::kSymbol; }
   bool is_unsigned() const { return type >= Type::kUbyte && type <= Type::kUlong; }
-  bool is_signed() const { return type >= Type::kByte && type <= Type::kLong; }
   bool is_compound() const { return type >= Type::kList && type <= Type::kArray; }
   // Of a boolean, an unsigned integer or a character.
   std::uint64_t as_unsigned() const;

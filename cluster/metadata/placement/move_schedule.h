@@ -23,7 +23,6 @@ class MoveSchedule {
   // The running moves, then the waiting ones, each in the order of their queues' creation.
   std::vector<ReplicaMove> all() const;
   std::size_t running_count() const { return running_.size(); }
-  std::size_t waiting_count() const { return waiting_.size(); }
 
   // Replaces the queue's move, if it has one.
   void put(ReplicaMove move);
