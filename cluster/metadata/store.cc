@@ -279,7 +279,7 @@ CommandResult Store::State::apply(const PutVhost& command) {
 CommandResult Store::State::apply(const ProtectVhost& command) {
   Vhost* where = vhost(command.vhost);
   if (where == nullptr) return {Outcome::kNoVhost, nullptr, nullptr};
-  if (!guards_losses() || where->record->protected_from_deletion == command.enabled) {
+  if (!rules().guards_losses() || where->record->protected_from_deletion == command.enabled) {
     return {Outcome::kUnchanged, nullptr, nullptr};
   }
   VhostRecord record = *where->record;
@@ -371,7 +371,7 @@ std::shared_ptr<const QueueRecord> Store::State::place_queue(Vhost& where,
   if (home == nullptr) return nullptr;
   RT_CHECK(next_qid < kQidLimit, "out of queue ids");
   // An MQTT session delivers in the order of publishing.
-  if (record.options.type == QueueType::kQuorum && !record.internal() &&
+  if (record.type().has_two_priorities && !record.internal() &&
       !record.name.starts_with(kMqttSubscriptionPrefix) &&
       feature_level >= runtime::kLossProtectionLevel) {
     record.options.max_priority = 1;
@@ -381,7 +381,7 @@ std::shared_ptr<const QueueRecord> Store::State::place_queue(Vhost& where,
   const bool with_client =
       record.exclusive() && command.client_shard.value < home->queues_of_shard.size();
   record.shard = with_client ? command.client_shard : emptiest_shard(*home);
-  record.view = first_view(record);
+  record.view = rules().first_view(record);
   review_evacuation(record);
   return create_queue(where, std::move(record), command.made);
 }

@@ -21,7 +21,7 @@ std::vector<NodeId> Store::State::continue_move(const QueueRecord& record) {
       holders.front() == move->nodes.front() &&
       std::is_permutation(holders.begin(), holders.end(), move->nodes.begin(), move->nodes.end()) &&
       (record.view == nullptr || record.view->members.back().in_sync);
-  if (!complete && may_move_to(record, move->nodes, placement_nodes())) return move->nodes;
+  if (!complete && may_move_to(record, move->nodes, placement_nodes(nodes))) return move->nodes;
   moves.remove(record.qid);
   return {};
 }
@@ -32,7 +32,7 @@ void Store::State::review_evacuation(const QueueRecord& record) {
   const bool needed = std::any_of(holders.begin(), holders.end(), [this](NodeId id) {
     return nodes.at(id).record->decommissioning;
   });
-  if (needed && plan_evacuation(record, placement_nodes()).obstacle == MoveObstacle::kNone) {
+  if (needed && plan_evacuation(record, placement_nodes(nodes)).obstacle == MoveObstacle::kNone) {
     return moves.put({record.vhost, record.name, record.qid, {}, true});
   }
   const ReplicaMove* const move = moves.find(record.qid);
@@ -43,7 +43,7 @@ void Store::State::start_moves() {
   while (std::optional<ReplicaMove> move = moves.take_next()) {
     Vhost& where = *vhost(move->vhost);
     QueueEntry& entry = *where.queues.find(move->name);
-    const std::vector<PlacementNode> candidates = placement_nodes();
+    const std::vector<PlacementNode> candidates = placement_nodes(nodes);
     if (move->evacuation) move->nodes = plan_evacuation(*entry.record, candidates).targets;
     if (!may_move_to(*entry.record, move->nodes, candidates)) continue;
     move->running = true;
@@ -106,7 +106,7 @@ CommandResult Store::State::apply(const DecommissionNode& command) {
       const bool from_here = std::count(holders.begin(), holders.end(), command.node) > 0;
       if (move.evacuation && from_here) moves.remove(move.qid);
     }
-  } else if (guards_losses()) {
+  } else if (rules().guards_losses()) {
     // Mirrors that already replace a replica of this node belong to no move.
     const Found replaced = queues_if([&command](const QueueRecord& queue) {
       return queue.view != nullptr && queue.view->former_on(command.node) != nullptr;

@@ -1,7 +1,6 @@
 // The store's part that knows the nodes: their lives, and what of the queues goes or moves with
 // one.
 #include <algorithm>
-#include <numeric>
 #include <utility>
 
 #include "cluster/metadata/former_replicas.h"
@@ -9,15 +8,6 @@
 #include "cluster/metadata/store_state.h"
 
 namespace ringtail::cluster::metadata {
-
-std::size_t NodeEntry::copies() const {
-  return std::accumulate(queues_of_shard.begin(), queues_of_shard.end(), std::size_t{0});
-}
-
-ShardId emptiest_shard(const NodeEntry& node) {
-  const auto least = std::min_element(node.queues_of_shard.begin(), node.queues_of_shard.end());
-  return ShardId{static_cast<std::uint16_t>(least - node.queues_of_shard.begin())};
-}
 
 std::shared_ptr<const NodeRecord> Store::node(NodeId id) const {
   const NodeEntry* entry = state_->node(id);
@@ -67,11 +57,6 @@ NodeEntry* Store::State::node_named(std::string_view name) {
 
 NodeEntry* Store::State::up_node(NodeEntry* entry) const {
   return entry != nullptr && entry->record->up && !entry->record->witness ? entry : nullptr;
-}
-
-std::size_t Store::State::data_node_count() const {
-  return static_cast<std::size_t>(std::count_if(
-      nodes.begin(), nodes.end(), [](const auto& item) { return !item.second.record->witness; }));
 }
 
 NodeEntry* Store::State::home_of(const QueueRecord& record, bool fewest_queues) {
@@ -237,7 +222,7 @@ CommandResult Store::State::apply(const NodeUp& command) {
   }
   if (command.forced) note_forced_boot(command.record.id);
   // The last node that could hold them may have been forgotten through a witness.
-  if (data_node_count() < nodes.size()) renew_delay_queues();
+  if (data_node_count(nodes) < nodes.size()) renew_delay_queues();
   settle_queues();
   return {Outcome::kDone, nullptr, nullptr, entry.record};
 }
@@ -278,7 +263,7 @@ CommandResult Store::State::apply(const ForgetNode& command) {
   if (entry == nullptr) return {Outcome::kNoNode, nullptr, nullptr};
   if (entry->record->up) return {Outcome::kNodeUp, nullptr, nullptr, entry->record};
   // Resetting a single node is meant to delete everything.
-  if (guards_losses() && !command.force && nodes.size() > 1) {
+  if (rules().guards_losses() && !command.force && nodes.size() > 1) {
     const Found endangered = queues_if([&](const QueueRecord& record) {
       return loses_mirrored_messages(record, command.node, feature_level);
     });

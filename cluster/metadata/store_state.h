@@ -17,10 +17,12 @@
 
 #include "broker/runtime/parted.h"
 #include "cluster/metadata/access_records.h"
+#include "cluster/metadata/node_table.h"
 #include "cluster/metadata/placement/mirror_placement.h"
 #include "cluster/metadata/placement/move_schedule.h"
 #include "cluster/metadata/policies.h"
 #include "cluster/metadata/store.h"
+#include "cluster/metadata/view_rules.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -166,21 +168,8 @@ void replace_record(Map& map, Entry& entry, const RecordPtr& record) {
   map.move_name(record->name);
 }
 
-struct NodeEntry {
-  std::shared_ptr<const NodeRecord> record;
-  std::vector<std::size_t> queues_of_shard;
-  std::uint64_t last_request = 0;  // of its proposals in its present life (Store::accept)
-  std::size_t masters = 0;         // queues of which it is the home
-  std::size_t unled =
-      0;  // those of which it is the master and where members have ended (LeadQueues)
-  std::size_t copies() const;
-};
-
 // Null is the same as null.
 bool same(const EffectivePolicyPtr& a, const EffectivePolicyPtr& b);
-
-// Where the fewest queues and copies of queues are.
-ShardId emptiest_shard(const NodeEntry& node);
 
 struct Store::State {
   State(std::uint64_t& store_version, std::uint64_t& store_access_version)
@@ -195,7 +184,7 @@ struct Store::State {
     const auto found = part.find(key);
     return found == part.end() ? nullptr : found->get();
   }
-  std::map<NodeId, NodeEntry> nodes;
+  NodeTable nodes;
   std::set<NodeId> forgotten;  // numbers of nodes that were; each counts for one data directory
   std::uint64_t next_id = 1;
   std::uint64_t next_age = 1;
@@ -325,6 +314,7 @@ struct Store::State {
   void drop_queues(NodeId home, bool durable_too);  // that have no mirrors
 
   // --- mirrored queues (store_views.cc) ---
+  ViewRules rules() { return {nodes, feature_level, last_mark}; }
   // Counts a record in what its nodes have, or no more.
   void tally(const QueueRecord& record, bool more);
   // Another place or view: counts it, and tells observers.
@@ -332,42 +322,12 @@ struct Store::State {
   void put_queue(Vhost& where, QueueEntry& entry, QueueRecord wanted);  // it is counted already
   // As the next revision.
   void set_view(Vhost& where, QueueEntry& entry, QueueView view);
-  void mark(QueueView& view);
-  void lead(QueueView& view, std::size_t at);
-  void fill_vacancy(QueueView& view, bool durable);
-  // Changes what stands of a member in the view of a queue that somebody leads; false: it is so.
-  bool admit_or_evict(QueueView& view, std::size_t at, bool admit) const;
-  // Of a queue that elects a master; false: nothing has come of it.
-  bool take_offer(QueueView& view, const ChangeView& offer);
-  void end_election(QueueView& view);
-  // Whether every eligible member has made its offer, or every one whose node is up.
-  bool offers_are_in(const QueueView& view, bool of_down_nodes_too) const;
-  bool tracks_formers() const { return feature_level >= runtime::kDiskFaultLevel; }
-  bool guards_losses() const { return feature_level >= runtime::kLossProtectionLevel; }
-  bool is_up(NodeId id) const { return nodes.at(id).record->up; }
   // Members have ended: finds the next master, and stores the view or drops the queue.
   void fail_over(Vhost& where, QueueEntry& entry, QueueView view);
-  // ViewChangeKind::kDamaged, and kReport or kAhead. False: nothing changed.
-  bool take_damage(QueueView& view, const ChangeView& report);
-  bool take_report(QueueView& view, const ChangeView& report);
-  // The member, which was joining, leads with what it has.
-  void lead_with_loss(QueueView& view, std::size_t at);
-  // The disk of the last in-sync member is gone, but other nodes have a part of the queue.
-  void await_promotion(QueueView& view, const NodeEntry* successor);
-  Outcome promote(QueueView& view, std::optional<NodeId>& chosen);
-  // Drops the records of former replicas that are no longer needed.
-  void release_formers(Vhost& where, QueueEntry& entry);
   // After force_boot: other nodes may have confirmed what this one lacks.
   void note_forced_boot(NodeId id);
   // Null: there is no such mirrored queue.
   QueueEntry* mirrored_queue(Vhost* where, std::string_view name, Qid qid);
-  // Nobody in sync can lead; false: this member may not either.
-  bool lead_unsynced(const QueueRecord& record, QueueView& view, std::size_t at);
-  std::vector<PlacementNode> placement_nodes() const;  // by name, without witnesses
-  QueueMember new_member(NodeId id, std::uint64_t revision, bool in_sync);
-  // Of a queue that is new and empty; null: it has no mirrors.
-  std::shared_ptr<const QueueView> first_view(const QueueRecord& record);
-  void begin_view(Vhost& where, QueueEntry& entry);
   void end_view(Vhost& where, QueueEntry& entry);
   // False: there is nothing more to do.
   bool take_step(Vhost& where, QueueEntry& entry, const PlacementStep& step);
@@ -377,7 +337,6 @@ struct Store::State {
   void end_waits(Vhost& where, QueueEntry& entry);
   // Brings a queue to where it is wanted, as far as that is possible now.
   void place(Vhost& where, QueueEntry& entry, const std::vector<NodeId>& former = {});
-  bool is_open(NodeId id) const;
   // Nodes have come or gone: who may lead leads, and all are placed.
   void settle_queues();
   void end_memberships(NodeId id);
@@ -386,7 +345,6 @@ struct Store::State {
   void lose_memberships(NodeId id, const NodeEntry* successor);
   void set_node(NodeEntry& entry, NodeRecord record);
   void forget(NodeEntry& entry);
-  std::size_t data_node_count() const;  // all but witnesses
 
   // --- replica moves (store_moves.cc) ---
   // The nodes of the queue's running move; empty: it has none. Drops a move that is complete or has

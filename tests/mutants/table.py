@@ -17,7 +17,7 @@ MIRRORED = 'queue/mirror/mirrored_queue.cc'
 MASTER, PUBLISH = 'queue/mirror/master.cc', 'queue/mirror/master_publish.cc'
 JOIN, HEIRS = 'queue/mirror/joining.cc', 'queue/replica/candidacy.cc'
 CLIENT = 'broker/queue_client/queue_client.cc'
-VIEWS = 'cluster/metadata/store_views.cc'
+VIEWS = 'cluster/metadata/view_rules.cc'
 ENGINE, SENDER = 'cluster/raft/raft_engine.cc', 'cluster/raft/entry_sender.cc'
 
 
@@ -138,7 +138,7 @@ MUTANTS = [
     Mutant('leads-without-waiting', 'MR11 4a.10', MIRRORED,
            'look_again_in(«Candidacy::kReturnMs»);', '1', SIM, of('mr11_')),
     Mutant('loss-not-said', 'MR11', VIEWS,
-           '«record_loss(view, view.epoch + 1, feature_level);»\n  view.lossy_revision', None, SIM,
+           '«record_loss(view, view.epoch + 1, level_);»\n  view.lossy_revision', None, SIM,
            of('mr11_')),
     Mutant('confirms-without-lease', 'MR11 4a.9', PUBLISH,
            'if (settling_.empty() || «(is_sole_ && !holds_lease())») return;', 'false', SIM,
@@ -150,7 +150,7 @@ MUTANTS = [
            'own == view.members.begin() && «copy_.now_ms() >= election_ends_ms_»', 'true', SIM,
            of('mr12_')),
     Mutant('leads-while-others-vote', 'MR12 4a.3', VIEWS,
-           '«!view->elects» && view->marked', 'true', SIM, of('mr12_')),
+           '«!view.elects» && view.marked', 'true', SIM, of('mr12_')),
     Mutant('most-does-not-count', 'MR12 4a.3', VIEWS,
            'if («member.length > view.members[best].length») best = at;', 'false', SIM,
            of('mr12_')),
@@ -160,7 +160,7 @@ MUTANTS = [
     Mutant('ended-may-lead', '4a.3', VIEWS,
            'if (!member.ended || «!of.up») continue;', 'false', CLUSTER, of('store_views')),
     Mutant('views-not-compared', '4a.4', VIEWS,
-           'if («now->revision != command.revision») return unchanged;', 'false', CLUSTER,
+           'if («view.revision != command.revision») return false;', 'false', CLUSTER,
            of('store_views')),
     Mutant('same-epoch-for-all', '4a.2', VIEWS, 'place + 1);\n  «++view.epoch;»', None, CLUSTER,
            of('store_views')),
@@ -254,7 +254,7 @@ MUTANTS = [
     Mutant('lost-journal-end-ignored', 'MR14', 'queue/store/journal/journal_reader.cc',
            'if («found_ends[name] < expected»)',
            'false', SIM, of('mr14_')),
-    Mutant('damaged-may-lead', 'MR14', 'cluster/metadata/store_views.cc',
+    Mutant('damaged-may-lead', 'MR14', VIEWS,
            'if («!view.is_eligible(member)») continue;',
            'false', SIM, of('mr16_')),
     Mutant('scrub-says-nothing', 'MR14', 'queue/store/scrubber.cc',
@@ -266,7 +266,7 @@ MUTANTS = [
     Mutant('retained-not-restored', 'MR15', 'queue/recovery.cc',
            '«take_retained(queue->record(), stored);»',
            None, SIM, of('mr15_')),
-    Mutant('rejoins-on-any-shard', 'MR15', 'cluster/metadata/store_views.cc',
+    Mutant('rejoins-on-any-shard', 'MR15', VIEWS,
            '«view.members.back().shard = replica->shard;»',
            None, SIM, of('mr15_')),
     Mutant('confirms-before-outdating', 'MR16', 'queue/replica/confirm_gate.cc',
