@@ -18,7 +18,7 @@ _MEMBER_INIT = re.compile(r"\)[\s\w]*:(?!:).*[\w>]\s*\Z", re.DOTALL)
 _NEVER_FUNCTION = re.compile(r"\s*(?:inline\s+)?(?:namespace|enum)\b")
 
 
-def _kind(head):
+def brace_kind(head):
     """What the brace after `head` opens at namespace or class scope."""
     head = _ACCESS.sub(lambda m: " " * len(m[0]), head)
     if _MEMBER_INIT.search(head) and not _TAIL.match(head[head.rfind(")") + 1:]):
@@ -35,11 +35,16 @@ def _kind(head):
     return "init"
 
 
+def code_of(text):
+    """The text with comments, strings and preprocessor lines blanked."""
+    return _PREPROCESSOR.sub(lambda m: re.sub(r"[^\n]", " ", m[0]),
+                             strip_comments_and_strings(text))
+
+
 def functions(text):
     """(first line, last line, name) of each function body that is not inside another one; and
     whether all braces matched."""
-    code = _PREPROCESSOR.sub(lambda m: re.sub(r"[^\n]", " ", m[0]),
-                             strip_comments_and_strings(text))
+    code = code_of(text)
     found = []
     stack = []          # (kind, start of the head)
     head_start = 0
@@ -51,7 +56,7 @@ def functions(text):
             if not in_body:
                 head_start = at + 1
         elif brace[0] == "{":
-            stack.append(("body" if in_body else _kind(code[head_start:at]), head_start))
+            stack.append(("body" if in_body else brace_kind(code[head_start:at]), head_start))
             if stack[-1][0] == "scope":
                 head_start = at + 1
         elif not stack:

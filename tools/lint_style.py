@@ -15,6 +15,8 @@ import sys
 from cpp_functions import functions
 from lint_common import (CPP_SUFFIXES, Report, is_generated, line_of, read, repo_files, repo_root,
                          strip_comments_and_strings)
+from lint_messages import check_messages
+from lint_structure import check_classes, check_folders
 
 FUNCTION_LINES_MAX = 70
 FILE_LINES_MAX = 800
@@ -200,6 +202,7 @@ def check_file(root, path, makefile, report):
         check_sizes(path, text, report)
     if path.endswith(CPP_SUFFIXES):
         check_banned(path, text, report)
+        check_messages(path, text, report)
         if not generated:
             check_cpp_functions(path, text, report)
     elif path.endswith(".py"):
@@ -222,6 +225,8 @@ def check(root):
         generated = check_file(root, path, makefile, report)
         if path.endswith(CPP_SUFFIXES) and not generated:
             to_format.append(path)
+    check_classes(root, paths, report)
+    check_folders(root, report)
     check_rules(root, paths, report)
     check_format(root, to_format, report)
     check_generated(root, report)

@@ -8,19 +8,25 @@ import unittest
 sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "..", "tools"))
 
 import lint_layers  # noqa: E402
+import lint_structure  # noqa: E402
 import lint_style  # noqa: E402
+from cpp_classes import classes  # noqa: E402
 from cpp_functions import functions  # noqa: E402
+
+
+def write_tree(root, files):
+    for path, text in files.items():
+        full = os.path.join(root, path)
+        os.makedirs(os.path.dirname(full), exist_ok=True)
+        with open(full, "w", encoding="utf-8") as file:
+            file.write(text)
 
 
 class LintCase(unittest.TestCase):
     def findings(self, lint, files):
         """"path:line: text" of everything the lint finds in a tree of these files."""
         with tempfile.TemporaryDirectory() as root:
-            for path, text in files.items():
-                full = os.path.join(root, path)
-                os.makedirs(os.path.dirname(full), exist_ok=True)
-                with open(full, "w", encoding="utf-8") as file:
-                    file.write(text)
+            write_tree(root, files)
             return [f"{path}:{line}: {text}" for path, line, text in lint.check(root).lines]
 
     def refuses(self, lint, files, *expected):
@@ -195,6 +201,138 @@ class FunctionScanner(unittest.TestCase):
             "#define M(x) \\\n  do {  \\\n    if (x) {\nenum class E : std::uint8_t { kA, kB };\n"
             "constexpr int kTable[] = {1, 2, f(3)};\nstruct alignas(64) S {\n  int a{f(1)};\n};\n"
             "const char* brace = \"{\"; char c = '{'; // {\nunion U { int a; };\n"), [])
+
+
+class ClassScanner(unittest.TestCase):
+    def methods(self, *members):
+        text = "template <class T>\nclass A final : public B<int(int)> {\n public:\n"
+        return classes({"queue/a.h": text + "\n".join(members) + "\n};\n"})[0].methods
+
+    def test_what_counts_as_a_method(self):
+        for member in ("explicit A(int x = {});", "~A() override;", "virtual void f() = 0;",
+                       "A() : b_{1}, c_(2) { f(); g(); }", "static int f() { return g(); }",
+                       "bool operator<(const A& other) const;", "A& operator=(A&& other);",
+                       "void operator()(int) {}", "explicit operator bool() const;",
+                       "[[nodiscard]] std::function<void(int)> f(G g = [] { h(); }) const;",
+                       "template <class U = int>\nauto f(U u) -> decltype(u) { return u; }"):
+            self.assertEqual(self.methods(member, "int x_;", member), 2, member)
+
+    def test_what_does_not(self):
+        for member in ("A() = default;", "A(const A&) = delete;", "A& operator=(A&&) = default;",
+                       "std::function<void(int)> done_;", "int x_ = f(1);", "int x_{f(1)};",
+                       "void (*callback_)(int);", "using F = void(int);", "decltype(f()) x_;",
+                       "friend bool same(A, A) { return true; }", "static_assert(f());",
+                       "alignas(64) int x_;", "enum class E { kA = f(1) };", "// void f();",
+                       "struct Inner { void f(); };", "G g_ = [](int) { return 1; };"):
+            self.assertEqual(self.methods(member, "void counted();"), 1, member)
+
+    def test_definitions_belong_to_the_class_that_they_name(self):
+        found = classes({
+            "queue/a.h": "namespace n {\nclass A { ~A(); void f(); struct S; };\n"
+                         "struct A::S { void g(); };\n}\nnamespace m { class A { void f(); }; }\n",
+            "queue/a.cc": "namespace n {\nvoid A::f() {}\nvoid call() { A::f(); }\n}\n",
+            "queue/b.cc": "namespace n {\nA::~A() = default;\nvoid A::S::g() {}\n}\n",
+            "queue/c.cc": "void m::A::f() {}\n"})
+        self.assertEqual({one.name: (one.methods, one.sources) for one in found},
+                         {"n::A": (1, {"queue/a.cc"}), "n::A::S": (1, {"queue/b.cc"}),
+                          "m::A": (1, {"queue/c.cc"})})
+
+
+def class_files(methods, sources=1, folder="queue"):
+    """A class A with that many methods, which are defined in that many .cc files."""
+    declarations = [f"  void f{number}();" for number in range(methods)]
+    return {f"{folder}/a.h": header("class A {", *declarations, "};"),
+            **{f"{folder}/a{n}.cc": f"void A::f{n}() {{}}\n" for n in range(sources)}}
+
+
+class Classes(LintCase):
+    def listed(self, entry, methods, sources):
+        return {lint_structure.EXCEPTIONS: f"# comment\n{entry}\n", **class_files(methods, sources)}
+
+    def test_methods(self):
+        self.accepts(lint_style, class_files(60))
+        self.refuses(lint_style, class_files(61), "queue/a.h:2: A has 61 methods, at most 60")
+        self.accepts(lint_style, class_files(61, 2, "tests/sim"))
+
+    def test_source_files(self):
+        self.refuses(lint_style, class_files(2, 2),
+                     "A is defined in 2 .cc files, at most 1: queue/a0.cc, queue/a1.cc")
+
+    def test_local_classes_of_one_name_are_separate(self):
+        text = "namespace {\nstruct A { void f(); };\nvoid A::f() {}\n}\n"
+        self.accepts(lint_style, {"queue/a.cc": text, "queue/b.cc": text})
+
+    def test_a_listed_class_may_not_grow(self):
+        self.accepts(lint_style, self.listed("A 70 2", 70, 2))
+        self.refuses(lint_style, self.listed("A 70 2", 71, 2), "71 methods, at most 70")
+        self.refuses(lint_style, self.listed("A 70 2", 70, 3), "3 .cc files, at most 2")
+        self.refuses(lint_style, self.listed("A 5 2", 6, 2), "6 methods, at most 5")
+
+    def test_an_entry_may_not_be_too_generous(self):
+        self.refuses(lint_style, self.listed("A 70 2", 69, 2), "lower its entry to 69 2")
+        self.refuses(lint_style, self.listed("A 70 2", 70, 1), "lower its entry to 70 1")
+
+    def test_an_entry_that_is_not_needed(self):
+        self.refuses(lint_style, self.listed("A 70 2", 60, 1), ".txt:2: A needs no exception")
+        self.refuses(lint_style, self.listed("Gone 70 2", 1, 1), "Gone needs no exception")
+
+    def test_malformed_entries(self):
+        self.refuses(lint_style, self.listed("A 70", 1, 1), "CLASS METHODS FILES")
+        self.refuses(lint_style, self.listed("A 70 2\nA 70 2", 70, 2), "A is listed twice")
+
+    def test_the_printed_list_is_accepted(self):
+        files = class_files(61, 2)
+        with tempfile.TemporaryDirectory() as root:
+            write_tree(root, files)
+            printed = lint_structure.exception_list(root)
+        self.assertTrue(printed.endswith("\nA 61 2\n"), printed)
+        self.accepts(lint_style, {lint_structure.EXCEPTIONS: printed, **files})
+
+
+class Folders(LintCase):
+    def files(self, folder, count):
+        return {f"{folder}/{number}.bin": "" for number in range(count)}
+
+    def test_file_count(self):
+        self.accepts(lint_style, self.files("queue", 50) | self.files("queue/store", 50))
+        self.refuses(lint_style, self.files("queue/store", 51),
+                     "queue/store:1: folder has 51 files, at most 50")
+        for folder in ("tests/unit", "docs", "build/objects", "build-asan"):
+            self.accepts(lint_style, self.files(folder, 51))
+
+
+class Messages(LintCase):
+    def code(self, text, path="queue/a.cc"):
+        return {path: f'\nauto a = "{text}";\n'}
+
+    def test_banned_words(self):
+        for text, instead in (("Octets behind the header", "byte"),
+                              ("a letter of kind ", "inter-node message"),
+                              ("no synchronised copy of the queue", "replica"),
+                              ("copies wait for sync_queue", "replica"),
+                              ("a header that is none", "invalid"),
+                              ("publishers go on", "resume"), (" is not spoken", "supported"),
+                              ("one queue by chance", "at random"), ("it is mended", "fix")):
+            self.refuses(lint_style, self.code(text), f"(write: {instead}")
+
+    def test_ordinary_uses(self):
+        for text in ("Dead letters wait", "x-dead-letter-exchange", "application/octet-stream",
+                     "a name of letters, digits and dots", "the mirrors copy each message",
+                     "Copies definitions to the master", "{} is restored from its copy",
+                     "0 is none", "type is none of all and classic", "go online", "recommended"):
+            self.accepts(lint_style, self.code(text))
+
+    def test_only_literals_of_the_product(self):
+        self.accepts(lint_style, self.code("an octet", "tests/unit/a.cc"))
+        self.accepts(lint_style, {"queue/a.cc": '#include "letters"\n// "an octet"\n'
+                                                'f(\'"\', octet, "a", letter, "b");\n'})
+        self.refuses(lint_style, {"tools/ctl/a.cc": 'auto a = R"(usage\n"5" octets)";\n'},
+                     "tools/ctl/a.cc:2: banned in messages")
+
+    def test_adjacent_literals_are_one_text(self):
+        self.accepts(lint_style, self.code('its dead "\n"letter exchange'))
+        self.refuses(lint_style, self.code('first\\n"\n"then go "\n"on'),
+                     'queue/a.cc:3: banned in messages: "go on"')
 
 
 class Words(LintCase):
