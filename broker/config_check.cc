@@ -57,14 +57,23 @@ runtime::Status check_definitions(runtime::Config& config) {
   return {};
 }
 
-void drop_invalid_shovels(runtime::Config& config) {
-  std::erase_if(config.static_shovels, [&config](const runtime::StaticShovelConfig& shovel) {
+// Leaves out the shovels that cannot run. As for other entries, an invalid one in a named file is
+// an error, and one that only uses an unsupported feature is not.
+runtime::Status check_static_shovels(runtime::Config& config) {
+  std::vector<std::string> errors;
+  std::erase_if(config.static_shovels, [&](const runtime::StaticShovelConfig& shovel) {
     const runtime::Status status = parse_static_shovel(shovel.terms).status();
     if (status.ok()) return false;
-    config.warnings.push_back(fmt::format("{}: the static shovel '{}' does not run: {}",
-                                          config.advanced_config_file, shovel.name, status.text()));
+    const bool is_error =
+        config.advanced_config_is_named && status.code() != runtime::Code::kUnsupported;
+    (is_error ? errors : config.warnings)
+        .push_back(fmt::format("the static shovel '{}' {}: {} {}", shovel.name,
+                               is_error ? "is refused" : "does not run",
+                               config.advanced_config_file, status.text()));
     return true;
   });
+  if (errors.empty()) return {};
+  return {runtime::Code::kInvalid, fmt::to_string(fmt::join(errors, "\n"))};
 }
 
 // An empty address stands for every address of `bind`.
@@ -92,7 +101,7 @@ std::vector<runtime::ListenAddress> client_listeners(const runtime::Config& conf
 }  // namespace
 
 runtime::Status check_settings(runtime::Config& config) {
-  drop_invalid_shovels(config);
+  RT_TRY(check_static_shovels(config));
   for (const runtime::TlsConfig* tls : tls_in_use(config)) {
     const std::vector<std::string> missing = runtime::unavailable_ciphers(*tls);
     if (missing.empty()) continue;

@@ -5,11 +5,11 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <utility>
 #include <vector>
 
 #include "broker/bridge/settings_reader.h"
-#include "broker/runtime/config/erlang_term.h"
 
 namespace ringtail::broker {
 
@@ -20,8 +20,38 @@ using runtime::ErlangTerm;
 // Declarations that complete at once are nested calls.
 constexpr std::size_t kShovelDeclarationsMax = 256;
 
-runtime::Status invalid_static_shovel(std::string why) {
-  return {runtime::Code::kInvalid, std::move(why)};
+// Each setting, and its key in the parameter of a dynamic shovel.
+constexpr std::array<std::pair<std::string_view, const char*>, 14> kShovelParameterKeys = {{
+    {"ack_mode", "ack-mode"},
+    {"reconnect_delay", "reconnect-delay"},
+    {"source.protocol", "src-protocol"},
+    {"source.uris", "src-uri"},
+    {"source.queue", "src-queue"},
+    {"source.prefetch_count", "src-prefetch-count"},
+    {"source.consumer_args", "src-consumer-args"},
+    {"destination.protocol", "dest-protocol"},
+    {"destination.uris", "dest-uri"},
+    {"destination.publish_fields.exchange", "dest-exchange"},
+    {"destination.publish_fields.routing_key", "dest-exchange-key"},
+    {"destination.publish_properties", "dest-publish-properties"},
+    {"destination.add_forward_headers", "dest-add-forward-headers"},
+    {"destination.add_timestamp_header", "dest-add-timestamp-header"},
+}};
+
+runtime::Status static_shovel_fault(std::size_t line, std::string_view why,
+                                    runtime::Code code = runtime::Code::kInvalid) {
+  return {code, fmt::format("line {}: {}", line, why)};
+}
+
+// Whether messages return to the source queue: by its name, or by the route that took them there.
+bool publishes_to_its_source(const ShovelDefinition& shovel) {
+  const ShovelDefinition::Destination& to = shovel.destination;
+  const AmqpUri& from = shovel.source.uris.front();
+  if (!from.is_local() || !to.uris.front().is_local() || from.vhost != to.uris.front().vhost) {
+    return false;
+  }
+  if (!to.exchange && !to.exchange_key) return true;
+  return to.exchange == "" && to.exchange_key == shovel.source.queue;
 }
 
 // A list of {Name, Value}, or a field table of {Name, Type, Value}, becomes an object.
@@ -101,52 +131,92 @@ runtime::Result<ShovelDeclaration> read_shovel_declaration(const ErlangTerm& ter
                       .routing_key = name("routing_key"),
                       .arguments = reader.table("arguments")};
   } else {
-    return invalid_static_shovel(
+    return static_shovel_fault(
+        term.line,
         fmt::format("the declaration '{}' is not one of queue.declare, queue.bind, "
                     "exchange.declare and exchange.bind",
-                    method));
+                    method),
+        runtime::Code::kUnsupported);
   }
   (void)reader.find("ticket");
   (void)reader.find("nowait");
-  RT_TRY(reader.finish().within(method));
+  if (const runtime::Status status = reader.finish(); !status.ok()) {
+    return static_shovel_fault(term.line, status.within(method).text());
+  }
   return one;
 }
 
 class StaticShovelReader {
  public:
-  runtime::Result<ShovelDefinition> read(const ErlangTerm& term) {
-    RT_TRY(read_settings("", term));
+  explicit StaticShovelReader(const ErlangTerm& term) : term_(term) {}
+
+  runtime::Result<ShovelDefinition> read() {
+    RT_TRY(read_settings("", term_));
     const Json queue = parameter_.value("src-queue", Json());
-    if (!queue.is_string()) return invalid_static_shovel("the source needs a queue");
+    const std::size_t queue_line = place_of("source.queue").line;
+    if (!queue.is_string()) return static_shovel_fault(queue_line, "the source needs a queue");
     const bool is_anonymous = queue.get_ref<const std::string&>().empty();
     const auto declares_queue = [](const ShovelDeclaration& one) {
       return std::holds_alternative<QueueDeclaration>(one.object);
     };
     if (is_anonymous && std::none_of(at_source_.begin(), at_source_.end(), declares_queue)) {
-      return invalid_static_shovel("the source queue <<>> needs a queue.declare");
+      return static_shovel_fault(queue_line, "the source queue <<>> needs a queue.declare");
     }
     if (is_anonymous) parameter_["src-queue"] = "anonymous";  // a dynamic shovel needs a name
     auto shovel = parse_shovel(parameter_);
-    RT_TRY(shovel.status());
+    if (!shovel.ok()) return in_static_terms(shovel.status().text());
     ShovelDefinition& definition = shovel.value();
     definition.is_static = true;
     definition.source.queue = queue.get<std::string>();
     definition.source.declarations = std::move(at_source_);
     definition.destination.declarations = std::move(at_destination_);
-    return shovel;
+    if (!publishes_to_its_source(definition)) return shovel;
+    return static_shovel_fault(
+        place_of("destination.publish_fields").line,
+        fmt::format("queue '{}' is both source and destination, so messages would circulate for "
+                    "ever; give the destination other uris or publish_fields",
+                    *definition.source.queue));
   }
 
  private:
+  struct Place {
+    std::string name;  // as the file spells it
+    std::size_t line = 0;
+  };
+
+  // An absent setting has the line of its group, or else of the shovel.
+  Place place_of(const std::string& name) const {
+    if (const auto found = places_.find(name); found != places_.end()) return found->second;
+    const auto group = places_.find(name.substr(0, name.find('.')));
+    return {name, group == places_.end() ? term_.line : group->second.line};
+  }
+
+  // An error of parse_shovel() begins with the key that it is about.
+  runtime::Status in_static_terms(std::string text) const {
+    const std::string first = text.substr(0, text.find_first_of(" :"));
+    if (first == "ack-mode") std::replace(text.begin(), text.end(), '-', '_');
+    for (const auto& [setting, key] : kShovelParameterKeys) {
+      if (first != key) continue;
+      const Place place = place_of(std::string(setting));
+      return static_shovel_fault(place.line, place.name + text.substr(first.size()));
+    }
+    return static_shovel_fault(term_.line, text);
+  }
+
   // `group` is empty at the top, and otherwise ends with a dot.
   runtime::Status read_settings(const std::string& group, const ErlangTerm& term) {
     const auto settings = runtime::properties_of(term);
     if (!settings) {
-      return invalid_static_shovel(
-          fmt::format("{} is not a list of {{Name, Value}}",
-                      group.empty() ? "it" : group.substr(0, group.size() - 1)));
+      const std::string name = group.substr(0, group.rfind('.'));
+      return static_shovel_fault(
+          place_of(name).line,
+          fmt::format("{} is not a list of {{Name, Value}}", name.empty() ? "it" : name));
     }
     for (const runtime::ErlangProperty& setting : *settings) {
-      RT_TRY(read_setting(current_name(group + std::string(setting.name)), *setting.value));
+      const std::string written = group + std::string(setting.name);
+      const std::string name = current_name(written);
+      places_[name] = {written, setting.line};
+      RT_TRY(read_setting(name, *setting.value));
     }
     return {};
   }
@@ -166,32 +236,18 @@ class StaticShovelReader {
   }
 
   runtime::Status read_setting(const std::string& name, const ErlangTerm& value) {
-    static constexpr std::array<std::pair<std::string_view, const char*>, 14> kParameterKeys = {{
-        {"ack_mode", "ack-mode"},
-        {"reconnect_delay", "reconnect-delay"},
-        {"source.protocol", "src-protocol"},
-        {"source.uris", "src-uri"},
-        {"source.queue", "src-queue"},
-        {"source.prefetch_count", "src-prefetch-count"},
-        {"source.consumer_args", "src-consumer-args"},
-        {"destination.protocol", "dest-protocol"},
-        {"destination.uris", "dest-uri"},
-        {"destination.publish_fields.exchange", "dest-exchange"},
-        {"destination.publish_fields.routing_key", "dest-exchange-key"},
-        {"destination.publish_properties", "dest-publish-properties"},
-        {"destination.add_forward_headers", "dest-add-forward-headers"},
-        {"destination.add_timestamp_header", "dest-add-timestamp-header"},
-    }};
     if (name == "source" || name == "destination" || name == "destination.publish_fields") {
       return read_settings(name + '.', value);
     }
-    if (name == "source.declarations") return read_declarations(value, at_source_);
-    if (name == "destination.declarations") return read_declarations(value, at_destination_);
+    const std::size_t line = place_of(name).line;
+    if (name == "source.declarations") return read_declarations(value, line, at_source_);
+    if (name == "destination.declarations") return read_declarations(value, line, at_destination_);
     if (name == "source.delete_after" && value.is_atom("never")) return {};
-    if (name.ends_with(".protocol") && value.is_atom("amqp10")) {
-      return invalid_static_shovel("shovels over AMQP 1.0 are not supported");
+    if (name.ends_with(".protocol") && value.text == "amqp10") {
+      return static_shovel_fault(line, "shovels over AMQP 1.0 are not supported",
+                                 runtime::Code::kUnsupported);
     }
-    for (const auto& [setting, key] : kParameterKeys) {
+    for (const auto& [setting, key] : kShovelParameterKeys) {
       if (setting != name) continue;
       Json& member = parameter_[key] = json_of_shovel_term(value);
       if (name == "ack_mode" && member.is_string()) {
@@ -200,14 +256,16 @@ class StaticShovelReader {
       }
       return {};
     }
-    return invalid_static_shovel(fmt::format("its setting {} is not supported", name));
+    return static_shovel_fault(line, fmt::format("its setting {} is not supported", name),
+                               runtime::Code::kUnsupported);
   }
 
-  static runtime::Status read_declarations(const ErlangTerm& list,
+  static runtime::Status read_declarations(const ErlangTerm& list, std::size_t line,
                                            std::vector<ShovelDeclaration>& declarations) {
     if (list.kind != ErlangTerm::Kind::kList ||
         declarations.size() + list.items.size() > kShovelDeclarationsMax) {
-      return invalid_static_shovel(
+      return static_shovel_fault(
+          line,
           fmt::format("declarations is not a list of at most {} methods", kShovelDeclarationsMax));
     }
     for (const ErlangTerm& item : list.items) {
@@ -218,6 +276,8 @@ class StaticShovelReader {
     return {};
   }
 
+  const ErlangTerm& term_;
+  std::map<std::string, Place> places_;  // by current name
   Json parameter_ = Json::object();
   std::vector<ShovelDeclaration> at_source_;
   std::vector<ShovelDeclaration> at_destination_;
@@ -225,10 +285,8 @@ class StaticShovelReader {
 
 }  // namespace
 
-runtime::Result<ShovelDefinition> parse_static_shovel(std::string_view terms) {
-  const auto term = runtime::parse_erlang_file(terms);
-  RT_TRY(term.status());
-  return StaticShovelReader().read(term.value());
+runtime::Result<ShovelDefinition> parse_static_shovel(const runtime::ErlangTerm& terms) {
+  return StaticShovelReader(terms).read();
 }
 
 }  // namespace ringtail::broker

@@ -123,6 +123,7 @@ Result<Config> AdvancedConfig::build_with(const std::set<std::string>& applicati
   RT_TRY(built.status());
   Config& config = built.value();
   config.advanced_config_file = path_;
+  config.advanced_config_is_named = named_;
   if (!named_ && !names.empty()) {
     config.warnings.push_back(
         fmt::format("{} was found beside the configuration, and sets {}; name it with "

@@ -66,6 +66,15 @@ constexpr std::array kTermRules = {
     TermRule{"rabbit.product_version", "product.version"},
     TermRule{"rabbit.quorum_cluster_size", "quorum_queue.initial_cluster_size"},
     TermRule{"rabbit.permit_deprecated_features", "deprecated_features.permit"},
+    TermRule{"rabbit.incoming_message_interceptors", "message_interceptors.incoming"},
+    TermRule{"rabbit.incoming_message_interceptors.set_header_timestamp",
+             "set_header_timestamp.overwrite"},
+    TermRule{"rabbit.incoming_message_interceptors.set_header_routing_node",
+             "set_header_routing_node.overwrite"},
+    TermRule{"rabbit.message_interceptors.rabbit_msg_interceptor_timestamp",
+             "incoming.set_header_timestamp", convert_interceptor},
+    TermRule{"rabbit.message_interceptors.rabbit_msg_interceptor_routing_node",
+             "incoming.set_header_routing_node", convert_interceptor},
     TermRule{"kernel.inet_dist_use_interface", "listener.interface", convert_address},
     TermRule{"cors_allow_origins", "cors.allow_origins"},
     TermRule{"cors_max_age", "cors.max_age"},
@@ -279,7 +288,7 @@ class AdvancedTranslator {
     for (const ErlangProperty& shovel : *shovels) {
       AdvancedEntry entry = entry_below(all, shovel);
       entry.key.clear();
-      entry.shovel = {std::string(shovel.name), print_erlang_term(*shovel.value)};
+      entry.shovel = {std::string(shovel.name), *shovel.value};
       if (!shovel_names_.emplace(shovel.name).second) {
         mark_refused(entry, "an earlier shovel has the same name");
       }

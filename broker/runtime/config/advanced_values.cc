@@ -91,6 +91,32 @@ std::string convert_plain(const ErlangTerm& term, const std::string& key, KeyLin
   return {};
 }
 
+std::string convert_interceptor(const ErlangTerm& term, const std::string& key, KeyLines& lines) {
+  constexpr const char* kRule = "is not a map of overwrite, incoming and outgoing to booleans";
+  const auto options = properties_of(term);
+  if (!options) return kRule;
+  // Only the timestamp has directions.
+  bool incoming = !key.ends_with("timestamp");
+  bool outgoing = false;
+  bool overwrite = false;
+  for (const ErlangProperty& option : *options) {
+    const bool value = option.value->is_atom("true");
+    if (!value && !option.value->is_atom("false")) return kRule;
+    if (option.name == "incoming") {
+      incoming = value;
+    } else if (option.name == "outgoing") {
+      outgoing = value;
+    } else if (option.name == "overwrite") {
+      overwrite = value;
+    } else {
+      return kRule;
+    }
+  }
+  if (incoming) lines.emplace_back(key + ".overwrite", overwrite ? "true" : "false");
+  if (outgoing) lines.emplace_back("message_interceptors.outgoing.timestamp.enabled", "true");
+  return {};
+}
+
 std::string convert_address(const ErlangTerm& term, const std::string& key, KeyLines& lines) {
   const auto address = address_of_term(term);
   if (!address) return "is not an address";

@@ -29,6 +29,8 @@ std::string convert_watermark(const ErlangTerm& term, const std::string& key, Ke
 std::string convert_disk_limit(const ErlangTerm& term, const std::string& key, KeyLines& lines);
 std::string convert_cluster_nodes(const ErlangTerm& term, const std::string& key, KeyLines& lines);
 std::string convert_crl_cache(const ErlangTerm& term, const std::string& key, KeyLines& lines);
+// The options of an interceptor module of RabbitMQ 4.2.
+std::string convert_interceptor(const ErlangTerm& term, const std::string& key, KeyLines& lines);
 std::string convert_ldap_query(const ErlangTerm& term, const std::string& key, KeyLines& lines);
 std::string convert_ldap_bind(const ErlangTerm& term, const std::string& key, KeyLines& lines);
 std::string convert_words(const ErlangTerm& term, const std::string& key, KeyLines& lines);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "broker/runtime/config/auth_config.h"
+#include "broker/runtime/config/erlang_term.h"
 #include "broker/runtime/config/protocols.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log/log_output.h"
@@ -185,7 +186,7 @@ struct VhostDefaults {
 // A shovel of advanced.config. It runs on this node only.
 struct StaticShovelConfig {
   std::string name;
-  std::string terms;  // its settings, as Erlang terms
+  ErlangTerm terms;  // its settings
 };
 
 struct Config {
@@ -228,6 +229,7 @@ struct Config {
   std::string config_file;  // empty: none
   // Empty: none is read.
   std::string advanced_config_file;
+  bool advanced_config_is_named = false;  // otherwise it must not stop the start
   std::vector<StaticShovelConfig> static_shovels;
   LogLevel log_level = LogLevel::kInfo;
   LogConfig log;

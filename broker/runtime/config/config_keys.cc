@@ -195,8 +195,8 @@ constexpr std::array kNodeKeys = {
             "name of a new cluster (default: the name of its first node)"),
     applied("connection_max ranch_connection_max max_connections",
             apply_count_limit<&Config::connection_max>,
-            "maximum number of AMQP connections per node; 0 or `infinity` for no limit (default: "
-            "no limit)"),
+            "maximum number of client connections of all protocols per node; 0 or `infinity` for "
+            "no limit (default: no limit)"),
     applied("max_channels_per_connection", apply_channel_max, "same as `--channel-max`"),
     applied("consumer_max_per_channel", apply_count_limit<&Config::consumer_max_per_channel>,
             "maximum number of consumers per channel (default: no limit)"),

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "broker/runtime/config/config_variables.h"
+#include "broker/runtime/config/erlang_term.h"
 #include "broker/runtime/config/plugins.h"
 #include "broker/runtime/os/text_file.h"
 
@@ -31,6 +32,12 @@ constexpr std::array<std::string_view, 9> kCoveredPlugins = {"amqp_client",
 bool is_always_on(std::string_view plugin) {
   return std::any_of(kBuiltInPlugins.begin(), kBuiltInPlugins.end(),
                      [plugin](const BuiltInPlugin& one) { return one.name == plugin; });
+}
+
+bool is_list_of_atoms(const ErlangTerm& term) {
+  return term.kind == ErlangTerm::Kind::kList &&
+         std::all_of(term.items.begin(), term.items.end(),
+                     [](const ErlangTerm& item) { return item.kind == ErlangTerm::Kind::kAtom; });
 }
 
 // With its final slash; empty for the current directory.
@@ -88,8 +95,25 @@ class SourceReader {
     return sources_.lines.add_file(path);
   }
 
+  // The container's entry point always passes a directory, and marks it as optional.
+  Status check_directory() {
+    const std::string& path = paths_.directory;
+    if (is_directory(path)) return {};
+    if (file_exists(path.substr(0, path.find_last_not_of('/') + 1))) {
+      return {Code::kInvalid,
+              fmt::format("--config-dir: '{}' is not a directory; --config and --advanced-config "
+                          "name files",
+                          path)};
+    }
+    if (path != variable("RINGTAIL_OPTIONAL_CONFIG_DIR")) {
+      warn(fmt::format("--config-dir: nothing is read from '{}', which does not exist", path));
+    }
+    return {};
+  }
+
   // As RabbitMQ reads its configuration directory.
   Status add_directory() {
+    RT_TRY(check_directory());
     folders_.push_back(in_directory(""));
     constexpr const char* kDefaults = "RINGTAIL_CONFIG_DEFAULTS";
     constexpr const char* kOverrides = "RINGTAIL_CONFIG_OVERRIDES";
@@ -146,6 +170,7 @@ class SourceReader {
                                       : read_plugins_file(path);
     if (plugins.ok()) {
       sources_.plugins = std::move(plugins).value();
+      if (!is_listed) note_malformed_plugins(path);
     } else {
       warn(plugins.status().text() + "; it enables no listener");
     }
@@ -159,6 +184,18 @@ class SourceReader {
     for (const std::string& found : neighbours("enabled_plugins")) {
       if (is_listed || !is_same_file(found, path)) note_unread_plugins(found);
     }
+  }
+
+  // Earlier releases took every word of the file as a name, so its plug-ins stay enabled.
+  void note_malformed_plugins(const std::string& path) {
+    if (!file_exists(path)) return;
+    const Result<std::string> text = read_text_file(path, "plugins file", 1);
+    if (!text.ok()) return warn(text.status().text());
+    const Result<ErlangTerm> list = parse_erlang_file(text.value());
+    if (list.ok() && is_list_of_atoms(list.value())) return;
+    warn(fmt::format(
+        "{} is not a list such as [rabbitmq_mqtt,rabbitmq_stomp]. and is read as [{}].{}", path,
+        fmt::join(sources_.plugins, ","), list.ok() ? "" : " (" + list.status().text() + ")"));
   }
 
   // rabbitmq-plugins does not write that file, and it would open listeners in an existing set-up.

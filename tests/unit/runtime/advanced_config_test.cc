@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -279,6 +280,53 @@ TEST_CASE("a configuration directory is read as RabbitMQ reads it") {
   CHECK(config.channel_max == 5);
   CHECK(!config.event_exchange);
   CHECK(warnings_of(config) == "");
+}
+
+TEST_CASE("a configuration directory that is missing is named, and a file is refused") {
+  const Texts files = {{"rabbitmq.conf", ""}};
+  for (const char* path : {"DIR/rabbitmq.conf", "DIR/rabbitmq.conf/"}) {
+    expect_text(SetUp(files).error({"--config-dir", path}), "is not a directory");
+  }
+  const SetUp container(files, {{"RINGTAIL_OPTIONAL_CONFIG_DIR", "DIR/absent"}});
+  CHECK(warnings_of(container.config({"--config-dir", "DIR/absent"})) == "");
+  expect_text(warnings_of(container.config({"--config-dir", "DIR/nope"})),
+              "nope', which does not exist");
+}
+
+TEST_CASE("a missing advanced.config stops the start only if the flag names it") {
+  const SetUp set_up({{"rabbitmq.conf", ""}}, {{"RABBITMQ_ADVANCED_CONFIG_FILE", "DIR/nope"}});
+  expect_text(warnings_of(set_up.config(kFound)), "nope' does not exist");
+  expect_text(set_up.error(kNamed), "advanced config file");
+}
+
+TEST_CASE("a malformed enabled_plugins still enables its plug-ins, with a warning") {
+  for (const auto& [text, warns] : std::map<std::string, bool>{{"[rabbitmq_mqtt,.", true},
+                                                               {"rabbitmq_mqtt", true},
+                                                               {"[{rabbitmq_mqtt}].", true},
+                                                               {"% a\n[rabbitmq_mqtt].", false}}) {
+    const Texts files = {{"enabled_plugins", text}};
+    const Config config = SetUp(files).config(kDirectory);
+    CHECK(config.plugins.contains("rabbitmq_mqtt"));
+    expect_text(warnings_of(config), "is read as [rabbitmq_mqtt].", warns);
+  }
+}
+
+TEST_CASE("message interceptors are read in the forms of RabbitMQ 3.13 and 4.2") {
+  for (const char* terms : {R"([{rabbit, [{incoming_message_interceptors,
+           [{set_header_timestamp, true}, {set_header_routing_node, false}]}]}].)",
+                            R"([{rabbit, [{message_interceptors,
+           [{rabbit_msg_interceptor_timestamp, #{incoming => true, overwrite => true}},
+            {rabbit_msg_interceptor_routing_node, #{overwrite => false}}]}]}].)"}) {
+    const Config config = beside("", terms).config(kNamed);
+    CHECK(config.interceptors.timestamp == std::optional(true));
+    CHECK(config.interceptors.routing_node == std::optional(false));
+    CHECK(warnings_of(config) == "");
+  }
+  const Config outgoing = beside("", R"([{rabbit, [{message_interceptors,
+      [{rabbit_msg_interceptor_timestamp, #{outgoing => true}}]}]}].)")
+                              .config(kNamed);
+  CHECK(!outgoing.interceptors.any());
+  expect_text(warnings_of(outgoing), "rabbit_msg_interceptor_timestamp has no effect");
 }
 
 TEST_CASE("the cluster operator's web_amqp.tls keys are those of web_amqp.ssl") {

@@ -284,6 +284,7 @@ run_node() {
   choose_plugins_file
   find_cookie_variable
   export RINGTAIL_HANDLED_VARIABLES="${handled[*]} ${RINGTAIL_HANDLED_VARIABLES:-}"
+  export RINGTAIL_OPTIONAL_CONFIG_DIR=$rabbit_config # no warning if it is absent
   local node=(ringtail --config /etc/ringtail/ringtail.conf --config-dir "$rabbit_config"
     --data-dir "$data" --node-name "$RABBITMQ_NODENAME" "${flags[@]}")
   if [[ -n $checking ]]; then exec "${node[@]}"; fi
