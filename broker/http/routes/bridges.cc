@@ -3,6 +3,7 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <string>
@@ -179,9 +180,23 @@ Response shovels_of_vhost(Call& call) {
   return list_response(call.request(), shovel_rows(call, &call.part(0), nullptr));
 }
 
+// Only this node's static shovels are known here, and only monitors may learn their names.
+Response no_dynamic_shovel(Call& call) {
+  const std::string& name = call.part(1);
+  const auto& shovels = call.config().static_shovels;
+  const auto has_name = [&name](const auto& shovel) { return shovel.name == name; };
+  if (!call.is_monitor() || std::none_of(shovels.begin(), shovels.end(), has_name)) {
+    return not_found();
+  }
+  return failure(404, "Object Not Found",
+                 fmt::format("Shovel '{}' is static, and only GET /api/shovels lists it. To change "
+                             "or restart it, edit advanced.config on {} and restart that node",
+                             name, call.config().node_name));
+}
+
 Response get_shovel(Call& call) {
   const std::vector<Json> rows = shovel_rows(call, &call.part(0), &call.part(1));
-  return rows.empty() ? not_found() : object_response(call.request(), rows.front());
+  return rows.empty() ? no_dynamic_shovel(call) : object_response(call.request(), rows.front());
 }
 
 template <bool kOnlyDown>
@@ -221,7 +236,8 @@ Response control_bridge(Call& call, std::string_view component, BridgeAction act
     current = find_parameter(shard.view(), component, call.part(0), call.part(1));
     run = new_run(shard.shard().env().rng());
   });
-  if (current == nullptr) return not_found();
+  if (current == nullptr)
+    return component == kShovelComponent ? no_dynamic_shovel(call) : not_found();
   if (action == BridgeAction::kDelete) {
     call.propose(
         cluster::metadata::DeleteParameter{current->component, current->vhost, current->name});

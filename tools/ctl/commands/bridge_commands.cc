@@ -1,5 +1,6 @@
 // Shovels and federation links.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
@@ -81,6 +82,20 @@ int federation_status(Context& context) {
   return get_bridges(context, path, rows, code) ? print_bridges(context, rows, kColumns) : code;
 }
 
+// Empty if there is no such static shovel, or the user may not list shovels.
+std::vector<std::string> nodes_of_static_shovel(Context& context, const std::string& name) {
+  std::vector<std::string> nodes;
+  Reply reply;
+  int code = kExitOk;
+  if (!context.send({"GET", path_of({"shovels"})}, reply, code) || !reply.good()) return nodes;
+  for (const Json& row : reply.json()) {
+    if (field(row, "type") == "static" && field(row, "name") == name) {
+      nodes.push_back(row.value("node", ""));
+    }
+  }
+  return nodes;
+}
+
 int change_bridge(Context& context, bool shovel, const std::string& action,
                   std::string_view doing) {
   const std::string& name = context.argument(0);
@@ -97,6 +112,14 @@ int change_bridge(Context& context, bool shovel, const std::string& action,
   const bool posts = action == "start" || action == "pause";
   if (!context.send({posts ? "POST" : "DELETE", path}, reply, code)) return code;
   if (reply.status != 404) return reply.good() ? context.done() : context.refused(reply);
+  const auto nodes = shovel ? nodes_of_static_shovel(context, name) : std::vector<std::string>();
+  if (!nodes.empty()) {
+    return context.fail(kExitUnavailable,
+                        fmt::format("Shovel '{}' is static, and this command is for dynamic ones. "
+                                    "To change, remove or restart it, edit advanced.config and "
+                                    "restart the node: {}",
+                                    name, fmt::join(nodes, ", ")));
+  }
   return context.fail(kExitUnavailable,
                       fmt::format("There is no {} '{}' in vhost '{}'", kind, name, vhost));
 }
