@@ -474,8 +474,13 @@ void Import::vhost(DefinitionItem& item) {
     remark(fmt::format("created without its default_queue_type '{}', which is not known", type));
   }
   constexpr std::string_view kProtected = "protected_from_deletion";
-  const bool names_protection = inner.find(kProtected) != nullptr;
-  const bool is_protected = inner.flag(kProtected, false);
+  const bool names_protection =
+      inner.find(kProtected) != nullptr || item.find(kProtected) != nullptr;
+  // RabbitMQ reads only the field in `metadata`, so that one wins.
+  const bool is_protected = inner.flag(kProtected, item.flag(kProtected, false));
+  if (item.flag(kProtected, is_protected) != is_protected) {
+    remark(fmt::format("{} differs from the one in metadata, which applies", kProtected));
+  }
   item.fail(inner.fault());
   const std::string name = record.name;
   add(kVhosts, item, PutVhost{std::move(record)});

@@ -6,11 +6,13 @@ import sys
 
 import pika
 
-sys.dont_write_bytecode = True
-from support import (LOOPBACK, Authority, Ringtail, arguments_of, chain, expect,  # noqa: E402
-                     expect_hidden, expect_in, explain, free_ports, logs_in, run_cases)
-from bridging import await_row, await_shovel, declare, receive, send  # noqa: E402
-from directory import GROUPS, Directory, password_of  # noqa: E402
+from support.auth import LOOPBACK, chain, expect_hidden, explain, logs_in
+from support.authority import Authority
+from support.bridging import Ringtail, await_row, await_shovel, declare, receive, refusal, send
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.directory import GROUPS, Directory, password_of
+from support.ports import free_ports
 
 
 def with_terms(arguments, terms, size=1, settings=''):
@@ -97,12 +99,39 @@ def every_node_runs_and_lists_its_static_shovels(arguments):
         for number in near.addresses:
             await_row(near, 'shovels', name='orders', node=near.name(number), state='running')
         expect_in('static', near.ctl(1, 'shovel_status'))
+        for command in ('restart_shovel', 'pause_shovel', 'start_shovel', 'delete_shovel'):
+            expect_in("'orders' is static", near.ctl(1, command, 'orders', code=69))
+            expect_in('There is no shovel', near.ctl(1, command, 'other', code=69))
+        for method, action in (('GET', ''), ('DELETE', ''), ('DELETE', '/restart'),
+                               ('POST', '/pause'), ('POST', '/start')):
+            path = 'shovels/vhost/%2F/orders' + action
+            expect_in("'orders' is static", refusal(lambda: near.api(method, path)))
         declare(near, 'out')
         send(near, 'out', range(200))
         receive(far, 'in', range(200))
 
 
+def a_vhost_takes_its_deletion_protection_from_a_put_or_an_import(arguments):
+    key = 'protected_from_deletion'
+    with Ringtail(arguments) as node:
+        def after(method, path, body):
+            node.api(method, path, body)
+            return node.api('GET', 'vhosts/shop')[key]
+        expect(after('PUT', 'vhosts/shop', {key: True}), True, 'a new vhost')
+        expect_in('protected from deletion', refusal(lambda: node.api('DELETE', 'vhosts/shop')))
+        read = node.api('GET', 'vhosts/shop')
+        expect(after('PUT', 'vhosts/shop', read), True, 'sending back what was read')
+        expect(after('PUT', 'vhosts/shop', {'description': 'd'}), True, 'without the field')
+        expect_in('differs', refusal(lambda: node.api('PUT', 'vhosts/shop', read | {key: False})))
+        expect(after('PUT', 'vhosts/shop', {'metadata': {key: False}}), False, 'in metadata')
+        for wanted in (True, False):
+            vhost = {'name': 'shop', 'metadata': {}, key: wanted}
+            expect(after('POST', 'definitions', {'vhosts': [vhost]}), wanted, 'an import')
+
+
 if __name__ == '__main__':
     sys.exit(run_cases([ldap_queries_restrict_users, tls_options_require_a_client_certificate,
                         a_static_shovel_declares_its_ends_and_survives_their_failure,
-                        every_node_runs_and_lists_its_static_shovels], arguments_of(__doc__)))
+                        every_node_runs_and_lists_its_static_shovels,
+                        a_vhost_takes_its_deletion_protection_from_a_put_or_an_import],
+                       arguments_of(__doc__)))

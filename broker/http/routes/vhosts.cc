@@ -1,6 +1,7 @@
 // Virtual hosts, and the limits of vhosts and users.
 #include <map>
 
+#include "broker/definitions/definitions_item.h"
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/http/body.h"
 #include "broker/http/listing.h"
@@ -14,6 +15,7 @@
 #include "broker/http/views/queue_rows.h"
 #include "broker/http/views/shapes.h"
 #include "broker/session/connection/client_connection.h"
+#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -142,6 +144,27 @@ Response get_vhost(Call& call) {
                          vhost_json(call, *vhost, figures[vhost->name], cluster_state(call)));
 }
 
+constexpr const char* kProtectionNeedsFlag =
+    "deletion protection needs the feature flag loss_protection: run enable_feature_flag all";
+
+// A GET shows the field at the top and in `metadata`, so a PUT takes either. None: it has neither.
+std::optional<bool> read_deletion_protection(Body& body) {
+  constexpr std::string_view kKey = "protected_from_deletion";
+  std::optional<bool> wanted;
+  if (body.has(kKey)) wanted = body.boolean(kKey, false);
+  const Json* metadata = body.find("metadata");
+  if (metadata == nullptr || !metadata->is_object()) return wanted;
+  DefinitionItem inner(*metadata);
+  if (inner.find(kKey) == nullptr) return wanted;
+  const bool within = inner.flag(kKey, false);
+  if (!inner.fault().empty()) {
+    body.fail("metadata: " + inner.fault());
+  } else if (wanted.value_or(within) != within) {
+    body.fail("protected_from_deletion differs from metadata.protected_from_deletion");
+  }
+  return within;
+}
+
 Response put_vhost(Call& call) {
   Body body(call.request());
   // What is not named stays.
@@ -158,7 +181,10 @@ Response put_vhost(Call& call) {
   if (!type.empty() && type != "classic" && type != "quorum") {
     body.fail("default_queue_type '" + type + "' is not one of classic and quorum");
   }
+  const std::optional<bool> protect = read_deletion_protection(body);
   if (!body.ok()) return body.fault();
+  if (protect.value_or(false) && !has_loss_protection(call))
+    return bad_request(kProtectionNeedsFlag);
   std::size_t vhosts = 0;
   call.read([&](const View& view) { view.for_each_vhost([&](const auto&) { ++vhosts; }); });
   const std::uint64_t most = call.config().vhost_max;
@@ -166,6 +192,9 @@ Response put_vhost(Call& call) {
     return bad_request("cannot create vhost '" + record.name + "': vhost_limit_exceeded");
   }
   const auto result = call.propose(PutVhost{record});
+  if (protect && *protect != record.protected_from_deletion) {
+    call.propose(cluster::metadata::ProtectVhost{record.name, *protect});
+  }
   if (result.outcome != Outcome::kDone) return no_content();
   std::vector<cluster::metadata::Command> defaults;
   call.on_shard(runtime::ShardId{0},
@@ -193,8 +222,7 @@ Response set_deletion_protection(Call& call) {
   }
   if (!has_loss_protection(call)) {
     if (!Enabled) return no_content();
-    return bad_request(
-        "deletion protection needs the feature flag loss_protection: run enable_feature_flag all");
+    return bad_request(kProtectionNeedsFlag);
   }
   const auto result = call.propose(cluster::metadata::ProtectVhost{call.part(0), Enabled});
   return result.outcome == Outcome::kNoVhost ? not_found() : no_content();

@@ -240,6 +240,18 @@ TEST_CASE("a file of RabbitMQ 3.6") {
   CHECK(store.queue("legacy", "amq.delayed.later")->delays);
 }
 
+TEST_CASE("deletion protection is imported from beside a vhost's metadata too") {
+  const auto beside =
+      import_text(R"({"vhosts": [{"name": "a", "protected_from_deletion": true}]})");
+  CHECK(only<ProtectVhost>(beside).enabled);
+  const auto both = import_text(R"({"vhosts": [{"name": "a", "protected_from_deletion": false,
+                                     "metadata": {"protected_from_deletion": true}}]})");
+  CHECK(only<ProtectVhost>(both).enabled);
+  CHECK(both.problems ==
+        std::vector<std::string>{
+            "vhost 'a': protected_from_deletion differs from the one in metadata, which applies"});
+}
+
 TEST_CASE("a file of RabbitMQ 4.1") {
   const auto imported = import_text(file_text("definitions-4.1.json"));
   REQUIRE(imported.problems.size() == 4);
