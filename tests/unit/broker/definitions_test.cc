@@ -254,15 +254,13 @@ TEST_CASE("deletion protection is imported from beside a vhost's metadata too") 
 
 TEST_CASE("a file of RabbitMQ 4.1") {
   const auto imported = import_text(file_text("definitions-4.1.json"));
-  REQUIRE(imported.problems.size() == 4);
+  REQUIRE(imported.problems.size() == 3);
   CHECK(imported.problems[0] ==
         "vhost 'logs': created without its default_queue_type 'stream', which is not known");
   CHECK(imported.problems[1] ==
-        "vhost 'logs': created, but it can be deleted: protected_from_deletion is not known");
-  CHECK(imported.problems[2] ==
-        "policy 'retention' in vhost 'logs': apply-to is 'streams': all, queues, exchanges, "
-        "classic_queues and quorum_queues are known");
-  CHECK(imported.problems[3].starts_with("queue 'audit' in vhost 'logs': "));
+        "policy 'retention' in vhost 'logs': kept, but nothing here acts on max-age");
+  CHECK(only<ProtectVhost>(imported).enabled);
+  CHECK(imported.problems[2].starts_with("queue 'audit' in vhost 'logs': "));
   Store store(1);
   CHECK(apply_all(store, imported) == "");
   CHECK(store.vhost("safe")->description == "All quorum");
