@@ -63,14 +63,14 @@ std::span<const Command> admission_commands() {
               "Counts login attempts by source address and user", 0, 0, "", enable_tracking,
               "Tracking stays enabled until the node stops."},
       Command{kGroup, "list_node_auth_attempt_stats", "[--by-source]",
-              "Displays the number of successful and failed AMQP logins", 0, 0, "by-source",
+              "Displays the number of successful and failed client logins", 0, 0, "by-source",
               list_attempts},
       Command{kGroup, "reset_node_auth_attempt_metrics", "", "Resets the login attempt counters", 0,
               0, "", reset_attempts},
-      Command{kGroup, "resume_listeners", "", "Resumes accepting AMQP connections", 0, 0, "",
+      Command{kGroup, "resume_listeners", "", "Resumes accepting client connections", 0, 0, "",
               resume_listeners},
       Command{kGroup, "suspend_listeners", "",
-              "Stops accepting AMQP connections; existing ones stay open", 0, 0, "",
+              "Stops accepting client connections; existing ones stay open", 0, 0, "",
               suspend_listeners},
   };
   return kCommands;

@@ -248,7 +248,7 @@ std::span<const Command> mirror_commands() {
               "Fails if stopping this node would break a quorum", 0, 0, "", check_quorum,
               "Exits with 69 if a quorum queue or the cluster itself would lose its majority."},
       Command{kGroup, "drain", "", "Puts the node into maintenance mode", 0, 0, "", drain,
-              "Closes the AMQP listeners and client connections, and transfers the masters of\n"
+              "Closes the client listeners and connections, and transfers the masters of\n"
               "mirrored queues to other nodes. A master without a synchronised mirror stays on\n"
               "this node. Maintenance mode ends with revive or a restart."},
       Command{kGroup, "post_upgrade", "", "Rebalances queues; same as 'rebalance all'", 0, 0, "",
