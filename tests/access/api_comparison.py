@@ -13,13 +13,15 @@ import json
 import re
 import sys
 
-sys.dont_write_bytecode = True
-from scene import TESTS, Scene  # noqa: E402
-from support import Nodes, Wrong, arguments_of, expect, run_cases  # noqa: E402
-from rabbitmq_cluster import RabbitCluster  # noqa: E402
-from recording import differences, kind, load, save, unexplained  # noqa: E402
-from table import PLUGINS, rabbitmq_scene  # noqa: E402
-import api_requests  # noqa: E402
+from scene import Scene
+from table import PLUGINS, rabbitmq_scene
+import api_requests
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.paths import TESTS
+from support.protocols import Nodes
+from support.rabbitmq_cluster import RabbitCluster
+from support.recording import differences, kind, load, save, unexplained
 
 ANSWERS, REASONS = 'management-4.json', 'differences-4.json'
 LIST_ROUTES = '''io:format("~s", [lists:join(" ", [element(1, Route)

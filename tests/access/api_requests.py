@@ -6,9 +6,9 @@ import decimal
 import pika
 
 from scene import EVERYTHING, RESIDENT, quoted
-from amqp10_wire import Amqp10
-from mqtt_wire import Mqtt
-from stomp_wire import Stomp
+from support.amqp10_wire import Amqp10
+from support.mqtt_wire import Mqtt
+from support.stomp_wire import Stomp
 
 # Every kind of value that JSON can put into a binding's arguments, for their properties_key.
 BINDING_ARGUMENTS = {

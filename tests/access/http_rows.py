@@ -6,8 +6,10 @@ import re
 import pika
 
 from people import ANONYMOUS, GRANTS, TAGS, users_of
-from scene import EVERYTHING, RESIDENT, TESTS, VHOSTS, Outcome, Row, Wrong, quoted
-from mqtt_wire import Mqtt
+from scene import EVERYTHING, RESIDENT, VHOSTS, Outcome, Row, quoted
+from support.checks import Wrong
+from support.mqtt_wire import Mqtt
+from support.paths import TESTS
 
 # What a response may give away. See Scene.populate().
 MARKERS = [f'{word}-{kind}' for word in VHOSTS for kind in (

@@ -7,11 +7,13 @@ import pika
 from proton import Described, symbol, ubyte, uint, ulong
 
 from people import GRANTS, IMPERSONATOR, ROOT, User, users_of
-from scene import Outcome, Row, Wrong, auth
-from amqp10_wire import (ATTACH, FLOW, SOURCE, TARGET, TRANSFER, Amqp10, data_section, decode,
-                         described, encode, serial)
-from mqtt_wire import PINGRESP, Mqtt, number_property, packet
-from stomp_wire import Stomp, frame
+from scene import Outcome, Row
+from support import auth
+from support.amqp10_wire import (ATTACH, FLOW, SOURCE, TARGET, TRANSFER, Amqp10, data_section,
+                                 decode, described, encode, serial)
+from support.checks import Wrong
+from support.mqtt_wire import PINGRESP, Mqtt, number_property, packet
+from support.stomp_wire import Stomp, frame
 
 # How the wire clients report an error or the end of the connection. A timeout is neither.
 REFUSED = (Wrong, ConnectionError)

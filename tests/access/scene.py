@@ -3,23 +3,14 @@
 import collections
 import contextlib
 import http.client
-import importlib.util
 import json
-import pathlib
-import sys
 import urllib.parse
 
 import pika
 
-TESTS = pathlib.Path(__file__).resolve().parent.parent
-sys.path.append(str(TESTS / 'protocols'))
-from support import Wrong  # noqa: E402
-import people  # noqa: E402
-
-# Both folders have a module called support, and the wire clients import theirs by that name.
-_SPEC = importlib.util.spec_from_file_location('auth_support', TESTS / 'auth' / 'support.py')
-auth = importlib.util.module_from_spec(_SPEC)
-_SPEC.loader.exec_module(auth)
+import people
+from support import auth
+from support.checks import Wrong
 
 # attempt(scene, user) returns an Outcome, or whether the user was allowed.
 # prepare(scene) runs before the first attempt and after each allowed one.

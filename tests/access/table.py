@@ -11,14 +11,16 @@ import pathlib
 import re
 import sys
 
-sys.dont_write_bytecode = True
-from scene import Outcome, Scene  # noqa: E402
-from support import LISTENER_KEYS, Nodes, Wrong, arguments_of, free_ports, run_cases  # noqa: E402
-from rabbitmq_cluster import NO_BUSY_WAIT, RabbitCluster  # noqa: E402
-from people import ROOT  # noqa: E402
-from differences import STRICTER  # noqa: E402
-import http_rows  # noqa: E402
-import protocol_rows  # noqa: E402
+from scene import Outcome, Scene
+from people import ROOT
+from differences import STRICTER
+import http_rows
+import protocol_rows
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.ports import free_ports
+from support.protocols import LISTENER_KEYS, Nodes
+from support.rabbitmq_cluster import NO_BUSY_WAIT, RabbitCluster
 
 RECORDED = pathlib.Path(__file__).with_name('recorded')
 SECTIONS = protocol_rows.SECTIONS | http_rows.SECTIONS

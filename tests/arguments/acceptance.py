@@ -5,7 +5,7 @@ queue types' capabilities, and the exchange types and policy validators of its b
 """
 
 from client import CLASSIC, OPERATOR, POLICY, QUORUM, TYPES
-from raw import Typed
+from support.raw import Typed
 
 TEN_YEARS = 315_360_000_000
 LOCATORS = ['client-local', 'balanced', 'random', 'least-leaders', 'min-masters']

@@ -1,11 +1,10 @@
 """What the probes do to a cluster, whether it is Ringtail's or RabbitMQ's."""
 
 import itertools
-import time
 
-import raw
-from cluster import wait
-from http_api import Refused, call_api
+from support import raw
+from support.http_api import Refused, call_api
+from support.waiting import poll
 
 CLASSIC, QUORUM = 'classic', 'quorum'
 TYPES = (CLASSIC, QUORUM)
@@ -114,10 +113,7 @@ class Client:
 
     def eventually(self, condition):
         """The first true result of `condition`, or its last result."""
-        deadline = time.monotonic() + EFFECT_SECONDS * self.slow
-        while not (result := condition()) and time.monotonic() < deadline:
-            wait(0.02)
-        return result
+        return poll(condition, EFFECT_SECONDS * self.slow)
 
     def run(self, probe):
         """The probe's result as text, or the code of the refusal that ended it."""

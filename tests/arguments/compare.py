@@ -13,19 +13,18 @@ import json
 import sys
 from pathlib import Path
 
+
+import acceptance
+import effects
+from client import Client
+from differences import DIFFERENCES
+from support import raw
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.operated import started
+from support.rabbitmq_cluster import RabbitCluster
+
 HERE = Path(__file__).resolve().parent
-sys.dont_write_bytecode = True
-sys.path += [str(HERE.parent / 'cluster'), str(HERE.parent / 'conformance')]
-
-import acceptance  # noqa: E402
-import effects  # noqa: E402
-import raw  # noqa: E402
-from client import Client  # noqa: E402
-from cluster import Wrong, arguments_of, run_cases  # noqa: E402
-from differences import DIFFERENCES  # noqa: E402
-from operating import started  # noqa: E402
-from rabbitmq_cluster import RabbitCluster  # noqa: E402
-
 RECORDED = HERE / 'recorded.json'
 MANUAL = HERE.parents[1] / 'docs' / 'DIFFERENCES.md'
 VERSION = '4.2.5'

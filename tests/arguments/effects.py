@@ -5,7 +5,7 @@ import functools
 
 from acceptance import LOCATORS, MATCHES, OVERFLOWS, POLICY_KEYS, TARGETS
 from client import CLASSIC, EFFECT_SECONDS, OPERATOR, POLICY, QUORUM, TYPES, Closed
-from raw import Typed
+from support.raw import Typed
 
 SOURCES = ('argument', 'policy', 'operator')
 DELIVERIES_MOST = 25  # more than RabbitMQ's default limit allows

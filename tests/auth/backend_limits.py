@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The limits of docs/LIMITS.md on external back ends. Each case exceeds one, and then another user
 must still be able to log in."""
+# run_all: group=access
 import contextlib
 import sys
 import threading
@@ -8,15 +9,15 @@ from concurrent.futures import ThreadPoolExecutor
 
 import jwt
 
-sys.dont_write_bytecode = True
-from support import (Ringtail, arguments_of, await_log, basic, chain, expect,  # noqa: E402
-                     expect_in, explain, logs_in, request, run_cases)
-from directory import PEOPLE, USERS, Directory, group_entry, password_of  # noqa: E402
-from http_logins import allow, start_login  # noqa: E402
-from ldap_directories import ADMIN, NESTING, nested, tag_queries, tags_of  # noqa: E402
-from ldap_relay import BIND, Relay  # noqa: E402
-from tokens import CLAIMS, KeyFiles  # noqa: E402
-from web_backend import WebBackend  # noqa: E402
+from ldap_directories import ADMIN, NESTING, nested, tag_queries, tags_of
+from tokens import CLAIMS, KeyFiles
+from support.auth import await_log, basic, chain, explain, logs_in, request, start_login
+from support.bridging import Ringtail
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.directory import PEOPLE, USERS, Directory, group_entry, password_of
+from support.ldap_relay import BIND, Relay
+from support.web_backend import WebBackend, allow
 
 LOW_WATERMARK = 'vm_memory_high_watermark.absolute = 32MiB\n'
 BY_POST = 'auth_http.http_method = post\nauth_http.request_timeout = 60000\n'

@@ -10,11 +10,13 @@ import jwt
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-sys.dont_write_bytecode = True
-from support import (Ringtail, arguments_of, basic, chain, connect, expect,  # noqa: E402
-                     free_ports, reply_code, request, run_cases)
-from directory import Directory, password_of, query_settings  # noqa: E402
-from web_backend import WebBackend  # noqa: E402
+from support.auth import basic, chain, connect, reply_code, request
+from support.bridging import Ringtail
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.directory import Directory, password_of, query_settings
+from support.ports import free_ports
+from support.web_backend import WebBackend
 
 
 def measured_node(arguments, settings):

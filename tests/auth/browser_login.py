@@ -4,10 +4,13 @@ import importlib.util
 import os
 import sys
 
-sys.dont_write_bytecode = True
-from support import TESTS, Ringtail, arguments_of, chain, expect, run_cases  # noqa: E402
-from issuer import Issuer  # noqa: E402
-from scripted_server import provider  # noqa: E402
+from scripted_server import provider
+from support.auth import chain
+from support.bridging import Ringtail
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.issuer import Issuer
+from support.paths import TESTS
 
 SPEC = importlib.util.spec_from_file_location('page_run', os.path.join(TESTS, 'page/run.py'))
 PAGE = importlib.util.module_from_spec(SPEC)

@@ -2,9 +2,10 @@
 """The exchange amq.rabbitmq.event."""
 import sys
 
-sys.dont_write_bytecode = True
-from support import (Ringtail, arguments_of, basic, connect, expect, logs_in,  # noqa: E402
-                     request, run_cases)
+from support.auth import basic, connect, logs_in, request
+from support.bridging import Ringtail
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
 
 EXCHANGE = 'amq.rabbitmq.event'
 ENABLED = 'event_exchange.enabled = true\n'

@@ -4,12 +4,14 @@ import pathlib
 import re
 import sys
 
-sys.dont_write_bytecode = True
-from support import (TESTS, Ringtail, arguments_of, basic, expect, expect_in,  # noqa: E402
-                     explain, request, run_cases)
-from directory import Directory, password_of  # noqa: E402
-from issuer import Issuer  # noqa: E402
-from web_backend import WebBackend  # noqa: E402
+from support.auth import basic, explain, request
+from support.bridging import Ringtail
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.directory import Directory, password_of
+from support.issuer import Issuer
+from support.paths import TESTS
+from support.web_backend import WebBackend
 
 MANUAL = pathlib.Path(TESTS).parent / 'docs/AUTHENTICATION.md'
 WRITE = ('--permission', 'write', '--exchange', 'orders')

@@ -1,34 +1,20 @@
 #!/usr/bin/python3
 """The HTTP back end, the cache, and clients that wait for a back end."""
 import contextlib
-import socket
-import struct
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
 import pika
 
-sys.dont_write_bytecode = True
-from support import (Authority, Ringtail, arguments_of, await_log, basic, chain,  # noqa: E402
-                     connect, expect, expect_hidden, expect_in, explain, logs_in, raw_server,
-                     reply_code, request, run_cases)
-from web_backend import WebBackend  # noqa: E402
+from support.auth import (await_log, basic, chain, connect, expect_hidden, explain, logs_in,
+                          raw_server, reply_code, request, start_login)
+from support.authority import Authority
+from support.bridging import Ringtail
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.web_backend import WebBackend, allow
 
 LOGIN = ('app&x=1', 'Secret 1&/?')
-
-
-def allow(kind, _):
-    return 'allow management' if kind == 'user' else 'allow'
-
-
-def start_login(node, user, password):
-    """A socket that has sent connection.start-ok."""
-    response = f'\0{user}\0{password}'.encode()
-    method = (struct.pack('>HHI', 10, 11, 0) + b'\x05PLAIN' + struct.pack('>I', len(response)) +
-              response + b'\x05en_US')
-    client = socket.create_connection((node.addresses[1], node.port))
-    client.sendall(b'AMQP\0\0\x09\x01' + struct.pack('>BHI', 1, 0, len(method)) + method + b'\xce')
-    return client
 
 
 def requests_have_the_fields_of_rabbitmq(arguments):

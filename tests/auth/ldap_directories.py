@@ -11,11 +11,14 @@ import warnings
 
 import paho.mqtt.client
 
-sys.dont_write_bytecode = True
-from support import (LOOPBACK, Authority, Ringtail, arguments_of, basic, chain,  # noqa: E402
-                     expect, expect_in, explain, free_ports, request, run_cases)
-from directory import GROUPS, Directory, group_entry, password_of, query_settings  # noqa: E402
-from ldap_relay import BIND, SEARCH, Relay  # noqa: E402
+from support.auth import LOOPBACK, basic, chain, explain, request
+from support.authority import Authority
+from support.bridging import Ringtail
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.directory import GROUPS, Directory, group_entry, password_of, query_settings
+from support.ldap_relay import BIND, SEARCH, Relay
+from support.ports import free_ports
 
 ADMIN = ('admin', password_of('admin'))
 NESTING = f'auth_ldap.group_lookup_base = {GROUPS}\n'

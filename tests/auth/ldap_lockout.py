@@ -4,13 +4,14 @@ import concurrent.futures
 import contextlib
 import sys
 
-sys.dont_write_bytecode = True
-from support import (Ringtail, arguments_of, basic, chain, connect, expect,  # noqa: E402
-                     expect_hidden, expect_in, explain, logs_in, reply_code, request, run_cases)
-from directory import (BASE, GROUPS, PEOPLE, SERVICE, Directory, account,  # noqa: E402
-                       password_of, query_settings)
-from issuer import Issuer  # noqa: E402
-from ldap_relay import Relay  # noqa: E402
+from support.auth import basic, chain, connect, expect_hidden, explain, logs_in, reply_code, request
+from support.bridging import Ringtail
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.directory import (BASE, GROUPS, PEOPLE, SERVICE, Directory, account, password_of,
+                               query_settings)
+from support.issuer import Issuer
+from support.ldap_relay import Relay
 
 ADMIN_DN = f'uid=admin,{PEOPLE}'
 OLD, NEW = password_of('admin'), 'Pw-new'

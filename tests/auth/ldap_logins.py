@@ -5,12 +5,14 @@ import sys
 
 import pika
 
-sys.dont_write_bytecode = True
-from support import (Authority, Ringtail, arguments_of, await_log, basic, chain,  # noqa: E402
-                     connect, expect, expect_hidden, expect_in, explain, free_ports, logs_in,
-                     raw_server, reply_code, request, run_cases)
-from directory import (GROUPS, PEOPLE, Directory, account, password_of,  # noqa: E402
-                       query_settings)
+from support.auth import (await_log, basic, chain, connect, expect_hidden, explain, logs_in,
+                          raw_server, reply_code, request)
+from support.authority import Authority
+from support.bridging import Ringtail
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.directory import GROUPS, PEOPLE, Directory, account, password_of, query_settings
+from support.ports import free_ports
 
 ADMIN = ('admin', password_of('admin'))
 LOOKUP = ('auth_ldap.user_dn_pattern = ${username}\nauth_ldap.dn_lookup_attribute = uid\n'

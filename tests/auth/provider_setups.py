@@ -3,11 +3,11 @@
 import pathlib
 import sys
 
-sys.dont_write_bytecode = True
-from support import (Ringtail, arguments_of, chain, connect, expect, expect_in,  # noqa: E402
-                     reply_code, request, run_cases)
-from bridging import await_row  # noqa: E402
-from issuer import Issuer  # noqa: E402
+from support.auth import chain, connect, reply_code, request
+from support.bridging import Ringtail, await_row
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.issuer import Issuer
 
 BROWSER = 'management.oauth_enabled = true\n'
 OAUTH = chain('rabbit_auth_backend_oauth2', 'internal') + BROWSER

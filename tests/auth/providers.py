@@ -9,10 +9,12 @@ import jwt
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed448, rsa
 
-sys.dont_write_bytecode = True
-from support import (Authority, Ringtail, arguments_of, chain, expect, expect_in,  # noqa: E402
-                     explain, logs_in, request, run_cases)
-from scripted_server import EdwardsKey, ScriptedServer, answer, encoded, provider  # noqa: E402
+from scripted_server import EdwardsKey, ScriptedServer, answer, encoded, provider
+from support.auth import chain, explain, logs_in, request
+from support.authority import Authority
+from support.bridging import Ringtail
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
 
 CLAIMS = {'sub': 'app', 'aud': 'r', 'scope': 'r.tag:management'}
 ROOT = chain('oauth2') + 'auth_oauth2.resource_server_id = r\n'

@@ -3,11 +3,13 @@
 import json
 import sys
 
-sys.dont_write_bytecode = True
-from support import (Authority, Ringtail, arguments_of, basic, chain, expect,  # noqa: E402
-                     expect_hidden, expect_in, explain, request, run_cases)
-from scripted_server import (DISCOVERY, EdwardsKey, Request, ScriptedServer, answer,  # noqa: E402
-                             provider, redirect)
+from scripted_server import (DISCOVERY, EdwardsKey, Request, ScriptedServer, answer, provider,
+                             redirect)
+from support.auth import basic, chain, expect_hidden, explain, request
+from support.authority import Authority
+from support.bridging import Ringtail
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
 
 KEY = EdwardsKey()
 

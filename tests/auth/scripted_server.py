@@ -11,7 +11,7 @@ import jwt
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ed25519
 
-from support import LOOPBACK
+from support.auth import LOOPBACK
 
 Request = collections.namedtuple('Request', 'method target authorization body')
 DISCOVERY = '/.well-known/openid-configuration'

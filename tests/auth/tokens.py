@@ -13,11 +13,13 @@ import pika
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-sys.dont_write_bytecode = True
-from support import (Authority, Ringtail, Wrong, arguments_of, await_log, basic,  # noqa: E402
-                     chain, connect, expect, expect_hidden, expect_in, explain, logs_in,
-                     raw_server, reply_code, request, run_cases)
-from issuer import EVERYTHING, Issuer  # noqa: E402
+from support.auth import (await_log, basic, chain, connect, expect_hidden, explain, logs_in,
+                          raw_server, reply_code, request)
+from support.authority import Authority
+from support.bridging import Ringtail
+from support.checks import Wrong, expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.issuer import EVERYTHING, Issuer
 
 CLAIMS = {'sub': 'app', 'aud': 'rabbitmq', 'scope': EVERYTHING}
 

@@ -17,14 +17,14 @@ import pika
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-sys.dont_write_bytecode = True
-from support import (REFUSALS, Ringtail, Wrong, add_vhost, arguments_of, basic,  # noqa: E402
-                     chain, connect, logs_in, reply_code, request, run_cases)
-from directory import (GROUPS, PEOPLE, Directory, account, password_of,  # noqa: E402
-                       query_settings)
-from issuer import EVERYTHING, Issuer  # noqa: E402
-from rabbitmq_cluster import RabbitCluster  # noqa: E402
-from web_backend import WebBackend  # noqa: E402
+from support.auth import REFUSALS, basic, chain, connect, logs_in, reply_code, request
+from support.bridging import Ringtail, add_vhost
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.directory import GROUPS, PEOPLE, Directory, account, password_of, query_settings
+from support.issuer import EVERYTHING, Issuer
+from support.rabbitmq_cluster import RabbitCluster
+from support.web_backend import WebBackend
 
 RECORDED = pathlib.Path(__file__).with_name('recorded')
 PLUGINS = [f'rabbitmq_auth_backend_{name}' for name in ('ldap', 'oauth2', 'http', 'cache')]

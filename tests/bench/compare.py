@@ -19,15 +19,13 @@ from collections.abc import Callable
 from functools import partial
 from pathlib import Path
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / 'cluster'))
-from comparison import chart, rabbitmq, system, table  # noqa: E402
-from comparison.broker import Broker  # noqa: E402
-from comparison.results import Results  # noqa: E402
-from comparison.ringtail import Ringtail  # noqa: E402
-from comparison.runner import Settings, measure_broker  # noqa: E402
-from comparison.workloads import WORKLOADS  # noqa: E402
-from rabbitmq_cluster import missing_part  # noqa: E402
+from comparison import chart, rabbitmq, system, table
+from comparison.broker import Broker
+from comparison.results import Results
+from comparison.ringtail import Ringtail
+from comparison.runner import Settings, measure_broker
+from comparison.workloads import WORKLOADS
+from support.rabbitmq_cluster import missing_part
 
 # Enough for 1,000 queues and publishers. Erlang sizes its tables by the limit, so it is capped.
 OPEN_FILES = 65536

@@ -11,18 +11,16 @@ import re
 import resource
 import statistics
 import subprocess
-import sys
 import urllib.parse
 from collections.abc import Callable
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'auth'))
-from support import Ringtail, arguments_of, chain  # noqa: E402
-from cluster import wait  # noqa: E402
-from directory import GROUPS, Directory, password_of, query_settings  # noqa: E402
-from http_logins import allow, start_login  # noqa: E402
-from issuer import Issuer  # noqa: E402
-from web_backend import WebBackend  # noqa: E402
+from support.auth import chain, start_login
+from support.bridging import Ringtail
+from support.cluster import arguments_of
+from support.directory import GROUPS, Directory, password_of, query_settings
+from support.issuer import Issuer
+from support.waiting import wait
+from support.web_backend import WebBackend, allow
 
 WAITING_LOGINS = 1000
 ROUTES = {'direct exchange': ['--exchange-type', 'direct'],

@@ -6,15 +6,13 @@ import argparse
 import os
 import pathlib
 import resource
-import sys
 import threading
 import time
 
-sys.dont_write_bytecode = True
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'protocols'))
-from amqp10_wire import Amqp10  # noqa: E402
-from mqtt_wire import CONNACK, SUBACK, Mqtt, connect_packet, packet, text  # noqa: E402
-from support import Wire, expect  # noqa: E402
+from support.amqp10_wire import Amqp10
+from support.checks import expect
+from support.mqtt_wire import CONNACK, SUBACK, Mqtt, connect_packet, packet, text
+from support.protocols import Wire
 
 WINDOW = 100  # clients that connect at once
 SETTLE_S = 25  # for the allocator to return free memory

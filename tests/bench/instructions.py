@@ -5,12 +5,9 @@ rate, this figure hardly depends on the load of the machine."""
 import os
 import re
 import statistics
-import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cluster'))
-from backlogs import Backlogs  # noqa: E402
-from cluster import arguments_of  # noqa: E402
+from support.backlogs import Backlogs
+from support.cluster import arguments_of
 
 ACKNOWLEDGED = '--size 1024 --durable --persistent --confirm 1000 --prefetch 1000'
 # Name: nodes, messages, options of ringtail-perf.

@@ -4,19 +4,15 @@ queues: the time of each step, and the peak resident memory of the largest node 
 
 import argparse
 import contextlib
-import sys
 import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import amqp
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / 'cluster'))
-from backlogs import Backlogs  # noqa: E402
-from cluster import arguments_of  # noqa: E402
-from comparison import system  # noqa: E402
+from comparison import system
+from support.backlogs import Backlogs
+from support.cluster import arguments_of
 
 CLIENTS_MAX = 1000
 PUBLISH_RATE = 5000

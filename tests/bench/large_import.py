@@ -5,12 +5,11 @@ each step, and the node's memory at its peak and afterwards."""
 import json
 import os
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cluster'))
-from cluster import arguments_of  # noqa: E402
-from replicated import Replicated, expect  # noqa: E402
+from support.checks import expect
+from support.cluster import arguments_of
+from support.replicated import Replicated
 
 QUEUES = 100
 

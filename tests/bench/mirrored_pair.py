@@ -4,14 +4,12 @@ pause in confirms after kill -9 of its master."""
 
 import os
 import statistics
-import sys
 import time
 
 import pika
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cluster'))
-from cluster import arguments_of  # noqa: E402
-from replicated import MIRRORED, Replicated  # noqa: E402
+from support.cluster import arguments_of
+from support.replicated import MIRRORED, Replicated
 
 MESSAGES = 400_000
 

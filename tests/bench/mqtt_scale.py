@@ -5,13 +5,12 @@ Each measurement starts its own node."""
 import argparse
 import pathlib
 import resource
-import sys
 from collections.abc import Callable, Iterator
 
-sys.dont_write_bytecode = True
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'protocols'))
-from mqtt_wire import CONNACK, SUBACK, UNSUBACK, Mqtt, connect_packet, packet  # noqa: E402
-from support import Nodes, Wire, arguments_of, expect  # noqa: E402
+from support.checks import expect
+from support.cluster import arguments_of
+from support.mqtt_wire import CONNACK, SUBACK, UNSUBACK, Mqtt, connect_packet, packet
+from support.protocols import Nodes, Wire
 
 WINDOW = 100  # requests in progress at once
 DELIVERIES = 20_000

@@ -16,12 +16,11 @@ import json
 import os
 import statistics
 import subprocess
-import sys
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cluster'))
-from cluster import Cluster, Wrong, arguments_of, free_ports  # noqa: E402
+from support.checks import Wrong
+from support.cluster import Cluster, arguments_of
+from support.ports import free_ports
 
 TARGETS = ('/api/queues', '/api/queues?page=3&page_size=100', '/api/overview', '/api/vhosts',
            '/metrics', '/metrics/per-object')

@@ -7,13 +7,12 @@ import contextlib
 import os
 import statistics
 import subprocess
-import sys
 import time
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cluster'))
-from bridging import Ringtail, await_shovel, channel_of, declare, depth, put_shovel  # noqa: E402
-from cluster import arguments_of, wait  # noqa: E402
-from rabbitmq_cluster import RabbitCluster  # noqa: E402
+from support.bridging import Ringtail, await_shovel, channel_of, declare, depth, put_shovel
+from support.cluster import arguments_of
+from support.rabbitmq_cluster import RabbitCluster
+from support.waiting import wait
 
 
 def fill(arguments, broker, count, size):

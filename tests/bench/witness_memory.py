@@ -11,10 +11,11 @@ import sys
 import time
 from typing import Any
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'cluster'))
-from cluster import Wrong, arguments_of, run_cases, wait  # noqa: E402
-from ordered_load import OrderedLoad  # noqa: E402
-from reshaped import Reshaped  # noqa: E402
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.ordered_load import OrderedLoad
+from support.reshaped import Reshaped
+from support.waiting import wait
 
 WITNESS = 3
 LIMIT_MIB = 32

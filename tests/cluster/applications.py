@@ -8,18 +8,17 @@ They are connected to a node that lives, and so have nothing to notice: no chann
 was confirmed or committed is there once, what was acknowledged does not come back for ever. The
 last line is `N passed, N failed`.
 """
+# run_all: group=outages
 import collections
 import contextlib
 import sys
 import time
 
-import pika
-
-sys.dont_write_bytecode = True
-sys.path.insert(0, __file__.rpartition('/')[0] or '.')
-from cluster import DURABLE, Wrong, Worker, arguments_of, run_cases, wait  # noqa: E402
-from mirrored import Stream, check, declare, drained  # noqa: E402
-from operating import Operated  # noqa: E402
+from support.checks import Wrong
+from support.cluster import DURABLE, Worker, arguments_of, run_cases
+from support.mirrored_load import Stream, check, declare, drained
+from support.operated import Operated
+from support.waiting import wait
 
 HOME = 3  # where the applications are connected; nodes 1 and 2 die in turn
 QUEUE = 'work'

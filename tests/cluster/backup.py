@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Online backups: what they hold, what a failover does to them, and what a restore refuses.
 With --write-fixture, the given programs write fixtures/backup-1.backup."""
+# run_all: group=outages
 
 import base64
 import http.client
@@ -16,11 +17,13 @@ import zlib
 
 import pika
 
-from cluster import arguments_of, run_cases
-from confirmed_load import ConfirmedLoad
-from replicated import MIRRORED, QUORUM, body_of, expect
-from stored_data import (FIXTURES, Nodes, check_other_protocols, reject_all,
-                         write_other_protocols)
+from stored_data import check_other_protocols, reject_all, write_other_protocols
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.confirmed_load import ConfirmedLoad
+from support.fixtures import FIXTURES
+from support.protocols import Nodes
+from support.replicated import MIRRORED, QUORUM, body_of
 
 FIXTURE = FIXTURES / 'backup-1.backup'
 HEADER = b'RTBACKUP\0\0\0\1'

@@ -2,6 +2,7 @@
 """Backs up a million messages in a thousand mirrored queues, under load and through a failover,
 and restores them into a cluster with other node names. Prints the rates, the peak memory and the
 confirm latency with and without a backup."""
+# run_all: group=soak
 
 import contextlib
 import json
@@ -14,8 +15,9 @@ import sys
 import time
 
 from backup import Site
-from cluster import Worker, arguments_of, run_cases, wait
-from replicated import expect
+from support.checks import expect
+from support.cluster import Worker, arguments_of, run_cases
+from support.waiting import wait
 
 MIB = 1 << 20
 STAMP_SIZE = 8  # what identifies a message of ringtail-perf

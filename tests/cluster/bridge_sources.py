@@ -8,12 +8,12 @@ import sys
 
 import pika
 
-from bridging import (PERSISTENT, Ringtail, Wire, await_depth, await_shovel, channel_of, declare,
-                      depth, expect_in, put_shovel, receive, receive_exactly, send)
-from cluster import arguments_of, run_cases
 from federation import await_copied, await_link, federate
-from rabbitmq_cluster import RabbitCluster
-from replicated import expect
+from support.bridging import (PERSISTENT, Ringtail, Wire, await_depth, await_shovel, channel_of,
+                              declare, depth, put_shovel, receive, receive_exactly, send)
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.rabbitmq_cluster import RabbitCluster
 
 STOPPED = 'stopped at a message: '
 SIZE_LIMIT = 'max_message_size = 300000\n'

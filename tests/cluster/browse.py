@@ -8,9 +8,10 @@ import sys
 
 import pika
 
-from cluster import arguments_of
-from moving import Moving, expect_text, run_on_one_cluster
-from replicated import MIRRORED, expect, flip
+from support.checks import expect
+from support.cluster import arguments_of
+from support.moving import Moving, expect_text, run_on_one_cluster
+from support.replicated import MIRRORED, flip
 
 
 def a_paged_priority_queue_is_listed_in_delivery_order(cluster: Moving) -> None:

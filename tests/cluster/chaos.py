@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 """Random faults under confirmed load. After each one, every replica is in sync within 40 s."""
+# run_all: group=soak
 
 import random
 import shutil
 import sys
 
-from cluster import arguments_of, run_cases, wait
-from confirmed_load import ConfirmedLoad
-from replicated import MIRRORED, QUORUM, Replicated, flip
+from support.cluster import arguments_of, run_cases
+from support.confirmed_load import ConfirmedLoad
+from support.replicated import MIRRORED, QUORUM, Replicated, flip
+from support.waiting import wait
 
 
 def inject(cluster, fault, victim, chance):

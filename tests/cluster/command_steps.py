@@ -9,7 +9,9 @@ import time
 
 import pika
 
-from cluster import DURABLE, Wrong, wait
+from support.checks import Wrong
+from support.cluster import DURABLE
+from support.waiting import wait
 
 SIZE = 3
 

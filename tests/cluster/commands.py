@@ -11,15 +11,15 @@ what was seen; new ones come under the reason "", which fails until there is one
 
 The last line is `N passed, N failed`.
 """
+# run_all: group=outages
 import os
 import subprocess
 import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import Wrong, arguments_of, run_cases  # noqa: E402
-from command_steps import SIZE, Clients, difference, read_json, run_steps, write_json  # noqa: E402
-from operating import Operated  # noqa: E402
+from command_steps import SIZE, Clients, difference, read_json, run_steps, write_json
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.operated import Operated
 
 PROGRAMS = ('rabbitmqctl', 'rabbitmq-diagnostics', 'rabbitmq-plugins', 'rabbitmq-queues',
             'rabbitmq-upgrade')

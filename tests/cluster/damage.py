@@ -3,15 +3,13 @@
 the cluster must heal without an operator. Runs a sample, or with --all every cell."""
 
 import itertools
-import pathlib
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from cluster import ERRORS, Wrong, arguments_of
-from replicated import MIRRORED, QUORUM, Replicated, expect, flip
-
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'formats'))
-from ringtail_files import directory_name  # noqa: E402
+from support.checks import Wrong, expect
+from support.cluster import ERRORS, arguments_of
+from support.queue_files import directory_name
+from support.replicated import MIRRORED, QUORUM, Replicated, flip
 
 FILES = {'journal': 'journal/*', 'marks': 'journal_oldest/*', 'segment': 'queues/*/*.seg',
          'index': 'queues/*/index', 'queue': 'queues/*/queue', 'node': 'node',
@@ -75,7 +73,7 @@ def flush_journals(cluster, victim):
     def indexes():
         return {path.read_bytes() for path in cluster.data(victim).glob(FILES['index'])}
     before = indexes()
-    directories = {directory_name(b'/', name.encode()) for name in QUEUES}
+    directories = {directory_name(name) for name in QUEUES}
     fillers = ['filler%d' % one for one in range(4)]
     for _ in range(5):  # how much it takes depends on how the writes were batched
         for name in fillers:

@@ -5,17 +5,16 @@
 
 The last line is `N passed, N failed`.
 """
-import os
 import random
 import sys
 import time
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import pika  # noqa: E402
-from cluster import Wrong, arguments_of, run_cases, wait  # noqa: E402
-from applications import started  # noqa: E402
-from mirrored import ALL, Consumer, Stream  # noqa: E402
+import pika
+from applications import started
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.mirrored_load import ALL, Consumer, Stream
+from support.waiting import wait
 
 EXCHANGE, QUEUE = 'late', 'due'
 WAITING = 'amq.delayed.' + EXCHANGE

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The messages of deleted queues: what is kept, its limits, and how it is restored."""
+# run_all: group=outages
 
 import base64
 import json
@@ -9,8 +10,9 @@ import urllib.request
 
 import pika
 
-from cluster import arguments_of, run_cases
-from replicated import MIRRORED, QUORUM, Replicated, body_of, expect
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.replicated import MIRRORED, QUORUM, Replicated, body_of
 
 
 class Keeping(Replicated):

@@ -6,8 +6,9 @@ import json
 import shutil
 import sys
 
-from cluster import arguments_of, run_cases
-from replicated import Replicated, expect
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.replicated import Replicated
 
 
 class Joining(Replicated):

@@ -4,22 +4,20 @@
 With --old-binary it instead tests a cluster in which one node runs a release without them.
 """
 
-import os
 import re
 import sys
 from typing import Any, Callable
 
-sys.dont_write_bytecode = True
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'protocols'))
-import pika  # noqa: E402
+import pika
 
-from amqp10_wire import Amqp10  # noqa: E402
-from cluster import Wrong, arguments_of, run_cases  # noqa: E402
-from http_api import Refused, call_api  # noqa: E402
-from mqtt_wire import Mqtt  # noqa: E402
-from replicated import MIRRORED, QUORUM, expect  # noqa: E402
-from stomp_wire import Stomp  # noqa: E402
-from support import Nodes  # noqa: E402
+from support.amqp10_wire import Amqp10
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.http_api import Refused, call_api
+from support.mqtt_wire import Mqtt
+from support.protocols import Nodes
+from support.replicated import MIRRORED, QUORUM
+from support.stomp_wire import Stomp
 
 Json = dict[str, Any]
 SOON = '?stalled_after=1'

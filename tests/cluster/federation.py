@@ -3,12 +3,12 @@
 
 import sys
 
-from bridging import (Feeder, Ringtail, add_vhost, await_depth, await_row, channel_of, declare,
-                      depth, expect_in, put_parameter, put_policy, receive, receive_exactly,
-                      refusal, send)
-from cluster import arguments_of, run_cases
-from http_api import path_of
-from replicated import expect
+from support.bridging import (Feeder, Ringtail, add_vhost, await_depth, await_row, channel_of,
+                              declare, depth, put_parameter, put_policy, receive, receive_exactly,
+                              refusal, send)
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.http_api import path_of
 
 
 def federate(broker, pattern, uri, vhost='/', **keys):

@@ -9,14 +9,16 @@ as down and little more; what the former master confirmed is not lost; it confir
 nothing that the others know nothing of; whoever was connected to it is told. Where namespaces
 cannot be made the cases that cut are skipped. The last line is `N passed, N failed`.
 """
+# run_all: group=outages
 import os
 import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import ERRORS, Worker, Wrong, arguments_of, run_cases, wait  # noqa: E402
-from cuts import INSIDE, CutCluster, in_a_namespace, others  # noqa: E402
-from mirrored import QUEUE, Stream, check, declare, drained  # noqa: E402
+from cuts import others
+from support.checks import Wrong
+from support.cluster import ERRORS, Worker, arguments_of, run_cases
+from support.mirrored_load import QUEUE, Stream, check, declare, drained
+from support.namespaces import INSIDE, CutCluster, in_a_namespace
+from support.waiting import wait
 
 # A silent node counts as down after 2 s; where it also led Raft, another leader comes before that.
 GAP_SECONDS = 5

@@ -1,13 +1,14 @@
 #!/usr/bin/env python3
 """The limits of docs/LIMITS.md on metadata changes, moves and redrives, on a node with a low memory
 watermark."""
+# run_all: group=access
 
 import sys
 
-from bridging import refusal
-from cluster import arguments_of, run_cases
-from moving import Moving, expect_move, expect_text
-from replicated import expect
+from support.bridging import refusal
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.moving import Moving, expect_move, expect_text
 
 
 def a_metadata_change_is_limited(node):

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """One node's file system, which also has its log file, is frozen. The other nodes confirm
 and declare again within 10 s, and the node itself keeps answering. Needs root and loop devices."""
+# run_all: group=soak
 
 import fcntl
 import os
@@ -9,9 +10,10 @@ import subprocess
 import sys
 import time
 
-from cluster import ERRORS, Wrong, arguments_of, run_cases
-from confirmed_load import ConfirmedLoad
-from replicated import MIRRORED, QUORUM, Replicated, expect
+from support.checks import Wrong, expect
+from support.cluster import ERRORS, arguments_of, run_cases
+from support.confirmed_load import ConfirmedLoad
+from support.replicated import MIRRORED, QUORUM, Replicated
 
 FREEZE, THAW = 0xC0045877, 0xC0045878
 INSIDE = 'RINGTAIL_OWN_MOUNTS'

@@ -1,16 +1,17 @@
 #!/usr/bin/python3
 """Shovels and federation between Ringtail and RabbitMQ, run by either broker in either direction,
 through a kill of each and a cut of the network. No confirmed message may be lost."""
+# run_all: group=soak
 
 import contextlib
 import sys
 
-from bridging import (Feeder, Ringtail, Wire, await_row, channel_of, declare, put_parameter,
-                      put_policy, put_shovel, receive, receive_exactly, send)
-from cluster import Worker, arguments_of, run_cases
 from federation import await_copied, await_link
-from rabbitmq_cluster import DEBIAN_SCRIPTS, RabbitCluster
-from replicated import expect
+from support.bridging import (Feeder, Ringtail, Wire, await_row, channel_of, declare, put_parameter,
+                              put_policy, put_shovel, receive, receive_exactly, send)
+from support.checks import expect
+from support.cluster import Worker, arguments_of, run_cases
+from support.rabbitmq_cluster import DEBIAN_SCRIPTS, RabbitCluster
 
 PLUGINS = ['rabbitmq_shovel_management', 'rabbitmq_federation_management']
 

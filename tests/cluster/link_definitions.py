@@ -2,21 +2,19 @@
 """Shovels and upstreams as RabbitMQ's tools define them, and links whose source changes."""
 
 import json
-import os
 import sys
 
-from bridging import (Ringtail, add_vhost, await_row, await_shovel, channel_of, declare, expect_in,
-                      put_parameter, put_policy, put_shovel, receive_exactly, refusal, send)
-from cluster import arguments_of, free_ports, run_cases
 from federation import await_copied, await_link, federate
-from http_api import path_of
-from replicated import expect
-from stored_data import Single, unpack
 
-TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-sys.path += [os.path.join(TESTS, name) for name in ('conformance', 'protocols')]
-from authority import Authority  # noqa: E402
-from mqtt_wire import Mqtt  # noqa: E402
+from support.authority import Authority
+from support.bridging import (Ringtail, add_vhost, await_row, await_shovel, channel_of, declare,
+                              put_parameter, put_policy, put_shovel, receive_exactly, refusal, send)
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.fixtures import Single, unpack
+from support.http_api import path_of
+from support.mqtt_wire import Mqtt
+from support.ports import free_ports
 
 # All but the URIs and the names of queues.
 UPSTREAMS = {

@@ -13,18 +13,18 @@ import contextlib
 import functools
 import http.client
 import json
-import os
 import sys
 
 import pika
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import Wrong, arguments_of, run_cases, wait  # noqa: E402
-from command_steps import file_of, write_json  # noqa: E402
-from mirrored import declare  # noqa: E402
-from operating import MANUAL, SLAVES, started  # noqa: E402
-from record_commands import Rabbits  # noqa: E402
+from command_steps import file_of, write_json
+from operating import MANUAL, SLAVES
+from record_commands import Rabbits
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.mirrored_load import declare
+from support.operated import started
+from support.waiting import wait
 
 NODES = (1, 2, 3)
 QUEUE = ('name,type,state,node,slave_nodes,synchronised_slave_nodes,recoverable_slaves,policy,'

@@ -6,9 +6,9 @@ import glob
 import os
 import sys
 
-from backlogs import Backlogs
-from cluster import arguments_of, run_cases
-from replicated import expect
+from support.backlogs import Backlogs
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
 
 
 class SmallNodes(Backlogs):

@@ -6,18 +6,14 @@
 migrate_rabbitmq.py has RabbitMQ as the other broker. The last line is `N passed, N failed`.
 """
 import contextlib
-import os
 import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from bridging import Ringtail  # noqa: E402
-from cluster import arguments_of, run_cases  # noqa: E402
-from http_api import path_of  # noqa: E402
-from migrating import (EVERYTHING, PASSWORD, BulkClient, Message, Migrate,  # noqa: E402
-                       add_user, bind, declare, decode, encode, entry_exchanges,
-                       expect_no_traces, lengths)
-from replicated import expect  # noqa: E402
+from support.bridging import Ringtail
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.http_api import path_of
+from support.migrating import (EVERYTHING, PASSWORD, BulkClient, Message, Migrate, add_user, bind,
+                               declare, decode, encode, entry_exchanges, expect_no_traces, lengths)
 
 JSON = ('--formatter', 'json')
 

@@ -7,19 +7,16 @@ Both brokers are Ringtail clusters; tests/soak/moving/ has RabbitMQ as one of th
 `N passed, N failed`.
 """
 import contextlib
-import os
 import signal
 import sys
 
 import pika
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from bridging import Ringtail  # noqa: E402
-from cluster import arguments_of, run_cases  # noqa: E402
-from http_api import path_of  # noqa: E402
-from migrating import PASSWORD, Migrate, add_user, bind, declare, expect_no_traces  # noqa: E402
-from replicated import expect  # noqa: E402
+from support.bridging import Ringtail
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.http_api import path_of
+from support.migrating import PASSWORD, Migrate, add_user, bind, declare, expect_no_traces
 
 PREFIX = 'ringtail-migrate.'
 DIRECT = 'amq.rabbitmq.reply-to'

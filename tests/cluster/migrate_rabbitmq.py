@@ -6,26 +6,23 @@
 
 `under_load` needs RabbitMQ 3, for its mirrored queues. The last line is `N passed, N failed`.
 """
+# run_all: group=soak
 import collections
 import functools
-import os
 import sys
 import threading
 import time
 from typing import NamedTuple
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-sys.path.append(os.path.join(os.path.dirname(sys.path[0]), 'conformance'))
-from authority import Authority  # noqa: E402
-from bridging import Ringtail  # noqa: E402
-from cluster import Wrong, arguments_of, free_ports, run_cases  # noqa: E402
-from http_api import path_of  # noqa: E402
-from migrating import (EVERYTHING, PASSWORD, BulkClient, Message, Migrate,  # noqa: E402
-                       add_user, bind, declare, decode, encode, entry_exchanges,
-                       expect_no_traces, lengths)
-from rabbitmq_cluster import DEBIAN_SCRIPTS, RabbitCluster  # noqa: E402
-from replicated import expect  # noqa: E402
+from support.authority import Authority
+from support.bridging import Ringtail
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.http_api import path_of
+from support.migrating import (EVERYTHING, PASSWORD, BulkClient, Message, Migrate, add_user, bind,
+                               declare, decode, encode, entry_exchanges, expect_no_traces, lengths)
+from support.ports import free_ports
+from support.rabbitmq_cluster import DEBIAN_SCRIPTS, RabbitCluster
 
 VHOSTS = ('/', 'shop front/ü')
 WINDOW = 200

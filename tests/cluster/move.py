@@ -7,9 +7,11 @@ import sys
 import time
 from typing import Any
 
-from cluster import arguments_of
-from moving import Json, Moving, dead_letters_to, expect_move, expect_text, run_on_one_cluster
-from replicated import MIRRORED, expect
+from support.checks import expect
+from support.cluster import arguments_of
+from support.moving import (Json, Moving, dead_letters_to, expect_move, expect_text,
+                            run_on_one_cluster)
+from support.replicated import MIRRORED
 
 BATCH = 1000
 

@@ -3,16 +3,18 @@
 
   tests/cluster/moves.py --broker-binary build/ringtail [--only NAME] [--slow X] [--keep]
 """
+# run_all: group=outages
 
 import json
 import sys
 from typing import Any
 
-from cluster import Wrong, arguments_of, run_cases
-from ordered_load import OrderedLoad
-from replicated import MIRRORED, QUORUM, expect
-from reshaped import Reshaped, expect_in
-from stored_data import unpack
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.fixtures import unpack
+from support.ordered_load import OrderedLoad
+from support.replicated import MIRRORED, QUORUM
+from support.reshaped import Reshaped, expect_in
 
 PAIR = {'ha-mode': 'exactly', 'ha-params': 2}
 MANUAL_PAIR = {**PAIR, 'ha-sync-mode': 'manual'}

@@ -8,10 +8,11 @@ import sys
 
 import pika
 
-from cluster import Wrong, arguments_of
-from moving import Json, Moving, expect_text, run_on_one_cluster
-from replicated import MIRRORED, QUORUM, expect
-from stored_data import Single, unpack
+from support.checks import Wrong, expect
+from support.cluster import arguments_of
+from support.fixtures import Single, unpack
+from support.moving import Json, Moving, expect_text, run_on_one_cluster
+from support.replicated import MIRRORED, QUORUM
 
 
 def local_random(cluster: Moving, name: str, homes: dict[str, int], arguments: Json | None = None,

@@ -1,16 +1,18 @@
 #!/usr/bin/env python3
 """Operators' commands refuse to destroy messages unasked, and say what is lost."""
+# run_all: group=outages
 
 import json
 import pathlib
 import sys
 import urllib.request
 
-from cluster import Wrong, arguments_of, free_ports, run_cases
-from http_api import Refused
-from replicated import expect
-from reshaped import Reshaped, expect_in
-from stored_data import unpack
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.fixtures import unpack
+from support.http_api import Refused
+from support.ports import free_ports
+from support.reshaped import Reshaped, expect_in
 
 MANUAL = {'ha-mode': 'all', 'ha-sync-mode': 'manual'}
 

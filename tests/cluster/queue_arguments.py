@@ -8,10 +8,11 @@ import sys
 
 import pika
 
-from cluster import arguments_of
-from moving import Json, Moving, dead_letters_to, expect_text, run_on_one_cluster
-from replicated import MIRRORED, QUORUM, expect
-from stored_data import Single, unpack
+from support.checks import expect
+from support.cluster import arguments_of
+from support.fixtures import Single, unpack
+from support.moving import Json, Moving, dead_letters_to, expect_text, run_on_one_cluster
+from support.replicated import MIRRORED, QUORUM
 
 
 def change(cluster: Moving, queue: str, arguments: Json, *flags: str) -> str:

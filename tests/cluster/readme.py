@@ -21,9 +21,8 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import Wrong, arguments_of, run_cases  # noqa: E402
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
 
 ROOT = Path(__file__).resolve().parents[2]
 INSIDE = 'RINGTAIL_TEST_NAMESPACE'

@@ -6,6 +6,7 @@
 It takes some minutes. The nodes have names, ports and files of their own; an epmd has to run, or
 is started, and none that runs already is touched.
 """
+# run_all: group=manual
 import argparse
 import base64
 import os
@@ -13,16 +14,16 @@ import shutil
 import signal
 import socket
 import subprocess
-import sys
 import tempfile
 import zipfile
 
 import pika
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import COOKIE, Wrong, free_ports, wait  # noqa: E402
-from command_steps import SIZE, Clients, run_steps, write_json  # noqa: E402
+from command_steps import SIZE, Clients, run_steps, write_json
+from support.checks import Wrong
+from support.cluster import COOKIE
+from support.ports import free_ports
+from support.waiting import wait
 
 EPMD_PORT = 4369
 

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """What an operator does after a disk fault, and to the replicas of quorum queues."""
+# run_all: group=outages
 
 import datetime
 import pathlib
@@ -8,8 +9,9 @@ import sys
 
 import amqp
 
-from cluster import arguments_of, run_cases
-from replicated import MIRRORED, QUORUM, Replicated, body_of, expect, flip
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.replicated import MIRRORED, QUORUM, Replicated, body_of, flip
 
 
 def move_to_segments(cluster):

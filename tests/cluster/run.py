@@ -7,6 +7,7 @@ What must hold: whatever was answered (a declaration, a binding, a confirmed mes
 queue) is there afterwards, on every node, and no node needs help. The last line is
 `N passed, N failed`.
 """
+# run_all: rounds=3
 import base64
 import contextlib
 import json
@@ -19,11 +20,11 @@ import time
 import urllib.error
 import urllib.request
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-import certificates  # noqa: E402
-from cluster import (DURABLE, Cluster, Load, Wrong, arguments_of, free_ports,  # noqa: E402
-                     run_cases, wait)
+from support import certificates
+from support.checks import Wrong
+from support.cluster import DURABLE, Cluster, Load, arguments_of, run_cases
+from support.ports import free_ports
+from support.waiting import wait
 
 SIZE = 3
 

@@ -9,15 +9,14 @@ import struct
 import subprocess
 import sys
 
-from bridging import (Feeder, Ringtail, Wire, add_vhost, await_depth, await_shovel, channel_of,
-                      declare, depth, expect_in, put_parameter, put_policy, put_shovel, receive,
-                      receive_exactly, refusal, send)
-from cluster import arguments_of, free_ports, run_cases
-from replicated import expect
-from stored_data import Single, unpack
-
-sys.path.append(os.path.join(os.path.dirname(os.path.dirname(__file__)), 'conformance'))
-from authority import Authority  # noqa: E402
+from support.authority import Authority
+from support.bridging import (Feeder, Ringtail, Wire, add_vhost, await_depth, await_shovel,
+                              channel_of, declare, depth, put_parameter, put_policy, put_shovel,
+                              receive, receive_exactly, refusal, send)
+from support.checks import expect, expect_in
+from support.cluster import arguments_of, run_cases
+from support.fixtures import Single, unpack
+from support.ports import free_ports
 
 
 def messages_keep_their_order_and_properties(arguments):

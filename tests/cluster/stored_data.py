@@ -1,38 +1,28 @@
 #!/usr/bin/python3
 """Data directories of every feature level open whole, and those of a later one are refused.
 With --write NAME, the given broker writes the fixture of that name in LEVELS."""
+# run_all: group=outages
 
 import json
-import pathlib
 import struct
 import sys
 import tarfile
 import zlib
 
-from cluster import arguments_of, run_cases
 from damage import make_snapshots
-from replicated import MIRRORED, QUORUM, expect
 
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'protocols'))
-from amqp10_wire import (DETACH, MODIFIED, Amqp10, annotations_of, data_section,  # noqa: E402
-                         described, encode)
-from mqtt_wire import PUBCOMP, PUBREC, Mqtt, number_property, packet  # noqa: E402
-from support import Nodes  # noqa: E402
+from support.amqp10_wire import (DETACH, MODIFIED, Amqp10, annotations_of, data_section, described,
+                                 encode)
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.fixtures import FIXTURES, Single, unpack
+from support.mqtt_wire import PUBCOMP, PUBREC, Mqtt, number_property, packet
+from support.replicated import MIRRORED, QUORUM
 
-FIXTURES = pathlib.Path(__file__).resolve().parent / 'fixtures'
 NEWEST = 6  # feature level
 LEVELS = {**{'level-%d' % level: level for level in range(NEWEST + 1)}, 'release-0.2.0': 5}
 WITH_FORWARDING = ('release-0.2.0', 'level-6')
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
-
-
-class Single(Nodes):
-    def __init__(self, arguments):
-        super().__init__(arguments, 1)
-
-    def make_addresses(self):
-        return {1: '127.0.0.1'}  # a part of the node's name
-
 
 BARE_MESSAGE = encode(described(0x73, 'id')) + data_section(b'one') * 2
 
@@ -191,11 +181,6 @@ def write_fixture(arguments):
         node.stop(1)
         with tarfile.open(FIXTURES / (arguments.write + '.tar.xz'), 'w:xz') as archive:
             archive.add(node.data(1), '.')
-
-
-def unpack(node, name):
-    with tarfile.open(FIXTURES / (name + '.tar.xz')) as archive:
-        archive.extractall(node.data(1))
 
 
 def every_fixture_opens_whole(arguments):

@@ -10,16 +10,18 @@ with 0 when it passed. --nodes 1: one node without mirrors, to compare with. --r
 killed and come back while a suite runs, and so does the node that it tests between two of them. Not
 a part of `make test`: the suites are not ours to ship. The last line is `N passed, N failed`.
 """
+# run_all: group=manual
 import glob
 import os
 import subprocess
 import sys
 import threading
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import Wrong, arguments_of, free_ports, run_cases, wait  # noqa: E402
-from operating import Operated  # noqa: E402
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.operated import Operated
+from support.ports import free_ports
+from support.waiting import wait
 
 HOME = 1  # where the suites are connected
 

@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """A cluster of the first release is upgraded node by node under load, rolled back, upgraded again
 and enabled."""
+# run_all: group=soak
 
 import json
 import os
 import shutil
 import sys
 
-from cluster import arguments_of, run_cases
-from confirmed_load import ConfirmedLoad
-from replicated import MIRRORED, QUORUM, Replicated, expect
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.confirmed_load import ConfirmedLoad
+from support.replicated import MIRRORED, QUORUM, Replicated
 
 
 class Mixed(Replicated):

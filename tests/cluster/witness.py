@@ -3,6 +3,7 @@
 
   tests/cluster/witness.py --broker-binary build/ringtail [--only NAME] [--slow X] [--keep]
 """
+# run_all: group=outages
 
 import shutil
 import sys
@@ -10,10 +11,11 @@ from typing import Any
 
 import pika
 
-from cluster import Wrong, arguments_of, run_cases
-from ordered_load import OrderedLoad
-from replicated import QUORUM, expect
-from reshaped import Reshaped, expect_in
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.ordered_load import OrderedLoad
+from support.replicated import QUORUM
+from support.reshaped import Reshaped, expect_in
 
 EXIT_CONFIG = 78
 

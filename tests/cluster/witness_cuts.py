@@ -6,6 +6,7 @@
 Three nodes have six directed links, and so 63 partitions. The first seven cut both directions;
 the first three of those, which are the default, separate the data nodes.
 """
+# run_all: group=outages
 
 import itertools
 import os
@@ -13,10 +14,10 @@ import sys
 import time
 from typing import Any
 
-from cluster import arguments_of, run_cases
-from cuts import INSIDE, CutCluster, in_a_namespace
-from http_api import call_api
-from ordered_load import OrderedLoad
+from support.cluster import arguments_of, run_cases
+from support.http_api import call_api
+from support.namespaces import INSIDE, CutCluster, in_a_namespace
+from support.ordered_load import OrderedLoad
 
 WITNESS = 3
 MANAGEMENT_PORT = 15672

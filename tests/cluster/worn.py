@@ -8,16 +8,17 @@ What must hold: nobody is taken for dead who is only slow; who publishes is told
 wait, and waits no longer than the shortage lasts; what was confirmed is there, once, in its order.
 Where namespaces cannot be made the cases are skipped. The last line is `N passed, N failed`.
 """
+# run_all: group=outages
 import contextlib
 import os
 import subprocess
 import sys
 
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
-from cluster import Wrong, arguments_of, run_cases, wait  # noqa: E402
-from cuts import INSIDE, CutCluster, in_a_namespace, run  # noqa: E402
-from mirrored import QUEUE, Consumer, Stream, check, declare, drained  # noqa: E402
+from support.checks import Wrong
+from support.cluster import arguments_of, run_cases
+from support.mirrored_load import QUEUE, Consumer, Stream, check, declare, drained
+from support.namespaces import INSIDE, CutCluster, in_a_namespace, run
+from support.waiting import wait
 
 
 class WornCluster(CutCluster):

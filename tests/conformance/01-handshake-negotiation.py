@@ -1,5 +1,5 @@
 """Protocol header, connection.start, tune and open."""
-from raw import *
+from support.raw import *
 
 
 @case

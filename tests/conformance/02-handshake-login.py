@@ -1,7 +1,7 @@
 """SASL: PLAIN, AMQPLAIN, and every way to be refused."""
 import time
 
-from raw import *
+from support.raw import *
 
 REFUSED = ('ACCESS_REFUSED - Login was refused using authentication mechanism %s. For details see '
            'the broker logfile.')

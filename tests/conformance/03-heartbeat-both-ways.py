@@ -2,7 +2,7 @@
 import select
 import time
 
-from raw import *
+from support.raw import *
 
 
 @case

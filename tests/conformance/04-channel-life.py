@@ -1,5 +1,5 @@
 """Opening, closing and misusing channels."""
-from raw import *
+from support.raw import *
 
 STATE = 'CHANNEL_ERROR - unexpected method in connection state running'
 EXPECTED_OPEN = "CHANNEL_ERROR - expected 'channel.open'"

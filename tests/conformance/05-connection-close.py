@@ -1,5 +1,5 @@
 """The end of connections, and methods of a running one."""
-from raw import *
+from support.raw import *
 
 
 @case

@@ -19,8 +19,8 @@ import urllib.error
 import urllib.request
 import warnings
 
-from raw import *
-from node import Node, free_port
+from support.raw import *
+from support.node import Node, free_port
 
 HAVE = 'ringtail' if BINARY else 'no program'
 _folder = tempfile.TemporaryDirectory(prefix='ringtail-tls-')

@@ -13,10 +13,10 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
-import raw
 from configured import HAVE, Configured, until
-from node import free_port
-from raw import case, equal
+from support import raw
+from support.node import free_port
+from support.raw import case, equal
 
 DAY = 86400
 PEM = serialization.Encoding.PEM

@@ -3,11 +3,11 @@ import contextlib
 import http.client
 import ssl
 
-import raw
-from authority import Authority
 from configured import HAVE, Configured, log_in, request, until
-from node import free_port
-from raw import case, equal
+from support import raw
+from support.authority import Authority
+from support.node import free_port
+from support.raw import case, equal
 
 PREFIXES = ('ssl_options', 'management.ssl', 'prometheus.ssl')
 VERIFY = ('verify = verify_peer', 'fail_if_no_peer_cert = true')

@@ -5,11 +5,11 @@ import socket
 import subprocess
 import tempfile
 
-import raw
-from authority import Authority
 from configured import HAVE, Configured, log_in, until
-from node import free_port
-from raw import case, equal
+from support import raw
+from support.authority import Authority
+from support.node import free_port
+from support.raw import case, equal
 
 ON = 'proxy_protocol = true\n'
 

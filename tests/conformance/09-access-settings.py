@@ -1,9 +1,9 @@
 """Settings that restrict access, and the log's record of logins and changes."""
 import re
 
-import raw
 from configured import HAVE, Configured, log_in
-from raw import case, equal
+from support import raw
+from support.raw import case, equal
 
 VALIDATOR = 'credential_validator.validation_backend = rabbit_credential_validator_'
 

@@ -4,9 +4,9 @@ import resource
 import subprocess
 import tempfile
 
-import raw
 from configured import HAVE, Configured
-from raw import case, equal
+from support import raw
+from support.raw import case, equal
 
 
 def check(files):

@@ -1,5 +1,5 @@
 """exchange.declare and exchange.delete: types, equivalence, names, refusals."""
-from raw import *
+from support.raw import *
 
 DEFAULT = 'ACCESS_REFUSED - operation not permitted on the default exchange'
 

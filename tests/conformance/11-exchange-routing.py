@@ -1,5 +1,5 @@
 """Which queues get a message: the four types and the default exchange."""
-from raw import *
+from support.raw import *
 
 
 def setup(kind, bindings):

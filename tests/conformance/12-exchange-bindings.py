@@ -1,5 +1,5 @@
 """Bindings: refusals, unbinding, exchange to exchange, alternate exchanges, carbon copies."""
-from raw import *
+from support.raw import *
 
 NO_QUEUE = "NOT_FOUND - no queue '%s' in vhost '/'"
 NO_EXCHANGE = "NOT_FOUND - no exchange '%s' in vhost '/'"

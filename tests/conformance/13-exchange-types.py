@@ -1,5 +1,5 @@
 """The exchange types of plugins: x-random, x-consistent-hash, x-modulus-hash, x-recent-history."""
-from raw import *
+from support.raw import *
 
 TYPES = ('x-random', 'x-consistent-hash', 'x-modulus-hash', 'x-recent-history')
 

@@ -1,6 +1,6 @@
 """Alternate exchanges, by argument and by policy."""
 from management import *
-from raw import *
+from support.raw import *
 
 
 def pair(conn, kind='direct', second='fanout'):

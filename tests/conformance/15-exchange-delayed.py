@@ -1,7 +1,7 @@
 """Exchanges of type x-delayed-message: what waits, for how long, and where it goes then."""
 from lasting import *
 from management import call, managed
-from raw import *
+from support.raw import *
 
 SHORT = 150  # milliseconds
 

@@ -3,8 +3,8 @@ import subprocess
 
 from http_client import ADMIN, Vhost, admin, connect_to, enc, run
 from lasting import wait_for
-from node import Node
-from raw import *
+from support.node import Node
+from support.raw import *
 
 
 def trace(v, tracing=True):

@@ -1,7 +1,7 @@
 """queue.declare: names, equivalence with exact texts, passive, exclusive, auto-delete."""
 import re
 
-from raw import *
+from support.raw import *
 
 NO_QUEUE = "NOT_FOUND - no queue '%s' in vhost '/'"
 NO_LAST = 'NOT_FOUND - no previously declared queue'

@@ -1,5 +1,5 @@
 """queue.delete and queue.purge."""
-from raw import *
+from support.raw import *
 
 NO_QUEUE = "NOT_FOUND - no queue '%s' in vhost '/'"
 

@@ -1,5 +1,5 @@
 """Arguments of queue.declare: types, values and their texts, the order of checks, queue types."""
-from raw import *
+from support.raw import *
 
 INTEGERS = ['x-message-ttl', 'x-expires', 'x-max-length', 'x-max-length-bytes', 'x-max-priority',
             'x-queue-version']

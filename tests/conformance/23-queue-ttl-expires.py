@@ -1,5 +1,5 @@
 """Time to live of messages, by queue and by message, and of queues that nobody uses."""
-from raw import *
+from support.raw import *
 
 
 def expiring(milliseconds):

@@ -1,5 +1,5 @@
 """x-max-length, x-max-length-bytes and what x-overflow does with the rest."""
-from raw import *
+from support.raw import *
 
 
 def limited(conn, channel=1, **arguments):

@@ -1,5 +1,5 @@
 """x-max-priority: the order of messages."""
-from raw import *
+from support.raw import *
 
 
 def priority_queue(conn, highest=10, **arguments):

@@ -4,7 +4,7 @@ import time
 
 from delaying import OWN, Delaying
 from lasting import publish_all
-from raw import DEADLINE, case, properties, run_cases
+from support.raw import DEADLINE, case, properties, run_cases
 
 
 def await_waiting(node, count, size, when):

@@ -1,5 +1,5 @@
 """Dead lettering: the x-death table, its counts, cycles, keys, and what a message keeps."""
-from raw import *
+from support.raw import *
 
 WORK, DEAD = 1, 2  # channels: one that works, one that consumes dead letters
 

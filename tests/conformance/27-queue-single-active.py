@@ -1,5 +1,5 @@
 """x-single-active-consumer: one consumer gets everything, the next takes over when it goes."""
-from raw import *
+from support.raw import *
 
 
 def single(conn, **flags):

@@ -1,6 +1,6 @@
 """x-delivery-limit: how often a message may come back. RabbitMQ has it on quorum queues only, we
 have it on every queue."""
-from raw import *
+from support.raw import *
 
 KINDS = [({'durable': True}, {'x-queue-type': 'quorum'})]
 KINDS += on(ringtail=[({'durable': False}, {}), ({'durable': True}, {}), ({'exclusive': True}, {})],

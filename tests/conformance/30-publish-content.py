@@ -1,7 +1,7 @@
 """Bodies and properties arrive as they were sent."""
 import random
 
-from raw import *
+from support.raw import *
 
 EVERY_TYPE = {
     'bool': True, 'no': False, 'byte': Typed('b', -128), 'octet': Typed('B', 255),

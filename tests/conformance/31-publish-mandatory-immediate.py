@@ -1,5 +1,5 @@
 """basic.return, its order with confirms, and publishes that are refused."""
-from raw import *
+from support.raw import *
 
 
 @case

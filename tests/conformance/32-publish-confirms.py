@@ -1,5 +1,5 @@
 """Publisher confirms."""
-from raw import *
+from support.raw import *
 
 
 def collect(conn, wanted, channel=1):

@@ -1,5 +1,5 @@
 """tx: publishes and acknowledgements of a channel take effect together, or not at all."""
-from raw import *
+from support.raw import *
 
 
 @case

@@ -1,7 +1,7 @@
 """Who gets which message: round robin, prefetch, priorities, exclusive consumers, cancel."""
 import re
 
-from raw import *
+from support.raw import *
 
 
 def fill(conn, queue, count, first=0):

@@ -1,5 +1,5 @@
 """ack, nack, reject, recover: what they settle, what comes back, in which order."""
-from raw import *
+from support.raw import *
 
 UNKNOWN = 'PRECONDITION_FAILED - unknown delivery tag %d'
 

@@ -1,5 +1,5 @@
 """basic.get."""
-from raw import *
+from support.raw import *
 
 
 @case

@@ -1,5 +1,5 @@
 """Consumer arguments and what consumers are told: priorities, exclusive use, queues that go."""
-from raw import *
+from support.raw import *
 
 
 def fill(conn, queue, count, first=0):

@@ -1,9 +1,9 @@
 """The channel-wide prefetch: who gets the room, what counts, and kombu's reading of basic.qos."""
 import collections
 
-import raw
 from configured import log_in
-from raw import case, connect, equal
+from support import raw
+from support.raw import case, connect, equal
 
 
 def filled(conn, count):

@@ -1,7 +1,7 @@
 """What particular clients count on: an older header, a lingering close, alarms, x-ha-policy."""
-import raw
 from configured import HAVE, Configured
-from raw import case, connect, equal
+from support import raw
+from support.raw import case, connect, equal
 
 
 @case

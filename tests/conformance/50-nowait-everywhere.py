@@ -1,5 +1,5 @@
 """no-wait: the effect without the answer; an error still closes."""
-from raw import *
+from support.raw import *
 
 
 @case

@@ -1,5 +1,5 @@
 """Declarations, bindings and deletions sent without waiting: done, and answered, one by one."""
-from raw import *
+from support.raw import *
 
 NO_QUEUE = "NOT_FOUND - no queue '%s' in vhost '/'"
 

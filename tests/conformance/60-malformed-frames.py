@@ -1,6 +1,6 @@
 """Frames and methods that are not AMQP: the specified close, or the end of the connection."""
-from raw import *
-from node import rss_kib
+from support.raw import *
+from support.node import rss_kib
 
 QOS = encode_method('basic.qos')
 # What follows is a dump of Erlang terms on RabbitMQ; ours are words of our own.

@@ -1,5 +1,5 @@
 """Content headers and bodies in the wrong place, of the wrong size, or broken."""
-from raw import *
+from support.raw import *
 
 EXPECTED_METHOD = 'UNEXPECTED_FRAME - expected method frame, got non method frame instead'
 EXPECTED_HEADER = ('UNEXPECTED_FRAME - expected content header for class 60, got non content '

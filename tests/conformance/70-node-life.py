@@ -1,8 +1,8 @@
 """Start, stop and limits of nodes of our own (only where run.py was given a program)."""
 import subprocess
 
-from raw import *
-from node import Node, free_port
+from support.raw import *
+from support.node import Node, free_port
 
 HAVE = 'ringtail' if BINARY else 'no program'
 

@@ -5,8 +5,8 @@ import json
 import subprocess
 from urllib.parse import urlsplit
 
-from raw import *
-from node import Node
+from support.raw import *
+from support.node import Node
 
 HAVE = 'ringtail' if BINARY else 'no program'
 CTL = os.path.join(os.environ.get('CONFORMANCE_BUILD', ''), 'ringtailctl')

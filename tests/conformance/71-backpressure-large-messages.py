@@ -1,6 +1,6 @@
 """The largest messages there are, and such that are only announced."""
-from raw import *
-from node import Node
+from support.raw import *
+from support.node import Node
 
 HAVE = 'ringtail' if BINARY else 'no program'
 MIB = 1024  # KiB

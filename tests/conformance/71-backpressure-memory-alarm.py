@@ -1,8 +1,8 @@
 """The memory watermark: publishers wait, consumers go on, nothing is lost."""
 import threading
 
-from raw import *
-from node import Node
+from support.raw import *
+from support.node import Node
 
 HAVE = 'ringtail' if BINARY else 'no program'
 COUNT, SIZE = 20000, 1000

@@ -1,8 +1,8 @@
 """Peers that do not read, or ask for more than they read: memory stays bounded, others go on."""
 import threading
 
-from raw import *
-from node import Node
+from support.raw import *
+from support.node import Node
 
 HAVE = 'ringtail' if BINARY else 'no program'
 MIB = 1024  # KiB

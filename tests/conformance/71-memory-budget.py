@@ -4,10 +4,10 @@ import hashlib
 import random
 import threading
 
-import raw
 from configured import HAVE, Configured
 from lasting import PERSISTENT, publish_all
-from raw import case, equal, properties
+from support import raw
+from support.raw import case, equal, properties
 
 KIB, MIB = 1024, 1024 * 1024
 

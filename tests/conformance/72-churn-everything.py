@@ -2,8 +2,9 @@
 import random
 import threading
 
-from raw import *
-from node import Node
+from support.raw import *
+from support.node import Node
+from support.waiting import await_true
 
 HAVE = 'ringtail' if BINARY else 'no program'
 
@@ -23,10 +24,7 @@ def reset(conn):
 
 def until(condition, conn, what):
     """Awaits a condition; each try is a round trip on `conn`."""
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline, what
-        conn.rpc(1, 'basic.qos')
+    await_true(condition, DEADLINE, what, pause=lambda: conn.rpc(1, 'basic.qos'))
 
 
 @case(only=HAVE)

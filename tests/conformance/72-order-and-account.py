@@ -2,8 +2,8 @@
 import random
 import threading
 
-from raw import *
-from node import Node
+from support.raw import *
+from support.node import Node
 
 HAVE = 'ringtail' if BINARY else 'no program'
 

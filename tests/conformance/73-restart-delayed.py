@@ -2,7 +2,7 @@
 back when they have gone, and a damaged file costs what was in it."""
 from delaying import *
 from lasting import bodies, take_all, wait_for
-from raw import *
+from support.raw import *
 
 WAITING = 'amq.delayed.later'
 MIB = 1024 * 1024

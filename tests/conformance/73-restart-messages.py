@@ -1,5 +1,5 @@
 """What a restart does to messages: which are there again, and as what."""
-from raw import *
+from support.raw import *
 from lasting import *
 
 BOTH_ENDS = (False, True)  # SIGTERM, SIGKILL

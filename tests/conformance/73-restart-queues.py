@@ -2,7 +2,7 @@
 import hashlib
 import subprocess
 
-from raw import *
+from support.raw import *
 from lasting import *
 
 MIB = 1024 * 1024

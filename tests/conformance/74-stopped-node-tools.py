@@ -3,7 +3,7 @@ import base64
 import json
 import subprocess
 
-from raw import *
+from support.raw import *
 from lasting import *
 
 CTL = os.path.join(os.environ.get('CONFORMANCE_BUILD', ''), 'ringtailctl')

@@ -2,7 +2,7 @@
 import resource
 import subprocess
 
-from raw import *
+from support.raw import *
 from lasting import *
 
 HAVE = 'ringtail' if BINARY else 'no program'

@@ -18,8 +18,8 @@ if not os.environ.get(INSIDE):
             os.execvpe('unshare', ['unshare', flags, 'sh', '-c', SET_UP + ' && exec "$@"', 'sh',
                                    sys.executable, *sys.argv], dict(os.environ, **{INSIDE: '1'}))
 
-from node import Node  # noqa: E402
-from raw import BINARY, SLOW, case, equal, run_cases  # noqa: E402
+from support.node import Node  # noqa: E402
+from support.raw import BINARY, SLOW, case, equal, run_cases  # noqa: E402
 
 LACKS = '' if BINARY and os.environ.get(INSIDE) else 'needs a binary and a network namespace'
 

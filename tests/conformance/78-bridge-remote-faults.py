@@ -4,10 +4,10 @@ import select
 import socket
 import struct
 
-import raw
 from configured import HAVE, Configured, until
-from raw import case, equal
-from remote_broker import delivery, handshake, method, returned
+from support import raw
+from support.raw import case, equal
+from support.remote_broker import delivery, handshake, method, returned
 
 
 def read(remote, size):

@@ -1,7 +1,7 @@
 """Python pika, BlockingConnection: the whole round."""
 import pika
 
-from raw import *
+from support.raw import *
 
 pika_url = pika.URLParameters(URL + '/%2F')
 

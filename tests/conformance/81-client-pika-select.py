@@ -1,7 +1,7 @@
 """Python pika, SelectConnection: the whole round as one chain of callbacks."""
 import pika
 
-from raw import *
+from support.raw import *
 
 
 class Round:

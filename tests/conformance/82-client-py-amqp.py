@@ -1,7 +1,7 @@
 """Python py-amqp: the whole round."""
 import amqp
 
-from raw import *
+from support.raw import *
 
 
 def connection(**options):

@@ -1,7 +1,7 @@
 """Python kombu: producers, consumers and simple queues."""
 import kombu
 
-from raw import *
+from support.raw import *
 
 
 def connection(**options):

@@ -1,7 +1,7 @@
 """librabbitmq's command line tools."""
 import subprocess
 
-from raw import *
+from support.raw import *
 
 
 def tool(name, *arguments, stdin=b'', code=0):

@@ -6,7 +6,7 @@ from datetime import datetime, timedelta, timezone
 
 from celery.result import ResultSet
 
-from raw import *
+from support.raw import *
 
 STEM = unique('celery')
 os.environ['CONFORMANCE_CELERY'] = STEM

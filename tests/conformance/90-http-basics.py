@@ -4,7 +4,7 @@ import socket
 import time
 
 from http_client import *
-from raw import *
+from support.raw import *
 
 LOGIN_FAILED = {'error': 'not_authorized', 'reason': 'Login failed'}
 

@@ -16,8 +16,8 @@ import subprocess
 import tempfile
 
 from lasting import wait_for
-from node import Node, free_port
-from raw import BINARY, DEADLINE, SLOW, case, connect, equal, run_cases
+from support.node import Node, free_port
+from support.raw import BINARY, DEADLINE, SLOW, case, connect, equal, run_cases
 
 HAVE = 'ringtail' if BINARY else 'no program'
 CTL = os.path.abspath(os.path.join(os.environ.get('CONFORMANCE_BUILD', ''), 'ringtailctl'))

@@ -1,6 +1,6 @@
 """HTTP: vhosts, users, permissions, policies, parameters, queues, exchanges, bindings."""
 from http_client import *
-from raw import *
+from support.raw import *
 
 REFUSED = ('not_authorised', 'Access refused.')
 

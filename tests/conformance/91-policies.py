@@ -1,6 +1,6 @@
 """Policies through the HTTP API: what is refused, which one acts, and that it acts at once."""
 from management import *
-from raw import *
+from support.raw import *
 
 NAME = unique('policy')
 

@@ -5,7 +5,7 @@ import hashlib
 import re
 
 from management import *
-from raw import *
+from support.raw import *
 
 _shared = {}
 

@@ -1,19 +1,14 @@
 """HTTP: the node, its health, connections and channels, definitions."""
 import re
-import time
 
 from http_client import *
-from raw import *
+from support.raw import *
+from support.waiting import await_true
 
 
 def eventually(look, what):
     """RabbitMQ shows what happened seconds later; each look is a request, so it takes its time."""
-    end = time.monotonic() + on(ringtail=DEADLINE, rabbitmq=CASE_DEADLINE)
-    while True:
-        got = look()
-        if got:
-            return got
-        assert time.monotonic() < end, what
+    return await_true(look, on(ringtail=DEADLINE, rabbitmq=CASE_DEADLINE), what, pause=0)
 
 
 @case

@@ -1,6 +1,6 @@
 """Limits of vhosts and users: connections, queues, channels."""
 from management import *
-from raw import *
+from support.raw import *
 
 
 def limit(kind, name, key, value):

@@ -3,7 +3,7 @@ import base64
 import hashlib
 
 from management import *
-from raw import *
+from support.raw import *
 
 
 def hashed(password, salt=b'\x90\x8d\xc6\x0a'):

@@ -1,7 +1,7 @@
 """What operators see of messages that are delayed: how many each exchange has at any time, and the
 queue in which they wait. The nodes are the script's own."""
 from delaying import *
-from raw import *
+from support.raw import *
 
 
 @case(**OWN)

@@ -11,8 +11,8 @@ import tempfile
 import threading
 
 from lasting import wait_for
-from node import Node, free_port
-from raw import *
+from support.node import Node, free_port
+from support.raw import *
 
 CTL = os.path.abspath(os.path.join(os.environ.get('CONFORMANCE_BUILD', ''), 'ringtailctl'))
 HAVE = 'ringtail' if BINARY else 'no program'

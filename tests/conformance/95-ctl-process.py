@@ -7,12 +7,11 @@ import tempfile
 from pathlib import Path
 from unittest import mock
 
-from raw import *
+from support.raw import *
 from management import eventually
-from node import Node, free_port
+from support.node import Node, free_port
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), '..', 'cluster'))
-from certificates import make_authority, make_certificate  # noqa: E402
+from support.certificates import make_authority, make_certificate
 
 CTL = os.path.join(os.path.dirname(BINARY), 'ringtailctl')
 HAVE = 'ringtail' if BINARY and os.path.exists(CTL) else 'no program'

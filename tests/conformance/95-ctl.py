@@ -4,7 +4,7 @@ import json
 import re
 import subprocess
 
-from raw import *
+from support.raw import *
 
 MANAGEMENT = os.environ.get('CONFORMANCE_MANAGEMENT', '')
 CTL = os.path.join(os.environ.get('CONFORMANCE_BUILD', ''), 'ringtailctl')

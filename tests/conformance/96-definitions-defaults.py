@@ -3,9 +3,9 @@ import json
 import os
 import tempfile
 
-import raw
 from configured import HAVE, Configured
-from raw import case, equal
+from support import raw
+from support.raw import case, equal
 
 DEFAULTS = '''default_queue_type = quorum
 default_policies.operator.cap.vhost_pattern = ^shop

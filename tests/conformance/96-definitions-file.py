@@ -4,8 +4,8 @@ import json
 import subprocess
 import tempfile
 
-from raw import *
-from node import Node
+from support.raw import *
+from support.node import Node
 
 HAVE = 'ringtail' if BINARY else 'no program'
 

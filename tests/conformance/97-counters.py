@@ -14,8 +14,9 @@ from urllib.parse import quote, urlsplit
 
 import pika
 
-from node import Node
-from raw import *
+from support.node import Node
+from support.raw import *
+from support.waiting import await_equal
 
 OWN = {'lacks': '' if BINARY else 'no binary is given to start a node of our own'}
 
@@ -114,12 +115,7 @@ def counts(stats, names):
 
 def until(look, wanted, what):
     """Awaits what other threads of the node have yet to hear."""
-    end = time.monotonic() + DEADLINE * 3
-    while True:
-        got = look()
-        if got == wanted:
-            return
-        assert time.monotonic() < end, '%s is %r, not %r' % (what, got, wanted)
+    await_equal(look, wanted, DEADLINE * 3, what, pause=0)
 
 
 def traffic(node):

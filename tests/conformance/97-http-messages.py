@@ -2,7 +2,7 @@
 import base64
 
 from http_client import Vhost, User, admin, connect_to, run
-from raw import *
+from support.raw import *
 
 EVERYTHING = ('.*', '.*', '.*')
 

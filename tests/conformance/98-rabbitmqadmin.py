@@ -7,7 +7,7 @@ import tempfile
 
 from http_client import ADMIN, HTTP_HOST, HTTP_PORT, Vhost, admin, connect_to, enc, run
 from management import eventually
-from raw import *
+from support.raw import *
 
 IN_PACKAGE = 'usr/lib/rabbitmq/lib/*/plugins/rabbitmq_management-*/priv/www/cli/rabbitmqadmin'
 

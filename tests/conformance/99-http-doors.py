@@ -14,8 +14,8 @@ import subprocess
 import tempfile
 import time
 
-from node import Node, free_port
-from raw import *
+from support.node import Node, free_port
+from support.raw import *
 
 HAVE = 'ringtail' if BINARY else 'no program'
 LOGIN = {'Authorization': 'Basic ' + base64.b64encode(b'guest:guest').decode()}

@@ -5,7 +5,7 @@ import json
 
 from http_client import User, Vhost, admin, connect_to, enc, run
 from management import eventually
-from raw import *
+from support.raw import *
 
 INT, FLOAT, TEXT, BOOL = 'int', 'float', 'text', 'bool'
 STAMP = 1700000000

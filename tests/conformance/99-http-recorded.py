@@ -14,8 +14,8 @@ import re
 
 from http_client import ADMIN, Vhost, admin, connect_to, enc, run
 from management import eventually
-from raw import *
-from recording import differences, kind, load, save, unexplained
+from support.raw import *
+from support.recording import differences, kind, load, save, unexplained
 
 RECORD = os.environ.get('CONFORMANCE_RECORD')
 USER_NAME = 'conf-recorded-user'

@@ -4,23 +4,19 @@ import http.client
 import json
 import os
 import re
-import select
 import subprocess
-import time
 from urllib.parse import urlsplit
 
-import raw
-from node import Node
+from support import raw
+from support.node import Node
+from support.waiting import await_true
 
 HAVE = 'ringtail' if raw.BINARY else 'no program'
 GUEST = ('guest', 'guest')
 
 
 def until(what, condition):
-    deadline = time.monotonic() + 4 * raw.DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline, 'timed out: ' + what
-        select.select([], [], [], 0.02)
+    await_true(condition, 4 * raw.DEADLINE, 'timed out: ' + what)
 
 
 def request(connection, method, path, body=None, user=GUEST):

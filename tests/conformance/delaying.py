@@ -8,7 +8,7 @@ from urllib.error import HTTPError
 from urllib.parse import urlsplit
 
 from lasting import Lasting, durable, publish_all
-from raw import BINARY, DEADLINE, SLOW, equal, properties
+from support.raw import BINARY, DEADLINE, SLOW, equal, properties
 
 CTL = os.path.join(os.environ.get('CONFORMANCE_BUILD', ''), 'ringtailctl')
 OWN = {'lacks': '' if BINARY and os.path.exists(CTL) else 'no binaries are given'}

@@ -9,7 +9,7 @@ import json
 import os
 from urllib.parse import quote, urlsplit
 
-import raw
+from support import raw
 
 TAG = 'conf.http.%s.%d' % (os.urandom(4).hex(), os.getpid())
 _where = urlsplit(raw.MANAGEMENT or 'http://guest:guest@127.0.0.1:15672')

@@ -1,17 +1,14 @@
 """A data directory that outlives its nodes, for scripts that stop a node and start the next one."""
-import hashlib
 import os
-import select
-import struct
 import tempfile
-import time
 
-from node import Node
-from raw import BINARY, DEADLINE, SLOW, close_all, connect, equal, properties
+from support.node import Node
+from support.queue_files import directory_name
+from support.raw import BINARY, DEADLINE, SLOW, close_all, connect, equal, properties
+from support.waiting import await_true
 
 HAVE = 'ringtail' if BINARY else 'no program'
 PERSISTENT = properties(delivery_mode=2)
-_DIGITS = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ'
 
 
 class Lasting:
@@ -81,27 +78,7 @@ class Lasting:
 
 def wait_for(what, condition):
     """Waits until the condition holds: for what the node does on its own, in files."""
-    deadline = time.monotonic() + DEADLINE
-    while not condition():
-        assert time.monotonic() < deadline, what
-        select.select([], [], [], 0.01)
-
-
-def directory_name(queue, vhost='/'):
-    """RabbitMQ 3.6's name of a queue's directory, made here from the term's grammar: the MD5 of
-    term_to_binary({resource, VHost, queue, Name}) in base 36."""
-    def atom(text):
-        return b'd' + struct.pack('>H', len(text)) + text
-
-    def binary(text):
-        data = text.encode()
-        return b'm' + struct.pack('>I', len(data)) + data
-    term = b'\x83h\x04' + atom(b'resource') + binary(vhost) + atom(b'queue') + binary(queue)
-    number, out = int.from_bytes(hashlib.md5(term).digest(), 'big'), ''
-    while number:
-        number, digit = divmod(number, 36)
-        out = _DIGITS[digit] + out
-    return out or '0'
+    await_true(condition, DEADLINE, what, pause=0.01)
 
 
 def confirmed(conn, channel, count):

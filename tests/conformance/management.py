@@ -8,10 +8,10 @@ import base64
 import html
 import http.client
 import json
-import time
 from urllib.parse import quote, unquote, urlsplit
 
-import raw
+from support import raw
+from support.waiting import await_equal
 
 _address = urlsplit(raw.MANAGEMENT)
 _put = []  # paths to delete, in the order of their making
@@ -127,12 +127,7 @@ def policy(pattern, definition, vhost_name='/', apply_to='all', priority=0, name
 
 def eventually(question, answer, what):
     """Asks until the answer comes: what the HTTP API says of live things may lag behind."""
-    until = time.monotonic() + raw.DEADLINE * 3
-    while True:
-        got = question()
-        if got == answer:
-            return
-        assert time.monotonic() < until, '%s is %r, not %r' % (what, got, answer)
+    await_equal(question, answer, raw.DEADLINE * 3, what, pause=0)
 
 
 def sweep():

@@ -9,6 +9,7 @@ Arguments after the options are parts of script names: only those are run. Each 
 its own. `skip NAME: why` is a case that cannot run here. The last line is `N passed, N failed`,
 `, N skipped` where some were; the exit code is 1 when something failed.
 """
+# run_all: seconds=600 arguments="--broker-binary {broker} --build-dir {build} --slow {slow}"
 import argparse
 import concurrent.futures
 import os
@@ -17,11 +18,9 @@ import subprocess
 import sys
 import time
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.dont_write_bytecode = True
-sys.path.insert(0, HERE)
-from node import Node  # noqa: E402
+from support.node import Node
 
+HERE = os.path.dirname(os.path.abspath(__file__))
 INTERPRETERS = {'.py': '/usr/bin/python3', '.mjs': 'node'}
 
 

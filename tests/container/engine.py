@@ -7,10 +7,9 @@ import os
 import signal
 import subprocess
 import tempfile
-import threading
-import time
 
 from image import bind, mount_devices, mount_overlay, run
+from support.waiting import await_true
 
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
 NET = "192.0.2."  # reserved for documentation, and in a private network namespace
@@ -35,11 +34,7 @@ def isolate_network():
 
 
 def await_that(what, condition, seconds=90):
-    deadline = time.monotonic() + seconds
-    while not condition():
-        if time.monotonic() > deadline:
-            raise AssertionError(f"timed out waiting for {what}")
-        threading.Event().wait(0.2)
+    await_true(condition, seconds, f"timed out waiting for {what}", pause=0.2)
 
 
 @dataclasses.dataclass

@@ -26,8 +26,7 @@ from engine import Engine, Mount, Options, await_that, isolate_mounts, isolate_n
 from image import ROOT, Image, run
 from kubelet import StatefulSet
 
-sys.path.append(f"{ROOT}/tests/cluster")
-from cluster import DURABLE, Publisher, check_published  # noqa: E402
+from support.cluster import DURABLE, Publisher, check_published
 
 SETUPS = f"{ROOT}/tests/container/setups"
 GUEST = {"RABBITMQ_DEFAULT_USER": "guest", "RABBITMQ_DEFAULT_PASS": "guest"}

@@ -10,20 +10,17 @@ each confirmed message is a dead letter or still in its queue: once, and not bot
 
 The last line is `N passed, N failed`.
 """
+# run_all: seconds=120 arguments="--broker-binary {broker} --slow {twice_slow}"
 import argparse
-import os
 import random
 import shutil
 import sys
 import tempfile
 import threading
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(HERE, '..', 'conformance'))
-import raw  # noqa: E402
-from node import Node  # noqa: E402
-from raw import Eof, connect, properties  # noqa: E402
+from support import raw
+from support.node import Node
+from support.raw import Eof, connect, properties
 
 TO_DEAD = {'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead'}
 SOURCES = {

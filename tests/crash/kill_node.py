@@ -17,8 +17,8 @@ killed once more while it starts), and some queues are emptied and compared with
 The last line is `N passed, N failed`: a round each. All of it comes from --seed, but for the time
 that things take.
 """
+# run_all: rounds=3 seconds=180
 import argparse
-import os
 import random
 import shutil
 import sys
@@ -27,12 +27,9 @@ import threading
 import time
 import zlib
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.dont_write_bytecode = True
-sys.path.insert(0, os.path.join(HERE, '..', 'conformance'))
-import raw  # noqa: E402
-from node import Node  # noqa: E402
-from raw import Eof, connect, properties  # noqa: E402
+from support import raw
+from support.node import Node
+from support.raw import Eof, connect, properties
 
 PLAIN = ['plain-%d' % number for number in range(4)]
 FAN = ['fan-%d' % number for number in range(5)]

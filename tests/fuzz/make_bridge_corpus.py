@@ -3,14 +3,11 @@
 Files under other names, such as inputs that once failed, stay."""
 
 import pathlib
-import sys
+
+from support import raw
+from support.remote_broker import delivery, handshake, method, returned
 
 HERE = pathlib.Path(__file__).resolve().parent
-sys.dont_write_bytecode = True
-sys.path.append(str(HERE.parent / 'conformance'))
-import raw  # noqa: E402
-from remote_broker import delivery, handshake, method, returned  # noqa: E402
-
 # The first octet names the bridge, and the second says how the rest is cut.
 FROM_QUEUE, FROM_EXCHANGE, TO_REMOTE, FEDERATED_QUEUE, FEDERATED_EXCHANGE = range(5)
 BY_HEARTBEAT, BY_FRAME, IN_PARTS = 0, 1, 7

@@ -3,18 +3,14 @@
 Files under other names, such as inputs that once failed, stay."""
 
 import pathlib
-import sys
 import uuid
 
-HERE = pathlib.Path(__file__).resolve().parent
-sys.dont_write_bytecode = True
-sys.path.append(str(HERE.parent / 'protocols'))
-from proton import (UNDESCRIBED, Array, Data, Described, symbol, timestamp, ubyte,  # noqa: E402
-                    uint, ulong)
-from amqp10_wire import data_section, described, encode  # noqa: E402
-from mqtt_wire import connect_packet, number_property, packet, sized, text  # noqa: E402
-from stomp_wire import frame  # noqa: E402
+from proton import UNDESCRIBED, Array, Data, Described, symbol, timestamp, ubyte, uint, ulong
+from support.amqp10_wire import data_section, described, encode
+from support.mqtt_wire import connect_packet, number_property, packet, sized, text
+from support.stomp_wire import frame
 
+HERE = pathlib.Path(__file__).resolve().parent
 PROPERTIES = (b'\1\1' + number_property(2, 9) + b'\3' + text('text/plain') + b'\x08' + text('r/t')
               + b'\x09' + text(b'\xff') + b'\x26' + text('x-k') + text('v'))
 VALUES = {'list': [1, None, 2.5], 'map': {'a': b'b'}, 'time': timestamp(1), 'id': uuid.UUID(int=1),

@@ -6,9 +6,9 @@ import subprocess
 import sys
 import unittest
 
+from support.ports import free_ports
+
 TESTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..")
-sys.path.insert(0, TESTS)
-from ports import free_ports  # noqa: E402
 
 LOOPBACK = ["127.0.0.1"]
 
@@ -22,7 +22,8 @@ class Ports(unittest.TestCase):
             free_ports(LOOPBACK, 1, free_ports(LOOPBACK, 3))
 
     def test_another_process_gets_none_of_ours(self):
-        script = f"import ports; ports.free_ports({LOOPBACK}, 1, {free_ports(LOOPBACK, 3)})"
+        script = ("from support import ports; "
+                  f"ports.free_ports({LOOPBACK}, 1, {free_ports(LOOPBACK, 3)})")
         other = subprocess.run([sys.executable, "-Bc", script], cwd=TESTS, capture_output=True,
                                text=True, check=False)
         self.assertIn("only 0 of 1", other.stderr)

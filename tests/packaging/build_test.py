@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """The build: when warnings are errors, and what CMake says about missing libraries."""
+# run_all: arguments=""
 
 import os
 import subprocess

@@ -3,6 +3,8 @@
 
   tests/packaging/dist_test.py --build DIR
 """
+# A sanitizer's runtime must be the first library loaded.
+# run_all: sanitizers=no
 
 import argparse
 import contextlib
@@ -19,10 +21,9 @@ from pathlib import Path
 
 from packaging_test import run
 
-ROOT = Path(__file__).resolve().parents[2]
-sys.path.insert(0, str(ROOT / "tests"))
-from ports import free_ports  # noqa: E402
+from support.ports import free_ports
 
+ROOT = Path(__file__).resolve().parents[2]
 BUILD = "build"
 PROGRAMS = ("ringtail", "ringtailctl", "ringtail-perf", "ringtail-dump")
 GLIBC = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so")

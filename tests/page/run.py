@@ -5,6 +5,8 @@
 The browser is Chromium (PATH, or $CHROMIUM); Playwright comes from npm. The scripts in TESTS do
 the rest, and ask here for what happens to nodes. With --screens nothing is tested: pictures of all
 pages go to DIR. With --script too, that script saves the pictures."""
+# run_all: seconds=600 arguments="--broker-binary {broker} --slow {slow}"
+# run_all: needs="ringtail share/page/index.html"
 import contextlib
 import json
 import os
@@ -16,12 +18,11 @@ import threading
 
 import pika
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.join(os.path.dirname(HERE), 'cluster'))
-from cluster import DURABLE, Publisher, arguments_of  # noqa: E402
-from npm_packages import installed_packages  # noqa: E402
-from operating import Operated  # noqa: E402
+from support.cluster import DURABLE, Publisher, arguments_of
+from support.npm_packages import installed_packages
+from support.operated import Operated
 
+HERE = os.path.dirname(os.path.abspath(__file__))
 SIZE = 3
 # The last two kill nodes.
 TESTS = ['forms_test.mjs', 'views_test.mjs', 'messages_test.mjs', 'links_test.mjs',

@@ -5,12 +5,13 @@ import json
 import sys
 import uuid
 
-sys.dont_write_bytecode = True
-from proton import Described, symbol, uint, ulong  # noqa: E402
-from amqp10_wire import (ACCEPTED, DETACH, MODIFIED, Amqp10, annotations_of,  # noqa: E402
-                         condition_of, data_section, described, encode)
-from mqtt_wire import Mqtt  # noqa: E402
-from support import Nodes, arguments_of, expect, expect_part, run_cases  # noqa: E402
+from proton import Described, symbol, uint, ulong
+from support.amqp10_wire import (ACCEPTED, DETACH, MODIFIED, Amqp10, annotations_of, condition_of,
+                                 data_section, described, encode)
+from support.checks import expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt
+from support.protocols import Nodes
 
 MIRRORED = {'x-ha-policy': 'all'}
 TO_DEAD = {'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead'}

@@ -5,13 +5,13 @@ import struct
 import sys
 import uuid
 
-sys.dont_write_bytecode = True
-import proton  # noqa: E402
-from proton import Described, symbol, uint, ulong  # noqa: E402
-from amqp10_wire import (ACCEPTED, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END,  # noqa: E402
-                         FLOW, MODIFIED, REJECTED, RELEASED, SOURCE, Amqp10, condition_of,
-                         data_section, decode, described, encode, serial)
-from support import Wire, expect, expect_part, run_on_one_node  # noqa: E402
+import proton
+from proton import Described, symbol, uint, ulong
+from support.amqp10_wire import (ACCEPTED, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END, FLOW,
+                                 MODIFIED, REJECTED, RELEASED, SOURCE, Amqp10, condition_of,
+                                 data_section, decode, described, encode, serial)
+from support.checks import expect, expect_part
+from support.protocols import Wire, run_on_one_node
 
 
 def linked(node, queue, arguments=None, **options):

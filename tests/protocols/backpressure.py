@@ -3,12 +3,13 @@
 alarm. Only the slow part waits, and nothing is lost."""
 import sys
 
-sys.dont_write_bytecode = True
-from amqp10_wire import ACCEPTED, DISPOSITION, FLOW, Amqp10, data_section  # noqa: E402
-from mqtt_wire import PUBACK, Mqtt  # noqa: E402
-from proton import uint  # noqa: E402
-from stomp_wire import Stomp, frame  # noqa: E402
-from support import Nodes, arguments_of, expect, run_cases  # noqa: E402
+from proton import uint
+from support.amqp10_wire import ACCEPTED, DISPOSITION, FLOW, Amqp10, data_section
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import PUBACK, Mqtt
+from support.protocols import Nodes
+from support.stomp_wire import Stomp, frame
 
 
 def credit_of(client, handle):

@@ -11,7 +11,7 @@ import stomp
 from paho.mqtt.packettypes import PacketTypes
 from paho.mqtt.properties import Properties
 
-from support import TIMEOUT_S
+from support.protocols import TIMEOUT_S
 
 BODY = b'body \xff'
 

@@ -1,16 +1,19 @@
 #!/usr/bin/python3
 """Kills nodes under clients of MQTT, STOMP and AMQP 1.0. In turn, each node is the clients' node
 and the queues' master. Nothing acknowledged is lost, and QoS 2 arrives exactly once."""
+# run_all: rounds=2
 import collections
 import itertools
 import sys
 import threading
 
-sys.dont_write_bytecode = True
-from amqp10_wire import ACCEPTED, Amqp10, data_section, described, encode  # noqa: E402
-from mqtt_wire import PUBCOMP, PUBLISH, PUBREC, PUBREL, Mqtt, packet  # noqa: E402
-from stomp_wire import Stomp, frame  # noqa: E402
-from support import Nodes, Wrong, arguments_of, expect, run_cases, wait  # noqa: E402
+from support.amqp10_wire import ACCEPTED, Amqp10, data_section, described, encode
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import PUBCOMP, PUBLISH, PUBREC, PUBREL, Mqtt, packet
+from support.protocols import Nodes
+from support.stomp_wire import Stomp, frame
+from support.waiting import wait
 
 
 class Client(threading.Thread):

@@ -2,6 +2,7 @@
 """The rows of docs/LIMITS.md for AMQP 0-9-1, AMQP 1.0 and STOMP. Each case exceeds a limit on a
 node with a low memory watermark. Afterwards another client must still be able to publish, and the
 node's resident memory must have stayed within a bound."""
+# run_all: group=access
 import contextlib
 import functools
 import re
@@ -10,14 +11,14 @@ import sys
 
 from proton import Described, symbol, uint, ulong
 
-sys.dont_write_bytecode = True
-from support import (TIMEOUT_S, Nodes, Wire, Wrong, arguments_of, expect, expect_part,  # noqa: E402
-                     run_cases)
-import raw  # noqa: E402
-from amqp10_wire import (ACCEPTED, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END,  # noqa: E402
-                         FLOW, SOURCE, Amqp10, condition_of, data_section, described, encode)
-from mqtt_wire import Mqtt, text  # noqa: E402
-from stomp_wire import Stomp, frame  # noqa: E402
+from support import raw
+from support.amqp10_wire import (ACCEPTED, ATTACH, BEGIN, CLOSE, DETACH, DISPOSITION, END, FLOW,
+                                 SOURCE, Amqp10, condition_of, data_section, described, encode)
+from support.checks import Wrong, expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt, text
+from support.protocols import TIMEOUT_S, Nodes, Wire
+from support.stomp_wire import Stomp, frame
 
 MIB = 1 << 20
 WATERMARK = 32 * MIB

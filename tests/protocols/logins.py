@@ -2,7 +2,6 @@
 """Logins of MQTT, STOMP and AMQP 1.0 clients by a web service, by tokens and by certificates."""
 import base64
 import json
-import os
 import socket
 import sys
 import time
@@ -10,17 +9,16 @@ import time
 import jwt
 from proton import Described, ulong
 
-sys.dont_write_bytecode = True
-from support import (TESTS, TIMEOUT_S, Nodes, arguments_of, expect, free_ports,  # noqa: E402
-                     run_cases)
-from amqp10_wire import (ACCEPTED, CLOSE, DETACH, Amqp10, condition_of, data_section,  # noqa: E402
-                         described, encode)
-from authority import Authority  # noqa: E402
-from mqtt_wire import Mqtt  # noqa: E402
-from stomp_wire import Stomp, frame  # noqa: E402
-
-sys.path.append(os.path.join(TESTS, 'auth'))
-from web_backend import WebBackend  # noqa: E402
+from support.amqp10_wire import (ACCEPTED, CLOSE, DETACH, Amqp10, condition_of, data_section,
+                                 described, encode)
+from support.authority import Authority
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt
+from support.ports import free_ports
+from support.protocols import TIMEOUT_S, Nodes
+from support.stomp_wire import Stomp, frame
+from support.web_backend import WebBackend
 
 SECRET = b'a secret of thirty-two bytes ...'
 

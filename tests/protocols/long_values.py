@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Long tokens, consumer names and receipts work over every protocol and across nodes."""
+# run_all: group=access
 import base64
 import json
 import socket
@@ -9,13 +10,14 @@ import urllib.request
 import jwt
 from proton import Described, ulong
 
-sys.dont_write_bytecode = True
-from support import TIMEOUT_S, Nodes, Wire, arguments_of, expect, run_cases  # noqa: E402
-import raw  # noqa: E402
-from amqp10_wire import Amqp10, decode, described, encode  # noqa: E402
-from mqtt_wire import Mqtt  # noqa: E402
-from stomp_wire import Stomp, frame  # noqa: E402
-from transports import OverWebSocket  # noqa: E402
+from transports import OverWebSocket
+from support import raw
+from support.amqp10_wire import Amqp10, decode, described, encode
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt
+from support.protocols import TIMEOUT_S, Nodes, Wire
+from support.stomp_wire import Stomp, frame
 
 SECRET = b'a secret of thirty-two bytes ...'
 raw.DEADLINE = TIMEOUT_S

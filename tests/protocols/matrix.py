@@ -7,12 +7,14 @@ import os
 import subprocess
 import sys
 
-sys.dont_write_bytecode = True
-from support import HERE, Nodes, arguments_of, expect, expect_part, run_cases  # noqa: E402
-from clients import CLIENTS, Amqp091, plain  # noqa: E402
-from mqtt_wire import Mqtt, number_property  # noqa: E402
-from npm_packages import installed_packages  # noqa: E402
+from clients import CLIENTS, Amqp091, plain
+from support.checks import expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt, number_property
+from support.npm_packages import installed_packages
+from support.protocols import Nodes
 
+HERE = os.path.dirname(os.path.abspath(__file__))
 RECORDED = os.path.join(HERE, 'recorded', 'matrix.json')
 
 

@@ -1,16 +1,15 @@
 #!/usr/bin/python3
 """MQTT sessions and wills need the same permissions as their queues and bindings do over AMQP."""
-import os
+# run_all: group=access
 import sys
 
 import pika
 
-sys.dont_write_bytecode = True
-from mqtt_wire import Mqtt, number_property, sized  # noqa: E402
-from support import TESTS, Nodes, arguments_of, expect, expect_part, run_cases  # noqa: E402
-
-sys.path.append(os.path.join(TESTS, 'auth'))
-from web_backend import WebBackend  # noqa: E402
+from support.checks import expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt, number_property, sized
+from support.protocols import Nodes
+from support.web_backend import WebBackend
 
 NOT_AUTHORISED, NO_SUBSCRIBER = 0x87, 0x10
 OWN = r'^(amq\.topic|mqtt-subscription-.*)$'

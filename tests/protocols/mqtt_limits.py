@@ -1,15 +1,16 @@
 #!/usr/bin/python3
 """What an MQTT client can make a node hold: each limit is exceeded under a small memory watermark,
 and another client goes on working."""
+# run_all: group=access
 import contextlib
 import functools
 import json
 import sys
 
-sys.dont_write_bytecode = True
-from mqtt_wire import (PUBCOMP, PUBREC, PUBREL, SUBACK, Mqtt, connect_packet,  # noqa: E402
-                       packet, text)
-from support import Nodes, Wire, arguments_of, expect, run_on_one_node  # noqa: E402
+from support.checks import expect
+from support.cluster import arguments_of
+from support.mqtt_wire import PUBCOMP, PUBREC, PUBREL, SUBACK, Mqtt, connect_packet, packet, text
+from support.protocols import Nodes, Wire, run_on_one_node
 
 QUOTA_EXCEEDED = 0x97
 MIB = 1024 * 1024

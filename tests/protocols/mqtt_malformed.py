@@ -3,9 +3,9 @@
 import struct
 import sys
 
-sys.dont_write_bytecode = True
-from mqtt_wire import Mqtt, connect_packet, number_property, packet, sized, text  # noqa: E402
-from support import Wire, expect, run_on_one_node  # noqa: E402
+from support.checks import expect
+from support.mqtt_wire import Mqtt, connect_packet, number_property, packet, sized, text
+from support.protocols import Wire, run_on_one_node
 
 MALFORMED, PROTOCOL_ERROR = 0x81, 0x82
 FAULTS = (MALFORMED, PROTOCOL_ERROR)

@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """MQTT's retained messages are paged and limited, and its clients can free resources during an
 alarm."""
+# run_all: group=access
 import sys
 
-sys.dont_write_bytecode = True
-from mqtt_wire import PINGRESP, PUBACK, Mqtt, packet  # noqa: E402
-from support import Nodes, arguments_of, expect, expect_part, run_cases  # noqa: E402
+from support.checks import expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import PINGRESP, PUBACK, Mqtt, packet
+from support.protocols import Nodes
 
 RETAINED = 'amq.mqtt.retained'
 WATERMARK = 32 << 20

@@ -5,10 +5,11 @@ import re
 import sys
 import time
 
-sys.dont_write_bytecode = True
-from mqtt_wire import (PUBCOMP, PUBREC, PUBREL, SUBACK, Mqtt, number_property,  # noqa: E402
-                       packet, sized, text)
-from support import Nodes, arguments_of, expect, expect_part, run_cases  # noqa: E402
+from support.checks import expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import (PUBCOMP, PUBREC, PUBREL, SUBACK, Mqtt, number_property, packet,
+                               sized, text)
+from support.protocols import Nodes
 
 
 def client(nodes, number, *arguments, **more):

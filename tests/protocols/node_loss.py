@@ -2,11 +2,12 @@
 """MQTT wills and the publishers of MQTT and STOMP when a real node is killed or frozen."""
 import sys
 
-sys.dont_write_bytecode = True
-from mqtt_wire import PUBACK, Mqtt  # noqa: E402
-from stomp_wire import Stomp  # noqa: E402
-from support import Nodes, arguments_of, expect, run_cases  # noqa: E402
-from stored_data import Single, unpack  # noqa: E402
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.fixtures import Single, unpack
+from support.mqtt_wire import PUBACK, Mqtt
+from support.protocols import Nodes
+from support.stomp_wire import Stomp
 
 
 def retained_will(payload):

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """The limits of docs/LIMITS.md on the memory of definitions and of connections. Each case has a
 node of its own, with a low memory watermark and three shards."""
+# run_all: group=access
 import base64
 import contextlib
 import functools
@@ -15,13 +16,14 @@ import urllib.request
 
 from proton import uint
 
-sys.dont_write_bytecode = True
-from support import (TIMEOUT_S, Nodes, Wire, Wrong, arguments_of, expect, expect_part,  # noqa: E402
-                     free_ports, run_cases)
-import raw  # noqa: E402
-from amqp10_wire import ATTACH, DETACH, END, Amqp10, condition_of  # noqa: E402
-from mqtt_wire import Mqtt  # noqa: E402
-from stomp_wire import Stomp, frame  # noqa: E402
+from support import raw
+from support.amqp10_wire import ATTACH, DETACH, END, Amqp10, condition_of
+from support.checks import Wrong, expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt
+from support.ports import free_ports
+from support.protocols import TIMEOUT_S, Nodes, Wire
+from support.stomp_wire import Stomp, frame
 
 MIB = 1 << 20
 WATERMARK = 32 * MIB

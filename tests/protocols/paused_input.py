@@ -1,15 +1,17 @@
 #!/usr/bin/python3
 """The limits of docs/LIMITS.md on what waits for another node. That node is frozen, so nothing that
 waits is released. Another client must be served meanwhile, and nothing may be lost afterwards."""
+# run_all: group=access
 import contextlib
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-sys.dont_write_bytecode = True
-from support import Nodes, Wrong, arguments_of, expect, run_cases  # noqa: E402
-import raw  # noqa: E402
-from limits import MIB, amqp091, peak_mib  # noqa: E402
-from mqtt_wire import PUBACK, Mqtt, packet  # noqa: E402
+from limits import MIB, amqp091, peak_mib
+from support import raw
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import PUBACK, Mqtt, packet
+from support.protocols import Nodes
 
 SETTINGS = 'node_down_ms = 60000\nvm_memory_high_watermark.absolute = %d\n' % (64 * MIB)
 GROWTH_MIB = 64

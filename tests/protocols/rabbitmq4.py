@@ -3,15 +3,16 @@
 import sys
 import time
 
-sys.dont_write_bytecode = True
-import pika  # noqa: E402
-from proton import Described, symbol, timestamp, ubyte, uint, ulong  # noqa: E402
-from proton.utils import BlockingConnection  # noqa: E402
-from amqp10_wire import (ACCEPTED, ATTACH, CLOSE, DETACH, FLOW, MODIFIED, OPEN,  # noqa: E402
-                         RELEASED, SOURCE, TARGET, Amqp10, annotations_of, condition_of,
-                         data_section, decode, described, encode)
-from mqtt_wire import Mqtt  # noqa: E402
-from support import Nodes, arguments_of, expect, run_cases  # noqa: E402
+import pika
+from proton import Described, symbol, timestamp, ubyte, uint, ulong
+from proton.utils import BlockingConnection
+from support.amqp10_wire import (ACCEPTED, ATTACH, CLOSE, DETACH, FLOW, MODIFIED, OPEN, RELEASED,
+                                 SOURCE, TARGET, Amqp10, annotations_of, condition_of, data_section,
+                                 decode, described, encode)
+from support.checks import expect
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt
+from support.protocols import Nodes
 
 QUORUM = {'x-queue-type': 'quorum'}
 DURABLE = encode(described(0x70, True))

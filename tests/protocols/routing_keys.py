@@ -1,19 +1,17 @@
 #!/usr/bin/python3
 """Topic permissions apply to every routing key of a message: CC, BCC and x-cc too."""
+# run_all: group=access
 import contextlib
-import os
 import sys
 
 import pika
 from proton import Described, symbol, ulong
 
-sys.dont_write_bytecode = True
-from support import TESTS, Nodes, arguments_of, expect, expect_part, run_cases  # noqa: E402
-from amqp10_wire import (ACCEPTED, DETACH, Amqp10, condition_of, data_section,  # noqa: E402
-                         encode)
-
-sys.path.append(os.path.join(TESTS, 'auth'))
-from web_backend import WebBackend  # noqa: E402
+from support.amqp10_wire import ACCEPTED, DETACH, Amqp10, condition_of, data_section, encode
+from support.checks import expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.protocols import Nodes
+from support.web_backend import WebBackend
 
 LOGIN = ('app', 'secret')
 

@@ -2,9 +2,9 @@
 """STOMP's destinations, acknowledgements, transactions and errors."""
 import sys
 
-sys.dont_write_bytecode = True
-from stomp_wire import Stomp, frame  # noqa: E402
-from support import expect, expect_part, run_on_one_node  # noqa: E402
+from support.checks import expect, expect_part
+from support.protocols import run_on_one_node
+from support.stomp_wire import Stomp, frame
 
 
 def destinations_route_and_name_themselves(node):

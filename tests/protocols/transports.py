@@ -9,15 +9,18 @@ import urllib.request
 
 import websocket
 
-sys.dont_write_bytecode = True
-from support import (HERE, TESTS, TIMEOUT_S, Nodes, Wire, arguments_of, expect,  # noqa: E402
-                     expect_part, free_ports, run_cases)
-from amqp10_wire import Amqp10, data_section  # noqa: E402
-from authority import Authority  # noqa: E402
-from mqtt_wire import Mqtt  # noqa: E402
-from npm_packages import installed_packages  # noqa: E402
-from stomp_wire import Stomp  # noqa: E402
+from support.amqp10_wire import Amqp10, data_section
+from support.authority import Authority
+from support.checks import expect, expect_part
+from support.cluster import arguments_of, run_cases
+from support.mqtt_wire import Mqtt
+from support.npm_packages import installed_packages
+from support.paths import TESTS
+from support.ports import free_ports
+from support.protocols import TIMEOUT_S, Nodes, Wire
+from support.stomp_wire import Stomp
 
+HERE = os.path.dirname(os.path.abspath(__file__))
 LARGE = bytes(range(1, 256)) * 400
 
 

@@ -4,7 +4,7 @@ import collections
 
 from pika import frame, spec
 
-from support import Wire
+from support.protocols import Wire
 
 Delivery = collections.namedtuple('Delivery', 'method properties body')
 

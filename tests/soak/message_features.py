@@ -5,11 +5,11 @@ import time
 
 from pika import spec
 
-from support import wait
 from amqp091_wire import Amqp091
-from http_api import path_of
 from soak_cluster import CLIENT_TIMEOUT_S
 from workload import EVERY_KIND, Feature, dead_letters_to, feature
+from support.http_api import path_of
+from support.waiting import wait
 
 
 @feature('plain', EVERY_KIND)

@@ -4,10 +4,10 @@ import re
 import time
 
 from amqp091_wire import Missing
-from amqp10_wire import ACCEPTED, Amqp10, data_section, described, encode
-from mqtt_wire import PUBCOMP, PUBLISH, PUBREC, PUBREL, Mqtt, packet
-from stomp_wire import Stomp, frame
 from workload import BACKLOG, Feature, feature
+from support.amqp10_wire import ACCEPTED, Amqp10, data_section, described, encode
+from support.mqtt_wire import PUBCOMP, PUBLISH, PUBREC, PUBREL, Mqtt, packet
+from support.stomp_wire import Stomp, frame
 
 SESSION_EXPIRY_S = 3600
 NO_SUBSCRIBERS, FIRST_ERROR = 0x10, 0x80  # reason codes of MQTT 5.0

@@ -10,22 +10,20 @@ cluster of that release is upgraded, rolled back and upgraded again before the f
 
 import contextlib
 import os
-import pathlib
 import random
 import sys
 import time
 
-sys.dont_write_bytecode = True
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / 'protocols'))
-from support import Wrong, arguments_of, expect, run_cases  # noqa: E402
-import lifetime_features  # noqa: E402, F401
-import message_features  # noqa: E402, F401
-import protocol_features  # noqa: E402, F401
-from cuts import INSIDE, in_a_namespace  # noqa: E402
-from faults import FAULTS, restart_node  # noqa: E402
-from ledger import Ledger, note  # noqa: E402
-from soak_cluster import SoakCluster  # noqa: E402
-from workload import FEATURES, Workload  # noqa: E402
+import lifetime_features  # noqa: F401
+import message_features  # noqa: F401
+import protocol_features  # noqa: F401
+from faults import FAULTS, restart_node
+from ledger import Ledger, note
+from soak_cluster import SoakCluster
+from workload import FEATURES, Workload
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.namespaces import INSIDE, in_a_namespace
 
 
 class Run:

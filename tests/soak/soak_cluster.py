@@ -6,10 +6,12 @@ import shutil
 import socket
 import time
 
-from support import LISTENER_KEYS, Wrong, wait
-from cuts import CutCluster
-from http_api import Refused, call_api
-from operating import Operated
+from support.checks import Wrong
+from support.http_api import Refused, call_api
+from support.namespaces import CutCluster
+from support.operated import Operated
+from support.protocols import LISTENER_KEYS
+from support.waiting import wait
 
 PORTS = {'amqp': 5672, 'mqtt': 1883, 'stomp': 61613}
 # A client gives up on a node after this time, and tries the next one.

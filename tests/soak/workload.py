@@ -9,8 +9,9 @@ import traceback
 
 from pika import spec
 
-from support import Wrong, wait
 from amqp091_wire import Amqp091, Missing
+from support.checks import Wrong
+from support.waiting import wait
 
 FEATURES = {}
 MIRRORED = ('all', 'quorum')

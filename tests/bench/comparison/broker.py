@@ -4,7 +4,7 @@ import abc
 
 import amqp
 
-from cluster import Cluster
+from support.cluster import Cluster
 
 # Every replicated queue has this prefix, so that a policy can match it.
 QUEUE_PREFIX = 'bench.'

@@ -2,9 +2,8 @@
 
 import json
 
-from rabbitmq_cluster import RabbitCluster
-
 from .broker import QUEUE_PREFIX, Broker
+from support.rabbitmq_cluster import RabbitCluster
 
 
 class RabbitMQ(RabbitCluster, Broker):

@@ -3,9 +3,8 @@
 import argparse
 import subprocess
 
-from replicated import MIRRORED, Replicated
-
 from .broker import Broker
+from support.replicated import MIRRORED, Replicated
 
 
 class Ringtail(Replicated, Broker):

@@ -14,10 +14,10 @@ from functools import partial
 from typing import Any
 
 import amqp
-from cluster import Wrong
 
 from . import system
 from .broker import QUEUE_PREFIX, Broker
+from support.checks import Wrong
 
 BACKLOG_BODY_BYTES = 1024
 BACKLOG_UNCONFIRMED = 2000

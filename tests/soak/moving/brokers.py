@@ -2,8 +2,8 @@
 
 import json
 
-from bridging import Ringtail
-from rabbitmq_cluster import RabbitCluster
+from support.bridging import Ringtail
+from support.rabbitmq_cluster import RabbitCluster
 
 RINGTAIL_LIMIT = 1 << 20
 RABBITMQ_LIMIT = 4 * RINGTAIL_LIMIT

@@ -7,9 +7,10 @@ import subprocess
 import sys
 import time
 
-from cluster import Wrong, wait
 from journal import Journal, Ledger
 from role import PAUSE, POLL_SECONDS, SETTINGS_VARIABLE, STOP
+from support.checks import Wrong
+from support.waiting import wait
 
 LOGIN = 'app:app'
 CELERY_ROLES = ('worker', 'client', 'monitor')

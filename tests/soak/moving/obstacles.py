@@ -2,11 +2,11 @@
 
 from brokers import (NORMAL_DISK_LIMIT, RABBITMQ_LIMIT, RINGTAIL_LIMIT, UNREACHABLE_DISK_LIMIT,
                      has_disk_alarm)
-from cluster import DURABLE, Wrong
 from fleet import note
-from http_api import path_of
 from journal import ANYONE, Delivery
-from replicated import expect
+from support.checks import Wrong, expect
+from support.cluster import DURABLE
+from support.http_api import path_of
 
 STOPPED = 'stopped at a message: '
 

@@ -7,20 +7,16 @@ that no task, broadcast or reply is lost or arrives twice.
 
 import contextlib
 import os
-import pathlib
 import sys
 
-sys.dont_write_bytecode = True
-sys.path.append(str(pathlib.Path(__file__).resolve().parents[2] / 'cluster'))
-import obstacles  # noqa: E402
-from bridging import put_policy  # noqa: E402
-from brokers import (RABBITMQ_LIMIT, RINGTAIL_LIMIT, RabbitSide, RingtailSide,  # noqa: E402
-                     leftovers)
-from cluster import Wrong, arguments_of, run_cases  # noqa: E402
-from fleet import CONSUMERS, LOGIN, SENDERS, Fleet, note  # noqa: E402
-from migrating import PASSWORD, Migrate, add_user  # noqa: E402
-from rabbitmq_cluster import DEBIAN_SCRIPTS  # noqa: E402
-from replicated import expect  # noqa: E402
+import obstacles
+from brokers import RABBITMQ_LIMIT, RINGTAIL_LIMIT, RabbitSide, RingtailSide, leftovers
+from fleet import CONSUMERS, LOGIN, SENDERS, Fleet, note
+from support.bridging import put_policy
+from support.checks import Wrong, expect
+from support.cluster import arguments_of, run_cases
+from support.migrating import PASSWORD, Migrate, add_user
+from support.rabbitmq_cluster import DEBIAN_SCRIPTS
 
 WORK_QUEUES = ('celery', 'requests', 'documents')
 OBSTACLES = ('alarm', 'oversized')
