@@ -7,8 +7,7 @@ import time
 
 from support.checks import expect, expect_part
 from support.cluster import arguments_of, run_cases
-from support.mqtt_wire import (PUBCOMP, PUBREC, PUBREL, SUBACK, Mqtt, number_property, packet,
-                               sized, text)
+from support.mqtt_wire import PUBCOMP, PUBREC, PUBREL, SUBACK, Mqtt, number_property, packet, sized
 from support.protocols import Nodes
 
 
@@ -81,18 +80,29 @@ def overlapping_subscriptions_get_one_message(nodes):
         expect(one.publish('nobody'), 0x10, 'PUBACK without a subscriber')
 
 
-def a_publish_goes_on_when_a_subscription_cannot_be_written(nodes):
-    with client(nodes, 1) as early, client(nodes, 1) as late, client(nodes, 1) as sender:
-        early.subscribe('race')
-        for number in (2, 3):
-            nodes.freeze(number)
-        try:
-            late.send(packet(0x82, b'id\0' + text('race') + b'\1'))
-            expect((sender.publish('race'), early.receive().topic), (0, 'race'), 'the message')
-        finally:
+def a_publish_waits_briefly_for_a_subscription_that_cannot_be_written(nodes):
+    """Without a majority the subscription stays pending, so a matching publish is held for the
+    whole 100 ms and then goes on. A publish to another topic shows that the node is not just slow;
+    if that one is slow too, the attempt proves nothing and is repeated."""
+    def is_held():
+        with client(nodes, 1) as early, client(nodes, 1) as late, client(nodes, 1) as sender:
+            early.subscribe('race')
             for number in (2, 3):
-                nodes.thaw(number)
-        late.reply(SUBACK)
+                nodes.freeze(number)
+            try:
+                begin = time.monotonic()
+                late.send(late.filters_packet(['race']))
+                expect(sender.publish('elsewhere'), 0x10, 'PUBACK without a subscriber')
+                unrelated = time.monotonic() - begin
+                expect(sender.publish('race'), 0, 'PUBACK')
+                matching = time.monotonic() - begin
+                expect(early.receive().topic, 'race', 'the message')
+            finally:
+                for number in (2, 3):
+                    nodes.thaw(number)
+            late.reply(SUBACK)
+        return unrelated < 0.03 and matching > 0.095
+    nodes.await_that('only the matching publish is held', is_held)
 
 
 def a_session_is_resumed_on_another_node(nodes):
@@ -340,5 +350,5 @@ if __name__ == '__main__':
             retained_messages_are_sent_again_when_others_have_displaced_them,
             a_reconnect_cancels_a_delayed_will, the_clients_limits_are_kept,
             permissions_name_queues_and_topics, operators_see_and_close_connections,
-            a_publish_goes_on_when_a_subscription_cannot_be_written], NODES)
+            a_publish_waits_briefly_for_a_subscription_that_cannot_be_written], NODES)
     sys.exit(CODE)
