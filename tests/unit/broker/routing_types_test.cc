@@ -293,8 +293,8 @@ TEST_CASE("x-consistent-hash: what is hashed") {
       }
     }
     for (const auto& [exchange_name, queues] : reached) {
-      const std::string& exchange = exchange_name;  // INFO cannot capture a structured binding
-      INFO(varied, " ", exchange);
+      const std::string& shown = exchange_name;  // INFO cannot capture a structured binding
+      INFO(varied, " ", shown);
       CHECK(queues.size() == (exchange_name == varied ? 3 : 1));
     }
   }

@@ -330,7 +330,7 @@ TEST_CASE("message interceptors are read in the forms of RabbitMQ 3.13 and 4.2")
 }
 
 TEST_CASE("the cluster operator's web_amqp.tls keys are those of web_amqp.ssl") {
-  const SetUp files({{"rabbitmq.conf", "web_amqp.tls.port = none-such\n"}});
+  const SetUp files(Texts{{"rabbitmq.conf", "web_amqp.tls.port = none-such\n"}});
   expect_text(files.error(kFound), "line 1: web_amqp.ssl.port: 'none-such'");
 }
 
