@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "cluster/metadata/records.h"
-#include "queue/annotation_table.h"
+#include "queue/annotations.h"
 #include "queue/message.h"
 
 namespace ringtail::queue {

@@ -56,12 +56,6 @@ enum QueueLetterKind : runtime::LetterKind {
   kAnnotate,  // from runtime::kAnnotationLevel on
 };
 
-// Whether queues receive letters of this kind.
-inline bool is_for_queue(runtime::LetterKind kind) {
-  return (kind >= kPublish && kind <= kChannelGone) || kind == kBrowse || kind == kTake ||
-         kind == kAnnotate;
-}
-
 // A consumer, for its queue: unique on its channel for the channel's life (the channel's counter,
 // so that a tag that is used again is another consumer).
 using ConsumerId = std::uint32_t;

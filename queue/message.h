@@ -23,14 +23,14 @@
 #include <utility>
 
 #include "broker/runtime/bytes.h"
+#include "broker/runtime/message_format.h"
 
 namespace ringtail::queue {
 
 inline constexpr std::uint64_t kNoExpiration = std::numeric_limits<std::uint64_t>::max();
 
-// What properties() and blind_keys() hold. The numbers are stored. Formats other than kAmqp091 need
-// runtime::kContainerLevel.
-enum class Format : std::uint8_t { kAmqp091 = 0, kAmqp10 = 1, kMqtt = 2 };
+// What properties() and blind_keys() hold.
+using Format = runtime::MessageFormat;
 
 class Message {
  public:

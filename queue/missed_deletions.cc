@@ -14,10 +14,7 @@ using cluster::metadata::QueueRecord;
 // A mirror may not have seen the last acknowledgements, so it keeps nothing while there is a
 // master.
 bool keeps_deleted(const QueueRecord& queue, DeletionCause cause, runtime::NodeId node) {
-  if (cause == DeletionCause::kClient || !queue.durable || queue.exclusive() ||
-      queue.holds_mqtt_state()) {
-    return false;
-  }
+  if (cause == DeletionCause::kClient || !queue.restorable()) return false;
   if (queue.view == nullptr) return queue.home == node;
   const auto* const member = queue.view->member_on(node);
   if (member == nullptr || !member->in_sync) return false;

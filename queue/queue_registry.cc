@@ -1,10 +1,12 @@
 #include "queue/queue_registry.h"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "queue/mirror/mirrored_queue.h"
 #include "queue/missed_deletions.h"
+#include "queue/requests.h"
 
 namespace ringtail::queue {
 
@@ -27,70 +29,28 @@ bool comes_back(const QueueRecord& record, const cluster::metadata::View& view,
 }
 
 // What a queue that is gone answers; null where nothing is owed.
-template <typename AnswerLetter, typename Request>
-runtime::LetterPtr not_found(const runtime::Letter& letter) {
-  const auto& request = static_cast<const Request&>(letter);
-  auto reply = std::make_unique<AnswerLetter>(request.qid);
-  reply->request = request.request;
-  if constexpr (requires { reply->consumer = request.consumer; }) {
-    reply->consumer = request.consumer;
-  }
-  if constexpr (requires { reply->answer = Answer::kNotFound; }) {
-    reply->answer = Answer::kNotFound;
-  }
-  return reply;
-}
-
-runtime::LetterPtr answer_of_missing(const runtime::Letter& letter) {
-  switch (static_cast<QueueLetterKind>(letter.kind)) {
-    case kPublish: {
-      const auto& publish = static_cast<const Publish&>(letter);
-      auto settled = std::make_unique<Settled>(publish.qid);
-      settled->missing = true;
-      if (publish.waits) {
-        settled->held_from = publish.first_number;
-      } else {
-        settled->up_to = publish.first_number + publish.messages.size() - 1;
-      }
-      return settled;
+runtime::LetterPtr answer_of_missing(runtime::Letter& letter) {
+  if (letter.kind == kPublish) {
+    const auto& publish = letter_cast<Publish>(letter);
+    auto settled = std::make_unique<Settled>(publish.qid);
+    settled->missing = true;
+    if (publish.waits) {
+      settled->held_from = publish.first_number;
+    } else {
+      settled->up_to = publish.first_number + publish.messages.size() - 1;
     }
-    case kConsume:
-      return not_found<ConsumeOk, Consume>(letter);
-    case kCancel:
-      return not_found<CancelOk, Cancel>(letter);
-    case kGet:
-      return not_found<GetResult, Get>(letter);
-    case kPurge:
-      return not_found<Purged, Purge>(letter);
-    case kInspect:
-      return not_found<Inspected, Inspect>(letter);
-    case kDelete:
-      return not_found<DeleteResult, Delete>(letter);
-    case kBrowse:
-      return not_found<Browsed, Browse>(letter);
-    case kTake:
-      return not_found<Taken, Take>(letter);
-    case kAck:
-    case kRequeue:
-    case kAnnotate:
-    case kCredit:
-    case kChannelGone:
-    case kSettled:
-    case kConsumeOk:
-    case kCancelOk:
-    case kDeliver:
-    case kGetResult:
-    case kPurged:
-    case kInspected:
-    case kDeleteResult:
-    case kCancelled:
-    case kResumed:
-    case kChannelForgotten:
-    case kBrowsed:
-    case kTaken:
-      break;
+    return settled;
   }
-  return nullptr;
+  runtime::LetterPtr answer;
+  with_request_kind(letter.kind, [&](auto kind) {
+    using Kind = decltype(kind);
+    if constexpr (!std::is_void_v<typename Kind::Reply>) {
+      auto reply = reply_to<typename Kind::Reply>(letter_cast<typename Kind::Request>(letter));
+      if constexpr (requires { reply->answer; }) reply->answer = Answer::kNotFound;
+      answer = std::move(reply);
+    }
+  });
+  return answer;
 }
 
 }  // namespace
@@ -106,18 +66,9 @@ QueueRegistry::QueueRegistry(runtime::Shard& shard, cluster::metadata::View& vie
       outboxes_(shard, view, dead_letters, holds_lease),
       stores_(stores),
       cut_tails_(stores == nullptr ? nullptr : std::make_unique<CutTails>(*stores)),
-      mirror_services_{shard,
-                       view,
-                       removals_,
-                       discard_,
-                       outboxes_,
-                       stores,
-                       cut_tails_.get(),
-                       promotions_,
-                       std::move(propose_view),
-                       std::move(holds_lease),
-                       ring} {
-  if (!mirror_services_.propose) mirror_services_.propose = [](const auto&, const auto&) {};
+      replica_services_{shard, view, stores, std::move(propose_view), std::move(holds_lease),
+                        ring} {
+  if (!replica_services_.propose) replica_services_.propose = [](const auto&, const auto&) {};
   QueueRegistry::feature_level_changed(view.feature_level());
   view.add_observer(*this);
   shard_.set_fallback(this);
@@ -125,28 +76,37 @@ QueueRegistry::QueueRegistry(runtime::Shard& shard, cluster::metadata::View& vie
 
 QueueRegistry::~QueueRegistry() { shard_.set_fallback(nullptr); }
 
-QueueProcess* QueueRegistry::find(Qid qid) {
+ServedQueue* QueueRegistry::find(Qid qid) {
   const auto at = queues_.find(qid);
-  if (at != queues_.end()) return at->second.get();
-  const auto mirrored = mirrored_.find(qid);
-  return mirrored == mirrored_.end() ? nullptr : mirrored->second->process();
+  return at == queues_.end() ? nullptr : at->second->served();
+}
+
+QueueProcess* QueueRegistry::find_process(Qid qid) {
+  return dynamic_cast<QueueProcess*>(find(qid));
+}
+
+MirroredQueue* QueueRegistry::find_mirrored(Qid qid) {
+  const auto at = queues_.find(qid);
+  return at == queues_.end() ? nullptr : dynamic_cast<MirroredQueue*>(at->second.get());
+}
+
+std::unique_ptr<QueueProcess> QueueRegistry::take_process(const RecordPtr& record) {
+  auto node = queues_.extract(record->qid);
+  if (node.empty()) return nullptr;
+  std::unique_ptr<QueueProcess> process(&dynamic_cast<QueueProcess&>(*node.mapped().release()));
+  process->changed(record);
+  return process;
 }
 
 Qid QueueRegistry::visit_some(Qid after, std::size_t limit,
-                              const std::function<void(QueueProcess&)>& visit) {
-  auto plain = queues_.upper_bound(after);
-  auto mirrored = mirrored_.upper_bound(after);
+                              const std::function<void(ServedQueue&)>& visit) {
+  auto at = queues_.upper_bound(after);
   Qid last{0};
-  for (; limit > 0 && (plain != queues_.end() || mirrored != mirrored_.end()); --limit) {
-    if (mirrored == mirrored_.end() || (plain != queues_.end() && plain->first < mirrored->first)) {
-      visit(*plain->second);
-      last = (plain++)->first;
-    } else {
-      if (QueueProcess* process = mirrored->second->process()) visit(*process);
-      last = (mirrored++)->first;
-    }
+  for (; limit > 0 && at != queues_.end(); --limit, ++at) {
+    if (ServedQueue* const queue = at->second->served()) visit(*queue);
+    last = at->first;
   }
-  return plain == queues_.end() && mirrored == mirrored_.end() ? Qid{0} : last;
+  return at == queues_.end() ? Qid{0} : last;
 }
 
 std::uint64_t QueueRegistry::octets_kept_aside() const {
@@ -155,12 +115,10 @@ std::uint64_t QueueRegistry::octets_kept_aside() const {
 
 void QueueRegistry::serve() {
   for (auto& [qid, queue] : queues_) queue->serve();
-  for (auto& [qid, queue] : mirrored_) queue->serve();
 }
 
 void QueueRegistry::peer_down(runtime::NodeId peer) {
   for (auto& [qid, queue] : queues_) queue->peer_down(peer);
-  for (auto& [qid, queue] : mirrored_) queue->peer_down(peer);
   for (auto& [qid, letters] : early_) {
     std::erase_if(letters, [peer](const auto& letter) { return letter->from.node == peer; });
   }
@@ -169,28 +127,31 @@ void QueueRegistry::peer_down(runtime::NodeId peer) {
 }
 
 void QueueRegistry::peer_up(runtime::NodeId peer) {
-  for (auto& [qid, queue] : mirrored_) queue->peer_up(peer);
+  for (auto& [qid, queue] : queues_) queue->peer_up(peer);
   outboxes_.peer_changed(peer, true);
 }
 
 void QueueRegistry::feature_level_changed(runtime::FeatureLevel level) {
-  if (stores_ != nullptr && level >= runtime::kDiskFaultLevel) stores_->journal().use_checkpoints();
+  if (stores_ == nullptr) return;
+  if (level >= runtime::kDiskFaultLevel) stores_->journal().use_checkpoints();
+  if (level >= kTaggedRowsLevel) stores_->journal().use_tagged_rows();
 }
 
 void QueueRegistry::node_changed(
     const std::shared_ptr<const cluster::metadata::NodeRecord>& record) {
-  for (auto& [qid, queue] : mirrored_) {
+  for (auto& [qid, queue] : queues_) {
     queue->nodes_changed();
     // It may have been left out while this node was down.
-    if (record->id != shard_.node() || own_member(queue->record())) continue;
-    if (comes_back(queue->record(), view_, shard_.node())) continue;
+    const MirroredQueue* const copy = record->id == shard_.node() ? find_mirrored(qid) : nullptr;
+    if (copy == nullptr || own_member(copy->record())) continue;
+    if (comes_back(copy->record(), view_, shard_.node())) continue;
     leaving_.insert(qid);
     shard_.flush_batches_at_turn_end(*this);
   }
 }
 
 void QueueRegistry::node_removed(const cluster::metadata::NodeRecord&) {
-  for (auto& [qid, queue] : mirrored_) queue->nodes_changed();
+  for (auto& [qid, queue] : queues_) queue->nodes_changed();
 }
 
 // Letters of any kind come here: only those to queues are more than Letters.
@@ -234,9 +195,9 @@ void QueueRegistry::mirror_dormant(const RecordPtr& record) {
   for (const auto& member : record->view->members) {
     if (!starting || member.node != shard_.node() || member.shard != shard_.id()) continue;
     const gm::MemberId self{member.node, member.life, member.joined};
-    mirrored_.emplace(record->qid,
-                      std::make_unique<MirroredQueue>(mirror_services_, record, self, nullptr,
-                                                      MirroredQueue::Origin::kDormant));
+    queues_.emplace(record->qid,
+                    std::make_unique<MirroredQueue>(mirror_services_, record, self, nullptr,
+                                                    MirroredQueue::Origin::kDormant));
     return;
   }
   elsewhere_.insert(record->qid);
@@ -251,56 +212,48 @@ bool QueueRegistry::mirror_former(const RecordPtr& record) {
   }
   elsewhere_.erase(record->qid);
   const gm::MemberId self{former->node, 0, former->joined};
-  mirrored_.emplace(record->qid,
-                    std::make_unique<MirroredQueue>(mirror_services_, record, self, nullptr,
-                                                    MirroredQueue::Origin::kDormant));
+  queues_.emplace(record->qid,
+                  std::make_unique<MirroredQueue>(mirror_services_, record, self, nullptr,
+                                                  MirroredQueue::Origin::kDormant));
   return true;
 }
 
 // The queue gained mirrors while this node was down. Its channels give it up as they would any
 // master that has ended, so its process must forget them in the same way.
 bool QueueRegistry::mirror_ended(const RecordPtr& record) {
-  const auto plain = queues_.find(record->qid);
   const auto* member = record->view->member_on(shard_.node());
-  if (plain == queues_.end() || member == nullptr || (stores_ != nullptr && stores_->starting())) {
-    return false;
-  }
-  std::unique_ptr<QueueProcess> process = std::move(queues_.extract(plain).mapped());
-  process->changed(record);
+  if (member == nullptr || (stores_ != nullptr && stores_->starting())) return false;
+  std::unique_ptr<QueueProcess> process = take_process(record);
+  if (process == nullptr) return false;
   const gm::MemberId self{member->node, member->life, member->joined};
-  mirrored_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
-                                                                 std::move(process),
-                                                                 MirroredQueue::Origin::kEnded));
+  queues_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
+                                                               std::move(process),
+                                                               MirroredQueue::Origin::kEnded));
   return true;
 }
 
 void QueueRegistry::mirror_anew(const RecordPtr& record, const gm::MemberId& self) {
   elsewhere_.erase(record->qid);
-  std::unique_ptr<QueueProcess> process;
-  if (const auto plain = queues_.find(record->qid); plain != queues_.end()) {
-    process = std::move(plain->second);
-    queues_.erase(plain);
-    process->changed(record);
-  }
+  std::unique_ptr<QueueProcess> process = take_process(record);
   const bool starting = stores_ != nullptr && stores_->starting() && record->durable;
   const bool joins = std::none_of(
       record->view->members.begin(), record->view->members.end(),
       [this](const auto& member) { return member.node == shard_.node() && member.in_sync; });
   const auto origin = starting && joins && process == nullptr ? MirroredQueue::Origin::kReturning
                                                               : MirroredQueue::Origin::kMember;
-  mirrored_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
-                                                                 std::move(process), origin));
+  queues_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
+                                                               std::move(process), origin));
 }
 
 // Makes this shard's copy of a mirrored queue what the record says.
 void QueueRegistry::mirror(const RecordPtr& record) {
   const auto own = own_member(*record);
-  const auto found = mirrored_.find(record->qid);
-  if (found == mirrored_.end()) {
+  MirroredQueue* const found = find_mirrored(record->qid);
+  if (found == nullptr) {
     if (mirror_former(record) || (!own && mirror_ended(record))) return mirror(record);
     return own ? mirror_anew(record, *own) : mirror_dormant(record);
   }
-  MirroredQueue& copy = *found->second;
+  MirroredQueue& copy = *found;
   leaving_.erase(record->qid);
   if (own) {
     if (copy.is_member(*own)) return copy.changed(record);
@@ -314,9 +267,8 @@ void QueueRegistry::mirror(const RecordPtr& record) {
 
 void QueueRegistry::end_mirrors_that_left() {
   for (const Qid qid : std::exchange(leaving_, {})) {
-    const auto found = mirrored_.find(qid);
-    found->second->leave();
-    mirrored_.erase(found);
+    find_mirrored(qid)->leave();
+    queues_.erase(qid);
     elsewhere_.insert(qid);
   }
 }
@@ -327,8 +279,7 @@ void QueueRegistry::queue_added(const std::shared_ptr<const QueueRecord>& record
     return release(record->qid);
   }
   if (record->home != shard_.node() || record->shard != shard_.id()) return release(record->qid);
-  queues_.emplace(record->qid, std::make_unique<QueueProcess>(shard_, record, removals_, discard_,
-                                                              outboxes_, stores_));
+  queues_.emplace(record->qid, std::make_unique<QueueProcess>(queue_services_, record));
   release(record->qid);
   if (stores_ != nullptr && record->durable && !record->exclusive()) {
     without_directory_.push_back(record->qid);
@@ -357,7 +308,7 @@ void QueueRegistry::turn_end() noexcept {
   end_mirrors_that_left();
   for (; making_directories_ < kDirectoriesAtOnce && !without_directory_.empty();
        without_directory_.pop_front()) {
-    const QueueProcess* queue = find(without_directory_.front());
+    const ServedQueue* queue = find(without_directory_.front());
     if (queue == nullptr) continue;
     const QueueRecord& record = queue->record();
     ++making_directories_;
@@ -373,21 +324,21 @@ void QueueRegistry::queue_changed(const std::shared_ptr<const QueueRecord>& reco
   if (record->view != nullptr) return mirror(record);
   elsewhere_.erase(record->qid);
   leaving_.erase(record->qid);
-  if (const auto mirrored = mirrored_.find(record->qid); mirrored != mirrored_.end()) {
-    std::unique_ptr<QueueProcess> process = mirrored->second->release(*record);
-    mirrored_.erase(mirrored);
+  if (MirroredQueue* const mirrored = find_mirrored(record->qid)) {
+    std::unique_ptr<QueueProcess> process = mirrored->release(*record);
+    queues_.erase(record->qid);
     if (process == nullptr) return;
     process->set_ring(nullptr);
     if (stores_ == nullptr || !stores_->starting()) process->serve();
     queues_.emplace(record->qid, std::move(process));
   }
-  if (QueueProcess* process = find(record->qid)) process->changed(record);
+  if (const auto at = queues_.find(record->qid); at != queues_.end()) at->second->changed(record);
 }
 
 // Null: this shard has nothing of the queue on the disk.
 store::QueueStore* QueueRegistry::store_of(const QueueRecord& record) {
-  if (QueueProcess* const process = find(record.qid)) return process->store();
-  if (record.view == nullptr || !mirrored_.contains(record.qid)) return nullptr;
+  if (ServedQueue* const queue = find(record.qid)) return queue->store();
+  if (record.view == nullptr || !queues_.contains(record.qid)) return nullptr;
   const Qid stored = store::qid_of_copy(record.qid, record.view->member_on(shard_.node())->joined);
   for (const auto& [id, one] : stores_->stores()) {
     if (one->qid() == stored) return one;
@@ -402,7 +353,7 @@ void QueueRegistry::keep_messages(const QueueRecord& deleted) {
   if (!keeps_deleted(deleted, cause, shard_.node())) return;
   // A node that was cut off may learn of the deletion from a snapshot. Then the record is old, and
   // another master may have delivered the messages.
-  const auto& holds_lease = mirror_services_.holds_lease;
+  const auto& holds_lease = replica_services_.holds_lease;
   if (cause == DeletionCause::kUnknown && deleted.view != nullptr && !deleted.view->vacant() &&
       deleted.view->has_replica_beside(shard_.node()) && holds_lease && !holds_lease()) {
     return;
@@ -417,11 +368,6 @@ void QueueRegistry::queue_removed(const QueueRecord& record) {
   outboxes_.queue_removed(record.qid);
   elsewhere_.erase(record.qid);
   leaving_.erase(record.qid);
-  if (const auto mirrored = mirrored_.find(record.qid); mirrored != mirrored_.end()) {
-    mirrored->second->removed();
-    mirrored_.erase(mirrored);
-    return;
-  }
   const auto at = queues_.find(record.qid);
   if (at == queues_.end()) return;
   at->second->removed();

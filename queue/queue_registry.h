@@ -1,4 +1,4 @@
-// The queues of one shard: makes a queue process when the shard's replica learns of a queue that
+// The queues of one shard: makes a QueueActor when the shard's replica learns of a queue that
 // lives here, or of a copy of a mirrored one, ends it when the queue is removed, and answers
 // letters to queues that are gone.
 #pragma once
@@ -16,14 +16,15 @@
 #include "broker/runtime/letter.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
-#include "queue/classic/queue_process.h"
 #include "queue/discard.h"
 #include "queue/mirror/mirror_services.h"
+#include "queue/queue_actor.h"
 #include "queue/removals.h"
 
 namespace ringtail::queue {
 
 class MirroredQueue;
+class QueueProcess;
 
 // Lives as long as its shard and the shard's replica, on its thread. Makes itself an observer of
 // the replica (and makes what is in it already) and the shard's fallback for letters without a
@@ -34,8 +35,8 @@ class QueueRegistry : public runtime::Actor,
  public:
   // `proposer` asks the metadata owner to remove a queue (a deleted or auto-delete one). It is a
   // function because the queue layer may only read the metadata (STYLE 3.1).
-  // `propose_view`, for the same reason: another view of a mirrored queue. `stores`: as
-  // QueueProcess has it. `holds_lease`: MirrorServices. `ring`: sizes; a test makes them small.
+  // `propose_view`, for the same reason: another view of a mirrored queue. `stores` and
+  // `holds_lease`: as in ReplicaServices. `ring`: sizes; a test makes them small.
   QueueRegistry(runtime::Shard& shard, cluster::metadata::View& view, RemoveQueue proposer,
                 DeadLetterRouter& dead_letters, store::StoreShard* stores = nullptr,
                 ProposeView propose_view = {}, std::function<bool()> holds_lease = {},
@@ -43,15 +44,19 @@ class QueueRegistry : public runtime::Actor,
   ~QueueRegistry() override;
 
   // Null: there is none, or only a slave of it.
-  QueueProcess* find(Qid qid);
+  ServedQueue* find(Qid qid);
+  // The same for a classic or quorum queue.
+  QueueProcess* find_process(Qid qid);
   // With the copies of mirrored ones.
-  std::size_t size() const { return queues_.size() + mirrored_.size(); }
+  std::size_t size() const { return queues_.size(); }
   // For listings, which must not hold the shard for long: visits up to `limit` queues behind
   // `after` in the order of their qids; the last one visited, or Qid{0} when there is no more.
-  Qid visit_some(Qid after, std::size_t limit, const std::function<void(QueueProcess&)>& visit);
+  Qid visit_some(Qid after, std::size_t limit, const std::function<void(ServedQueue&)>& visit);
 
   // --- for the metrics: totals since the node began ---
-  const std::array<DeathCounts, 2>& deaths() const { return outboxes_.deaths(); }  // by type
+  const std::array<DeathCounts, cluster::metadata::kQueueTypeCount>& deaths() const {
+    return outboxes_.deaths();
+  }  // by type
   const Promotions& promotions() const { return promotions_; }
   // Of messages that are of no queue's history (queue/mirror/cut_tails.h), as far as it has looked.
   std::uint64_t octets_kept_aside() const;
@@ -80,6 +85,10 @@ class QueueRegistry : public runtime::Actor,
   using RecordPtr = std::shared_ptr<const cluster::metadata::QueueRecord>;
 
   runtime::Address address_of(Qid qid) const;
+  // Null: this shard has no copy of it, or the queue is not mirrored.
+  MirroredQueue* find_mirrored(Qid qid);
+  // Takes an unmirrored queue out, for its first mirrors. Null: it is not here.
+  std::unique_ptr<QueueProcess> take_process(const RecordPtr& record);
   // This shard's copy of a mirrored queue, in the node's present life.
   std::optional<gm::MemberId> own_member(const cluster::metadata::QueueRecord& record) const;
   void mirror(const RecordPtr& record);
@@ -107,11 +116,13 @@ class QueueRegistry : public runtime::Actor,
   std::list<Qid> without_directory_;
   int making_directories_ = 0;
   const runtime::Alive alive_;
-  std::map<Qid, std::unique_ptr<QueueProcess>> queues_;
   std::unique_ptr<CutTails> cut_tails_;  // null: nothing is kept on a disk
   Promotions promotions_;
-  MirrorServices mirror_services_;
-  std::map<Qid, std::unique_ptr<MirroredQueue>> mirrored_;
+  const QueueServices queue_services_{shard_, removals_, discard_, outboxes_, stores_};
+  ReplicaServices replica_services_;
+  const MirrorServices mirror_services_{queue_services_, replica_services_, cut_tails_.get(),
+                                        promotions_};
+  std::map<Qid, std::unique_ptr<QueueActor>> queues_;
   // The node has no copy of these any more, unless it gets one in this very turn: then that one
   // goes on with what they had.
   std::set<Qid> leaving_;

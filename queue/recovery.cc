@@ -299,7 +299,7 @@ void Recovery::restore_queues() {
   find_retained();
   Qid at{0};
   do {
-    at = queues_.visit_some(at, 4096, [this](QueueProcess& queue) {
+    at = queues_.visit_some(at, 4096, [this](ServedQueue& queue) {
       if (queue.record().durable && !queue.record().exclusive()) {
         waiting_.push_back(queue.record().qid);
       }
@@ -349,7 +349,7 @@ Status Recovery::keep(const QueueRecord& record, Qid stored, const JournaledQueu
 }
 
 // Where it may have had any number, the last one that was not given up.
-Qid Recovery::find_files(const QueueProcess& queue) const {
+Qid Recovery::find_files(const ServedQueue& queue) const {
   Qid stored = queue.stored_qid();
   if (!queue.takes_any_files()) return stored;
   const Qid qid = queue.record().qid;
@@ -400,9 +400,11 @@ void Recovery::take_retained(const QueueRecord& record, Qid stored) {
 }
 
 // MR14. It is not known whose records were lost, so no replica of this node is trusted.
-void Recovery::add_suspicion(const QueueProcess& queue, JournaledQueue& journaled) const {
-  if (!stores_.journal().uses_checkpoints() || !queue.has_other_replicas()) return;
-  const auto* former = queue.record().view->former_on(shard_.node());
+void Recovery::add_suspicion(const ServedQueue& queue, JournaledQueue& journaled) const {
+  const auto& view = queue.record().view;
+  if (!stores_.journal().uses_checkpoints() || view == nullptr) return;
+  if (!view->has_replica_beside(shard_.node())) return;
+  const auto* former = view->former_on(shard_.node());
   if (former == nullptr || !journaled.damage.empty()) return;
   journaled.damage = journaled.deleted ? "its files were given up" : lost_;
 }
@@ -426,7 +428,7 @@ void Recovery::restore_some() {
   while (!waiting_.empty() && under_way_ < kRestoredAtOnce && looked_at++ < kRestoredPerTurn) {
     const Qid qid = waiting_.back();
     waiting_.pop_back();
-    QueueProcess* queue = queues_.find(qid);
+    ServedQueue* queue = queues_.find(qid);
     if (queue == nullptr) continue;
     JournaledQueue journaled;
     const Qid stored = find_files(*queue);

@@ -68,11 +68,11 @@ class Recovery final : public runtime::Actor, private store::JournalUser {
   void keep_unled();
   runtime::Status keep(const cluster::metadata::QueueRecord& record, Qid stored,
                        const store::JournaledQueue& journaled);
-  Qid find_files(const QueueProcess& queue) const;
+  Qid find_files(const ServedQueue& queue) const;
   runtime::Status mark_former_ends();
   void find_retained();
   void take_retained(const cluster::metadata::QueueRecord& record, Qid stored);
-  void add_suspicion(const QueueProcess& queue, store::JournaledQueue& journaled) const;
+  void add_suspicion(const ServedQueue& queue, store::JournaledQueue& journaled) const;
   void restore_some();
   void restored(const runtime::Status& damage);
   void report(const runtime::Status& status);

@@ -1,51 +1,45 @@
 #include "queue/return_counts.h"
 
 #include <algorithm>
-#include <utility>
+#include <array>
 
-#include "broker/runtime/memory_gauge.h"
+#include "broker/runtime/limits.h"
 
 namespace ringtail::queue {
 
-void ReturnCounts::restore(ReturnCountMap counts) {
-  counts_ = std::move(counts);
-  report_size();
+SideRow count_row(Position position, ReturnCount count) {
+  std::array<std::uint8_t, store::ByteBuffer::kVarintMax> bytes{};
+  std::uint8_t* const end = store::write_varint(bytes.data(), count.encoded());
+  return {.table = SideTable::kDeliveryCounts,
+          .position = position,
+          .revision = count.times,
+          .value = std::string(bytes.data(), end)};
 }
 
-ReturnCount ReturnCounts::of(std::uint64_t number, Terms terms) const {
-  const auto found = counts_.find(number);
-  ReturnCount count = found == counts_.end() ? ReturnCount() : found->second;
+ReturnCount count_in(const SideRow& row) {
+  return ReturnCount::decode(store::ByteReader(runtime::as_bytes(row.value)).get_varint());
+}
+
+ReturnCount return_count(const SideTables& tables, Position position, Terms terms) {
+  const SideRow* const row = tables.find(SideTable::kDeliveryCounts, position);
+  ReturnCount count = row == nullptr ? ReturnCount() : count_in(*row);
   count.times = std::max(count.times, terms.returns());
   return count;
 }
 
-void ReturnCounts::hand_out(std::uint64_t number, Terms& terms) {
-  const ReturnCount count = of(number, terms);
-  while (terms.returns() < count.times) terms.count_return();
-  if (count.released == 0) erase(number);
-}
-
-void ReturnCounts::count_release(std::uint64_t number, Terms terms) {
-  ReturnCount& count = counts_[number];
+SideRow requeue_row(const SideTables& tables, const Entry& entry, Terms terms, bool released,
+                    runtime::FeatureLevel level) {
+  const SideRow* const known = tables.find(SideTable::kDeliveryCounts, entry.position());
+  ReturnCount count = known == nullptr ? ReturnCount() : count_in(*known);
   // Both counts stop together, so that their difference stays.
-  if (count.times < terms.returns()) ++count.released;
+  if (released && count.times < terms.returns()) ++count.released;
   count.times = terms.returns();
-  report_size();
-}
-
-void ReturnCounts::erase(std::uint64_t number) {
-  if (counts_.erase(number) != 0) report_size();
-}
-
-void ReturnCounts::erase_if(const std::function<bool(std::uint64_t)>& is_gone) {
-  std::erase_if(counts_, [&](const auto& entry) { return is_gone(entry.first); });
-  report_size();
-}
-
-void ReturnCounts::report_size() {
-  constexpr std::int64_t kEntryBytes = 48;
-  const auto before = static_cast<std::int64_t>(std::exchange(reported_, counts_.size()));
-  runtime::MemoryGauge::add((static_cast<std::int64_t>(reported_) - before) * kEntryBytes);
+  SideRow row = count_row(entry.position(), count);
+  const bool has_room =
+      (known != nullptr && known->persistent) ||
+      tables.bytes_of(SideTable::kDeliveryCounts) < runtime::kStoredDeliveryCountBytes;
+  row.persistent = entry.message()->traits().persistent && level >= kTaggedRowsLevel && has_room;
+  return row;
 }
 
 }  // namespace ringtail::queue

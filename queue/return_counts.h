@@ -1,12 +1,11 @@
-// How often the messages of a queue were requeued, as far as their Terms do not say it: the counts
-// of former masters, and the requeues that were no failed deliveries.
+// How often the messages of a queue were requeued. The count of a message is in its Terms. If the
+// queue reports counts, it is also a row of the side tables, which outlives the master and the
+// node.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
-#include <functional>
-#include <map>
 
+#include "queue/side_tables.h"
 #include "queue/terms.h"
 
 namespace ringtail::queue {
@@ -23,33 +22,15 @@ struct ReturnCount {
   }
 };
 
-// By message number.
-using ReturnCountMap = std::map<std::uint64_t, ReturnCount>;
+// The row is not persistent, and its revision is the number of requeues.
+SideRow count_row(Position position, ReturnCount count);
+ReturnCount count_in(const SideRow& row);
 
-class ReturnCounts {
- public:
-  ReturnCounts() = default;
-  ReturnCounts(const ReturnCounts&) = delete;
-  ReturnCounts& operator=(const ReturnCounts&) = delete;
-  ~ReturnCounts() { restore({}); }
+// The higher of what the row and the terms say.
+ReturnCount return_count(const SideTables& tables, Position position, Terms terms);
 
-  bool empty() const { return counts_.empty(); }
-  const ReturnCountMap& all() const { return counts_; }
-  void restore(ReturnCountMap counts);
-
-  ReturnCount of(std::uint64_t number, Terms terms) const;
-  // The message is handed out: its terms take over the count of a former master.
-  void hand_out(std::uint64_t number, Terms& terms);
-  // The latest requeue, which `terms` include, was no failure.
-  void count_release(std::uint64_t number, Terms terms);
-  void erase(std::uint64_t number);
-  void erase_if(const std::function<bool(std::uint64_t)>& is_gone);
-
- private:
-  void report_size();
-
-  ReturnCountMap counts_;
-  std::size_t reported_ = 0;  // entries that the memory gauge knows of
-};
+// The row of a message after a requeue, which `terms` include. `released`: it was no failure.
+SideRow requeue_row(const SideTables& tables, const Entry& entry, Terms terms, bool released,
+                    runtime::FeatureLevel level);
 
 }  // namespace ringtail::queue

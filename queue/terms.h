@@ -30,6 +30,8 @@ class Terms {
     if (returns() < kReturnsMax) ++bits_;
   }
 
+  void set_returns(std::uint16_t times) { bits_ = (bits_ & ~kReturnsMax) | times; }
+
   static constexpr std::uint64_t kReturnsMax = 0xFFFF;
   bool operator==(const Terms&) const = default;
 

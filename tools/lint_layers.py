@@ -51,12 +51,12 @@ LAYERS = [
 # For each layer what it may include: a path that ends in "/" stands for all below it that is not a
 # layer of its own, any other path for that one header.
 METADATA_READING = ["cluster/metadata/view.h", "cluster/metadata/records.h",
-                    "cluster/metadata/queue_options.h"]
+                    "cluster/metadata/queue_options.h", "cluster/metadata/queue_type.h"]
 QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.h",
-                    "queue/letters_codec.h", "queue/annotation_table.h",
+                    "queue/letters_codec.h", "queue/annotations.h",
                     "queue/dead_letters.h", "queue/queue_actor.h", "queue/queue_registry.h",
                     "queue/classic/queue_process.h",
-                    "queue/recovery.h", "queue/store/store_shard.h",
+                    "queue/recovery.h", "queue/store/store_shard.h", "queue/store/queue_store.h",
                     "queue/store/deleted/deleted_queues.h", "queue/store/backup_page.h",
                     "queue/flow_facts.h"]
 MAY_INCLUDE = {

@@ -55,7 +55,7 @@ runtime::Result<queue::MessageRef> restored_message(const BackupMessage& stored,
   }
   std::span<const std::uint8_t> body = stored.body;
   std::string record;
-  if (queue.is_mqtt_log()) {
+  if (queue.name.starts_with(cluster::metadata::kMqttLogPrefix)) {
     record = without_queue_numbers(runtime::as_text(body));
     body = runtime::as_bytes(record);
   }

@@ -6,7 +6,7 @@
 
 #include "broker/codec/amqp10/types.h"
 #include "broker/runtime/status.h"
-#include "queue/annotation_table.h"
+#include "queue/annotations.h"
 
 namespace ringtail::broker {
 

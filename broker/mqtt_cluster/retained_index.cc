@@ -8,6 +8,7 @@
 #include "broker/message/mqtt_message.h"
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/memory_gauge.h"
+#include "queue/classic/queue_process.h"
 #include "queue/queue_registry.h"
 
 namespace ringtail::broker {
@@ -49,7 +50,7 @@ RetainedIndex::~RetainedIndex() {
 }
 
 queue::QueueProcess* RetainedIndex::process() const {
-  return queues_.find(runtime::Qid{queue_.actor.value});
+  return queues_.find_process(runtime::Qid{queue_.actor.value});
 }
 
 void RetainedIndex::leave() { post(letter<queue::ChannelGone>()); }

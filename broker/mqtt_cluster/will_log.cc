@@ -182,13 +182,13 @@ void WillLog::watch_outbox(std::uint64_t until_count) {
 
 // Every will is persistent, and the store keeps it until it has left the outbox.
 std::uint64_t WillLog::outbox_count() const {
-  queue::QueueProcess* const queue = queues_.find(runtime::Qid{queue_.actor.value});
+  queue::ServedQueue* const queue = queues_.find(runtime::Qid{queue_.actor.value});
   if (queue == nullptr || queue->store() == nullptr) return 0;
   return queue->store()->persistent().messages - queue->stats().messages_persistent;
 }
 
 std::uint64_t WillLog::stored_bytes() const {
-  queue::QueueProcess* const queue = queues_.find(runtime::Qid{queue_.actor.value});
+  queue::ServedQueue* const queue = queues_.find(runtime::Qid{queue_.actor.value});
   if (queue == nullptr || queue->store() == nullptr) return 0;
   const auto stored = queue->store()->persistent();
   return stored.bytes + stored.messages * kWillOverheadBytes;

@@ -360,7 +360,8 @@ void QueueClient::finish_moves(Moves& moves) {
 // Sends the masters of these links what has been waiting for them.
 void QueueClient::attach(const std::vector<QueueLink*>& links) {
   // Such a queue takes publishes only from its consumer.
-  if (std::ranges::any_of(links, [](const QueueLink* link) { return link->record->is_mqtt_log(); }))
+  if (std::ranges::any_of(links,
+                          [](const QueueLink* link) { return link->record->single_writer(); }))
     owner_.resubscribe();
   for (QueueLink* link : links) {
     if (link->down || link->waiting()) continue;

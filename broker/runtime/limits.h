@@ -64,7 +64,10 @@ inline constexpr std::uint64_t kOutboxStallMs = 1000;
 // limit counts an overhead for each message.
 inline constexpr std::size_t kMessageAnnotationBytes = 16 * 1024;
 inline constexpr std::size_t kQueueAnnotationBytes = 16 * 1024 * 1024;
-inline constexpr std::size_t kAnnotationOverheadBytes = 128;
+// The delivery counts of a queue that are written to disk. Every journal file repeats them.
+inline constexpr std::size_t kStoredDeliveryCountBytes = std::size_t{16} * 1024 * 1024;
+// The memory of an annotation or a count beside its value.
+inline constexpr std::size_t kSideRowOverheadBytes = 128;
 // Deliveries a queue may have sent to one consumer that its connection has not yet written.
 inline constexpr std::uint64_t kDeliverWindowMessages = 16 * 1024;
 inline constexpr std::uint64_t kDeliverWindowBytes = 1024 * 1024;

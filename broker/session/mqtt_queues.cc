@@ -80,8 +80,7 @@ void MqttQueues::create(const Wanted& wanted, Written done) {
   record.arguments = arguments_for(wanted);
   if (!session_.require(refuse_new_queue(session_.declarer(), record))) return;
   const std::uint64_t replicas = services.config.mqtt.session_replicas;
-  if (wanted.stored && replicas > 1 &&
-      record.options.type != cluster::metadata::QueueType::kQuorum) {
+  if (wanted.stored && replicas > 1 && !record.type().replicates_by_default) {
     record.options.mirrors =
         cluster::metadata::Mirrors{cluster::metadata::MirrorMode::kExactly, replicas};
   }

@@ -215,7 +215,7 @@ std::unique_ptr<Bridge> BridgeRunner::make_static_shovel(
 std::unique_ptr<Bridge> BridgeRunner::make_link(const FederationLink& link) {
   if (link.queue == nullptr) return std::make_unique<FederatedExchange>(services_, link);
   return std::make_unique<FederatedQueue>(services_, link, [this, qid = link.queue->qid] {
-    queue::QueueProcess* const queue = shard_.queues().find(qid);
+    queue::ServedQueue* const queue = shard_.queues().find(qid);
     return queue != nullptr && queue->is_starved();
   });
 }

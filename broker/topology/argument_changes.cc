@@ -44,7 +44,7 @@ Refusal refuse_argument_name(const Declarer& who, const QueueRecord& queue, std:
     return refusal(fmt::format("only {} can", fmt::join(kChangeableArguments, ", ")));
   }
   if (name != kHaPolicyArgument && name != kHaPolicyParams) return std::nullopt;
-  if (queue.options.type == cluster::metadata::QueueType::kQuorum) {
+  if (queue.type().replicates_by_default) {
     return refusal("a quorum queue's replicas are changed with add_member and delete_member");
   }
   if (who.services.config.honor_ha_policy_argument) return std::nullopt;

@@ -101,7 +101,7 @@ void warn_of_queue(const QueueRecord& queue) {
   const auto warn = [&queue](Warning& warning) {
     log_once(warning, "queue", queue.vhost, queue.name);
   };
-  const bool quorum = queue.options.type == QueueType::kQuorum;
+  const bool quorum = queue.type().replicates_by_default;
   if (argument("x-consumer-timeout") && !queue.options.consumer_timeout_ms) warn(timeout_argument);
   if (const auto size = argument("x-quorum-target-group-size")) {
     if (!quorum || size->as_int().value_or(0) <= 0) warn(target_size_argument);

@@ -242,94 +242,51 @@ Detail nothing(Decoding&, const ValueView&) { return {}; }
 struct Argument {
   std::string_view name;
   Detail (*decode)(Decoding&, const ValueView&);
-  bool classic;  // queues of that type take it
-  bool quorum;
 };
 
 // In RabbitMQ's order of checks; what a type does not take comes last, in the order of the table.
 constexpr std::array<Argument, 25> kArguments = {{
-    {"x-expires", expires, true, true},
-    {"x-message-ttl", message_ttl, true, true},
-    {kHaPolicyArgument, ha_policy, true, true},
-    {"x-dead-letter-exchange", dead_letter_exchange, true, true},
-    {"x-dead-letter-routing-key", dead_letter_routing_key, true, true},
-    {"x-dead-letter-strategy", dead_letter_strategy, true, true},
-    {"x-max-length", max_length, true, true},
-    {"x-max-length-bytes", max_length_bytes, true, true},
-    {"x-max-priority", max_priority, true, false},
-    {"x-overflow", overflow, true, true},
-    {"x-queue-mode", queue_mode, true, false},
-    {"x-queue-master-locator", locator, true, false},
-    {"x-queue-version", queue_version, true, false},
-    {"x-single-active-consumer", single_active_consumer, true, true},
-    {kTypeArgument, queue_type, true, true},
-    {"x-delivery-limit", delivery_limit, true, true},
-    {"x-max-in-memory-length", max_in_memory, false, true},
-    {"x-max-in-memory-bytes", max_in_memory, false, true},
-    {"x-quorum-initial-group-size", initial_group_size, false, true},
-    {"x-queue-leader-locator", locator, true, true},
-    {"x-consumer-timeout", consumer_timeout, true, true},
-    {"x-ha-min-in-sync", min_in_sync, true, true},
-    {"x-max-age", nothing, false, false},
-    {"x-stream-max-segment-size-bytes", nothing, false, false},
-    {"x-initial-cluster-size", nothing, false, false},
+    {"x-expires", expires},
+    {"x-message-ttl", message_ttl},
+    {kHaPolicyArgument, ha_policy},
+    {"x-dead-letter-exchange", dead_letter_exchange},
+    {"x-dead-letter-routing-key", dead_letter_routing_key},
+    {"x-dead-letter-strategy", dead_letter_strategy},
+    {"x-max-length", max_length},
+    {"x-max-length-bytes", max_length_bytes},
+    {"x-max-priority", max_priority},
+    {"x-overflow", overflow},
+    {"x-queue-mode", queue_mode},
+    {"x-queue-master-locator", locator},
+    {"x-queue-version", queue_version},
+    {"x-single-active-consumer", single_active_consumer},
+    {kTypeArgument, queue_type},
+    {"x-delivery-limit", delivery_limit},
+    {"x-max-in-memory-length", max_in_memory},
+    {"x-max-in-memory-bytes", max_in_memory},
+    {"x-quorum-initial-group-size", initial_group_size},
+    {"x-queue-leader-locator", locator},
+    {"x-consumer-timeout", consumer_timeout},
+    {"x-ha-min-in-sync", min_in_sync},
+    {"x-max-age", nothing},
+    {"x-stream-max-segment-size-bytes", nothing},
+    {"x-initial-cluster-size", nothing},
 }};
 
-// x-ha-policy, which RabbitMQ 3 has forgotten, is compared because the mirrors honour it, with its
-// list of nodes, which the releases that had it did not compare.
-constexpr std::array<std::string_view, 16> kComparedOfClassic = {"x-expires",
-                                                                 "x-message-ttl",
-                                                                 "x-dead-letter-exchange",
-                                                                 "x-dead-letter-routing-key",
-                                                                 "x-max-length",
-                                                                 "x-max-length-bytes",
-                                                                 "x-max-priority",
-                                                                 "x-overflow",
-                                                                 "x-queue-mode",
-                                                                 "x-queue-version",
-                                                                 "x-single-active-consumer",
-                                                                 "x-queue-type",
-                                                                 kHaPolicyArgument,
-                                                                 kHaPolicyParams,
-                                                                 "x-ha-min-in-sync",
-                                                                 "x-queue-master-locator"};
-constexpr std::array<std::string_view, 18> kComparedOfQuorum = {"x-expires",
-                                                                "x-message-ttl",
-                                                                "x-dead-letter-exchange",
-                                                                "x-dead-letter-routing-key",
-                                                                "x-dead-letter-strategy",
-                                                                "x-max-length",
-                                                                "x-max-length-bytes",
-                                                                "x-max-in-memory-length",
-                                                                "x-max-in-memory-bytes",
-                                                                "x-overflow",
-                                                                "x-single-active-consumer",
-                                                                "x-queue-type",
-                                                                "x-quorum-initial-group-size",
-                                                                "x-delivery-limit",
-                                                                kHaPolicyArgument,
-                                                                kHaPolicyParams,
-                                                                "x-ha-min-in-sync",
-                                                                "x-queue-leader-locator"};
-
-// As RabbitMQ's texts call the types.
-const char* module_of(QueueType type) {
-  return type == QueueType::kQuorum ? "rabbit_quorum_queue" : "rabbit_classic_queue";
-}
-
 AmqpError not_for_type(std::string_view argument, const std::string& resource, QueueType type) {
-  return amqp::precondition_failed(
-      fmt::format("invalid arg '{}' for {} of queue type {}", argument, resource, module_of(type)));
+  return amqp::precondition_failed(fmt::format("invalid arg '{}' for {} of queue type {}", argument,
+                                               resource, type_info(type).module));
 }
 
 QueueType type_of(std::span<const std::uint8_t> arguments) {
   const auto value = amqp::find_in_table(arguments, kTypeArgument);
-  const bool quorum = value && value->as_text() == std::string_view("quorum");
-  return quorum ? QueueType::kQuorum : QueueType::kClassic;
+  const auto* const known =
+      cluster::metadata::find_queue_type(value ? value->as_text().value_or("") : "");
+  return known == nullptr ? QueueType::kClassic : known->type;
 }
 
 bool taken_by(const Argument& argument, QueueType type) {
-  return type == QueueType::kQuorum ? argument.quorum : argument.classic;
+  return std::ranges::count(type_info(type).refused_arguments, argument.name) == 0;
 }
 
 }  // namespace
@@ -369,8 +326,7 @@ bool decode_queue_arguments(std::span<const std::uint8_t> arguments,
 }
 
 std::span<const std::string_view> compared_queue_arguments(QueueType type) {
-  if (type == QueueType::kQuorum) return kComparedOfQuorum;
-  return kComparedOfClassic;
+  return type_info(type).compared_arguments;
 }
 
 void settle_queue_type(const VhostRecord* vhost, const QueueRecord* current, QueueRecord& wanted,
@@ -388,7 +344,7 @@ void settle_queue_type(const VhostRecord* vhost, const QueueRecord* current, Que
   if (!named && !usual.empty()) {
     std::string type;
     if (current != nullptr) {
-      if (current->options.type == QueueType::kQuorum) type = "quorum";
+      type = current->type().name;
     } else if (wanted.durable && !wanted.exclusive() && !wanted.auto_delete) {
       type = usual;
     }
@@ -398,13 +354,14 @@ void settle_queue_type(const VhostRecord* vhost, const QueueRecord* current, Que
       wanted.arguments = table.encode();
     }
   }
-  if (type_of(runtime::as_bytes(wanted.arguments)) == QueueType::kQuorum && !wanted.exclusive()) {
+  if (type_info(type_of(runtime::as_bytes(wanted.arguments))).replicates_by_default &&
+      !wanted.exclusive()) {
     wanted.durable = true;
   }
 }
 
 void settle_group_size(QueueRecord& wanted, std::uint32_t configured) {
-  if (wanted.options.type != QueueType::kQuorum) return;
+  if (!wanted.type().replicates_by_default) return;
   std::uint32_t& size = wanted.options.group_size;
   if (size == 0) size = configured;
   const auto argument =

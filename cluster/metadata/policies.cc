@@ -56,49 +56,23 @@ bool applies_to(PolicyTarget target, const PolicySubject& subject) {
     case PolicyTarget::kExchanges:
       return subject.exchange;
     case PolicyTarget::kClassicQueues:
-      return !subject.exchange && subject.type == QueueType::kClassic;
     case PolicyTarget::kQuorumQueues:
-      return !subject.exchange && subject.type == QueueType::kQuorum;
     case PolicyTarget::kStreams:
-      return false;
+      return !subject.exchange && type_info(subject.type).policy_target == target;
   }
   return false;
 }
-
-// Keys that a type of queue does not know: a policy with one of them is not for such queues, all of
-// it; the next one is (RabbitMQ 3.10.8, unsupported_policies of a queue type's capabilities).
-constexpr std::array<std::string_view, 8> kNotOfClassic = {"delivery-limit",
-                                                           "dead-letter-strategy",
-                                                           "max-in-memory-length",
-                                                           "max-in-memory-bytes",
-                                                           "queue-leader-locator",
-                                                           "initial-cluster-size",
-                                                           "max-age",
-                                                           "stream-max-segment-size-bytes"};
-constexpr std::array<std::string_view, 12> kNotOfQuorum = {"max-priority",
-                                                           "queue-mode",
-                                                           "single-active-consumer",
-                                                           "ha-mode",
-                                                           "ha-params",
-                                                           "ha-sync-mode",
-                                                           "ha-promote-on-shutdown",
-                                                           "ha-promote-on-failure",
-                                                           "queue-master-locator",
-                                                           "initial-cluster-size",
-                                                           "max-age",
-                                                           "stream-max-segment-size-bytes"};
 
 // `despite`: a key that does not count.
 bool suits(const PolicyRecord& policy, const PolicySubject& subject, std::string_view despite) {
   if (subject.exchange) return true;
   const PolicyDefinition& definition = policy.definition;
   // RabbitMQ skips users' policies with this key too, but earlier releases have applied those.
-  if (policy.of_operator && subject.type == QueueType::kClassic &&
+  if (policy.of_operator && !type_info(subject.type).replicates_by_default &&
       definition.contains("target-group-size")) {
     return false;
   }
-  std::span<const std::string_view> unknown = kNotOfClassic;
-  if (subject.type == QueueType::kQuorum) unknown = kNotOfQuorum;
+  const std::span<const std::string_view> unknown = type_info(subject.type).unknown_policy_keys;
   return std::none_of(unknown.begin(), unknown.end(), [&](std::string_view key) {
     return key != despite && definition.contains(key);
   });

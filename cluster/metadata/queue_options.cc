@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/metadata/records.h"
+
 namespace ringtail::cluster::metadata {
 
 std::optional<std::uint64_t> EffectivePolicy::number(std::string_view key) const {
@@ -54,7 +56,8 @@ std::optional<Mirrors> mirrors_of(const EffectivePolicy& policy) {
 std::optional<Mirrors> wanted_mirrors(const QueueOptions& arguments,
                                       const EffectivePolicy* policy) {
   if (arguments.mirrors && !arguments.mirrors->is_default()) return *arguments.mirrors;
-  if (arguments.type == QueueType::kQuorum) return Mirrors{.mode = MirrorMode::kMajority};
+  if (type_info(arguments.type).replicates_by_default)
+    return Mirrors{.mode = MirrorMode::kMajority};
   std::optional<Mirrors> wanted = policy == nullptr ? std::nullopt : mirrors_of(*policy);
   if (!wanted && arguments.mirrors) wanted = *arguments.mirrors;
   return wanted;
@@ -96,6 +99,28 @@ QueueOptions merged(const QueueOptions& arguments, const EffectivePolicy* policy
     }
   }
   return options;
+}
+
+QueueOptions options_in_force(const QueueRecord& record) {
+  QueueOptions asked = merged(record.options, record.policy.get());
+  QueueOptions internal;
+  if (record.delays) {
+    // Only limits apply, and they refuse: what it has accepted is delivered when it is due.
+    internal.max_length = asked.max_length;
+    internal.max_length_bytes = asked.max_length_bytes;
+    internal.overflow = Overflow::kRejectPublish;
+    internal.dead_letter_exchange = std::string(record.delayed_exchange());
+    return internal;
+  }
+  if (record.holds_mqtt_state()) {
+    // No policy may drop MQTT state or change where it goes.
+    internal.expires_ms = record.options.expires_ms;
+    if (record.name != kRetainedQueue) internal.dead_letter_exchange = std::string();
+    return internal;
+  }
+  asked.mirrors.reset();
+  asked.min_in_sync.reset();
+  return asked;
 }
 
 }  // namespace ringtail::cluster::metadata

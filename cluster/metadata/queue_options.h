@@ -14,13 +14,12 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/metadata/queue_type.h"
 #include "cluster/metadata/rare.h"
 
 namespace ringtail::cluster::metadata {
 
 enum class Overflow : std::uint8_t { kDropHead, kRejectPublish, kRejectPublishDlx };
-// kQuorum is a client's wish for a queue that is safe: durable and mirrored on a majority.
-enum class QueueType : std::uint8_t { kClassic, kQuorum };
 
 // kMajority: of the nodes of the cluster, whether they are up or not.
 enum class MirrorMode : std::uint8_t { kAll, kExactly, kNodes, kMajority };

@@ -13,6 +13,7 @@
 
 #include "broker/runtime/feature_level.h"
 #include "broker/runtime/ids.h"
+#include "broker/runtime/message_format.h"
 #include "cluster/metadata/queue_options.h"
 
 namespace ringtail::cluster::metadata {
@@ -115,15 +116,6 @@ struct TopicPermissionRecord {
   std::string exchange = {};
   std::string write = {};
   std::string read = {};
-};
-
-enum class PolicyTarget : std::uint8_t {
-  kAll,
-  kQueues,
-  kExchanges,
-  kClassicQueues,
-  kQuorumQueues,
-  kStreams,  // from runtime::kLossProtectionLevel on
 };
 
 struct PolicyRecord {
@@ -351,7 +343,21 @@ struct QueueRecord {
     return std::string_view(name).substr(kDelayedPrefix.size());
   }
   bool holds_mqtt_state() const { return name.starts_with(kMqttStatePrefix); }
-  bool is_mqtt_log() const { return name.starts_with(kMqttLogPrefix); }
+  const QueueTypeInfo& type() const { return type_info(options.type); }
+
+  // --- what the queue layer must know of the queues that protocols use for themselves ---
+  // It accepts publishes only from the channel of its exclusive consumer.
+  bool single_writer() const { return name.starts_with(kMqttLogPrefix); }
+  // Before it expires, it sends its messages on as dead letters.
+  bool dead_letter_on_expiry() const { return holds_mqtt_state(); }
+  // Whether an operator may restore its messages after it was deleted.
+  bool restorable() const { return durable && !exclusive() && !holds_mqtt_state(); }
+  // No length limit refuses such a message from another queue, because its publisher already has
+  // the acknowledgement.
+  bool exempts_forwarded(runtime::MessageFormat format) const {
+    return format == runtime::MessageFormat::kMqtt && name.starts_with(kMqttSubscriptionPrefix);
+  }
+
   // The broker has declared it for itself.
   bool internal() const { return delays || holds_mqtt_state(); }
   std::uint64_t epoch() const { return view == nullptr ? 0 : view->epoch; }
@@ -363,6 +369,10 @@ struct QueueRecord {
   }
   runtime::Address address() const { return {home, shard, runtime::ActorId{qid.value}}; }
 };
+
+// The options by which a queue treats its messages: its arguments and policies, without those
+// about replicas, and without those that may not affect an internal queue.
+QueueOptions options_in_force(const QueueRecord& record);
 
 // Why a queue was deleted. The values are stored.
 enum class DeletionCause : std::uint8_t {

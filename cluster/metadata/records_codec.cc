@@ -384,7 +384,7 @@ QueueRecord decode(const wire::Queue& from) {
   to.exclusive_owner = from.exclusive_owner();
   to.arguments = from.arguments();
   QueueOptions& options = to.options;
-  options.type = enum_of(from.type(), QueueType::kQuorum);
+  options.type = enum_of(from.type(), kLastQueueType);
   if (from.has_message_ttl_ms()) options.message_ttl_ms = from.message_ttl_ms();
   if (from.has_expires_ms()) options.expires_ms = from.expires_ms();
   if (from.has_max_length()) options.max_length = from.max_length();

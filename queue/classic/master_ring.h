@@ -5,9 +5,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "queue/annotation_table.h"
 #include "queue/outbox_marks.h"
-#include "queue/return_counts.h"
+#include "queue/side_tables.h"
 #include "queue/store/segment_table.h"
 
 namespace ringtail::queue {
@@ -18,15 +17,13 @@ class MasterRing {
   virtual void removed(const store::CountedMessage& message) = 0;
   // All messages up to `up_to` have left but these, in no order.
   virtual void purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) = 0;
-  // The message was handed out and came back, so often by now; told where consumers see that.
-  virtual void returned(std::uint64_t number, ReturnCount count) = 0;
-  // A consumer has changed the annotations of a message.
-  virtual void annotated(const Annotated& annotated) = 0;
+  // A row of the side tables has changed.
+  virtual void row_written(const SideRow& row) = 0;
   // Messages are on their way to other queues. False: nobody else has them; true:
-  // QueueProcess::outbox_is_safe() when all know.
+  // MasterPort::release_run() when all know.
   virtual bool note_outbox(const OutboxRun& run) = 0;
   // Whether all slaves know that messages up to this number may have been delivered. False:
-  // QueueProcess::may_go_on() when they do.
+  // MasterPort::resume() when they do.
   virtual bool may_deliver(std::uint64_t number) = 0;
   // While copies are brought what is older: how many messages the one has that has the fewest.
   virtual std::uint64_t synced_messages() const = 0;

@@ -67,7 +67,7 @@ class Outbox;
 // news; outlives the queues.
 class Outboxes {
  public:
-  // `holds_lease`: as MirrorServices has it.
+  // `holds_lease`: as ReplicaServices has it.
   Outboxes(runtime::Shard& shard, const cluster::metadata::View& view, DeadLetterRouter& router,
            std::function<bool()> holds_lease = {})
       : shard_(shard), view_(view), router_(router), holds_lease_(std::move(holds_lease)) {}
@@ -89,7 +89,9 @@ class Outboxes {
   DeathCounts& deaths(const cluster::metadata::QueueRecord& queue) {
     return deaths_[static_cast<std::size_t>(queue.options.type)];
   }
-  const std::array<DeathCounts, 2>& deaths() const { return deaths_; }
+  const std::array<DeathCounts, cluster::metadata::kQueueTypeCount>& deaths() const {
+    return deaths_;
+  }
 
   bool full() const { return bytes_ >= runtime::kOutboxesBytes; }
 
@@ -101,7 +103,7 @@ class Outboxes {
   DeadLetterRouter& router_;
   const std::function<bool()> holds_lease_;
   DeadLetter letter_;
-  std::array<DeathCounts, 2> deaths_;
+  std::array<DeathCounts, cluster::metadata::kQueueTypeCount> deaths_;
   std::map<runtime::Qid, Outbox*> all_;                             // by their queues
   std::map<std::pair<runtime::Qid, runtime::Qid>, Outbox*> lines_;  // by target and queue
   std::set<runtime::NodeId> down_;

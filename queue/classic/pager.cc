@@ -83,7 +83,7 @@ bool Pager::release_bodies(std::uint64_t allowance, Position keep_up_to) {
       written > released_up_to_ || releasable_bytes() > unreleased_bytes_ + allowance / 4;
   if (releases) {
     unacked_.release_bodies(written);
-    state_.release_bodies(keep_up_to, written);
+    state_.returned().release_bodies(keep_up_to, written);
     released_up_to_ = written;
     unreleased_bytes_ = releasable_bytes();
   }

@@ -18,7 +18,7 @@ namespace ringtail::queue {
 // What a queue reports to the budget. `store` is null if it has none.
 inline std::uint64_t budgeted_bytes(const QueueState& state, const Unacked& unacked,
                                     const store::QueueStore* store) {
-  return state.waiting_bytes() + state.releasable_bytes() + unacked.releasable_bytes() +
+  return state.waiting_bytes() + state.returned().releasable_bytes() + unacked.releasable_bytes() +
          (store == nullptr ? 0 : store->loading_bytes());
 }
 
@@ -49,7 +49,7 @@ class Pager {
   bool page_out_tail(std::uint8_t lane, HeadLimit keep, bool urgent);
   void page_head(std::uint8_t lane, HeadLimit keep, bool over_allowance, const Demand& demand);
   std::uint64_t releasable_bytes() const {
-    return state_.releasable_bytes() + unacked_.releasable_bytes();
+    return state_.returned().releasable_bytes() + unacked_.releasable_bytes();
   }
 
   const store::StoreOptions& options_;

@@ -16,15 +16,13 @@ inline std::uint8_t priority_level(const cluster::metadata::QueueOptions& option
   constexpr std::uint8_t kHighestNormalPriority = 4;
   if (!message.traits().has_priority) return 0;
   const std::uint8_t priority = message.traits().priority;
-  if (options.type == cluster::metadata::QueueType::kQuorum && priority <= kHighestNormalPriority)
-    return 0;
+  if (priority <= kHighestNormalPriority && type_info(options.type).has_two_priorities) return 0;
   return std::min(priority, options.max_priority);
 }
 
 inline Ordering ordering_of(const cluster::metadata::QueueRecord& record) {
   if (record.delays) return Ordering::kByTime;
-  return record.options.type == cluster::metadata::QueueType::kQuorum ? Ordering::kWeighted
-                                                                      : Ordering::kStrict;
+  return record.type().has_two_priorities ? Ordering::kWeighted : Ordering::kStrict;
 }
 
 }  // namespace ringtail::queue

@@ -1,795 +1,522 @@
 #include "queue/classic/queue_process.h"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "broker/runtime/log/log.h"
 #include "broker/runtime/stray_letter.h"
 #include "queue/classic/browser.h"
-#include "queue/classic/priorities.h"
+#include "queue/classic/enqueue.h"
+#include "queue/classic/unused_timer.h"
 #include "queue/delivery/holders.h"
+#include "queue/requests.h"
 
 namespace ringtail::queue {
 
 using cluster::metadata::DeletionCause;
 using runtime::LetterPtr;
+using runtime::Status;
 
 namespace {
 
-// An answer to a request, with the request's number.
-template <typename AnswerLetter, typename Request>
-std::unique_ptr<AnswerLetter> reply_to(const Request& request) {
-  auto reply = std::make_unique<AnswerLetter>(request.qid);
-  reply->request = request.request;
-  return reply;
+Status check_lanes(const store::QueueStore::Restored& restored, std::size_t lanes) {
+  std::uint8_t highest = 0;
+  for (const auto& [lane, found] : restored.lanes) {
+    if (found.count > 0) highest = std::max(highest, lane);
+  }
+  for (const store::StoredMessage& one : restored.messages) {
+    highest = std::max(highest, store::lane_of(one.position));
+  }
+  if (highest < lanes) return {};
+  return {runtime::Code::kCorrupt, "its files hold messages of priority level " +
+                                       std::to_string(highest) + ", but it has only " +
+                                       std::to_string(lanes) + " levels"};
 }
 
-// As in RabbitMQ, a quorum queue reports delivery counts even without a limit.
-bool counts_returns(const Rules* rules) {
-  return rules != nullptr && (rules->options.delivery_limit ||
-                              rules->options.type == cluster::metadata::QueueType::kQuorum);
+// Sets the flags and the expiry as a delivery would. False: the message is a dead letter.
+bool describe_browsed(const QueueParts& queue, BrowsedMessage& message, Terms terms) {
+  if (queue.dead_letters.has(message.position)) return false;
+  message.redelivered =
+      message.redelivered || queue.dispatcher.was_delivered_elsewhere(message.position);
+  message.delivery_count = queue.dispatcher.reported_count(message.position, terms).times;
+  if (terms.expires()) {
+    const std::uint64_t at_ms = terms.expires_at_ms();
+    message.expires_in_ms = at_ms - std::min(at_ms, queue.core.now_ms());
+  }
+  return true;
 }
 
 }  // namespace
 
-QueueProcess::QueueProcess(runtime::Shard& shard,
-                           std::shared_ptr<const cluster::metadata::QueueRecord> record,
-                           Removals& removals, Discard& discard, Outboxes& outboxes,
-                           store::StoreShard* stores, MasterRing* ring)
-    : shard_(shard),
-      record_(std::move(record)),
-      qid_(record_->qid),
-      address_{shard.node(), shard.id(), runtime::ActorId{qid_.value}},
-      removals_(removals),
-      discard_(discard),
-      outboxes_(outboxes),
-      stores_(stores),
-      ring_(ring),
-      keeps_(stores != nullptr && record_->durable && !record_->exclusive()),
-      held_(stores != nullptr && stores->starting()),
-      state_(record_->options.max_priority, ordering_of(*record_)),
-      consumers_(record_->options.single_active_consumer,
-                 record_->options.type == cluster::metadata::QueueType::kQuorum),
-      rates_(now_ms()) {
-  if (ring_ == nullptr) shard_.add(address_.actor, *this);
+QueueProcess::QueueProcess(const QueueServices& services, QueueRecordPtr record, MasterRing* ring)
+    : parts_(services, std::move(record), ring, *this, *this, *this) {
+  if (ring == nullptr) services.shard.add(parts_.core.address.actor, *this);
   apply_options();
 }
 
 QueueProcess::~QueueProcess() {
-  if (going_) removals_.process_ended(qid_);
-  if (stores_ != nullptr) stores_->memory().report(*this, 0, false);
-  reader_.reset();
-  outbox_reader_.reset();
-  released_.reset();
-  browser_.reset();
-  store_.reset();
-  if (ring_ == nullptr) shard_.remove(address_.actor);
-  empty_out();
+  QueueCore& core = parts_.core;
+  if (core.going) core.services.removals.process_ended(core.qid);
+  stop_browsing();
+  parts_.dead_letters.stop_reading();
+  parts_.backing.close();
+  if (core.ring == nullptr) core.shard.remove(core.address.actor);
+  parts_.dispatcher.take_unacked();
 }
+
+// --- requests -----------------------------------------------------------------------------------
 
 void QueueProcess::receive(LetterPtr letter) noexcept {
   owner_.check();
   if (letter->kind >= runtime::kRingLetters) return;  // it had mirrors, which do not know yet
   // Other nodes do not wait for this one's start, and numbers go on where they ended.
-  if (held_) return early_.push_back(std::move(letter));
+  if (parts_.core.held) return deferred_.push_back(std::move(letter));
   // Where there are no messages nothing happens to them. Who asks in vain uses the queue, too.
-  if (letter->kind == kPublish || letter->kind == kGet || state_.ready() + unacked_.count() > 0) {
-    look_at_rates();
+  if (letter->kind == kPublish || letter->kind == kGet || parts_.meter.messages() > 0) {
+    parts_.meter.sample();
   }
-  using runtime::letter_cast;
-  switch (static_cast<QueueLetterKind>(letter->kind)) {
-    case kPublish:
-      return on_publish(letter_cast<Publish>(*letter));
-    case kConsume:
-      return on_consume(letter_cast<Consume>(*letter));
-    case kCancel:
-      return on_cancel(letter_cast<Cancel>(*letter));
-    case kGet:
-      return on_get(letter_cast<Get>(*letter));
-    case kTake:
-      return on_take(letter_cast<Take>(*letter));
-    case kBrowse:
-      return on_browse(letter_cast<Browse>(*letter));
-    case kAck:
-      return on_ack(letter_cast<Ack>(*letter));
-    case kRequeue:
-      return on_requeue(letter_cast<Requeue>(*letter));
-    case kAnnotate:
-      return on_annotate(letter_cast<Annotate>(*letter));
-    case kCredit:
-      return on_credit(letter_cast<Credit>(*letter));
-    case kPurge:
-      // It spares dead letters, and has to know them.
-      if (outbox_is_incomplete()) return early_.push_back(std::move(letter));
-      return on_purge(letter_cast<Purge>(*letter));
-    case kInspect:
-      return on_inspect(letter_cast<Inspect>(*letter));
-    case kDelete:
-      return on_delete(letter_cast<Delete>(*letter));
-    case kChannelGone:
-      return on_channel_gone(letter_cast<ChannelGone>(*letter));
-    case kSettled:
-    case kConsumeOk:
-    case kCancelOk:
-    case kDeliver:
-    case kGetResult:
-    case kPurged:
-    case kInspected:
-    case kDeleteResult:
-    case kCancelled:
-    case kResumed:
-    case kChannelForgotten:
-    case kBrowsed:
-    case kTaken:
-      break;
+  // A purge spares dead letters, and has to know them.
+  if (letter->kind == kPurge && parts_.dead_letters.is_incomplete()) {
+    return deferred_.push_back(std::move(letter));
   }
-  runtime::report_stray(*letter, shard_.node(), "a queue");
-}
-
-// --- publishing and delivering ----------------------------------------------------------------
-
-bool QueueProcess::is_fenced(const runtime::Address& channel) const {
-  const Consumer* const owner = consumers_.exclusive();
-  return record_->is_mqtt_log() && (owner == nullptr || owner->link().address != channel);
-}
-
-void QueueProcess::on_publish(Publish& letter) {
-  if (letter.waits && ring_ == nullptr && hold_back(letter, mark_of(letter.source), 0, 0)) return;
-  ChannelLink& link = links_.find_or_add(letter.from);
-  const std::uint64_t from = letter.first_number;
-  const std::uint64_t up_to = from + letter.messages.size() - 1;
-  const bool fenced = !letter.is_from_backup() && is_fenced(letter.from);
-  for (std::uint64_t number = from; fenced && number <= up_to; ++number)
-    link.rejected.push_back(number);
-  if (fenced || (letter.source != Qid{} && drop_repeats(letter)) ||
-      (keeps_ && refuses_for_damage(letter, link))) {
-    settle_publishes(link, from, up_to);
-    return;
-  }
-  counts_[MessageEvent::kPublish] += letter.messages.size();
-  std::size_t done = 0;
-  if (plain_) {
-    if (!keeps_) {
-      done = publish_plain(letter.messages);
-    } else if (letter.source == Qid{}) {
-      done = publish_kept(letter.messages);
-    }
-  }
-  if (done < letter.messages.size()) [[unlikely]]
-    publish_by_rules(letter, link, done);
-  settle_publishes(link, from, up_to);
-}
-
-std::size_t QueueProcess::publish_plain(std::vector<MessageRef>& messages) {
-  const auto expires = [](const MessageRef& message) {
-    return message->traits().expiration_ms != kNoExpiration;
-  };
-  auto message = messages.begin();
-  if (state_.ready() == 0) {
-    // Nobody is overtaken: what a consumer can take now need not be queued first.
-    for (; message != messages.end() && !expires(*message); ++message) {
-      Consumer* consumer = consumers_.next();
-      if (consumer == nullptr) break;
-      deliver(*consumer, state_.pass(std::move(*message)), Terms(), false);
-    }
-  }
-  for (; message != messages.end() && !expires(*message); ++message) {
-    state_.push(std::move(*message));
-  }
-  return static_cast<std::size_t>(message - messages.begin());
-}
-
-void QueueProcess::dispatch() {
-  if (going_ || held_ || !drop_by_rules()) return;
-  while (state_.can_take()) {
-    Consumer* consumer = consumers_.next();
-    if (consumer == nullptr || !ready_to_hand_out()) return;
-    Terms terms;
-    Entry entry = take_first(terms);
-    deliver(*consumer, std::move(entry), terms, true);
-    if (state_.ready_expiring() != 0 && !expire_head()) return;
-  }
-}
-
-Entry QueueProcess::take_first(Terms& terms) {
-  Entry entry = state_.take(terms);
-  if (store::number_of(entry.position()) <= redelivered_up_to_) entry.mark_redelivered();
-  if (rules_ != nullptr && !rules_->returns.empty()) [[unlikely]]
-    rules_->returns.hand_out(store::number_of(entry.position()), terms);
-  return entry;
-}
-
-void QueueProcess::deliver(Consumer& consumer, Entry entry, Terms terms, bool kept) {
-  ChannelLink& link = consumer.link();
-  MessageRef changed;
-  if (!annotations_.empty()) [[unlikely]]
-    changed = annotated(entry.message(), entry.position());
-  consumers_.sent(consumer, (changed ? changed : entry.message())->footprint());
-  count_delivery(consumer.no_ack() ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver, entry);
-  order_.sent_to(consumer, entry.position());
-  Delivery& delivery = links_.add_delivery(link);
-  delivery.consumer = consumer.id();
-  delivery.redelivered = entry.redelivered();
-  if (consumer.numbered()) delivery.number = store::number_of(entry.position());
-  if (terms.returns() != 0) {
-    const ReturnCount count = return_count(entry.position(), terms);
-    delivery.delivery_count = count.times;
-    delivery.released_count = count.released;
-  }
-  if (consumer.no_ack()) {
-    progress_ms_ = link.sent_ms;
-    if (kept) {
-      gone(entry, terms);
-    } else if (ring_ != nullptr) [[unlikely]] {
-      gone_from_ring(entry, terms);
-    }
-    delivery.message = entry.take_message();
-  } else {
-    delivery.message = entry.message();
-    delivery.token = unacked_.hold(std::move(entry), terms, link, &consumer);
-  }
-  if (changed) [[unlikely]]
-    delivery.message = std::move(changed);
-}
-
-void QueueProcess::count_delivery(MessageEvent event, const Entry& entry) {
-  ++counts_[event];
-  if (entry.redelivered()) ++counts_[MessageEvent::kRedeliver];
-}
-
-runtime::Rates<kQueueEvents + 2>::Totals QueueProcess::rated() const {
-  runtime::Rates<kQueueEvents + 2>::Totals totals;
-  const auto depth = std::copy(counts_.all.begin(), counts_.all.end(), totals.begin());
-  depth[0] = state_.ready();
-  depth[1] = unacked_.count();
-  return totals;
-}
-
-ReturnCount QueueProcess::return_count(Position position, Terms terms) const {
-  if (!counts_returns(rules_.get())) return {};
-  return rules_->returns.of(store::number_of(position), terms);
-}
-
-std::uint64_t QueueProcess::consumer_timeout() const {
-  return rules_ == nullptr ? 0 : rules_->options.consumer_timeout_ms.value_or(0);
-}
-
-void QueueProcess::on_get(const Get& letter) {
-  give_or_wait({letter.from, letter.request, letter.no_ack});
-}
-
-void QueueProcess::on_take(const Take& letter) {
-  give_or_wait({letter.from, letter.request, false, std::max(letter.count, 1U),
-                letter.up_to == 0 ? last_number() : letter.up_to});
-}
-
-void QueueProcess::give_or_wait(const WaitingGet& get) {
-  watch_use();
-  if (going_ || is_unreadable() || (drop_by_rules() && ready_to_hand_out()) || is_stopped()) {
-    give(get);
-  } else {
-    waiting_gets_.push_back(get);
-    shard_.flush_batches_at_turn_end(*this);  // to read it
-  }
-}
-
-void QueueProcess::serve_gets() {
-  std::size_t served = 0;
-  while (served < waiting_gets_.size() && !going_ && !held_ &&
-         ((drop_by_rules() && ready_to_hand_out()) || is_stopped())) {
-    give(WaitingGet(waiting_gets_[served++]));
-  }
-  waiting_gets_.erase(waiting_gets_.begin(),
-                      waiting_gets_.begin() + static_cast<std::ptrdiff_t>(served));
-}
-
-void QueueProcess::refuse_gets() {
-  for (const WaitingGet& get : std::exchange(waiting_gets_, {})) give(get);
-  if (browser_ != nullptr) browser_->refuse_all(going_ ? Answer::kNotFound : Answer::kDamaged);
-}
-
-void QueueProcess::give(const WaitingGet& get) {
-  if (get.batch != 0) return give_batch(get);
-  auto result = std::make_unique<GetResult>(qid_);
-  result->request = get.request;
-  if (going_) {
-    result->answer = Answer::kNotFound;
-  } else if (is_unreadable()) {
-    result->answer = Answer::kDamaged;
-  } else if (state_.ready() > 0 && !is_stopped()) {
-    Terms terms;
-    Entry entry = take_first(terms);
-    // What has expired behind it is not left.
-    if (state_.ready_expiring() != 0) expire_head();
-    count_delivery(get.no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet, entry);
-    order_.sent_to_get(entry.position());
-    result->redelivered = entry.redelivered();
-    result->delivery_count = return_count(entry.position(), terms).times;
-    result->message = annotated(entry.message(), entry.position());
-    result->messages_ready = state_.ready();
-    result->consumer_timeout_ms = consumer_timeout();
-    if (get.no_ack) {
-      progress_ms_ = now_ms();
-      gone(entry, terms);
+  if (letter->kind == kGet || letter->kind == kTake) note_use();
+  const bool is_request = with_request_kind(letter->kind, [&](auto kind) {
+    using Request = typename decltype(kind)::Request;
+    auto& request = runtime::letter_cast<Request>(*letter);
+    if constexpr (std::is_same_v<Request, Publish>) {
+      publish(parts_, request);
     } else {
-      ChannelLink& link = links_.find_or_add(get.from);
-      link.sent_ms = now_ms();
-      result->token = unacked_.hold(std::move(entry), terms, link, nullptr);
+      this->handle(std::as_const(request));
     }
+  });
+  if (!is_request) runtime::report_stray(*letter, parts_.core.shard.node(), "a queue");
+}
+
+void QueueProcess::receive_deferred() {
+  if (parts_.core.held) return;
+  for (LetterPtr& letter : std::exchange(deferred_, {})) receive(std::move(letter));
+}
+
+void QueueProcess::handle(const Cancel& letter) {
+  QueueCore& core = parts_.core;
+  if (parts_.dispatcher.cancel(letter)) consumer_left();
+  if (core.going) {
+    // After cancel-ok of its last consumer an auto-delete queue is gone for everybody.
+    core.services.removals.owe(core.qid, letter.from, reply_to<CancelOk>(letter));
   } else {
-    ++counts_[MessageEvent::kGetEmpty];
+    core.links.reply(letter.from, reply_to<CancelOk>(letter));
   }
-  if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // to read ahead, or page out
-  links_.reply(get.from, std::move(result));
+  parts_.dispatcher.dispatch();  // another one may be the single active consumer now
 }
 
-void QueueProcess::give_batch(const WaitingGet& take) {
-  auto result = std::make_unique<Taken>(qid_);
-  result->request = take.request;
-  result->up_to = take.up_to;
-  result->messages_ready = state_.ready();
-  if (going_) {
-    result->answer = Answer::kNotFound;
-  } else if (is_unreadable()) {
-    result->answer = Answer::kDamaged;
-  } else if (is_stopped()) {
-    result->answer = Answer::kUnavailable;
-  } else {
-    fill_batch(take, *result);
-  }
-  if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // to read ahead, or page out
-  links_.reply(take.from, std::move(result));
-}
-
-void QueueProcess::fill_batch(const WaitingGet& take, Taken& batch) {
-  constexpr std::size_t kBatchBytes = 4 * 1024 * 1024;
-  ChannelLink& link = links_.find_or_add(take.from);
-  link.moves = true;
-  link.sent_ms = now_ms();
-  std::size_t bytes = 0;
-  bool older_behind = false;
-  while (batch.deliveries.size() + batch.passed < take.batch && bytes < kBatchBytes &&
-         state_.can_take() && ready_to_hand_out()) {
-    const bool newer = store::number_of(state_.front().position()) > take.up_to;
-    older_behind = newer && (older_behind || has_older_ready(take.up_to + 1));
-    batch.finished = newer && !older_behind;
-    if (batch.finished) return;
-    Terms terms;
-    Entry entry = take_first(terms);
-    order_.sent_to_get(entry.position());
-    bytes += entry.message()->footprint();
-    Delivery delivery{.message = annotated(entry.message(), entry.position())};
-    delivery.token = unacked_.hold(std::move(entry), terms, link, nullptr);
-    if (newer) {
-      ++batch.passed;
-    } else {
-      ++counts_[MessageEvent::kGet];
-      batch.deliveries.push_back(std::move(delivery));
-    }
-    if (state_.ready_expiring() != 0 && !expire_head()) break;
-  }
-  batch.finished = state_.ready() == 0;
-}
-
-void QueueProcess::on_browse(const Browse& letter) {
-  if (going_ || is_unreadable() || (state_.by_time() && !letter.range.everything)) {
+void QueueProcess::handle(const Browse& letter) {
+  QueueCore& core = parts_.core;
+  const bool unreadable = parts_.backing.is_unreadable();
+  if (core.going || unreadable || (core.state.by_time() && !letter.range.everything)) {
     auto reply = reply_to<Browsed>(letter);
-    reply->answer = is_unreadable() ? Answer::kDamaged : Answer::kNotFound;
-    return links_.reply(letter.from, std::move(reply));
+    reply->answer = unreadable ? Answer::kDamaged : Answer::kNotFound;
+    return core.links.reply(letter.from, std::move(reply));
   }
-  if (browser_ == nullptr) {
-    Browser::Owner owner;
-    owner.store = [this] { return store_.get(); };
-    owner.describe = [this](BrowsedMessage& one, Terms terms) { return describe(one, terms); };
-    owner.terms_of = [this](const store::StoredMessage& one) { return stored_terms(one); };
-    owner.reply = [this](const auto& to, LetterPtr reply) {
-      for (BrowsedMessage& one : runtime::letter_cast<Browsed>(*reply).page.messages) {
-        one.message = annotated(one.message, one.position);
-      }
-      links_.reply(to, std::move(reply));
-    };
-    owner.visit_above = [this](auto above, const Visit& visit) { visit_above(above, visit); };
-    owner.now_ms = [this] { return now_ms(); };
-    owner.forwarded_up_to = [this] { return forwarded_up_to_; };
-    owner.holds_lease = [this] { return outboxes_.knows_all_bindings(); };
-    browser_ = std::make_unique<Browser>(state_, std::move(owner));
-  }
+  if (browser_ == nullptr) make_browser();
   browser_->browse(letter);
 }
 
-bool QueueProcess::describe(BrowsedMessage& message, Terms terms) const {
-  if (resumed_letters_.contains(message.position)) return false;
-  if (outbox_ != nullptr && outbox_->awaits(message.position)) return false;
-  const std::uint64_t number = store::number_of(message.position);
-  message.redelivered = message.redelivered || number <= redelivered_up_to_;
-  message.delivery_count = return_count(message.position, terms).times;
-  if (terms.expires()) {
-    message.expires_in_ms = terms.expires_at_ms() - std::min(terms.expires_at_ms(), now_ms());
-  }
-  return true;
-}
-
-void QueueProcess::on_ack(const Ack& letter) {
-  ChannelLink* link = links_.find(letter.from);
-  if (link == nullptr) return;
-  progress_ms_ = now_ms();
-  for (const DeliveryToken token : letter.tokens) {
-    Unacked::Held held = unacked_.release(token, *link);
-    if (!held.entry) continue;
-    if (letter.rejected) {
-      die(DeathReason::kRejected, std::move(held.entry), held.terms);
-    } else {
-      gone(held.entry, held.terms);
-      ++counts_[MessageEvent::kAck];
-    }
-    settle(held.consumer);
-  }
-  settled();
-}
-
-void QueueProcess::on_requeue(const Requeue& letter) {
-  ChannelLink* link = links_.find(letter.from);
-  if (link == nullptr) return;
-  for (const DeliveryToken token : letter.tokens) {
-    Unacked::Held held = unacked_.release(token, *link);
-    if (!held.entry) continue;
-    if (letter.redelivered) {
-      take_back(held, letter.released);
-    } else {
-      // It never reached the client, so that it was no delivery.
-      --counts_[MessageEvent::kDeliver];
-      if (held.entry.redelivered()) --counts_[MessageEvent::kRedeliver];
-      const bool mark = order_.overtaken(*link, held.entry.position());
-      state_.put_back(std::move(held.entry), held.terms, mark);
-    }
-    settle(held.consumer);
-  }
-  settled();
-}
-
-void QueueProcess::on_annotate(const Annotate& letter) {
-  ChannelLink* const link = links_.find(letter.from);
-  const UnackedSlot* const slot = link == nullptr ? nullptr : unacked_.find(letter.token, *link);
-  if (slot == nullptr || going_) return;
-  if (const Annotated* const added =
-          annotations_.add(slot->entry, letter.annotations, outboxes_.router().annotator())) {
-    if (store_ != nullptr) store_->annotate(*added);
-    if (ring_ != nullptr) ring_->annotated(*added);
-    return;
-  }
-  // The settlement that follows finds no delivery, so it cannot dead-letter the message.
-  Unacked::Held held = unacked_.release(letter.token, *link);
-  auto notice = std::make_unique<Cancelled>(qid_);
-  notice->annotations_refused = true;
-  links_.reply(letter.from, std::move(notice));
-  state_.put_back(std::move(held.entry), held.terms, true);
-  settle(held.consumer);
-  settled();
-}
-
-void QueueProcess::take_back(Unacked::Held& held, bool released) {
-  if (may_return(held.terms)) {
-    if (counts_returns(rules_.get())) {
-      const std::uint64_t number = store::number_of(held.entry.position());
-      if (released) rules_->returns.count_release(number, held.terms);
-      if (ring_ != nullptr) ring_->returned(number, rules_->returns.of(number, held.terms));
-    }
-    state_.put_back(std::move(held.entry), held.terms, true);
-  } else {
-    die(DeathReason::kDeliveryLimit, std::move(held.entry), held.terms);
-  }
-}
-
-void QueueProcess::settle(Consumer* consumer) {
-  if (consumer == nullptr) return;
-  consumers_.settled(*consumer);
-  if (consumer->cancelled() && consumer->unacked() == 0) {
-    consumer->link().consumers.erase(consumer->id());
-  }
-}
-
-void QueueProcess::settled() {
-  // The turn's end gives back the memory of many slots, unless the dispatch fills them again.
-  // A message that came back may have to be read again.
-  if (unacked_.count() == 0 || released_ != nullptr) shard_.flush_batches_at_turn_end(*this);
-  dispatch();
-}
-
-// --- consumers --------------------------------------------------------------------------------
-
-void QueueProcess::on_consume(const Consume& letter) {
-  auto reply = reply_to<ConsumeOk>(letter);
-  reply->consumer = letter.consumer;
-  if (going_) {
-    reply->answer = Answer::kNotFound;
-  } else if (is_unreadable()) {
-    reply->answer = Answer::kDamaged;
-  } else if (!consumers_.admits(letter.exclusive)) {
-    reply->answer = Answer::kExclusiveUse;
-  }
-  reply->consumer_timeout_ms = consumer_timeout();
-  const bool admitted = reply->answer == Answer::kOk;
-  links_.reply(letter.from, std::move(reply));
-  if (!admitted) return;
-  ChannelLink& link = links_.find_or_add(letter.from);
-  const auto [at, added] =
-      link.consumers.emplace(letter.consumer, std::make_unique<Consumer>(link, letter));
-  if (!added) {
-    RT_CHECK(letter.from.node != shard_.node(), "a consumer id that was used before");
-    return;
-  }
-  consumers_.add(*at->second, letter.priority, letter.exclusive);
-  if (store_ != nullptr) shard_.flush_batches_at_turn_end(*this);  // to read for it
-  dispatch();
-}
-
-void QueueProcess::on_cancel(const Cancel& letter) {
-  auto reply = reply_to<CancelOk>(letter);
-  reply->consumer = letter.consumer;
-  if (ChannelLink* link = links_.find(letter.from)) {
-    const auto at = link->consumers.find(letter.consumer);
-    if (at != link->consumers.end() && !at->second->cancelled()) {
-      consumers_.remove(*at->second);
-      if (at->second->unacked() == 0) link->consumers.erase(at);
-      consumer_left();
-    }
-  }
-  if (going_) {
-    // After cancel-ok of its last consumer an auto-delete queue is gone for everybody.
-    removals_.owe(qid_, letter.from, std::move(reply));
-  } else {
-    links_.reply(letter.from, std::move(reply));
-  }
-  dispatch();  // another one may be the single active consumer now
-}
-
-void QueueProcess::on_credit(const Credit& letter) {
-  ChannelLink* link = links_.find(letter.from);
-  if (link == nullptr) return;
-  const auto at = link->consumers.find(letter.consumer);
-  if (at == link->consumers.end() || at->second->cancelled()) return;
-  if (consumers_.credit(*at->second, letter)) {
-    auto resumed = std::make_unique<Resumed>(qid_);
-    resumed->consumer = letter.consumer;
-    links_.reply(letter.from, std::move(resumed));
-  }
-  dispatch();
-}
-
-void QueueProcess::on_channel_gone(const ChannelGone& letter) {
-  if (letter.source != Qid{}) forget_source(letter.source);
-  std::erase_if(waiting_gets_, [&](const WaitingGet& get) { return get.from == letter.from; });
-  if (ChannelLink* link = links_.find(letter.from)) forget({&link, 1});
-  if (!letter.wants_notice) return;
-  shard_.post(address_, letter.notify, std::make_unique<ChannelForgotten>(letter));
-}
-
-void QueueProcess::peer_down(runtime::NodeId peer) {
-  std::erase_if(early_, [&](const LetterPtr& letter) { return letter->from.node == peer; });
-  std::erase_if(waiting_gets_, [&](const WaitingGet& get) { return get.from.node == peer; });
-  if (backing_ != nullptr) backing_->confirms.drop_node(peer);
-  const std::vector<ChannelLink*> going = links_.of_node(peer);
-  if (!going.empty()) forget(going);
-}
-
-// All consumers go before the first message comes back: it must not be sent to one of them.
-void QueueProcess::forget(std::span<ChannelLink* const> going) {
-  bool had_consumers = false;
-  for (ChannelLink* link : going) {
-    for (auto& [id, consumer] : link->consumers) {
-      if (consumer->cancelled()) continue;
-      consumers_.remove(*consumer);
-      had_consumers = true;
-    }
-  }
-  for (ChannelLink* link : going) {
-    for (;;) {
-      Unacked::Held held = unacked_.release_first(*link);
-      if (!held.entry) break;
-      if (link->moves) {
-        state_.put_back(std::move(held.entry), held.terms, false);
-      } else {
-        take_back(held);
-      }
-    }
-    links_.erase(*link);
-  }
-  if (had_consumers) consumer_left();
-  settled();
-}
-
-void QueueProcess::consumer_left() {
-  if (record_->auto_delete && consumers_.count() == 0 && !awaits_consumers_) {
-    remove_self(DeletionCause::kAutoDelete);
-  }
-  watch_use();
-}
-
-// --- the queue as a whole ---------------------------------------------------------------------
-
-void QueueProcess::on_purge(const Purge& letter) {
-  auto reply = reply_to<Purged>(letter);
-  if (going_) {
-    reply->answer = Answer::kNotFound;
-  } else if (is_unreadable()) {
-    reply->answer = Answer::kDamaged;
-  } else {
-    reply->messages = state_.ready();
-    reader_.reset();
-    for (EntryFifo& entries : state_.take_all()) discard_.add(std::move(entries));
-    if (!annotations_.empty() || (rules_ != nullptr && !rules_->returns.empty())) {
-      std::set<std::uint64_t> spared;
-      for (const auto& one : busy_messages()) spared.insert(store::number_of(one.position));
-      const auto is_gone = [&](std::uint64_t number) { return !spared.contains(number); };
-      annotations_.erase_if(
-          [&](const auto& one) { return is_gone(store::number_of(one.position)); });
-      if (rules_ != nullptr) rules_->returns.erase_if(is_gone);
-    }
-    if (ring_ != nullptr) purge_ring();
-    if (store_ != nullptr) purge_store();
-  }
-  links_.reply(letter.from, std::move(reply));
-}
-
-QueueStats QueueProcess::stats() const {
-  // The store also has dead letters on their way, which are the queue's messages no more.
-  const auto stored = store_ == nullptr ? store::PersistentAmount() : store_->persistent();
-  return {
-      .messages_ready = state_.ready(),
-      .messages_unacknowledged = unacked_.count(),
-      .message_bytes_ready = state_.ready_bytes(),
-      .message_bytes_unacknowledged = unacked_.bytes(),
-      .messages_persistent =
-          std::min<std::uint64_t>(stored.messages, state_.ready() + unacked_.count()),
-      .message_bytes_persistent = std::min(stored.bytes, state_.ready_bytes() + unacked_.bytes()),
-      .counts = counts_,
-      .rates = rates_.per_second(now_ms(), rated()),
-      .consumers = consumers_.count(),
-      .idle_ms = rates_.idle_ms(now_ms()),
-      .messages_synced = ring_ == nullptr ? 0 : ring_->synced_messages(),
-      .messages_under_way = ring_ == nullptr ? 0 : ring_->messages_under_way(),
-      .messages_paged_out = state_.paged(),
-      .head_timestamp = head_timestamp(),
-      .messages_dlx = outbox_ == nullptr ? 0 : outbox_->messages(),
-      .message_bytes_dlx = outbox_ == nullptr ? 0 : outbox_->body_bytes()};
-}
-
-std::uint64_t QueueProcess::head_timestamp() const {
-  std::uint64_t earliest = 0;
-  const auto look_at = [&](const Entry& entry) {
-    if (entry.message()->properties().empty()) return;  // released with its body
-    const std::uint64_t timestamp = outboxes_.router().timestamp_of(*entry.message());
-    if (timestamp != 0 && (earliest == 0 || timestamp < earliest)) earliest = timestamp;
+void QueueProcess::make_browser() {
+  QueueParts& queue = parts_;
+  Browser::Owner owner;
+  owner.store = [&queue] { return queue.backing.store(); };
+  owner.describe = [&queue](BrowsedMessage& one, Terms terms) {
+    return describe_browsed(queue, one, terms);
   };
-  if (state_.can_take()) look_at(state_.front());
-  if (unacked_.count() == 0) return earliest;
-  for (const auto& [address, link] : links_) {
-    if (!link.held.empty()) look_at(link.held.front().entry);
+  owner.terms_of = [&queue](const auto& stored) { return queue.backing.terms_of(stored); };
+  owner.reply = [&queue](const runtime::Address& to, LetterPtr reply) {
+    for (BrowsedMessage& one : runtime::letter_cast<Browsed>(*reply).page.messages) {
+      one.message = queue.core.annotated(one.message, one.position);
+    }
+    queue.core.links.reply(to, std::move(reply));
+  };
+  owner.visit_above = [&queue](auto above, const Visit& visit) { queue.visit_above(above, visit); };
+  owner.now_ms = [&queue] { return queue.core.now_ms(); };
+  owner.forwarded_up_to = [&queue] { return queue.dead_letters.forwarded_up_to(); };
+  owner.holds_lease = [&queue] { return queue.core.services.outboxes.knows_all_bindings(); };
+  browser_ = std::make_unique<Browser>(queue.core.state, std::move(owner));
+}
+
+void QueueProcess::stop_browsing() { browser_.reset(); }
+
+void QueueProcess::handle(const Purge& letter) {
+  QueueCore& core = parts_.core;
+  auto reply = reply_to<Purged>(letter);
+  reply->answer = parts_.dispatcher.availability();
+  if (reply->answer == Answer::kOk) {
+    reply->messages = core.state.ready();
+    for (EntryFifo& entries : core.state.take_all()) core.services.discard.add(std::move(entries));
+    parts_.backing.purged(parts_.busy_messages());
+    if (store() != nullptr) page();
   }
-  return earliest;
+  core.links.reply(letter.from, std::move(reply));
 }
 
-std::vector<ConsumerStats> QueueProcess::holders() const {
-  return list_holders(links_, consumers_, now_ms());
-}
-
-std::vector<ConsumerStats> QueueProcess::consumer_stats() const {
-  std::vector<ConsumerStats> all = holders();
-  std::erase_if(all, [](const ConsumerStats& one) { return !one.is_consumer(); });
-  return all;
-}
-
-void QueueProcess::on_inspect(const Inspect& letter) {
-  if (letter.counts_as_use) watch_use();
+void QueueProcess::handle(const Inspect& letter) {
+  if (letter.counts_as_use) note_use();
   auto reply = reply_to<Inspected>(letter);
-  reply->source_mark = mark_of(letter.source);
-  if (going_) {
-    reply->answer = Answer::kNotFound;
-  } else if (is_unreadable()) {
-    reply->answer = Answer::kDamaged;
-  } else {
-    put_stats(stats(), *reply);
-  }
-  links_.reply(letter.from, std::move(reply));
+  reply->source_mark = parts_.admission.mark_of(letter.source);
+  reply->answer = parts_.dispatcher.availability();
+  if (reply->answer == Answer::kOk) put_stats(stats(), *reply);
+  parts_.core.links.reply(letter.from, std::move(reply));
 }
 
-void QueueProcess::on_delete(const Delete& letter) {
+void QueueProcess::handle(const Delete& letter) {
+  QueueCore& core = parts_.core;
   auto reply = reply_to<DeleteResult>(letter);
-  if (going_) {
+  if (core.going) {
     // Somebody was first; but this one too hears of it when the queue is gone.
     reply->answer = Answer::kNotFound;
   } else if (letter.if_empty &&
-             (state_.ready() > 0 || (is_at_least_once() && stats().messages_dlx > 0))) {
+             (core.state.ready() > 0 ||
+              (parts_.dead_letters.is_at_least_once() && stats().messages_dlx > 0))) {
     reply->answer = Answer::kNotEmpty;
-  } else if (letter.if_unused && consumers_.count() > 0) {
+  } else if (letter.if_unused && parts_.dispatcher.consumers().count() > 0) {
     reply->answer = Answer::kInUse;
   } else {
-    reply->messages = state_.ready();
+    reply->messages = core.state.ready();
     remove_self(letter.by_operator ? DeletionCause::kOperator : DeletionCause::kClient);
   }
-  if (going_) {
-    removals_.owe(qid_, letter.from, std::move(reply));
+  if (core.going) {
+    core.services.removals.owe(core.qid, letter.from, std::move(reply));
   } else {
-    links_.reply(letter.from, std::move(reply));
+    core.links.reply(letter.from, std::move(reply));
   }
+}
+
+void QueueProcess::handle(const ChannelGone& letter) {
+  QueueCore& core = parts_.core;
+  if (letter.source != Qid{}) parts_.admission.forget_source(letter.source);
+  parts_.dispatcher.drop_gets([&](const runtime::Address& from) { return from == letter.from; });
+  if (ChannelLink* link = core.links.find(letter.from)) forget({&link, 1});
+  if (!letter.wants_notice) return;
+  core.shard.post(core.address, letter.notify, std::make_unique<ChannelForgotten>(letter));
+}
+
+void QueueProcess::peer_down(runtime::NodeId peer) {
+  std::erase_if(deferred_, [peer](const LetterPtr& letter) { return letter->from.node == peer; });
+  parts_.dispatcher.drop_gets([peer](const runtime::Address& from) { return from.node == peer; });
+  parts_.backing.peer_down(peer);
+  const std::vector<ChannelLink*> channels = parts_.core.links.of_node(peer);
+  if (!channels.empty()) forget(channels);
+}
+
+void QueueProcess::forget(std::span<ChannelLink* const> channels) {
+  if (parts_.dispatcher.forget(channels)) consumer_left();
+  parts_.dispatcher.settled();
+}
+
+// --- statistics ---------------------------------------------------------------------------------
+
+std::vector<ConsumerStats> QueueProcess::holders() const {
+  return list_holders(parts_.core.links, parts_.dispatcher.consumers(), parts_.core.now_ms());
+}
+
+FlowFacts QueueProcess::flow_facts() const {
+  FlowFacts facts = parts_.meter.flow_facts();
+  facts.full = parts_.admission.is_full();
+  return facts;
+}
+
+bool QueueProcess::is_starved() {
+  return parts_.core.state.ready() == 0 && parts_.dispatcher.consumers().has_ready(0);
+}
+
+// --- unacknowledged messages as a store ---------------------------------------------------------
+
+UnackedSlot* QueueProcess::find_delivery(const runtime::Address& channel, DeliveryToken token) {
+  const ChannelLink* const link = parts_.core.links.find(channel);
+  return link == nullptr ? nullptr : parts_.dispatcher.unacked().find(token, *link);
+}
+
+MessageRef QueueProcess::delivered(const runtime::Address& channel, DeliveryToken token) {
+  const UnackedSlot* const slot = find_delivery(channel, token);
+  return slot == nullptr || slot->entry.message()->body_released() ? MessageRef()
+                                                                   : slot->entry.message();
+}
+
+void QueueProcess::read_delivered(const runtime::Address& channel,
+                                  std::vector<DeliveryToken> tokens) {
+  std::vector<Position> positions;
+  for (const DeliveryToken token : tokens) {
+    const UnackedSlot* const slot = find_delivery(channel, token);
+    if (slot != nullptr && slot->entry.message()->body_released())
+      positions.push_back(slot->entry.position());
+  }
+  std::sort(positions.begin(), positions.end());
+  auto answer = [this, channel,
+                 tokens = std::move(tokens)](std::vector<store::StoredMessage>& read) {
+    auto reply = std::make_unique<Taken>(parts_.core.qid);
+    for (const DeliveryToken token : tokens) {
+      UnackedSlot* const slot = find_delivery(channel, token);
+      if (slot == nullptr) continue;
+      const Position position = slot->entry.position();
+      const auto found =
+          std::partition_point(read.begin(), read.end(),
+                               [position](const auto& one) { return one.position < position; });
+      if (found != read.end() && found->position == position)
+        parts_.dispatcher.unacked().restore_body(*slot, found->message);
+      if (slot->entry.message()->body_released()) {
+        return files_unreadable(
+            {runtime::Code::kCorrupt, "the segments lack a message that was delivered"});
+      }
+      reply->deliveries.push_back({.token = token, .message = slot->entry.message()});
+    }
+    parts_.core.ask_turn();  // the budget must know of them
+    parts_.core.links.reply(channel, std::move(reply));
+  };
+  if (!positions.empty())
+    return parts_.backing.released()->read_unacknowledged(std::move(positions), std::move(answer));
+  std::vector<store::StoredMessage> none;
+  answer(none);
+}
+
+// --- the start ----------------------------------------------------------------------------------
+
+bool QueueProcess::takes_any_files() const {
+  return parts_.core.ring == nullptr || parts_.core.ring->takes_any_files();
+}
+
+void QueueProcess::restore(Qid stored, store::JournaledQueue journaled,
+                           std::function<void(const Status&)> done) {
+  parts_.backing.open(stored).restore(
+      std::move(journaled), takes_any_files(),
+      [this, done = std::move(done)](store::QueueStore::Restored& restored) {
+        take_restored(restored);
+        done(restored.damage);
+      });
+}
+
+void QueueProcess::take_restored(store::QueueStore::Restored& restored) {
+  QueueCore& core = parts_.core;
+  DeadLetterSource& dead_letters = parts_.dead_letters;
+  const store::QueueStore& files = *store();
+  core.state.restore_next(restored.next);
+  // Each message has its mark, but some are not read yet.
+  parts_.dispatcher.set_delivered_before(restored.next - 1);
+  found_copy_ = store::copy_of(files.qid());
+  if (restored.damage.ok() && !core.record->delays) {
+    restored.damage = check_lanes(restored, core.state.lanes());
+  }
+  if (!restored.damage.ok()) return files_unreadable(restored.damage);
+  for (const auto& [lane, found] : restored.lanes) {
+    core.state.restore_paged(lane, found.count, found.bytes, found.expiring);
+  }
+  core.tables = std::move(restored.tables);
+  dead_letters.restore(restored.outbox);
+  parts_.admission.restore_sources(files.sources());
+  for (store::StoredMessage& one : restored.messages) {
+    const Terms terms = parts_.backing.terms_of(one);
+    if (terms.expires()) core.make_rules();
+    if (dead_letters.resume(one.message, one.position, terms)) continue;
+    core.state.restore(std::move(one.message), one.position, terms, one.delivered);
+  }
+  if (core.state.ready_expiring() > 0) core.make_rules();
+  dead_letters.end_restore(files.written());
+  if (core.state.ready() == 0 && dead_letters.outbox() == nullptr) {
+    core.tables.messages_removed(1, store::kNumberMask);
+    if (files.empty() && !files.is_salvaged() && files.sources().empty() && core.tables.empty()) {
+      parts_.backing.mark_idle();
+    }
+  }
+  parts_.dispatcher.dispatch();
+  core.ask_turn();
+}
+
+void QueueProcess::serve() {
+  parts_.core.held = false;
+  parts_.dispatcher.note_progress(parts_.core.now_ms());
+  parts_.dead_letters.go_on();
+  receive_deferred();
+  resume();
+  parts_.core.ask_turn();
+}
+
+// --- options and mirrors ------------------------------------------------------------------------
+
+void QueueProcess::changed(QueueRecordPtr record) {
+  owner_.check();
+  QueueCore& core = parts_.core;
+  RT_CHECK(record->qid == core.qid, "the record of another queue");
+  core.record = std::move(record);
+  if (core.going) return;
+  apply_options();
+  parts_.dispatcher.dispatch();
+  if (store() != nullptr) core.ask_turn();  // a limit may need the head
+}
+
+void QueueProcess::apply_options() {
+  QueueCore& core = parts_.core;
+  cluster::metadata::QueueOptions options = options_in_force(*core.record);
+  if (core.rules == nullptr && options == cluster::metadata::QueueOptions()) return;
+  core.make_rules().set(std::move(options));
+  parts_.dead_letters.choose_strategy();
+  if (unused_ != nullptr) {
+    unused_->stop();
+  } else if (core.rules->unused_ms != Rules::kNone) {
+    unused_ = std::make_unique<UnusedTimer>(core, parts_.dispatcher.consumers(),
+                                            [this] { return expire(); });
+  }
+  note_use();
+}
+
+void QueueProcess::set_ring(MasterRing* ring) {
+  QueueCore& core = parts_.core;
+  if ((core.ring == nullptr) == (ring == nullptr)) return;
+  core.ring = ring;
+  if (ring == nullptr) {
+    core.shard.add(core.address.actor, *this);
+  } else {
+    core.shard.remove(core.address.actor);
+  }
+}
+
+bool QueueProcess::has_other_replicas() const {
+  return record().view != nullptr && record().view->has_replica_beside(parts_.core.address.node);
+}
+
+// --- deletion -----------------------------------------------------------------------------------
+
+void QueueProcess::note_use() {
+  if (unused_ != nullptr) unused_->used();
+}
+
+void QueueProcess::await_consumers(bool wait) {
+  awaits_consumers_ = wait;
+  if (!wait) consumer_left();
+}
+
+void QueueProcess::consumer_left() {
+  if (record().auto_delete && parts_.dispatcher.consumers().count() == 0 && !awaits_consumers_) {
+    remove_self(DeletionCause::kAutoDelete);
+  }
+  note_use();
+}
+
+bool QueueProcess::expire() {
+  if (record().dead_letter_on_expiry() && !parts_.backing.is_unreadable()) {
+    const Outbox* const outbox = parts_.dead_letters.outbox();
+    if (parts_.core.state.ready() > 0 || (outbox != nullptr && !outbox->empty())) {
+      parts_.dropper.drop_all();
+      return false;
+    }
+  }
+  remove_self(DeletionCause::kExpired);
+  return true;
 }
 
 // Publishes are still stored meanwhile, because the removal may turn out to be void.
 void QueueProcess::remove_self(DeletionCause cause) {
-  if (going_) return;
-  going_ = true;
-  look_at_publishes();
-  removals_.start(record_, cause, [this] {
-    going_ = false;
-    look_at_publishes();
-    changed(record_);  // restarts the timers and the deliveries
+  QueueCore& core = parts_.core;
+  if (core.going) return;
+  core.going = true;
+  core.services.removals.start(core.record, cause, [this] {
+    parts_.core.going = false;
+    changed(parts_.core.record);  // restarts the timers and the deliveries
   });
-  refuse_gets();
-  if (rules_ == nullptr) return;
-  if (rules_->head_timer != nullptr) rules_->head_timer->stop();
-  if (rules_->unused_timer != nullptr) rules_->unused_timer->stop();
+  refuse_waiting();
+  parts_.dropper.stop_timer();
+  if (unused_ != nullptr) unused_->stop();
+}
+
+void QueueProcess::refuse_waiting() {
+  parts_.dispatcher.refuse_gets();
+  if (browser_ != nullptr) browser_->refuse_all(parts_.dispatcher.availability());
 }
 
 void QueueProcess::removed() {
-  going_ = true;
-  removals_.queue_removed(qid_);
-  if (outbox_ != nullptr) outbox_->end(true);
-  refuse_gets();
+  QueueCore& core = parts_.core;
+  core.going = true;
+  core.services.removals.queue_removed(core.qid);
+  parts_.dead_letters.end(true);
+  refuse_waiting();
   // To whoever answers in the place of queues that are gone.
-  for (LetterPtr& letter : std::exchange(early_, {})) {
+  for (LetterPtr& letter : std::exchange(deferred_, {})) {
     const runtime::Address from = letter->from;
-    shard_.post(from, address_, std::move(letter));
+    core.shard.post(from, core.address, std::move(letter));
   }
-  reader_.reset();
-  outbox_reader_.reset();
-  released_.reset();
-  if (store_ != nullptr) {
-    store_->erase();
-    backing_->confirms.settle_all(links_);
-  } else if (keeps_) {
-    stores_->remove_directory(stores_->directory_of(record_->vhost, record_->name, true));
-  }
-  for (auto& [address, link] : links_) {
-    links_.flush(link);
-    for (auto& [id, consumer] : link.consumers) {
-      if (consumer->cancelled()) continue;
-      auto cancelled = std::make_unique<Cancelled>(qid_);
-      cancelled->consumer = id;
-      // Together with the answer to whoever asked for the removal: a client that consumes from what
-      // it deletes hears both, or neither if the node ends first.
-      LetterPtr notice = std::move(cancelled);
-      if (!removals_.owe_notice(qid_, address, notice)) {
-        shard_.post(address_, address, std::move(notice));
-      }
-    }
-  }
-  for (EntryFifo& entries : empty_out()) discard_.add(std::move(entries));
+  parts_.backing.erase();
+  // Together with the answer to whoever asked for the removal: a client that consumes from what it
+  // deletes hears both, or neither if the node ends first.
+  parts_.dispatcher.cancel_all([&core](const runtime::Address& channel, LetterPtr notice) {
+    if (core.services.removals.owe_notice(core.qid, channel, notice)) return;
+    core.shard.post(core.address, channel, std::move(notice));
+  });
+  for (EntryFifo& entries : core.state.take_all()) core.services.discard.add(std::move(entries));
+  core.services.discard.add(parts_.dispatcher.take_unacked());
 }
 
-std::vector<EntryFifo> QueueProcess::empty_out() {
-  std::vector<EntryFifo> all = state_.take_all();
-  EntryFifo handed_out;
-  for (auto& [address, link] : links_) {
-    for (auto& [id, consumer] : link.consumers) {
-      if (!consumer->cancelled()) consumers_.remove(*consumer);
-    }
-    for (;;) {
-      Unacked::Held held = unacked_.release_first(link);
-      if (!held.entry) break;
-      handed_out.push(std::move(held.entry));
-    }
-  }
-  all.push_back(std::move(handed_out));
-  links_.clear();
-  return all;
-}
+// --- turns, and the events of the store ---------------------------------------------------------
 
 void QueueProcess::turn_end() noexcept {
-  if (rules_ != nullptr) continue_dropping();
-  if (store_ != nullptr) store_->end_turn();
-  if (stores_ != nullptr) look_at_backlog();
-  links_.flush_all();
-  unacked_.trim();
+  parts_.dropper.end_turn();
+  if (store() != nullptr) store()->end_turn();
+  if (parts_.core.services.stores != nullptr) page();
+  parts_.core.links.flush_all();
+  parts_.dispatcher.unacked().trim();
+}
+
+void QueueProcess::page() {
+  const bool needs_next = parts_.dispatcher.has_demand() ||
+                          parts_.core.state.ready_expiring() > 0 || parts_.dropper.is_over_limit();
+  parts_.backing.page(parts_.dispatcher.unacked(), needs_next, parts_.dead_letters.outbox());
+}
+
+void QueueProcess::resume() {
+  parts_.dispatcher.dispatch();
+  parts_.dispatcher.serve_gets();
+}
+
+void QueueProcess::store_kept() noexcept {
+  parts_.backing.settle_kept();
+  parts_.dead_letters.journal_moved(false);
+  if (parts_.core.ring != nullptr) parts_.core.ring->disk_kept();
+  resume();
+}
+
+void QueueProcess::store_moved() noexcept {
+  parts_.backing.settle_kept();
+  if (parts_.dead_letters.is_busy()) parts_.dead_letters.go_on();
+  parts_.core.ask_turn();
+}
+
+void QueueProcess::store_loaded(std::uint8_t lane,
+                                std::vector<store::StoredMessage>& messages) noexcept {
+  parts_.dead_letters.take_loaded(lane, messages);
+  resume();
+  parts_.core.ask_turn();
+}
+
+void QueueProcess::store_failed(const Status& why) noexcept {
+  if (why.code() == runtime::Code::kCorrupt) return files_unreadable(why);
+  parts_.backing.write_failed(why);
+  parts_.dead_letters.journal_moved(true);
+  if (parts_.core.ring != nullptr) parts_.core.ring->disk_kept();
+  parts_.dispatcher.dispatch();
+}
+
+void QueueProcess::files_unreadable(const Status& why) {
+  QueueCore& core = parts_.core;
+  if (core.ring != nullptr && core.ring->replica_damaged() && !core.held) {
+    runtime::log(runtime::LogLevel::kError, "storage",
+                 "the master of queue '{}' in vhost '{}' is damaged and steps down: {}",
+                 core.record->name, core.record->vhost, why.text());
+    return;
+  }
+  parts_.backing.read_failed(why);
+  refuse_waiting();
+  parts_.dispatcher.cancel_all([&core](const runtime::Address& channel, LetterPtr notice) {
+    core.shard.post(core.address, channel, std::move(notice));
+  });
+  note_use();
+  receive_deferred();
 }
 
 }  // namespace ringtail::queue

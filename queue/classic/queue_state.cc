@@ -4,14 +4,10 @@
 #include <bit>
 #include <utility>
 
-#include "broker/runtime/memory_gauge.h"
-
 namespace ringtail::queue {
 
 namespace {
 
-// A heap this large gives its memory back when it is empty.
-constexpr std::size_t kReturnedKept = 64;
 // A position counts in the lower bits (a million million messages a day for ten years) and has how
 // far its level is below the highest above them.
 constexpr unsigned kLevelShift = 55;
@@ -31,12 +27,6 @@ QueueState::QueueState(std::uint8_t max_priority, Ordering ordering) {
   upper_ = std::make_unique<Upper>(max_priority);
   upper_->weighted = ordering == Ordering::kWeighted;
   simple_ = false;
-}
-
-QueueState::~QueueState() {
-  const std::size_t capacity = returned_.capacity();
-  std::vector<Returned>().swap(returned_);
-  returned_resized(capacity);
 }
 
 QueueState::Line* QueueState::Upper::highest() {
@@ -112,7 +102,7 @@ bool QueueState::yields_to_lowest(const Line& upper) const {
 bool QueueState::returned_comes_first(const Line& line) const {
   if (returned_.empty()) return false;
   if (upper_ != nullptr && upper_->weighted) return true;
-  const Position returned = returned_.front().entry.position();
+  const Position returned = returned_.first().entry.position();
   if (!line.head.entries.empty()) return returned < line.head.entries.front().position();
   if (line.empty()) return true;
   // What is paged out has a level too: what came back may be of a lower one.
@@ -126,7 +116,7 @@ bool QueueState::first_is_here() const {
   if (schedule_ != nullptr) [[unlikely]]
     return knows_all_ && schedule_->first_is_here();
   const Line& line = first_line();
-  if (returned_comes_first(line)) return !returned_.front().entry.message()->body_released();
+  if (returned_comes_first(line)) return !returned_.first().entry.message()->body_released();
   return !line.head.entries.empty();
 }
 
@@ -140,7 +130,7 @@ Entry QueueState::take_first(Terms& terms) {
   }
   Line& line = first_line();
   if (returned_comes_first(line)) {
-    Returned returned = take_returned();
+    Returned returned = returned_.take_first();
     terms = returned.terms;
     if (terms.expires()) --ready_expiring_;
     ready_bytes_ -= returned.entry.message()->body_size();
@@ -186,7 +176,7 @@ const Entry& QueueState::front() const {
   if (schedule_ != nullptr) [[unlikely]]
     return schedule_->front();
   const Line& line = first_line();
-  return returned_comes_first(line) ? returned_.front().entry : line.head.entries.front();
+  return returned_comes_first(line) ? returned_.first().entry : line.head.entries.front();
 }
 
 Terms QueueState::front_terms() const {
@@ -195,22 +185,8 @@ Terms QueueState::front_terms() const {
     return schedule_->front_terms();
   const Line& line = first_line();
   return returned_comes_first(line)
-             ? returned_.front().terms
+             ? returned_.first().terms
              : line.head.expiries.of_front(line.head.entries.front().position());
-}
-
-QueueState::Returned QueueState::take_returned() {
-  std::pop_heap(returned_.begin(), returned_.end(), comes_later);
-  Returned returned = std::move(returned_.back());
-  returned_.pop_back();
-  returned_releasable_bytes_ -= returned.entry.releasable_size();
-  if (returned.entry.message()->body_released()) --returned_released_;
-  if (returned_.empty() && returned_.capacity() > kReturnedKept) {
-    const std::size_t capacity = returned_.capacity();
-    std::vector<Returned>().swap(returned_);
-    returned_resized(capacity);
-  }
-  return returned;
 }
 
 void QueueState::put_back(Entry entry, Terms terms, bool redelivered) {
@@ -221,42 +197,7 @@ void QueueState::put_back(Entry entry, Terms terms, bool redelivered) {
   ++ready_;
   ready_bytes_ += entry.message()->body_size();
   if (terms.expires()) ++ready_expiring_;
-  add_returned({std::move(entry), terms});
-}
-
-void QueueState::add_returned(Returned returned) {
-  returned_releasable_bytes_ += returned.entry.releasable_size();
-  if (returned.entry.message()->body_released()) ++returned_released_;
-  const std::size_t capacity = returned_.capacity();
-  returned_.push_back(std::move(returned));
-  if (returned_.capacity() != capacity) returned_resized(capacity);
-  std::push_heap(returned_.begin(), returned_.end(), comes_later);
-}
-
-void QueueState::release_bodies(Position after, std::uint64_t up_to) {
-  for (Returned& returned : returned_) {
-    Entry& entry = returned.entry;
-    const std::size_t size = entry.releasable_size();
-    if (size == 0 || entry.position() <= after || (entry.position() & kNumberMask) > up_to)
-      continue;
-    returned_releasable_bytes_ -= size;
-    ++returned_released_;
-    entry.release_body();
-  }
-}
-
-void QueueState::change_first_returned(const std::function<bool(Entry&)>& change) {
-  std::vector<Returned> first;
-  while (!returned_.empty() && change(first.emplace_back(take_returned()).entry)) {
-  }
-  for (Returned& returned : first) add_returned(std::move(returned));
-}
-
-void QueueState::returned_resized(std::size_t capacity_before) {
-  const auto size = [](std::size_t capacity) {
-    return static_cast<std::int64_t>(capacity * sizeof(Returned));
-  };
-  runtime::MemoryGauge::add(size(returned_.capacity()) - size(capacity_before));
+  returned_.add({std::move(entry), terms});
 }
 
 std::vector<EntryFifo> QueueState::take_all() {
@@ -283,20 +224,11 @@ std::vector<EntryFifo> QueueState::take_all() {
     upper_->occupied = {};
     upper_->streak = 0;
   }
-  if (!returned_.empty()) {
-    EntryFifo came_back;
-    for (Returned& returned : returned_) came_back.push(std::move(returned.entry));
-    all.push_back(std::move(came_back));
-    const std::size_t capacity = returned_.capacity();
-    std::vector<Returned>().swap(returned_);
-    returned_resized(capacity);
-  }
+  if (!returned_.empty()) all.push_back(returned_.take_all());
   ready_ = 0;
   ready_bytes_ = 0;
   ready_expiring_ = 0;
   paged_ = 0;
-  returned_released_ = 0;
-  returned_releasable_bytes_ = 0;
   simple_ = is_simple();
   return all;
 }
@@ -471,7 +403,7 @@ void QueueState::visit_above(std::uint64_t above, const Visit& visit) const {
     const Line& line = line_at(static_cast<std::uint8_t>(lane));
     if (visit_zone(line.head, lane) && line.tail != nullptr) visit_zone(*line.tail, lane);
   }
-  for (const Returned& returned : returned_) {
+  for (const Returned& returned : returned_.all()) {
     if ((returned.entry.position() & kNumberMask) > above) {
       visit(returned.entry, returned.terms, Whereabouts::kCameBack);
     }
@@ -481,17 +413,8 @@ void QueueState::visit_above(std::uint64_t above, const Visit& visit) const {
 void QueueState::visit_head(Position after, std::size_t returned_max,
                             const VisitReady& visit) const {
   const auto lane = static_cast<std::uint8_t>(after >> kLevelShift);
-  std::vector<const Returned*> came_back;
-  for (const Returned& returned : returned_) {
-    const Position position = returned.entry.position();
-    if (position > after && position >> kLevelShift == lane) came_back.push_back(&returned);
-  }
-  const auto end =
-      came_back.begin() + static_cast<std::ptrdiff_t>(std::min(returned_max, came_back.size()));
-  std::partial_sort(came_back.begin(), end, came_back.end(),
-                    [](const Returned* a, const Returned* b) { return comes_later(*b, *a); });
-  for (auto at = came_back.begin(); at != end; ++at) {
-    if (!visit((*at)->entry, (*at)->terms)) return;
+  for (const Returned* returned : returned_.first_behind(after, returned_max)) {
+    if (!visit(returned->entry, returned->terms)) return;
   }
   const Zone& head = line_at(lane).head;
   head.entries.visit_above(

@@ -5,8 +5,7 @@
 // Order: every message has a position, given when it is pushed; in a queue with priorities the
 // level is its upper part, so that the order of positions is always the order of delivery. The next
 // one is the one with the smallest position: messages that were never taken lie in a fifo for each
-// level, messages that came back in a heap by position (they come in any order, so that a sorted
-// sequence could cost O(n) for each).
+// level, messages that came back in ReturnedMessages.
 //
 // With Ordering::kWeighted, that holds within each level only: messages that came back go first,
 // and the lowest level gets every third delivery while its next message is the oldest.
@@ -27,6 +26,7 @@
 
 #include "broker/runtime/check.h"
 #include "queue/classic/expiries.h"
+#include "queue/classic/returned_messages.h"
 #include "queue/classic/schedule.h"
 #include "queue/entry.h"
 #include "queue/entry_fifo.h"
@@ -47,7 +47,6 @@ class QueueState {
   explicit QueueState(std::uint8_t max_priority = 0, Ordering ordering = Ordering::kStrict);
   QueueState(const QueueState&) = delete;
   QueueState& operator=(const QueueState&) = delete;
-  ~QueueState();
 
   // Behind all others of its level. Priorities above the highest level count as that.
   Position push(MessageRef message, Terms terms, std::uint8_t priority);
@@ -69,7 +68,7 @@ class QueueState {
   Entry pass(MessageRef message, std::uint8_t priority);
   // Whether the next one is here: something is ready, and its first message is not paged out.
   bool can_take() const {
-    if ((paged_ | returned_released_) == 0) [[likely]]
+    if ((paged_ | returned_.released()) == 0) [[likely]]
       return ready_ > 0;
     return ready_ > 0 && first_is_here();
   }
@@ -135,19 +134,15 @@ class QueueState {
   void restore(MessageRef message, Position position, Terms terms, bool redelivered);
   void restore_next(std::uint64_t number) { next_position_ = number; }
 
-  // --- bodies of messages that came back (released_bodies.h) ---
-  std::uint64_t releasable_bytes() const { return returned_releasable_bytes_; }
-  // Of those behind position `after` with numbers up to `up_to`, which are on the disk.
-  void release_bodies(Position after, std::uint64_t up_to);
+  // --- messages that came back; only their bodies may be changed here (released_bodies.h) ---
+  ReturnedMessages& returned() { return returned_; }
+  const ReturnedMessages& returned() const { return returned_; }
   bool next_lacks_body() const {
-    return returned_released_ > 0 && returned_comes_first(first_line()) &&
-           returned_.front().entry.message()->body_released();
+    return returned_.released() > 0 && returned_comes_first(first_line()) &&
+           returned_.first().entry.message()->body_released();
   }
-  // Calls `change` for those that came back, in order, until it returns false. It may replace the
-  // message of an entry.
-  void change_first_returned(const std::function<bool(Entry&)>& change);
 
-  // --- the same, by time ---
+  // --- paging by time ---
   bool by_time() const { return schedule_ != nullptr; }
   // Messages in memory; the head is what is due before all that is not.
   std::size_t here() const { return schedule_->here(); }
@@ -221,14 +216,8 @@ class QueueState {
     void pushed(std::size_t line) { occupied[line / 64] |= std::uint64_t{1} << line % 64; }
     void emptied(std::size_t line) { occupied[line / 64] &= ~(std::uint64_t{1} << line % 64); }
   };
-  struct Returned {
-    Entry entry;
-    Terms terms;
-  };
+  using Returned = ReturnedMessages::Returned;
 
-  static bool comes_later(const Returned& left, const Returned& right) {
-    return left.entry.position() > right.entry.position();
-  }
   std::uint8_t level_of(std::uint8_t priority) const;
   Position position_of(std::uint8_t level);
   // The line with the next fresh message.
@@ -252,9 +241,6 @@ class QueueState {
   void add_to_schedule(Entry entry, Terms terms);
   Entry take_any(Terms& terms);
   Entry take_first(Terms& terms);
-  void add_returned(Returned returned);
-  Returned take_returned();
-  void returned_resized(std::size_t capacity_before);
 
   // Whether one fifo is all there is: only the lowest level is in use, and nothing came back,
   // expires or is paged out.
@@ -270,10 +256,8 @@ class QueueState {
   std::size_t ready_expiring_ = 0;
   std::uint64_t paged_ = 0;  // of the ready ones
   Line lowest_;
-  std::unique_ptr<Upper> upper_;         // none: one level
-  std::vector<Returned> returned_;       // a heap, smallest position first
-  std::uint64_t returned_released_ = 0;  // of them, without their bodies
-  std::uint64_t returned_releasable_bytes_ = 0;
+  std::unique_ptr<Upper> upper_;  // none: one level
+  ReturnedMessages returned_;
   // Null: the order is that of the positions.
   std::unique_ptr<Schedule> schedule_;
   // What restore_paged() counted and found() did not.

@@ -18,7 +18,7 @@ void ReleasedBodies::read_next(std::size_t bytes, bool redeliver) {
     if (!plan(one.entry)) break;
   }
   if (wanted.empty() && redeliver && state_.next_lacks_body()) {
-    state_.change_first_returned(plan);
+    state_.returned().change_first(plan);
     read_up_to_ = wanted.back();
   }
   if (wanted.empty()) return;
@@ -51,7 +51,7 @@ void ReleasedBodies::take(const std::vector<Position>& wanted,
     }
   };
   if (state_.next_lacks_body()) {
-    state_.change_first_returned([&](Entry& entry) {
+    state_.returned().change_first([&](Entry& entry) {
       restore(entry);
       return entry.position() < read_up_to_;
     });

@@ -16,6 +16,7 @@ void Rules::set(cluster::metadata::QueueOptions asked) {
   const bool limited = max_length != kNone || max_bytes != kNone;
   drops_head = limited && options.overflow.value_or(Overflow::kDropHead) == Overflow::kDropHead;
   refuses = limited && !drops_head;
+  counts_returns = options.delivery_limit || type_info(options.type).counts_deliveries;
 }
 
 }  // namespace ringtail::queue

@@ -4,7 +4,9 @@
 #include <limits>
 #include <utility>
 
+#include "broker/runtime/check.h"
 #include "queue/message_wire.h"
+#include "queue/return_counts.h"
 #include "queue/store/format_parts.h"
 
 namespace ringtail::queue {
@@ -23,7 +25,8 @@ enum : std::uint8_t {
   kChangeConsumed = 5,
   kChangeCameBack = 6,
   kChangeOutbox = 7,
-  kChangeAnnotated = 8  // from runtime::kAnnotationLevel on
+  kChangeAnnotated = 8,  // from runtime::kAnnotationLevel on
+  kChangeSideRow = 9     // from kTaggedRowsLevel on
 };
 enum : std::uint8_t { kRunPersistent = 1, kRunExpires = 2, kRunHasLane = 4 };
 // A count is looked at before room is made for it: each takes an octet at least.
@@ -83,6 +86,14 @@ bool take_runs(ByteReader& in, std::vector<MessageRun>& runs) {
     at = run.numbers.last;
   }
   return true;
+}
+
+bool take_row_change(std::uint8_t kind, ByteReader& in, SideRow& row) {
+  if (kind == kChangeSideRow) return take_side_row(in, row);
+  if (kind == kChangeAnnotated) return take_untagged_row(in, row);
+  const std::uint64_t number = in.get_varint();
+  row = count_row(number, ReturnCount::decode(in.get_varint()));
+  return in.ok();
 }
 
 // Large bodies of the origin's own entries are pieces beside the rest.
@@ -256,15 +267,19 @@ void ChangesWriter::consumed() {
   changes_.put(static_cast<std::uint8_t>(kChangeConsumed));
 }
 
-void ChangesWriter::came_back(std::uint64_t number, ReturnCount count) {
-  changes_.put(static_cast<std::uint8_t>(kChangeCameBack));
-  changes_.put_varint(number);
-  changes_.put_varint(count.encoded());
-}
-
-void ChangesWriter::annotated(const Annotated& annotated) {
-  changes_.put(static_cast<std::uint8_t>(kChangeAnnotated));
-  put_annotated(changes_, annotated);
+void ChangesWriter::side_row(const SideRow& row, runtime::FeatureLevel level) {
+  if (level >= kTaggedRowsLevel) {
+    changes_.put(static_cast<std::uint8_t>(kChangeSideRow));
+    put_side_row(changes_, row);
+  } else if (row.table == SideTable::kAnnotations) {
+    changes_.put(static_cast<std::uint8_t>(kChangeAnnotated));
+    put_untagged_row(changes_, row);
+  } else {
+    RT_CHECK(row.table == SideTable::kDeliveryCounts, "a side table below its feature level");
+    changes_.put(static_cast<std::uint8_t>(kChangeCameBack));
+    changes_.put_varint(store::number_of(row.position));
+    changes_.put_varint(count_in(row).encoded());
+  }
 }
 
 void ChangesWriter::outbox(const OutboxRun& run) {
@@ -303,7 +318,7 @@ bool read_changes(const gm::Entry& entry, ChangesReader& reader) {
   if (!in.ok()) return false;
   reader.begins(next, mark, sure);
   while (!in.at_end()) {
-    switch (in.get_octet()) {
+    switch (const std::uint8_t kind = in.get_octet()) {
       case kChangePublished: {
         Published published;
         if (!take_published_change(in, octets, published)) return false;
@@ -332,23 +347,18 @@ bool read_changes(const gm::Entry& entry, ChangesReader& reader) {
       case kChangeConsumed:
         reader.consumed();
         break;
-      case kChangeCameBack: {
-        const std::uint64_t number = in.get_varint();
-        const ReturnCount count = ReturnCount::decode(in.get_varint());
-        if (!in.ok()) return false;
-        reader.came_back(number, count);
-        break;
-      }
       case kChangeOutbox: {
         OutboxRun run;
         if (!take_outbox(in, run)) return false;
         reader.outbox(run);
         break;
       }
-      case kChangeAnnotated: {
-        Annotated annotated;
-        if (!take_annotated(in, annotated)) return false;
-        reader.annotated(annotated);
+      case kChangeCameBack:
+      case kChangeAnnotated:
+      case kChangeSideRow: {
+        SideRow row;
+        if (!take_row_change(kind, in, row)) return false;
+        reader.side_row(row);
         break;
       }
       default:

@@ -10,8 +10,8 @@
 //             | 5:octet                                            ; somebody consumes, or did
 //             | 6:octet number:varint times:varint        ; came back: ReturnCount::encoded()
 //             | 7:octet outbox                                     ; dead letters on their way
-//             | 8:octet annotated                                  ;
-//             queue/store/journal/journal_format.h
+//             | 8:octet annotated                                  ; as in the journal
+//             | 9:octet row                                        ; the same; replaces 6 and 8
 //   producer  = node:varint process:varint shard:varint actor:varint
 //   outbox    = reason:octet first:varint targets:varint (qid:varint name:short-string)*
 //               count:varint (position:varint)*
@@ -33,30 +33,14 @@
 
 #include "broker/runtime/ids.h"
 #include "gm/entry.h"
-#include "queue/annotation_table.h"
 #include "queue/message.h"
 #include "queue/outbox_marks.h"
-#include "queue/return_counts.h"
+#include "queue/replica/producers.h"
+#include "queue/side_tables.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/store/segment_table.h"
 
 namespace ringtail::queue {
-
-// Who publishes: a channel, in one process of its node (cluster::metadata::NodeRecord::process): a
-// life of the node may end while its clients stay. Numbers its publishes to a queue from 1.
-struct Producer {
-  runtime::Address channel;
-  std::uint64_t process = 0;
-  friend auto operator<=>(const Producer&, const Producer&) = default;
-
-  // Or a queue, of its dead letters (queue/classic/outbox.h): it has no place, and its numbers go
-  // on wherever its master is.
-  static Producer of_queue(runtime::Qid qid) {
-    return {{runtime::NodeId{}, runtime::ShardId{}, runtime::ActorId{qid.value}}, 0};
-  }
-  bool is_queue() const { return (channel.actor.value & runtime::kInventedActorBit) == 0; }
-  runtime::Qid queue() const { return runtime::Qid{channel.actor.value}; }
-};
 
 struct PublishedMessage {
   MessageRef message;
@@ -102,8 +86,8 @@ class ChangesWriter {
   void purge(std::uint64_t up_to, std::vector<store::CountedMessage> kept);
   void producer_gone(const Producer& producer);
   void consumed();
-  void came_back(std::uint64_t number, ReturnCount count);
-  void annotated(const Annotated& annotated);
+  // In the form that all nodes read at this level.
+  void side_row(const SideRow& row, runtime::FeatureLevel level);
   // Messages are on their way to other queues (queue/classic/outbox.h).
   void outbox(const OutboxRun& run);
 
@@ -132,9 +116,7 @@ class ChangesReader {
   virtual void producer_gone(const Producer& producer) = 0;
   // Somebody consumes, or did: told once, of an auto-delete queue.
   virtual void consumed() = 0;
-  // A message was handed out and came back, so often by now: told where consumers see the count.
-  virtual void came_back(std::uint64_t number, ReturnCount count) = 0;
-  virtual void annotated(Annotated& annotated) = 0;
+  virtual void side_row(SideRow& row) = 0;
   virtual void outbox(const OutboxRun& run) = 0;
 
  protected:

@@ -139,8 +139,7 @@ void Contents::forget(NumberRange numbers) {
   };
   erase_from(absent_);
   erase_from(purged_.kept);
-  erase_from(returns_);
-  annotations_.erase_numbers(numbers.first, numbers.last);
+  if (!tables_.empty()) tables_.messages_removed(numbers.first, numbers.last);
 }
 
 void Contents::remove_from_memory(NumberRange numbers) {
@@ -176,26 +175,21 @@ void Contents::remove_from_disk(const MessageRun& run) {
   }
 }
 
-void Contents::came_back(std::uint64_t number, ReturnCount count) {
-  ReturnCount& known = returns_[number];
-  if (count.times >= known.times) known = count;
+void Contents::apply_row(SideRow row, bool stored) {
+  const SideRow& current = tables_.apply(std::move(row));
+  if (stored && current.persistent && is_kept()) make_store().side_row(current);
 }
 
-void Contents::annotate(Annotated annotated, bool stored) {
-  const Annotated& current = annotations_.replace(std::move(annotated));
-  if (stored && store_ != nullptr && is_kept()) store_->annotate(current);
+void Contents::restore_row(const SideRow& row) {
+  if (!gone_.contains(store::number_of(row.position))) tables_.restore(row);
 }
 
-void Contents::merge_annotations(const AnnotationTable& annotations) {
-  for (const auto& [number, one] : annotations.all()) {
-    if (!gone_.contains(number)) annotations_.merge(one);
-  }
-}
-
-void Contents::store_annotations() {
-  if (annotations_.empty() || store_ == nullptr || !is_kept()) return;
-  for (const auto& [number, one] : annotations_.all()) store_->annotate(one);
-  store_->published_again();
+void Contents::store_rows() {
+  if (tables_.empty() || !is_kept()) return;
+  tables_.snapshot([this](const SideRow& row) {
+    if (row.persistent) make_store().side_row(row);
+  });
+  if (store_ != nullptr) store_->published_again();
 }
 
 bool Contents::purge(std::uint64_t up_to, const std::vector<MessageRun>& kept, bool remember) {
@@ -342,7 +336,7 @@ void Contents::end_turn() {
   if (stores_ != nullptr) look_at_backlog();
 }
 
-// As the master does it (QueueProcess::look_at_backlog()), but for the head: nobody takes it here.
+// As the master does it (QueueBacking::page()), but for the head: nobody takes it here.
 void Contents::look_at_backlog() {
   report_memory();
   if (size_ == 0 || (store_ == nullptr && !stores_->memory().memory_is_short())) return;
@@ -455,8 +449,7 @@ void Contents::erase() {
   gone_.clear();
   absent_.clear();
   purged_ = {};
-  returns_.clear();
-  annotations_ = {};
+  tables_ = {};
   on_disk_ = {};
   next_ = 1;
   stored_up_to_ = 0;

@@ -22,10 +22,9 @@
 
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/records.h"
-#include "queue/annotation_table.h"
 #include "queue/message.h"
 #include "queue/mirror/changes.h"
-#include "queue/return_counts.h"
+#include "queue/side_tables.h"
 #include "queue/store/queue_store.h"
 #include "queue/terms.h"
 
@@ -80,13 +79,11 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   void insert(KeptMessage message);
   // What has left stays away, whatever comes later of a copy that joins (`remember`).
   void remove(const MessageRun& run, bool remember);
-  // It was handed out and came back so often.
-  void came_back(std::uint64_t number, ReturnCount count);
-  // `stored`: the store has all messages, so that it takes their annotations.
-  void annotate(Annotated annotated, bool stored);
-  // Those of messages that have left are skipped. The store takes them with store_annotations().
-  void merge_annotations(const AnnotationTable& annotations);
-  void store_annotations();
+  // `stored`: the store has all messages, so that it takes their rows.
+  void apply_row(SideRow row, bool stored);
+  // Of a snapshot; skipped if its message has left. The store takes it with store_rows().
+  void restore_row(const SideRow& row);
+  void store_rows();
   // False: it spares what is on the disk alone, against what note_sure() was told.
   bool purge(std::uint64_t up_to, const std::vector<MessageRun>& kept, bool remember);
   // A copy that joins has all up to there.
@@ -178,9 +175,8 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   };
   const Purge& purged() const { return purged_; }
   void set_purged(Purge purge) { purged_ = std::move(purge); }
-  // How often messages came back, by number, of those that did.
-  ReturnCountMap take_returns() { return std::exchange(returns_, {}); }
-  AnnotationTable take_annotations() { return std::exchange(annotations_, {}); }
+  SideTables take_tables() { return std::exchange(tables_, {}); }
+  void set_tables(SideTables tables) { tables_ = std::move(tables); }
   // All of it goes, on the disk too.
   void erase();
   // Of a durable queue: see QueueStore. `owner` has the contents from then on.
@@ -228,7 +224,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   void visit_outbox(const std::function<void(const OutboxRun&)>& visit) const override {
     owner_->visit_outbox(visit);
   }
-  const AnnotationTable& annotations() const override { return annotations_; }
+  const SideTables& side_tables() const override { return tables_; }
   void store_kept() noexcept override { owner_->contents_kept(); }
   void store_moved() noexcept override { owner_->contents_kept(); }
   void store_loaded(std::uint8_t, std::vector<store::StoredMessage>&) noexcept override {}
@@ -252,8 +248,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   store::RangeSet gone_;               // numbers, of a copy that joins
   Absent absent_;
   Purge purged_;
-  ReturnCountMap returns_;
-  AnnotationTable annotations_;
+  SideTables tables_;
   std::size_t size_ = 0;     // in memory,
   std::uint64_t bytes_ = 0;  // as the memory budget counts them
   OnDisk on_disk_;

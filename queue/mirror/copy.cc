@@ -4,12 +4,7 @@
 #include <limits>
 #include <utility>
 
-#include "broker/runtime/check.h"
-#include "queue/letters.h"
-
 namespace ringtail::queue {
-
-using cluster::metadata::QueueMember;
 
 namespace {
 
@@ -31,8 +26,7 @@ class PublishesReader final : public ChangesReader {
   void purged(std::uint64_t, const std::vector<MessageRun>&) override {}
   void producer_gone(const Producer&) override {}
   void consumed() override {}
-  void came_back(std::uint64_t, ReturnCount) override {}
-  void annotated(Annotated&) override {}
+  void side_row(SideRow&) override {}
   void outbox(const OutboxRun&) override {}
 
   std::vector<store::StoredMessage> found;
@@ -42,73 +36,11 @@ class PublishesReader final : public ChangesReader {
   std::uint64_t next_ = 0;
 };
 
-bool may_follow(Copy::State from, Copy::State to) {
-  using State = Copy::State;
-  switch (from) {
-    case State::kDormant:
-    case State::kEnded:
-      return to == State::kMember;
-    case State::kMember:
-      return to != State::kDormant;
-    case State::kStale:
-      return to == State::kMember || to == State::kBroken || to == State::kEnded;
-    case State::kBroken:
-      return to == State::kMember || to == State::kEnded;
-  }
-  return false;
-}
-
 }  // namespace
 
-Copy::Copy(const MirrorServices& shared, RecordPtr of, const gm::MemberId& id, State begins_as,
+Copy::Copy(const MirrorServices& shared, QueueRecordPtr of, const gm::MemberId& id, State begins_as,
            runtime::TurnTask& task)
-    : services(shared),
-      record(std::move(of)),
-      self(id),
-      address{shared.shard.node(), shared.shard.id(), runtime::ActorId{record->qid.value}},
-      turn(task),
-      state(begins_as) {}
-
-void Copy::transition(State to) {
-  if (state == to) return;
-  RT_CHECK(may_follow(state, to), "illegal move of a queue's copy");
-  state = to;
-}
-
-bool Copy::joins() const {
-  const auto& members = view().members;
-  return std::none_of(members.begin(), members.end(), [this](const QueueMember& one) {
-    return one.in_sync && !one.ended && gm::MemberId{one.node, one.life, one.joined} == self;
-  });
-}
-
-void Copy::post(const gm::MemberId& to, std::unique_ptr<gm::RingLetter> letter) const {
-  for (const QueueMember& one : view().members) {
-    if (gm::MemberId{one.node, one.life, one.joined} != to) continue;
-    letter->sender = self;
-    letter->receiver = to;
-    return services.shard.post(address, {one.node, one.shard, address.actor}, std::move(letter));
-  }
-}
-
-void Copy::propose(gm::ViewChange::Kind kind, const gm::MemberId& whom, std::uint64_t length) {
-  services.propose(*record, {record->qid.value, view().epoch, view().revision, kind, whom, length});
-}
-
-void Copy::join_anew(State why) {
-  if (state != State::kBroken) transition(why);
-  if (state == State::kBroken && tracks_formers() && !joins()) return ask_turn();  // it is reported
-  propose(gm::ViewChange::Kind::kEvict, self);
-}
-
-// Its sender hears of the new epoch and asks again; but one that ended when the queue had no
-// mirrors does not.
-void Copy::pass_over(const runtime::Letter& letter) {
-  if (letter.kind != kChannelGone) return;
-  const auto& gone = static_cast<const ChannelGone&>(letter);
-  if (gone.epoch != 0 || !gone.wants_notice) return;
-  services.shard.post(address, gone.notify, std::make_unique<ChannelForgotten>(gone));
-}
+    : Membership(shared.replicas, std::move(of), id, begins_as, task), mirrors(shared) {}
 
 // --- what it had when it began anew -------------------------------------------------------------
 
@@ -160,7 +92,7 @@ void Copy::set_former_aside() {
 }
 
 void Copy::set_aside(std::vector<KeptMessage> strangers) {
-  if (services.cut_tails == nullptr) return;
+  if (mirrors.cut_tails == nullptr) return;
   std::vector<store::StoredMessage> all;
   for (KeptMessage& one : strangers) {
     const std::uint64_t expires_at_ms =
@@ -169,16 +101,16 @@ void Copy::set_aside(std::vector<KeptMessage> strangers) {
                    .expires_at_ms = expires_at_ms,
                    .message = std::move(one.message)});
   }
-  services.cut_tails->keep(*record, all);
+  mirrors.cut_tails->keep(*record, all);
 }
 
 void Copy::set_aside(const std::vector<const gm::Entry*>& entries) {
-  if (services.cut_tails == nullptr) return;
+  if (mirrors.cut_tails == nullptr) return;
   PublishesReader reader(*record);
   for (const gm::Entry* entry : entries) {
     if (!entry->begins_epoch && !read_changes(*entry, reader)) break;
   }
-  services.cut_tails->keep(*record, reader.found);
+  mirrors.cut_tails->keep(*record, reader.found);
 }
 
 }  // namespace ringtail::queue

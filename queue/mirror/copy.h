@@ -1,6 +1,5 @@
-// One node's copy of a mirrored queue, as its two roles see it (master.h, slave.h): which
-// membership it has, what it is good for, and what every copy knows of the queue beside its
-// messages.
+// One node's copy of a mirrored queue, as its two roles see it (master.h, slave.h): its membership,
+// and what every copy of a classic queue knows beside its messages.
 #pragma once
 
 #include <cstdint>
@@ -8,66 +7,20 @@
 #include <memory>
 #include <vector>
 
-#include "broker/runtime/shard.h"
-#include "cluster/metadata/view.h"
-#include "gm/letters.h"
-#include "gm/member.h"
-#include "queue/mirror/applied_entries.h"
 #include "queue/mirror/contents.h"
 #include "queue/mirror/former.h"
 #include "queue/mirror/master_clock.h"
 #include "queue/mirror/mirror_services.h"
 #include "queue/mirror/outbox_table.h"
 #include "queue/mirror/retained_replica.h"
-#include "queue/replica/producers.h"
+#include "queue/replica/membership.h"
 
 namespace ringtail::queue {
 
-// So often a copy looks at what others may owe it, and so often it asks again.
-inline constexpr std::uint64_t kMirrorTickMs = 250;
-inline constexpr std::uint64_t kMirrorAskAgainMs = 2000;
-
 // Owned by its MirroredQueue; outlives the roles, which borrow it.
-struct Copy final : ContentsOwner, FormerOwner {
-  using RecordPtr = std::shared_ptr<const cluster::metadata::QueueRecord>;
-
-  enum class State : std::uint8_t {
-    // What a restart has found lies in the process, which serves nobody, until a view says what it
-    // is good for.
-    kDormant,
-    kMember,  // of the ring
-    kStale,   // the same, and it lacks something: it is to join anew, unless it leads
-    kBroken,  // of no use as it is: it takes nothing any more, and is to join anew
-    kEnded,   // its membership has; what is here stays
-  };
-
-  // `task`: of the copy's turns.
-  Copy(const MirrorServices& shared, RecordPtr of, const gm::MemberId& id, State begins_as,
+struct Copy final : Membership, ContentsOwner, FormerOwner {
+  Copy(const MirrorServices& shared, QueueRecordPtr of, const gm::MemberId& id, State begins_as,
        runtime::TurnTask& task);
-
-  void transition(State to);
-  // The node starts, and some of its queues are still being read.
-  bool is_held() const { return services.stores != nullptr && services.stores->starting(); }
-  bool takes_part() const {
-    return (state == State::kMember || state == State::kStale) && !is_held();
-  }
-  const cluster::metadata::QueueView& view() const { return *record->view; }
-  bool tracks_formers() const { return services.view.feature_level() >= runtime::kDiskFaultLevel; }
-  // The membership is not in sync.
-  bool joins() const;
-  std::uint64_t now_ms() const { return services.shard.env().clock().monotonic_ms(); }
-  // The wall clock at a time of now_ms(); 0 on a node without stores, which replicates no expiry.
-  std::uint64_t wall_of(std::uint64_t monotonic_ms) const {
-    return services.stores == nullptr ? 0 : services.stores->wall_of(monotonic_ms);
-  }
-  void ask_turn() { services.shard.flush_batches_at_turn_end(turn); }
-  // To another member; it is lost if the view has none like that.
-  void post(const gm::MemberId& to, std::unique_ptr<gm::RingLetter> letter) const;
-  void propose(gm::ViewChange::Kind kind, const gm::MemberId& whom, std::uint64_t length = 0);
-  // kBroken, or kStale. It asks again with every view in which it has not joined anew.
-  void join_anew(State why);
-  // A letter to the queue that is of no use here.
-  void pass_over(const runtime::Letter& letter);
 
   // --- what it had when it began anew (MR8) ---
   void keep_former(std::unique_ptr<Contents> contents);
@@ -93,17 +46,9 @@ struct Copy final : ContentsOwner, FormerOwner {
   }
   void former_moved() noexcept override { ask_turn(); }
 
-  const MirrorServices& services;
-  RecordPtr record;
-  gm::MemberId self;
-  const runtime::Address address;
-  runtime::TurnTask& turn;
-  State state;
-  std::unique_ptr<gm::Member> member;  // null: kDormant, or its membership has ended
-  AppliedEntries applied;
+  const MirrorServices& mirrors;
   MasterClock master_clock;
   // --- what the ring keeps alike on all copies ---
-  Producers producers;
   OutboxTable outbox;
   std::uint64_t mark = 0;      // messages up to there may have been delivered, as all know
   bool had_consumers = false;  // of an auto-delete queue

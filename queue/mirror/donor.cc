@@ -23,8 +23,8 @@ std::uint64_t end_of(const Missing& question, std::uint64_t up_to) {
 
 }  // namespace
 
-Donor::Donor(QueueProcess& process, store::StoreShard* stores, std::function<void()> moved)
-    : process_(process), stores_(stores), moved_(std::move(moved)) {}
+Donor::Donor(MasterPort& queue, store::StoreShard* stores, std::function<void()> moved)
+    : queue_(queue), stores_(stores), moved_(std::move(moved)) {}
 
 std::size_t Donor::portion_octets() const {
   return stores_ == nullptr ? store::StoreOptions().portion_bytes
@@ -97,7 +97,7 @@ Donor::Part Donor::put_together(Guest& guest) {
   const std::uint64_t up_to = end_of(*guest.question, all);
   std::uint64_t& reached = guest.answer->up_to;
   while (guest.weight < portion_octets() && reached < up_to) {
-    const std::uint64_t written = std::min(process_.written(), up_to);
+    const std::uint64_t written = std::min(queue_.written(), up_to);
     if (reached >= written) {
       take_from_memory(guest, up_to);
       break;
@@ -105,14 +105,14 @@ Donor::Part Donor::put_together(Guest& guest) {
     const Part part = take_from_disk(guest, written);
     if (part != Part::kWhole) return part;
   }
-  if (reached >= up_to) reached = std::max(reached, std::min(all, process_.next_number() - 1));
+  if (reached >= up_to) reached = std::max(reached, std::min(all, queue_.next_number() - 1));
   return Part::kWhole;
 }
 
 Donor::Part Donor::take_from_disk(Guest& guest, std::uint64_t up_to) {
   using Next = store::BacklogReader::Next;
   if (guest.reader == nullptr) {
-    guest.reader = process_.read_backlog(guest.answer->up_to, moved_);
+    guest.reader = queue_.read_backlog(guest.answer->up_to, moved_);
   }
   guest.reader->skip(guest.answer->up_to);
   while (guest.weight < portion_octets()) {
@@ -131,13 +131,13 @@ Donor::Part Donor::take_from_disk(Guest& guest, std::uint64_t up_to) {
 }
 
 void Donor::take_from_memory(Guest& guest, std::uint64_t up_to) {
-  const QueueProcess::Portion portion{.above = guest.answer->up_to,
-                                      .up_to = up_to,
-                                      .weight = portion_octets() - guest.weight,
-                                      .weight_of = [&guest](const Entry& entry) {
-                                        return guest.weight_of(entry.position(), *entry.message());
-                                      }};
-  guest.answer->up_to = process_.visit_alive(portion, [&](const Entry& entry, Terms terms) {
+  const MasterPort::Portion portion{.above = guest.answer->up_to,
+                                    .up_to = up_to,
+                                    .weight = portion_octets() - guest.weight,
+                                    .weight_of = [&guest](const Entry& entry) {
+                                      return guest.weight_of(entry.position(), *entry.message());
+                                    }};
+  guest.answer->up_to = queue_.visit_portion(portion, [&](const Entry& entry, Terms terms) {
     const bool expires = terms.expires() && stores_ != nullptr;
     add(guest, entry.position(), entry.message(),
         expires ? stores_->wall_of(terms.expires_at_ms()) : kNoExpiration);
@@ -153,7 +153,7 @@ void Donor::add(Guest& guest, Position position, const MessageRef& message,
     guest.answer->messages.push_back({position, expires_at_ms, message});
     // MR17. It has removed the message, so this master's disk has forgotten a delivery.
     if (number < guest.had_below && message->traits().persistent) {
-      process_.delivered_elsewhere(number);
+      queue_.delivered_elsewhere(number);
     }
   }
   if (!guest.question->claimed.contains(number)) return;

@@ -10,7 +10,7 @@
 #include <memory>
 #include <vector>
 
-#include "queue/classic/queue_process.h"
+#include "queue/classic/master_port.h"
 #include "queue/mirror/former.h"
 #include "queue/mirror/letters.h"
 #include "queue/store/backlog_reader.h"
@@ -21,7 +21,7 @@ namespace ringtail::queue {
 class Donor {
  public:
   // `moved`: go_on() is to be called, later.
-  Donor(QueueProcess& process, store::StoreShard* stores, std::function<void()> moved);
+  Donor(MasterPort& queue, store::StoreShard* stores, std::function<void()> moved);
 
   // Takes the place of what the same copy has asked before. `most`: messages in the answer; 0: as
   // many as there is room for. `had_below`: it once had all persistent messages below this number.
@@ -58,7 +58,7 @@ class Donor {
   void take_from_memory(Guest& guest, std::uint64_t up_to);
   void add(Guest& guest, Position position, const MessageRef& message, std::uint64_t expires_at_ms);
 
-  QueueProcess& process_;
+  MasterPort& queue_;
   store::StoreShard* const stores_;
   const std::function<void()> moved_;
   std::vector<Guest> guests_;

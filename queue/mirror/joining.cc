@@ -114,7 +114,7 @@ bool Joining::store_all(Contents& contents) {
   if (more) return false;
   contents.note_delivered(copy_.mark);
   store_letters(contents);
-  contents.store_annotations();
+  contents.store_rows();
   at_.position = std::max(at_.position, contents.take_published());
   return true;
 }
@@ -214,9 +214,7 @@ void Joining::take_older(Older& letter, Contents& contents) {
 
 // With the last portion comes what the queue knows beside its messages.
 void Joining::take_last(const Older& letter, Contents& contents) {
-  for (const Older::Returned& one : letter.returned)
-    contents.came_back(one.number, ReturnCount::decode(one.times));
-  contents.merge_annotations(letter.annotations);
+  for (const SideRow& row : letter.side_rows) contents.restore_row(row);
   for (const auto& [producer, applied] : letter.producers) {
     copy_.producers.applied(producer, applied);
   }

@@ -6,6 +6,7 @@
 #include "gm/letter_codec.h"
 #include "queue/message_wire.h"
 #include "queue/mirror/letters.pb.h"
+#include "queue/return_counts.h"
 #include "queue/store/format_parts.h"
 
 namespace ringtail::queue {
@@ -59,25 +60,57 @@ Fault take(const std::string& from, NumberRanges& numbers) {
   return ascend ? nullptr : "ranges that do not ascend";
 }
 
-// Expiries, returns.
-template <typename One>
-void put(const std::vector<One>& all, std::string& out) {
+void put(const std::vector<Older::Expiry>& all, std::string& out) {
   std::uint64_t before = 0;
-  for (const auto& [number, value] : all) {
-    put_pair(out, number - before, value);
-    before = number;
+  for (const Older::Expiry& one : all) {
+    put_pair(out, one.number - before, one.expires_at_ms);
+    before = one.number;
   }
 }
-template <typename One>
-bool take(const std::string& from, std::vector<One>& all) {
+bool take(const std::string& from, std::vector<Older::Expiry>& all) {
   std::uint64_t number = 0;
   return take_pairs(from, [&](std::uint64_t gap, std::uint64_t value) {
-    One& one = all.emplace_back();
-    auto& [of, its] = one;
-    of = number += gap;
-    its = static_cast<decltype(its)>(value);
+    all.push_back({number += gap, value});
     return true;
   });
+}
+
+// --- side tables --------------------------------------------------------------------------------
+
+void put_side_rows(const Older& letter, mirror::wire::Older& header) {
+  store::ByteBuffer rows;
+  std::uint64_t before = 0;
+  for (const SideRow& row : letter.side_rows) {
+    if (letter.tags_rows) {
+      put_side_row(rows, row);
+    } else if (row.table == SideTable::kAnnotations) {
+      put_untagged_row(rows, row);
+    } else {
+      const std::uint64_t number = store::number_of(row.position);
+      put_pair(*header.mutable_returned(), number - before, count_in(row).encoded());
+      before = number;
+    }
+  }
+  *(letter.tags_rows ? header.mutable_side_rows() : header.mutable_annotations()) =
+      runtime::as_text(rows.span());
+}
+
+Fault take_side_rows(const mirror::wire::Older& header, Older& letter) {
+  std::vector<SideRow>& rows = letter.side_rows;
+  std::uint64_t number = 0;
+  const bool whole = take_pairs(header.returned(), [&](std::uint64_t gap, std::uint64_t count) {
+    rows.push_back(count_row(number += gap, ReturnCount::decode(count)));
+    return true;
+  });
+  if (!whole) return "a count of returns that is cut off";
+  for (ByteReader in(runtime::as_bytes(header.annotations())); !in.at_end();) {
+    if (!take_untagged_row(in, rows.emplace_back())) return "invalid annotations";
+  }
+  letter.tags_rows = !header.side_rows().empty();
+  for (ByteReader in(runtime::as_bytes(header.side_rows())); !in.at_end();) {
+    if (!take_side_row(in, rows.emplace_back())) return "an invalid row of a side table";
+  }
+  return nullptr;
 }
 
 // --- letters ------------------------------------------------------------------------------------
@@ -106,7 +139,7 @@ void put_older(const Older& letter, mirror::wire::Older& header, runtime::OutCha
   put(letter.kept, *header.mutable_kept());
   header.set_digest(letter.digest);
   put(letter.expiries, *header.mutable_expiries());
-  put(letter.returned, *header.mutable_returned());
+  put_side_rows(letter, header);
   header.set_up_to(letter.up_to);
   header.set_clock_ms(letter.clock_ms);
   header.set_last(letter.last);
@@ -135,9 +168,6 @@ void put_older(const Older& letter, mirror::wire::Older& header, runtime::OutCha
   known.clear();
   for (const OutboxRun& run : letter.outbox) put_outbox(known, run);
   header.set_outboxes(std::string(runtime::as_text(known.span())));
-  known.clear();
-  for (const auto& [number, one] : letter.annotations.all()) put_annotated(known, one);
-  header.set_annotations(std::string(runtime::as_text(known.span())));
 }
 
 Fault take_messages(const mirror::wire::Older& header, Octets body, Older& letter) {
@@ -163,7 +193,7 @@ Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) 
   letter.digest = header.digest();
   if (const Fault fault = take(header.kept(), letter.kept)) return fault;
   if (!take(header.expiries(), letter.expiries)) return "an expiry that is cut off";
-  if (!take(header.returned(), letter.returned)) return "a count of returns that is cut off";
+  if (const Fault fault = take_side_rows(header, letter)) return fault;
   letter.up_to = header.up_to();
   letter.clock_ms = header.clock_ms();
   letter.last = header.last();
@@ -181,11 +211,6 @@ Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) 
   ByteReader outboxes(runtime::as_bytes(header.outboxes()));
   while (!outboxes.at_end()) {
     if (!take_outbox(outboxes, letter.outbox.emplace_back())) return "dead letters that are none";
-  }
-  for (ByteReader annotations(runtime::as_bytes(header.annotations())); !annotations.at_end();) {
-    Annotated one;
-    if (!take_annotated(annotations, one)) return "invalid annotations";
-    letter.annotations.merge(std::move(one));
   }
   return take_messages(header, body, letter);
 }

@@ -63,12 +63,6 @@ struct Older : MirrorLetter {
   NumberRanges kept;
   std::uint64_t digest = 0;
   std::vector<Expiry> expiries;  // of those kept that have one, ascending
-  // Of all that are alive: who was handed out and came back, ascending.
-  struct Returned {
-    std::uint64_t number = 0;
-    std::uint32_t times = 0;  // ReturnCount::encoded()
-  };
-  std::vector<Returned> returned;
   // There was no more. `next`: the number that the next message got behind `entry` of the ring.
   bool last = false;
   std::uint64_t next = 0;
@@ -77,7 +71,8 @@ struct Older : MirrorLetter {
   bool had_consumers = false;  // of an auto-delete queue
   std::vector<Known> producers;
   std::vector<OutboxRun> outbox;
-  AnnotationTable annotations;
+  std::vector<SideRow> side_rows;  // in the order of the messages' numbers
+  bool tags_rows = false;          // the cluster has reached kTaggedRowsLevel
 };
 
 // A codec for each kind. Stateless; called on any shard.

@@ -4,6 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "queue/mirror/handover.h"
+
 namespace ringtail::queue {
 
 using cluster::metadata::QueueMember;
@@ -38,8 +40,7 @@ class AbsentReader final : public ChangesReader {
   }
   void producer_gone(const Producer&) override {}
   void consumed() override {}
-  void came_back(std::uint64_t, ReturnCount) override {}
-  void annotated(Annotated&) override {}
+  void side_row(SideRow&) override {}
   void outbox(const OutboxRun&) override {}
 
   std::uint64_t purged_up_to = 0;
@@ -50,18 +51,16 @@ class AbsentReader final : public ChangesReader {
 
 }  // namespace
 
-Master::Master(Copy& copy, std::unique_ptr<QueueProcess> process, Files files)
-    : copy_(copy), files_(files), process_(std::move(process)) {
-  MasterRing& ring = *this;
-  if (process_ == nullptr) {
-    const MirrorServices& services = copy_.services;
-    process_ =
-        std::make_unique<QueueProcess>(services.shard, copy_.record, services.removals,
-                                       services.discard, services.outboxes, services.stores, &ring);
-    return;
-  }
-  process_->set_ring(&ring);
-  copy_.had_consumers = copy_.record->auto_delete && process_->has_consumers();
+Master::Master(Copy& copy, Files files)
+    : copy_(copy),
+      files_(files),
+      process_(std::make_unique<QueueProcess>(copy.mirrors.queues, copy.record,
+                                              static_cast<MasterRing*>(this))) {}
+
+Master::Master(Copy& copy, std::unique_ptr<QueueProcess> process)
+    : copy_(copy), files_(Files::kOwn), process_(std::move(process)) {
+  process_->set_ring(this);
+  copy_.had_consumers = copy_.record->auto_delete && queue_.has_consumers();
   know_letters();
 }
 
@@ -69,7 +68,7 @@ Master::Master(Copy& copy, std::unique_ptr<QueueProcess> process, Files files)
 
 void Master::take_over(Contents& contents) {
   look_at_view(false);
-  process_->take_over(contents, copy_.mark, copy_.outbox.runs());
+  move_to_master(contents, *process_, copy_.mark, copy_.outbox.runs());
   // What has left here once leaves everywhere.
   if (const Contents::Purge& purge = contents.purged(); purge.up_to != 0) {
     std::vector<store::CountedMessage> kept;
@@ -87,14 +86,14 @@ void Master::take_over(Contents& contents) {
 }
 
 void Master::know_letters() {
-  process_->visit_outbox([this](const OutboxRun& run) { copy_.outbox.add(run); });
-  for (const auto& [source, up_to] : process_->sources()) {
+  queue_.visit_runs([this](const OutboxRun& run) { copy_.outbox.add(run); });
+  for (const auto& [source, up_to] : queue_.admission().sources()) {
     copy_.producers.applied(Producer::of_queue(source), up_to);
   }
 }
 
 void Master::mark_delivered() {
-  copy_.mark = std::max(copy_.mark, process_->delivered_up_to());
+  copy_.mark = std::max(copy_.mark, queue_.delivered_up_to());
   marks_.begin(copy_.mark);
 }
 
@@ -102,7 +101,7 @@ bool Master::give_up(Contents& contents) {
   donor_.reset();
   Contents::Absent absent;
   const std::uint64_t purged_up_to = find_absent(absent);
-  const bool whole = process_->give_up(contents, purged_up_to);
+  const bool whole = move_to_mirror(*process_, contents, purged_up_to);
   contents.set_absent(std::move(absent));
   copy_.producers.forget_taken();
   for (const PublishesUnderWay::Batch& one : under_way_.batches()) {
@@ -133,16 +132,16 @@ std::unique_ptr<QueueProcess> Master::release() {
   if (consumers_due_ms_ != 0) end_grace();
   donor_.reset();
   for (const auto& [producer, state] : copy_.producers.all()) {
-    if (producer.is_queue()) process_->know_source(producer.queue(), state.applied);
+    if (producer.is_queue()) queue_.admission().know_source(producer.queue(), state.applied);
   }
   return std::move(process_);
 }
 
 std::vector<LetterPtr> Master::removed() {
   std::vector<LetterPtr> behind;
-  for (const Settling& one : settling_) process_->links().settle(one.channel, one.up_to);
+  for (const Settling& one : settling_) queue_.links().settle(one.channel, one.up_to);
   for (PublishesUnderWay::Batch& one : under_way_.batches()) {
-    process_->links().settle(one.channel, one.up_to);
+    queue_.links().settle(one.channel, one.up_to);
     std::move(one.behind.begin(), one.behind.end(), std::back_inserter(behind));
   }
   process_->removed();
@@ -162,7 +161,7 @@ void Master::look_at_view(bool alone) {
   const auto* const policy = copy_.record->policy.get();
   const auto wish = cluster::metadata::wanted_mirrors(copy_.record->options, policy);
   is_sole_ = in_sync == 1;
-  has_heirs_ = !is_sole_ || (wish && wish->promotes_unsynced(false) && others > 0);
+  lease_.set_needed(!is_sole_ || (wish && wish->promotes_unsynced(false) && others > 0));
   too_few_ = in_sync < wanted_in_sync(copy_.record->options, policy);
   gate_.view_changed(in_sync);
   if (donor_ != nullptr) {
@@ -217,7 +216,7 @@ std::uint64_t Master::tick_ms() const {
   const gm::Member& member = *copy_.member;
   const std::uint64_t at_rest = consumers_due_ms_ == 0 ? 0 : kMirrorAskAgainMs;
   if (view.members.size() == 1 && settling_.empty() && noting_.empty()) return at_rest;
-  const bool soon = fenced_ || member.committed() < member.log().last().number ||
+  const bool soon = lease_.is_lost() || member.committed() < member.log().last().number ||
                     !settling_.empty() || !noting_.empty() || brings_older(view) ||
                     slaves_hold_burst();
   if (soon) return kMirrorTickMs;
@@ -225,7 +224,7 @@ std::uint64_t Master::tick_ms() const {
 }
 
 void Master::tick() {
-  if (fenced_ && holds_lease()) process_->may_go_on();
+  if (lease_.is_lost() && lease_.holds()) queue_.resume();
   if (consumers_due_ms_ != 0 && copy_.now_ms() >= consumers_due_ms_) end_grace();
   if (!slaves_hold_burst()) return;
   announcement_due_ = true;
@@ -258,15 +257,9 @@ void Master::purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept
   copy_.ask_turn();
 }
 
-void Master::returned(std::uint64_t number, ReturnCount count) {
+void Master::row_written(const SideRow& row) {
   if (copy_.view().members.size() == 1) return;
-  writer_.came_back(number, count);
-  copy_.ask_turn();
-}
-
-void Master::annotated(const Annotated& annotated) {
-  if (copy_.view().members.size() == 1) return;
-  writer_.annotated(annotated);
+  writer_.side_row(row, copy_.services.view.feature_level());
   copy_.ask_turn();
 }
 
@@ -288,18 +281,7 @@ bool Master::may_deliver(std::uint64_t number) {
     return true;
   }
   if (marks_.announce(number)) copy_.ask_turn();
-  return number <= copy_.mark && holds_lease();
-}
-
-// MR10. Looked at once a turn.
-bool Master::holds_lease() {
-  if (!has_heirs_ || !copy_.services.holds_lease) return true;
-  const std::uint64_t now = copy_.now_ms();
-  if (now == lease_seen_ms_) return !fenced_;
-  lease_seen_ms_ = now;
-  const bool was_fenced = std::exchange(fenced_, !copy_.services.holds_lease());
-  if (fenced_ && !was_fenced) copy_.ask_turn();  // which sees to it that it is looked at again
-  return !fenced_;
+  return number <= copy_.mark && lease_.holds();
 }
 
 // --- copies that join ---------------------------------------------------------------------------
@@ -308,12 +290,11 @@ void Master::answer(std::unique_ptr<Missing> question) {
   if (question->epoch != copy_.view().epoch) return;
   if (question->only_whether) {
     auto answer = std::make_unique<Older>(copy_.record->qid.value);
-    answer->is_some_older = process_->has_older(question->from);
+    answer->is_some_older = queue_.has_older(question->from);
     return send_older(*question, std::move(answer));
   }
   if (donor_ == nullptr) {
-    donor_ =
-        std::make_unique<Donor>(*process_, copy_.services.stores, [this] { copy_.ask_turn(); });
+    donor_ = std::make_unique<Donor>(queue_, copy_.services.stores, [this] { copy_.ask_turn(); });
   }
   const auto wish =
       cluster::metadata::wanted_mirrors(copy_.record->options, copy_.record->policy.get());
@@ -340,19 +321,17 @@ void Master::send_older(const Missing& question, std::unique_ptr<Older> older) {
   older->epoch = question.epoch;
   older->question = question.question;
   older->clock_ms = copy_.wall_of(copy_.now_ms());
-  older->next = process_->next_number();
+  older->next = queue_.next_number();
   older->last = older->up_to + 1 >= older->next;
   if (older->last) {
     older->mark = std::max(copy_.mark, marks_.wanted());
     older->had_consumers = copy_.had_consumers;
-    process_->visit_returned([&](std::uint64_t number, ReturnCount count) {
-      older->returned.push_back({number, count.encoded()});
-    });
     for (const auto& [producer, state] : copy_.producers.all()) {
       older->producers.push_back({producer, state.applied});
     }
     older->outbox = copy_.outbox.runs();
-    older->annotations = process_->annotations();
+    queue_.side_tables().snapshot([&](const SideRow& row) { older->side_rows.push_back(row); });
+    older->tags_rows = copy_.services.view.feature_level() >= kTaggedRowsLevel;
   }
   copy_.post(question.sender, std::move(older));
   copy_.ask_turn();

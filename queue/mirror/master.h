@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "broker/runtime/fifo.h"
+#include "queue/classic/master_port.h"
 #include "queue/classic/master_ring.h"
 #include "queue/classic/queue_process.h"
 #include "queue/mirror/changes.h"
@@ -20,6 +21,7 @@
 #include "queue/mirror/letters.h"
 #include "queue/mirror/publishes_under_way.h"
 #include "queue/replica/confirm_gate.h"
+#include "queue/replica/lease.h"
 
 namespace ringtail::queue {
 
@@ -30,13 +32,16 @@ class Master final : private MasterRing {
     kOwn,
     kAny,  // a restart takes up whatever the node has of the queue
   };
-  // `process`: of a queue that is mirrored from here on; null: one with nothing, or with what a
-  // restart finds.
-  Master(Copy& copy, std::unique_ptr<QueueProcess> process, Files files = Files::kOwn);
+  // With a new process: one with nothing, or with what a restart finds.
+  Master(Copy& copy, Files files);
+  // With the process of a queue that is mirrored from here on.
+  Master(Copy& copy, std::unique_ptr<QueueProcess> process);
   Master(const Master&) = delete;
   Master& operator=(const Master&) = delete;
 
+  // To start, change and end it, and to pass requests on. All else goes through queue().
   QueueProcess& process() { return *process_; }
+  const MasterPort& queue() const { return queue_; }
 
   // --- the role begins, and ends ---
   // With what a slave has.
@@ -101,7 +106,7 @@ class Master final : private MasterRing {
   };
 
   bool is_only_copy() const { return copy_.view().members.size() == 1 && copy_.view().led(); }
-  bool holds_lease();
+  InFlight in_flight() const { return {under_way_.messages(), under_way_.bytes()}; }
   void end_grace();
   std::uint64_t find_absent(Contents::Absent& absent);
   void give_older();
@@ -130,8 +135,7 @@ class Master final : private MasterRing {
   // --- MasterRing ---
   void removed(const store::CountedMessage& message) override;
   void purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) override;
-  void returned(std::uint64_t number, ReturnCount count) override;
-  void annotated(const Annotated& annotated) override;
+  void row_written(const SideRow& row) override;
   bool note_outbox(const OutboxRun& run) override;
   bool may_deliver(std::uint64_t number) override;
   std::uint64_t synced_messages() const override;
@@ -159,20 +163,18 @@ class Master final : private MasterRing {
   runtime::Fifo<Settling> settling_;
   runtime::Fifo<Noting> noting_;
   ConfirmGate gate_{copy_};
+  Lease lease_{copy_};
   std::vector<Settling> deferred_;  // dead letters that were taken before too few were in sync
   std::vector<runtime::LetterPtr> withheld_;  // dead letters, until enough copies are in sync
   std::uint64_t consumers_due_ms_ = 0;        // those of a former master; 0: nobody waits for them
 
   // --- what the view says ---
-  bool too_few_ = false;    // in sync (ha-min-in-sync): publishes are refused
-  bool has_heirs_ = false;  // others may lead: those in sync, or any
-  bool is_sole_ = false;    // nobody else is in sync
-  // --- the lease (MR10) ---
-  bool fenced_ = false;  // without one, when it was looked at
-  std::uint64_t lease_seen_ms_ = 0;
+  bool too_few_ = false;  // in sync (ha-min-in-sync): publishes are refused
+  bool is_sole_ = false;  // nobody else is in sync
 
   std::unique_ptr<QueueProcess> process_;  // until its end it speaks of what is above
-  std::unique_ptr<Donor> donor_;           // null: nobody has asked yet
+  MasterPort queue_{process_->parts()};
+  std::unique_ptr<Donor> donor_;  // null: nobody has asked yet
 };
 
 }  // namespace ringtail::queue

@@ -70,7 +70,7 @@ void Master::act_on(LetterPtr letter) {
   if (letter->kind == kInspect) {
     const Qid source = letter_cast<Inspect>(*letter).source;
     const Producers::State* const known = copy_.producers.find(Producer::of_queue(source));
-    if (source != Qid{} && known != nullptr) process_->know_source(source, known->applied);
+    if (source != Qid{} && known != nullptr) queue_.admission().know_source(source, known->applied);
   }
   process_->receive(std::move(letter));
 }
@@ -87,7 +87,7 @@ void Master::take_publish(LetterPtr letter) {
   }
   const Producer producer = producer_of(publish);
   const Producers::State& known = copy_.producers.at(producer);
-  if (process_->hold_back(publish, known.taken, under_way_.messages(), under_way_.bytes())) return;
+  if (queue_.admission().hold_back(publish, known.taken, in_flight())) return;
   const std::size_t skip = take_repeats(publish, known);
   if (skip == publish.messages.size()) return copy_.ask_turn();
   if (!is_alone() || too_few_ || !gate_.is_open() || !deferred_.empty()) {
@@ -113,11 +113,11 @@ std::size_t Master::take_repeats(const Publish& letter, const Producers::State& 
   if (letter.first_number > known.taken) return 0;
   const auto repeats = static_cast<std::size_t>(
       std::min<std::uint64_t>(letter.messages.size(), known.taken - letter.first_number + 1));
-  process_->links().find_or_add(letter.from);
+  ChannelLink& link = queue_.links().find_or_add(letter.from);
   const std::uint64_t up_to = letter.first_number + repeats - 1;
   for (const std::uint64_t number : known.refused) {
     if (number >= letter.first_number && number <= up_to) {
-      process_->refuse_publish(letter.from, number, {});
+      queue_.admission().refuse(link, number, nullptr);
     }
   }
   const gm::Number last = copy_.member->log().last().number + (writer_.empty() ? 0 : 1);
@@ -127,7 +127,8 @@ std::size_t Master::take_repeats(const Publish& letter, const Producers::State& 
 }
 
 void Master::take_new(Publish& letter, const Producer& producer, std::size_t skip) {
-  process_->links().find_or_add(letter.from);
+  ChannelLink& link = queue_.links().find_or_add(letter.from);
+  Admission& admission = queue_.admission();
   Published change;
   change.producer = producer;
   change.first = letter.first_number + skip;
@@ -138,19 +139,16 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
   change.messages.reserve(letter.messages.size() - skip);
   batch.messages.reserve(letter.messages.size() - skip);
   const store::StoreShard* const stores = copy_.services.stores;
-  const bool refuses_all =
-      too_few_ || (!letter.is_from_backup() && process_->is_fenced(letter.from));
+  const bool refuses_all = too_few_ || admission.is_fenced(letter);
   for (std::size_t at = skip; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
     const std::uint64_t number = letter.first_number + at;
-    if (refuses_all ||
-        process_->would_refuse(letter, *message, under_way_.messages(), under_way_.bytes())) {
+    if (refuses_all || admission.refuses_ahead(letter, *message, in_flight())) {
       change.refused.push_back(number);
-      process_->refuse_publish(letter.from, number,
-                               refuses_all ? MessageRef() : std::move(message));
+      admission.refuse(link, number, refuses_all ? nullptr : &*message);
       continue;
     }
-    const Terms terms = process_->terms_now(*message);
+    const Terms terms = queue_.terms_of_new(*message);
     const bool expires = terms.expires() && stores != nullptr;
     writes_expiries_ |= expires;
     change.messages.push_back(
@@ -158,7 +156,7 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
     under_way_.add(batch, std::move(message), terms);
   }
   writer_.publish(change);
-  copy_.producers.took(change);
+  copy_.producers.took(producer, change.up_to, change.refused);
   if (writer_.size() > kBatchOctets) flush_batch();
 }
 
@@ -167,12 +165,12 @@ void Master::flush_batch() {
   if (writer_.empty() && !marks_.due() && !announcement_due_) return;
   announcement_due_ = false;
   unannounced_bytes_ = 0;
-  const std::uint64_t next = process_->next_number() + under_way_.messages_in_log();
+  const std::uint64_t next = queue_.next_number() + under_way_.messages_in_log();
   // Who consumes gets what is published here as soon as it is committed.
-  if (process_->has_consumers()) {
-    marks_.want(process_->next_number() + under_way_.messages() + DeliveryMarks::kStep);
+  if (queue_.has_consumers()) {
+    marks_.want(queue_.next_number() + under_way_.messages() + DeliveryMarks::kStep);
   }
-  gm::Entry made = writer_.finish(next, marks_.wanted(), process_->next_number());
+  gm::Entry made = writer_.finish(next, marks_.wanted(), queue_.next_number());
   if (std::exchange(writes_expiries_, false)) {
     made.arrived_ms = copy_.now_ms();
     made.origin_clock_ms = copy_.wall_of(made.arrived_ms);
@@ -204,9 +202,9 @@ void Master::apply(gm::Number entry) {
   while (under_way_.has_committed(entry)) {
     PublishesUnderWay::Batch one = under_way_.take_first();
     const std::uint64_t first = one.messages.empty() ? 0 : one.first;
-    if (one.producer.is_queue()) process_->begin_source(one.producer.queue(), one.up_to);
+    if (one.producer.is_queue()) queue_.admission().begin_source(one.producer.queue(), one.up_to);
     count_unannounced(one);
-    process_->publish_committed(one.messages, one.terms);
+    queue_.enqueue(one.messages, one.terms);
     // It may have gone meanwhile.
     if (copy_.producers.find(one.producer) != nullptr) {
       copy_.producers.applied(one.producer, one.up_to);
@@ -219,28 +217,28 @@ void Master::apply(gm::Number entry) {
     if (one.entry == 0 || one.entry > entry) break;
     if (std::exchange(one.applied, true)) continue;
     copy_.outbox.add(one.run);
-    process_->store_outbox(one.run);
+    queue_.store_run(one.run);
   }
-  copy_.applied.await(process_->take_published());
-  if (copy_.mark > before) process_->may_go_on();
+  copy_.applied.await(queue_.take_published());
+  if (copy_.mark > before) queue_.resume();
 }
 
 // MR2, MR11. Where this is the only copy, its own disk is all that is waited for, and the process
 // knows that one.
 void Master::settle() {
-  if (settling_.empty() || (is_sole_ && !holds_lease())) return;
+  if (settling_.empty() || (is_sole_ && !lease_.holds())) return;
   while (!settling_.empty()) {
     const Settling& first = settling_.front();
     if (first.entry > copy_.member->committed()) return;
     if (first.first != 0 && too_few_) {
       refuse_below_minimum(first);
-    } else if (first.first != 0 && !gate_.admits(first.kept, process_->store())) {
+    } else if (first.first != 0 && !gate_.admits(first.kept, queue_.store())) {
       return;
     } else if (is_only_copy()) {
-      process_->settle_when_kept(first.channel, first.up_to, copy_.applied.awaited());
+      queue_.settle_when_kept(first.channel, first.up_to, copy_.applied.awaited());
     } else {
       if (first.kept && first.entry > copy_.member->kept()) return;
-      process_->links().settle(first.channel, first.up_to);
+      queue_.links().settle(first.channel, first.up_to);
     }
     settling_.pop_front();
   }
@@ -254,23 +252,20 @@ std::uint64_t Master::unsettled_since_ms(std::uint64_t now_ms) const {
 // MR18. The messages stay in the queue, but their publisher must not rely on that.
 void Master::refuse_below_minimum(const Settling& publishes) {
   if (publishes.dead_letters) return deferred_.push_back(publishes);
-  process_->links().reject(publishes.channel, publishes.first, publishes.up_to);
+  queue_.links().reject(publishes.channel, publishes.first, publishes.up_to);
 }
 
 // MR13. Another master goes on with them, and this one's disk is not the only one that knows, where
 // there are others.
 void Master::let_letters_go() {
-  if (noting_.empty() || (is_sole_ && !holds_lease())) return;
+  if (noting_.empty() || (is_sole_ && !lease_.holds())) return;
   // MR17. A replica that replaced this master would send them again, under other numbers.
-  if (gate_.is_provisional() && !gate_.admits(true, process_->store())) return;
+  if (gate_.is_provisional() && !gate_.admits(true, queue_.store())) return;
   while (!noting_.empty() && noting_.front().applied) {
     const Noting& first = noting_.front();
-    if (is_only_copy()) {
-      process_->outbox_is_noted(first.run.first);
-    } else {
-      if (copy_.record->durable && first.entry > copy_.member->kept()) return;
-      process_->outbox_is_safe(first.run.first);
-    }
+    const bool is_replicated = !is_only_copy();
+    if (is_replicated && copy_.record->durable && first.entry > copy_.member->kept()) return;
+    queue_.release_run(first.run.first, is_replicated);
     noting_.pop_front();
   }
 }

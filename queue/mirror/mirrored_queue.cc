@@ -6,31 +6,13 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/log/log.h"
+#include "queue/mirror/handover.h"
 
 namespace ringtail::queue {
 
 using cluster::metadata::QueueMember;
 using cluster::metadata::QueueRecord;
-using cluster::metadata::QueueView;
-using runtime::letter_cast;
 using runtime::LetterPtr;
-
-namespace {
-
-gm::RingView ring_of(const QueueView& view) {
-  gm::RingView ring;
-  ring.epoch = view.epoch;
-  ring.revision = view.revision;
-  ring.led = view.led();
-  for (const QueueMember& member : view.members) {
-    if (member.ended) continue;
-    ring.members.push_back({{member.node, member.life, member.joined},
-                            member.in_sync ? gm::Standing::kInSync : gm::Standing::kJoining});
-  }
-  return ring;
-}
-
-}  // namespace
 
 MirroredQueue::MirroredQueue(const MirrorServices& services, RecordPtr record,
                              const gm::MemberId& self, std::unique_ptr<QueueProcess> process,
@@ -39,36 +21,27 @@ MirroredQueue::MirroredQueue(const MirrorServices& services, RecordPtr record,
             origin == Origin::kMember || origin == Origin::kEnded ? Copy::State::kMember
                                                                   : Copy::State::kDormant,
             *this),
-      candidacy_(copy_) {
+      replica_(copy_, *this) {
   if (origin == Origin::kReturning) awaited_ = self;
-  const bool leads = ring_of(copy_.view()).is_master(self);
-  if (process != nullptr && leads) first_epoch_ = copy_.view().epoch;
-  if (process != nullptr || leads || copy_.state == Copy::State::kDormant) {
+  const bool leads = copy_.leads();
+  if (process != nullptr) {
+    if (leads) replica_.note_first_epoch();
+    master_ = std::make_unique<Master>(copy_, std::move(process));
+  } else if (leads || copy_.state == Copy::State::kDormant) {
     const auto files = origin == Origin::kReturning ? Master::Files::kAny : Master::Files::kOwn;
-    master_ = std::make_unique<Master>(copy_, std::move(process), files);
+    master_ = std::make_unique<Master>(copy_, files);
   } else {
     slave_ = std::make_unique<Slave>(copy_);
   }
-  services.shard.add(copy_.address.actor, *this);
+  copy_.services.shard.add(copy_.address.actor, *this);
   if (copy_.state == Copy::State::kDormant) return;
-  make_member();
-  if (origin != Origin::kEnded) apply_view();
+  replica_.make_member();
+  if (origin != Origin::kEnded) replica_.apply_view();
 }
 
 MirroredQueue::~MirroredQueue() {
   master_.reset();
   copy_.services.shard.remove(copy_.address.actor);
-}
-
-void MirroredQueue::make_member() {
-  gm::MemberOptions options = copy_.services.ring;
-  options.ring = copy_.record->qid.value;
-  options.self = copy_.self;
-  gm::MemberOwner& owner = *this;
-  gm::Directory& directory = *this;
-  copy_.member =
-      std::make_unique<gm::Member>(options, owner, directory, gm::Log(), 0, !copy_.joins());
-  copy_.applied.begin_behind(0);
 }
 
 // --- views --------------------------------------------------------------------------------------
@@ -121,43 +94,25 @@ void MirroredQueue::changed(RecordPtr record) {
   set_record(std::move(record));
   if (copy_.state == Copy::State::kDormant) return;
   if (master_ != nullptr) master_->process().changed(copy_.record);
-  apply_view();
+  replica_.apply_view();
 }
 
-void MirroredQueue::apply_view() {
-  if (copy_.is_held()) return;
-  // The view that it asked of is not this.
-  if (copy_.state == Copy::State::kBroken) return copy_.join_anew(Copy::State::kBroken);
-  if (!copy_.takes_part()) return;
-  if (copy_.view().vacant()) return await_return();
-  const gm::RingView ring = ring_of(copy_.view());
-  const bool leads = ring.is_master(copy_.self);
-  if (leads) copy_.transition(Copy::State::kMember);
-  if (copy_.state == Copy::State::kStale) copy_.join_anew(Copy::State::kStale);
-  gm::Member& member = *copy_.member;
-  const bool new_epoch = ring.epoch != member.view().epoch;
-  if (!leads && master_ != nullptr) demote();
-  if (copy_.state == Copy::State::kBroken) return;
-  const bool alone = ring.members.size() == 1 || member.view().members.size() == 1;
-  member.set_view(ring, copy_.now_ms());
-  if (new_epoch) {
-    epoch_begins_ = member.log().last().number;
-    if (master_ != nullptr) master_->set_serves(false);
-    if (slave_ != nullptr) slave_->joining().epoch_began();
+void MirroredQueue::view_changed(bool new_epoch, bool alone) {
+  if (master_ == nullptr) {
+    if (new_epoch) slave_->joining().epoch_began();
+    return;
   }
-  if (master_ != nullptr) master_->look_at_view(alone);
-  take_part_in_election();
-  look_at_timer();
-  copy_.ask_turn();
+  if (new_epoch) master_->set_serves(false);
+  master_->look_at_view(alone);
 }
 
 void MirroredQueue::promote() {
   const std::uint64_t delivered_below = std::min(copy_.view().delivered_below, length());
   if (delivered_below > copy_.mark) copy_.mark = delivered_below - 1;
-  master_ = std::make_unique<Master>(copy_, nullptr);
+  master_ = std::make_unique<Master>(copy_, Master::Files::kOwn);
   master_->take_over(slave_->contents());
   slave_.reset();
-  Promotions& promotions = copy_.services.promotions;
+  Promotions& promotions = copy_.mirrors.promotions;
   ++promotions.all;
   if (copy_.view().lossy_epoch == copy_.view().epoch) {
     ++promotions.lossy;
@@ -184,30 +139,16 @@ void MirroredQueue::suspend(RecordPtr record) {
   awaited_.reset();
   if (copy_.state != Copy::State::kDormant) {
     if (master_ != nullptr) demote();
-    end_membership();
+    replica_.end_membership();
   }
-  take_part_in_election();
-}
-
-// MR9. With its life: nobody will tell it any more whether the end of its log was committed.
-void MirroredQueue::end_membership() {
-  if (copy_.member == nullptr) return;
-  const std::unique_ptr<gm::Member> member = std::move(copy_.member);
-  if (copy_.state != Copy::State::kBroken) copy_.transition(Copy::State::kEnded);
-  const auto life = copy_.services.view.node(copy_.self.node);
-  if (life != nullptr && life->up && life->life == copy_.self.life) return;
-  std::vector<const gm::Entry*> tail;
-  for (gm::Number at = member->committed() + 1; at <= member->log().last().number; ++at) {
-    if (const gm::Entry* entry = member->log().find(at)) tail.push_back(entry);
-  }
-  copy_.set_aside(tail);
+  replica_.take_part_in_election();
 }
 
 // Takes what a restart has found out of the process.
 void MirroredQueue::wake_as_slave() {
   master_->know_letters();
   slave_ = std::make_unique<Slave>(copy_);
-  master_->process().give_up(slave_->contents());
+  move_to_mirror(master_->process(), slave_->contents(), 0);
   master_.reset();
 }
 
@@ -243,7 +184,7 @@ void MirroredQueue::renew(RecordPtr record, const gm::MemberId& self) {
   // Promotion from a slave marks what another master may have delivered.
   const std::uint64_t delivered_below = copy_.view().delivered_below;
   if (dormant && (!same || (delivered_below > 0 && master_->process().damage().ok() &&
-                            master_->process().has_older(delivered_below)))) {
+                            master_->queue().has_older(delivered_below)))) {
     wake_as_slave();
     copy_.mark = length() - 1;
   }
@@ -262,12 +203,12 @@ void MirroredQueue::renew(RecordPtr record, const gm::MemberId& self) {
       master_->process().serve();
     }
   }
-  make_member();
-  apply_view();
+  replica_.make_member();
+  replica_.apply_view();
 }
 
 void MirroredQueue::leave() {
-  for (const LetterPtr& letter : std::exchange(early_, {})) copy_.pass_over(*letter);
+  for (const LetterPtr& letter : replica_.take_early()) copy_.pass_over(*letter);
   if (copy_.state == Copy::State::kDormant) {
     if (copy_.is_held()) return master_->process().removed();
     wake_as_slave();
@@ -295,7 +236,7 @@ std::unique_ptr<QueueProcess> MirroredQueue::release(const QueueRecord& without_
   if (!copy_.takes_part()) {
     // What a restart has found is the queue, though no view has said so yet.
     RT_CHECK(master_ != nullptr, "a queue's home has no copy of it");
-    for (LetterPtr& letter : std::exchange(early_, {})) {
+    for (LetterPtr& letter : replica_.take_early()) {
       master_->process().receive(std::move(letter));
     }
     return master_->release();
@@ -309,13 +250,14 @@ std::unique_ptr<QueueProcess> MirroredQueue::release(const QueueRecord& without_
 }
 
 void MirroredQueue::removed() {
+  std::vector<LetterPtr> waiting = replica_.take_early();
   if (master_ != nullptr) {
     std::vector<LetterPtr> behind = master_->removed();
-    std::move(behind.begin(), behind.end(), std::back_inserter(early_));
+    std::move(behind.begin(), behind.end(), std::back_inserter(waiting));
   } else {
     erase_all();
   }
-  for (LetterPtr& letter : std::exchange(early_, {})) {
+  for (LetterPtr& letter : waiting) {
     const runtime::Address from = letter->from;
     copy_.services.shard.post(from, copy_.address, std::move(letter));
   }
@@ -324,7 +266,7 @@ void MirroredQueue::removed() {
 void MirroredQueue::serve() {
   if (copy_.state == Copy::State::kDormant) {
     set_record(copy_.record);
-    if (!awaited_) return take_part_in_election();
+    if (!awaited_) return replica_.take_part_in_election();
     return renew(copy_.record, *std::exchange(awaited_, std::nullopt));
   }
   if (master_ != nullptr) {
@@ -335,266 +277,93 @@ void MirroredQueue::serve() {
     // can be there of one that is in sync: the queue is new.
     slave_->begin_empty();
   }
-  apply_view();
+  replica_.apply_view();
 }
 
-// MR4. Until then it is a slave that leads the ring: what it does may have to be cut yet.
-void MirroredQueue::begin_to_serve() {
-  if ((master_ != nullptr && master_->serves()) || !copy_.member->is_master()) return;
-  if (!copy_.view().led() || copy_.member->committed() < epoch_begins_) return;
+bool MirroredQueue::begin_to_serve() {
   if (master_ != nullptr) {
     master_->mark_delivered();
   } else if (slave_->joining().make_do(slave_->contents())) {
     promote();
   } else {
-    return copy_.ask_turn();
+    return false;
   }
   master_->set_serves(true);
-  for (LetterPtr& letter : std::exchange(early_, {})) receive_queue_letter(std::move(letter));
+  return true;
 }
 
 void MirroredQueue::peer_down(runtime::NodeId peer) {
-  std::erase_if(early_, [peer](const LetterPtr& letter) { return letter->from.node == peer; });
+  replica_.peer_down(peer);
   if (master_ != nullptr) master_->peer_down(peer);
-}
-
-void MirroredQueue::peer_up(runtime::NodeId peer) {
-  const QueueMember* other = copy_.view().member_on(peer);
-  if (other == nullptr || !copy_.takes_part()) return;
-  copy_.member->connected({other->node, other->life, other->joined});
-  copy_.ask_turn();
 }
 
 void MirroredQueue::nodes_changed() {
   if (copy_.view().former_on(copy_.self.node) != nullptr) {
-    take_part_in_election();
+    replica_.take_part_in_election();
     copy_.ask_turn();
   }
   if (master_ != nullptr) master_->nodes_changed();
 }
 
-// --- letters ------------------------------------------------------------------------------------
+// --- what the replica passes on to the role -----------------------------------------------------
 
-void MirroredQueue::receive(LetterPtr letter) noexcept {
-  if (letter->kind < runtime::kRingLetters) return receive_queue_letter(std::move(letter));
-  if (!copy_.takes_part()) return;
-  const gm::MemberId& self = copy_.self;
-  switch (letter->kind) {
-    case gm::kHandOn: {
-      auto& own = letter_cast<gm::HandOnLetter>(*letter);
-      for (gm::Entry& entry : own.frame.entries) entry.arrived_ms = copy_.now_ms();
-      if (own.receiver == self) copy_.member->receive(own.sender, std::move(own.frame));
-      break;
-    }
-    case gm::kReport: {
-      const auto& own = letter_cast<gm::ReportLetter>(*letter);
-      if (own.receiver == self) copy_.member->receive(own.sender, own.frame, copy_.now_ms());
-      break;
-    }
-    case kMissing: {
-      std::unique_ptr<Missing> own(static_cast<Missing*>(letter.release()));
-      if (own->receiver == self) questions_.push_back(std::move(own));
-      break;
-    }
-    case kOlder: {
-      std::unique_ptr<Older> own(static_cast<Older*>(letter.release()));
-      if (own->receiver != self || slave_ == nullptr) break;
-      slave_->joining().take_answer(std::move(own), slave_->contents());
-      break;
-    }
-    default:
-      return;
+void MirroredQueue::apply(gm::Number entry) {
+  if (master_ != nullptr) return master_->apply(entry);
+  const gm::Entry* const changes = copy_.member->log().find(entry);
+  RT_CHECK(changes != nullptr, "an entry that is to be applied is not there");
+  slave_->apply(*changes);
+}
+
+// A number that was taken out of its files cannot come back there.
+bool MirroredQueue::restart_behind_gap() {
+  if (slave_->contents().store() != nullptr) return false;
+  slave_->begin_behind_gap();
+  copy_.outbox.clear();
+  return true;
+}
+
+void MirroredQueue::handle_sync(LetterPtr letter) {
+  if (letter->kind == kMissing) {
+    std::unique_ptr<Missing> own(static_cast<Missing*>(letter.release()));
+    if (own->receiver == copy_.self) questions_.push_back(std::move(own));
+  } else if (letter->kind == kOlder) {
+    std::unique_ptr<Older> own(static_cast<Older*>(letter.release()));
+    if (own->receiver != copy_.self || slave_ == nullptr) return;
+    slave_->joining().take_answer(std::move(own), slave_->contents());
   }
-  copy_.ask_turn();
 }
 
-// MR6. In the first epoch, an earlier letter was meant for this same process, and its sender will
-// not repeat it. Later, a channel that asked the unmirrored queue for deliveries has given up on
-// them.
-void MirroredQueue::receive_queue_letter(LetterPtr letter) {
-  const std::uint64_t epoch = static_cast<const QueueLetter&>(*letter).epoch;
-  const std::uint64_t now = copy_.view().epoch;
-  const bool outdated = epoch == 0 ? letter->kind == kConsume || letter->kind == kGet : epoch < now;
-  if (outdated && now != first_epoch_) return copy_.pass_over(*letter);
-  const bool serves = master_ != nullptr && master_->serves();
-  if (serves && epoch <= now) return master_->handle(std::move(letter));
-  early_.push_back(std::move(letter));
+void MirroredQueue::begin_turn_end() {
+  master_ != nullptr ? master_->begin_turn_end() : slave_->joining().go_on(slave_->contents());
 }
 
-// --- turns --------------------------------------------------------------------------------------
+void MirroredQueue::end_turn() {
+  if (master_ == nullptr) return slave_->contents().end_turn();
+  if (master_->serves()) {
+    for (auto& question : std::exchange(questions_, {})) master_->answer(std::move(question));
+  }
+  master_->end_turn();
+}
+
+std::uint64_t MirroredQueue::tick_ms() const {
+  return master_ != nullptr ? master_->tick_ms() : slave_->joining().tick_ms();
+}
+
+void MirroredQueue::tick() { master_ != nullptr ? master_->tick() : slave_->joining().tick(); }
 
 store::QueueStore* MirroredQueue::store() {
   return master_ != nullptr ? master_->process().store() : slave_->contents().store();
 }
 
-std::uint64_t MirroredQueue::length() {
-  return master_ != nullptr ? master_->process().next_number() : slave_->contents().next();
+std::uint64_t MirroredQueue::length() const {
+  return master_ != nullptr ? master_->queue().next_number() : slave_->contents().next();
 }
 
-// A failed journal is a fault of the node, not of one replica. The only in-sync replica keeps
-// delivering when it cannot write, and the only replica answers its clients itself.
-bool MirroredQueue::is_damaged() {
-  if (copy_.state == Copy::State::kBroken) return true;
-  const store::QueueStore* files = store();
-  if (files == nullptr || (files->damage().ok() && files->failure().ok())) return false;
-  const QueueView& view = copy_.view();
-  if (!files->damage().ok()) return view.has_replica_beside(copy_.self.node) || view.vacant();
-  store::StoreShard& stores = *copy_.services.stores;
-  const bool replaceable = copy_.joins() || (view.members.size() > 1 && view.members[1].in_sync);
-  return replaceable && view.led() && !stores.closing() && stores.journal().failure().ok();
-}
-
-// MR14
-void MirroredQueue::check_replica() {
-  if (copy_.is_held() || !copy_.tracks_formers()) return;
-  const bool damaged = is_damaged();
-  if (damaged && copy_.takes_part()) {
-    if (master_ != nullptr) demote();
-    copy_.join_anew(Copy::State::kBroken);
-  }
-  if (copy_.retained == nullptr) {
-    return reporter_.update({copy_.self.joined, damaged, length(), store()});
-  }
+std::optional<ReplicaCondition> MirroredQueue::retained_condition() {
+  if (copy_.retained == nullptr) return std::nullopt;
   Contents& kept = *copy_.retained->contents;
-  reporter_.update(
-      {copy_.retained->joined, !kept.store()->damage().ok(), kept.next(), kept.store()});
-}
-
-void MirroredQueue::turn_end() noexcept {
-  check_replica();
-  if (!copy_.takes_part()) return;
-  if (master_ != nullptr) {
-    master_->begin_turn_end();
-  } else {
-    slave_->joining().go_on(slave_->contents());
-  }
-  note_stored();
-  copy_.member->turn_end(copy_.now_ms());
-  begin_to_serve();
-  if (master_ != nullptr) {
-    if (master_->serves()) {
-      for (auto& question : std::exchange(questions_, {})) master_->answer(std::move(question));
-    }
-    master_->end_turn();
-  } else {
-    slave_->contents().end_turn();
-  }
-  look_at_timer();
-}
-
-// The disk tells once: that it has more may not have been all that is waited for.
-void MirroredQueue::note_stored() {
-  if (slave_ != nullptr && !slave_->contents().failure().ok()) return;
-  const store::JournalPosition kept =
-      master_ != nullptr ? master_->process().disk_position() : slave_->contents().kept();
-  const gm::Number stored = copy_.applied.stored(kept);
-  if (copy_.applied.awaits()) {
-    master_ != nullptr ? master_->process().await_disk() : slave_->contents().await_disk();
-  }
-  gm::Member& member = *copy_.member;
-  if (stored > member.stored()) member.stored(std::min(stored, member.committed()));
-}
-
-// --- time ---------------------------------------------------------------------------------------
-
-void MirroredQueue::look_again_in(std::uint64_t ms) {
-  if (timer_ == nullptr) timer_ = copy_.services.shard.env().timers().make([this] { tick(); });
-  timer_->start(timer_ms_ = ms);
-}
-
-// Nobody who has everything is there. This copy hears of it, too, when one is.
-void MirroredQueue::await_return() {
-  if (candidacy_.may_lead_unsynced()) look_again_in(Candidacy::kReturnMs);
-}
-
-void MirroredQueue::take_part_in_election() {
-  const bool damaged = is_damaged();
-  if (damaged && copy_.tracks_formers()) return copy_.ask_turn();
-  if (!candidacy_.take_part_in_election(damaged ? 0 : length())) return;
-  if (timer_ms_ == 0) look_again_in(Candidacy::kElectionMs);
-}
-
-void MirroredQueue::look_at_timer() {
-  if (copy_.view().vacant() || copy_.view().elects) return;
-  std::uint64_t wanted = slave_ != nullptr ? slave_->joining().tick_ms() : master_->tick_ms();
-  if (slave_ != nullptr && copy_.member->is_master()) wanted = kMirrorTickMs;
-  if (wanted != 0 && (timer_ms_ == 0 || timer_ms_ > wanted)) look_again_in(wanted);
-}
-
-void MirroredQueue::tick() {
-  timer_.reset();
-  timer_ms_ = 0;
-  if (copy_.view().elects) return take_part_in_election();
-  if (!copy_.takes_part()) return;
-  if (copy_.view().vacant()) {
-    candidacy_.stand_for_master();
-    return await_return();
-  }
-  copy_.member->tick(copy_.now_ms());
-  if (master_ != nullptr) {
-    master_->tick();
-  } else {
-    slave_->joining().tick();
-  }
-  copy_.ask_turn();
-  look_at_timer();
-}
-
-// --- what the ring says -------------------------------------------------------------------------
-
-void MirroredQueue::committed(gm::Number up_to) {
-  while (copy_.applied.last() < up_to && copy_.state != Copy::State::kBroken) {
-    const gm::Number next = copy_.applied.next();
-    if (master_ != nullptr) {
-      master_->apply(next);
-      continue;
-    }
-    const gm::Entry* entry = copy_.member->log().find(next);
-    RT_CHECK(entry != nullptr, "an entry that is to be applied is not there");
-    slave_->apply(*entry);
-  }
-  copy_.ask_turn();
-}
-
-// MR9
-void MirroredQueue::cut(gm::Number above, std::vector<gm::Entry> entries) {
-  runtime::log(runtime::LogLevel::kInfo, "mirror",
-               "queue '{}' in vhost '{}': {} entries above {} were never committed and are not of "
-               "the new master's log: whoever made them sends them again",
-               copy_.record->name, copy_.record->vhost, entries.size(), above);
-  std::vector<const gm::Entry*> all;
-  for (const gm::Entry& one : entries) all.push_back(&one);
-  copy_.set_aside(all);
-}
-
-void MirroredQueue::restarted(const gm::Position& base) {
-  // A number that was taken out of its files cannot come back there.
-  if (slave_->contents().store() != nullptr) return copy_.join_anew(Copy::State::kBroken);
-  slave_->begin_behind_gap();
-  copy_.producers.clear();
-  copy_.outbox.clear();
-  copy_.applied.begin_behind(base.number);
-  copy_.ask_turn();
-}
-
-void MirroredQueue::diverged(const gm::Position& at) {
-  runtime::log(runtime::LogLevel::kError, "mirror",
-               "queue '{}' in vhost '{}': this mirror has something else than the master at "
-               "{}:{}; it joins anew",
-               copy_.record->name, copy_.record->vhost, at.epoch, at.number);
-  copy_.join_anew(Copy::State::kBroken);
-}
-
-void MirroredQueue::send(const gm::MemberId& to, gm::HandOn frame) {
-  auto letter = std::make_unique<gm::HandOnLetter>(copy_.record->qid.value);
-  letter->frame = std::move(frame);
-  copy_.post(to, std::move(letter));
-}
-
-void MirroredQueue::send(const gm::MemberId& to, const gm::Report& frame) {
-  auto letter = std::make_unique<gm::ReportLetter>(copy_.record->qid.value);
-  letter->frame = frame;
-  copy_.post(to, std::move(letter));
+  return ReplicaCondition{copy_.retained->joined, !kept.store()->damage().ok(), kept.next(),
+                          kept.store()};
 }
 
 }  // namespace ringtail::queue

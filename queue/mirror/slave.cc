@@ -53,7 +53,7 @@ void Slave::begins(std::uint64_t next, std::uint64_t mark, std::uint64_t sure) {
 }
 
 void Slave::published(Published& published) {
-  copy_.producers.took(published);
+  copy_.producers.took(published.producer, published.up_to, published.refused);
   copy_.producers.applied(published.producer, published.up_to);
   // Not yet of a copy that leads before it had everything.
   const bool in_order = joining_.is_stored() && contents_->stored_up_to() + 1 >= contents_->next();

@@ -40,11 +40,8 @@ class Slave final : private ChangesReader {
   void purged(std::uint64_t up_to, const std::vector<MessageRun>& kept) override;
   void producer_gone(const Producer& producer) override;
   void consumed() override { copy_.had_consumers = true; }
-  void came_back(std::uint64_t number, ReturnCount count) override {
-    contents_->came_back(number, count);
-  }
-  void annotated(Annotated& annotated) override {
-    contents_->annotate(std::move(annotated), joining_.is_stored());
+  void side_row(SideRow& row) override {
+    contents_->apply_row(std::move(row), joining_.is_stored());
   }
   void outbox(const OutboxRun& run) override;
 

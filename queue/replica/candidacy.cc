@@ -8,36 +8,36 @@ namespace ringtail::queue {
 using cluster::metadata::QueueView;
 
 // One that has heard nothing of its master may not be known to it, which then believes that nobody
-// can lead in its place (Master::holds_lease()).
+// can lead in its place (Lease).
 bool Candidacy::may_lead_unsynced() const {
-  const QueueView& view = copy_.view();
+  const QueueView& view = own_.view();
   const auto wish =
-      cluster::metadata::wanted_mirrors(copy_.record->options, copy_.record->policy.get());
-  const auto last = copy_.services.view.node(view.members.front().node);
+      cluster::metadata::wanted_mirrors(own_.record->options, own_.record->policy.get());
+  const auto last = own_.services.view.node(view.members.front().node);
   return view.vacant() && wish && last != nullptr && wish->promotes_unsynced(last->stopped) &&
          (view.members.front().in_sync || wish->promotes_unsynced(true)) &&
-         copy_.member->matched().has_value();
+         own_.member->matched().has_value();
 }
 
 void Candidacy::stand_for_master() {
-  if (may_lead_unsynced()) copy_.propose(gm::ViewChange::Kind::kLead, copy_.self);
+  if (may_lead_unsynced()) own_.propose(gm::ViewChange::Kind::kLead, own_.self);
 }
 
 bool Candidacy::take_part_in_election(std::uint64_t length) {
-  const QueueView& view = copy_.view();
-  const auto of = copy_.services.view.node(copy_.self.node);
-  const auto own = std::find_if(view.members.begin(), view.members.end(),
-                                [this](const auto& one) { return one.node == copy_.self.node; });
-  if (!view.elects || copy_.is_held() || of == nullptr || !of->up) return false;
-  if (own == view.members.end() || !view.is_eligible(*own)) return false;
+  const QueueView& view = own_.view();
+  const auto of = own_.services.view.node(own_.self.node);
+  const auto place = std::find_if(view.members.begin(), view.members.end(),
+                                  [this](const auto& one) { return one.node == own_.self.node; });
+  if (!view.elects || own_.is_held() || of == nullptr || !of->up) return false;
+  if (place == view.members.end() || !view.is_eligible(*place)) return false;
   if (std::exchange(election_, view.epoch) != view.epoch) {
-    election_ends_ms_ = copy_.now_ms() + kElectionMs;
+    election_ends_ms_ = own_.now_ms() + kElectionMs;
   }
-  const gm::MemberId self{copy_.self.node, of->life, own->joined};
-  if (own->length == 0) {
-    copy_.propose(gm::ViewChange::Kind::kOffer, self, std::max<std::uint64_t>(1, length));
-  } else if (own == view.members.begin() && copy_.now_ms() >= election_ends_ms_) {
-    copy_.propose(gm::ViewChange::Kind::kLead, self);
+  const gm::MemberId self{own_.self.node, of->life, place->joined};
+  if (place->length == 0) {
+    own_.propose(gm::ViewChange::Kind::kOffer, self, std::max<std::uint64_t>(1, length));
+  } else if (place == view.members.begin() && own_.now_ms() >= election_ends_ms_) {
+    own_.propose(gm::ViewChange::Kind::kLead, self);
   }
   return true;
 }

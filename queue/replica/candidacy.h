@@ -4,7 +4,7 @@
 
 #include <cstdint>
 
-#include "queue/mirror/copy.h"
+#include "queue/replica/membership.h"
 
 namespace ringtail::queue {
 
@@ -16,7 +16,7 @@ class Candidacy {
   // Those who were whole when all had ended are waited for so long by the first that is back.
   static constexpr std::uint64_t kElectionMs = 2000;
 
-  explicit Candidacy(Copy& copy) : copy_(copy) {}
+  explicit Candidacy(Membership& own) : own_(own) {}
 
   // MR11. Nobody can lead, and this copy may, when others have had kReturnMs to come back.
   bool may_lead_unsynced() const;
@@ -26,7 +26,7 @@ class Candidacy {
   bool take_part_in_election(std::uint64_t length);
 
  private:
-  Copy& copy_;
+  Membership& own_;
   gm::Epoch election_ = 0;  // the last one that it took part in
   std::uint64_t election_ends_ms_ = 0;
 };

@@ -4,14 +4,15 @@
 
 #include <cstdint>
 
-#include "queue/mirror/copy.h"
+#include "queue/replica/membership.h"
+#include "queue/store/queue_store.h"
 
 namespace ringtail::queue {
 
 // Owned by a Master.
 class ConfirmGate {
  public:
-  explicit ConfirmGate(Copy& copy) : copy_(copy) {}
+  explicit ConfirmGate(Membership& own) : own_(own) {}
 
   void view_changed(std::uint64_t in_sync);
   // The queue is no longer mirrored.
@@ -25,7 +26,7 @@ class ConfirmGate {
  private:
   bool awaits_comparison() const;
 
-  Copy& copy_;
+  Membership& own_;
   std::uint64_t led_since_ms_ = 0;
   std::uint64_t ask_again_ms_ = 0;
   bool lacks_majority_ = false;

@@ -6,12 +6,29 @@
 #include <algorithm>
 #include <cstdint>
 #include <map>
+#include <span>
 #include <vector>
 
+#include "broker/runtime/ids.h"
 #include "broker/runtime/limits.h"
-#include "queue/mirror/changes.h"
 
 namespace ringtail::queue {
+
+// Who publishes: a channel, in one process of its node (cluster::metadata::NodeRecord::process): a
+// life of the node may end while its clients stay. Numbers its publishes to a queue from 1.
+struct Producer {
+  runtime::Address channel;
+  std::uint64_t process = 0;
+  friend auto operator<=>(const Producer&, const Producer&) = default;
+
+  // Or a queue, of its dead letters (queue/classic/outbox.h): it has no place, and its numbers go
+  // on wherever its master is.
+  static Producer of_queue(runtime::Qid qid) {
+    return {{runtime::NodeId{}, runtime::ShardId{}, runtime::ActorId{qid.value}}, 0};
+  }
+  bool is_queue() const { return (channel.actor.value & runtime::kInventedActorBit) == 0; }
+  runtime::Qid queue() const { return runtime::Qid{channel.actor.value}; }
+};
 
 class Producers {
  public:
@@ -27,10 +44,10 @@ class Producers {
     const auto found = known_.find(producer);
     return found == known_.end() ? nullptr : &found->second;
   }
-  void took(const Published& published) {
-    State& state = at(published.producer);
-    state.taken = std::max(state.taken, published.up_to);
-    state.refused.insert(state.refused.end(), published.refused.begin(), published.refused.end());
+  void took(const Producer& producer, std::uint64_t up_to, std::span<const std::uint64_t> refused) {
+    State& state = at(producer);
+    state.taken = std::max(state.taken, up_to);
+    state.refused.insert(state.refused.end(), refused.begin(), refused.end());
     // Nobody has more than this unsettled.
     std::erase_if(state.refused, [&state](std::uint64_t number) {
       return number + 2 * runtime::kPublishWindowMessages < state.taken;

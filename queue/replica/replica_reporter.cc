@@ -7,19 +7,19 @@ namespace ringtail::queue {
 void ReplicaReporter::update(const ReplicaCondition& replica) {
   using cluster::metadata::ReplicaFault;
   using Kind = gm::ViewChange::Kind;
-  const cluster::metadata::QueueView& view = copy_.view();
-  const auto* former = view.former_on(copy_.self.node);
+  const cluster::metadata::QueueView& view = own_.view();
+  const auto* former = view.former_on(own_.self.node);
   if (former == nullptr) {
-    if (replica.damaged && !copy_.joins()) return send(Kind::kDamaged, replica);
+    if (replica.damaged && !own_.joins()) return send(Kind::kDamaged, replica);
     return retry_.reset();
   }
   const bool known_damaged = former->fault >= ReplicaFault::kDamaged;
   // A node that no longer has the replica cannot lead with it either.
-  if (replica.damaged || (former->joined != replica.joined && copy_.record->durable)) {
+  if (replica.damaged || (former->joined != replica.joined && own_.record->durable)) {
     if (known_damaged && former->reported) return retry_.reset();
     return send(Kind::kDamaged, {.joined = former->joined});
   }
-  if (view.elects || !copy_.record->durable || (former->reported && !former->unchecked)) {
+  if (view.elects || !own_.record->durable || (former->reported && !former->unchecked)) {
     return retry_.reset();
   }
   // The report would make it promotable again.
@@ -31,18 +31,18 @@ void ReplicaReporter::update(const ReplicaCondition& replica) {
 }
 
 void ReplicaReporter::send(gm::ViewChange::Kind kind, const ReplicaCondition& replica) {
-  if (retry_ != nullptr && sent_kind_ == kind && sent_epoch_ == copy_.view().epoch) return;
-  const auto node = copy_.services.view.node(copy_.self.node);
+  if (retry_ != nullptr && sent_kind_ == kind && sent_epoch_ == own_.view().epoch) return;
+  const auto node = own_.services.view.node(own_.self.node);
   if (node == nullptr || !node->up) return;  // the next life brings another turn
   sent_kind_ = kind;
-  sent_epoch_ = copy_.view().epoch;
-  retry_ = copy_.services.shard.env().timers().make([this] {
+  sent_epoch_ = own_.view().epoch;
+  retry_ = own_.services.shard.env().timers().make([this] {
     sent_epoch_ = 0;
-    copy_.ask_turn();
+    own_.ask_turn();
   });
   retry_->start(kMirrorAskAgainMs);
-  copy_.propose(kind, {node->id, node->life, replica.joined},
-                std::max<std::uint64_t>(1, replica.length));
+  own_.propose(kind, {node->id, node->life, replica.joined},
+               std::max<std::uint64_t>(1, replica.length));
 }
 
 }  // namespace ringtail::queue

@@ -6,7 +6,8 @@
 #include <memory>
 
 #include "broker/runtime/timer.h"
-#include "queue/mirror/copy.h"
+#include "queue/replica/membership.h"
+#include "queue/store/queue_store.h"
 
 namespace ringtail::queue {
 
@@ -20,14 +21,14 @@ struct ReplicaCondition {
 // Lives with its copy, which calls update() in every turn.
 class ReplicaReporter {
  public:
-  explicit ReplicaReporter(Copy& copy) : copy_(copy) {}
+  explicit ReplicaReporter(Membership& own) : own_(own) {}
 
   void update(const ReplicaCondition& replica);
 
  private:
   void send(gm::ViewChange::Kind kind, const ReplicaCondition& replica);
 
-  Copy& copy_;
+  Membership& own_;
   gm::Epoch sent_epoch_ = 0;
   gm::ViewChange::Kind sent_kind_ = gm::ViewChange::Kind::kReport;
   std::unique_ptr<runtime::Timer> retry_;  // null: no report is outstanding

@@ -1,7 +1,6 @@
 #include "queue/store/directory_name.h"
 
 #include <fmt/format.h>
-#include <openssl/evp.h>
 
 #include <algorithm>
 #include <array>
@@ -9,6 +8,7 @@
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
 #include "broker/runtime/limits.h"
+#include "broker/runtime/text/digest.h"
 #include "queue/store/byte_buffer.h"
 
 namespace ringtail::queue::store {
@@ -36,12 +36,10 @@ void put_binary(ByteBuffer& out, std::string_view text) {
 }
 
 Digest md5(std::span<const std::uint8_t> bytes) {
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest;
-  unsigned size = 0;
-  const int done = EVP_Digest(bytes.data(), bytes.size(), digest.data(), &size, EVP_md5(), nullptr);
+  const std::string digest =
+      runtime::digest(runtime::DigestAlgorithm::kMd5, runtime::as_text(bytes));
   Digest result;
-  RT_CHECK(done == 1 && size == result.size(), "MD5 failed");
-  std::copy_n(digest.begin(), result.size(), result.begin());
+  std::copy_n(runtime::as_bytes(digest).begin(), result.size(), result.begin());
   return result;
 }
 

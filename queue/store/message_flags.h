@@ -40,7 +40,8 @@ inline bool read_traits(ByteReader& in, Message::Traits& traits, bool& has_blind
   if ((flags & ~kAllMessageFlags) != 0) return false;
   if ((flags & kHasFormat) != 0) {
     traits.format = static_cast<Format>(in.get_octet());
-    if (traits.format != Format::kAmqp10 && traits.format != Format::kMqtt) return false;
+    if (traits.format == Format::kAmqp091 || traits.format > runtime::kLastMessageFormat)
+      return false;
   }
   traits.persistent = (flags & kPersistent) != 0;
   traits.has_priority = (flags & kHasPriority) != 0;

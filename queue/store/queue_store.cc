@@ -123,10 +123,10 @@ JournalPosition QueueStore::outbox(const OutboxRun& run) {
   return position;
 }
 
-void QueueStore::annotate(const Annotated& annotated) {
-  if (!durable_ || !annotated.persistent) return;
+void QueueStore::side_row(const SideRow& row) {
+  if (!durable_ || !row.persistent) return;
   end_publish();
-  shared_.journal().annotated(*this, qid_, annotated, false);
+  shared_.journal().side_row(*this, qid_, row, false);
 }
 
 // What stands nowhere but in the journal, for as long as the queue needs it.
@@ -138,9 +138,9 @@ void QueueStore::write_tables() {
   owner_->visit_outbox([this](const OutboxRun& run) {
     leaving_.tables = shared_.journal().outbox(*this, qid_, run);
   });
-  for (const auto& [number, one] : owner_->annotations().all()) {
-    if (one.persistent) leaving_.tables = shared_.journal().annotated(*this, qid_, one, true);
-  }
+  owner_->side_tables().snapshot([this](const SideRow& row) {
+    if (row.persistent) leaving_.tables = shared_.journal().side_row(*this, qid_, row, true);
+  });
 }
 
 bool QueueStore::removed(Position position, const MessageFacts& facts) {

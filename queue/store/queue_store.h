@@ -46,9 +46,9 @@ class StoreOwner {
   virtual std::uint64_t last_number() const = 0;
   // Dead letters that are on their way to other queues, as QueueStore::outbox() was told of them.
   virtual void visit_outbox(const std::function<void(const OutboxRun&)>&) const {}
-  // As QueueStore::annotate() was told of them.
-  virtual const AnnotationTable& annotations() const {
-    static const AnnotationTable none;
+  // As QueueStore::side_row() was told of them.
+  virtual const SideTables& side_tables() const {
+    static const SideTables none;
     return none;
   }
   // Damage can be repaired from another node.
@@ -139,8 +139,8 @@ class QueueStore final : public JournalUser {
   // Messages of this queue that are on their way to others; removed() when they have arrived. When
   // that will be kept; store_kept() tells.
   JournalPosition outbox(const OutboxRun& run);
-  // Like a removal, it is not waited for. Nothing is written for a transient message.
-  void annotate(const Annotated& annotated);
+  // Like a removal, it is not waited for. Only persistent rows are written.
+  void side_row(const SideRow& row);
   // When what was published since the last call will be kept; 0: nothing was.
   JournalPosition take_published() { return std::exchange(published_, 0); }
   // What came before comes again: it is kept when all that was published is.
@@ -190,7 +190,7 @@ class QueueStore final : public JournalUser {
     std::map<std::uint8_t, Lane> lanes;   // in segments
     std::vector<StoredMessage> messages;  // behind them, from the journals
     std::vector<OutboxRun> outbox;        // of both; as JournaledQueue has it
-    AnnotationTable annotations;
+    SideTables tables;
     std::uint64_t next = 1;
     runtime::Status damage;  // the queue must not be used
   };

@@ -299,9 +299,9 @@ void QueueStore::end_restore(const Status& damage) {
     // While former journals speak of the queue, its index counts only once it is written anew.
     checkpoint.merge({former_ ? 0 : covered_, restored.next});
     restored.outbox = std::move(restoring->journaled.outbox);
-    restored.annotations = std::move(restoring->journaled.annotations);
+    restored.tables = std::move(restoring->journaled.tables);
     // These numbers will be assigned again.
-    restored.annotations.erase_numbers(restored.next, kNumberMask);
+    restored.tables.messages_removed(restored.next, kNumberMask);
     sources_ = std::move(restoring->journaled.sources);
   } else {
     failure_ = damage_ = damage;

@@ -76,7 +76,6 @@ class SegmentTable {
   Segment* open(std::uint8_t lane);
   // Nothing is added to it any more.
   void seal(std::uint8_t lane) { open_.erase(lane); }
-  void seal_all() { open_.clear(); }
   // A message was put into the open segment: `bytes` of the file.
   void added(std::uint8_t lane, std::uint64_t number, const MessageFacts& facts,
              std::uint64_t bytes);

@@ -83,10 +83,13 @@ class Maker {
         batch.outbox(qid(), run);
         break;
       }
-      case 5:
-        batch.annotated(qid(), {position_at(lane(), random_.any_size() & kNumberMask),
-                                random_.any_size(), true, random_.text(random_.below(300))});
+      case 5: {
+        const SideRow row{static_cast<SideTable>(1 + random_.below(2)),
+                          position_at(lane(), random_.any_size() & kNumberMask), random_.any_size(),
+                          true, random_.text(random_.below(300))};
+        batch.side_row(qid(), row, random_.chance(2));
         break;
+      }
       default: {
         batch.begin_publish(qid());
         std::uint64_t number = random_.any_size() & (kNumberMask >> 1);

@@ -149,7 +149,7 @@ class Journal:
         at = end = begin
         while at + self.RECORD <= len(self.data):
             head = self.data[at:at + self.RECORD]
-            if 1 <= head[4] <= 8 and word(head, 13) == crc(self.salt, head[:13]):
+            if 1 <= head[4] <= 9 and word(head, 13) == crc(self.salt, head[:13]):
                 at += self.RECORD + word(head, 0)
                 end = min(at, len(self.data))
             else:
@@ -216,7 +216,7 @@ class Journal:
     def record(self, at, kind, qid, end):
         reader = Reader(self.data, at + self.RECORD, end)
         names = {1: "publish", 2: "remove", 3: "delivered", 4: "deleted", 5: "outbox", 6: "source",
-                 8: "annotated"}
+                 8: "annotated", 9: "row"}
         if kind not in names:
             raise Wrong("an unknown type")
         found = {"at": at, "record": names[kind], "qid": qid}
@@ -240,10 +240,14 @@ class Journal:
             found["source"], found["up-to"] = reader.varint(), reader.varint()
             if not reader.done():
                 raise Wrong("not a queue and a number")
-        elif kind == 8:
+        elif kind in (8, 9):
+            if kind == 9:
+                found["table"] = reader.octet()
+                if found["table"] not in (1, 2):
+                    raise Wrong("an unknown table")
             found["lane"], found["number"] = reader.octet(), reader.varint()
             found["revision"], persistent = reader.varint(), reader.octet()
-            found["annotations"] = printable(reader.take(reader.varint()))
+            found["value" if kind == 9 else "annotations"] = printable(reader.take(reader.varint()))
             if found["number"] > NUMBER_MAX or persistent > 1 or not reader.done():
                 raise Wrong("not a message and its annotations")
         return found

@@ -37,9 +37,10 @@ Status read(const JournalRecord& record, std::span<const std::uint8_t> file,
       ringtail::queue::OutboxRun run;
       return read_outbox(record, run);
     }
-    case RecordType::kAnnotated: {
-      ringtail::queue::Annotated annotated;
-      return read_annotated(record, annotated);
+    case RecordType::kAnnotated:
+    case RecordType::kSideRow: {
+      ringtail::queue::SideRow row;
+      return read_side_row(record, row);
     }
     case RecordType::kCheckpoint: {
       std::uint64_t previous_end = 0;

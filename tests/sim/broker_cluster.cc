@@ -76,7 +76,7 @@ bool BrokerCluster::knows_queue(std::uint32_t number, const std::string& name) {
 std::uint64_t BrokerCluster::ready_in(const cluster::metadata::QueueRecord& record) {
   for (std::uint32_t number = 1; number <= size(); ++number) {
     if (!serves(number) || node(number)->id() != record.home) continue;
-    queue::QueueProcess* const found =
+    queue::ServedQueue* const found =
         node(number)->shard(record.shard.value).queues().find(record.qid);
     if (found != nullptr) return found->stats().messages_ready;
   }

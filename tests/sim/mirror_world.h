@@ -231,8 +231,8 @@ class MirrorWorld {
     return node(4).replica.queue("/", name);
   }
   std::uint32_t master(const std::string& name = "q") { return record(name)->home.value; }
-  QueueProcess& process(const std::string& name = "q") {
-    QueueProcess* found = node(master(name)).registry->find(record(name)->qid);
+  ServedQueue& process(const std::string& name = "q") {
+    ServedQueue* found = node(master(name)).registry->find(record(name)->qid);
     REQUIRE(found != nullptr);
     return *found;
   }

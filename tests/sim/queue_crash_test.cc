@@ -81,7 +81,7 @@ class Run {
     REQUIRE(started_);
     REQUIRE_MESSAGE(node.status.ok(), node.status.text());
     for (const Known& known : queues_) {
-      const queue::QueueProcess* found = node.find(known.record);
+      const queue::ServedQueue* found = node.find(known.record);
       REQUIRE_MESSAGE(found->damage().ok(), found->damage().text());
     }
     Client client(node.driver(0).shard(), queues_);

@@ -105,7 +105,7 @@ class QueueHost {
   }
 
   runtime::SimShardDriver& driver(std::size_t shard) { return node_.driver(shard); }
-  queue::QueueProcess* find(const cluster::metadata::QueueRecord& record) {
+  queue::ServedQueue* find(const cluster::metadata::QueueRecord& record) {
     return parts_[record.shard.value]->registry.find(record.qid);
   }
   queue::store::StoreShard& stores(std::size_t shard) { return parts_[shard]->stores; }

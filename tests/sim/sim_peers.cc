@@ -152,7 +152,7 @@ std::shared_ptr<const QueueRecord> SimPeers::declare(const std::string& name,
   return apply(command).queue;
 }
 
-queue::QueueProcess* SimPeers::process(const QueueRecord& record) {
+queue::ServedQueue* SimPeers::process(const QueueRecord& record) {
   BrokerNode* const node = node_of(record.home);
   return node->shard(record.shard.value).queues().find(record.qid);
 }

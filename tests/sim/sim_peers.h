@@ -46,7 +46,7 @@ class SimPeers {
                                                                 bool durable = true,
                                                                 bool auto_delete = false);
   // The queue's process on its node; null: none.
-  queue::QueueProcess* process(const cluster::metadata::QueueRecord& record);
+  queue::ServedQueue* process(const cluster::metadata::QueueRecord& record);
 
  private:
   class Post;

@@ -99,6 +99,20 @@ Status dump_checkpoints(const JournalRecord& record, const Sink& out) {
   return {};
 }
 
+Status dump_side_row(const JournalRecord& record, const Sink& out) {
+  queue::SideRow row;
+  RT_TRY(read_side_row(record, row));
+  const bool tagged = record.type == RecordType::kSideRow;
+  Line line = record_line(record, tagged ? "row" : "annotated");
+  if (tagged) line["table"] = static_cast<int>(row.table);
+  line["lane"] = queue::store::lane_of(row.position);
+  line["number"] = queue::store::number_of(row.position);
+  line["revision"] = row.revision;
+  line[tagged ? "value" : "annotations"] = printable(row.value);
+  out(line);
+  return {};
+}
+
 Status dump_outbox(const JournalRecord& record, const Sink& out) {
   queue::OutboxRun run;
   RT_TRY(read_outbox(record, run));
@@ -160,17 +174,9 @@ Status dump_record(const JournalRecord& record, Content file, const Sink& out) {
       return {};
     case RecordType::kOutbox:
       return dump_outbox(record, out);
-    case RecordType::kAnnotated: {
-      queue::Annotated annotated;
-      RT_TRY(read_annotated(record, annotated));
-      Line line = record_line(record, "annotated");
-      line["lane"] = queue::store::lane_of(annotated.position);
-      line["number"] = queue::store::number_of(annotated.position);
-      line["revision"] = annotated.revision;
-      line["annotations"] = printable(annotated.encoded);
-      out(line);
-      return {};
-    }
+    case RecordType::kAnnotated:
+    case RecordType::kSideRow:
+      return dump_side_row(record, out);
     case RecordType::kCheckpoint:
       return dump_checkpoints(record, out);
     case RecordType::kSource: {

@@ -187,7 +187,7 @@ Response declare_mqtt_queue(Call& call) {
     wanted.home = shard.services().shard.node();
     refusal = refuse_new_queue({shard.services(), call.user().name, wanted.vhost, true}, wanted);
     const std::uint64_t replicas = call.config().mqtt.session_replicas;
-    if (replicas > 1 && wanted.options.type != cluster::metadata::QueueType::kQuorum) {
+    if (replicas > 1 && !wanted.type().replicates_by_default) {
       wanted.options.mirrors =
           cluster::metadata::Mirrors{cluster::metadata::MirrorMode::kExactly, replicas};
     }
@@ -261,7 +261,7 @@ Response restore_backup_page(Call& call) {
   if (state.source_mark + 1 < batch.first_number) {
     return restore_stopped(state.source_mark, "the queue has lost earlier messages of the restore");
   }
-  if (queue->is_mqtt_log() && state.stats.consumers > 0 && state.source_mark < last) {
+  if (queue->single_writer() && state.stats.consumers > 0 && state.source_mark < last) {
     return restore_stopped(state.source_mark, "its MQTT client is connected");
   }
   batch.messages.resize(messages_that_fit(*queue, state, batch));

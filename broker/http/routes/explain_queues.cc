@@ -195,7 +195,7 @@ class ProblemList {
 void add_served_queues(Call& call, FactReader& reader, const std::set<std::string>& vhosts,
                        std::uint64_t stalled_after_ms, ProblemList& list) {
   std::deque<std::tuple<Call::QueuePtr, queue::QueueStats, queue::FlowFacts>> surveyed;
-  visit_served_queues(call, [&](const queue::QueueProcess& process) {
+  visit_served_queues(call, [&](const queue::ServedQueue& process) {
     if (!vhosts.contains(process.record().vhost)) return;
     queue::FlowFacts flow = process.flow_facts();
     if (may_have_problem(flow, stalled_after_ms) || reader.may_lack_replicas(process.record())) {

@@ -223,7 +223,7 @@ Json critical_queues(Call& call, const ClusterNodes& nodes, bool quorum) {
   for (const auto& record : queue_records(call, "")) {
     if (record->view == nullptr || record->view->vacant()) continue;
     if (!cluster::metadata::wish_of(*record)) continue;  // a queue that was moved keeps its view
-    if ((record->options.type == cluster::metadata::QueueType::kQuorum) != quorum) continue;
+    if (record->type().replicates_by_default != quorum) continue;
     const bool last = record->home == nodes.own().id && is_critical(*record, nodes);
     if (!last && !holds_majority(*record->view, nodes.own().id)) continue;
     queues.push_back(queue_reference_json(*record));

@@ -29,7 +29,6 @@ namespace ringtail::broker::http {
 using cluster::metadata::DeclareQueue;
 using cluster::metadata::Outcome;
 using cluster::metadata::QueueRecord;
-using cluster::metadata::QueueType;
 using cluster::metadata::View;
 
 namespace {
@@ -127,10 +126,9 @@ Json declared_json(const QueueRecord& queue, const ClusterNodes& nodes) {
   const ClusterNode* const home = nodes.find(queue.home);
   const bool running = is_served(queue, nodes);
   const std::string node = home == nullptr ? "" : home->name;
-  const bool quorum = queue.options.type == QueueType::kQuorum;
   Json json = {{"name", queue.name},
                {"vhost", queue.vhost},
-               {"type", quorum ? "quorum" : "classic"},
+               {"type", queue.type().name},
                {"durable", queue.durable},
                {"auto_delete", queue.auto_delete},
                {"exclusive", queue.exclusive()},
@@ -147,7 +145,7 @@ Json declared_json(const QueueRecord& queue, const ClusterNodes& nodes) {
     json["internal_owner"] = {{"name", queue.delayed_exchange()}, {"vhost", queue.vhost}};
   }
   put_mirrors(json, queue, nodes);
-  if (quorum) put_members(json, queue, nodes);
+  if (queue.type().replicates_by_default) put_members(json, queue, nodes);
   return json;
 }
 
@@ -279,7 +277,7 @@ Response detailed_queues(Call& call) {
   return queues_response(call, named == vhosts.end() ? "" : *named);
 }
 
-Call::QueuePtr find(Call& call) {
+Call::QueuePtr queue_in_path(Call& call) {
   Call::QueuePtr queue;
   call.read([&](const View& view) { queue = view.queue(call.part(0), call.part(1)); });
   return queue;
@@ -360,7 +358,7 @@ void put_users(const QueueRecord& queue, Json users, Json& json) {
 }
 
 Response get_queue(Call& call) {
-  const auto queue = find(call);
+  const auto queue = queue_in_path(call);
   if (queue == nullptr) return not_found();
   if (call.for_peer()) return json_response(users_here(call, queue));
   QueueRow row{queue};
@@ -398,7 +396,7 @@ Response put_queue(Call& call) {
   wanted.auto_delete = body.boolean("auto_delete", false);
   wanted.arguments = body.arguments("arguments");
   // Of one that is there the node may have died since.
-  if (find(call) == nullptr) wanted.home = wanted_home(call, body);
+  if (queue_in_path(call) == nullptr) wanted.home = wanted_home(call, body);
   if (!body.ok()) return body.fault();
   const auto refused = refusal_of(call, wanted.vhost, [&](const Declarer& who) {
     auto refusal = refuse_queue_name(wanted.name);
@@ -462,7 +460,7 @@ bool is_led_by_nobody(Call& call, const QueueRecord& queue) {
 }
 
 Response delete_queue(Call& call) {
-  const auto queue = find(call);
+  const auto queue = queue_in_path(call);
   if (queue == nullptr) return not_found();
   if (queue->delays) return bad_request(refuse_internal_queue(*queue)->text);
   if (queue->internal() && !call.is_administrator()) {
@@ -502,7 +500,7 @@ Response delete_queue(Call& call) {
 }
 
 Response purge_queue(Call& call) {
-  const auto queue = find(call);
+  const auto queue = queue_in_path(call);
   if (queue == nullptr) return not_found();
   const auto refused = refusal_of(call, queue->vhost, [&](const Declarer& who) {
     auto refusal = refuse_purge(who, *queue);
@@ -547,7 +545,7 @@ Response queue_action(Call& call) {
   const std::string action = body.text("action", "");
   const std::string node = body.text("node", "");
   if (!body.ok()) return body.fault();
-  const auto queue = find(call);
+  const auto queue = queue_in_path(call);
   if (queue == nullptr) return not_found();
   if (action == "transfer") return transfer_queue(call, *queue, node);
   if (action == "sync") return sync_queue(call, *queue, false);

@@ -14,7 +14,7 @@ namespace ringtail::broker::http {
 namespace {
 
 bool is_quorum_queue(const cluster::metadata::QueueRecord& queue) {
-  return queue.options.type == cluster::metadata::QueueType::kQuorum;
+  return queue.type().replicates_by_default;
 }
 
 Response quorum_queue_status(Call& call) {

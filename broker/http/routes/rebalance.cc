@@ -20,7 +20,6 @@ using cluster::metadata::MastersOfNodes;
 using cluster::metadata::MoveReplicas;
 using cluster::metadata::MoveSchedule;
 using cluster::metadata::QueueRecord;
-using cluster::metadata::QueueType;
 using cluster::metadata::RebalancePlan;
 using cluster::metadata::Transfer;
 using runtime::NodeId;
@@ -43,9 +42,8 @@ struct Choice {
 
   bool includes(const QueueRecord& queue) const {
     if (queue.view == nullptr || !wish_of(queue)) return false;
-    const char* const kind = queue.options.type == QueueType::kQuorum ? "quorum" : "classic";
-    return (type == "all" || type == kind) && (!vhost || vhost->matches(queue.vhost)) &&
-           (!name || name->matches(queue.name));
+    return (type == "all" || type == queue.type().name) &&
+           (!vhost || vhost->matches(queue.vhost)) && (!name || name->matches(queue.name));
   }
 };
 
@@ -116,7 +114,7 @@ Json masters_json(const ClusterNodes& nodes, const Queues& queues, const MoveSch
     for (const auto& queue : queues) {
       if (queue->view->member_on(node.id) != nullptr) ++replicas;
       if (queue->home != node.id || queue->view->vacant()) continue;
-      ++(queue->options.type == QueueType::kQuorum ? quorum : classic);
+      ++(queue->type().replicates_by_default ? quorum : classic);
       const auto* const move = moves.find(queue->qid);
       if (move != nullptr && !move->evacuation) ++pending;
     }

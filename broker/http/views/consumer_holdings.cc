@@ -14,7 +14,7 @@ namespace {
 
 using ConsumerList = std::deque<queue::ConsumerStats>;
 
-void add_consumers(const queue::QueueProcess& process, ConsumerList& all) {
+void add_consumers(const queue::ServedQueue& process, ConsumerList& all) {
   for (queue::ConsumerStats& one : process.consumer_stats()) all.push_back(std::move(one));
 }
 
@@ -31,7 +31,7 @@ Json holdings_json(const ConsumerList& consumers) {
 
 Json holdings_here(Call& call, std::string_view vhost) {
   ConsumerList consumers;
-  visit_served_queues(call, [&](const queue::QueueProcess& process) {
+  visit_served_queues(call, [&](const queue::ServedQueue& process) {
     if (vhost.empty() || process.record().vhost == vhost) add_consumers(process, consumers);
   });
   return holdings_json(consumers);

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "cluster/metadata/queue_options.h"
-#include "queue/classic/queue_process.h"
 #include "queue/flow_facts.h"
+#include "queue/queue_actor.h"
 
 namespace ringtail::broker::http {
 

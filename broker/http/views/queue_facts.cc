@@ -68,7 +68,7 @@ std::optional<QueueFacts> FactReader::served_here(const QueueRecord& queue) {
   if (queue.home != nodes_.own().id) return std::nullopt;
   QueueFacts facts = declared(queue);
   call_.on_shard(call_.nearest_shard(queue), [&](BrokerShard& shard) {
-    const queue::QueueProcess* const process = served_queue(shard, queue.qid);
+    const queue::ServedQueue* const process = served_queue(shard, queue.qid);
     if (process == nullptr) return;
     facts.stats = process->stats();
     facts.flow = process->flow_facts();

@@ -5,6 +5,7 @@
 
 #include "broker/http/views/queue_rows.h"
 #include "broker/shard/broker_shard.h"
+#include "queue/store/queue_store.h"
 
 namespace ringtail::broker::http {
 
@@ -74,11 +75,10 @@ std::vector<QuorumMember> quorum_members(const cluster::metadata::QueueRecord& q
 }
 
 Json queue_reference_json(const cluster::metadata::QueueRecord& queue) {
-  const bool quorum = queue.options.type == cluster::metadata::QueueType::kQuorum;
   return {{"readable_name", "queue '" + queue.name + "' in vhost '" + queue.vhost + "'"},
           {"name", queue.name},
           {"virtual_host", queue.vhost},
-          {"type", quorum ? "quorum" : "classic"}};
+          {"type", queue.type().name}};
 }
 
 Json former_replicas_json(const cluster::metadata::QueueView& view, const ClusterNodes& nodes) {

@@ -22,7 +22,7 @@ namespace {
 using RecordPtr = std::shared_ptr<const QueueRecord>;
 
 // What a restart has found of a mirrored queue is none of its master.
-bool serves(const queue::QueueProcess& queue, runtime::NodeId node) {
+bool serves(const queue::ServedQueue& queue, runtime::NodeId node) {
   const QueueRecord& record = queue.record();
   return record.view == nullptr || (record.home == node && !record.view->vacant());
 }
@@ -42,7 +42,7 @@ void read_near_figures(Call& call, ShardId shard, std::span<QueueRow* const> row
     const auto some = rows.first(std::min(pace.portion(), rows.size()));
     call.on_shard(shard, [&](BrokerShard& there) {
       for (QueueRow* row : some) {
-        const queue::QueueProcess* queue = served_queue(there, row->record->qid);
+        const queue::ServedQueue* queue = served_queue(there, row->record->qid);
         row->known = queue != nullptr;
         if (row->known) row->stats = queue->stats();
       }
@@ -101,7 +101,7 @@ void for_each_queue_row(Call& call, const std::function<void(QueueRow)>& visit) 
   std::vector<QueueRow> some;
   visit_served_queues(
       call,
-      [&](const queue::QueueProcess& queue) {
+      [&](const queue::ServedQueue& queue) {
         some.push_back({.record = queue.shared_record(), .stats = queue.stats(), .known = true});
       },
       [&] {
@@ -110,7 +110,7 @@ void for_each_queue_row(Call& call, const std::function<void(QueueRow)>& visit) 
       });
 }
 
-void visit_served_queues(Call& call, const std::function<void(const queue::QueueProcess&)>& visit,
+void visit_served_queues(Call& call, const std::function<void(const queue::ServedQueue&)>& visit,
                          const std::function<void()>& after_trip) {
   for (std::uint16_t shard = 0; shard < call.gateway().shards(); ++shard) {
     Pace pace(kFiguresCost);
@@ -118,7 +118,7 @@ void visit_served_queues(Call& call, const std::function<void(const queue::Queue
     do {
       const std::size_t portion = pace.portion();
       call.on_shard(ShardId{shard}, [&](BrokerShard& there) {
-        at = there.queues().visit_some(at, portion, [&](queue::QueueProcess& queue) {
+        at = there.queues().visit_some(at, portion, [&](queue::ServedQueue& queue) {
           if (serves(queue, there.shard().node())) visit(queue);
         });
       });
@@ -127,8 +127,8 @@ void visit_served_queues(Call& call, const std::function<void(const queue::Queue
   }
 }
 
-const queue::QueueProcess* served_queue(BrokerShard& shard, Qid qid) {
-  const queue::QueueProcess* const queue = shard.queues().find(qid);
+const queue::ServedQueue* served_queue(BrokerShard& shard, Qid qid) {
+  const queue::ServedQueue* const queue = shard.queues().find(qid);
   return queue != nullptr && serves(*queue, shard.shard().node()) ? queue : nullptr;
 }
 

@@ -10,7 +10,7 @@
 
 #include "broker/http/call.h"
 #include "broker/message/json_table.h"
-#include "queue/classic/queue_process.h"
+#include "queue/queue_actor.h"
 
 namespace ringtail::broker::http {
 
@@ -32,10 +32,10 @@ void for_each_queue_row(Call& call, const std::function<void(QueueRow)>& visit);
 
 // The same, but `visit` runs on the queues' shards, for a few in each trip. `after_trip` runs on
 // the caller's thread.
-void visit_served_queues(Call& call, const std::function<void(const queue::QueueProcess&)>& visit,
+void visit_served_queues(Call& call, const std::function<void(const queue::ServedQueue&)>& visit,
                          const std::function<void()>& after_trip = nullptr);
 // On that shard's thread. Null: it does not serve the queue.
-const queue::QueueProcess* served_queue(BrokerShard& shard, runtime::Qid qid);
+const queue::ServedQueue* served_queue(BrokerShard& shard, runtime::Qid qid);
 
 // Those that the user may see, of one vhost (empty: of all) and all nodes, by vhost and name;
 // without figures.

@@ -2,13 +2,13 @@
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <openssl/evp.h>
 
 #include <algorithm>
 #include <array>
 
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/message/amqp10_values.h"
+#include "broker/runtime/text/digest.h"
 #include "broker/runtime/text/percent.h"
 #include "broker/topology/channel_names.h"
 
@@ -81,9 +81,8 @@ void put_arguments(amqp10::Encoder& out, const std::string& arguments) {
 // What tells bindings with the same key apart in a location.
 std::string arguments_id(const std::string& arguments) {
   if (arguments.empty()) return {};
-  std::array<unsigned char, 32> digest{};
-  EVP_Digest(arguments.data(), arguments.size(), digest.data(), nullptr, EVP_sha256(), nullptr);
-  return fmt::format("{:02x}", fmt::join(digest.begin(), digest.begin() + 8, ""));
+  const std::string digest = runtime::digest(runtime::DigestAlgorithm::kSha256, arguments);
+  return fmt::format("{:02x}", fmt::join(runtime::as_bytes(digest).first(8), ""));
 }
 
 std::string message_count(std::uint64_t count) {
@@ -198,7 +197,6 @@ void ManagementRequest::respond_with_queue(int status, const QueueStatus& queue)
   const QueueRecordPtr record = client_.services().view.queue(client_.vhost(), queue.name);
   if (record == nullptr) return refuse(amqp::not_found_queue(client_.vhost(), queue.name));
   const std::vector<std::string> nodes = session_.topology().nodes_of(*record);
-  const bool quorum = record->options.type == cluster::metadata::QueueType::kQuorum;
   std::string body;
   amqp10::MapEncoder map(body);
   map.key("name").put(record->name);
@@ -206,7 +204,7 @@ void ManagementRequest::respond_with_queue(int status, const QueueStatus& queue)
   put_flag(map.key("durable"), record->durable);
   put_flag(map.key("auto_delete"), record->auto_delete);
   put_flag(map.key("exclusive"), record->exclusive());
-  map.key("type").put(quorum ? "quorum" : "classic");
+  map.key("type").put(record->type().name);
   put_arguments(map.key("arguments"), record->arguments);
   map.key("message_count").put(queue.messages);
   map.key("consumer_count").put(static_cast<std::uint32_t>(queue.consumers));

@@ -2,7 +2,7 @@
 // step at a time, and never a step by which a member in sync goes before those that are to stay in
 // its place are in sync.
 //
-// Pure functions of the metadata: every replica decides alike (store_views.cc takes the steps).
+// Pure functions of the metadata: every replica decides alike (view_rules.cc takes the steps).
 #pragma once
 
 #include <cstdint>

@@ -144,11 +144,10 @@ JournalPosition Journal::source(JournalUser& user, Qid qid, Qid source, std::uin
   return record_appended();
 }
 
-JournalPosition Journal::annotated(JournalUser& user, Qid qid, const Annotated& annotated,
-                                   bool carried) {
+JournalPosition Journal::side_row(JournalUser& user, Qid qid, const SideRow& row, bool carried) {
   appends(user);
   const std::size_t before = batch_.size();
-  batch_.annotated(qid, annotated);
+  batch_.side_row(qid, row, tags_rows_);
   if (carried) file_carried_bytes_ += batch_.size() - before;
   return record_appended();
 }

@@ -137,7 +137,9 @@ class Journal : private runtime::TurnTask {
   JournalPosition outbox(JournalUser& user, Qid qid, const OutboxRun& run);
   JournalPosition source(JournalUser& user, Qid qid, Qid source, std::uint64_t up_to);
   // `carried`: it is repeated from a file that is being given up.
-  JournalPosition annotated(JournalUser& user, Qid qid, const Annotated& annotated, bool carried);
+  JournalPosition side_row(JournalUser& user, Qid qid, const SideRow& row, bool carried);
+  // The cluster has reached kTaggedRowsLevel.
+  void use_tagged_rows() { tags_rows_ = true; }
 
   // From here on it writes version 3, in which a start can tell what is missing.
   void use_checkpoints();
@@ -226,7 +228,7 @@ class Journal : private runtime::TurnTask {
   std::uint64_t index_ = 0;
   std::uint64_t offset_ = 0;
   std::uint64_t file_messages_ = 0;  // added since the current file began
-  // Of annotations carried into the current file. If they counted towards its size, many of them
+  // Of side rows carried into the current file. If they counted towards its size, many of them
   // would fill each next file, and an idle journal would never stop writing.
   std::uint64_t file_carried_bytes_ = 0;
   JournalPosition begun_ = 0;  // what was appended before it
@@ -261,6 +263,7 @@ class Journal : private runtime::TurnTask {
   JournalStatistics statistics_;
 
   bool checkpointed_ = false;
+  bool tags_rows_ = false;
   Checkpoints checkpoints_;
   std::uint64_t previous_end_ = 0;  // of the file before the current one; 0: there is none
 };

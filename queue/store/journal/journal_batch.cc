@@ -167,9 +167,14 @@ void BatchWriter::source(Qid qid, Qid source, std::uint64_t up_to) {
   end_record();
 }
 
-void BatchWriter::annotated(Qid qid, const Annotated& annotated) {
-  begin_record(RecordType::kAnnotated, qid);
-  put_annotated(out_, annotated);
+void BatchWriter::side_row(Qid qid, const SideRow& row, bool tagged) {
+  if (tagged || row.table != SideTable::kAnnotations) {
+    begin_record(RecordType::kSideRow, qid);
+    put_side_row(out_, row);
+  } else {
+    begin_record(RecordType::kAnnotated, qid);
+    put_untagged_row(out_, row);
+  }
   end_record();
 }
 

@@ -4,7 +4,8 @@
 //   header   = "RTJOURNL" version:long shard:short 0:short number:longlong salt:longlong crc:long
 //   batch    = size:long records:long index:longlong crc:long record*    ; size of the records
 //   record   = size:long type:octet qid:longlong head-crc:long crc:long payload(size bytes)
-//   payload  = publish | remove | delivered | outbox | source | checkpoint | annotated | (nothing)
+//   payload  = publish | remove | delivered | outbox | source | checkpoint | annotated | row
+//            | (nothing)
 //   publish  = (head:octet gap:varint [lane:octet] [expires-at:varint] (content | at:varint))*
 //   remove   = (lane:octet first:varint more:varint)*
 //   delivered= lane:octet up-to:varint
@@ -13,6 +14,7 @@
 //   source   = qid:varint up-to:varint
 //   checkpoint = previous-end:varint (qid:varint covered:varint next:varint damaged:octet)*
 //   annotated = lane:octet number:varint revision:varint persistent:octet size:varint bytes
+//   row      = table:octet annotated
 //
 // A batch is what one write brought; the next one was written after it was synced. Its crc is that
 // of salt, size, records and index. The top bit of `records` says that the next file is there and
@@ -34,9 +36,9 @@
 
 #include "broker/runtime/ids.h"
 #include "broker/runtime/status.h"
-#include "queue/annotation_table.h"
 #include "queue/entry.h"
 #include "queue/outbox_marks.h"
+#include "queue/side_tables.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/store/message_codec.h"
 #include "queue/store/range_set.h"
@@ -87,8 +89,7 @@ enum class RecordType : std::uint8_t {
   // The queue was deleted: nothing of it counts any more.
   kDeleted = 4,
   // Messages that are dead letters on their way to other queues (queue/classic/outbox.h). They have
-  // left
-  // when a kRemove says so.
+  // left when a kRemove says so.
   kOutbox = 5,
   // The dead letters of another queue, its source, are here up to this number, or were.
   kSource = 6,
@@ -97,8 +98,10 @@ enum class RecordType : std::uint8_t {
   kCheckpoint = 7,
   // The annotations that consumers have added to a message; from runtime::kAnnotationLevel on.
   kAnnotated = 8,
+  // A row of any side table. It replaces kAnnotated from kTaggedRowsLevel on.
+  kSideRow = 9,
 };
-inline constexpr RecordType kLastRecordType = RecordType::kAnnotated;
+inline constexpr RecordType kLastRecordType = RecordType::kSideRow;
 // Of a message in a publish record.
 enum : std::uint8_t {
   kHeadLane = 1,       // a lane follows; else it is 0
@@ -138,7 +141,8 @@ class BatchWriter {
   void deleted(Qid qid);
   void outbox(Qid qid, const OutboxRun& run);
   void source(Qid qid, Qid source, std::uint64_t up_to);
-  void annotated(Qid qid, const Annotated& annotated);
+  // Unless `tagged`, annotations take the form that earlier releases read.
+  void side_row(Qid qid, const SideRow& row, bool tagged);
   void checkpoints(std::uint64_t previous_end, const Checkpoints& queues);
 
   // The whole batch, valid until the next begin() or trim(). Only when not empty(). `goes_on`: it
@@ -219,7 +223,8 @@ runtime::Status read_publish(const JournalRecord& record, std::span<const std::u
 runtime::Status read_remove(const JournalRecord& record, std::vector<PositionRange>& ranges);
 runtime::Result<Position> read_delivered(const JournalRecord& record);
 runtime::Status read_outbox(const JournalRecord& record, OutboxRun& run);
-runtime::Status read_annotated(const JournalRecord& record, Annotated& annotated);
+// Of kAnnotated and kSideRow.
+runtime::Status read_side_row(const JournalRecord& record, SideRow& row);
 runtime::Status read_checkpoints(const JournalRecord& record, std::uint64_t& previous_end,
                                  Checkpoints& queues);
 runtime::Status read_source(const JournalRecord& record, Qid& source, std::uint64_t& up_to);

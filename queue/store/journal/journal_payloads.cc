@@ -118,9 +118,13 @@ Status read_outbox(const JournalRecord& record, OutboxRun& run) {
   return in.ok() ? Status() : bad("outbox", in.offset(), "it is cut off");
 }
 
-Status read_annotated(const JournalRecord& record, Annotated& annotated) {
+Status read_side_row(const JournalRecord& record, SideRow& row) {
   ByteReader in(record.payload);
-  const bool valid = take_annotated(in, annotated) && in.at_end();
+  if (record.type == RecordType::kSideRow) {
+    const bool valid = take_side_row(in, row) && in.at_end();
+    return valid ? Status() : bad("row", 0, "not a row of a known table");
+  }
+  const bool valid = take_untagged_row(in, row) && in.at_end();
   return valid ? Status() : bad("annotated", 0, "not a message and its annotations");
 }
 

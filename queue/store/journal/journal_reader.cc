@@ -138,13 +138,13 @@ void settle(JournaledQueue& queue) {
     queue.delivered.clear();
     queue.outbox.clear();
     queue.sources.clear();
-    queue.annotations = {};
+    queue.tables = {};
     return;
   }
   put_in_order(queue.published);
   if (queue.removed.empty()) return;
   settle_outbox(queue);
-  queue.annotations.erase_if([&](const Annotated& one) { return has_left(queue, one.position); });
+  queue.tables.messages_removed([&](Position position) { return has_left(queue, position); });
   RemovedWalk removed(queue.removed);
   std::erase_if(queue.published,
                 [&](const StoredMessage& message) { return removed.has(message.position); });
@@ -172,7 +172,7 @@ void JournaledQueue::merge(JournaledQueue other) {
   outbox.insert(outbox.end(), std::make_move_iterator(other.outbox.begin()),
                 std::make_move_iterator(other.outbox.end()));
   for (const auto& [source, up_to] : other.sources) add_source(*this, source, up_to);
-  for (const auto& [number, one] : other.annotations.all()) annotations.merge(one);
+  other.tables.snapshot([this](const SideRow& row) { tables.restore(row); });
   deleted |= other.deleted;
   checkpoint.merge(other.checkpoint);
   if (damage.empty()) damage = std::move(other.damage);
@@ -207,10 +207,11 @@ Status add_record(const JournalRecord& record, std::span<const std::uint8_t> con
       queue.outbox.push_back(std::move(run));
       return {};
     }
-    case RecordType::kAnnotated: {
-      Annotated annotated;
-      RT_TRY(read_annotated(record, annotated));
-      queue.annotations.merge(std::move(annotated));
+    case RecordType::kAnnotated:
+    case RecordType::kSideRow: {
+      SideRow row;
+      RT_TRY(read_side_row(record, row));
+      queue.tables.restore(std::move(row));
       return {};
     }
     case RecordType::kCheckpoint:
@@ -265,7 +266,7 @@ ByteBuffer own_journal(const JournaledQueue& journaled, Qid qid, runtime::ShardI
   }
   for (const OutboxRun& run : journaled.outbox) batch.outbox(qid, run);
   for (const auto& [source, up_to] : journaled.sources) batch.source(qid, source, up_to);
-  for (const auto& [number, one] : journaled.annotations.all()) batch.annotated(qid, one);
+  journaled.tables.snapshot([&](const SideRow& row) { batch.side_row(qid, row, false); });
   if (!batch.empty()) out.append(batch.finish());
   return out;
 }

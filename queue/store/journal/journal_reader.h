@@ -28,12 +28,12 @@ struct JournaledQueue {
   std::map<std::uint8_t, std::uint64_t> delivered;  // by lane: perhaps delivered up to
   std::vector<OutboxRun> outbox;         // position 0: the message has left; some may come twice
   std::map<Qid, std::uint64_t> sources;  // dead letters of these came up to there
-  AnnotationTable annotations;
+  SideTables tables;
   bool deleted = false;
   Checkpoint checkpoint;  // does not count for empty()
   bool empty() const {
     return published.empty() && removed.empty() && delivered.empty() && outbox.empty() &&
-           sources.empty() && annotations.empty() && damage.empty() && !deleted;
+           sources.empty() && tables.empty() && damage.empty() && !deleted;
   }
   std::string damage;  // why it must not be used; empty: it may
 

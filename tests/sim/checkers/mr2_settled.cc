@@ -34,7 +34,7 @@ TEST_CASE_FIXTURE(MirrorStage, "a master that is cut off confirms nothing") {
     world.deliver_each();
   }
   CHECK(world.node(1).applied == before);
-  QueueProcess* former = world.node(1).registry->find(world.record()->qid);
+  ServedQueue* former = world.node(1).registry->find(world.record()->qid);
   REQUIRE(former != nullptr);
   CHECK(world.master() == 2);
 }

@@ -15,6 +15,8 @@
 #include "broker/runtime/memory_gauge.h"
 #include "queue/letters.h"
 #include "queue/mirror/letters.h"
+#include "queue/requests.h"
+#include "queue/return_counts.h"
 
 namespace ringtail::queue::letters_codec_test {
 namespace {
@@ -618,6 +620,18 @@ TEST_CASE("a copy that joins is told of producers, and of dead letters on their 
     CHECK(got->outbox[at].targets == older.outbox[at].targets);
     CHECK(got->outbox[at].positions == older.outbox[at].positions);
   }
+}
+
+TEST_CASE("a copy that joins gets the side tables, in the form of its feature level") {
+  Older older(7);
+  older.side_rows = {count_row(3, {.times = 2}),
+                     count_row(9, {.times = 3, .released = 1}),
+                     {SideTable::kAnnotations, 9, 4, true, "map"}};
+  CHECK(crossed(older)->side_rows == older.side_rows);
+  older.side_rows.front().persistent = true;
+  CHECK(!crossed(older)->side_rows.front().persistent);
+  older.tags_rows = true;
+  CHECK(crossed(older)->side_rows == older.side_rows);
 }
 
 TEST_CASE("a large body leaves as slices, small messages side by side") {

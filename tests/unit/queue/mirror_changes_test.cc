@@ -7,6 +7,7 @@
 
 #include "broker/runtime/memory_gauge.h"
 #include "queue/mirror/changes.h"
+#include "queue/return_counts.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace mirror_changes_test {
@@ -39,14 +40,17 @@ class Reader final : public ChangesReader {
   }
   void producer_gone(const Producer&) override {}
   void consumed() override {}
-  void came_back(std::uint64_t, ReturnCount count) override { returns = count; }
-  void annotated(Annotated&) override {}
+  void side_row(SideRow& row) override {
+    rows.push_back(row);
+    returns = count_in(row);
+  }
   void outbox(const OutboxRun& run) override { dying.push_back(run); }
 
   std::vector<std::uint64_t> head;
   std::map<Position, store::MessageFacts> left;
   std::size_t runs = 0;
   ReturnCount returns;
+  std::vector<SideRow> rows;
   std::uint64_t purged_up_to = 0;
   std::vector<OutboxRun> dying;
   std::vector<std::string> bodies;
@@ -136,13 +140,32 @@ TEST_CASE("changes: bodies of all sizes arrive, and the writer keeps no block fo
 
 TEST_CASE("changes: released deliveries are counted above the requeues") {
   ChangesWriter writer;
-  writer.came_back(7, {.times = 3, .released = 2});
+  writer.side_row(count_row(7, {.times = 3, .released = 2}), kTaggedRowsLevel - 1);
   const ringtail::gm::Entry entry = writer.finish(8, 0, 1);
   CHECK(ringtail::runtime::as_text(entry.changes.span()).substr(4) == "\x06\x07\x83\x80\x08");
   Reader reader;
   REQUIRE(read_changes(entry, reader));
   CHECK(reader.returns.times == 3);
   CHECK(reader.returns.released == 2);
+}
+
+TEST_CASE("changes: rows name their table only from its feature level on") {
+  const SideRow annotations{SideTable::kAnnotations, position_at(1, 7), 2, true, "map"};
+  SideRow count = count_row(position_at(1, 7), {.times = 3});
+  count.persistent = true;
+  const auto round_trip = [](const SideRow& row, ringtail::runtime::FeatureLevel level, int kind) {
+    ChangesWriter writer;
+    writer.side_row(row, level);
+    const ringtail::gm::Entry entry = writer.finish(8, 0, 1);
+    CHECK(entry.changes.span()[4] == kind);
+    Reader reader;
+    REQUIRE(read_changes(entry, reader));
+    return reader.rows.at(0);
+  };
+  CHECK(round_trip(annotations, kTaggedRowsLevel - 1, 8) == annotations);
+  CHECK(round_trip(annotations, kTaggedRowsLevel, 9) == annotations);
+  CHECK(round_trip(count, kTaggedRowsLevel - 1, 6) == count_row(7, {.times = 3}));
+  CHECK(round_trip(count, kTaggedRowsLevel, 9) == count);
 }
 
 TEST_CASE("changes: dead letters on their way") {

@@ -95,14 +95,27 @@ TEST_CASE("the journal in docs/FORMATS.md") {
 }
 
 TEST_CASE("the annotations in docs/FORMATS.md") {
-  const Annotated written{position_at(0, 7), 2, true, "\xc1\x07\x02\xa3\x03x-aA"};
+  const SideRow written{SideTable::kAnnotations, position_at(0, 7), 2, true,
+                        "\xc1\x07\x02\xa3\x03x-aA"};
   ByteBuffer out;
-  put_annotated(out, written);
+  put_untagged_row(out, written);
   CHECK(hex(out.span()) == example("Example: the second revision"));
   for (std::size_t size = 0; size <= out.size(); ++size) {
     ByteReader in(out.span().first(size));
-    Annotated read;
-    CHECK((take_annotated(in, read) && read == written) == (size == out.size()));
+    SideRow read;
+    CHECK((take_untagged_row(in, read) && read == written) == (size == out.size()));
+  }
+}
+
+TEST_CASE("the delivery count in docs/FORMATS.md") {
+  const SideRow written{SideTable::kDeliveryCounts, position_at(1, 7), 3, true, "\x83\x80\x08"};
+  ByteBuffer out;
+  put_side_row(out, written);
+  CHECK(hex(out.span()) == example("Example: the row"));
+  for (std::size_t size = 0; size <= out.size(); ++size) {
+    ByteReader in(out.span().first(size));
+    SideRow read;
+    CHECK((take_side_row(in, read) && read == written) == (size == out.size()));
   }
 }
 

@@ -91,6 +91,7 @@ runtime::Status read_record(const JournalRecord& record, std::span<const std::ui
       return {};
     }
     case RecordType::kAnnotated:
+    case RecordType::kSideRow:
     case RecordType::kCheckpoint:
       break;
     case RecordType::kSource: {

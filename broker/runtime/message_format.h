@@ -1,0 +1,12 @@
+// The protocol in whose encoding a message holds its properties.
+#pragma once
+
+#include <cstdint>
+
+namespace ringtail::runtime {
+
+// The numbers are stored. Formats other than kAmqp091 need kContainerLevel.
+enum class MessageFormat : std::uint8_t { kAmqp091 = 0, kAmqp10 = 1, kMqtt = 2 };
+inline constexpr MessageFormat kLastMessageFormat = MessageFormat::kMqtt;
+
+}  // namespace ringtail::runtime

@@ -1,0 +1,72 @@
+#include "cluster/metadata/queue_type.h"
+
+#include <algorithm>
+#include <array>
+
+namespace ringtail::cluster::metadata {
+
+namespace {
+
+constexpr auto kRefusedByClassic = std::to_array<std::string_view>(
+    {"x-max-in-memory-length", "x-max-in-memory-bytes", "x-quorum-initial-group-size", "x-max-age",
+     "x-stream-max-segment-size-bytes", "x-initial-cluster-size"});
+constexpr auto kRefusedByQuorum = std::to_array<std::string_view>(
+    {"x-max-priority", "x-queue-mode", "x-queue-master-locator", "x-queue-version", "x-max-age",
+     "x-stream-max-segment-size-bytes", "x-initial-cluster-size"});
+
+// Unlike RabbitMQ, these include x-ha-policy and its list of nodes, because they act here.
+constexpr auto kComparedOfClassic = std::to_array<std::string_view>(
+    {"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key",
+     "x-max-length", "x-max-length-bytes", "x-max-priority", "x-overflow", "x-queue-mode",
+     "x-queue-version", "x-single-active-consumer", "x-queue-type", "x-ha-policy",
+     "x-ha-policy-params", "x-ha-min-in-sync", "x-queue-master-locator"});
+constexpr auto kComparedOfQuorum = std::to_array<std::string_view>(
+    {"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key",
+     "x-dead-letter-strategy", "x-max-length", "x-max-length-bytes", "x-max-in-memory-length",
+     "x-max-in-memory-bytes", "x-overflow", "x-single-active-consumer", "x-queue-type",
+     "x-quorum-initial-group-size", "x-delivery-limit", "x-ha-policy", "x-ha-policy-params",
+     "x-ha-min-in-sync", "x-queue-leader-locator"});
+
+// The unsupported_policies of RabbitMQ 3.10.8's queue types.
+constexpr auto kUnknownToClassic = std::to_array<std::string_view>(
+    {"delivery-limit", "dead-letter-strategy", "max-in-memory-length", "max-in-memory-bytes",
+     "queue-leader-locator", "initial-cluster-size", "max-age", "stream-max-segment-size-bytes"});
+constexpr auto kUnknownToQuorum = std::to_array<std::string_view>(
+    {"max-priority", "queue-mode", "single-active-consumer", "ha-mode", "ha-params", "ha-sync-mode",
+     "ha-promote-on-shutdown", "ha-promote-on-failure", "queue-master-locator",
+     "initial-cluster-size", "max-age", "stream-max-segment-size-bytes"});
+
+// In the order of QueueType.
+constexpr std::array<QueueTypeInfo, kQueueTypeCount> kQueueTypes = {{
+    {.type = QueueType::kClassic,
+     .name = "classic",
+     .module = "rabbit_classic_queue",
+     .policy_target = PolicyTarget::kClassicQueues,
+     .refused_arguments = kRefusedByClassic,
+     .compared_arguments = kComparedOfClassic,
+     .unknown_policy_keys = kUnknownToClassic},
+    {.type = QueueType::kQuorum,
+     .name = "quorum",
+     .module = "rabbit_quorum_queue",
+     .policy_target = PolicyTarget::kQuorumQueues,
+     .refused_arguments = kRefusedByQuorum,
+     .compared_arguments = kComparedOfQuorum,
+     .unknown_policy_keys = kUnknownToQuorum,
+     .replicates_by_default = true,
+     .counts_deliveries = true,
+     .has_two_priorities = true,
+     .preempts_active_consumer = true},
+}};
+
+}  // namespace
+
+const QueueTypeInfo& type_info(QueueType type) {
+  return kQueueTypes[static_cast<std::size_t>(type)];
+}
+
+const QueueTypeInfo* find_queue_type(std::string_view name) {
+  const auto* const found = std::ranges::find(kQueueTypes, name, &QueueTypeInfo::name);
+  return found == kQueueTypes.end() ? nullptr : found;
+}
+
+}  // namespace ringtail::cluster::metadata

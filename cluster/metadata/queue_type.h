@@ -1,0 +1,50 @@
+// The types of queue, and what depends on the type. Code asks a type's row, and does not compare
+// types.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+namespace ringtail::cluster::metadata {
+
+// The numbers of both enumerations are stored.
+enum class QueueType : std::uint8_t { kClassic, kQuorum };
+inline constexpr QueueType kLastQueueType = QueueType::kQuorum;
+inline constexpr std::size_t kQueueTypeCount = static_cast<std::size_t>(kLastQueueType) + 1;
+
+enum class PolicyTarget : std::uint8_t {
+  kAll,
+  kQueues,
+  kExchanges,
+  kClassicQueues,
+  kQuorumQueues,
+  kStreams,  // from runtime::kLossProtectionLevel on
+};
+
+struct QueueTypeInfo {
+  using Names = std::span<const std::string_view>;
+
+  QueueType type;
+  std::string_view name;    // in x-queue-type and in listings
+  std::string_view module;  // in RabbitMQ's error texts
+  PolicyTarget policy_target;
+  Names refused_arguments;
+  Names compared_arguments;   // when the queue is declared again
+  Names unknown_policy_keys;  // a policy with one of them does not match the queue
+  // It is durable and has a group of replicas of its own, whatever the policies say.
+  bool replicates_by_default = false;
+  // It reports delivery counts even without a delivery limit.
+  bool counts_deliveries = false;
+  // Instead of x-max-priority, it has the priorities normal and high, in a weighted order.
+  bool has_two_priorities = false;
+  // A consumer of a higher priority takes over from the single active consumer.
+  bool preempts_active_consumer = false;
+};
+
+const QueueTypeInfo& type_info(QueueType type);
+// Null: no type has this name.
+const QueueTypeInfo* find_queue_type(std::string_view name);
+
+}  // namespace ringtail::cluster::metadata

@@ -1,0 +1,436 @@
+#include "queue/classic/dispatcher.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "broker/runtime/check.h"
+#include "queue/requests.h"
+
+namespace ringtail::queue {
+
+Dispatcher::Dispatcher(QueueCore& core, QueueBacking& backing, DeadLetterSource& dead_letters,
+                       HeadDropper& dropper)
+    : core_(core),
+      backing_(backing),
+      dead_letters_(dead_letters),
+      dropper_(dropper),
+      consumers_(core.record->options.single_active_consumer,
+                 core.record->type().preempts_active_consumer),
+      progress_ms_(core.now_ms()) {}
+
+Answer Dispatcher::availability() const {
+  if (core_.going) return Answer::kNotFound;
+  return backing_.is_unreadable() ? Answer::kDamaged : Answer::kOk;
+}
+
+// --- delivering ---------------------------------------------------------------------------------
+
+void Dispatcher::dispatch() {
+  if (core_.going || core_.held || !dropper_.drop_due()) return;
+  const QueueState& state = core_.state;
+  while (state.can_take()) {
+    Consumer* consumer = consumers_.next();
+    if (consumer == nullptr || !backing_.may_deliver_next()) return;
+    Terms terms;
+    Entry entry = take_next(terms);
+    deliver(*consumer, std::move(entry), terms, true);
+    if (state.ready_expiring() != 0 && !dropper_.drop_expired()) return;
+  }
+}
+
+Entry Dispatcher::take_next(Terms& terms) {
+  Entry entry = core_.state.take(terms);
+  if (was_delivered_elsewhere(entry.position())) entry.mark_redelivered();
+  if (!core_.tables.empty()) [[unlikely]]
+    terms.set_returns(return_count(core_.tables, entry.position(), terms).times);
+  return entry;
+}
+
+void Dispatcher::deliver(Consumer& consumer, Entry entry, Terms terms, bool kept) {
+  QueueCore& core = core_;
+  ChannelLink& link = consumer.link();
+  MessageRef changed;
+  if (!core.tables.empty()) [[unlikely]]
+    changed = core.annotated(entry.message(), entry.position());
+  consumers_.sent(consumer, (changed ? changed : entry.message())->footprint());
+  count_delivery(consumer.no_ack() ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver, entry);
+  order_.sent_to(consumer, entry.position());
+  Delivery& delivery = core.links.add_delivery(link);
+  delivery.consumer = consumer.id();
+  delivery.redelivered = entry.redelivered();
+  if (consumer.numbered()) delivery.number = store::number_of(entry.position());
+  if (terms.returns() != 0) {
+    const ReturnCount count = reported_count(entry.position(), terms);
+    delivery.delivery_count = count.times;
+    delivery.released_count = count.released;
+  }
+  if (consumer.no_ack()) {
+    progress_ms_ = link.sent_ms;
+    if (kept) {
+      backing_.removed(entry, terms);
+    } else if (core.ring != nullptr) [[unlikely]] {
+      backing_.passed(entry, terms);
+    }
+    delivery.message = entry.take_message();
+  } else {
+    delivery.message = entry.message();
+    delivery.token = unacked_.hold(std::move(entry), terms, link, &consumer);
+  }
+  if (changed) [[unlikely]]
+    delivery.message = std::move(changed);
+}
+
+void Dispatcher::count_delivery(MessageEvent event, const Entry& entry) {
+  ++core_.counts[event];
+  if (entry.redelivered()) ++core_.counts[MessageEvent::kRedeliver];
+}
+
+bool Dispatcher::counts_returns() const {
+  return core_.rules != nullptr && core_.rules->counts_returns;
+}
+
+ReturnCount Dispatcher::reported_count(Position position, Terms terms) const {
+  return counts_returns() ? return_count(core_.tables, position, terms) : ReturnCount();
+}
+
+std::uint64_t Dispatcher::consumer_timeout() const {
+  return core_.rules == nullptr ? 0 : core_.rules->options.consumer_timeout_ms.value_or(0);
+}
+
+// With several lanes, messages are not delivered in the order of their numbers.
+std::uint64_t Dispatcher::delivered_up_to() const {
+  if (core_.state.lanes() > 1) return core_.last_number();
+  return std::max(delivered_before_, store::number_of(order_.furthest()));
+}
+
+void Dispatcher::delivered_elsewhere(std::uint64_t number) {
+  if (number <= redelivered_up_to_) return;
+  redelivered_up_to_ = number;
+  if (backing_.store() == nullptr) return;
+  // The journal notes it for the next start.
+  for (std::size_t lane = 0; lane < core_.state.lanes(); ++lane) {
+    backing_.store()->may_deliver(store::position_at(static_cast<std::uint8_t>(lane), number));
+  }
+}
+
+// --- consumers ----------------------------------------------------------------------------------
+
+void Dispatcher::handle(const Consume& letter) {
+  auto reply = reply_to<ConsumeOk>(letter);
+  reply->answer = availability();
+  if (reply->answer == Answer::kOk && !consumers_.admits(letter.exclusive)) {
+    reply->answer = Answer::kExclusiveUse;
+  }
+  reply->consumer_timeout_ms = consumer_timeout();
+  const bool admitted = reply->answer == Answer::kOk;
+  core_.links.reply(letter.from, std::move(reply));
+  if (!admitted) return;
+  ChannelLink& link = core_.links.find_or_add(letter.from);
+  const auto [at, added] =
+      link.consumers.emplace(letter.consumer, std::make_unique<Consumer>(link, letter));
+  if (!added) {
+    RT_CHECK(letter.from.node != core_.shard.node(), "a consumer id that was used before");
+    return;
+  }
+  consumers_.add(*at->second, letter.priority, letter.exclusive);
+  if (backing_.store() != nullptr) core_.ask_turn();  // to read for it
+  dispatch();
+}
+
+void Dispatcher::handle(const Credit& letter) {
+  ChannelLink* link = core_.links.find(letter.from);
+  if (link == nullptr) return;
+  const auto at = link->consumers.find(letter.consumer);
+  if (at == link->consumers.end() || at->second->cancelled()) return;
+  if (consumers_.credit(*at->second, letter)) {
+    auto resumed = std::make_unique<Resumed>(core_.qid);
+    resumed->consumer = letter.consumer;
+    core_.links.reply(letter.from, std::move(resumed));
+  }
+  dispatch();
+}
+
+bool Dispatcher::cancel(const Cancel& letter) {
+  ChannelLink* link = core_.links.find(letter.from);
+  if (link == nullptr) return false;
+  const auto at = link->consumers.find(letter.consumer);
+  if (at == link->consumers.end() || at->second->cancelled()) return false;
+  consumers_.remove(*at->second);
+  if (at->second->unacked() == 0) link->consumers.erase(at);
+  return true;
+}
+
+void Dispatcher::cancel_all(
+    const std::function<void(const runtime::Address&, runtime::LetterPtr)>& notify) {
+  for (auto& [address, link] : core_.links) {
+    core_.links.flush(link);
+    for (auto at = link.consumers.begin(); at != link.consumers.end();) {
+      Consumer& consumer = *at->second;
+      const bool cancelled = consumer.cancelled();
+      if (!cancelled) {
+        auto notice = std::make_unique<Cancelled>(core_.qid);
+        notice->consumer = at->first;
+        notify(address, std::move(notice));
+        consumers_.remove(consumer);
+      }
+      at = !cancelled && consumer.unacked() == 0 ? link.consumers.erase(at) : std::next(at);
+    }
+  }
+}
+
+// --- gets ---------------------------------------------------------------------------------------
+
+void Dispatcher::handle(const Get& letter) {
+  answer_or_wait({letter.from, letter.request, letter.no_ack});
+}
+
+void Dispatcher::handle(const Take& letter) {
+  answer_or_wait({letter.from, letter.request, false, std::max(letter.count, 1U),
+                  letter.up_to == 0 ? core_.last_number() : letter.up_to});
+}
+
+bool Dispatcher::may_answer_get() {
+  return (dropper_.drop_due() && backing_.may_deliver_next()) || dead_letters_.stops_deliveries();
+}
+
+void Dispatcher::answer_or_wait(const WaitingGet& get) {
+  if (availability() != Answer::kOk || may_answer_get()) return answer(get);
+  waiting_gets_.push_back(get);
+  core_.ask_turn();  // to read the message
+}
+
+void Dispatcher::serve_gets() {
+  std::size_t served = 0;
+  while (served < waiting_gets_.size() && !core_.going && !core_.held && may_answer_get()) {
+    answer(WaitingGet(waiting_gets_[served++]));
+  }
+  waiting_gets_.erase(waiting_gets_.begin(),
+                      waiting_gets_.begin() + static_cast<std::ptrdiff_t>(served));
+}
+
+void Dispatcher::refuse_gets() {
+  for (const WaitingGet& get : std::exchange(waiting_gets_, {})) answer(get);
+}
+
+void Dispatcher::drop_gets(const std::function<bool(const runtime::Address&)>& is_gone) {
+  std::erase_if(waiting_gets_, [&is_gone](const WaitingGet& get) { return is_gone(get.from); });
+}
+
+void Dispatcher::answer(const WaitingGet& get) {
+  const auto reply_with = [&](auto reply) {
+    reply->request = get.request;
+    reply->answer = availability();
+    fill(get, *reply);
+    if (backing_.store() != nullptr) core_.ask_turn();  // to read ahead, or page out
+    core_.links.reply(get.from, std::move(reply));
+  };
+  if (get.batch == 0) return reply_with(std::make_unique<GetResult>(core_.qid));
+  reply_with(std::make_unique<Taken>(core_.qid));
+}
+
+void Dispatcher::fill(const WaitingGet& get, GetResult& result) {
+  if (result.answer != Answer::kOk) return;
+  if (core_.state.ready() == 0 || dead_letters_.stops_deliveries()) {
+    ++core_.counts[MessageEvent::kGetEmpty];
+    return;
+  }
+  Terms terms;
+  Entry entry = take_next(terms);
+  dropper_.drop_expired();  // so that the reply does not count expired messages
+  count_delivery(get.no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet, entry);
+  order_.sent_to_get(entry.position());
+  result.redelivered = entry.redelivered();
+  result.delivery_count = reported_count(entry.position(), terms).times;
+  result.message = core_.annotated(entry.message(), entry.position());
+  result.messages_ready = core_.state.ready();
+  result.consumer_timeout_ms = consumer_timeout();
+  if (get.no_ack) {
+    progress_ms_ = core_.now_ms();
+    backing_.removed(entry, terms);
+  } else {
+    ChannelLink& link = core_.links.find_or_add(get.from);
+    link.sent_ms = core_.now_ms();
+    result.token = unacked_.hold(std::move(entry), terms, link, nullptr);
+  }
+}
+
+void Dispatcher::fill(const WaitingGet& take, Taken& batch) {
+  constexpr std::size_t kBatchBytes = std::size_t{4} * 1024 * 1024;
+  const QueueState& state = core_.state;
+  batch.up_to = take.up_to;
+  batch.messages_ready = state.ready();
+  if (batch.answer == Answer::kOk && dead_letters_.stops_deliveries()) {
+    batch.answer = Answer::kUnavailable;
+  }
+  if (batch.answer != Answer::kOk) return;
+  ChannelLink& link = core_.links.find_or_add(take.from);
+  link.moves = true;
+  link.sent_ms = core_.now_ms();
+  std::size_t bytes = 0;
+  bool older_behind = false;
+  while (batch.deliveries.size() + batch.passed < take.batch && bytes < kBatchBytes &&
+         state.can_take() && backing_.may_deliver_next()) {
+    const bool newer = store::number_of(state.front().position()) > take.up_to;
+    older_behind =
+        newer && (older_behind || has_older_ready(state, backing_.store(), take.up_to + 1));
+    batch.finished = newer && !older_behind;
+    if (batch.finished) return;
+    Terms terms;
+    Entry entry = take_next(terms);
+    order_.sent_to_get(entry.position());
+    bytes += entry.message()->footprint();
+    Delivery delivery{.message = core_.annotated(entry.message(), entry.position())};
+    delivery.token = unacked_.hold(std::move(entry), terms, link, nullptr);
+    if (newer) {
+      ++batch.passed;
+    } else {
+      ++core_.counts[MessageEvent::kGet];
+      batch.deliveries.push_back(std::move(delivery));
+    }
+    if (!dropper_.drop_expired()) break;
+  }
+  batch.finished = state.ready() == 0;
+}
+
+// The head of a lane is older than all behind it.
+bool has_older_ready(const QueueState& state, const store::QueueStore* store,
+                     std::uint64_t number) {
+  for (std::size_t at = 0; at < state.lanes(); ++at) {
+    const auto lane = static_cast<std::uint8_t>(at);
+    if (state.paged(lane) > 0 && (number == 0 || store->next_to_load(lane) < number)) return true;
+  }
+  bool found = false;
+  state.visit_above(0, [&](const Entry& entry, Terms, Whereabouts) {
+    found = found || number == 0 || store::number_of(entry.position()) < number;
+    return false;
+  });
+  return found;
+}
+
+// --- settling -----------------------------------------------------------------------------------
+
+void Dispatcher::handle(const Ack& letter) {
+  ChannelLink* link = core_.links.find(letter.from);
+  if (link == nullptr) return;
+  progress_ms_ = core_.now_ms();
+  for (const DeliveryToken token : letter.tokens) {
+    Unacked::Held held = unacked_.release(token, *link);
+    if (!held.entry) continue;
+    if (letter.rejected) {
+      dead_letters_.die(DeathReason::kRejected, std::move(held.entry), held.terms);
+    } else {
+      backing_.removed(held.entry, held.terms);
+      ++core_.counts[MessageEvent::kAck];
+    }
+    delivery_ended(held.consumer);
+  }
+  settled();
+}
+
+void Dispatcher::handle(const Requeue& letter) {
+  ChannelLink* link = core_.links.find(letter.from);
+  if (link == nullptr) return;
+  for (const DeliveryToken token : letter.tokens) {
+    Unacked::Held held = unacked_.release(token, *link);
+    if (!held.entry) continue;
+    if (letter.redelivered) {
+      take_back(held, letter.released);
+    } else {
+      // It never reached the client, so it was no delivery.
+      --core_.counts[MessageEvent::kDeliver];
+      if (held.entry.redelivered()) --core_.counts[MessageEvent::kRedeliver];
+      const bool mark = order_.overtaken(*link, held.entry.position());
+      core_.state.put_back(std::move(held.entry), held.terms, mark);
+    }
+    delivery_ended(held.consumer);
+  }
+  settled();
+}
+
+void Dispatcher::handle(const Annotate& letter) {
+  ChannelLink* const link = core_.links.find(letter.from);
+  const UnackedSlot* const slot = link == nullptr ? nullptr : unacked_.find(letter.token, *link);
+  if (slot == nullptr || core_.going) return;
+  if (auto row = annotations_row(core_.tables, slot->entry, letter.annotations,
+                                 core_.services.outboxes.router().annotator())) {
+    return backing_.write_row(std::move(*row));
+  }
+  // The settlement that follows finds no delivery, so it cannot dead-letter the message.
+  Unacked::Held held = unacked_.release(letter.token, *link);
+  auto notice = std::make_unique<Cancelled>(core_.qid);
+  notice->annotations_refused = true;
+  core_.links.reply(letter.from, std::move(notice));
+  core_.state.put_back(std::move(held.entry), held.terms, true);
+  delivery_ended(held.consumer);
+  settled();
+}
+
+void Dispatcher::take_back(Unacked::Held& held, bool released) {
+  held.terms.count_return();
+  if (core_.rules != nullptr && held.terms.returns() > core_.rules->delivery_limit) {
+    return dead_letters_.die(DeathReason::kDeliveryLimit, std::move(held.entry), held.terms);
+  }
+  if (counts_returns()) {
+    backing_.write_row(requeue_row(core_.tables, held.entry, held.terms, released,
+                                   core_.services.outboxes.view().feature_level()));
+  }
+  core_.state.put_back(std::move(held.entry), held.terms, true);
+}
+
+void Dispatcher::delivery_ended(Consumer* consumer) {
+  if (consumer == nullptr) return;
+  consumers_.settled(*consumer);
+  if (consumer->cancelled() && consumer->unacked() == 0) {
+    consumer->link().consumers.erase(consumer->id());
+  }
+}
+
+void Dispatcher::settled() {
+  // The end of the turn frees unused slots, and reads the bodies of messages that came back.
+  if (unacked_.count() == 0 || backing_.released() != nullptr) core_.ask_turn();
+  dispatch();
+}
+
+// All consumers go before the first message comes back, so that it is not sent to one of them.
+bool Dispatcher::forget(std::span<ChannelLink* const> channels) {
+  bool had_consumers = false;
+  for (ChannelLink* link : channels) {
+    for (auto& [id, consumer] : link->consumers) {
+      if (consumer->cancelled()) continue;
+      consumers_.remove(*consumer);
+      had_consumers = true;
+    }
+  }
+  for (ChannelLink* link : channels) {
+    for (;;) {
+      Unacked::Held held = unacked_.release_first(*link);
+      if (!held.entry) break;
+      if (link->moves) {
+        core_.state.put_back(std::move(held.entry), held.terms, false);
+      } else {
+        take_back(held, false);
+      }
+    }
+    core_.links.erase(*link);
+  }
+  return had_consumers;
+}
+
+EntryFifo Dispatcher::take_unacked() {
+  EntryFifo entries;
+  for (auto& [address, link] : core_.links) {
+    for (auto& [id, consumer] : link.consumers) {
+      if (!consumer->cancelled()) consumers_.remove(*consumer);
+    }
+    for (;;) {
+      Unacked::Held held = unacked_.release_first(link);
+      if (!held.entry) break;
+      entries.push(std::move(held.entry));
+    }
+  }
+  core_.links.clear();
+  return entries;
+}
+
+}  // namespace ringtail::queue

@@ -1,0 +1,128 @@
+// Delivers a classic queue's messages to consumers and gets, and takes them back or removes them
+// when they are settled.
+//
+// Between two requests, either no message is ready or nobody can take one: whatever makes a message
+// ready, or makes room for one, ends with dispatch().
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <span>
+#include <vector>
+
+#include "queue/classic/dead_letter_source.h"
+#include "queue/classic/head_dropper.h"
+#include "queue/classic/queue_backing.h"
+#include "queue/classic/queue_core.h"
+#include "queue/delivery/consumers.h"
+#include "queue/delivery/delivery_order.h"
+#include "queue/delivery/unacked.h"
+#include "queue/return_counts.h"
+
+namespace ringtail::queue {
+
+class Dispatcher {
+ public:
+  Dispatcher(QueueCore& core, QueueBacking& backing, DeadLetterSource& dead_letters,
+             HeadDropper& dropper);
+
+  Consumers& consumers() { return consumers_; }
+  const Consumers& consumers() const { return consumers_; }
+  Unacked& unacked() { return unacked_; }
+  const Unacked& unacked() const { return unacked_; }
+  // A consumer or a get waits for a message.
+  bool has_demand() const { return consumers_.count() > 0 || !waiting_gets_.empty(); }
+  // kOk, or why the queue refuses every request.
+  Answer availability() const;
+
+  // --- delivering ---
+  // Delivers what is ready while a consumer can take it.
+  void dispatch();
+  // Answers the gets that have waited, as far as possible.
+  void serve_gets();
+  // `kept`: the store may have the message.
+  void deliver(Consumer& consumer, Entry entry, Terms terms, bool kept);
+
+  // --- requests ---
+  void handle(const Consume& letter);
+  void handle(const Credit& letter);
+  void handle(const Get& letter);
+  void handle(const Take& letter);
+  void handle(const Ack& letter);
+  void handle(const Requeue& letter);
+  void handle(const Annotate& letter);
+  // False: there was no such consumer.
+  bool cancel(const Cancel& letter);
+
+  // --- the end of channels, and of the queue ---
+  void drop_gets(const std::function<bool(const runtime::Address&)>& is_gone);
+  // Removes these channels and requeues their messages; settled() must follow. Returns whether they
+  // had consumers.
+  bool forget(std::span<ChannelLink* const> channels);
+  // Deliveries have ended, so messages came back or consumers can take more.
+  void settled();
+  // Answers the waiting gets with availability(), which must not be kOk.
+  void refuse_gets();
+  // Removes every consumer. `notify` gets a notice for each, to post to its channel.
+  void cancel_all(const std::function<void(const runtime::Address&, runtime::LetterPtr)>& notify);
+  // Removes every channel, and returns the messages that they held.
+  EntryFifo take_unacked();
+
+  // --- what was delivered ---
+  // No message above this number was ever delivered.
+  std::uint64_t delivered_up_to() const;
+  // A former master or run has delivered nothing above this number.
+  void set_delivered_before(std::uint64_t number) { delivered_before_ = number; }
+  // Another node may have delivered messages up to this number, so they count as redelivered.
+  void delivered_elsewhere(std::uint64_t number);
+  bool was_delivered_elsewhere(Position position) const {
+    return store::number_of(position) <= redelivered_up_to_;
+  }
+  // What consumers are told.
+  ReturnCount reported_count(Position position, Terms terms) const;
+  // When the queue was last empty, or a message was consumed.
+  std::uint64_t progress_ms() const { return progress_ms_; }
+  void note_progress(std::uint64_t now_ms) { progress_ms_ = now_ms; }
+
+ private:
+  // A Get or a Take that waits until the next message may be delivered. A channel has at most one.
+  struct WaitingGet {
+    runtime::Address from;
+    RequestId request = 0;
+    bool no_ack = false;
+    std::uint32_t batch = 0;  // Take::count; 0: it is a Get
+    std::uint64_t up_to = 0;  // of a Take
+  };
+
+  // Only when the next message is in memory.
+  Entry take_next(Terms& terms);
+  void count_delivery(MessageEvent event, const Entry& entry);
+  bool counts_returns() const;
+  std::uint64_t consumer_timeout() const;
+  bool may_answer_get();
+  void answer_or_wait(const WaitingGet& get);
+  void answer(const WaitingGet& get);
+  void fill(const WaitingGet& get, GetResult& result);
+  void fill(const WaitingGet& take, Taken& batch);
+  // Requeues a delivery that has ended, or drops it if it came back too often. `released`: the
+  // consumer does not count it as a failure.
+  void take_back(Unacked::Held& held, bool released);
+  void delivery_ended(Consumer* consumer);
+
+  QueueCore& core_;
+  QueueBacking& backing_;
+  DeadLetterSource& dead_letters_;
+  HeadDropper& dropper_;
+  Unacked unacked_;
+  Consumers consumers_;
+  DeliveryOrder order_;
+  std::vector<WaitingGet> waiting_gets_;
+  std::uint64_t delivered_before_ = 0;
+  std::uint64_t redelivered_up_to_ = 0;
+  std::uint64_t progress_ms_;
+};
+
+// Whether a ready message may have a lower number than this; 0: whether any is ready.
+bool has_older_ready(const QueueState& state, const store::QueueStore* store, std::uint64_t number);
+
+}  // namespace ringtail::queue

@@ -1,0 +1,98 @@
+// The state that all parts of a classic queue work on, and the events that they report to it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "broker/runtime/shard.h"
+#include "queue/annotations.h"
+#include "queue/classic/master_ring.h"
+#include "queue/classic/outbox.h"
+#include "queue/classic/priorities.h"
+#include "queue/classic/queue_state.h"
+#include "queue/classic/rules.h"
+#include "queue/delivery/channel_links.h"
+#include "queue/discard.h"
+#include "queue/queue_actor.h"
+#include "queue/removals.h"
+#include "queue/side_tables.h"
+#include "queue/store/store_shard.h"
+
+namespace ringtail::queue {
+
+// What the classic queues of a shard share. All of it outlives them.
+struct QueueServices {
+  runtime::Shard& shard;
+  Removals& removals;
+  Discard& discard;
+  Outboxes& outboxes;
+  store::StoreShard* stores;  // null where nothing is kept on a disk (in tests)
+};
+
+// A part calls only the parts that are built before it. What concerns the others, it reports here
+// to QueueProcess. None of these is called for each message.
+class QueueEvents {
+ public:
+  // Deliveries and gets that had to wait may be possible now.
+  virtual void resume() = 0;
+  // The dead letters of a former run are all known, so a purge that waited for them can proceed.
+  virtual void dead_letters_restored() = 0;
+  // A message that died while its body was on the disk has been read back.
+  virtual void dying_message_loaded(DeathReason reason, Entry entry, Terms terms) = 0;
+  virtual void files_unreadable(const runtime::Status& why) = 0;
+
+ protected:
+  ~QueueEvents() = default;
+};
+
+struct QueueCore {
+  // `turn_task` must flush the links.
+  QueueCore(const QueueServices& shared, QueueRecordPtr of, MasterRing* master,
+            runtime::TurnTask& turn_task, QueueEvents& owner)
+      : services(shared),
+        shard(shared.shard),
+        turn(turn_task),
+        events(owner),
+        record(std::move(of)),
+        qid(record->qid),
+        address{shard.node(), shard.id(), runtime::ActorId{qid.value}},
+        ring(master),
+        keeps(shared.stores != nullptr && record->durable && !record->exclusive()),
+        held(shared.stores != nullptr && shared.stores->starting()),
+        state(record->options.max_priority, ordering_of(*record)),
+        links(shard, address, turn_task) {}
+
+  std::uint64_t now_ms() const { return shard.env().clock().monotonic_ms(); }
+  void ask_turn() { shard.flush_batches_at_turn_end(turn); }
+  std::uint64_t last_number() const { return state.next_number() - 1; }
+  bool is_kept(const Message& message) const { return keeps && message.traits().persistent; }
+  Rules& make_rules() {
+    if (rules == nullptr) rules = std::make_unique<Rules>();
+    return *rules;
+  }
+  // The message as others see it, with the annotations of consumers.
+  MessageRef annotated(const MessageRef& message, Position position) const {
+    return with_annotations(tables, message, position, services.outboxes.router().annotator());
+  }
+
+  const QueueServices& services;
+  runtime::Shard& shard;
+  runtime::TurnTask& turn;
+  QueueEvents& events;
+  QueueRecordPtr record;
+  const Qid qid;
+  const runtime::Address address;
+  MasterRing* ring;    // null: the queue is not mirrored
+  const bool keeps;    // persistent messages are written to the disk
+  bool held;           // the node is starting: nothing is delivered, dropped or expired
+  bool going = false;  // its deletion has been requested: nothing is delivered any more
+  // Null: it has no options, and has had no message that expires.
+  std::unique_ptr<Rules> rules;
+  QueueState state;   // the ready messages
+  SideTables tables;  // changed through QueueBacking::write_row()
+  QueueCounts counts;
+  ChannelLinks links;
+};
+
+}  // namespace ringtail::queue

@@ -1,0 +1,97 @@
+#include "queue/replica/membership.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "broker/runtime/check.h"
+#include "queue/letters.h"
+
+namespace ringtail::queue {
+
+using cluster::metadata::QueueMember;
+
+namespace {
+
+bool may_follow(Membership::State from, Membership::State to) {
+  using State = Membership::State;
+  switch (from) {
+    case State::kDormant:
+    case State::kEnded:
+      return to == State::kMember;
+    case State::kMember:
+      return to != State::kDormant;
+    case State::kStale:
+      return to == State::kMember || to == State::kBroken || to == State::kEnded;
+    case State::kBroken:
+      return to == State::kMember || to == State::kEnded;
+  }
+  return false;
+}
+
+}  // namespace
+
+Membership::Membership(const ReplicaServices& shared, QueueRecordPtr of, const gm::MemberId& id,
+                       State begins_as, runtime::TurnTask& task)
+    : services(shared),
+      record(std::move(of)),
+      self(id),
+      address{shared.shard.node(), shared.shard.id(), runtime::ActorId{record->qid.value}},
+      turn(task),
+      state(begins_as) {}
+
+gm::RingView Membership::ring_view() const {
+  gm::RingView ring;
+  ring.epoch = view().epoch;
+  ring.revision = view().revision;
+  ring.led = view().led();
+  for (const QueueMember& one : view().members) {
+    if (one.ended) continue;
+    ring.members.push_back({{one.node, one.life, one.joined},
+                            one.in_sync ? gm::Standing::kInSync : gm::Standing::kJoining});
+  }
+  return ring;
+}
+
+void Membership::transition(State to) {
+  if (state == to) return;
+  RT_CHECK(may_follow(state, to), "illegal state change of a replica");
+  state = to;
+}
+
+bool Membership::joins() const {
+  const auto& members = view().members;
+  return std::none_of(members.begin(), members.end(), [this](const QueueMember& one) {
+    return one.in_sync && !one.ended && gm::MemberId{one.node, one.life, one.joined} == self;
+  });
+}
+
+void Membership::post(const gm::MemberId& to, std::unique_ptr<gm::RingLetter> letter) const {
+  for (const QueueMember& one : view().members) {
+    if (gm::MemberId{one.node, one.life, one.joined} != to) continue;
+    letter->sender = self;
+    letter->receiver = to;
+    return services.shard.post(address, {one.node, one.shard, address.actor}, std::move(letter));
+  }
+}
+
+void Membership::propose(gm::ViewChange::Kind kind, const gm::MemberId& whom,
+                         std::uint64_t length) const {
+  services.propose(*record, {record->qid.value, view().epoch, view().revision, kind, whom, length});
+}
+
+void Membership::join_anew(State why) {
+  if (state != State::kBroken) transition(why);
+  if (state == State::kBroken && tracks_formers() && !joins()) return ask_turn();  // it is reported
+  propose(gm::ViewChange::Kind::kEvict, self);
+}
+
+// Its sender hears of the new epoch and asks again; but one that ended when the queue had no
+// mirrors does not.
+void Membership::pass_over(const runtime::Letter& letter) const {
+  if (letter.kind != kChannelGone) return;
+  const auto& gone = static_cast<const ChannelGone&>(letter);
+  if (gone.epoch != 0 || !gone.wants_notice) return;
+  services.shard.post(address, gone.notify, std::make_unique<ChannelForgotten>(gone));
+}
+
+}  // namespace ringtail::queue

@@ -1,0 +1,256 @@
+#include "queue/replica/replica.h"
+
+#include <algorithm>
+
+#include "broker/runtime/log/log.h"
+#include "queue/letters.h"
+
+namespace ringtail::queue {
+
+// --- memberships and views ----------------------------------------------------------------------
+
+void Replica::make_member() {
+  gm::MemberOptions options = own_.services.ring;
+  options.ring = own_.record->qid.value;
+  options.self = own_.self;
+  gm::MemberOwner& owner = *this;
+  gm::Directory& directory = *this;
+  own_.member =
+      std::make_unique<gm::Member>(options, owner, directory, gm::Log(), 0, !own_.joins());
+  own_.applied.begin_behind(0);
+}
+
+void Replica::apply_view() {
+  using State = Membership::State;
+  if (own_.is_held()) return;
+  // Its request to rejoin was about an earlier view.
+  if (own_.state == State::kBroken) return own_.join_anew(State::kBroken);
+  if (!own_.takes_part()) return;
+  if (own_.view().vacant()) return await_return();
+  const gm::RingView ring = own_.ring_view();
+  const bool leads = ring.is_master(own_.self);
+  if (leads) own_.transition(State::kMember);
+  if (own_.state == State::kStale) own_.join_anew(State::kStale);
+  gm::Member& member = *own_.member;
+  const bool new_epoch = ring.epoch != member.view().epoch;
+  if (!leads && state_.is_master()) state_.demote();
+  if (own_.state == State::kBroken) return;
+  const bool alone = ring.members.size() == 1 || member.view().members.size() == 1;
+  member.set_view(ring, own_.now_ms());
+  if (new_epoch) epoch_begins_ = member.log().last().number;
+  state_.view_changed(new_epoch, alone);
+  take_part_in_election();
+  look_at_timer();
+  own_.ask_turn();
+}
+
+// MR9. If its node's incarnation has ended, nobody will tell it whether the end of its log was
+// committed.
+void Replica::end_membership() {
+  if (own_.member == nullptr) return;
+  const std::unique_ptr<gm::Member> member = std::move(own_.member);
+  if (own_.state != Membership::State::kBroken) own_.transition(Membership::State::kEnded);
+  const auto node = own_.services.view.node(own_.self.node);
+  if (node != nullptr && node->up && node->life == own_.self.life) return;
+  std::vector<const gm::Entry*> tail;
+  for (gm::Number at = member->committed() + 1; at <= member->log().last().number; ++at) {
+    if (const gm::Entry* entry = member->log().find(at)) tail.push_back(entry);
+  }
+  state_.set_aside(tail);
+}
+
+// MR4. Until then it is a mirror that leads the ring, because its entries may still be cut.
+void Replica::begin_to_serve() {
+  if (state_.serves() || !own_.member->is_master()) return;
+  if (!own_.view().led() || own_.member->committed() < epoch_begins_) return;
+  if (!state_.begin_to_serve()) return own_.ask_turn();
+  for (runtime::LetterPtr& letter : take_early()) receive_request(std::move(letter));
+}
+
+void Replica::peer_down(runtime::NodeId peer) {
+  std::erase_if(early_, [peer](const auto& letter) { return letter->from.node == peer; });
+}
+
+void Replica::peer_up(runtime::NodeId peer) {
+  const cluster::metadata::QueueMember* other = own_.view().member_on(peer);
+  if (other == nullptr || !own_.takes_part()) return;
+  own_.member->connected({other->node, other->life, other->joined});
+  own_.ask_turn();
+}
+
+// --- messages -----------------------------------------------------------------------------------
+
+void Replica::receive(runtime::LetterPtr letter) {
+  if (letter->kind < runtime::kRingLetters) return receive_request(std::move(letter));
+  if (!own_.takes_part()) return;
+  if (letter->kind == gm::kHandOn) {
+    auto& hand_on = runtime::letter_cast<gm::HandOnLetter>(*letter);
+    for (gm::Entry& entry : hand_on.frame.entries) entry.arrived_ms = own_.now_ms();
+    if (hand_on.receiver == own_.self) {
+      own_.member->receive(hand_on.sender, std::move(hand_on.frame));
+    }
+  } else if (letter->kind == gm::kReport) {
+    const auto& report = runtime::letter_cast<gm::ReportLetter>(*letter);
+    if (report.receiver == own_.self) {
+      own_.member->receive(report.sender, report.frame, own_.now_ms());
+    }
+  } else {
+    state_.handle_sync(std::move(letter));
+  }
+  own_.ask_turn();
+}
+
+// MR6. In the first epoch, an earlier request was meant for this same process, and its sender will
+// not repeat it. Later, a channel that asked the unmirrored queue for deliveries has given up on
+// them.
+void Replica::receive_request(runtime::LetterPtr letter) {
+  const std::uint64_t epoch = runtime::letter_cast<QueueLetter>(*letter).epoch;
+  const std::uint64_t now = own_.view().epoch;
+  const bool outdated = epoch == 0 ? letter->kind == kConsume || letter->kind == kGet : epoch < now;
+  if (outdated && now != first_epoch_) return own_.pass_over(*letter);
+  if (state_.serves() && epoch <= now) return state_.handle(std::move(letter));
+  early_.push_back(std::move(letter));
+}
+
+// --- turns --------------------------------------------------------------------------------------
+
+void Replica::turn_end() {
+  check_replica();
+  if (!own_.takes_part()) return;
+  state_.begin_turn_end();
+  note_stored();
+  own_.member->turn_end(own_.now_ms());
+  begin_to_serve();
+  state_.end_turn();
+  look_at_timer();
+}
+
+// A failed journal is a fault of the node, not of one replica. The only in-sync replica keeps
+// delivering when it cannot write, and the only replica answers its clients itself.
+bool Replica::is_damaged() {
+  if (own_.state == Membership::State::kBroken) return true;
+  const store::QueueStore* files = state_.store();
+  if (files == nullptr || (files->damage().ok() && files->failure().ok())) return false;
+  const cluster::metadata::QueueView& view = own_.view();
+  if (!files->damage().ok()) return view.has_replica_beside(own_.self.node) || view.vacant();
+  store::StoreShard& stores = *own_.services.stores;
+  const bool replaceable = own_.joins() || (view.members.size() > 1 && view.members[1].in_sync);
+  return replaceable && view.led() && !stores.closing() && stores.journal().failure().ok();
+}
+
+// MR14
+void Replica::check_replica() {
+  if (own_.is_held() || !own_.tracks_formers()) return;
+  const bool damaged = is_damaged();
+  if (damaged && own_.takes_part()) {
+    if (state_.is_master()) state_.demote();
+    own_.join_anew(Membership::State::kBroken);
+  }
+  const std::optional<ReplicaCondition> retained = state_.retained_condition();
+  reporter_.update(
+      retained ? *retained
+               : ReplicaCondition{own_.self.joined, damaged, state_.length(), state_.store()});
+}
+
+// The journal notifies once, so it is asked again while applied entries are not on the disk.
+void Replica::note_stored() {
+  store::QueueStore* const files = state_.store();
+  if (files != nullptr && !files->failure().ok() && !state_.is_master()) return;
+  const gm::Number stored = own_.applied.stored(files == nullptr ? 0 : files->kept());
+  if (files != nullptr && own_.applied.awaits()) files->await();
+  gm::Member& member = *own_.member;
+  if (stored > member.stored()) member.stored(std::min(stored, member.committed()));
+}
+
+// --- time ---------------------------------------------------------------------------------------
+
+void Replica::look_again_in(std::uint64_t ms) {
+  if (timer_ == nullptr) timer_ = own_.services.shard.env().timers().make([this] { tick(); });
+  timer_ms_ = ms;
+  timer_->start(ms);
+}
+
+// No in-sync replica is available. A new view tells this replica if one returns.
+void Replica::await_return() {
+  if (candidacy_.may_lead_unsynced()) look_again_in(Candidacy::kReturnMs);
+}
+
+void Replica::take_part_in_election() {
+  const bool damaged = is_damaged();
+  if (damaged && own_.tracks_formers()) return own_.ask_turn();
+  if (!candidacy_.take_part_in_election(damaged ? 0 : state_.length())) return;
+  if (timer_ms_ == 0) look_again_in(Candidacy::kElectionMs);
+}
+
+void Replica::look_at_timer() {
+  if (own_.view().vacant() || own_.view().elects) return;
+  const bool awaits_promotion = !state_.is_master() && own_.member->is_master();
+  const std::uint64_t wanted = awaits_promotion ? kMirrorTickMs : state_.tick_ms();
+  if (wanted != 0 && (timer_ms_ == 0 || timer_ms_ > wanted)) look_again_in(wanted);
+}
+
+void Replica::tick() {
+  timer_.reset();
+  timer_ms_ = 0;
+  if (own_.view().elects) return take_part_in_election();
+  if (!own_.takes_part()) return;
+  if (own_.view().vacant()) {
+    candidacy_.stand_for_master();
+    return await_return();
+  }
+  own_.member->tick(own_.now_ms());
+  state_.tick();
+  own_.ask_turn();
+  look_at_timer();
+}
+
+// --- what the ring says -------------------------------------------------------------------------
+
+void Replica::committed(gm::Number up_to) {
+  while (own_.applied.last() < up_to && own_.state != Membership::State::kBroken) {
+    state_.apply(own_.applied.next());
+  }
+  own_.ask_turn();
+}
+
+// MR9
+void Replica::cut(gm::Number above, std::vector<gm::Entry> entries) {
+  runtime::log(runtime::LogLevel::kInfo, "mirror",
+               "queue '{}' in vhost '{}': {} uncommitted entries above {} are not in the new "
+               "master's log; their publishers send them again",
+               own_.record->name, own_.record->vhost, entries.size(), above);
+  std::vector<const gm::Entry*> all;
+  all.reserve(entries.size());
+  for (const gm::Entry& one : entries) all.push_back(&one);
+  state_.set_aside(all);
+}
+
+void Replica::restarted(const gm::Position& base) {
+  if (!state_.restart_behind_gap()) return own_.join_anew(Membership::State::kBroken);
+  own_.producers.clear();
+  own_.applied.begin_behind(base.number);
+  own_.ask_turn();
+}
+
+void Replica::diverged(const gm::Position& at) {
+  runtime::log(
+      runtime::LogLevel::kError, "mirror",
+      "the mirror of queue '{}' in vhost '{}' has diverged from the master at entry {}:{}; "
+      "resynchronising",
+      own_.record->name, own_.record->vhost, at.epoch, at.number);
+  own_.join_anew(Membership::State::kBroken);
+}
+
+void Replica::send(const gm::MemberId& to, gm::HandOn frame) {
+  auto letter = std::make_unique<gm::HandOnLetter>(own_.record->qid.value);
+  letter->frame = std::move(frame);
+  own_.post(to, std::move(letter));
+}
+
+void Replica::send(const gm::MemberId& to, const gm::Report& frame) {
+  auto letter = std::make_unique<gm::ReportLetter>(own_.record->qid.value);
+  letter->frame = frame;
+  own_.post(to, std::move(letter));
+}
+
+}  // namespace ringtail::queue

@@ -1,0 +1,83 @@
+// Runs one node's replica of a queue, of whatever type: follows the queue's views, connects the
+// ring (gm/) with the other nodes and with the ReplicatedState, takes part in elections, and holds
+// requests back until the state may serve them. queue/mirror/README.md numbers the rules.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include "broker/runtime/timer.h"
+#include "gm/member.h"
+#include "queue/replica/candidacy.h"
+#include "queue/replica/membership.h"
+#include "queue/replica/replica_reporter.h"
+#include "queue/replica/replicated_state.h"
+
+namespace ringtail::queue {
+
+// Owned by the queue's actor, which passes its messages and its turns on.
+class Replica final : private gm::MemberOwner, private gm::Directory {
+ public:
+  Replica(Membership& own, ReplicatedState& state) : own_(own), state_(state) {}
+  Replica(const Replica&) = delete;
+  Replica& operator=(const Replica&) = delete;
+
+  // --- memberships and views ---
+  // Enters the ring as Membership::self, with an empty log.
+  void make_member();
+  // The queue gains its mirrors in the current epoch, with this replica as its master (MR6).
+  void note_first_epoch() { first_epoch_ = own_.view().epoch; }
+  // Acts on the view in Membership::record.
+  void apply_view();
+  // The view no longer has this membership.
+  void end_membership();
+  // If there is an election.
+  void take_part_in_election();
+
+  // --- events ---
+  void receive(runtime::LetterPtr letter);
+  void turn_end();
+  void peer_down(runtime::NodeId peer);
+  void peer_up(runtime::NodeId peer);
+  // The requests that wait for it to become the master.
+  std::vector<runtime::LetterPtr> take_early() { return std::exchange(early_, {}); }
+
+ private:
+  void receive_request(runtime::LetterPtr letter);
+  void begin_to_serve();
+  bool is_damaged();
+  void check_replica();
+  void note_stored();
+  void await_return();
+  void look_again_in(std::uint64_t ms);
+  void look_at_timer();
+  void tick();
+
+  // --- gm::MemberOwner ---
+  void received(const gm::Entry& /*entry*/) override {}
+  void committed(gm::Number up_to) override;
+  void kept(gm::Number /*up_to*/) override { own_.ask_turn(); }
+  void cut(gm::Number above, std::vector<gm::Entry> entries) override;
+  void restarted(const gm::Position& base) override;
+  void diverged(const gm::Position& at) override;
+  void send(const gm::MemberId& to, gm::HandOn frame) override;
+  void send(const gm::MemberId& to, const gm::Report& frame) override;
+  // --- gm::Directory ---
+  void propose(const gm::ViewChange& change) override {
+    own_.services.propose(*own_.record, change);
+  }
+
+  Membership& own_;
+  ReplicatedState& state_;
+  Candidacy candidacy_{own_};
+  ReplicaReporter reporter_{own_};
+  std::uint64_t first_epoch_ = 0;  // 0: this replica has not seen the queue gain its mirrors
+  gm::Number epoch_begins_ = 0;    // the first entry of its epoch
+  std::vector<runtime::LetterPtr> early_;
+  std::unique_ptr<runtime::Timer> timer_;  // null: it does not run
+  std::uint64_t timer_ms_ = 0;             // how long it runs; 0: it does not
+};
+
+}  // namespace ringtail::queue

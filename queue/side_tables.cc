@@ -1,0 +1,102 @@
+#include "queue/side_tables.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "broker/runtime/limits.h"
+#include "broker/runtime/memory_gauge.h"
+#include "queue/store/message_codec.h"
+
+namespace ringtail::queue {
+
+void put_side_row(store::ByteBuffer& out, const SideRow& row) {
+  out.put(static_cast<std::uint8_t>(row.table));
+  put_untagged_row(out, row);
+}
+
+bool take_side_row(store::ByteReader& in, SideRow& row) {
+  row.table = static_cast<SideTable>(in.get_octet());
+  return row.table >= SideTable::kAnnotations && row.table <= kLastSideTable &&
+         take_untagged_row(in, row);
+}
+
+void put_untagged_row(store::ByteBuffer& out, const SideRow& row) {
+  out.put(store::lane_of(row.position));
+  out.put_varint(store::number_of(row.position));
+  out.put_varint(row.revision);
+  out.put(static_cast<std::uint8_t>(row.persistent));
+  out.put_varint(row.value.size());
+  out.append(row.value);
+}
+
+bool take_untagged_row(store::ByteReader& in, SideRow& row) {
+  const std::uint8_t lane = in.get_octet();
+  const std::uint64_t number = in.get_varint();
+  row.revision = in.get_varint();
+  const std::uint8_t persistent = in.get_octet();
+  const std::uint64_t size = in.get_varint();
+  if (!in.ok() || number > store::kNumberMask || persistent > 1 || size > in.left()) return false;
+  row.position = store::position_at(lane, number);
+  row.persistent = persistent == 1;
+  row.value = runtime::as_text(in.take(size));
+  return true;
+}
+
+void SideTables::Size::add(std::size_t bytes) {
+  bytes_ += bytes;
+  if (bytes != 0) runtime::MemoryGauge::add(static_cast<std::int64_t>(bytes));
+}
+
+void SideTables::Size::subtract(std::size_t bytes) {
+  bytes_ -= bytes;
+  if (bytes != 0) runtime::MemoryGauge::add(-static_cast<std::int64_t>(bytes));
+}
+
+std::size_t SideTables::bytes_of(const SideRow& row) {
+  return runtime::kSideRowOverheadBytes + row.value.size();
+}
+
+const SideRow* SideTables::find(SideTable table, Position position) const {
+  const auto found = rows_.find({store::number_of(position), table});
+  return found == rows_.end() ? nullptr : &found->second;
+}
+
+const SideRow& SideTables::apply(SideRow row) {
+  const auto [at, added] = rows_.try_emplace({store::number_of(row.position), row.table});
+  SideRow& known = at->second;
+  Size& size = sizes_[index_of(row.table)];
+  if (!added) {
+    row.revision = std::max(row.revision, known.revision + 1);
+    size.subtract(bytes_of(known));
+  }
+  size.add(bytes_of(row));
+  known = std::move(row);
+  return known;
+}
+
+void SideTables::restore(SideRow row) {
+  const SideRow* const known = find(row.table, row.position);
+  if (known == nullptr || known->revision < row.revision) apply(std::move(row));
+}
+
+void SideTables::snapshot(const std::function<void(const SideRow&)>& visit) const {
+  for (const auto& [key, row] : rows_) visit(row);
+}
+
+void SideTables::messages_removed(std::uint64_t first, std::uint64_t last) {
+  auto at = rows_.lower_bound({first, SideTable::kAnnotations});
+  while (at != rows_.end() && at->first.first <= last) at = erase(at);
+}
+
+void SideTables::messages_removed(const std::function<bool(Position)>& is_gone) {
+  for (auto at = rows_.lower_bound({1, SideTable::kAnnotations}); at != rows_.end();) {
+    at = is_gone(at->second.position) ? erase(at) : std::next(at);
+  }
+}
+
+SideTables::Rows::iterator SideTables::erase(Rows::iterator at) {
+  sizes_[index_of(at->second.table)].subtract(bytes_of(at->second));
+  return rows_.erase(at);
+}
+
+}  // namespace ringtail::queue
