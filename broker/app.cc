@@ -190,7 +190,7 @@ void App::stop_app() {
   if (node_ == nullptr) return;  // its start was given up
   stop_node();
   set_state(State::kStopped);
-  log(LogLevel::kInfo, "node", "the app is stopped, as an operator wished");
+  log(LogLevel::kInfo, "node", "the app is stopped at an operator's request");
   serve_stopped();
 }
 
@@ -297,7 +297,7 @@ Status App::quit() {
   const std::lock_guard hold(mutex_);
   if (quitting_) return {};
   quitting_ = true;
-  log(LogLevel::kInfo, "node", "stopping, as an operator wished");
+  log(LogLevel::kInfo, "node", "stopping at an operator's request");
   give_up_start();
   tasks_.push_back(Task::kQuit);
   changed_.notify_all();
@@ -313,7 +313,7 @@ Status App::reset(bool force) {
     }
   }
   members_.emplace();
-  log(LogLevel::kInfo, "node", "reset: everything in {} is forgotten", config_.data_dir);
+  log(LogLevel::kInfo, "node", "reset: everything in {} was deleted", config_.data_dir);
   return wipe({});
 }
 
@@ -345,7 +345,7 @@ Status App::join(const std::string& member, bool& already) {
   if (const Status could = Node::could_join(config_, peer); !could.ok()) {
     return could.within("the node cannot join " + member + ", and keeps what it has");
   }
-  log(LogLevel::kInfo, "node", "everything in {} is forgotten; the next start joins {}",
+  log(LogLevel::kInfo, "node", "everything in {} was deleted; the next start joins {}",
       config_.data_dir, member);
   return wipe(member);
 }

@@ -77,9 +77,8 @@ void Boot::name_cluster() {
 
 void Boot::create_defaults() {
   const runtime::Config& config = broker_shard_.config();
-  log(LogLevel::kInfo, "node",
-      "the data directory {} knows nothing yet: making vhost '{}' and user '{}'", config.data_dir,
-      config.default_vhost, config.default_user);
+  log(LogLevel::kInfo, "node", "the data directory {} is new: creating vhost '{}' and user '{}'",
+      config.data_dir, config.default_vhost, config.default_user);
   // In one turn, so that one write keeps all of it: who dies in between begins anew.
   PutVhost vhost;
   vhost.record.name = config.default_vhost;

@@ -84,9 +84,9 @@ std::string ControlPlane::awaited() const {
   if (!deaf.empty()) {
     const auto listening = const_cast<LinkHub&>(hub_).listener().listening();
     return list_of(deaf) + " to connect to this node at " + to_text(own_member().where) +
-           ": that address has to lead here from there, and this node listens on " +
+           ": that address must be reachable from the other nodes, and this node listens on " +
            list_of({listening.begin(), listening.end()}) +
-           " (--node-name, --bind); start it again when that is mended";
+           " (--node-name, --bind); fix the address and restart this node";
   }
   if (raft_.leader().value != 0) return name_of(raft_.leader()) + " to let this node serve";
   std::set<NodeId> voters;
@@ -98,7 +98,7 @@ std::string ControlPlane::awaited() const {
   for (const NodeId node : voters) {
     if (!links.is_connected(node)) missing.insert(name_of(node));
   }
-  if (missing.empty()) return "a majority of the cluster to agree on who leads";
+  if (missing.empty()) return "a majority of the cluster to elect a leader";
   return "a majority of the cluster: not reached: " + list_of(missing) + "; if lost for good, " +
          succession_.advice();
 }

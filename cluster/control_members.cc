@@ -138,7 +138,7 @@ void ControlPlane::look_who_is_reached(std::uint64_t now) {
     if (unreached == one.told) return;
     one.told = unreached;
     log(LogLevel::kWarning, "cluster", "{} {}", node->name,
-        unreached ? "cannot be reached, and nobody has declared it down" : "is reached again");
+        unreached ? "cannot be reached, and has not been declared down" : "is reached again");
     hub_.directory().set_reached(node->id, !unreached);
   });
   reach_ = std::move(reach);
@@ -189,7 +189,7 @@ void ControlPlane::tell_of_change(const NodeRecord& record) {
   const auto before = std::exchange(seen_[record.id], now);
   if (before == now || (state_ != State::kServing && state_ != State::kLeaving)) return;
   if (record.up) {
-    log(LogLevel::kInfo, "cluster", "node {} begins its life {}", record.name, record.life);
+    log(LogLevel::kInfo, "cluster", "node {} is up (incarnation {})", record.name, record.life);
   } else if (record.stopped) {
     log(LogLevel::kInfo, "cluster", "node {} has stopped", record.name);
   } else if (!raft_.leads()) {  // who leads has said so
@@ -300,7 +300,7 @@ void ControlPlane::control_asked(QuestionId id, const LinkIdentity& from,
   wire::Answer answer;
   if (!question.ParseFromArray(text.data(), static_cast<int>(text.size()))) {
     answer.set_verdict(wire::Answer::REFUSED);
-    answer.set_reason("the question is of another version");
+    answer.set_reason("the request is from an incompatible version");
   } else if (!question.has_join() && !question.has_would_join()) {
     answer.set_verdict(wire::Answer::KNOWN);
     put_members(answer, raft_.members(), [this](NodeId node) { return server_address(node); });
@@ -326,7 +326,7 @@ void ControlPlane::control_asked(QuestionId id, const LinkIdentity& from,
     }
   } else {
     answer.set_verdict(wire::Answer::REFUSED);
-    answer.set_reason("the question does not say who asks");
+    answer.set_reason("the request does not identify its node");
   }
   hub_.control().answer(id, encoded(answer));
 }
@@ -465,7 +465,7 @@ void ControlPlane::change_members() {
 void ControlPlane::member_changed(const MemberChange& change, const Status& status) {
   changing_members_ = false;
   if (!status.ok()) {
-    log(LogLevel::kWarning, "cluster", "node {} cannot be given its place: {}",
+    log(LogLevel::kWarning, "cluster", "node {} cannot be given its role in the cluster: {}",
         name_of(change.node), status.text());
     next_change_ms_ = now_ms() + kChangeAgainMs;
     return;

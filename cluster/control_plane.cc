@@ -163,7 +163,7 @@ void ControlPlane::raft_opened(const Result<bool>& pristine, bool had_files) {
     if (options_.force_boot) return begin_alone();
     if (raft_.has_log() && !options_.formation.join.empty()) {
       log(LogLevel::kInfo, "cluster",
-          "{} is a member of cluster {} already: it does not ask {} to take it in (--join)",
+          "{} is a member of cluster {} already: it does not ask to join {} (--join)",
           options_.name, to_text(identity_.cluster), to_text(options_.formation.join.front()));
     }
     return raft_.has_log() ? begin({}) : form();
@@ -286,7 +286,7 @@ void ControlPlane::formed(const Formation::Outcome& outcome) {
 void ControlPlane::begin_cluster() {
   shard_.env().rng().fill_secure(identity_.cluster);
   identity_.level = runtime::kSupportedLevel;
-  log(LogLevel::kInfo, "cluster", "beginning cluster {}", to_text(identity_.cluster));
+  log(LogLevel::kInfo, "cluster", "creating cluster {}", to_text(identity_.cluster));
   save_own();
   begin({});
 }
@@ -386,7 +386,8 @@ bool ControlPlane::announce_zone() {
 }
 
 void ControlPlane::life_begun(const NodeRecord& record) {
-  log(LogLevel::kInfo, "cluster", "node {} begins its life {}", record.name, record.life);
+  log(LogLevel::kInfo, "cluster", "node {} begins its life: it is up (incarnation {})", record.name,
+      record.life);
   life_ = record.life;
   life_began_ms_ = now_ms();
   hub_.set_own(link_identity());
@@ -631,7 +632,7 @@ void ControlPlane::close(std::function<void()> done) {
         },
         [](const Status& copied) {
           if (copied.ok()) return;
-          log(LogLevel::kWarning, "cluster", "the Raft log has no copy: {}", copied.text());
+          log(LogLevel::kWarning, "cluster", "the Raft log has no backup file: {}", copied.text());
         });
   });
 }

@@ -78,7 +78,7 @@ void Formation::join_answered(const PeerAddress& address, const Result<ControlAn
     said = result.status().text();
     ++next_;
   } else if (!answer.ParseFromString(result.value().text)) {
-    said = to_text(address) + " answers what is no answer";
+    said = to_text(address) + " sent an invalid response";
     ++next_;
   } else if (answer.verdict() == wire::Answer::JOINED) {
     Outcome outcome;
@@ -106,7 +106,7 @@ void Formation::join_answered(const PeerAddress& address, const Result<ControlAn
       if (join_.size() > options_.join.size() + options_.listed.size() + 8) join_.pop_back();
       return again(kSoonMs);
     }
-    said = to_text(address) + " says that another leads, and not where";
+    said = to_text(address) + " reports another leader without its address";
     ++next_;
   } else {
     said = to_text(address) + ": " +
@@ -191,7 +191,7 @@ void Formation::looked_around() {
     return end(std::move(outcome));
   }
   std::string said = is_first ? "cannot connect to a majority of the listed nodes yet"
-                              : first.name + ", the first of them, begins it";
+                              : first.name + ", the first of them, creates it";
   for (const std::string& one : silent_) said += "; " + one;
   wait_for(LogLevel::kInfo,
            "a cluster of the " + std::to_string(options_.listed.size()) + " listed nodes: " + said);

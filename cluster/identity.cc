@@ -89,7 +89,7 @@ Result<Identity> read_identity_file(runtime::Disk& disk, const std::string& path
   Identity identity;
   const Code code = parse_identity(content.value(), identity);
   if (code == Code::kOk) return identity;
-  if (code == Code::kCorrupt) return Status(code, path + ": does not say who this node is");
+  if (code == Code::kCorrupt) return Status(code, path + ": does not hold a valid node identity");
   return Status(code, path + ": needs a later release; this one supports feature levels up to " +
                           std::to_string(runtime::kSupportedLevel));
 }

@@ -69,7 +69,7 @@ void JoinCheck::answered(const PeerAddress& member, const Result<ControlAnswer>&
   if (!result.ok()) {
     status = result.status();
   } else if (!answer.ParseFromString(result.value().text)) {
-    status = {Code::kCorrupt, to_text(member) + ": answers what is no answer"};
+    status = {Code::kCorrupt, to_text(member) + ": sent an invalid response"};
   } else if (answer.verdict() != wire::Answer::KNOWN ||
              result.value().from.cluster == ClusterId{}) {
     const auto leader = parse_member(answer.leader().address());

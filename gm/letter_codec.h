@@ -34,7 +34,7 @@ struct LetterCodec {
   }
   static runtime::Result<runtime::LetterPtr> decode(std::string_view bytes, Octets octets) {
     Header header;
-    if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+    if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
     auto letter = std::make_unique<LetterType>(header.ring());
     letter->sender = take(header.from());
     letter->receiver = take(header.to());
@@ -62,7 +62,7 @@ struct LetterCodec {
     return {runtime::NodeId{member.node()}, member.life(), member.joined()};
   }
   static runtime::Status corrupt(Fault why) {
-    return {runtime::Code::kCorrupt, std::string("a letter of a ring: ") + why};
+    return {runtime::Code::kCorrupt, std::string("an inter-node replication message: ") + why};
   }
 };
 

@@ -62,7 +62,7 @@ Fault take_hand_on(const wire::HandOn& header, Octets octets, HandOnLetter& lett
     }
     entry.bodies.append(std::move(bodies));
   }
-  return at == all.size() ? nullptr : "more octets than its entries have";
+  return at == all.size() ? nullptr : "more bytes than its entries have";
 }
 
 void put_report(const ReportLetter& letter, wire::Report& header, runtime::OutChain&) {
@@ -75,7 +75,7 @@ void put_report(const ReportLetter& letter, wire::Report& header, runtime::OutCh
   header.set_complete(frame.complete);
 }
 Fault take_report(const wire::Report& header, Octets octets, ReportLetter& letter) {
-  if (!octets.empty()) return "octets behind a report";
+  if (!octets.empty()) return "extra bytes after a report";
   Report& frame = letter.frame;
   frame.to_left = header.to_left();
   frame.session = header.session();

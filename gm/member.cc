@@ -32,7 +32,7 @@ bool Member::is_left(const MemberId& from) const {
 
 void Member::set_view(const RingView& view, std::uint64_t now_ms) {
   if (view.revision <= view_.revision) return;
-  RT_CHECK(view.trouble().empty(), "a view that is none");
+  RT_CHECK(view.trouble().empty(), "an invalid view");
   const bool new_epoch = view.epoch != view_.epoch;
   const auto left = view_.left_of(options_.self);
   view_ = view;

@@ -27,14 +27,14 @@ using store::write_varint;
 
 namespace {
 
-constexpr Fault kNoMessage = "a message that is cut off or breaks a rule";
+constexpr Fault kNoMessage = "a message that is truncated or invalid";
 
 enum : std::uint8_t { kRedelivered = 1, kHasCount = 2, kHasNumber = 4, kAllDeliveryFlags = 7 };
 constexpr std::size_t kDeliveryHeadMax = 1 + 4 * store::ByteBuffer::kVarintMax + kMessageHeadMax;
 constexpr std::size_t kDeliveryHeadMin = 3 + kMessageHeadMin;
 
 runtime::Status corrupt(const char* why) {
-  return {runtime::Code::kCorrupt, std::string("a letter of a queue: ") + why};
+  return {runtime::Code::kCorrupt, std::string("an inter-node queue message: ") + why};
 }
 
 // --- fields that several letters have -----------------------------------------------------------
@@ -556,7 +556,7 @@ void encode(const Letter& letter, EncodedLetter& out) {
 template <typename LetterType, typename Header>
 Result<LetterPtr> decode(std::string_view bytes, Octets body) {
   Header header;
-  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
   if (header.qid() == 0 || (header.qid() & runtime::kInventedActorBit) != 0) {
     return corrupt("a number that no queue has");
   }
@@ -569,7 +569,7 @@ Result<LetterPtr> decode(std::string_view bytes, Octets body) {
   } else {
     fault = take(header, *letter);
   }
-  if (fault == nullptr && !octets.at_end()) fault = "more octets than its messages have";
+  if (fault == nullptr && !octets.at_end()) fault = "more bytes than its messages have";
   if (fault != nullptr) return corrupt(fault);
   return LetterPtr(std::move(letter));
 }

@@ -59,7 +59,7 @@ struct FormerJournals {
     if (!marks.empty()) RT_TRY(disk.sync_directory(store::oldest_directory(directory)));
     for (const std::string& file : files) {
       if (const Status status = give_up(disk, file); !status.ok()) {
-        log(LogLevel::kWarning, "storage", "a journal that is not needed stays: {}", status.text());
+        log(LogLevel::kWarning, "storage", "cannot delete an unused journal: {}", status.text());
       }
     }
     return disk.sync_directory(directory);
@@ -234,7 +234,7 @@ void Recovery::read(Result<JournalsRead> result) {
   JournalsRead& found = result.value();
   for (const std::string& line : found.report) log(LogLevel::kWarning, "storage", "{}", line);
   for (const std::string& line : found.missing) {
-    log(LogLevel::kError, "storage", "{}; other copies of mirrored queues have them", line);
+    log(LogLevel::kError, "storage", "{}; other replicas of mirrored queues have them", line);
   }
   last_file_ = found.last_file;
   former_damaged_ = found.unknown_damage ||
@@ -326,8 +326,8 @@ void Recovery::keep_unled() {
       return;
     }
     log(LogLevel::kWarning, "storage",
-        "queue '{}' in vhost '{}' has no master, and no copy here that counts: what is here is "
-        "kept",
+        "queue '{}' in vhost '{}' has no master, and no valid replica on this node; its local "
+        "files are kept",
         record->name, record->vhost);
   });
 }

@@ -35,7 +35,7 @@ NamePattern::NamePattern(std::string_view text) {
   }
   auto compiled = runtime::Pattern::compile(text);
   if (!compiled) {
-    runtime::log(runtime::LogLevel::kError, "access", "a permission allows nothing: {}",
+    runtime::log(runtime::LogLevel::kError, "access", "an invalid permission grants no access: {}",
                  compiled.status().text());
     return;
   }

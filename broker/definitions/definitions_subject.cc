@@ -168,7 +168,7 @@ std::string problem_of(Outcome outcome) {
     case Outcome::kNodeUp:
       return "the node is up";
     case Outcome::kNotReady:
-      return "it has no master for certain at the moment";
+      return "it has no confirmed master yet";
     case Outcome::kUnavailable:
       return "the cluster has not agreed in time";
   }

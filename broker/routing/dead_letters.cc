@@ -205,11 +205,10 @@ void DeadLetters::drop_circles(const QueueRecord& queue, const amqp::FieldTable&
   });
   if (letter.targets.empty() && letter.waits) return;
   if (dropped == 0 || !told_circle_.insert(queue.qid).second) return;
-  runtime::log(
-      runtime::LogLevel::kWarning, "queue",
-      "queue '{}' in vhost '{}': a message was dropped, dead lettering leads it round in a "
-      "circle; this is not reported again",
-      queue.name, queue.vhost);
+  runtime::log(runtime::LogLevel::kWarning, "queue",
+               "queue '{}' in vhost '{}': a message was dropped, dead lettering forms a cycle; "
+               "this is not reported again",
+               queue.name, queue.vhost);
 }
 
 void DeadLetters::queue_removed(const QueueRecord& record) {

@@ -36,7 +36,7 @@ class LetterCodecs {
  public:
   void add(LetterKind kind, LetterCodec codec) {
     const bool added = codecs_.emplace(kind, codec).second;
-    RT_CHECK(added, "a kind of letters has two codecs");
+    RT_CHECK(added, "a message kind has two codecs");
   }
   // Null: letters of this kind stay within a node.
   const LetterCodec* find(LetterKind kind) const {

@@ -49,7 +49,8 @@ Mailboxes::~Mailboxes() {
 void Mailboxes::set_waker(ShardId id, Waker* waker) { wakers_[id.value] = waker; }
 
 void Mailboxes::put(ShardId from, ShardId to, ActorId actor, LetterPtr letter) {
-  RT_CHECK(to.value < shards_ && to != from, "a letter to no other shard of this node");
+  RT_CHECK(to.value < shards_ && to != from,
+           "a message is not addressed to another shard of this node");
   Pair& target = pair(from, to);
   target.outbox.push_back({actor, letter.release()});
   if (!target.unflushed) {

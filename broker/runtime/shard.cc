@@ -38,7 +38,7 @@ void Shard::post(const Address& from, const Address& to, LetterPtr letter) {
   owner_.check();
   letter->from = from;
   if (to.node != node_) {
-    RT_CHECK(remote_ != nullptr, "a letter to another node, and there is none");
+    RT_CHECK(remote_ != nullptr, "a message to another node, but there is no message bus");
     remote_->post(to, std::move(letter));
   } else if (to.shard == id_) {
     run_queue_.push_back({to.actor, std::move(letter)});

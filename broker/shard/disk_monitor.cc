@@ -83,7 +83,7 @@ void DiskMonitor::judge(std::uint64_t free) {
     log(LogLevel::kWarning, "disk",
         "free space is low: {} bytes, the limit is {}; publishers are blocked", free, limit_);
   } else {
-    log(LogLevel::kInfo, "disk", "free space: {} bytes, the limit is {}; publishers go on", free,
+    log(LogLevel::kInfo, "disk", "free space: {} bytes, the limit is {}; publishers resume", free,
         limit_);
   }
   tell_shards();

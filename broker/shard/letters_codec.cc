@@ -22,7 +22,7 @@ using runtime::Result;
 namespace {
 
 runtime::Status corrupt(const char* why) {
-  return {runtime::Code::kCorrupt, std::string("a letter between brokers: ") + why};
+  return {runtime::Code::kCorrupt, std::string("an inter-node broker message: ") + why};
 }
 
 void encode_reply(const Letter& letter, EncodedLetter& out) {
@@ -34,7 +34,7 @@ void encode_reply(const Letter& letter, EncodedLetter& out) {
 }
 Result<LetterPtr> decode_reply(std::string_view bytes, Octets body) {
   wire::DirectReply header;
-  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
   auto message = queue::decode_message(header.head(), body);
   if (!message.ok()) return message.status();
   auto letter = std::make_unique<DirectReply>();
@@ -52,8 +52,8 @@ void encode_probe(const Letter& letter, EncodedLetter& out) {
 }
 Result<LetterPtr> decode_probe(std::string_view bytes, Octets body) {
   wire::ProbeReply header;
-  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
-  if (!body.empty()) return corrupt("octets behind the header");
+  if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
+  if (!body.empty()) return corrupt("extra bytes after the header");
   auto letter = std::make_unique<ProbeReply>();
   letter->request = header.request();
   letter->name = header.name();
@@ -69,8 +69,8 @@ void encode_probed(const Letter& letter, EncodedLetter& out) {
 }
 Result<LetterPtr> decode_probed(std::string_view bytes, Octets body) {
   wire::ReplyProbed header;
-  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
-  if (!body.empty()) return corrupt("octets behind the header");
+  if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
+  if (!body.empty()) return corrupt("extra bytes after the header");
   auto letter = std::make_unique<ReplyProbed>();
   letter->request = header.request();
   letter->exists = header.exists();
@@ -86,8 +86,8 @@ void encode_alarm(const Letter& letter, EncodedLetter& out) {
 }
 Result<LetterPtr> decode_alarm(std::string_view bytes, Octets body) {
   wire::PeerAlarm header;
-  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
-  if (!body.empty()) return corrupt("octets behind the header");
+  if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
+  if (!body.empty()) return corrupt("extra bytes after the header");
   return LetterPtr(std::make_unique<PeerAlarm>(Shortage{header.memory(), header.disk()}));
 }
 
@@ -104,8 +104,8 @@ void encode_question(const Letter& letter, EncodedLetter& out) {
 }
 Result<LetterPtr> decode_question(std::string_view bytes, Octets body) {
   wire::PeerQuestion header;
-  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
-  if (!body.empty()) return corrupt("octets behind the header");
+  if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
+  if (!body.empty()) return corrupt("extra bytes after the header");
   auto letter = std::make_unique<PeerQuestion>();
   letter->number = header.number();
   letter->request = {header.user(), header.method(), header.target(), {}, header.local_operator()};
@@ -123,7 +123,7 @@ void encode_answer(const Letter& letter, EncodedLetter& out) {
 }
 Result<LetterPtr> decode_answer(std::string_view bytes, Octets body) {
   wire::PeerAnswer header;
-  if (!runtime::read_header(bytes, header)) return corrupt("a header that is none");
+  if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
   auto letter = std::make_unique<PeerAnswer>();
   letter->number = header.number();
   letter->reply = {header.status(), std::string(runtime::as_text(body))};
@@ -225,7 +225,8 @@ Result<LetterPtr> decode_will_request(std::string_view bytes, Octets body) {
   auto will = queue::decode_message(header.head(), body);
   if (!will.ok()) return will.status();
   letter->will = std::move(will).value();
-  if (letter->will->format() != queue::Format::kMqtt) return corrupt("a will is no MQTT message");
+  if (letter->will->format() != queue::Format::kMqtt)
+    return corrupt("a will is not an MQTT message");
   return LetterPtr(std::move(letter));
 }
 

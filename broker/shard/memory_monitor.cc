@@ -69,7 +69,7 @@ void MemoryMonitor::check() {
                  "high watermark: {} bytes used, {} allowed; publishers are blocked", used, limit_);
   } else {
     runtime::log(runtime::LogLevel::kInfo, "memory",
-                 "{} bytes used, below the high watermark of {}; publishers go on", used, limit_);
+                 "{} bytes used, below the high watermark of {}; publishers resume", used, limit_);
   }
   tell_shards(alarm);
 }

@@ -162,7 +162,7 @@ void ControlBus::link_arrived(IncomingLink link) {
   LinkWelcome welcome;
   welcome.identity = own_;
   if (hello.kind == LinkKind::kJoin) {
-    if (asked_.size() >= kQuestionsMax) return note("too many questions of other nodes at once");
+    if (asked_.size() >= kQuestionsMax) return note("too many requests from other nodes at once");
     const QuestionId id = ++last_question_;
     auto asked = std::make_unique<Asked>(*this, id, hello.identity, std::move(stream).value());
     asked->start(link.handshake.answer(security_.cookie(), welcome));

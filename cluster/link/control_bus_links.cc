@@ -50,7 +50,8 @@ bool ControlBus::Peer::send(ControlKind kind, std::string_view header, OutChain&
     return false;
   }
   if (!lanes_->append(prefix_of(kind, bus_.own_.life), header, body)) {
-    bus_.note("too much waits for " + link_.setup().peer_name + ": control messages are dropped");
+    bus_.note("the send queue is full for " + link_.setup().peer_name +
+              ": control messages are dropped");
     return false;
   }
   bus_.shard_.write_output_at_turn_end(*this);

@@ -65,13 +65,14 @@ void MessageBus::post(const Address& to, LetterPtr letter) noexcept {
   if (peer == nullptr) return;  // who awaits an answer is told by peer_down()
   const LetterCodec* const codec = codecs_.find(letter->kind);
   if (codec == nullptr) {
-    return note("a letter of kind " + std::to_string(letter->kind) +
+    return note("an inter-node message of kind " + std::to_string(letter->kind) +
                 " cannot leave its node: dropped");
   }
   codec->encode(*letter, encoded_);
   const EnvelopePrefix prefix{letter->kind, to.shard, letter->from.actor, to.actor};
   if (!append_envelope(peer->stream(), prefix, encoded_.header, encoded_.body)) {
-    note("a letter of kind " + std::to_string(letter->kind) + " is too large: dropped");
+    note("an inter-node message of kind " + std::to_string(letter->kind) +
+         " is too large: dropped");
   }
   encoded_.body.clear();
   if (encoded_.header.capacity() > kHeaderKept) encoded_.header.shrink_to_fit();
@@ -96,13 +97,13 @@ void MessageBus::deliver(const Address& from, const EnvelopePrefix& prefix, std:
                          std::span<const std::uint8_t> body) {
   const LetterCodec* const codec = codecs_.find(prefix.kind);
   if (codec == nullptr || prefix.to_shard.value > data_shards_) {
-    return note("a letter of kind " + std::to_string(prefix.kind) + " to shard " +
+    return note("an inter-node message of kind " + std::to_string(prefix.kind) + " to shard " +
                 std::to_string(prefix.to_shard.value) + " came from another node: dropped");
   }
   Result<LetterPtr> letter = codec->decode(header, body);
   if (!letter.ok()) {
-    return note("a letter of kind " + std::to_string(prefix.kind) +
-                " from another node is no such: " + letter.status().text());
+    return note("an inter-node message of kind " + std::to_string(prefix.kind) +
+                " from another node is invalid: " + letter.status().text());
   }
   shard_.post(from, {shard_.node(), prefix.to_shard, prefix.to_actor}, std::move(letter).value());
 }
@@ -123,7 +124,8 @@ void MessageBus::receive(LetterPtr letter) noexcept {
     case kDataLink:
       return data_link(runtime::letter_cast<DataLinkLetter>(*letter));
     default:
-      return note("a letter of kind " + std::to_string(letter->kind) + " to the message bus");
+      return note("an inter-node message of kind " + std::to_string(letter->kind) +
+                  " to the message bus");
   }
 }
 
@@ -131,7 +133,7 @@ void MessageBus::peer_up(const PeerUpLetter& letter) {
   std::unique_ptr<Peer>& peer = peers_[letter.peer.node];
   if (peer != nullptr) {
     RT_CHECK(peer->pair() == letter.pair() && !peer->ending(),
-             "a peer is up before its former life has ended");
+             "a peer is up before its previous incarnation has ended");
     return peer->update(letter);
   }
   peer = std::make_unique<Peer>(*this, letter);
@@ -198,7 +200,7 @@ void MessageBus::refuse(runtime::Stream& stream, const AcceptorHandshake& handsh
   LinkWelcome welcome;
   welcome.identity.node = shard_.node();
   welcome.refusal = Refusal::kNotReady;
-  welcome.reason = "its life has just ended here";
+  welcome.reason = "its incarnation has just ended on this node";
   const std::string answer = handshake.answer(security_.cookie(), welcome);
   runtime::OutChain chain;
   chain.append_copy(answer.data(), answer.size());

@@ -136,7 +136,7 @@ void MessageBus::Peer::link_opened(PeerLink& link, const LinkWelcome& welcome) n
   if (const Status status = session_.resume(welcome.last_received); !status.ok()) {
     return link.fail(LinkEnd::kBroken, status);
   }
-  log(LogLevel::kDebug, "link", "link to {} stands", name());
+  log(LogLevel::kDebug, "link", "message link to {} is connected", name());
   progress_ms_ = bus_.shard_.env().clock().monotonic_ms();
   write();
   look_for_congestion();

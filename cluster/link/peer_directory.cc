@@ -61,7 +61,7 @@ void PeerDirectory::set_own(const LinkIdentity& own) {
 }
 
 void PeerDirectory::peer_up(const PeerNode& peer) {
-  RT_CHECK(peer.life != 0 && peer.shards != 0, "a peer without a life or shards is up");
+  RT_CHECK(peer.life != 0 && peer.shards != 0, "a peer without an incarnation or shards is up");
   Entry& entry = entries_[peer.node];
   const bool changed = entry.wanted && *entry.wanted != peer;
   entry.wanted = peer;
@@ -118,7 +118,7 @@ void PeerDirectory::begin(Entry& entry) {
   const LifePair pair{entry.wanted->node, own_.life, entry.wanted->life};
   if (pair.peer_life <= entry.over) {
     // CL5: what one side has forgotten of a session the other still counts on.
-    log(LogLevel::kError, "link", "node {} cannot come back in life {}, which has ended",
+    log(LogLevel::kError, "link", "node {} cannot return in incarnation {}, which has ended",
         entry.wanted->name, pair.peer_life);
     return;
   }
@@ -151,7 +151,7 @@ void PeerDirectory::receive(LetterPtr letter) noexcept {
     case kPeerGone:
       return gone(runtime::letter_cast<PairLetter>(*letter).pair);
     default:
-      log(LogLevel::kError, "link", "a letter of kind {} to the directory of peers", letter->kind);
+      log(LogLevel::kError, "link", "a message of kind {} to the directory of peers", letter->kind);
   }
 }
 
@@ -184,7 +184,7 @@ Refusal PeerDirectory::admit(const LinkHello& hello, std::string& reason) const 
   const Entry& entry = found->second;
   const LifePair pair{peer.node, hello.to_life, peer.life};
   if (entry.state == State::kNone || entry.actual != pair) {
-    reason = peer.name + " is not known to be up in life " + std::to_string(peer.life);
+    reason = peer.name + " is not known to be up in incarnation " + std::to_string(peer.life);
     return Refusal::kUnknownLife;
   }
   if (entry.state != State::kUp) {  // CL4

@@ -204,7 +204,7 @@ std::string_view to_text(Refusal refusal) {
     case Refusal::kWrongNode:
       return "wrong node";
     case Refusal::kUnknownLife:
-      return "unknown life";
+      return "unknown incarnation";
     case Refusal::kUnknownNode:
       return "unknown node";
     case Refusal::kNotReady:
@@ -241,7 +241,7 @@ DialerHandshake::Step DialerHandshake::take(std::string_view cookie,
   switch (state_) {
     case State::kAwaitsChallenge: {
       const bool whole = fill(input_, data, kOpeningSize);
-      if (!begins_as_link(input_)) return fail("it does not speak the protocol of the links");
+      if (!begins_as_link(input_)) return fail("it does not use the inter-node protocol");
       return whole ? challenge(cookie, send) : Step::kMore;
     }
     case State::kAwaitsWelcome:
@@ -263,8 +263,9 @@ DialerHandshake::Step DialerHandshake::take(std::string_view cookie,
 DialerHandshake::Step DialerHandshake::challenge(std::string_view cookie, std::string& send) {
   const std::uint8_t version = common_version(input_);
   if (version == 0) {
-    return fail("it speaks versions " + versions_of(input_) + " of the links, this node " +
-                std::to_string(kLinkVersionMin) + " to " + std::to_string(kLinkVersionMax));
+    return fail("it supports versions " + versions_of(input_) +
+                " of the inter-node protocol, this node " + std::to_string(kLinkVersionMin) +
+                " to " + std::to_string(kLinkVersionMax));
   }
   if (input_ == greeting_) return fail("it answers with our own greeting");
   transcript_ += input_;
@@ -313,7 +314,7 @@ AcceptorHandshake::Step AcceptorHandshake::take(std::string_view cookie,
   switch (state_) {
     case State::kAwaitsGreeting: {
       const bool whole = fill(input_, data, kOpeningSize);
-      if (!begins_as_link(input_)) return fail("it does not speak the protocol of the links");
+      if (!begins_as_link(input_)) return fail("it does not use the inter-node protocol");
       return whole ? greeting(send) : Step::kMore;
     }
     case State::kAwaitsHello:
@@ -378,7 +379,7 @@ std::string AcceptorHandshake::answer(std::string_view cookie, const LinkWelcome
 
 Refusal check_hello(const LinkHello& hello, const LinkIdentity& own, std::string& reason) {
   if (hello.to_node != NodeId{} && hello.to_node != own.node) {
-    reason = "this is " + own.name + ", another node than the one meant";
+    reason = "this is " + own.name + ", not the expected node";
     return Refusal::kWrongNode;
   }
   if (hello.identity.tls != own.tls) {
@@ -403,7 +404,7 @@ Refusal check_hello(const LinkHello& hello, const LinkIdentity& own, std::string
     return Refusal::kWrongCluster;
   }
   if (hello.to_life != 0 && hello.to_life != own.life) {
-    reason = own.name + " is in life " + std::to_string(own.life) + ", not " +
+    reason = own.name + " is in incarnation " + std::to_string(own.life) + ", not " +
              std::to_string(hello.to_life);
     return Refusal::kUnknownLife;
   }

@@ -234,7 +234,7 @@ bool PeerLink::shake_hands(std::span<const std::uint8_t>& data) {
       return false;
     case DialerHandshake::Step::kWelcome:
       if (security_.has_tls() && !data.empty()) {
-        fail(LinkEnd::kBroken, Status(Code::kCorrupt, "more than a welcome in front of TLS"));
+        fail(LinkEnd::kBroken, Status(Code::kCorrupt, "unexpected data before the TLS handshake"));
         return false;
       }
       welcomed();
@@ -272,7 +272,7 @@ void PeerLink::welcomed() {
   other.to_life = 0;
   if (check_hello(other, meant, reason) != Refusal::kNone ||
       (hello.to_life != 0 && hello.to_life != welcome.identity.life)) {
-    return fail(LinkEnd::kRejected, Status(Code::kUnavailable, "it is another than the one meant"));
+    return fail(LinkEnd::kRejected, Status(Code::kUnavailable, "it is not the expected node"));
   }
   welcome_ = welcome;
   handshake_.reset();
@@ -286,7 +286,7 @@ void PeerLink::welcomed() {
 bool PeerLink::secured(std::span<const std::uint8_t>& data) {
   if (data.empty()) return false;
   if (data.front() != kTlsReady) {
-    fail(LinkEnd::kBroken, Status(Code::kCorrupt, "TLS begins with another octet than 1"));
+    fail(LinkEnd::kBroken, Status(Code::kCorrupt, "the byte that starts TLS is not 1"));
     return false;
   }
   data = data.subspan(1);

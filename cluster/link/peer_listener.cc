@@ -34,7 +34,7 @@ class PeerListener::Reception final : public runtime::StreamEvents {
         stream_(std::move(stream)),
         name_(stream_->peer_name()),
         handshake_(draw_nonce(listener.env_)),
-        timer_(listener.env_.timers().make([this] { give_up("said too little in time"); })) {}
+        timer_(listener.env_.timers().make([this] { give_up("the handshake timed out"); })) {}
 
   void start() {
     timer_->start(kHandshakeTimeoutMs);
@@ -50,7 +50,7 @@ class PeerListener::Reception final : public runtime::StreamEvents {
     std::string send;
     const AcceptorHandshake::Step step = handshake_.take(listener_.cookie_, left, send);
     if (step != AcceptorHandshake::Step::kFailed && !left.empty()) {
-      return give_up("said too much too early");
+      return give_up("too much data before authentication");
     }
     switch (step) {
       case AcceptorHandshake::Step::kMore:
@@ -190,7 +190,7 @@ void PeerListener::accepted(std::unique_ptr<AcceptedSocket> socket) {
   if (receptions_.size() >= kUnprovenMax) {
     ++turned_away_;
     return note("more than " + std::to_string(kUnprovenMax) +
-                " connections that have not proven themselves; more are closed at once");
+                " unauthenticated connections; more are closed at once");
   }
   Result<std::unique_ptr<Stream>> stream = env_.net().adopt(std::move(socket));
   if (!stream.ok()) return note(stream.status().text());

@@ -65,7 +65,7 @@ Status SendSession::acknowledge(std::uint64_t number) {
   if (number < acknowledged_ || number - acknowledged_ > next_frame_) {
     return {Code::kCorrupt, "acknowledges frame " + std::to_string(number) + ", where " +
                                 std::to_string(acknowledged_) + " to " +
-                                std::to_string(acknowledged_ + next_frame_) + " may be"};
+                                std::to_string(acknowledged_ + next_frame_) + " is expected"};
   }
   while (acknowledged_ < number) forget_first();
   if (kept() == 0) {  // an idle session holds no memory
@@ -89,7 +89,7 @@ Status SendSession::resume(std::uint64_t last_received) {
   if (last_received < acknowledged_ || last_received - acknowledged_ > frames_.size()) {
     return {Code::kCorrupt, "has received up to frame " + std::to_string(last_received) +
                                 " of the session, where " + std::to_string(acknowledged_) + " to " +
-                                std::to_string(acknowledged_ + frames_.size()) + " may be"};
+                                std::to_string(acknowledged_ + frames_.size()) + " is expected"};
   }
   // All that is kept counts as sent for a moment, so that what arrived can be forgotten.
   next_frame_ = frames_.size();
@@ -105,7 +105,7 @@ Status ReceiveSession::receive(const FrameReader::Frame& frame, EnvelopeSink& si
   if (frame.lane != kLane) return {Code::kCorrupt, "a frame of the wrong lane"};
   if (frame.number <= last_received_) return {};  // CL3: came before the reconnection
   if (frame.number != last_received_ + 1) {
-    return {Code::kCorrupt, "frame " + std::to_string(frame.number) + " behind frame " +
+    return {Code::kCorrupt, "frame " + std::to_string(frame.number) + " after frame " +
                                 std::to_string(last_received_)};
   }
   ++last_received_;

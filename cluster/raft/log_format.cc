@@ -219,7 +219,7 @@ Result<LogScan> scan_log(std::string_view content, std::optional<std::uint64_t> 
     const auto record = record_at(counted, scan.end, scan.header);
     if (!record || record->number != number) {
       if (end || record || later_record(counted, scan.end, number, scan.header)) {
-        return damaged(name, scan.end, "no whole record where one must be");
+        return damaged(name, scan.end, "a record is incomplete or invalid");
       }
       scan.torn = counted.size() - scan.end;
       return scan;

@@ -158,8 +158,8 @@ Status LogLoader::replay(std::optional<std::uint64_t> end) {
   }
   if (scan.value().torn > 0) {
     log(LogLevel::kWarning, "raft",
-        "{} ends in a write that was cut off at offset {}: its {} bytes are left out, nobody was "
-        "told that they were done",
+        "{} ends in a write that was cut off at offset {}: its {} bytes were never acknowledged "
+        "and are ignored",
         path, scan.value().end, scan.value().torn);
   }
   result_.files.push_back(*waiting_);
@@ -170,10 +170,10 @@ Status LogLoader::replay(std::optional<std::uint64_t> end) {
 Status LogLoader::entry(Index index, const EntryView& entry) {
   if (!next_index_) next_index_ = index;
   if (index != *next_index_ || index == 0) {
-    return {Code::kCorrupt, fmt::format("entry {} where {} must be", index, *next_index_)};
+    return {Code::kCorrupt, fmt::format("entry {} where {} is expected", index, *next_index_)};
   }
   if (!entries_.empty() && entry.term < entries_.back().term) {
-    return {Code::kCorrupt, fmt::format("entry {} has term {} behind term {}", index, entry.term,
+    return {Code::kCorrupt, fmt::format("entry {} has term {} after term {}", index, entry.term,
                                         entries_.back().term)};
   }
   entries_.push_back({entry.term, entry.kind, std::string(entry.payload)});
@@ -238,9 +238,10 @@ Status LogLoader::fit_together() {
       // A snapshot that was installed stands for a log that this node never had. One of its own
       // does not.
       if (!result_.snapshot->installed) {
-        return {Code::kCorrupt, fmt::format("the log in {} does not go on where its snapshot ends, "
-                                            "at entry {}",
-                                            directory_, end)};
+        return {Code::kCorrupt,
+                fmt::format("the log in {} does not continue where its snapshot ends, "
+                            "at entry {}",
+                            directory_, end)};
       }
       result_.restart = true;
       entries_.clear();

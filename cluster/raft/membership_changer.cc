@@ -78,7 +78,7 @@ void MembershipChanger::step() {
 // A new server is a spare first, then a standby, and a voter only once it has caught up.
 void MembershipChanger::step_change(Change& change) {
   if (!engine_.established() || engine_.term() != change.term) {
-    return finish({Code::kUnavailable, "this node lost the lead of the cluster"});
+    return finish({Code::kUnavailable, "this node is no longer the cluster leader"});
   }
   if (!engine_.configuration_committed()) return;
   const Server& wanted = change.server;
@@ -120,7 +120,7 @@ void MembershipChanger::step_transfer(Transfer& transfer) {
   const NodeId leader = engine_.followed_leader();
   if (leader == transfer.to) return finish({});
   if (leader.value != 0 || clock_.boot_ms() >= transfer.deadline_ms) {
-    return finish({Code::kTimeout, "the lead was not taken over in time"});
+    return finish({Code::kTimeout, "the leadership transfer timed out"});
   }
   // Fault 19: libraft would ask a successor that is still behind, once and in vain.
   if (!transfer.requested && engine_.established() && has_whole_log(transfer.to)) {

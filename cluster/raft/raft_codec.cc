@@ -217,11 +217,11 @@ Result<Message> decode_message(NodeId from, std::string_view header, std::string
   wire::Message in;
   if (header.size() > std::numeric_limits<int>::max() ||
       !in.ParseFromArray(header.data(), static_cast<int>(header.size()))) {
-    return invalid("the header of a message is none");
+    return invalid("the header of a message is invalid");
   }
   const bool has_body = in.kind_case() == wire::Message::kAppendEntries ||
                         in.kind_case() == wire::Message::kSnapshotPart;
-  if (!has_body && !body.empty()) return invalid("a body where none belongs");
+  if (!has_body && !body.empty()) return invalid("an unexpected message body");
   switch (in.kind_case()) {
     case wire::Message::kAppendEntries:
       return decode_append(in.append_entries(), body);

@@ -418,7 +418,8 @@ void RaftEngine::snapshot_written(const Status& status) {
     log_.compact(taking_->end.index, options_.trailing);
     carry_out(library_.snapshot_taken(*taking_, options_.trailing));
   } else {
-    runtime::log(LogLevel::kError, "raft", "no new snapshot, the log grows on: {}", status.text());
+    runtime::log(LogLevel::kError, "raft",
+                 "cannot write a snapshot, so the Raft log keeps growing: {}", status.text());
   }
   taking_.reset();
   taken_payload_ = {};

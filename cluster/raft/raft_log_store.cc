@@ -401,7 +401,8 @@ void RaftLogStore::remove_file(const std::string& path, std::function<void(bool)
       disk_, kRaftLane, alive_, [path](runtime::Disk& disk) { return disk.remove(path); },
       [done = std::move(done)](const Status& status) {
         const bool removed = status.ok() || status.code() == Code::kNotFound;
-        if (!removed) log(LogLevel::kWarning, "raft", "an old file stays: {}", status.text());
+        if (!removed)
+          log(LogLevel::kWarning, "raft", "cannot delete an old Raft file: {}", status.text());
         done(removed);
       });
 }

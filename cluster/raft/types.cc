@@ -80,9 +80,9 @@ Result<Configuration> decode_configuration(std::string_view bytes) {
   for (std::uint64_t i = 0; i < count; ++i) {
     auto server = server_at(bytes, at);
     if (!server.ok()) return server.status();
-    if (!ids.insert(server.value().id.value).second) return bad("an id stands in it twice");
+    if (!ids.insert(server.value().id.value).second) return bad("an id occurs twice");
     if (!addresses.insert(server.value().address).second) {
-      return bad("an address stands in it twice");
+      return bad("an address occurs twice");
     }
     configuration.push_back(std::move(server).value());
   }

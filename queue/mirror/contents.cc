@@ -387,8 +387,8 @@ runtime::Status Contents::failure() const {
 
 void Contents::store_failed(const runtime::Status& why) noexcept {
   runtime::log(runtime::LogLevel::kError, "storage",
-               "the mirror of queue '{}' in vhost '{}' is kept no more: {}", owner_->queue().name,
-               owner_->queue().vhost, why.text());
+               "the mirror of queue '{}' in vhost '{}' can no longer be stored: {}",
+               owner_->queue().name, owner_->queue().vhost, why.text());
   owner_->contents_kept();
 }
 

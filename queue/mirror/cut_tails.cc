@@ -134,8 +134,9 @@ void CutTails::Folder::make_room(runtime::Disk& disk, std::uint64_t octets) {
     kept_.pop_front();
     octets_ -= oldest.octets;
     const Status status = disk.remove(oldest.path);
-    log(LogLevel::kWarning, "mirror", "{}: more than {} octets of cut messages are not kept{}",
-        oldest.path, limit_, status.ok() ? "" : "; it could not be removed: " + status.text());
+    log(LogLevel::kWarning, "mirror",
+        "{}: more than {} bytes of uncommitted messages are not kept{}", oldest.path, limit_,
+        status.ok() ? "" : "; it could not be removed: " + status.text());
   }
 }
 
@@ -173,11 +174,10 @@ void CutTails::keep(const cluster::metadata::QueueRecord& record,
       [this, path, total, what](const Status& added) {
         octets_ = *total;
         if (!added.ok()) {
-          return log(LogLevel::kError, "mirror", "{} cut messages are not kept: {}", what,
-                     added.text());
+          return log(LogLevel::kError, "mirror", "{} uncommitted messages could not be saved: {}",
+                     what, added.text());
         }
-        log(LogLevel::kWarning, "mirror",
-            "{} messages that are not of its history are kept aside in {}", what, path);
+        log(LogLevel::kWarning, "mirror", "{} uncommitted messages were saved in {}", what, path);
       });
 }
 

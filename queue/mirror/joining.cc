@@ -89,7 +89,8 @@ void Joining::go_on(Contents& contents) {
   if (before != nullptr && copy_.is_superseded(before->joined)) copy_.release_retained();
   if (copy_.services.stores != nullptr && copy_.services.stores->quarantines()) return;
   runtime::log(runtime::LogLevel::kInfo, "mirror",
-               "the mirror of queue '{}' in vhost '{}' has everything: {} messages; {} were local, "
+               "the mirror of queue '{}' in vhost '{}' is synchronised and has everything: {} "
+               "messages; {} were local, "
                "{} were transferred ({} bytes)",
                copy_.record->name, copy_.record->vhost, contents.size(), at_.kept_messages,
                at_.sent_messages, at_.sent_octets);
@@ -233,8 +234,8 @@ bool Joining::take_former(const Older& letter, Contents& contents) {
   if (copy_.former == nullptr) return true;
   if (!copy_.former->agrees(letter.kept, letter.digest)) {
     runtime::log(runtime::LogLevel::kWarning, "mirror",
-                 "queue '{}' in vhost '{}': of messages {} to {} this mirror had others than the "
-                 "master, and gets them anew",
+                 "queue '{}' in vhost '{}': messages {} to {} of this mirror differ from the "
+                 "master's and are transferred again",
                  copy_.record->name, copy_.record->vhost, at_.above + 1, letter.up_to);
     copy_.former->doubt_up_to(letter.up_to);
     doubts_ = true;

@@ -130,7 +130,7 @@ Fault take_missing(const mirror::wire::Missing& header, Octets octets, Missing& 
   letter.from = header.from_number();
   letter.only_whether = header.only_whether();
   if (const Fault fault = take(header.claimed(), letter.claimed)) return fault;
-  return octets.empty() ? nullptr : "octets behind a question";
+  return octets.empty() ? nullptr : "extra bytes after a request";
 }
 
 void put_older(const Older& letter, mirror::wire::Older& header, runtime::OutChain& octets) {
@@ -181,10 +181,10 @@ Fault take_messages(const mirror::wire::Older& header, Octets body, Older& lette
     if (flags > 1) return "an unknown flag of a message";
     if (flags == 1) one.expires_at_ms = heads.get_varint();
     one.message = take_message(heads, octets);
-    if (!one.message) return "a message that is cut off or breaks a rule";
+    if (!one.message) return "a message that is truncated or invalid";
   }
   if (!heads.at_end()) return "more heads than messages";
-  return octets.at_end() ? nullptr : "more octets than its messages have";
+  return octets.at_end() ? nullptr : "more bytes than its messages have";
 }
 
 Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) {
@@ -204,13 +204,13 @@ Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) 
   ByteReader producers(runtime::as_bytes(header.producers()));
   while (!producers.at_end()) {
     Older::Known& one = letter.producers.emplace_back();
-    if (!take_producer(producers, one.producer)) return "a producer that is none";
+    if (!take_producer(producers, one.producer)) return "an invalid producer";
     one.applied = producers.get_varint();
     if (!producers.ok()) return "a producer that is cut off";
   }
   ByteReader outboxes(runtime::as_bytes(header.outboxes()));
   while (!outboxes.at_end()) {
-    if (!take_outbox(outboxes, letter.outbox.emplace_back())) return "dead letters that are none";
+    if (!take_outbox(outboxes, letter.outbox.emplace_back())) return "invalid dead letters";
   }
   return take_messages(header, body, letter);
 }

@@ -235,14 +235,15 @@ std::unique_ptr<QueueProcess> MirroredQueue::release(const QueueRecord& without_
   }
   if (!copy_.takes_part()) {
     // What a restart has found is the queue, though no view has said so yet.
-    RT_CHECK(master_ != nullptr, "a queue's home has no copy of it");
+    RT_CHECK(master_ != nullptr, "a queue's home has no replica of it");
     for (LetterPtr& letter : replica_.take_early()) {
       master_->process().receive(std::move(letter));
     }
     return master_->release();
   }
   do {
-    RT_CHECK(master_ != nullptr || copy_.member->is_master(), "a queue's home has no copy of it");
+    RT_CHECK(master_ != nullptr || copy_.member->is_master(),
+             "a queue's home has no replica of it");
     if (master_ != nullptr) master_->drop_minimum();
     turn_end();
   } while (master_ == nullptr || !master_->is_alone());

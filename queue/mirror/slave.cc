@@ -32,8 +32,8 @@ void Slave::apply(const gm::Entry& entry) {
   copy_.master_clock.observe(entry.at.epoch, entry.origin_clock_ms, arrived_ms);
   if (read_changes(entry, *this)) return copy_.applied.await(contents_->take_published());
   runtime::log(runtime::LogLevel::kError, "mirror",
-               "queue '{}' in vhost '{}': entry {} of the ring breaks a rule of its format; this "
-               "mirror joins anew",
+               "queue '{}' in vhost '{}': entry {} of the replication log is invalid; this mirror "
+               "is resynchronising",
                copy_.record->name, copy_.record->vhost, entry.at.number);
   copy_.join_anew(Copy::State::kBroken);
 }

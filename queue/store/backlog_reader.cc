@@ -115,7 +115,7 @@ void BacklogReader::read_done(std::size_t lane, std::uint64_t number, const Stat
       });
     } else if (!result.ok()) {
       runtime::log(runtime::LogLevel::kError, "storage",
-                   "a mirror cannot be given what cannot be read: {}", result.text());
+                   "cannot read messages to synchronise a mirror: {}", result.text());
       failed_ = true;
       if (store_.shared_.journal().uses_checkpoints()) store_.damaged(result);
     }

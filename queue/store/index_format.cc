@@ -212,13 +212,13 @@ Result<IndexScan> scan_index(std::span<const std::uint8_t> content, const std::s
     const auto payload = commit_at(content, at, salt_sum, false);
     if (!payload) {
       if (later_commit(content, at + 1, salt_sum)) {
-        return damaged(name, at, "no whole commit where one must be");
+        return damaged(name, at, "a commit is incomplete or invalid");
       }
       scan.torn = content.size() - at;
       break;
     }
     if (!read_commit(*payload, scan.state)) {
-      return damaged(name, at, "a commit that breaks the grammar");
+      return damaged(name, at, "a malformed commit");
     }
     at += kCommitHeaderSize + payload->size();
   }

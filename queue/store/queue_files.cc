@@ -210,7 +210,7 @@ void QueueFiles::start_write(std::uint64_t number, std::uint64_t offset,
 // Nothing is lost by waiting.
 void QueueFiles::retry(std::function<void()> start, const Status& why) {
   if (!std::exchange(full_, true)) {
-    runtime::log(runtime::LogLevel::kError, "storage", "trying again until there is room: {}",
+    runtime::log(runtime::LogLevel::kError, "storage", "trying again until there is disk space: {}",
                  why.text());
   }
   if (why.code() == Code::kUnavailable) close_synced();  // others may wait for these descriptors

@@ -76,7 +76,7 @@ void QueueStore::keep_own_journal() {
       former_left();
     } else {
       log(LogLevel::kError, "storage",
-          "the journals of former starts are kept, since this failed: {}", status.text());
+          "the journals of earlier runs are kept because of an error: {}", status.text());
     }
   });
 }

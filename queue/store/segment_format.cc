@@ -166,7 +166,7 @@ Result<SegmentWalk::Facts> SegmentWalk::facts() const {
   std::optional<ContentFacts> content;
   if (read_head(in, head)) content = get_content_facts(in);
   if (!content || !in.at_end()) {
-    return damaged(name_, offset(), "a record whose content is none");
+    return damaged(name_, offset(), "a record with invalid content");
   }
   return Facts{head.expires_at_ms, content->body_size, content->persistent};
 }
@@ -180,7 +180,7 @@ Result<StoredMessage> SegmentWalk::message() const {
   StoredMessage message;
   if (read_head(in, head)) message.message = get_content(in);
   if (!message.message || !in.at_end()) {
-    return damaged(name_, offset(), "a record whose content is none");
+    return damaged(name_, offset(), "a record with invalid content");
   }
   message.position = position_;
   message.expires_at_ms = head.expires_at_ms;

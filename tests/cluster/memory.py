@@ -30,7 +30,7 @@ def restart(cluster, number):
                        lambda: not any(map(os.path.exists, journals)), 60)
     recovery = cluster.log(number)
     if 'publishers are blocked' in recovery:
-        cluster.await_log(number, 'publishers go on')
+        cluster.await_log(number, 'publishers resume')
     return recovery
 
 

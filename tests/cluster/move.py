@@ -149,7 +149,7 @@ def deaths_before_a_move_are_no_cycle(cluster: Moving) -> None:
     expect([death['count'] for death in deaths], [3, 3], 'the deaths')
     cluster.on('second', 'POST', 'arguments', {'set': dead_letters_to('first')})
     expect_move(cluster.move('last', 'first'), 'finished', 5)
-    cluster.await_that('a real cycle is still found', lambda: 'in a circle' in cluster.log(2))
+    cluster.await_that('a real cycle is still found', lambda: 'forms a cycle' in cluster.log(2))
 
 
 def a_redriven_message_has_its_full_delivery_limit(cluster: Moving) -> None:

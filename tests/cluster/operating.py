@@ -291,7 +291,7 @@ def a_node_that_stops_hands_over_first(arguments):
         with contextlib.suppress(*ERRORS):
             silent.close()
         cluster.ctl(2, 'stop')
-        cluster.await_end(2, 'stopping, as an operator wished', 0)
+        cluster.await_end(2, "stopping at an operator's request", 0)
         if cluster.masters(3) != [0, 0, 1]:
             raise Wrong('the last node does not lead')
 
@@ -396,7 +396,7 @@ def a_copy_that_lacks_messages_leads_where_it_may(arguments):
         if drained(cluster, 1, 'q') != list(range(10, 20)):
             raise Wrong('the queue has something else than the mirror had')
         cluster.await_that('what was lost is kept aside',
-                           lambda: 'kept aside' in cluster.log(1))
+                           lambda: 'uncommitted messages were saved' in cluster.log(1))
 
 
 def what_a_former_copy_has_outlives_starts_without_a_master(arguments):

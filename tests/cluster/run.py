@@ -311,7 +311,7 @@ def a_node_that_waits_for_others_can_be_stopped(arguments):
     with Cluster(arguments.broker_binary, SIZE, arguments.slow, arguments.keep) as cluster:
         cluster.start(2)
         cluster.await_that('it waits', lambda: 'waiting for a cluster of the 3 listed nodes: '
-                           '%s, the first of them, begins it' % cluster.name(1) in cluster.log(2))
+                           '%s, the first of them, creates it' % cluster.name(1) in cluster.log(2))
         cluster.stop(2)
         for number in cluster.addresses:
             cluster.start(number)
@@ -467,7 +467,7 @@ def a_start_of_the_app_that_waits_can_be_seen_and_stopped(arguments):
         cluster.kill(3)
         ctl(1, 'start_app', '-t', '1', code=75)
         ctl(1, 'stop')
-        cluster.await_end(1, 'stopping, as an operator wished', 0)
+        cluster.await_end(1, "stopping at an operator's request", 0)
 
 
 def links_over_tls_open_to_the_clusters_own_certificates_alone(arguments):

@@ -228,7 +228,7 @@ def the_wrong_protocol_on_a_port_is_named_in_the_log():
             TlsConn(node.port, context())
         except (ssl.SSLError, OSError):
             pass
-        node.await_log('the beginning of TLS on the port without it')
+        node.await_log('a TLS handshake on a port without TLS')
         tls_connect(node)
         connect(port=node.port)
 

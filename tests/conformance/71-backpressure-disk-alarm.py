@@ -78,7 +78,7 @@ def publishers_wait_and_consumers_go_on_until_the_limit_is_lowered():
         consumer.deliver(1, b'later')
         equal((facts(node)['disk_free_alarm'], facts(node)['disk_free_limit']), (False, 1000000),
               'after')
-        for line in ('free space is low: ', 'publishers are blocked', 'publishers go on'):
+        for line in ('free space is low: ', 'publishers are blocked', 'publishers resume'):
             node.await_log(line)
 
 

@@ -39,13 +39,14 @@ def connections_leave_a_part_for_files():
         limit(kept.node, most)
         http = int(kept.node.management_url().rsplit(':', 1)[1])
         clients = silent(kept.node.port, 300) + silent(http, 300)
-        wait_for('no warning', lambda: 'accepts nobody until there is room' in kept.log())
+        wait_for('no warning', lambda: 'accepts no connections until' in kept.log())
         # Journals, segments and indexes need new ones for that.
         publish(conn, 1, 'work', [b'x' * SIZE] * 300)
         equal(conn.passive(1, 'work'), (300, 0), 'counts')
         assert taken(kept.node) < most, 'no descriptor is left'
         assert 'too many open files' not in ''.join(
-            line for line in kept.log().splitlines() if 'accepts nobody' not in line), kept.log()
+            line for line in kept.log().splitlines()
+            if 'accepts no connections' not in line), kept.log()
         for client in clients:
             client.close()
         equal(kept.connect().passive(1, 'work'), (300, 0), 'counts for who comes then')
@@ -62,7 +63,7 @@ def a_queue_waits_for_a_descriptor_and_goes_on():
         size, count = 30000, 650
         for _ in range(count):
             conn.publish(1, '', 'work', b'x' * size, PERSISTENT)
-        wait_for('nothing waits', lambda: 'trying again until there is room' in kept.log())
+        wait_for('nothing waits', lambda: 'trying again until there is disk space' in kept.log())
         limit(kept.node, 65536)
         confirmed(conn, 1, count)
         equal(conn.passive(1, 'work'), (count + 1, 0), 'counts')

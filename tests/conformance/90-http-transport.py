@@ -308,7 +308,7 @@ def ringtailctl_verifies_the_certificate():
         assert worked and 'guest' in text, text
         for worked, text in (ctl('localhost'), ctl('127.0.0.1', SSL_CERT_FILE=cert)):
             assert not worked and 'certificate is refused' in text, text
-            assert 'SSL_CERT_FILE' in text and 'nobody answers' not in text, text
+            assert 'SSL_CERT_FILE' in text and ': no response.' not in text, text
 
 
 run_cases()

@@ -152,7 +152,7 @@ def the_operator_gets_in_when_clients_have_taken_all_descriptors():
         resource.prlimit(node.pid, resource.RLIMIT_NOFILE, (most, most))
         for _ in range(60):
             dial(port=node.port)
-        wait_for('no warning', lambda: 'accepts nobody until there is room' in node.log())
+        wait_for('no warning', lambda: 'accepts no connections until' in node.log())
         local.ctl('-t', str(DEADLINE), 'list_connections')
 
 
@@ -298,7 +298,7 @@ def a_connection_that_ends_under_a_request_is_an_error_and_no_signal():
         threading.Thread(target=stop_reading, daemon=True).start()
         with open(local.home + '/long.json', 'w', encoding='ascii') as file:
             json.dump({'queues': [], 'more than a socket holds': 'x' * 4000000}, file)
-        assert 'nobody answers' in local.ctl('import_definitions', 'long.json', code=69)
+        assert ': no response.' in local.ctl('import_definitions', 'long.json', code=69)
 
 
 ASK = '''import socket, sys

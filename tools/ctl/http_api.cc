@@ -150,7 +150,7 @@ class HttpApi final : public Api {
   Status nobody_answers(const std::string& last_attempt) {
     choose_again_ = !answered_;  // it may be about to start
     return {Code::kUnavailable,
-            fmt::format("unable to perform an operation on the node at {}: nobody answers.\n\n"
+            fmt::format("unable to perform an operation on the node at {}: no response.\n\n"
                         "Most common reasons for this are:\n\n"
                         " * the node is not running\n"
                         " * it uses a different data directory (set --data-dir)\n"

@@ -28,11 +28,11 @@ Result<Url> parse_url(const std::string& text) {
   Url url;
   url.tls = parts.scheme == "https";
   if (!url.tls && parts.scheme.value_or("http") != "http") {
-    return refused("only http:// and https:// are spoken");
+    return refused("only http:// and https:// are supported");
   }
   if (parts.port.value_or("").find(':') != std::string_view::npos ||
       (!parts.bracketed && parts.host.find(':') != std::string_view::npos)) {
-    return refused("an IPv6 address stands in brackets, [::1]");
+    return refused("an IPv6 address must be in brackets, [::1]");
   }
   const auto port = parts.port_or(url.tls ? kTlsPort : url.port);
   if (!port) return refused("the port has to be a number from 1 to 65535");

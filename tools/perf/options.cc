@@ -348,7 +348,7 @@ Status check(const cxxopts::ParseResult& parsed, Options& options) {
     return bad("--routing-key needs --exchange");
   }
   if (options.command == Command::kLoad) {
-    if (options.producers == 0 && options.consumers == 0) return bad("nobody to work");
+    if (options.producers == 0 && options.consumers == 0) return bad("no clients to run");
     if (options.count != 0 && parsed.count("duration") == 0) options.duration_s = 0;
     const bool endless = options.count == 0 && options.duration_s == 0;
     if (endless && options.producers > 0) options.duration_s = 10;

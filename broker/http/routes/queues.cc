@@ -523,10 +523,10 @@ Response transfer_queue(Call& call, const QueueRecord& queue, const std::string&
       call.propose(cluster::metadata::TransferQueue{queue.vhost, queue.name, queue.qid, to->id});
   switch (result.outcome) {
     case Outcome::kNoNode:
-      return bad_request("node " + name + " has no synchronised copy of the queue");
+      return bad_request("node " + name + " has no synchronised replica of the queue");
     case Outcome::kNotReady:
       return failure(503, "service_unavailable",
-                     "nobody leads the queue for certain at present; try again");
+                     "the queue has no confirmed master yet; try again");
     default:
       return result.queue == nullptr ? not_found() : no_content();
   }

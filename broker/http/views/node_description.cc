@@ -25,7 +25,7 @@ constexpr std::array<KnownType, 10> kKnownTypes = {{
     {"x-delayed-message", "Hands messages on when their delay is over"},
     {"x-local-random", "Sends each message to one bound queue on the publisher's node"},
     {"x-modulus-hash", "Spreads messages by a hash"},
-    {"x-random", "Sends each message to one bound queue by chance"},
+    {"x-random", "Sends each message to one bound queue at random"},
     {"x-recent-history", "A fanout that gives new queues the last messages"},
 }};
 

@@ -198,7 +198,7 @@ bool Connection::take_protocol_header(std::span<const std::uint8_t>& input) {
     // 4.2.2: anything else is answered with the header we speak, and the end.
     log(LogLevel::kError, "connection", "{}: no AMQP 0-9-1 protocol header{}", peer_name(),
         input.front() == kTlsHandshakeRecord && socket_.stream().tls() == nullptr
-            ? ", but the beginning of TLS on the port without it"
+            ? ", but a TLS handshake on a port without TLS"
             : "");
     out().append_copy(kProtocolHeader, sizeof kProtocolHeader);
     write_output();
@@ -338,7 +338,7 @@ void Connection::frame_fault() {
       break;
     case amqp::FrameFault::kBadEnd:
       fail({amqp::ReplyCode::kFrameError,
-            fmt::format("frame ends with octet {} instead of 206", reader_.fault_value())});
+            fmt::format("frame ends with byte {} instead of 206", reader_.fault_value())});
       break;
   }
   // Where the next frame begins is not known any more: what follows is not looked at, not even for

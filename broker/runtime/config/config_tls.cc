@@ -41,7 +41,7 @@ std::string apply_version(ConfigDraft& draft, std::string_view value) {
   auto& versions = draft.tls->versions;
   if (value == "tlsv1.1" || value == "tlsv1" || value == "sslv3") {
     draft.config.warnings.push_back(draft.tls->keys + ".versions: " + std::string(value) +
-                                    " is not spoken (tlsv1.2 and tlsv1.3 are)");
+                                    " is not supported (tlsv1.2 and tlsv1.3 are)");
   } else if (value != "tlsv1.2" && value != "tlsv1.3") {
     return "is not a TLS version (tlsv1.2, tlsv1.3)";
   }

@@ -254,7 +254,7 @@ Status open_log(const LogConfig& config, LogLevel level) { return the_log().open
 
 Status reopen_log() {
   RT_TRY(the_log().reopen());
-  log(LogLevel::kInfo, "log", "opened anew");
+  log(LogLevel::kInfo, "log", "log file reopened");
   return {};
 }
 

@@ -33,7 +33,7 @@ std::size_t size_inside(std::string_view packed) {
 std::string gzip(std::string_view text) {
   const std::unique_ptr<libdeflate_compressor, decltype(&libdeflate_free_compressor)> compressor(
       libdeflate_alloc_compressor(kLevel), &libdeflate_free_compressor);
-  RT_CHECK(compressor != nullptr, "no memory to pack a text");
+  RT_CHECK(compressor != nullptr, "out of memory for gzip compression");
   std::string packed(libdeflate_gzip_compress_bound(compressor.get(), text.size()), '\0');
   packed.resize(libdeflate_gzip_compress(compressor.get(), text.data(), text.size(), packed.data(),
                                          packed.size()));
@@ -42,17 +42,17 @@ std::string gzip(std::string_view text) {
 
 runtime::Result<std::string> gunzip(std::string_view packed, std::size_t size_max) {
   if (packed.size() < kSmallest || size_inside(packed) > size_max) {
-    return Status(Code::kCorrupt, "a packed text that is too short or too long");
+    return Status(Code::kCorrupt, "invalid gzip data: too short or too long");
   }
   const std::unique_ptr<libdeflate_decompressor, decltype(&libdeflate_free_decompressor)>
       decompressor(libdeflate_alloc_decompressor(), &libdeflate_free_decompressor);
-  RT_CHECK(decompressor != nullptr, "no memory to unpack a text");
+  RT_CHECK(decompressor != nullptr, "out of memory for gzip decompression");
   std::string text(size_inside(packed), '\0');
   std::size_t size = 0;
   const auto result = libdeflate_gzip_decompress(decompressor.get(), packed.data(), packed.size(),
                                                  text.data(), text.size(), &size);
   if (result != LIBDEFLATE_SUCCESS || size != text.size()) {
-    return Status(Code::kCorrupt, "a packed text that is damaged");
+    return Status(Code::kCorrupt, "invalid gzip data");
   }
   return text;
 }

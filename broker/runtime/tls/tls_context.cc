@@ -84,7 +84,7 @@ Status use_versions(SSL_CTX* context, const TlsConfig& config) {
     if (!has("tlsv1.2")) lowest = TLS1_3_VERSION;
     if (!has("tlsv1.3")) highest = TLS1_2_VERSION;
   }
-  if (lowest > highest) return wrong(config.keys + ".versions", "none is left to speak");
+  if (lowest > highest) return wrong(config.keys + ".versions", "no TLS version remains enabled");
   SSL_CTX_set_min_proto_version(context, lowest);
   SSL_CTX_set_max_proto_version(context, highest);
   return {};

@@ -94,7 +94,8 @@ class UvListener final : public Listener {
       const std::uint64_t now = uv_now(poll.loop);
       if (now >= quiet_until) {
         log(LogLevel::kWarning, "listener",
-            "{} accepts nobody until there is room: {} (connections may take {} descriptors)",
+            "{} accepts no connections until resources are free: {} (connections may take {} "
+            "descriptors)",
             address.name(), uv_strerror(-error), descriptors_for_clients());
         quiet_until = now + kQuietMs;
       }

@@ -31,7 +31,8 @@ void tell_service(std::string_view state) {
                   reinterpret_cast<const sockaddr*>(&address), length) >= 0;
     if (descriptor >= 0) close(descriptor);
   }
-  if (!sent) log(LogLevel::kWarning, "node", "cannot tell {} at {}", state, path);
+  if (!sent)
+    log(LogLevel::kWarning, "node", "cannot send {} to the service manager at {}", state, path);
 }
 
 }  // namespace

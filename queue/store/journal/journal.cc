@@ -332,7 +332,7 @@ bool Journal::waits_for_room(const Status& status) {
   const bool write_failed = write_.transferred < write_.content.size();
   if (status.code() != Code::kNoSpace || !write_failed || closed_) return false;
   if (!full_) {
-    log(LogLevel::kError, "journal", "{}: a write waits until there is room: {}", directory_,
+    log(LogLevel::kError, "journal", "{}: a write waits until there is disk space: {}", directory_,
         status.text());
   }
   full_ = true;
@@ -342,7 +342,7 @@ bool Journal::waits_for_room(const Status& status) {
 }
 
 void Journal::batch_kept() {
-  if (full_) log(LogLevel::kInfo, "journal", "{}: there is room again", directory_);
+  if (full_) log(LogLevel::kInfo, "journal", "{}: disk space is available again", directory_);
   full_ = false;
   Batch& batch = finished_.front();
   kept_ = batch.end;

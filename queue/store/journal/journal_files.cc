@@ -197,7 +197,7 @@ void JournalFiles::step_done(const Status& status) {
   ++ready_;
   step_ = Step::kName;
   named_ = false;
-  if (full_) log(LogLevel::kInfo, "journal", "{}: there is room again", directory_);
+  if (full_) log(LogLevel::kInfo, "journal", "{}: disk space is available again", directory_);
   full_ = false;
   prepare();
   callbacks_.ready();
@@ -211,7 +211,7 @@ void JournalFiles::step_failed(const Status& status) {
   const bool waits = not_opened || (status.code() == Code::kNoSpace && !synced);
   if (waits && patient_) {
     if (!full_) {
-      log(LogLevel::kError, "journal", "{}: no next file, trying again until there is: {}",
+      log(LogLevel::kError, "journal", "{}: cannot create the next journal file; retrying: {}",
           directory_, status.text());
     }
     full_ = true;
@@ -319,7 +319,7 @@ void JournalFiles::remove_spares() {
                   wanted = marks()](auto& names) { return names.remove(spare, wanted); },
                  [](const Status& removed) {
                    if (removed.ok()) return;
-                   log(LogLevel::kWarning, "journal", "a file stays that nobody needs: {}",
+                   log(LogLevel::kWarning, "journal", "cannot delete an unused journal file: {}",
                        removed.text());
                  });
     spares_.pop_front();

@@ -559,7 +559,7 @@ Status JournalReader::State::check_header_of(std::span<const std::uint8_t> conte
 void JournalReader::State::torn_before(const JournalScan& scan) {
   const std::string before_it = std::exchange(torn, {});
   if (before_it.empty() || scan.batches == 0) return;
-  damaged({0, before_it + ": its end is damaged, since " + path() + " goes on behind it", Qid{}});
+  damaged({0, before_it + ": its end is damaged, since " + path() + " continues after it", Qid{}});
 }
 
 void JournalReader::State::without_header(const Status& why, bool was_in_use) {
@@ -568,7 +568,7 @@ void JournalReader::State::without_header(const Status& why, bool was_in_use) {
     damaged({0, why.text(), Qid{}});
   } else {
     found.report.push_back(
-        fmt::format("{}; it is left out, as one that was not ready for use", why.text()));
+        fmt::format("{}; the file is ignored because it was not ready for use", why.text()));
   }
 }
 

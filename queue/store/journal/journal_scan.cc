@@ -174,7 +174,7 @@ void Scanner::visit_batch(const BatchHeader& header) {
     }
   }
   if (batch_.end != header.end) {
-    damage(batch_.end, "no whole record where one must be; the rest of the batch is lost", Qid{});
+    damage(batch_.end, "a record is incomplete or invalid; the rest of the batch is lost", Qid{});
   } else if (batch_.records.size() != header.records) {
     damage(batch_.end,
            fmt::format("the batch holds {} records, and not {}", batch_.records.size(),
@@ -223,7 +223,7 @@ Result<JournalScan> Scanner::run() {
         scan_.torn = traces(scan_.end);
         return std::move(scan_);
       }
-      damage(scan_.end, fmt::format("no whole batch where one must be; the next is at {}", *later),
+      damage(scan_.end, fmt::format("a batch is incomplete or invalid; the next is at {}", *later),
              Qid{});
       scan_.end = *later;
       last = number_at<std::uint64_t>(content_, static_cast<std::size_t>(*later) + 8) - 1;

@@ -233,7 +233,7 @@ TEST_CASE("check_data: damage is told with file and offset") {
     directory.save_index();
     const Ran ran = check(directory);
     CHECK(ran.code == 1);
-    CHECK(has(ran.out, fmt::format("damage: {}: 2 messages are alive with 12 octets, 1 of them "
+    CHECK(has(ran.out, fmt::format("damage: {}: 2 messages are live with 12 bytes, 1 of them "
                                    "expire; {} says 3, 12 and 1\n",
                                    directory.segment(), directory.index())));
   }
@@ -275,7 +275,7 @@ TEST_CASE("check_data: what is left over is no damage") {
   const Ran ran = check(directory);
   CHECK(ran.code == 0);
   CHECK(has(ran.out, "note: " + directory.segment() + ".other: the index does not name it"));
-  CHECK(has(ran.out, "ABC.gone-1-0-1: of a queue or a copy that is no more"));
+  CHECK(has(ran.out, "ABC.gone-1-0-1: belongs to a deleted queue or replica"));
   CHECK(has(ran.out, "queues/ABC: there is no durable queue of this name"));
 }
 

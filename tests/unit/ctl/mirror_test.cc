@@ -43,12 +43,13 @@ TEST_CASE("a queue is handed over") {
   CHECK(done.out == "Handing queue 'q' in vhost 'v' over to node b@h ...\n");
   CHECK(api.changes ==
         std::vector<std::string>{R"(POST queues/v/q/actions {"action":"transfer","node":"b@h"})"});
-  api.answer("POST queues/v/q/actions",
-             R"({"error":"bad_request","reason":"node c@h has no synchronised copy of the queue"})",
-             400);
+  api.answer(
+      "POST queues/v/q/actions",
+      R"({"error":"bad_request","reason":"node c@h has no synchronised replica of the queue"})",
+      400);
   const Ran refused = run(api, {"transfer_queue", "-p", "v", "q", "c@h"});
   CHECK(refused.code == kExitUnavailable);
-  CHECK(refused.err == "Error:\nnode c@h has no synchronised copy of the queue\n");
+  CHECK(refused.err == "Error:\nnode c@h has no synchronised replica of the queue\n");
   const Ran plain = run(api, {"-q", "transfer_queue", "-p", "v", "p", "b@h"});
   CHECK(plain.code == kExitUnavailable);
   CHECK(plain.err == "Error:\nnot_mirrored: queue 'p' in vhost 'v' is not mirrored\n");
@@ -155,7 +156,9 @@ TEST_CASE("a node is taken out of service, and back") {
   api.answer("POST app/drain", R"({"node":"a@h","drained":true,"queues_led":2})");
   const Ran left = run(api, {"-q", "drain"});
   CHECK(left.code == kExitOk);
-  CHECK(left.out == "The node still leads 2 mirrored queues: no other open node has all of them\n");
+  CHECK(left.out ==
+        "The node still leads 2 mirrored queues: no other node in service has a synchronised "
+        "mirror\n");
   api.answer("POST app/drain", R"({"error":"service_unavailable","reason":"no majority"})", 503);
   CHECK(run(api, {"drain"}).code == kExitUnavailable);
 }

@@ -42,12 +42,12 @@ TEST_CASE("URLs") {
   const Url tls = parse_url("https://a:b@h").value();
   CHECK((tls.tls && tls.host == "h" && tls.port == 15671));
   CHECK(parse_url("https://h:5").value().port == 5);
-  CHECK(refusal("ftp://h") == "the URL 'ftp://h': only http:// and https:// are spoken");
+  CHECK(refusal("ftp://h") == "the URL 'ftp://h': only http:// and https:// are supported");
   CHECK(refusal("http://h:0") ==
         "the URL 'http://h:0': the port has to be a number from 1 to 65535");
   CHECK(refusal("h:x") != "accepted");
   CHECK(refusal("h:70000") != "accepted");
-  CHECK(refusal("::1") == "the URL '::1': an IPv6 address stands in brackets, [::1]");
+  CHECK(refusal("::1") == "the URL '::1': an IPv6 address must be in brackets, [::1]");
   CHECK(refusal("http://") == "the URL 'http://': the host is missing");
 }
 

@@ -122,7 +122,7 @@ TEST_CASE("how messages spread over queues") {
 TEST_CASE("mistakes are named") {
   CHECK(refused({"--size", "15"}, "--size"));
   CHECK(refused({"--queues", "0"}, "--queues"));
-  CHECK(refused({"--producers", "0", "--consumers", "0"}, "nobody"));
+  CHECK(refused({"--producers", "0", "--consumers", "0"}, "no clients"));
   CHECK(refused({"--ack-batch", "0"}, "--ack-batch"));
   CHECK(refused({"queues", "--pipeline", "0"}, "--pipeline"));
   CHECK(refused({"--routing-key", "k"}, "--exchange"));

@@ -707,7 +707,7 @@ TEST_CASE("sizes are looked at before anything is allocated") {
   const std::string many = "\x08\x01\x10\x01\x18\xFF\xFF\xFF\xFF\x0F";  // qid 1, first 1, count
   const auto result = from_wire(kPublish, many, "");
   REQUIRE(!result.ok());
-  CHECK(result.status().text() == "a letter of a queue: more messages than heads");
+  CHECK(result.status().text() == "an inter-node queue message: more messages than heads");
 }
 
 TEST_CASE("a route that is none is refused") {

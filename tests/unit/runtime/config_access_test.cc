@@ -185,7 +185,7 @@ TEST_CASE("what TLS needs is named") {
   const Config old =
       file_config(base + "ssl_options.versions.1 = tlsv1.2\nssl_options.versions.2 = tlsv1.1\n");
   REQUIRE(old.warnings.size() == 1);
-  CHECK(old.warnings[0].find("tlsv1.1 is not spoken") != std::string::npos);
+  CHECK(old.warnings[0].find("tlsv1.1 is not supported") != std::string::npos);
   // Without a listener it is not missed.
   CHECK(file_config("ssl_options.verify = verify_peer").tls.verify_peer);
   const auto line = parse({"--amqps-port", "5671"});

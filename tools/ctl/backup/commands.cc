@@ -273,7 +273,7 @@ std::span<const Command> backup_commands() {
               "skip-unavailable patience", backup::take_backup,
               "Changes nothing in the cluster. \"-\" is standard output. The command waits up to\n"
               "--patience seconds (60) for a node or queue that is unavailable. Then it fails, or\n"
-              "with --skip-unavailable goes on without that queue.",
+              "with --skip-unavailable continues without that queue.",
               "cluster.backup"},
       Command{kGroup, "verify_backup", "<file | \"-\"> [--list]",
               "Checks that a backup is complete and undamaged", 1, 1, "list", backup::verify_backup,

@@ -83,7 +83,7 @@ class Check final : public Findings {
     for (const auto& [qid, queue] : journals.queues) damaged |= !queue.damage.empty();
     for (const std::string& line : journals.report) {
       const bool harmless = line.find(": the last write was cut off: ") != std::string::npos ||
-                            line.ends_with("as one that was not ready for use");
+                            line.ends_with("because it was not ready for use");
       damaged && !harmless ? damage(line) : note(line);
     }
   }
@@ -91,7 +91,7 @@ class Check final : public Findings {
   void check_directory(const std::string& name) {
     const std::string path = data_.queue_path(name);
     if (name.find(kGone) != std::string::npos) {
-      return note(path + ": of a queue or a copy that is no more; the next start removes it");
+      return note(path + ": belongs to a deleted queue or replica; the next start removes it");
     }
     if (name.find(queue::store::kRetainedInfix) != std::string::npos) {
       return note(path + ": a former replica, kept until its replacement is in sync");
@@ -110,10 +110,9 @@ class Check final : public Findings {
     }
     if (known != data_.queues().end()) {
       if (identified != Qid{} && identified != known->second.qid) {
-        return note(
-            fmt::format("{}: of a queue with the number {} that is no more; the one of "
-                        "this name has {}",
-                        path, identified.value, known->second.qid.value));
+        return note(fmt::format(
+            "{}: belongs to the deleted queue number {}; the queue of this name has number {}",
+            path, identified.value, known->second.qid.value));
       }
       return check_queue(name, known->second.qid);
     }

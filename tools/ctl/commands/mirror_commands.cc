@@ -197,7 +197,7 @@ int await_safe(Context& context, const Danger& kind) {
   std::string text = kind.late;
   for (const Json& queue : field(last, "queues"))
     text += "\n" + cell_text(field(queue, "readable_name"));
-  if (&kind == &kMirrored) text += "\nWith ha-sync-mode manual, copies wait for sync_queue.";
+  if (&kind == &kMirrored) text += "\nWith ha-sync-mode manual, new replicas wait for sync_queue.";
   return context.fail(kExitTimeout, text);
 }
 
@@ -216,7 +216,8 @@ int drain(Context& context) {
   const std::string led = cell_text(field(answer, "queues_led"));
   if (led == "0") return context.done();
   return context.done(fmt::format(
-      "The node still leads {} mirrored queues: no other open node has all of them", led));
+      "The node still leads {} mirrored queues: no other node in service has a synchronised mirror",
+      led));
 }
 
 int revive(Context& context) {

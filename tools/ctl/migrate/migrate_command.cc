@@ -126,7 +126,7 @@ void resume_or_reset(SavedState& state, const Snapshot& snapshot, Plan& plan) {
       if (selected.contains(entry.first)) return false;
       if (!state.active) return true;
       plan.add(Finding::Kind::kNote,
-               "These are not selected, but the interrupted run was moving them. They go on moving "
+               "These are not selected, but the interrupted run was moving them. They keep moving "
                "unless you run migrate --cancel first",
                "queue " + describe(entry.first));
       return false;
@@ -248,7 +248,7 @@ permissions in its virtual hosts. Nothing in the destination is overwritten. Run
 --definitions-only         move no messages
 --follow                   keep moving new messages and definitions until Ctrl-C
 --compete                  also move queues that still have consumers at the source
---accept-differences       go on despite conflicts and refused definitions
+--accept-differences       continue despite conflicts and refused definitions
 --vhost, --vhost-pattern   migrate only these virtual hosts
 --queue-pattern <regex>    move only these queues' messages
 --node-map <old=new>,...   node names for policies and arguments (default: by host, then in order)

@@ -227,7 +227,7 @@ void QueueContents::walk(const SegmentState& state, const SegmentHeader& header,
     }
     const std::uint64_t number = number_of(walk.position());
     if (number <= last) {
-      findings_.damage(fmt::format("{}: at offset {}: number {} stands behind {}", path,
+      findings_.damage(fmt::format("{}: at offset {}: number {} comes after {}", path,
                                    walk.offset(), number, last));
     }
     first = std::min(first, number);
@@ -263,7 +263,7 @@ void QueueContents::compare(const SegmentState& state, const Counts& counts, std
   const Counts said{state.live, state.live_bytes, state.expiring};
   if (counts != said) {
     findings_.damage(fmt::format(
-        "{}: {} messages are alive with {} octets, {} of them expire; {} says {}, {} and {}", path,
+        "{}: {} messages are live with {} bytes, {} of them expire; {} says {}, {} and {}", path,
         counts.live, counts.live_bytes, counts.expiring, index_path_, said.live, said.live_bytes,
         said.expiring));
   }
