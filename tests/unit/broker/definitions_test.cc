@@ -115,6 +115,17 @@ OrderedJson exported_all(const Store& store) {
   return OrderedJson::parse(export_definitions(read_all(store, ""), kNames));
 }
 
+// RabbitMQ 3.10 exports none of these, and a vhost only by its name.
+Json without_members_of_4(Json definitions) {
+  for (const char* name : {"rabbitmq_definition_format", "original_cluster_name", "explanation"}) {
+    CHECK(definitions.erase(name) == 1);
+  }
+  for (Json& vhost : definitions["vhosts"]) {
+    for (const char* name : {"description", "tags", "metadata"}) CHECK(vhost.erase(name) == 1);
+  }
+  return definitions;
+}
+
 OrderedJson exported_vhost(const Store& store, const std::string& vhost) {
   return OrderedJson::parse(export_definitions_of_vhost(read_all(store, vhost), kNames));
 }
@@ -147,7 +158,7 @@ TEST_CASE("a real export of RabbitMQ 3.10.8 loads whole and comes out as it was"
   CHECK(store.queue("shop front", "pay.quorum")->options.type == QueueType::kQuorum);
 
   Json exported = Json(exported_all(store));
-  CHECK(json_text(sorted(exported)) == json_text(sorted(Json::parse(text))));
+  CHECK(json_text(sorted(without_members_of_4(exported))) == json_text(sorted(Json::parse(text))));
   // And that again: nothing is replaced by anything else.
   CHECK(apply_all(store, import_text(exported.dump())) == "");
   CHECK(Json(exported_all(store)) == exported);
@@ -175,7 +186,9 @@ TEST_CASE("members are written in RabbitMQ's order") {
   apply_all(store, import_text(file_text("definitions-3.10.json")));
   const std::string text = json_text(exported_all(store));
   CHECK(text.starts_with(R"({"rabbit_version":"3.10.8","rabbitmq_version":"3.10.8",)"
-                         R"("product_name":"RabbitMQ","product_version":"3.10.8","users":[)"));
+                         R"("product_name":"RabbitMQ","product_version":"3.10.8",)"
+                         R"("rabbitmq_definition_format":"cluster",)"));
+  CHECK(text.find(R"('","users":[)") != std::string::npos);
   CHECK(text.find(R"({"name":"log","vhost":"audit","type":"fanout","durable":true,)"
                   R"("auto_delete":false,"internal":false,"arguments":{}})") != std::string::npos);
   CHECK(text.find(R"("name":"cert-only","password_hash":"",)") != std::string::npos);
@@ -188,7 +201,9 @@ TEST_CASE("the export of one vhost goes into another") {
   CHECK(exported["queues"].size() == 12);
   CHECK(!exported["queues"][0].contains("vhost"));
   CHECK(!exported.contains("users"));
-  CHECK(json_text(exported).starts_with(R"({"rabbit_version":"3.10.8","parameters":[)"));
+  CHECK(json_text(exported).starts_with(R"({"rabbit_version":"3.10.8",)"));
+  CHECK(exported["rabbitmq_definition_format"] == "single_virtual_host");
+  CHECK(exported["original_vhost_name"] == "shop front");
 
   CHECK(error_of(json_text(exported)) ==
         "the definitions are those of a single vhost and do not say of which: they have to be "

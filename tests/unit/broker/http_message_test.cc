@@ -134,12 +134,13 @@ TEST_CASE("a binding's properties key") {
   binding.routing_key = "a b/~%";
   CHECK(http::properties_key(binding) == "a+b%2F%7E%25");
   binding.arguments = "x";
-  const std::string with = http::properties_key(binding);
+  const std::string with = http::long_properties_key(binding);
   CHECK(with.starts_with("a+b%2F%7E%25~"));
   CHECK(with.size() == std::string("a+b%2F%7E%25~").size() + 20);
   // It is stored by tools: it must never change.
   binding.routing_key.clear();
-  CHECK(http::properties_key(binding) == "~LXEWQrcmsEQBYnyp-6wy");
+  CHECK(http::properties_key(binding).size() == 7);  // RabbitMQ's hash
+  CHECK(http::long_properties_key(binding) == "~LXEWQrcmsEQBYnyp-6wy");
 }
 
 TEST_CASE("what stands for a process id names shard and number") {

@@ -59,11 +59,15 @@ TEST_CASE("settings of back ends that contradict each other or weaken a check ar
         "auth_ldap.resource_access_query = {constant, false}",
         "auth_ldap.queries.vhost_acess = {constant, false}",
         "auth_oauth2.jwks_uri = http://127.0.0.1.example/", "auth_oauth2.algorithms.1 = none",
-        "auth_oauth2.default_oauth_provider = absent", "auth_http.user_path = localhost/auth",
-        "management.oauth_enabled = true"}) {
+        "auth_oauth2.default_oauth_provider = absent", "auth_http.user_path = localhost/auth"}) {
     CHECK_MESSAGE(refusal_of(both + line).find(line.substr(0, line.find(' '))) != std::string::npos,
                   line);
   }
+  const Config without_client = config_of(both + "management.oauth_enabled = true");
+  CHECK(!without_client.auth.browser.enabled);
+  CHECK(std::ranges::any_of(without_client.warnings, [](const std::string& warning) {
+    return warning.starts_with("management.oauth_enabled has no effect");
+  }));
   CHECK(config_of(both + "auth_ldap.timeout = infinity").auth.ldap.timeout_ms == 60'000);
   CHECK(refusal_of("auth_ldap.other_bind.password: Hidden").find("Hidden") == std::string::npos);
   CHECK(config_of("auth_backends.1 = http\nauth_http.user_path = https://a").warnings.size() == 3);
