@@ -477,7 +477,7 @@ TEST_CASE("records that are whole and say nothing are damage wherever they stand
     std::uint64_t qid;
   };
   const Change changes[] = {
-      {last.records[0], 4, 9, 5},                                   // a type that is unknown
+      {last.records[0], 4, 10, 5},                                  // a type that is unknown
       {last.records[0], 4, 3, 5},                                   // a mark without a lane
       {last.records[1], kRecordHeaderSize + 1, 255, 1},             // a number that does not end
       {file.batches[1].records[1], kRecordHeaderSize, 64, 4},       // a head with an unknown bit
