@@ -140,6 +140,12 @@ def write_rabbitmq4_objects(node):
     node.declare(1, 'urgent', QUORUM)
     node.publish(1, 'urgent', [0])
     node.publish(1, 'urgent', [1], priority=5)
+    node.declare(1, 'counted', QUORUM)
+    node.publish(1, 'counted', [0])
+    with node.connect(1) as connection:
+        channel = connection.channel()
+        for _ in range(3):
+            channel.basic_reject(channel.basic_get('counted')[0].delivery_tag)
 
 
 def check_rabbitmq4_objects(node):
@@ -147,6 +153,9 @@ def check_rabbitmq4_objects(node):
     expect(node.get(1, 'policies/%2F/old')['apply-to'], 'streams', "the policy's target")
     expect(node.get(1, 'exchanges/%2F/near')['type'], 'x-local-random', 'the exchange type')
     expect(node.drain(1, 'urgent'), [1, 0], 'the order by priority')
+    with node.connect(1) as connection:
+        expect(connection.channel().basic_get('counted')[1].headers, {'x-delivery-count': 3},
+               'the stored delivery count')
 
 
 def write_fixture(arguments):
