@@ -91,9 +91,9 @@ MirroredQueue* QueueRegistry::find_mirrored(Qid qid) {
 }
 
 std::unique_ptr<QueueProcess> QueueRegistry::take_process(const RecordPtr& record) {
-  auto node = queues_.extract(record->qid);
-  if (node.empty()) return nullptr;
-  std::unique_ptr<QueueProcess> process(&dynamic_cast<QueueProcess&>(*node.mapped().release()));
+  auto taken = queues_.extract(record->qid);
+  if (taken.empty()) return nullptr;
+  std::unique_ptr<QueueProcess> process(&dynamic_cast<QueueProcess&>(*taken.mapped().release()));
   process->changed(record);
   return process;
 }

@@ -139,7 +139,9 @@ void QueueStore::write_tables() {
     leaving_.tables = shared_.journal().outbox(*this, qid_, run);
   });
   owner_->side_tables().snapshot([this](const SideRow& row) {
-    if (row.persistent) leaving_.tables = shared_.journal().side_row(*this, qid_, row, true);
+    // A joining mirror has rows of messages that it has not stored, and records no removal of them.
+    if (!row.persistent || number_of(row.position) > owner_->last_number()) return;
+    leaving_.tables = shared_.journal().side_row(*this, qid_, row, true);
   });
 }
 
