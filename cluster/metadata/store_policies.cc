@@ -123,7 +123,10 @@ void Store::State::set_arguments(Vhost& where, QueueEntry& entry, const QueueRec
   auto record = std::make_shared<QueueRecord>(*entry.record);
   record->arguments = wanted.arguments;
   record->options = wanted.options;
-  record->options.max_priority = entry.record->options.max_priority;  // its files depend on it
+  // Its files depend on it, and no argument sets it.
+  if (record->type().has_two_priorities) {
+    record->options.max_priority = entry.record->options.max_priority;
+  }
   record->former_arguments = wanted.former_arguments;
   replace_record(where.queues, entry, std::shared_ptr<const QueueRecord>(std::move(record)));
   // Notifies the observers and places the replicas, as for a new policy.
