@@ -4,6 +4,7 @@
 #include <array>
 
 #include "broker/runtime/limits.h"
+#include "queue/store/format_parts.h"
 
 namespace ringtail::queue {
 

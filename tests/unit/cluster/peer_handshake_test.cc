@@ -279,7 +279,7 @@ TEST_CASE("handshake: who is refused, and why") {
   CHECK(check(said) == Refusal::kNone);
   said.to_life = 41;
   CHECK(check(said) == Refusal::kUnknownLife);
-  CHECK(reason.find("life 42") != std::string::npos);
+  CHECK(reason.find("incarnation 42") != std::string::npos);
   said.to_life = 0;
   CHECK(check(said) == Refusal::kNone);
   said.identity.force_generation = 3;
