@@ -55,6 +55,11 @@ Response put_limit(Call& call, const char* size_key, const char* times_key, doub
 }
 
 Response put_disk_free_limit(Call& call) {
+  Body body(call.request());
+  if (const Json* const times = body.ok() ? body.find("mem_relative") : nullptr;
+      times != nullptr && *times == 0) {
+    return bad_request("mem_relative must be above 0");
+  }
   return put_limit(call, "absolute", "mem_relative", kTimesMax,
                    [](BrokerShard& shard, std::uint64_t bytes, double) {
                      if (shard.disk_monitor() != nullptr) shard.disk_monitor()->set_limit(bytes);
