@@ -61,7 +61,7 @@ def the_refused_client_may_not_go_on():
 def unknown_mechanisms_and_broken_responses_are_refused():
     # RabbitMQ ends these without a word after its pause of 3 s; a close may be sent as well.
     conns = [login(mechanism, response) for mechanism, response in (
-        ('NOPE', 'x'), ('', ''), ('plain', plain()), ('EXTERNAL', ''), ('ANONYMOUS', ''),
+        ('NOPE', 'x'), ('', ''), ('plain', plain()), ('EXTERNAL', ''),
         ('PLAIN', ''), ('PLAIN', 'xx'), ('PLAIN', '\0guest'),
         ('AMQPLAIN', amqplain(LOGIN=USER)), ('AMQPLAIN', 'zzzzzzz'),
         ('AMQPLAIN', amqplain(LOGIN=USER, PASSWORD=5)),

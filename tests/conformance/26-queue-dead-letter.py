@@ -43,6 +43,12 @@ def headers(message):
     return message.properties['headers']
 
 
+def headers_of_3(message):
+    """Without those that RabbitMQ 4 adds to every dead letter."""
+    return {name: value for name, value in headers(message).items()
+            if not name.startswith('x-last-death-')}
+
+
 def deaths(message):
     return [(d['queue'], d['reason'], d['count']) for d in headers(message)['x-death']]
 
@@ -521,11 +527,11 @@ def a_clients_table_counts():
     for given, count in (({'count': Typed('l', 7)}, 8), ({'count': 7}, 8), ({}, 1)):
         got = rejected(conn, exchange, queue, properties(headers={'x-death': [
             dict(entry, **given)]}))
-        equal(headers(got), {'x-death': [dict(entry, count=count)]}, 'headers')
+        equal(headers_of_3(got), {'x-death': [dict(entry, count=count)]}, 'headers')
     odd = dict(entry, count=1, exchange=5, extra=[1], time=Typed('T', 1),
                **{'routing-keys': 'none'})
     got = rejected(conn, exchange, queue, properties(headers={'x-death': [odd]}))
-    equal(headers(got), {'x-death': [dict(odd, count=2)]}, 'headers')
+    equal(headers_of_3(got), {'x-death': [dict(odd, count=2)]}, 'headers')
 
 
 @case
@@ -558,7 +564,7 @@ def a_header_that_is_no_table_is_replaced():
     for bad in ('text', 5, {}, None, True, []):
         got = rejected(conn, exchange, queue, properties(headers={'x-death': bad}))
         equal(deaths(got), [(queue, 'rejected', 1)], 'deaths')
-        equal(sorted(headers(got)), ['x-death'], 'headers')
+        equal(sorted(headers_of_3(got)), ['x-death'], 'headers')
 
 
 @case

@@ -135,7 +135,7 @@ def version_and_help_are_printed():
 @case(only=HAVE)
 def the_log_says_what_listens_where_and_which_version():
     with start() as node:
-        version = greet(port=node.port).start.server_properties['version']
+        version = greet(port=node.port).start.server_properties['ringtail_version']
         log = node.await_log('[node] ready')
         assert str(node.port) in log and '127.0.0.1' in log, 'no listener in %r' % log
         assert version in log, 'no version %s in %r' % (version, log)

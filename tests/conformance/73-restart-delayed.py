@@ -90,7 +90,7 @@ def a_damaged_file_costs_what_was_in_it():
             wait_for('the log does not tell', lambda: "exchange 'later'" in node.log())
             left = node.delayed()
             assert count - most <= left < count, '%d are left' % left
-            assert 'delayed messages %d are lost' % (count - left) in node.log(), node.log()
+            assert ': %d delayed messages are lost' % (count - left) in node.log(), node.log()
             said = len(node.log())
             conn = node.again()
             equal(node.delayed(), left, 'after the next start')

@@ -52,11 +52,10 @@ def health_checks_pass():
                      if listener['protocol'] == 'clustering'}
     equal(admin.ok('GET', '/health/checks/port-listener/%d' % cluster_port),
           {'status': 'ok', 'port': cluster_port}, 'cluster port')
-    equal(admin.ok('GET', '/health/checks/protocol-listener/clustering'),
-          {'status': 'ok', 'protocol': 'clustering'}, 'clustering')
-    for name in ('amqp', 'amqp091'):
-        equal(admin.ok('GET', '/health/checks/protocol-listener/' + name),
-              {'status': 'ok', 'protocol': 'amqp'}, name)
+    for name, protocol in (('clustering', 'clustering'), ('amqp', 'amqp'), ('amqp091', 'amqp')):
+        answer = admin.ok('GET', '/health/checks/protocol-listener/' + name)
+        assert protocol in answer.pop('protocols', [protocol]), name  # RabbitMQ 4 lists them
+        equal(answer, {'status': 'ok', 'protocol': protocol}, name)
     with Vhost() as v:
         equal(admin('GET', '/aliveness-test/' + enc(v.name)).body, b'{"status":"ok"}', 'alive')
 
