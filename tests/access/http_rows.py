@@ -36,7 +36,7 @@ def registered_routes():
             method, variable, rest = found.groups('')
             prefixes = ['']
             if variable:
-                value = re.search(rf'\b{variable} [=:] ([^;\n]*)', text)[1]
+                value = re.search(rf'\b{variable} [=:] ([^;\n]*("|metrics_path)[^;\n]*)', text)[1]
                 prefixes = ['/metrics'] if 'metrics_path' in value else re.findall('"(.*?)"', value)
             if not prefixes:
                 raise Wrong(f'{file.name}: cannot read the path in {call}')
