@@ -154,4 +154,18 @@ TEST_CASE("a letter of an epoch to come waits for it") {
   CHECK(world.process().stats().messages_ready == 1);
 }
 
+// Its former mirrors may not know yet. Any other unexpected kind from this sender would be fatal.
+TEST_CASE("a frame of the ring is not unexpected at a queue without mirrors") {
+  MirrorWorld world;
+  world.declare_plain("q");
+  const ringtail::runtime::Address queue = world.record()->address();
+  world.node(1).shard.post(queue, queue,
+                           std::make_unique<ringtail::gm::ReportLetter>(queue.actor.value));
+  world.node(1).run();
+  MirrorChannel channel(world, "q");
+  channel.publish("1");
+  world.settle();
+  CHECK(joined(channel.confirmed) == "1");
+}
+
 }  // namespace mr6_epochs
