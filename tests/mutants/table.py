@@ -356,7 +356,7 @@ MUTANTS = [
     Mutant('expiry-by-own-clock', 'decision 0046', JOIN,
            'clock.observe(letter->epoch, «letter->clock_ms»,', '0', *PRODUCT),
     Mutant('pubcomp-before-publishing', 'decision 0038', 'broker/protocol/mqtt/session_log.cc',
-           'if («last_released_ > last_delivered_» ||', 'false', *PRODUCT),
+           'if («last_released_ > last_delivered_» ||', 'false', SIM, ('-tc=PUBCOMP waits*',)),
     Mutant('forgets-last-replica', 'decision 0044', 'cluster/metadata/placement/node_removal.cc',
            'effect != RemovalEffect::kNone && «is_mirrored(queue, node)»;', 'false', *PRODUCT),
     # --- what the random simulation found with more seeds ---

@@ -56,6 +56,10 @@ class Device {
   void publish(const std::string& topic, const std::string& payload, bool retain) {
     send(retain ? 0x33 : 0x32, text(topic) + std::string("id\0", 3) + payload);
   }
+  // With QoS 2. Its PUBREC is answered at once.
+  void publish_exactly_once(const std::string& topic, const std::string& payload) {
+    send(0x34, text(topic) + std::string("id\0", 3) + payload);
+  }
   void poll() {
     input_ += runtime::as_text(socket.take_received());
     while (!input_.empty()) {
@@ -73,6 +77,8 @@ class Device {
   runtime::SimClient socket;
   bool accepted = false;
   bool present = false;
+  bool released = false;   // a QoS 2 message
+  bool completed = false;  // the same
   std::vector<int> codes;  // of each SUBACK and PUBACK
   Payloads received;
 
@@ -93,6 +99,11 @@ class Device {
       accepted = body[1] == 0;
     } else if (header.type == PacketType::kSuback || header.type == PacketType::kPuback) {
       codes.push_back(body.size() == 2 ? 0 : static_cast<std::uint8_t>(body.back()));
+    } else if (header.type == PacketType::kPubrec) {
+      released = true;
+      send(0x62, body.substr(0, 2));
+    } else if (header.type == PacketType::kPubcomp) {
+      completed = true;
     } else if (header.type == PacketType::kPublish) {
       mqtt::Publish packet;
       REQUIRE_FALSE(mqtt::read_publish(header.flags, body, mqtt::Version::kV5, packet));
@@ -311,6 +322,34 @@ TEST_CASE("an MQTT client that reconnects while there is no majority withdraws i
     // The other two may declare its node down when they return.
     CHECK(watcher.received.size() == (device.socket.closed() ? 1 : 0));
   });
+}
+
+// A node that reaches the session's mirror, but not the Raft leader, stores the message and cannot
+// publish it, because it has no lease.
+TEST_CASE("PUBCOMP waits until the message has left its MQTT session") {
+  int withheld = 0;
+  for (std::uint64_t run = 0; run < 12; ++run) {
+    CAPTURE(run);
+    Site site(run / 2, 3, 2);
+    const Login watcher{.id = "watcher", .expiry_s = 3600, .clean = false};
+    site.subscriber(site.safe, "t", watcher).socket.close();
+    Device& device = site.connect(site.doomed, {.id = "device", .expiry_s = 3600});
+    device.publish_exactly_once("other", "creates the session's log");
+    REQUIRE(site.await([&] { return device.completed; }));
+    site.pass(3000);
+    device.released = device.completed = false;
+    site.cut(site.doomed, run % 2 == 0 ? site.safe : site.other);
+    site.pass(1550);
+    device.publish_exactly_once("t", "once");
+    site.await([&] { return device.completed; }, 150);
+    device.socket.close();
+    withheld += device.released && !device.completed ? 1 : 0;
+    if (!device.completed) continue;
+    site.heal();
+    const Device& reader = site.connect(site.safe, watcher);
+    CHECK(site.await([&] { return !reader.received.empty(); }, 5000));
+  }
+  CHECK(withheld > 0);
 }
 
 TEST_CASE("a node without a majority refuses an MQTT client whose will it cannot store") {
