@@ -107,9 +107,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       recent_history_(shard, metadata_.store(), routes_, shards),
       alarms_(shard, shards, peers_, config.memory_high_watermark, [this] { alarm_changed(); }),
       definitions_(std::make_unique<DefinitionBudget>(
-          shard, shards, metadata_.store(),
-          runtime::NodeCount(tallies == nullptr ? nullptr : &tallies->proposed_definitions,
-                             shard.id()))),
+          shard, shards, metadata_.store(), tallies == nullptr ? nullptr : &tallies->definitions)),
       connection_budget_({tallies == nullptr ? nullptr : &tallies->connections, shard.id()}),
       dead_letters_(shard, metadata_.store(), routes_, recent_history_, traffic_),
       stores_(shard, config.data_dir, configured(sizes, config, shards, shard.env().disk())),

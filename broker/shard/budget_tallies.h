@@ -4,13 +4,14 @@
 #include <cstddef>
 
 #include "broker/runtime/shard_tally.h"
+#include "broker/topology/definition_tally.h"
 
 namespace ringtail::broker {
 
 // Outlives the shards.
 struct BudgetTallies {
-  explicit BudgetTallies(std::size_t shards) : proposed_definitions(shards), connections(shards) {}
-  runtime::ShardTally proposed_definitions;
+  explicit BudgetTallies(std::size_t shards) : definitions(shards), connections(shards) {}
+  DefinitionTally definitions;
   runtime::ShardTally connections;
 };
 

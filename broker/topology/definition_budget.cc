@@ -100,12 +100,11 @@ std::uint64_t ring_weight_of(std::string_view key) {
 }  // namespace
 
 DefinitionBudget::DefinitionBudget(runtime::Shard& shard, std::uint16_t shards,
-                                   const cluster::metadata::Store& view,
-                                   runtime::NodeCount proposed)
+                                   const cluster::metadata::Store& view, DefinitionTally* tally)
     : shard_(shard),
       shards_(shards),
       view_(view),
-      proposed_(proposed),
+      tally_(tally),
       timer_(shard.env().timers().make([this] { expire_reservations(); })) {}
 
 // --- sizes --------------------------------------------------------------------------------------
@@ -171,17 +170,19 @@ std::uint64_t DefinitionBudget::cost_of(const ParameterRecord& parameter) const 
 
 void DefinitionBudget::queue_added(const std::shared_ptr<const QueueRecord>& queue) {
   objects_ += queue_cost(*queue);
-  queue_changed(queue);
   release(identity_of(*queue));
+  queue_changed(queue);
 }
 
 void DefinitionBudget::queue_changed(const std::shared_ptr<const QueueRecord>& queue) {
   set_argument_cost(queue->qid, argument_cost_of(*queue));
+  update_tally();
 }
 
 void DefinitionBudget::queue_removed(const QueueRecord& queue) {
   objects_ -= queue_cost(queue);
   set_argument_cost(queue.qid, 0);
+  update_tally();
 }
 
 void DefinitionBudget::set_argument_cost(runtime::Qid qid, std::uint64_t bytes) {
@@ -193,10 +194,12 @@ void DefinitionBudget::set_argument_cost(runtime::Qid qid, std::uint64_t bytes) 
 void DefinitionBudget::exchange_added(const std::shared_ptr<const ExchangeRecord>& exchange) {
   objects_ += cost_of(*exchange);
   release(identity_of(*exchange));
+  update_tally();
 }
 
 void DefinitionBudget::exchange_removed(const ExchangeRecord& exchange) {
   objects_ -= cost_of(exchange);
+  update_tally();
 }
 
 void DefinitionBudget::binding_added(const BindingRecord& binding) {
@@ -204,12 +207,14 @@ void DefinitionBudget::binding_added(const BindingRecord& binding) {
   objects_ += cost.bytes;
   if (cost.weight != 0) change_weight(binding, 0, cost.weight);
   release(identity_of(binding));
+  update_tally();
 }
 
 void DefinitionBudget::binding_removed(const BindingRecord& binding) {
   const BindingCost cost = cost_of(binding);
   objects_ -= cost.bytes;
   if (cost.weight != 0) change_weight(binding, cost.weight, 0);
+  update_tally();
 }
 
 void DefinitionBudget::change_weight(const BindingRecord& binding, std::uint64_t removed,
@@ -228,6 +233,10 @@ void DefinitionBudget::count_settings() {
   settings_counted_ms_ = shard_.env().clock().monotonic_ms();
 }
 
+void DefinitionBudget::update_tally() {
+  if (tally_ != nullptr) tally_->set(shard_.id(), objects_, proposed_);
+}
+
 std::uint64_t DefinitionBudget::used() {
   count_settings();
   return objects_ + settings_;
@@ -236,7 +245,9 @@ std::uint64_t DefinitionBudget::used() {
 // --- admission ----------------------------------------------------------------------------------
 
 Refusal DefinitionBudget::refuse(std::uint64_t bytes, std::uint64_t limit) {
-  const auto taken = [this] { return objects_ + settings_ + proposed_.total(); };
+  const auto taken = [this] {
+    return settings_ + (tally_ == nullptr ? objects_ + proposed_ : tally_->total());
+  };
   const std::uint64_t now_ms = shard_.env().clock().monotonic_ms();
   if (!settings_counted_ms_ || now_ms - *settings_counted_ms_ >= kSettingsCountedForMs ||
       taken() + bytes > limit) {
@@ -336,20 +347,22 @@ Refusal DefinitionBudget::reserve(std::size_t key, std::uint64_t bytes) {
   if (Refusal refusal = refuse(bytes - held, limit_)) return refusal;
   release(key);
   reserved_[0][key] = bytes;
-  proposed_.replace(0, bytes);
+  proposed_ += bytes;
+  update_tally();
   if (!std::exchange(timer_runs_, true)) timer_->start(runtime::kProposalTimeoutMs);
   return std::nullopt;
 }
 
 void DefinitionBudget::release(std::size_t key) {
   for (auto& period : reserved_) {
-    if (const auto held = period.extract(key)) proposed_.replace(held.mapped(), 0);
+    if (const auto held = period.extract(key)) proposed_ -= held.mapped();
   }
 }
 
 // An object that has not appeared within a proposal's time limit was refused for another reason.
 void DefinitionBudget::expire_reservations() {
-  for (const auto& [key, bytes] : reserved_[1]) proposed_.replace(bytes, 0);
+  for (const auto& [key, bytes] : reserved_[1]) proposed_ -= bytes;
+  update_tally();
   reserved_[1] = std::exchange(reserved_[0], {});
   timer_runs_ = !reserved_[1].empty();
   if (timer_runs_) timer_->start(runtime::kProposalTimeoutMs);

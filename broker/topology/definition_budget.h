@@ -11,18 +11,18 @@
 #include <optional>
 #include <unordered_map>
 
-#include "broker/runtime/node_count.h"
 #include "broker/runtime/shard.h"
 #include "broker/topology/declarations.h"
+#include "broker/topology/definition_tally.h"
 #include "cluster/metadata/store.h"
 
 namespace ringtail::broker {
 
 class DefinitionBudget final : public cluster::metadata::Observer {
  public:
-  // `proposed` counts what the shards have admitted and the metadata does not show yet.
+  // `tally` outlives it. Null: the other shards are not counted.
   DefinitionBudget(runtime::Shard& shard, std::uint16_t shards,
-                   const cluster::metadata::Store& view, runtime::NodeCount proposed);
+                   const cluster::metadata::Store& view, DefinitionTally* tally);
 
   void set_limit(std::uint64_t limit) { limit_ = limit; }
   std::uint64_t limit() const { return limit_; }
@@ -65,6 +65,7 @@ class DefinitionBudget final : public cluster::metadata::Observer {
   void change_weight(const cluster::metadata::BindingRecord& binding, std::uint64_t removed,
                      std::uint64_t added);
   void count_settings();
+  void update_tally();
   Refusal refuse(std::uint64_t bytes, std::uint64_t limit);
   Refusal admit_setting(std::uint64_t bytes);
   Refusal reserve(std::size_t key, std::uint64_t bytes);
@@ -82,7 +83,8 @@ class DefinitionBudget final : public cluster::metadata::Observer {
   std::unordered_map<std::size_t, std::uint64_t> ring_weights_;      // by exchange
   // Bytes by the hash of an object's identity: the current period, then the one before.
   std::array<std::unordered_map<std::size_t, std::uint64_t>, 2> reserved_;
-  runtime::NodeCount proposed_;
+  std::uint64_t proposed_ = 0;  // the sum of reserved_
+  DefinitionTally* const tally_;
   std::unique_ptr<runtime::Timer> timer_;
   bool timer_runs_ = false;
 };
