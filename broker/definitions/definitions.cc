@@ -86,7 +86,7 @@ constexpr std::array<std::string_view, 12> kRemarks = {"rabbit_version",
                                                        "bunny_version"};
 
 // Keys of policies that something here acts on, or that ask for what is so anyway.
-constexpr std::array<std::string_view, 26> kActing = {"message-ttl",
+constexpr std::array<std::string_view, 27> kActing = {"message-ttl",
                                                       "expires",
                                                       "max-length",
                                                       "max-length-bytes",
@@ -111,6 +111,7 @@ constexpr std::array<std::string_view, 26> kActing = {"message-ttl",
                                                       "ha-sync-batch-size",
                                                       "ha-promote-on-failure",
                                                       "ha-promote-on-shutdown",
+                                                      "ha-confirm",
                                                       "ha-min-in-sync"};
 
 // A problem is one line, whatever a name holds.

@@ -48,6 +48,11 @@ constexpr Rule kRules[] = {
     {"federation-upstream", Shape::kText, "is not a valid federation upstream name"},
     {"federation-upstream-pattern", Shape::kText, "is not a valid federation upstream pattern"},
     {"federation-upstream-set", Shape::kText, "is not a valid federation upstream set name"},
+    {"ha-confirm",
+     Shape::kOneOf,
+     R"(is not a valid ha-confirm value; it must be "all" or "majority")",
+     true,
+     {"all", "majority"}},
     {"ha-min-in-sync", Shape::kFromOne, "is not a valid number of members in sync", true},
     {"initial-cluster-size", Shape::kFromZero, "is not a valid cluster size"},
     {"max-age", Shape::kAge, "is not a valid max age"},
@@ -211,6 +216,20 @@ std::string ha_fault(const PolicyDefinition& definition, bool of_operator) {
   return fault;
 }
 
+// A replica that is promoted unasked may lack what a majority has confirmed. An operator policy is
+// merged with users' policies that cannot be checked here, so it may only require "all".
+std::string ha_confirm_fault(const PolicyDefinition& definition, bool of_operator) {
+  const std::string* confirm = text_at(definition, "ha-confirm");
+  if (confirm == nullptr || *confirm != "majority") return "";
+  if (of_operator) return line(R"(ha-confirm must be "all" in an operator policy, not "majority")");
+  for (const std::string_view key : {"ha-promote-on-failure", "ha-promote-on-shutdown"}) {
+    const std::string* promote = text_at(definition, key);
+    if (promote == nullptr || *promote != "always") continue;
+    return line(fmt::format(R"(ha-confirm="majority" cannot be combined with {}="always")", key));
+  }
+  return "";
+}
+
 // --- sharding ------------------------------------------------------------------------------------
 
 std::string sharding_fault(const PolicyDefinition& definition) {
@@ -349,6 +368,7 @@ std::string definition_fault(const PolicyDefinition& definition, bool of_operato
     return line("0 is not a valid group size");
   }
   std::string fault = ha_fault(definition, of_operator);
+  if (fault.empty()) fault = ha_confirm_fault(definition, of_operator);
   if (fault.empty() && !of_operator) fault = sharding_fault(definition);
   if (fault.empty()) fault = unknown_fault(definition, of_operator);
   return fault;
@@ -422,6 +442,9 @@ std::string policy_fault(const PolicyRecord& policy) {
 
 std::optional<std::string> policy_level_fault(const PolicyRecord& policy,
                                               runtime::FeatureLevel level) {
+  if (level < runtime::kMajorityConfirmLevel && policy.definition.contains("ha-confirm")) {
+    return "ha-confirm needs the feature flag majority_confirms: run enable_feature_flag all";
+  }
   const std::string part = level < runtime::kLossProtectionLevel ? newer_part(policy) : "";
   if (part.empty()) return std::nullopt;
   return part + " needs the feature flag loss_protection: run enable_feature_flag all";

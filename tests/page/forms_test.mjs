@@ -28,6 +28,7 @@ const POLICIES = {
     'ha-mode': 'exactly',
     'ha-params': 3,
     'ha-min-in-sync': 2,
+    'ha-confirm': 'majority',
     'ha-sync-mode': 'automatic',
     'ha-sync-batch-size': 10,
     'ha-promote-on-failure': 'when-synced',

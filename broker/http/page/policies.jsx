@@ -41,6 +41,7 @@ const FORM_KEYS = [
   'ha-mode',
   'ha-params',
   'ha-min-in-sync',
+  'ha-confirm',
   'ha-sync-mode',
   'ha-promote-on-failure',
   'ha-promote-on-shutdown',
@@ -137,6 +138,16 @@ function Mirrors({ definition, nodes }) {
             min="1"
             placeholder="1"
             defaultValue={definition['ha-min-in-sync']}
+          />
+          <Select
+            label="Confirms wait for"
+            name="ha-confirm"
+            defaultValue={definition['ha-confirm'] ?? ''}
+            options={[
+              ['', 'default (all)'],
+              ['all', 'all synchronised replicas'],
+              ['majority', 'a majority of the replicas'],
+            ]}
           />
           <Select
             label="HA sync mode"

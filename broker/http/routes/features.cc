@@ -42,6 +42,8 @@ constexpr std::array kFlags = {
                 runtime::kAnnotationLevel},
     FeatureFlag{"loss_protection", "Further protection against the loss of confirmed messages",
                 runtime::kLossProtectionLevel},
+    FeatureFlag{"majority_confirms", "A slow replica does not delay a queue's confirms",
+                runtime::kMajorityConfirmLevel},
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {

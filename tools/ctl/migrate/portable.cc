@@ -30,7 +30,8 @@ constexpr std::array kNewerKeys = {
 bool accepts_key(const std::string& key, const Json& value, bool operator_policy,
                  const BrokerSnapshot& rabbitmq) {
   const Version version = *rabbitmq.rabbitmq;
-  if (key == "ha-min-in-sync" || (key.starts_with("ha-") && version >= kRabbitMq4)) return false;
+  if (key == "ha-min-in-sync" || key == "ha-confirm") return false;
+  if (key.starts_with("ha-") && version >= kRabbitMq4) return false;
   // RabbitMQ 3 has no limit by default, and no value that says so.
   if (key == "delivery-limit") return version >= kRabbitMq4 || value >= 0;
   if (key.starts_with("federation-upstream")) return rabbitmq.has_plugin("federation");
