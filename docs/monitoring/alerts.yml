@@ -45,6 +45,15 @@ groups:
         annotations:
           summary: "{{ $value }} queues on {{ $labels.instance }} have too few synchronised mirrors"
           description: A node is down, or ha-sync-mode is manual and sync_queue has not been run.
+      - alert: RingtailReplicaLagging
+        expr: sum by (job, replica_node) (ringtail_replicas_lagging) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $value }} replicas on {{ $labels.replica_node }} lag behind"
+          description: >-
+            Check that node's disk, network and load. The label cause of ringtail_replicas_lagging
+            says which is slow, and so does ringtailctl explain_queue.
       - alert: RingtailBacklogGrows
         expr: rabbitmq_queue_messages_ready > 100000 and deriv(rabbitmq_queue_messages_ready[30m]) > 0
         for: 30m

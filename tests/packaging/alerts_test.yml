@@ -21,6 +21,26 @@ tests:
                 ringtailctl acknowledge_loss.
       - {alertname: RingtailLossUnacknowledged, eval_time: 63m}
 
+  - name: replicas lag for a moment, and later for long and for changing causes
+    interval: 1m
+    input_series:
+      - series: 'ringtail_replicas_lagging{job="r",instance="a",replica_node="c",cause="disk"}'
+        values: '0 2 2 0x6 2x2 0x20'
+      - series: 'ringtail_replicas_lagging{job="r",instance="b",replica_node="c",cause="network"}'
+        values: '0x11 3x8 0x10'
+    alert_rule_test:
+      - {alertname: RingtailReplicaLagging, eval_time: 7m}
+      - alertname: RingtailReplicaLagging
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: r, replica_node: c}
+            exp_annotations:
+              summary: 3 replicas on c lag behind
+              description: >-
+                Check that node's disk, network and load. The label cause of
+                ringtail_replicas_lagging says which is slow, and so does ringtailctl explain_queue.
+      - {alertname: RingtailReplicaLagging, eval_time: 23m}
+
   - name: a directory fails once, and later for good
     interval: 1m
     input_series:

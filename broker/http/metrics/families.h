@@ -16,6 +16,9 @@ void write_queues(MetricsText& text, const Traffic& traffic,
 void write_connections(MetricsText& text, const Traffic& traffic,
                        const std::vector<ConnectionSample>& connections);
 
+// --- lag.cc: replicas that are behind their masters ---
+void write_replica_lag(MetricsText& text, Call& call, const std::vector<QueueSample>& queues);
+
 // --- auth_backends.cc: the external back ends that are configured ---
 void write_auth_backends(MetricsText& text, Call& call);
 

@@ -1,6 +1,7 @@
 #include "broker/http/metrics/sample.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include "broker/http/losses.h"
 #include "broker/http/views/cluster_nodes.h"
@@ -52,9 +53,8 @@ void count_copies(QueueSample& sample, std::uint64_t nodes, std::uint64_t stayin
   }
   sample.wanted = copies_wanted(*wish, wish->mode == MirrorMode::kAll ? staying : nodes);
   sample.minimum = wanted_in_sync(queue.options, queue.policy.get());
-  if (queue.view->group_size == 0) return;
-  sample.wanted = replicas_of(*queue.view, nodes);
   sample.minimum = std::max<std::uint64_t>(sample.minimum, queue.view->quorum);
+  if (queue.view->group_size != 0) sample.wanted = replicas_of(*queue.view, nodes);
 }
 
 }  // namespace
@@ -113,7 +113,17 @@ NodeSample sample_node(Call& call) {
 
 std::vector<QueueSample> sample_queues(Call& call) {
   std::vector<QueueSample> samples;
-  for_each_queue_row(call, [&](QueueRow row) { samples.push_back({std::move(row)}); });
+  std::vector<QueueSample> some;  // the long list grows here, not on the shard
+  visit_served_queues(
+      call,
+      [&some](const queue::ServedQueue& queue) {
+        some.push_back({{.record = queue.shared_record(), .stats = queue.stats(), .known = true}});
+        if (queue.record().view != nullptr) some.back().lag = queue.flow_facts().replicas;
+      },
+      [&] {
+        std::move(some.begin(), some.end(), std::back_inserter(samples));
+        some.clear();
+      });
   const auto nodes = ClusterNodes(call).data_nodes();
   const auto staying = static_cast<std::uint64_t>(
       std::count_if(nodes.begin(), nodes.end(), [](const auto& node) { return !node.leaving; }));

@@ -26,6 +26,7 @@ struct QueueSample {
   std::uint64_t in_sync = 0;
   std::uint64_t wanted = 0;
   std::uint64_t minimum = 0;
+  std::vector<queue::ReplicaLag> lag = {};
 };
 
 struct ConnectionSample {

@@ -210,7 +210,7 @@ bool is_critical(const QueueRecord& queue, const ClusterNodes& nodes) {
   return true;
 }
 
-// Without this node's replica a quorum queue could confirm nothing.
+// Without this node's replica a queue that confirms on a majority could confirm nothing.
 bool holds_majority(const cluster::metadata::QueueView& view, runtime::NodeId node) {
   const auto counts = [](const auto& member) { return member.in_sync && !member.ended; };
   const auto* own = view.member_on(node);
@@ -227,6 +227,7 @@ Json critical_queues(Call& call, const ClusterNodes& nodes, bool quorum) {
     const bool last = record->home == nodes.own().id && is_critical(*record, nodes);
     if (!last && !holds_majority(*record->view, nodes.own().id)) continue;
     queues.push_back(queue_reference_json(*record));
+    if (!last && !quorum) queues.back()["loses_majority"] = true;
   }
   return queues;
 }

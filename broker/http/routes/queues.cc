@@ -18,6 +18,7 @@
 #include "broker/http/views/consumer_timeouts.h"
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/queue_rows.h"
+#include "broker/http/views/replica_lag.h"
 #include "broker/http/views/shapes.h"
 #include "broker/session/connection/client_connection.h"
 #include "broker/shard/broker_shard.h"
@@ -68,6 +69,13 @@ void put_bytes(Json& json, const queue::QueueStats& stats) {
   json["message_bytes_dlx"] = stats.message_bytes_dlx;
 }
 
+// "majority" also while so few replicas are in sync that a majority is all of them.
+const char* confirm_mode_of(const QueueRecord& queue) {
+  const auto& rule = queue.view->rule;
+  const bool wanted = rule.direct && confirms_on_majority(queue.options, queue.policy.get());
+  return wanted || rule.slack > 0 ? "majority" : "all";
+}
+
 // Who has copies beside the master, in the order of the ring. A queue that is down has none that
 // run; who could lead it again, recoverable_slaves says.
 void put_mirrors(Json& json, const QueueRecord& queue, const ClusterNodes& nodes) {
@@ -77,6 +85,8 @@ void put_mirrors(Json& json, const QueueRecord& queue, const ClusterNodes& nodes
   if (queue.view == nullptr) return;
   json["recoverable_slaves"] = Json::array();
   json["epoch"] = queue.view->epoch;
+  json["confirm_mode"] = confirm_mode_of(queue);
+  if (queue.view->quorum > 0) json["members_required"] = queue.view->quorum;
   if (queue.view->lossy_epoch != 0) {
     json["lossy_epoch"] = queue.view->lossy_epoch;
     json["loss_acknowledged"] = queue.view->loss_acknowledged;
@@ -109,7 +119,6 @@ void put_members(Json& json, const QueueRecord& queue, const ClusterNodes& nodes
   }
   if (queue.view != nullptr && queue.view->group_size > 0) {
     json["members_wanted"] = replicas_of(*queue.view, nodes.data_nodes().size());
-    json["members_required"] = queue.view->quorum;
   }
 }
 
@@ -236,7 +245,24 @@ Response samples_for_peer(Call& call, std::vector<QueueRow> rows) {
   return json_response(queue_samples_here(call, rows));
 }
 
+// A list has `replica_lag` only on request, because every node must be asked for it.
+bool wants_replica_lag(const Request& request) {
+  return request.flag("replica_lag") && !request.query.contains("sampled");
+}
+
+Json replica_lag_of_list(Call& call, const std::string& vhost) {
+  if (!wants_replica_lag(call.request())) return Json::object();
+  Json lag = replica_lag_by_queue(call, vhost);
+  for (const Call::Share& share : call.ask_others()) {
+    if (share.status == 200 && share.json.is_object()) lag.update(share.json);
+  }
+  return lag;
+}
+
 Response queues_response(Call& call, const std::string& vhost) {
+  if (call.for_peer() && wants_replica_lag(call.request())) {
+    return json_response(replica_lag_by_queue(call, vhost));
+  }
   std::vector<QueueRow> rows = queue_rows(call, vhost);
   if (call.for_peer()) return samples_for_peer(call, std::move(rows));
   const bool figures_of_page = wants_figures(call) && wants_page_by_name(call.request());
@@ -255,11 +281,14 @@ Response queues_response(Call& call, const std::string& vhost) {
     std::erase_if(rows, [](const QueueRow& row) { return row.gone; });
   }
   const ClusterNodes nodes(call);
+  const Json lag = replica_lag_of_list(call, vhost);
   listing.count = rows.size();
   listing.pages = true;
   listing.row = [&, nested = wants_nested(call.request())](std::size_t row) {
     Json json = queue_json(call, nodes, rows[row], nested);
     put_queue_samples(json, *rows[row].record, samples);
+    const auto measured = lag.find(std::to_string(rows[row].record->qid.value));
+    if (measured != lag.end()) json["replica_lag"] = *measured;
     return json;
   };
   listing.name = [&](std::size_t row) { return std::string_view(rows[row].record->name); };
@@ -319,6 +348,7 @@ Json users_here(Call& call, const Call::QueuePtr& queue) {
   if (Json tags = active_consumer_tags(call, *queue); tags.is_array()) {
     users["active"] = std::move(tags);
     users["holdings"] = holdings_here(call, *queue);
+    users["replica_lag"] = replica_lag_here(call, *queue);
     users["history"] = queue_samples_here(call, std::array{QueueRow{queue}});
   }
   return users;
@@ -334,7 +364,8 @@ Json users_of(Call& call, const Call::QueuePtr& queue, std::uint64_t consumers) 
     for (Json& one : share.json["consumer_details"]) {
       users["consumer_details"].push_back(std::move(one));
     }
-    for (const char* const name : {"owner_pid_details", "active", "holdings", "history"}) {
+    for (const char* const name :
+         {"owner_pid_details", "active", "holdings", "history", "replica_lag"}) {
       if (share.json.contains(name)) users[name] = std::move(share.json[name]);
     }
   }
@@ -344,6 +375,7 @@ Json users_of(Call& call, const Call::QueuePtr& queue, std::uint64_t consumers) 
 void put_users(const QueueRecord& queue, Json users, Json& json) {
   if (users.contains("owner_pid_details")) json["owner_pid_details"] = users["owner_pid_details"];
   put_queue_samples(json, queue, users["history"]);
+  if (users["replica_lag"].is_array()) json["replica_lag"] = std::move(users["replica_lag"]);
   const Json& active_tags = users["active"];
   const Json& holdings = users["holdings"];
   for (Json& one : users["consumer_details"]) {

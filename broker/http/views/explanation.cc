@@ -15,11 +15,12 @@ using queue::BlockedTarget;
 using queue::ConsumerStats;
 using queue::HolderState;
 
-constexpr std::array<std::string_view, 20> kCauseNames = {
+constexpr std::array<std::string_view, 21> kCauseNames = {
     "needs_promotion",  "down",           "no_majority", "damaged",      "below_minimum",
     "confirms_waiting", "alarm",          "rejecting",   "dropping",     "dead_letter_target",
     "requeued",         "held",           "not_reading", "no_credit",    "single_active",
-    "no_consumer",      "not_delivering", "ok",          "replica_down", "incomplete"};
+    "no_consumer",      "not_delivering", "ok",          "replica_down", "replica_lag",
+    "incomplete"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kIncomplete) + 1);
 
 // Rejections and drops that ended longer ago are only noted.
@@ -69,6 +70,29 @@ std::string enumeration(const std::vector<std::string>& names, std::string_view 
 
 std::string exchange_phrase(std::string_view name) {
   return name.empty() ? "the default exchange" : fmt::format("exchange '{}'", name);
+}
+
+struct LagWords {
+  const char* reason;
+  const char* advice;
+};
+
+LagWords lag_words(queue::ReplicaLag::Cause cause) {
+  using enum queue::ReplicaLag::Cause;
+  switch (cause) {
+    case kNetwork:
+      return {" because messages reach it late",
+              "Check the network to that node, and its CPU load."};
+    case kDisk:
+      return {" because its disk is slow",
+              "Check that node's disk, or move the replica to another node."};
+    case kUnresponsive:
+      return {" because it does not respond",
+              "Check whether that node is paused, overloaded or unreachable."};
+    case kNone:
+      break;
+  }
+  return {" and is catching up", ""};
 }
 
 // What the counts of a master without FlowFacts imply.
@@ -147,6 +171,27 @@ class Explainer {
           "The log of that node has the error.");
     }
     explain_minimum();
+    for (const ReplicaStatus& replica : replicas.statuses) {
+      if (replica.is_lagging()) explain_lag(replica);
+    }
+  }
+
+  std::string_view effect_of_lag(const ReplicaStatus& replica) const {
+    if (!replica.in_sync) return "it is out of sync until it keeps up, and confirms do not wait";
+    const auto slow = std::ranges::count_if(facts_.replicas.statuses, [](const ReplicaStatus& one) {
+      return one.in_sync && one.is_lagging();
+    });
+    return std::cmp_less_equal(slow, facts_.replicas.slack) ? "confirms do not wait"
+                                                            : "confirms wait";
+  }
+
+  void explain_lag(const ReplicaStatus& replica) {
+    const LagWords words = lag_words(replica.lag.cause);
+    add(Cause::kReplicaLag, false,
+        fmt::format("The {} on node {} lags by {} ms{}; {} for it.",
+                    replica.master ? "master" : "mirror", replica.node,
+                    fmt::group_digits(replica.lag.delay_ms), words.reason, effect_of_lag(replica)),
+        words.advice);
   }
 
   void explain_minimum() {
@@ -186,9 +231,11 @@ class Explainer {
       return;
     std::vector<std::string> nodes = facts_.replicas.mirrors;
     nodes.insert(nodes.begin(), facts_.replicas.master);
+    const std::uint64_t slack = facts_.replicas.slack;
     add(Cause::kConfirmsWaiting, true,
-        fmt::format("A publish has waited {} for its confirm, which needs {} {}.",
+        fmt::format("A publish has waited {} for its confirm, which needs {}{} {}.",
                     time_span(flow_.confirm_wait_ms),
+                    slack == 0 ? "" : fmt::format("{} of ", nodes.size() - slack),
                     by_number(nodes.size(), "the disk of", "the replicas on"),
                     enumeration(nodes, "and")),
         nodes.size() == 1 ? "" : "Check those nodes' disks and the network between them.");

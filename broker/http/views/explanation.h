@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "broker/http/views/replica_status.h"
 #include "cluster/metadata/queue_options.h"
 #include "queue/flow_facts.h"
 #include "queue/queue_actor.h"
@@ -35,6 +36,7 @@ enum class Cause : std::uint8_t {
   kNotDelivering,
   kOk,
   kReplicaDown,
+  kReplicaLag,
   kIncomplete,
 };
 std::string_view name_of(Cause cause);
@@ -42,12 +44,14 @@ std::string_view name_of(Cause cause);
 std::optional<Cause> cause_named(std::string_view name);
 
 struct ReplicaFacts {
-  std::string master;                // the node where it runs, or ran last
-  std::vector<std::string> mirrors;  // other nodes that are in sync
-  std::vector<std::string> absent;   // nodes with a replica that are not running
-  std::vector<std::string> awaited;  // nodes that can bring the queue back
-  std::uint64_t minimum = 1;         // with fewer replicas in sync, publishes are rejected
-  std::uint64_t quorum = 0;          // with fewer, they are not confirmed
+  std::string master;                   // the node where it runs, or ran last
+  std::vector<std::string> mirrors;     // other nodes that are in sync
+  std::vector<std::string> absent;      // nodes with a replica that are not running
+  std::vector<std::string> awaited;     // nodes that can bring the queue back
+  std::uint64_t minimum = 1;            // with fewer replicas in sync, publishes are rejected
+  std::uint64_t quorum = 0;             // with fewer, they are not confirmed
+  std::uint64_t slack = 0;              // a confirm does not wait for so many in-sync replicas
+  std::vector<ReplicaStatus> statuses;  // empty: the master has not measured them
   bool mirrored = false;
   bool down = false;
   bool needs_promotion = false;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/http/views/queue_health.h"
+#include "broker/http/views/replica_lag.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
@@ -51,6 +52,7 @@ ReplicaFacts FactReader::replicas_of(const QueueRecord& queue) const {
     }
     if (!node.running && view.is_eligible(*member)) facts.awaited.push_back(node.name);
   }
+  facts.slack = view.rule.usable_slack(facts.mirrors.size() + 1);
   return facts;
 }
 
@@ -78,6 +80,7 @@ std::optional<QueueFacts> FactReader::served_here(const QueueRecord& queue) {
         exchange && shard.routes().find(queue.vhost, *exchange) == nullptr;
   });
   if (!facts.flow) return std::nullopt;
+  facts.replicas.statuses = replica_statuses(queue, facts.flow->replicas, nodes_);
   return facts;
 }
 

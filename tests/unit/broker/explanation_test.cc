@@ -58,6 +58,47 @@ struct Facts : QueueFacts {
   }
 };
 
+TEST_CASE_FIXTURE(Facts, "explanation: a lagging replica is noted with its cause and effect") {
+  using Lag = queue::ReplicaLag::Cause;
+  replicas.mirrored = true;
+  replicas.mirrors = {"b", "c"};
+  replicas.statuses = {{"a", true}, {"b"}, {"c"}};
+  CHECK(text() == "The queue is empty.");
+  const auto note = [this] { return explain(*this, kMinuteMs).back(); };
+
+  ReplicaStatus& slow = replicas.statuses.back();
+  slow.lag.delay_ms = 1200;
+  slow.lag.cause = Lag::kDisk;
+  CHECK(text() ==
+        "The queue is empty.\nThe mirror on node c lags by 1,200 ms because its disk is slow; "
+        "confirms wait for it.");
+  CHECK(name_of(note().cause) == "replica_lag");
+  CHECK(note().advice == "Check that node's disk, or move the replica to another node.");
+
+  replicas.slack = 1;
+  slow.lag.cause = Lag::kUnresponsive;
+  CHECK(note().text.ends_with("because it does not respond; confirms do not wait for it."));
+  replicas.statuses.front().lag.cause = Lag::kDisk;
+  CHECK(note().text.ends_with("; confirms wait for it."));
+  CHECK(text().find("The master on node a lags") != std::string::npos);
+
+  slow.in_sync = false;
+  slow.lag.cause = Lag::kNone;
+  CHECK(note().text ==
+        "The mirror on node c lags by 1,200 ms and is catching up; it is out of sync until it "
+        "keeps up, and confirms do not wait for it.");
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: a late confirm of a majority names how many it needs") {
+  replicas.mirrored = true;
+  replicas.mirrors = {"b", "c"};
+  replicas.slack = 1;
+  flow->confirm_wait_ms = 6000;
+  CHECK(text() ==
+        "!A publish has waited 6 seconds for its confirm, which needs 2 of the replicas on a, b "
+        "and c.");
+}
+
 TEST_CASE_FIXTURE(Facts, "explanation: a busy queue with a backlog has no problem") {
   CHECK(text() == "The queue is empty.");
   stall(1'000'000, 20);

@@ -118,6 +118,8 @@ constexpr std::array kQueueColumns = {
     Column{"loss_acknowledged", "loss_acknowledged"},
     Column{"trouble", "trouble"},
     Column{"former_replicas", "former_replicas"},
+    Column{"confirm_mode", "confirm_mode"},
+    Column{"replica_lag", "replica_lag"},
     Column{"delayed_exchange", "delayed_exchange"},
 };
 
@@ -125,6 +127,16 @@ constexpr std::array kQueueColumns = {
 bool get_of_vhost(Context& context, const char* kind, Json& objects, int& code) {
   const std::string vhost = context.line.vhost();
   return context.vhost_exists(vhost, code) && context.get({kind, vhost}, objects, code);
+}
+
+// The broker collects the lag of replicas only on request.
+bool get_queues(Context& context, const Columns& columns, Json& queues, int& code) {
+  if (std::ranges::find(columns, "replica_lag", &Column::name) == columns.end()) {
+    return get_of_vhost(context, "queues", queues, code);
+  }
+  const std::string vhost = context.line.vhost();
+  return context.vhost_exists(vhost, code) &&
+         context.ask({"GET", path_of({"queues", vhost}) + "?replica_lag=true"}, queues, code);
 }
 
 bool is_down(const Json& queue) {
@@ -152,7 +164,7 @@ int list_queues(Context& context) {
   if (timeout > 0) context.banner(fmt::format("Timeout: {:.1f} seconds ...", timeout));
   context.banner(fmt::format("Listing queues for vhost {} ...", context.line.vhost()));
   Json queues;
-  if (!get_of_vhost(context, "queues", queues, code)) return code;
+  if (!get_queues(context, columns, queues, code)) return code;
   return context.print(table_of(columns, chosen_queues(context, queues)));
 }
 

@@ -175,8 +175,9 @@ int check_critical(Context& context, const Danger& kind) {
   if (reply.status != 503 || !queues.is_array()) return context.refused(reply);
   std::string text = queues.empty() ? cell_text(field(answer, "reason")) : "";
   for (const Json& queue : queues) {
+    const char* const loss = field(queue, "loses_majority") == true ? "its majority" : kind.loss;
     text += fmt::format("{}{} would lose {} if node {} is stopped", text.empty() ? "" : "\n",
-                        cell_text(field(queue, "readable_name")), kind.loss, node);
+                        cell_text(field(queue, "readable_name")), loss, node);
   }
   return context.fail(kExitUnavailable, text);
 }
