@@ -225,6 +225,34 @@ async function testTopicPermissions() {
   });
 }
 
+async function testReplicaLag() {
+  await test('a demoted mirror reads as lagging, with its delay and cause', async () => {
+    const [master, slow, joining] = nodes.map(({ name }) => name);
+    const json = {
+      ...(await read('queues/views/work')),
+      node: master,
+      state: 'syncing',
+      confirm_mode: 'all',
+      slave_nodes: [slow, joining],
+      replica_lag: [
+        { node: master, role: 'master', in_sync: true, delay_ms: 2, bytes: 0, cause: 'none' },
+        { node: slow, role: 'mirror', in_sync: false, delay_ms: 1200, bytes: 2048, cause: 'disk' },
+      ],
+    };
+    const path = /\/api\/queues\/views\/work$/;
+    await page.route(path, (route) => route.fulfill({ json }));
+    await visit('queues/views/work');
+    const cells = (node) => cellsOf(table('Replicas').getByRole('row').filter({ hasText: node }));
+    assert.equal((await cells(master)).Lag, '2 ms');
+    assert.match((await cells(slow)).State, /lagging$/);
+    assert.match((await cells(slow)).Lag, /1,200 ms, 2 KiB: slow disk$/);
+    assert.match((await cells(joining)).State, /synchronising/);
+    assert.equal(await fact('Confirms wait for').textContent(), 'all synchronised replicas');
+    await checkLayout('replica-lag', page.getByRole('region', { name: 'Replicas' }));
+    await page.unroute(path);
+  });
+}
+
 async function main() {
   const browser = await launch();
   page = await browser.newPage();
@@ -242,6 +270,7 @@ async function main() {
   await testPublishing();
   await testGetting();
   await testQueuesAndChannels();
+  await testReplicaLag();
   await testClientNames(browser);
   await testLimits('Virtual host limits', 'vhost-limits', 'views', 'max-queues');
   await testLimits('User limits', 'user-limits', MARKUP, 'max-channels');

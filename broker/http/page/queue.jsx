@@ -17,6 +17,7 @@ import { Arguments, DialogButton, Facts, PollState, notify, Section } from './ui
 import { bytes, count, dateTime, many } from './lib/words.js';
 
 const CAPACITY_READINGS = 20;
+const CONFIRM_MODES = { all: 'all synchronised replicas', majority: 'a majority of the replicas' };
 
 // The API reports 0 or 1 for the present moment. The mean of recent polls estimates the share of
 // time in which the queue could deliver immediately, which is what RabbitMQ shows.
@@ -46,6 +47,7 @@ function Details({ vhost, queue, at, actions }) {
           ['Consumers', count(queue.consumers)],
           ['Consumer capacity', measured && <ConsumerCapacity queue={queue} at={at} />],
           ['Type', queue.type],
+          ['Confirms wait for', CONFIRM_MODES[queue.confirm_mode]],
           ['Delayed exchange', delays && <a href={href(['exchanges', vhost, delays])}>{delays}</a>],
           ['Durable', queue.durable ? 'yes' : 'no'],
           ['Auto-delete', queue.auto_delete && 'yes'],

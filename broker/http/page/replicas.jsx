@@ -5,10 +5,11 @@ import { api, ask } from './lib/api.js';
 import { awaitedBy, copiesOf, safetyOf, STATE_LABELS } from './lib/copies.js';
 import { Ring } from './ring.jsx';
 import { DialogButton, notify, Section, Status, Table } from './ui.jsx';
-import { clock, count, many, moment } from './lib/words.js';
+import { bytes, clock, count, many, moment } from './lib/words.js';
 
 const LEVELS = {
   'in sync': 'ok',
+  lagging: 'warn',
   joining: 'busy',
   waiting: 'warn',
   down: 'bad',
@@ -52,6 +53,19 @@ function Changes({ now, at }) {
   );
 }
 
+const LAG_CAUSES = {
+  network: 'slow network or node',
+  disk: 'slow disk',
+  unresponsive: 'not responding',
+};
+
+function Lag({ lag }) {
+  if (!lag) return '–';
+  const amount = `${count(lag.delay_ms)} ms${lag.bytes > 0 ? `, ${bytes(lag.bytes)}` : ''}`;
+  if (lag.cause === 'none') return amount;
+  return <Status level="warn">{`${amount}: ${LAG_CAUSES[lag.cause] ?? lag.cause}`}</Status>;
+}
+
 function ReplicaTable({ queue, copies, mirrored, admin, act }) {
   const promote = (node) => act({ action: 'transfer', node }, `${node} is now the master.`);
   const columns = [
@@ -68,6 +82,7 @@ function ReplicaTable({ queue, copies, mirrored, admin, act }) {
         </Status>
       ),
     },
+    ...(queue.replica_lag ? [{ title: 'Lag', cell: ({ lag }) => <Lag lag={lag} /> }] : []),
     {
       title: '',
       cell: ({ node, role, state }) =>

@@ -8,6 +8,7 @@ const WIDTH = 360;
 const CENTRE = { x: WIDTH / 2, y: 0 };
 const LABEL = 45; // its height, and a margin
 const RADIUS = 21;
+const MEMBER_STATES = ['in sync', 'lagging', 'joining', 'waiting'];
 
 function placesOf(nodes) {
   const rx = nodes.length > 2 ? 118 : 95;
@@ -54,6 +55,7 @@ function Link({ from, to }) {
 
 const SIGNS = {
   'in sync': <path d="M-7 0l5 5 9-10" />,
+  lagging: <path d="M0-7v7l5 4" />,
   waiting: <path d="M-4-6v12M4-6v12" />,
   down: <path d="M-6-6l12 12M6-6l-12 12" />,
   'node down': <path d="M-6-6l12 12M6-6l-12 12" />,
@@ -102,7 +104,7 @@ function Copy({ copy: { node, role, state }, at, share }) {
 // `share`: how much those have that join, of 1.
 export function Ring({ copies, share }) {
   const places = placesOf(copies.map(({ node }) => node));
-  const members = copies.filter(({ state }) => ['in sync', 'joining', 'waiting'].includes(state));
+  const members = copies.filter(({ state }) => MEMBER_STATES.includes(state));
   const heights = [...places.values()].map(({ y }) => y);
   const top = Math.min(...heights) - RADIUS - LABEL;
   const height = Math.max(...heights) + RADIUS + LABEL - top;

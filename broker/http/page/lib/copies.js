@@ -20,6 +20,7 @@ export const COPY_FIELDS = [
 // How the UI names the states of a replica.
 export const STATE_LABELS = {
   'in sync': 'synchronised',
+  lagging: 'lagging',
   joining: 'synchronising',
   waiting: 'unsynchronised',
   down: 'down',
@@ -45,14 +46,20 @@ function wish(queue, nodes) {
 
 // `nodes`: those of useNodes(), when they have come. Copies have {node, role, state}: first the
 // master, then the slaves in the order of the ring, then nodes that ought to have one. `downSince`
-// is when a copy's node failed, if that is known.
+// is when a copy's node failed, and `lag` its row of replica_lag, if those are known.
 export function copiesOf(queue, nodes) {
   const slaves = queue.slave_nodes ?? [];
   const wanted = wish(queue, nodes ? replicaNodes(nodes) : [queue.node, ...slaves]);
   const inSync = new Set(queue.synchronised_slave_nodes);
   const down = queue.state === 'down';
   const syncing = queue.state === 'syncing';
-  const stateOf = (node) => (inSync.has(node) ? 'in sync' : syncing ? 'joining' : 'waiting');
+  const lagOf = (node) => queue.replica_lag?.find((row) => row.node === node);
+  // The master measures a mirror that was demoted, but not one that fetches older messages.
+  const stateOf = (node) => {
+    if (inSync.has(node)) return 'in sync';
+    if (lagOf(node)) return 'lagging';
+    return syncing ? 'joining' : 'waiting';
+  };
   const copies = [
     { node: queue.node, role: 'master', state: down ? 'down' : 'in sync' },
     ...slaves.map((node) => ({ node, role: 'mirror', state: stateOf(node) })),
@@ -68,7 +75,11 @@ export function copiesOf(queue, nodes) {
   const configuredMinimum =
     queue.arguments?.['x-ha-min-in-sync'] ?? queue.effective_policy_definition?.['ha-min-in-sync'];
   return {
-    copies: copies.map((copy) => ({ ...copy, downSince: rowOf(copy.node)?.down_since })),
+    copies: copies.map((copy) => ({
+      ...copy,
+      downSince: rowOf(copy.node)?.down_since,
+      lag: lagOf(copy.node),
+    })),
     mirrored: wanted.count > 1 || slaves.length > 0,
     wanted: Math.max(wanted.count, 1),
     inSync: copies.filter(({ state }) => state === 'in sync').length,
