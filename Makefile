@@ -7,7 +7,7 @@ BUILD ?= build
 BUILD_TYPE ?= Release
 JOBS ?= $(shell nproc)
 PYTHON ?= /usr/bin/python3
-# What `make run`, `make compare`, `make soak-moving` and `make soak-container` pass on:
+# What `make run`, the benchmarks, `make soak-moving` and `make soak-container` pass on:
 # make run ARGS="--amqp-port 5673"
 ARGS ?=
 # The broker that `make conformance AGAINST=rabbitmq` speaks to.
@@ -43,7 +43,8 @@ MOVING = $(PYTHON) tests/soak/moving/run.py --broker-binary $(BUILD)/ringtail
 CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -name '*.h' 2>/dev/null)
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
-  soak dist compare configure node-programs programs everything soak-build rabbitmq4 $(SOAK_PARTS)
+  soak dist compare degraded catchup configure node-programs programs everything soak-build \
+  rabbitmq4 $(SOAK_PARTS)
 
 # Warnings are errors in development builds, but not for those who only want the programs
 # (tools/compile.sh). `make test WERROR=0` and `make WERROR=1` choose otherwise.
@@ -168,6 +169,16 @@ compare: ## benchmark a three-node cluster against RabbitMQ (ARGS="--help")
 	@tools/deps.sh --check build >&2
 	@$(MAKE) programs >&2
 	@exec $(PYTHON) tests/bench/compare.py --broker-binary $(BUILD)/ringtail $(ARGS)
+
+degraded: ## benchmark with a slow, frozen or killed replica, as root (ARGS="--help")
+	@tools/deps.sh --check build >&2
+	@$(MAKE) programs >&2
+	@exec $(PYTHON) tests/bench/degraded.py --broker-binary $(BUILD)/ringtail $(ARGS)
+
+catchup: ## benchmark the return of a replica with a large backlog (ARGS="--help")
+	@tools/deps.sh --check build >&2
+	@$(MAKE) programs >&2
+	@exec $(PYTHON) tests/bench/catch_up.py --broker-binary $(BUILD)/ringtail $(ARGS)
 
 conformance: ## test real clients against a node, or AGAINST=rabbitmq [URL=] [MANAGEMENT=]
 	@tools/deps.sh test

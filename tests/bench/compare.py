@@ -12,8 +12,6 @@ environment. Erlang is taken from DIR, DIR/bin or PATH, in that order.
 import argparse
 import contextlib
 import os
-import resource
-import signal
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -23,12 +21,9 @@ from comparison import chart, rabbitmq, system, table
 from comparison.broker import Broker
 from comparison.results import Results
 from comparison.ringtail import Ringtail
-from comparison.runner import Settings, measure_broker
+from comparison.runner import Settings, measure_broker, raise_open_files_limit, unwind_on_signals
 from comparison.workloads import WORKLOADS
 from support.rabbitmq_cluster import missing_part
-
-# Enough for 1,000 queues and publishers. Erlang sizes its tables by the limit, so it is capped.
-OPEN_FILES = 65536
 
 
 def make_parser() -> argparse.ArgumentParser:
@@ -85,10 +80,8 @@ def usage_error(arguments: argparse.Namespace) -> str | None:
 
 
 def measure(arguments: argparse.Namespace) -> Results:
-    # Unwind on SIGTERM too, so that the nodes are stopped.
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(OPEN_FILES, hard_limit), hard_limit))
+    unwind_on_signals()
+    raise_open_files_limit()
     settings = Settings(arguments.perf_binary, arguments.rounds, arguments.seconds,
                         arguments.timeout)
     workloads = [workload for workload in WORKLOADS if workload.name in arguments.only]
@@ -119,7 +112,7 @@ def main() -> int:
         results = measure(arguments)
     if arguments.chart:
         arguments.chart.write_text(chart.render(results), encoding='utf-8')
-    print(table.render(results))
+    print(table.render(results, WORKLOADS))
     return 0 if results.all_ok() else 1
 
 

@@ -1,1 +1,1 @@
-"""The parts of tests/bench/compare.py."""
+"""The parts of tests/bench/compare.py. Other benchmarks use some of them."""

@@ -1,6 +1,7 @@
 """Runs workloads on one broker, and turns failures and timeouts into results."""
 
 import contextlib
+import resource
 import signal
 import statistics
 import sys
@@ -11,6 +12,9 @@ from typing import Any
 
 from .broker import Broker
 from .workloads import Run, Workload
+
+# Enough for 1,000 queues and publishers. Erlang sizes its tables by the limit, so it is capped.
+OPEN_FILES = 65536
 
 
 @dataclass(frozen=True)
@@ -37,6 +41,28 @@ def deadline(seconds: float) -> Iterator[None]:
         yield
     finally:
         signal.setitimer(signal.ITIMER_REAL, 0)
+
+
+def unwind_on_signals() -> None:
+    """The first SIGINT, SIGTERM or SIGHUP raises KeyboardInterrupt, so that the nodes are stopped.
+
+    Later ones do nothing, because they would interrupt the cleanup.
+    """
+    received = []
+
+    def interrupt(number: int, _: object) -> None:
+        received.append(number)
+        if len(received) == 1:
+            raise KeyboardInterrupt
+
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(number) != signal.SIG_IGN:  # nohup ignores SIGHUP
+            signal.signal(number, interrupt)
+
+
+def raise_open_files_limit() -> None:
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(OPEN_FILES, hard_limit), hard_limit))
 
 
 def progress(text: str) -> None:

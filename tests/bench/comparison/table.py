@@ -1,14 +1,17 @@
 """Renders results as a Markdown table."""
 
 from .results import Results, number_text
-from .workloads import WORKLOADS
+from .workloads import Workload
 
 UNITS = {
     'messages_per_s': 'messages/s',
     'per_s': 'per second',
     'p50_ms': 'confirm p50, ms',
     'p99_ms': 'confirm p99, ms',
+    'max_ms': 'slowest confirm, ms',
     'gap_ms': 'longest confirm gap, ms',
+    'delivery_gap_ms': 'longest delivery gap, ms',
+    'window_per_s': 'messages/s with 1,000 unconfirmed',
     'peak_rss_mib': 'peak RSS of the largest node, MiB',
     'written_per_byte': 'bytes written per body byte per node',
     'ms': 'ms',
@@ -20,14 +23,14 @@ def ratio_text(results: Results, workload: str, name: str) -> str:
     return number_text(ours / theirs) if ours is not None and theirs else ''
 
 
-def render(results: Results) -> str:
+def render(results: Results, workloads: list[Workload]) -> str:
     columns = results.columns()
     has_ratio = 'ringtail' in columns and 'rabbitmq4' in columns
     titles = [results.title(key) for key in columns]
     if has_ratio:
         titles.append('Ringtail / RabbitMQ 4')
     rows = [['Workload', 'Figure', *titles], ['---', '---', *['---:'] * len(titles)]]
-    for workload in WORKLOADS:
+    for workload in workloads:
         if not results.was_run(workload.name):
             continue
         # A workload that failed on every broker has no figures, but still gets a row.
