@@ -1,8 +1,9 @@
 #!/usr/bin/env python3
-"""Has spin go through all states of ring.pml: the rules as they are, which must hold; what must be
-seen to happen; and each rule broken, which must fail.
+"""Has spin go through all states of ring.pml and majority.pml: the rules as they are, which must
+hold; what must be seen to happen; and each rule broken, which must fail.
 
-usage: check.py BUILD_DIRECTORY [WHAT ...]     WHAT: names of the tables below; nothing: all
+usage: check.py BUILD_DIRECTORY [WHAT ...]
+WHAT selects models (ring, majority) and tables (holds, happens, fails); the default is all.
 Exits 0 only when everything came out as it should. Needs spin and gcc. Uses two processes, and at
 most 3 GiB of memory each.
 """
@@ -18,7 +19,7 @@ import time
 HERE = os.path.dirname(os.path.abspath(__file__))
 MEBIBYTES = 3072
 # Assertions that say only that the model is too small.
-BOUNDS = re.compile(r"revision<|memberships\[\w+\]<|violated \(x3<\d")
+BOUNDS = re.compile(r"revision<|memberships\[\w+\]<|violated \(x3<\d|next_entry")
 SECONDS = 3600  # for one run, on a machine that does other things too
 
 # What holds: name, bounds.
@@ -59,12 +60,54 @@ FAILS = [
     ("4a.8", "M_4A8", "FAILURES=1"),
 ]
 
+# The same three tables for majority.pml.
+MAJORITY_HOLDS = [
+    ("one failure, three messages", "FAILURES=1 MESSAGES=3 LATE POWER DAMAGE"),
+    ("two failures, late reports", "FAILURES=2 LATE POWER DAMAGE"),
+    ("two failures, two messages", "FAILURES=2 MESSAGES=2 POWER DAMAGE"),
+    ("two failures, a stale disk", "FAILURES=2 POWER STALE"),
+    ("two failures, no slack", "FAILURES=2 MESSAGES=2 POWER DAMAGE ALL"),
+    ("three failures", "FAILURES=3 POWER DAMAGE"),
+]
+MAJORITY_HAPPENS = [
+    ("a confirm without the master's disk", "FAILURES=1 REACH=1"),
+    ("a takeover adopts a longer log", "FAILURES=1 REACH=2"),
+    ("the previous master's answer is enough", "FAILURES=1 REACH=3"),
+    ("two of three elect, one disk lags", "FAILURES=1 POWER REACH=4"),
+    ("a former replica keeps its log", "FAILURES=1 REACH=5"),
+    ("a demoted member has diverged", "FAILURES=2 MESSAGES=2 REACH=6"),
+    ("a lagging member is admitted", "FAILURES=1 REACH=7"),
+    ("a master confirms after lowering", "FAILURES=1 REACH=8"),
+]
+MAJORITY_FAILS = [
+    ("GM12", "M_COMMIT_FEW", "FAILURES=1"),
+    ("GM15", "M_TAKEOVER_FEW", "FAILURES=2"),
+    ("GM15", "M_TAKEOVER_SILENT", "FAILURES=1"),
+    ("GM16", "M_LOWER_EARLY", "FAILURES=1"),
+    ("GM16", "M_LOWER_KEEPS_FORMERS", "FAILURES=1"),
+    ("GM16", "M_NO_RAISE", "FAILURES=1"),
+    ("GM16", "M_ADMIT_UNCOUNTED", "FAILURES=1 POWER"),
+    ("GM16", "M_ADMIT_UNMATCHED", "FAILURES=2"),
+    ("MR16", "M_CONFIRM_WITH_FORMER", "FAILURES=1 ALL"),
+    ("MR16", "M_OUTDATE_EARLY", "FAILURES=1"),
+    ("MR19", "M_ELECT_FEW", "FAILURES=1 POWER"),
+    ("MR20", "M_NO_RECORD", "FAILURES=1 MESSAGES=2 POWER"),
+    ("MR20", "M_NO_INHERIT", "FAILURES=2 MESSAGES=2 POWER"),
+]
+
+MODELS = {
+    "ring": (HOLDS, HAPPENS, FAILS),
+    "majority": (MAJORITY_HOLDS, MAJORITY_HAPPENS, MAJORITY_FAILS),
+}
+KINDS = ("holds", "happens", "fails")
+
 
 class Run:
     """One search through all states. `broken` holds what spin found, or is None."""
 
-    def __init__(self, build, defines):
-        self.directory = os.path.join(build, re.sub(r"\W+", "_", defines))
+    def __init__(self, build, model, defines):
+        self.model = model
+        self.directory = os.path.join(build, model, re.sub(r"\W+", "_", defines))
         self.defines = ["-D" + word for word in defines.split()]
         self.broken = self.trouble = None
         self.states = self.megabytes = self.seconds = 0
@@ -72,7 +115,7 @@ class Run:
     def go(self):
         shutil.rmtree(self.directory, ignore_errors=True)
         os.makedirs(self.directory)
-        model = os.path.join(HERE, "ring.pml")
+        model = os.path.join(HERE, self.model + ".pml")
         if self._command(["spin", "-a", *self.defines, model]) and self._command(
                 ["gcc", "-O2", "-w", "-DSAFETY", "-DNOBOUNDCHECK", "-DVECTORSZ=1024",
                  f"-DMEMLIM={MEBIBYTES}", "-o", "pan", "pan.c"]):
@@ -117,27 +160,38 @@ def report(kind, name, run, wanted):
     elif not good:
         verdict = {"holds": f"VIOLATED: {run.broken}", "happens": "NEVER HAPPENS",
                    "fails": "HOLDS ALL THE SAME"}[kind]
-    print(f"{name:<46} {verdict}  ({run.states} states, {run.seconds:.1f} s, "
+    print(f"{run.model:<9}{name:<46} {verdict}  ({run.states} states, {run.seconds:.1f} s, "
           f"{run.megabytes:.0f} MiB)", flush=True)
     return good
+
+
+def jobs_of(model: str, kinds: list[str]) -> list[tuple[str, str, str, bool]]:
+    holds, happens, fails = MODELS[model]
+    jobs = []
+    if "holds" in kinds:
+        jobs += [("holds", name, bounds, False) for name, bounds in holds]
+    if "happens" in kinds:
+        jobs += [("happens", name, bounds, True) for name, bounds in happens]
+    if "fails" in kinds:
+        jobs += [("fails", f"without {rule} ({switch})", f"{bounds} {switch}", True)
+                 for rule, switch, bounds in fails]
+    return jobs
 
 
 def main():
     if len(sys.argv) < 2:
         sys.exit(__doc__)
-    build, kinds = sys.argv[1], sys.argv[2:] or ["holds", "happens", "fails"]
-    jobs = []
-    if "holds" in kinds:
-        jobs += [("holds", name, bounds, False) for name, bounds in HOLDS]
-    if "happens" in kinds:
-        jobs += [("happens", name, bounds, True) for name, bounds in HAPPENS]
-    if "fails" in kinds:
-        jobs += [("fails", f"without {rule} ({switch})", f"{bounds} {switch}", True)
-                 for rule, switch, bounds in FAILS]
+    build, words = sys.argv[1], sys.argv[2:]
+    for word in words:
+        if word not in (*MODELS, *KINDS):
+            sys.exit(f"check.py: '{word}' is not one of {', '.join((*MODELS, *KINDS))}")
+    models = [model for model in MODELS if model in words] or list(MODELS)
+    kinds = [kind for kind in KINDS if kind in words] or list(KINDS)
+    jobs = [(model, *job) for model in models for job in jobs_of(model, kinds)]
     with concurrent.futures.ThreadPoolExecutor(max_workers=2) as pool:
-        runs = [pool.submit(Run(build, bounds).go) for _, _, bounds, _ in jobs]
+        runs = [pool.submit(Run(build, model, bounds).go) for model, _, _, bounds, _ in jobs]
         good = [report(kind, name, run.result(), wanted)
-                for (kind, name, _, wanted), run in zip(jobs, runs)]
+                for (_, kind, name, _, wanted), run in zip(jobs, runs)]
     print("model: " + ("all as it should be" if all(good) else "NOT as it should be"))
     return 0 if all(good) else 1
 
