@@ -105,7 +105,7 @@ void ControlPlane::control_disconnected(NodeId node, LinkEnd end, std::uint64_t 
     declare_down(now_ms());
     tell_applied_everywhere();
   } else if (node == raft_.leader()) {
-    raft_.leader_seen_dead(node, rank_without(node));
+    raft_.leader_seen_dead(node);
   }
 }
 
@@ -142,16 +142,6 @@ void ControlPlane::look_who_is_reached(std::uint64_t now) {
     hub_.directory().set_reached(node->id, !unreached);
   });
   reach_ = std::move(reach);
-}
-
-unsigned ControlPlane::rank_without(NodeId leader) const {
-  unsigned rank = 0;
-  for (const raft::Server& server : raft_.members()) {
-    if (server.role == raft::Role::kVoter && server.id != leader && server.id < identity_.node) {
-      ++rank;
-    }
-  }
-  return rank;
 }
 
 // --- links ---------------------------------------------------------------------------------------

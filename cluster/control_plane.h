@@ -228,7 +228,6 @@ class ControlPlane final : private ControlReceiver,
   void address_came(runtime::NodeId from, std::string_view header);
   std::optional<MemberAddress> server_address(runtime::NodeId node) const;
   std::string name_of(runtime::NodeId node) const;
-  unsigned rank_without(runtime::NodeId leader) const;
   void look_who_is_reached(std::uint64_t now);
 
   // Sends what Raft has gathered in a turn.

@@ -200,6 +200,10 @@ void RaftEngine::handle(NodeId from, const AppendResult& result) {
 
 void RaftEngine::handle(NodeId from, VoteRequest request) {
   if (request.log_end < floor_) return drop(from, "the candidate's log lacks committed entries");
+  if (prefers_self_ && request.pre_vote && state() == RaftState::kCandidate &&
+      std::pair(request.log_end, options_.id) < std::pair(log_.end(), from)) {
+    return;
+  }
   // libraft does not know of the votes that were given on its behalf (faults 10 and 13).
   const Ballot& ballot = store_.ballot();
   if (!request.pre_vote && request.term == ballot.term && ballot.vote.value != 0 &&
@@ -470,6 +474,11 @@ void RaftEngine::tick() {
 void RaftEngine::expire_election_timer() {
   jumped_ms_ += 2 * std::uint64_t{options_.election_timeout_ms};
   tick();
+}
+
+void RaftEngine::forget_leader() {
+  followed_ = {};
+  notify();
 }
 
 void RaftEngine::tick_leader() {

@@ -55,6 +55,12 @@ class RaftEngine {
   void received(runtime::NodeId from, std::string_view header, std::string_view body);
   void tick();
   void expire_election_timer();
+  // It votes as if its election timer had expired, without standing itself.
+  void forget_leader();
+  // While set, a candidate ignores the pre-votes of candidates that are worse than itself: those
+  // with a shorter log, or with the same and a higher id. Two can then not both pass their
+  // pre-votes.
+  void set_prefers_self(bool prefers) { prefers_self_ = prefers; }
   // This server votes for no log that ends before `floor`, its own included (CL20).
   void set_election_floor(LogEnd floor) { floor_ = floor; }
 
@@ -147,6 +153,7 @@ class RaftEngine {
   std::uint64_t jumped_ms_ = 0;  // how far libraft's clock is ahead
   LogEnd floor_;
   runtime::NodeId followed_;
+  bool prefers_self_ = false;
   bool election_waits_ = false;  // for the disk
 
   // The last index of each write in progress, oldest first, lowered when the log is truncated.

@@ -17,18 +17,15 @@ namespace {
 // Of the proposals that become one append and one message; with a larger one alone.
 constexpr std::size_t kSubmitBytes = 512 * 1024;
 constexpr std::size_t kSubmitEntries = 4096;
-// How often a survivor of a dead leader tries, and how many of them move in turn between.
-constexpr int kHurries = 3;
-constexpr unsigned kHurryRanks = 7;
-// If the survivors split the vote, they try again in turn. A turn must outlast a slow election.
-constexpr int kSplitVoteRetries = 2;
-constexpr std::uint64_t kSplitVoteTurnMs = 125;
+// How often a leader whose process has ended may still be heard from.
+constexpr int kLastMessages = 3;
 
 }  // namespace
 
 RaftNode::RaftNode(runtime::Env& env, RaftMachine& machine, Transport& transport,
                    RaftNodeOptions options, Callbacks callbacks)
-    : machine_(machine),
+    : clock_(env.clock()),
+      machine_(machine),
       options_(std::move(options)),
       callbacks_(std::move(callbacks)),
       store_(env, options_.directory, options_.log, [this](const Status& why) { fail(why); }),
@@ -39,9 +36,8 @@ RaftNode::RaftNode(runtime::Env& env, RaftMachine& machine, Transport& transport
                [this](Index index, std::string_view payload) { installed(index, payload); },
                [this](const Status& why) { fail(why); }}),
       changer_(env.clock(), engine_, options_.id, options_.election_timeout_ms),
-      timer_(env.timers().make([this] { engine_.tick(); })),
-      hurry_timer_(env.timers().make([this] { hurry_election(); })),
-      split_vote_timer_(env.timers().make([this] { retry_split_vote(); })) {
+      timer_(env.timers().make([this] { tick(); })),
+      hurry_timer_(env.timers().make([this] { hurry_election(); })) {
   RT_CHECK(options_.id.value != 0, "a node of Raft needs an id");
 }
 
@@ -164,7 +160,6 @@ void RaftNode::stop() {
   engine_.stop();
   timer_->stop();
   hurry_timer_->stop();
-  split_vote_timer_->stop();
 }
 
 // --- the machine ---------------------------------------------------------------------------------
@@ -207,6 +202,7 @@ bool RaftNode::snapshot_due() const {
 // --- after each event ----------------------------------------------------------------------------
 
 void RaftNode::received(NodeId from, std::string_view header, std::string_view body) {
+  if (from == leader_) silent_ms_ = 0;
   if (running()) engine_.received(from, header, body);
 }
 
@@ -234,6 +230,7 @@ void RaftNode::notice_leader() {
       engine_.established() && !handing_over ? options_.id : engine_.followed_leader();
   if (now == leader_ && (now.value == 0 || leader_term_ == term())) return;
   leader_ = now;
+  silent_ms_ = 0;
   leader_term_ = term();
   if (callbacks_.leader) callbacks_.leader(leader_, leader_term_);
 }
@@ -350,35 +347,48 @@ void RaftNode::run_finished() {
 
 // --- a dead leader -------------------------------------------------------------------------------
 
-void RaftNode::leader_seen_dead(NodeId leader, unsigned rank) {
-  if (!started_ || failed_ || closing_ || leader == options_.id || leader_ != leader) return;
-  dead_leader_ = leader;
-  dead_leader_term_ = term();
-  // Again if its last words were still on their way: they make a follower of a candidate.
-  hurries_left_ = kHurries;
-  hurry_timer_->start(std::uint64_t{rank} * options_.stagger_ms,
-                      std::uint64_t{kHurryRanks} * options_.stagger_ms);
-  split_vote_retries_left_ = kSplitVoteRetries;
-  split_vote_timer_->start((2 + std::uint64_t{rank}) * kSplitVoteTurnMs, 4 * kSplitVoteTurnMs);
+void RaftNode::tick() {
+  engine_.tick();
+  // In ticks, so that a pause of this node is not taken for silence of the leader.
+  const bool follows = running() && leader_.value != 0 && !leads();
+  silent_ms_ = follows ? silent_ms_ + options_.tick_ms : 0;
+  if (silent_ms_ < options_.election_timeout_ms / 2) return;
+  silent_ms_ = 0;
+  replace_leader(0);
 }
 
-// Survivors stand together if writing a ballot takes longer than the stagger.
-void RaftNode::retry_split_vote() {
-  const bool has_successor = leading_ != 0 || (leader_.value != 0 && term() != dead_leader_term_);
-  if (failed_ || closing_ || has_successor || split_vote_retries_left_ == 0) {
-    return split_vote_timer_->stop();
-  }
-  --split_vote_retries_left_;
-  engine_.expire_election_timer();
+void RaftNode::leader_seen_dead(NodeId leader) {
+  if (!running() || leader == options_.id) return;
+  // Again if its last messages were still on their way: they make a follower of a candidate.
+  if (leader_ == leader) replace_leader(kLastMessages);
+}
+
+void RaftNode::replace_leader(int despite_messages) {
+  const Configuration& servers = engine_.log().configuration();
+  const auto rank = std::count_if(servers.begin(), servers.end(), [this](const Server& server) {
+    return server.role == Role::kVoter && server.id != leader_ && server.id < options_.id;
+  });
+  dead_leader_ = leader_;
+  dead_leader_term_ = term();
+  despite_messages_ = despite_messages;
+  hurry_.emplace(static_cast<unsigned>(rank), options_.stagger_ms, term(), clock_.boot_ms());
+  hurry_timer_->start(0, options_.stagger_ms);
+  engine_.set_prefers_self(true);
+  engine_.forget_leader();
 }
 
 void RaftNode::hurry_election() {
-  // Somebody was faster, or leads again.
-  const bool over = failed_ || closing_ || leading_ != 0 || term() != dead_leader_term_ ||
-                    (leader_.value != 0 && leader_ != dead_leader_);
-  if (over || hurries_left_ == 0) return hurry_timer_->stop();
-  --hurries_left_;
-  engine_.expire_election_timer();
+  if (!running()) return;
+  const bool heard_again = leader_ == dead_leader_ && term() == dead_leader_term_;
+  const std::uint64_t now_ms = clock_.boot_ms();
+  const bool over = leading_ != 0 || hurry_->has_expired(now_ms) ||
+                    (heard_again ? despite_messages_-- == 0 : leader_.value != 0);
+  if (over) {
+    engine_.set_prefers_self(false);
+    return hurry_timer_->stop();
+  }
+  if (heard_again) engine_.forget_leader();
+  if (hurry_->is_due(term(), store_.ballot_is_kept(), now_ms)) engine_.expire_election_timer();
 }
 
 }  // namespace ringtail::cluster::raft

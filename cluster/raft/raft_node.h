@@ -6,7 +6,8 @@
 // write of a term or a vote.
 //
 // The winner of an election counts as the leader only once its barrier entry has committed. A
-// leader that is seen dead is replaced without waiting for the election timeout.
+// leader that is seen dead, or is silent for half the election timeout, is replaced without waiting
+// for the rest of it.
 #pragma once
 
 #include <deque>
@@ -17,6 +18,7 @@
 #include <vector>
 
 #include "broker/runtime/env.h"
+#include "cluster/raft/hurried_election.h"
 #include "cluster/raft/membership_changer.h"
 #include "cluster/raft/raft_engine.h"
 #include "cluster/raft/raft_machine.h"
@@ -128,9 +130,8 @@ class RaftNode {
   // meanwhile.
   void transfer_leadership(runtime::NodeId to, Done done);
 
-  // The node that leads is seen dead by this one. `rank`: the place of this node among the
-  // survivors, the same for all of them; 0 begins.
-  void leader_seen_dead(runtime::NodeId leader, unsigned rank);
+  // The node that leads is seen dead by this one.
+  void leader_seen_dead(runtime::NodeId leader);
 
   runtime::NodeId leader() const { return leader_; }
   bool leads() const { return leader_ == options_.id; }
@@ -175,10 +176,12 @@ class RaftNode {
   void change_membership(const std::function<runtime::Status(const Done&)>& begin,
                          const Done& done);
   void want_turn_end();
+  void tick();
+  void replace_leader(int despite_messages);
   void hurry_election();
-  void retry_split_vote();
   bool running() const { return started_ && !failed_ && !closing_; }
 
+  runtime::Clock& clock_;
   RaftMachine& machine_;
   const RaftNodeOptions options_;
   Callbacks callbacks_;
@@ -188,8 +191,6 @@ class RaftNode {
   LoadedLog loaded_;
   std::unique_ptr<runtime::Timer> timer_;
   std::unique_ptr<runtime::Timer> hurry_timer_;
-  std::unique_ptr<runtime::Timer> split_vote_timer_;
-  int split_vote_retries_left_ = 0;
   bool bootstrapped_ = false;  // in this life
   bool started_ = false;
   bool failed_ = false;
@@ -203,7 +204,9 @@ class RaftNode {
   Index applied_told_ = 0;
   runtime::NodeId dead_leader_;
   Term dead_leader_term_ = 0;
-  int hurries_left_ = 0;
+  int despite_messages_ = 0;
+  std::optional<HurriedElection> hurry_;
+  std::uint64_t silent_ms_ = 0;  // of the leader
 
   std::deque<Batch> waiting_;   // proposed, not yet given to libraft
   std::deque<Batch> proposed_;  // in its log

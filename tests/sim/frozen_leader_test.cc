@@ -1,6 +1,5 @@
 // A node that leads the cluster stands still. The others find a new leader and get their leases
-// from it: that takes a moment, in which none of them is to think itself cut off, since that ends
-// the connections of its clients.
+// from it before the old ones end, since a node without a lease stops delivering.
 #include <doctest/doctest.h>
 
 #include "tests/sim/broker_cluster.h"
@@ -8,7 +7,7 @@
 
 namespace ringtail::sim::frozen_leader_test {
 
-TEST_CASE("a leader that stands still cuts nobody else off") {
+TEST_CASE("a leader that stands still costs no other node its lease") {
   for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(30); ++seed) {
     CAPTURE(seed);
     BrokerCluster cluster(seed, 3, 1, false);
@@ -22,14 +21,14 @@ TEST_CASE("a leader that stands still cuts nobody else off") {
     each([&](BrokerNode& node) {
       if (node.id() == leader) node.pause();
     });
-    const auto somebody_is_cut_off = [&] {
+    const auto a_lease_has_ended = [&] {
       bool found = false;
       each([&](BrokerNode& node) {
-        found = found || (node.id() != leader && node.shard(0).peers().is_cut_off());
+        found = found || (node.id() != leader && !node.control().holds_lease());
       });
       return found;
     };
-    CHECK_FALSE(cluster.world.run_until(somebody_is_cut_off, 6 * runtime::kSecondNs));
+    CHECK_FALSE(cluster.world.run_until(a_lease_has_ended, 6 * runtime::kSecondNs));
   }
 }
 

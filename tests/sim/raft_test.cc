@@ -94,12 +94,10 @@ class Storm {
     const bool led = cluster_.process(id)->node().leads();
     cluster_.crash(id, cluster_.world().rng().chance(0.7));
     if (!led || cluster_.world().rng().chance(0.3)) return;
-    unsigned rank = 0;
     for (const NodeId other : cluster_.hosts()) {
       RaftProcess* const process = cluster_.process(other);
       if (process == nullptr || !process->up()) continue;
-      process->enter([&] { process->node().leader_seen_dead(id, rank); });
-      ++rank;
+      process->enter([&] { process->node().leader_seen_dead(id); });
     }
   }
 
@@ -249,12 +247,10 @@ TEST_CASE("raft: the successor of a leader that is seen dead is there within som
     const NodeId dead = cluster.leader()->id();
     cluster.crash(dead, true);
     const std::uint64_t begun = cluster.world().now_ns();
-    unsigned rank = 0;
     for (const NodeId other : cluster.hosts()) {
       RaftProcess* const process = cluster.process(other);
       if (process == nullptr) continue;
-      process->enter([&] { process->node().leader_seen_dead(dead, rank); });
-      ++rank;
+      process->enter([&] { process->node().leader_seen_dead(dead); });
     }
     REQUIRE(cluster.await_leader());
     // 5 ms for each rank until a majority of candidates is there, two round trips, and the barrier
@@ -281,12 +277,40 @@ TEST_CASE("raft: a split vote after a leader's death is repeated before the elec
       std::vector<NodeId> survivors = cluster.hosts();
       std::erase(survivors, dead);
       RaftProcess* const process = cluster.process(survivors[rank]);
-      process->enter([&] { process->node().leader_seen_dead(dead, rank); });
+      process->enter([&] { process->node().leader_seen_dead(dead); });
       if (rank == 1) cluster.world().run_for(options.stagger_ms * runtime::kMillisecondNs);
     }
     const std::uint64_t begun = cluster.world().now_ns();
     REQUIRE(cluster.await_leader());
     CHECK((cluster.world().now_ns() - begun) / runtime::kMillisecondNs < 500);
+  }
+}
+
+TEST_CASE("raft: slow syncs do not split the vote after a leader's death") {
+  for (std::uint64_t seed = 1; seed <= 40; ++seed) {
+    CAPTURE(seed);
+    auto options = small();
+    options.log.file_bytes = raft::LogStoreOptions().file_bytes;
+    RaftCluster cluster(seed, options);
+    grow(cluster, 3);
+    REQUIRE(cluster.await_equal());
+    const NodeId dead = cluster.leader()->id();
+    const raft::Term term = cluster.leader()->node().term();
+    for (const NodeId id : cluster.hosts()) {
+      runtime::SimDiskOptions& disk = cluster.host(id).drive().options();
+      disk.sync_min_ns = disk.sync_max_ns = (seed % 2 == 0 ? 40 : 150) * runtime::kMillisecondNs;
+    }
+    cluster.crash(dead, true);
+    std::vector<NodeId> survivors = cluster.hosts();
+    std::erase(survivors, dead);
+    if (seed % 4 < 2) std::swap(survivors[0], survivors[1]);
+    for (const NodeId id : survivors) {
+      RaftProcess* const process = cluster.process(id);
+      process->enter([&] { process->node().leader_seen_dead(dead); });
+      cluster.world().run_for(cluster.world().rng().below(10) * runtime::kMillisecondNs);
+    }
+    REQUIRE(cluster.await_leader());
+    CHECK(cluster.leader()->node().term() == term + 1);
   }
 }
 
