@@ -1,14 +1,8 @@
 #include "gm/commit.h"
 
 #include <algorithm>
-#include <limits>
 
 namespace ringtail::gm {
-
-void Commit::begin() {
-  known_.clear();
-  too_.clear();
-}
 
 void Commit::view_changed(std::uint64_t now_ms) {
   std::erase_if(known_, [this](const Known& one) {
@@ -51,13 +45,16 @@ bool Commit::counts_too(const MemberId& member) const {
   return std::find(too_.begin(), too_.end(), member) != too_.end();
 }
 
-// GM6
-Number Commit::least(Number Progress::*of) const {
-  Number least = std::numeric_limits<Number>::max();
+// GM6, GM12. The highest number that at most `slack` in-sync members lack.
+Number Commit::reached(Number Progress::*of, std::uint32_t slack) const {
+  positions_.clear();
   for (const RingMember& member : view_.members) {
-    if (counts(member)) least = std::min(least, find(member.id)->*of);
+    if (member.standing == Standing::kInSync) positions_.push_back(find(member.id)->*of);
   }
-  return view_.members.empty() ? 0 : least;
+  std::sort(positions_.begin(), positions_.end());
+  Number reached = positions_[slack];
+  for (const MemberId& member : too_) reached = std::min(reached, find(member)->*of);
+  return reached;
 }
 
 // GM10. One that has what its left neighbour has handed on keeps nobody waiting, however little it
@@ -69,7 +66,7 @@ void Commit::note_behind(Number last, Number stored, std::uint64_t now_ms) {
     const bool behind = progress.matched < handed_on || progress.stored < stored;
     if (!progress.behind) progress.moved_ms = now_ms;
     progress.behind = behind;
-    handed_on = std::min(handed_on, progress.matched);
+    if (!view_.rule.direct) handed_on = std::min(handed_on, progress.matched);
   }
 }
 

@@ -26,8 +26,6 @@ class Commit {
   // `view`: the origin's, which outlives it.
   explicit Commit(const RingView& view) : view_(view) {}
 
-  // A new epoch: nobody has reported anything.
-  void begin();
   void view_changed(std::uint64_t now_ms);
   // Of a member's report in this epoch; one that is late says nothing new.
   // One of a member that is in no view yet waits for its view.
@@ -36,14 +34,17 @@ class Commit {
 
   // From here on nothing is committed without this one, until settle().
   void count_too(const MemberId& member);
+  // Only before its admission is proposed.
+  void count_no_more(const MemberId& member) { std::erase(too_, member); }
   bool counts_too(const MemberId& member) const;
   const std::vector<MemberId>& counted_too() const { return too_; }
   // The view has changed: what was proposed for the one before has happened or never will.
   void settle() { too_.clear(); }
 
-  // How far all that count have all entries; and how far on their disks.
-  Number committed() const { return least(&Progress::matched); }
-  Number kept() const { return least(&Progress::stored); }
+  // How far all that count have all entries, but for `slack` of those in sync; and how far on their
+  // disks.
+  Number committed(std::uint32_t slack) const { return reached(&Progress::matched, slack); }
+  Number kept(std::uint32_t slack) const { return reached(&Progress::stored, slack); }
   // The first of the ring that keeps others waiting and has not moved for `lag_ms`.
   const MemberId* laggard(std::uint64_t now_ms, std::uint64_t lag_ms) const;
   // Notes which members are behind, and starts their clocks: idle time is not lag. `stored`: what
@@ -58,7 +59,7 @@ class Commit {
 
   // Made now if there was none.
   Progress& at(const MemberId& member);
-  Number least(Number Progress::*of) const;
+  Number reached(Number Progress::*of, std::uint32_t slack) const;
   bool counts(const RingMember& member) const {
     return member.standing == Standing::kInSync || counts_too(member.id);
   }
@@ -66,6 +67,7 @@ class Commit {
   const RingView& view_;
   std::vector<Known> known_;  // of all members, and of some that are about to be
   std::vector<MemberId> too_;
+  mutable std::vector<Number> positions_;  // for its memory
 };
 
 }  // namespace ringtail::gm

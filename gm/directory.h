@@ -23,6 +23,13 @@ struct ViewChange {
     kOutdate,  // the master is about to confirm what former replicas lack
     kReport,   // a former replica is readable up to `length`
     kAhead,    // the same, and it has messages beyond the position that the master restarted from
+    // In direct views, by the master. All but kStart need the revision to be the view's.
+    kDemote,      // a member leaves the in-sync set, and keeps its membership
+    kHandOver,    // the member becomes the master
+    kStepDown,    // the same, and the present master leaves the in-sync set
+    kElect,       // too few members answer for a takeover: all memberships end
+    kLowerSlack,  // to `length`; former replicas are outdated
+    kStart,       // the epoch starts at `length`: what former replicas have beyond is not of it
   };
   std::uint64_t ring = 0;  // the qid
   Epoch epoch = 0;

@@ -16,6 +16,15 @@ namespace ringtail::gm {
 using runtime::Fault;
 using runtime::Octets;
 
+inline void put_member(const MemberId& id, wire::Member& member) {
+  member.set_node(id.node.value);
+  member.set_life(id.life);
+  member.set_joined(id.joined);
+}
+inline MemberId take_member(const wire::Member& member) {
+  return {runtime::NodeId{member.node()}, member.life(), member.joined()};
+}
+
 // `kPut` writes what the letter has beside that into the header, and what follows it; `kTake` reads
 // it back.
 template <typename LetterType, typename Header,
@@ -26,8 +35,8 @@ struct LetterCodec {
     const auto& own = static_cast<const LetterType&>(letter);
     Header header;
     header.set_ring(own.ring);
-    put(own.sender, *header.mutable_from());
-    put(own.receiver, *header.mutable_to());
+    put_member(own.sender, *header.mutable_from());
+    put_member(own.receiver, *header.mutable_to());
     header.set_epoch(epoch_of(own));
     kPut(own, header, out.body);
     runtime::write_header(header, out);
@@ -36,8 +45,8 @@ struct LetterCodec {
     Header header;
     if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
     auto letter = std::make_unique<LetterType>(header.ring());
-    letter->sender = take(header.from());
-    letter->receiver = take(header.to());
+    letter->sender = take_member(header.from());
+    letter->receiver = take_member(header.to());
     epoch_of(*letter) = header.epoch();
     if (const Fault fault = kTake(header, octets, *letter)) return corrupt(fault);
     return runtime::LetterPtr(std::move(letter));
@@ -52,14 +61,6 @@ struct LetterCodec {
     } else {
       return letter.epoch;
     }
-  }
-  static void put(const MemberId& id, wire::Member& member) {
-    member.set_node(id.node.value);
-    member.set_life(id.life);
-    member.set_joined(id.joined);
-  }
-  static MemberId take(const wire::Member& member) {
-    return {runtime::NodeId{member.node()}, member.life(), member.joined()};
   }
   static runtime::Status corrupt(Fault why) {
     return {runtime::Code::kCorrupt, std::string("an inter-node replication message: ") + why};

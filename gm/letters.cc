@@ -22,6 +22,9 @@ void put_hand_on(const HandOnLetter& letter, wire::HandOn& header, runtime::OutC
   put(frame.previous, *header.mutable_previous());
   header.set_begins_here(frame.begins_here);
   header.set_committed(frame.committed);
+  header.set_unstable(frame.unstable);
+  header.set_collects(frame.collects);
+  for (const MemberId& member : frame.route) put_member(member, *header.add_route());
   for (const Entry& entry : frame.entries) {
     wire::Entry& head = *header.add_entries();
     head.set_epoch(entry.at.epoch);
@@ -41,6 +44,10 @@ Fault take_hand_on(const wire::HandOn& header, Octets octets, HandOnLetter& lett
   frame.previous = take(header.previous());
   frame.begins_here = header.begins_here();
   frame.committed = header.committed();
+  frame.unstable = header.unstable();
+  if (frame.unstable > frame.committed) return "more unstable entries than committed ones";
+  frame.collects = header.collects();
+  for (const wire::Member& member : header.route()) frame.route.push_back(take_member(member));
   const Bytes all = octets.empty() ? Bytes() : Bytes::copy(octets);
   std::size_t at = 0;
   const auto next = [&](std::uint64_t size, Bytes& part) {
@@ -73,6 +80,11 @@ void put_report(const ReportLetter& letter, wire::Report& header, runtime::OutCh
   put(frame.at, *header.mutable_at());
   header.set_stored(frame.stored);
   header.set_complete(frame.complete);
+  if (!frame.end) return;
+  wire::LogEnd& end = *header.mutable_end();
+  put(frame.end->last, *end.mutable_last());
+  end.set_was_origin(frame.end->was_origin);
+  end.set_can_supply(frame.end->can_supply);
 }
 Fault take_report(const wire::Report& header, Octets octets, ReportLetter& letter) {
   if (!octets.empty()) return "extra bytes after a report";
@@ -83,6 +95,10 @@ Fault take_report(const wire::Report& header, Octets octets, ReportLetter& lette
   frame.at = take(header.at());
   frame.stored = header.stored();
   frame.complete = header.complete();
+  if (header.has_end()) {
+    const wire::LogEnd& end = header.end();
+    frame.end = {take(end.last()), end.was_origin(), end.can_supply()};
+  }
   return nullptr;
 }
 

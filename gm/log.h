@@ -31,6 +31,8 @@ class Log {
   Position last() const;
   // None: it is not of this log, or lies before what is known of it.
   std::optional<Epoch> epoch_at(Number number) const;
+  // With epoch 0 if that is unknown.
+  Position position_at(Number number) const { return {epoch_at(number).value_or(0), number}; }
   bool has(const Position& position) const;
   // The last position of this log that one which ends at `theirs` may have too: theirs itself if
   // this log has it. Repeated from both sides it ends at the last common one.
@@ -49,6 +51,8 @@ class Log {
   // Entries from this one on are here.
   Number first_kept() const { return first_kept_; }
   std::size_t kept_bytes() const { return kept_bytes_; }
+  // The same with what each entry costs beside its contents, about.
+  std::size_t kept_memory() const { return kept_bytes_ + kept_.size() * 2 * sizeof(Entry); }
 
  private:
   std::vector<EpochStart> history_;

@@ -9,12 +9,10 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
-#include <string_view>
 #include <vector>
 
-#include "broker/runtime/fifo.h"
-#include "gm/commit.h"
 #include "gm/directory.h"
 #include "gm/frames.h"
 #include "gm/log.h"
@@ -22,16 +20,20 @@
 
 namespace ringtail::gm {
 
+class Feed;
+class Origin;
+class Takeover;
+
 // What a member tells the copy that it keeps alike with the others.
 class MemberOwner {
  public:
   virtual ~MemberOwner() = default;
   // The next entry of the log is here; it may yet be cut.
   virtual void received(const Entry& entry) = 0;
-  // All up to there is committed: its changes happen now, and go to the disk, as far as they belong
-  // there (Member::stored()).
+  // All up to there is committed, or may be applied early (GM14): its changes happen now, and go to
+  // the disk, as far as they belong there (Member::stored()).
   virtual void committed(Number up_to) = 0;
-  // The master's: all up to there is on the disks of all in sync.
+  // The master's: all up to there is on enough disks to be confirmed.
   virtual void kept(Number up_to) = 0;
   // What this member had above that has never been committed and is not of the origin's log: it is
   // to be forgotten, also on the disk, and kept aside where somebody may want it.
@@ -51,9 +53,19 @@ struct MemberOptions {
   MemberId self;
   // What may be under way to the right neighbour.
   std::size_t window_bytes = 4U << 20;
-  // What is kept for a right neighbour that joins.
+  // The most that is kept for members that lag.
   std::size_t keep_bytes = 64U << 20;
   std::uint64_t lag_ms = 5000;
+  // Less than this is sent to each member directly.
+  std::size_t relay_bytes = 16U << 10;
+};
+
+struct MemberLag {
+  enum class Cause : std::uint8_t { kNone, kNetwork, kDisk, kUnresponsive };
+  MemberId id;
+  std::uint64_t delay_ms = 0;  // from the append of a recent entry until the member had written it
+  std::uint64_t bytes = 0;     // kept, and not yet received by it
+  Cause cause = Cause::kNone;
 };
 
 class Member {
@@ -64,11 +76,12 @@ class Member {
          bool complete);
   Member(const Member&) = delete;
   Member& operator=(const Member&) = delete;
+  ~Member();
 
   // --- what happens to it ---
   // The directory has agreed on another view.
   void set_view(const RingView& view, std::uint64_t now_ms);
-  // By the master: a batch of changes. Its position.
+  // By the master, once its epoch has started: a batch of changes. Its position.
   Position append(Entry entry);
   void receive(const MemberId& from, HandOn frame);
   void receive(const MemberId& from, const Report& frame, std::uint64_t now_ms);
@@ -78,6 +91,12 @@ class Member {
   void stored(Number up_to);
   // Nothing older is missing any more.
   void completed();
+  // In a direct view. While the owner is held, a mirror drops entries and asks for them again
+  // afterwards, and a master confirms nothing that its own disk lacks. The owner may call it from
+  // restarted().
+  void hold(bool held);
+  // Beyond this much memory, committed entries are not kept for other members.
+  void set_keep_bytes(std::size_t bytes) { keep_bytes_ = bytes; }
   void tick(std::uint64_t now_ms);
   // Sends what there is to send.
   void turn_end(std::uint64_t now_ms);
@@ -89,59 +108,50 @@ class Member {
   bool takes_part() const { return !broken_ && view_.find(options_.self) != nullptr; }
   const Log& log() const { return log_; }
   Number committed() const { return committed_; }
+  // How far MemberOwner::committed() was told. It may be above committed() (GM14).
+  Number applied() const { return applied_; }
   // All up to there is of the origin's log (GM5); none: unknown yet in this epoch.
   std::optional<Number> matched() const { return matched_; }
   bool complete() const { return complete_; }
-  // All up to there is on its disk, as stored() was told; the master's: on those of all in sync.
+  // All up to there is on its disk, as stored() was told.
   Number stored() const { return stored_; }
+  // How soon it wants tick() and a turn, beyond the regular ones; 0: never.
+  std::uint64_t tick_ms() const;
+
+  // --- what a master knows ---
+  // The first entry of its epoch; 0: it has not started one.
+  Number epoch_start() const { return origin_ == nullptr ? 0 : epoch_start_; }
+  // All up to there is on enough disks to be confirmed; and on those of all in sync.
   Number kept() const { return kept_; }
+  Number kept_by_all() const;
+  // GM16. The slack that the view may be lowered to now, if that is due.
+  std::optional<std::uint32_t> lower_slack() const;
+  // In a direct view: of itself and of every member that has all older data.
+  std::vector<MemberLag> lag(std::uint64_t now_ms) const;
 
  private:
-  // What is known of the right neighbour.
-  struct Right {
-    enum class State : std::uint8_t {
-      kUnmet,  // it has to be asked what it has
-      kAsked,
-      kMet,
-    };
-    struct Sent {
-      Number number = 0;
-      std::size_t size = 0;
-    };
-    MemberId id;
-    std::uint64_t session = 0;
-    State state = State::kUnmet;
-    Number next = 1;            // to be sent
-    Number has = 0;             // it has said so
-    Number told = 0;            // is committed, as it was told last
-    runtime::Fifo<Sent> sent;   // and not yet acknowledged
-    std::size_t under_way = 0;  // bytes of those
-  };
-
-  Position own_position(Number number) const;
-  bool is_left(const MemberId& from) const;
-  void begin_epoch();
+  bool accepts_from(const MemberId& from) const;
+  void lead(std::uint64_t now_ms);
+  void start_epoch(std::uint64_t now_ms);
   void meet_right();
+  // --- receiving ---
+  void relay(const HandOn& frame);
+  void supply(const Position& behind);
+  void adopt(HandOn frame);
+  bool postpone(HandOn& frame);
+  void take_postponed();
+  void take_frame(HandOn frame);
   bool has_of_origin(const Position& at) const;
   bool join_up(const HandOn& frame);
   bool take(Entry entry);
   void cut_above(Number number);
   void diverge(const Position& at);
-  void note_matched(Number number);
-  void commit_up_to(Number number);
-  void look_at_commit(std::uint64_t now_ms);
-  void release();
-  // --- repair.cc ---
-  void answered(const Report& frame);
-  void met(Number has);
-  void ask_right(const Position& whether);
-  void hand_on();
-  bool send_some();
+  void apply_up_to(Number number);
+  // --- sending ---
+  void ask_right(const Position& whether, std::uint64_t now_ms);
+  void hand_on(std::uint64_t now_ms);
   void send_report();
-  // --- standing.cc ---
-  void admit_complete();
-  void evict_laggard(std::uint64_t now_ms);
-  void propose(ViewChange::Kind kind, const MemberId& member);
+  void release();
 
   const MemberOptions options_;
   MemberOwner& owner_;
@@ -149,18 +159,30 @@ class Member {
   RingView view_;
   Log log_;
   Number committed_ = 0;
+  Number applied_ = 0;
+  Number stable_ = 0;  // no in-sync member needs the log up to here
   Number stored_ = 0;
-  Number kept_ = 0;  // the master's
   std::optional<Number> matched_;
+  std::size_t keep_bytes_;
   bool complete_ = false;
   bool broken_ = false;
-  std::optional<Right> right_;
-  std::uint64_t last_session_ = 0;
-  std::uint64_t left_session_ = 0;  // the left neighbour's; 0: none yet
+  bool applies_early_ = false;  // GM14
+  bool held_ = false;
+  bool dropped_ = false;  // an entry, while it was held
   bool report_due_ = false;
   bool waits_for_view_ = false;
-  std::optional<Position> asks_;  // its left neighbour, whether that has this one
-  Commit commit_;                 // the master's
+  bool can_supply_ = true;
+  std::unique_ptr<Feed> right_;  // not in a direct view
+  std::uint64_t last_session_ = 0;
+  std::uint64_t left_session_ = 0;  // the left neighbour's; 0: none yet
+  std::optional<Position> asks_;    // its left neighbour, whether that has this one
+  std::vector<HandOn> postponed_;   // frames that have overtaken others, in log order
+  // --- of a master: first the one, then the other ---
+  std::unique_ptr<Takeover> takeover_;
+  std::unique_ptr<Origin> origin_;
+  Epoch led_epoch_ = 0;  // the last one that it started
+  Number epoch_start_ = 0;
+  Number kept_ = 0;
 };
 
 }  // namespace ringtail::gm

@@ -15,6 +15,12 @@ bool RingView::in_sync(const MemberId& id) const {
   return member != nullptr && member->standing == Standing::kInSync;
 }
 
+std::size_t RingView::in_sync_count() const {
+  return static_cast<std::size_t>(
+      std::count_if(members.begin(), members.end(),
+                    [](const RingMember& member) { return member.standing == Standing::kInSync; }));
+}
+
 std::optional<MemberId> RingView::left_of(const MemberId& id) const {
   for (std::size_t at = 1; at < members.size(); ++at) {
     if (members[at].id == id) return members[at - 1].id;

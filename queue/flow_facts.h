@@ -51,6 +51,22 @@ struct BlockedTarget {
   runtime::Burst::Summary dropped;  // because it was full
 };
 
+// How far a mirror is behind its master, or how long the master's own disk takes.
+struct ReplicaLag {
+  enum class Cause : std::uint8_t {
+    kNone,          // it keeps up with the other replicas
+    kNetwork,       // entries reach it late, or its node is slow
+    kDisk,          // it receives entries in time and writes them late
+    kUnresponsive,  // it has not acknowledged an entry for a second
+  };
+  runtime::NodeId node;
+  // How long it took to receive and write a recent entry; 0 once the queue has been idle for a
+  // while.
+  std::uint64_t delay_ms = 0;
+  std::uint64_t bytes = 0;  // that the master keeps because this replica has not received them
+  Cause cause = Cause::kNone;
+};
+
 struct FlowFacts {
   // For how long it has had messages and none was consumed. It starts again with a new master.
   std::uint64_t stalled_ms = 0;
@@ -64,6 +80,9 @@ struct FlowFacts {
   runtime::Burst::Summary dropped;   // from the head, by a length limit
   runtime::Burst::Summary unrouted;  // dead letters that were dropped for want of a target
   std::vector<BlockedTarget> blocked_targets;
+  // Of every replica but those that still fetch older messages, the master first. Empty below
+  // runtime::kMajorityConfirmLevel, and for a queue without mirrors.
+  std::vector<ReplicaLag> replicas;
 };
 
 }  // namespace ringtail::queue

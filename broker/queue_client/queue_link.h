@@ -28,6 +28,7 @@ namespace ringtail::broker {
 inline bool may_have_forgotten_publishes(const cluster::metadata::QueueRecord& before,
                                          const cluster::metadata::QueueRecord& now) {
   if (before.view == nullptr || now.view == nullptr || before.view->elects) return false;
+  if (now.view->elected_epoch > before.view->epoch) return true;  // the winner may have lagged
   const auto& master = now.view->members.front();
   const auto* known = before.view->member_on(master.node);
   const bool stayed = known != nullptr && !known->ended && known->life == master.life &&

@@ -22,7 +22,9 @@ inline constexpr FeatureLevel kContainerLevel = 4;
 inline constexpr FeatureLevel kAnnotationLevel = 5;
 // Fenced queue deletions, and further protection against the loss of messages (docs/FORMATS.md).
 inline constexpr FeatureLevel kLossProtectionLevel = 6;
+// Direct replication, confirms on a majority, and replicas that catch up in place.
+inline constexpr FeatureLevel kMajorityConfirmLevel = 7;
 // The highest level that this build supports.
-inline constexpr FeatureLevel kSupportedLevel = kLossProtectionLevel;
+inline constexpr FeatureLevel kSupportedLevel = kMajorityConfirmLevel;
 
 }  // namespace ringtail::runtime

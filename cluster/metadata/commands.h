@@ -169,7 +169,8 @@ struct DeleteQueue {
 // before `length`. When all have said so, or the master that it is time (kLead), the election is
 // over. Counts only where epoch and revision are the view's; otherwise, and
 // where there is no such member, kUnchanged.
-// The further kinds need runtime::kDiskFaultLevel, and count whatever the revision is.
+// kDamaged to kAhead need runtime::kDiskFaultLevel, and count whatever the revision is. The further
+// kinds need a direct view.
 using ViewChangeKind = gm::ViewChange::Kind;
 struct ChangeView {
   std::string vhost;
@@ -180,7 +181,7 @@ struct ChangeView {
   ViewChangeKind kind = ViewChangeKind::kAdmit;
   NodeId node;
   Life life = 0;
-  std::uint64_t length = 0;  // kOffer, kReport, kAhead
+  std::uint64_t length = 0;  // kOffer, kReport, kAhead, kStart; kLowerSlack: the slack
   std::uint64_t joined = 0;  // kDamaged, kReport, kAhead: which replica of the node
 };
 

@@ -33,6 +33,12 @@ bool outdate_formers(QueueView& view) {
   return changed;
 }
 
+void limit_common(QueueView& view, std::uint64_t below) {
+  for (FormerReplica& replica : view.former) {
+    if (replica.common_below == 0 || below < replica.common_below) replica.common_below = below;
+  }
+}
+
 void supersede_formers(QueueView& view, NodeId kept) {
   for (const QueueMember& member : view.members) {
     if (member.ended) remember_former(view, member);
@@ -58,7 +64,7 @@ void add_placeholder(QueueView& view, const QueueMember& empty) {
 
 // MR16
 void reinstate_complete_formers(QueueView& view) {
-  if (!view.needs_promotion()) return;
+  if (view.has_eligible_member()) return;
   for (const FormerReplica& replica : view.former) {
     if (replica.fault == ReplicaFault::kNone) reinstate(view, replica);
   }
@@ -78,19 +84,25 @@ void withdraw_loss(QueueView& view) {
 }
 
 // A disk can be stale without showing it. With one bad disk the winner is certain only if a second
-// replica has answered, with its position or with its damage.
+// replica has answered, with its position or with its damage, and one more for each that may lag.
 void record_election(QueueView& view, const QueueMember& winner) {
   const auto witnesses =
       std::count_if(view.members.begin(), view.members.end(), [&view](const QueueMember& one) {
         return one.in_sync &&
                (one.length != 0 || view.fault_on(one.node) == ReplicaFault::kDamaged);
       });
+  // MR20. The winner's history may have left that of the others where a later epoch started.
+  const FormerReplica* const own = view.former_on(winner.node);
+  if (own != nullptr && own->common_below != 0) limit_common(view, own->common_below);
   forget_former(view, winner.node);
   for (FormerReplica& replica : view.former) {
-    if (replica.shared_below == 0 || winner.length < replica.shared_below) {
+    // In a direct view a former replica may have advanced since an earlier election (MR20).
+    const bool advances = view.rule.direct && !replica.unchecked;
+    if (advances || replica.shared_below == 0 || winner.length < replica.shared_below) {
       replica.shared_below = winner.length;
     }
-    if (witnesses < 2 && replica.fault <= ReplicaFault::kOutdated) replica.unchecked = true;
+    if (witnesses < 2 + std::int64_t{view.rule.slack} && replica.fault <= ReplicaFault::kOutdated)
+      replica.unchecked = true;
   }
   view.delivered_below = std::min(view.delivered_below, winner.length);
 }

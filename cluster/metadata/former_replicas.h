@@ -17,6 +17,8 @@ void forget_former(QueueView& view, NodeId node);
 
 // The master is about to confirm a message that no former replica has. False: nothing changed.
 bool outdate_formers(QueueView& view);
+// MR20. From this position on, the master's messages may differ from those of the former replicas.
+void limit_common(QueueView& view, std::uint64_t below);
 // The queue continues from the replica on `kept`, which may lack messages of the others.
 void supersede_formers(QueueView& view, NodeId kept);
 

@@ -68,6 +68,12 @@ std::uint64_t wanted_in_sync(const QueueOptions& arguments, const EffectivePolic
   return policy == nullptr ? 1 : policy->number("ha-min-in-sync").value_or(1);
 }
 
+bool confirms_on_majority(const QueueOptions& arguments, const EffectivePolicy* policy) {
+  if (type_info(arguments.type).replicates_by_default) return true;
+  const std::string* const confirm = policy == nullptr ? nullptr : policy->text("ha-confirm");
+  return confirm != nullptr && *confirm == "majority";
+}
+
 QueueOptions merged(const QueueOptions& arguments, const EffectivePolicy* policy) {
   QueueOptions options = arguments;
   options.mirrors = wanted_mirrors(arguments, policy);

@@ -88,6 +88,10 @@ std::optional<Mirrors> wanted_mirrors(const QueueOptions& arguments, const Effec
 // How many members in sync a publish needs; the argument's, else the policy's (null: none), else 1.
 std::uint64_t wanted_in_sync(const QueueOptions& arguments, const EffectivePolicy* policy);
 
+// Whether a confirm needs a majority of the replicas instead of all that are in sync: a quorum
+// queue, or ha-confirm. It acts from runtime::kMajorityConfirmLevel on.
+bool confirms_on_majority(const QueueOptions& arguments, const EffectivePolicy* policy);
+
 // The arguments' options with those of the policy (null: none) merged in.
 QueueOptions merged(const QueueOptions& arguments, const EffectivePolicy* policy);
 

@@ -15,6 +15,7 @@
 #include "broker/runtime/ids.h"
 #include "broker/runtime/message_format.h"
 #include "cluster/metadata/queue_options.h"
+#include "gm/directory.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -223,6 +224,10 @@ struct FormerReplica {
   // That master was elected on the evidence of one disk, and this replica has not compared yet.
   bool unchecked = false;
 
+  // In direct views: the lowest position at which an epoch has started since it left; 0: none has.
+  // Its messages below that are those of the master's history.
+  std::uint64_t common_below = 0;
+
   friend bool operator==(const FormerReplica&, const FormerReplica&) = default;
 };
 
@@ -253,7 +258,8 @@ struct QueueView {
   // Messages below this number may have been delivered without the master's disk showing it.
   std::uint64_t delivered_below = 0;
   // Quorum queues: the replicas wanted, how many must have a message before it is confirmed, and
-  // the nodes that an operator has removed from the group. 0 for other queues.
+  // the nodes that an operator has removed from the group. 0 for other queues, except that a
+  // classic queue that confirms_on_majority() has a quorum.
   std::uint32_t group_size = 0;
   std::uint32_t quorum = 0;
   std::vector<NodeId> excluded = {};
@@ -263,6 +269,12 @@ struct QueueView {
   // The unacknowledged `lossy_epoch` that the present one replaced; 0: none. It returns if the
   // promotion behind the present one is undone.
   std::uint64_t earlier_lossy_epoch = 0;
+
+  // --- from runtime::kMajorityConfirmLevel on ---
+  // Its slack counts the electors: eligible members, and former replicas without a fault.
+  gm::CommitRule rule = {};
+  std::uint64_t elected_epoch = 0;  // the last epoch that belongs to an election
+  std::uint64_t started_epoch = 0;  // the last one whose start the former replicas have noted
 
   // Null: there is none.
   const QueueMember* member_on(NodeId node) const {
@@ -286,14 +298,22 @@ struct QueueView {
     const FormerReplica* replica = former_on(node);
     return replica == nullptr ? ReplicaFault::kNone : replica->fault;
   }
-  // It has every confirmed message, as far as is known.
+  // It has every confirmed message, as far as is known and unless the view has slack.
   bool is_eligible(const QueueMember& member) const {
     return member.in_sync && fault_on(member.node) == ReplicaFault::kNone;
   }
+  bool has_eligible_member() const {
+    return std::any_of(members.begin(), members.end(),
+                       [this](const QueueMember& member) { return is_eligible(member); });
+  }
+  // The nodes whose replicas may take part in an election.
+  std::vector<NodeId> electors() const;
+  // Members that are in sync and have not ended.
+  std::size_t in_sync_count() const;
   // The queue is down, and no returning node will bring it back: see PromoteReplica.
   bool needs_promotion() const {
-    return std::none_of(members.begin(), members.end(),
-                        [this](const QueueMember& member) { return is_eligible(member); });
+    return !has_eligible_member() ||
+           (rule.slack > 0 && vacant() && electors().size() <= rule.slack);
   }
 
   // Whether messages of a former copy may have been lost with others of its age.

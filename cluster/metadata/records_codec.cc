@@ -115,6 +115,12 @@ void encode(const QueueView& from, wire::QueueView& to) {
   to.set_lossy_joined(from.lossy_joined);
   to.set_loss_acknowledged(from.loss_acknowledged);
   to.set_earlier_lossy_epoch(from.earlier_lossy_epoch);
+  to.set_direct(from.rule.direct);
+  to.set_slack(from.rule.slack);
+  to.set_slack_limit(from.rule.slack_limit);
+  to.set_min_in_sync(from.rule.min_in_sync);
+  to.set_elected_epoch(from.elected_epoch);
+  to.set_started_epoch(from.started_epoch);
   for (const QueueMember& member : from.members) {
     wire::QueueMember& one = *to.add_members();
     one.set_node(member.node.value);
@@ -137,6 +143,7 @@ void encode(const QueueView& from, wire::QueueView& to) {
     one.set_reported(replica.reported);
     one.set_shared_below(replica.shared_below);
     one.set_unchecked(replica.unchecked);
+    one.set_common_below(replica.common_below);
   }
   to.set_delivered_below(from.delivered_below);
   to.set_group_size(from.group_size);
@@ -352,6 +359,9 @@ std::shared_ptr<const QueueView> view_of(const wire::QueueView& from) {
   to->lossy_joined = from.lossy_joined();
   to->loss_acknowledged = from.loss_acknowledged();
   to->earlier_lossy_epoch = from.earlier_lossy_epoch();
+  to->rule = {from.direct(), from.slack(), from.slack_limit(), from.min_in_sync()};
+  to->elected_epoch = from.elected_epoch();
+  to->started_epoch = from.started_epoch();
   to->members.reserve(static_cast<std::size_t>(from.members_size()));
   for (const wire::QueueMember& one : from.members()) {
     to->members.push_back({NodeId{one.node()}, one.life(),
@@ -361,7 +371,8 @@ std::shared_ptr<const QueueView> view_of(const wire::QueueView& from) {
   for (const wire::FormerReplica& one : from.former()) {
     to->former.push_back({NodeId{one.node()}, ShardId{static_cast<std::uint16_t>(one.shard())},
                           one.joined(), one.left(), enum_of(one.fault(), ReplicaFault::kSuperseded),
-                          one.length(), one.reported(), one.shared_below(), one.unchecked()});
+                          one.length(), one.reported(), one.shared_below(), one.unchecked(),
+                          one.common_below()});
   }
   to->delivered_below = from.delivered_below();
   to->group_size = from.group_size();

@@ -111,9 +111,13 @@ void Store::State::place(Vhost& where, QueueEntry& entry, const std::vector<Node
   for (bool more = true; more;) {
     const std::vector<NodeId> targets = continue_move(*entry.record);
     const QueueView& view = *entry.record->view;
-    more = take_step(where, entry,
-                     targets.empty() ? next_step(wish, view, placement_nodes(nodes), former)
-                                     : next_step_to(targets, view, placement_nodes(nodes)));
+    const PlacementStep step = targets.empty()
+                                   ? next_step(wish, view, placement_nodes(nodes), former)
+                                   : next_step_to(targets, view, placement_nodes(nodes));
+    if (auto ruled = rules().with_commit_rule(*entry.record, step)) {
+      set_view(where, entry, *std::move(ruled));
+    }
+    more = ViewRules::may_take(*entry.record->view, step) && take_step(where, entry, step);
   }
   if (auto released = rules().without_unneeded_formers(*entry.record)) {
     set_view(where, entry, *std::move(released));
@@ -184,7 +188,7 @@ void Store::State::note_forced_boot(NodeId id) {
   });
   for (const auto& [where, entry] : shared) {
     QueueView view = *entry->record->view;
-    rules().note_forced_boot(view);
+    rules().note_forced_boot(view, id);
     set_view(*where, *entry, std::move(view));
   }
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/metadata/commit_rules.h"
 #include "cluster/metadata/former_replicas.h"
 #include "cluster/metadata/placement/quorum_group.h"
 
@@ -27,6 +28,10 @@ bool anybody_in_sync(const QueueView& view) {
   return !view.members.empty() && view.members.front().in_sync;
 }
 
+bool removes_in_sync_member(const QueueView& view, const PlacementStep& step) {
+  return step.kind == PlacementStepKind::kLeave && view.member_on(step.node)->in_sync;
+}
+
 }  // namespace
 
 // --- choosing a master ---------------------------------------------------------------------------
@@ -47,6 +52,8 @@ void ViewRules::lead(QueueView& view, std::size_t at) const {
 void ViewRules::fill_vacancy(QueueView& view, bool durable) const {
   if (!view.vacant()) return;
   view.elects = false;
+  // MR19. Too few are left for a takeover.
+  if (view.in_sync_count() <= view.rule.slack) end_in_sync_members(view);
   for (const bool closed_too : {false, true}) {
     for (std::size_t at = 0; at < view.members.size(); ++at) {
       const QueueMember& member = view.members[at];
@@ -56,6 +63,7 @@ void ViewRules::fill_vacancy(QueueView& view, bool durable) const {
   }
   if (!durable) return;
   reinstate_complete_formers(view);
+  if (view.rule.direct && !gather_electors(view, nodes_)) return;
   for (std::size_t at = 0; at < view.members.size(); ++at) {
     QueueMember& member = view.members[at];
     const NodeRecord& of = node(member.node);
@@ -72,6 +80,7 @@ void ViewRules::fill_vacancy(QueueView& view, bool durable) const {
       view.elects = view.elects || view.former.size() > 1 || view.delivered_below == UINT64_MAX;
       if (!view.elects) forget_former(view, member.node);
     }
+    if (view.rule.direct && view.elects) view.elected_epoch = view.epoch + 1;
     return lead(view, at);
   }
 }
@@ -95,6 +104,15 @@ bool ViewRules::offers_are_in(const QueueView& view, bool of_down_nodes_too) con
 
 // Whose node has gone again answers no more. Who leads now stays where nobody has more.
 void ViewRules::end_election(QueueView& view) const {
+  const auto offers = std::count_if(view.members.begin(), view.members.end(),
+                                    [](const QueueMember& one) { return one.length != 0; });
+  // MR19. Those that have answered may all lack a confirmed message.
+  if (view.rule.slack > 0 && offers <= view.rule.slack) {
+    view.elects = false;
+    for (QueueMember& member : view.members) member.length = 0;
+    end_in_sync_members(view);
+    return mark(view);
+  }
   std::size_t best = 0;
   for (std::size_t at = 1; at < view.members.size(); ++at) {
     const QueueMember& member = view.members[at];
@@ -109,6 +127,7 @@ void ViewRules::end_election(QueueView& view) const {
   view.members[best].ended = false;
   view.members[best].life = node(view.members[best].node).life;
   lead(view, best);
+  if (view.rule.direct) view.elected_epoch = view.epoch;
 }
 
 // The first of those that join has what the others have: entries come to it before them. Those
@@ -136,6 +155,7 @@ void ViewRules::lead_with_loss(QueueView& view, std::size_t at) const {
   forget_former(view, next.node);
   next.in_sync = true;
   next.waits = false;
+  view.rule.slack = 0;
   record_loss(view, view.epoch + 1, level_);
   view.lossy_revision = view.revision + 1;
   view.lossy_joined = next.joined;
@@ -185,6 +205,7 @@ std::shared_ptr<const QueueView> ViewRules::first_view(const QueueRecord& record
   for (const NodeId id : first_mirrors(*wish, record.home, placement_nodes(nodes_))) {
     view->members.push_back(new_member(id, 1, true));
   }
+  if (level_ >= runtime::kMajorityConfirmLevel) set_commit_rule(record, *view, nodes_, false);
   return view;
 }
 
@@ -201,7 +222,7 @@ QueueView ViewRules::begin_view(const QueueRecord& record) const {
 
 // The view holds the record of the loss.
 bool ViewRules::may_unmirror(const QueueView& view) const {
-  return !guards_losses() || !view.has_unacknowledged_loss();
+  return view.rule.slack == 0 && (!guards_losses() || !view.has_unacknowledged_loss());
 }
 
 void ViewRules::take_step(const QueueRecord& record, QueueView& view, const PlacementStep& step,
@@ -222,10 +243,17 @@ void ViewRules::take_step(const QueueRecord& record, QueueView& view, const Plac
       if (const FormerReplica* replica = view.former_on(step.node)) {
         view.members.back().shard = replica->shard;  // where its messages are
         if (replica->fault == ReplicaFault::kDamaged) view.members.back().waits = false;
+        if (!view.members.back().waits && may_reuse_files(record, view, *replica)) {
+          view.members.back().joined = replica->joined;  // MR20
+        }
       }
       break;
     }
     case PlacementStepKind::kLeave:
+      // A later member with the same files could be taken for this one.
+      if (FormerReplica* replica = former_on(view, step.node); replica && view.rule.direct) {
+        forbid_reuse(*replica);
+      }
       view.members.erase(member_on(view, step.node));
       break;
     case PlacementStepKind::kLead:
@@ -251,6 +279,19 @@ std::optional<QueueView> ViewRules::with_group_size(const QueueRecord& record) c
   size_group(view, data_node_count(nodes_), target_group_size(record, level_));
   if (view == *record.view) return std::nullopt;
   return view;
+}
+
+std::optional<QueueView> ViewRules::with_commit_rule(const QueueRecord& record,
+                                                     const PlacementStep& next) const {
+  if (level_ < runtime::kMajorityConfirmLevel) return std::nullopt;
+  QueueView view = *record.view;
+  set_commit_rule(record, view, nodes_, removes_in_sync_member(view, next));
+  if (view == *record.view) return std::nullopt;
+  return view;
+}
+
+bool ViewRules::may_take(const QueueView& view, const PlacementStep& step) {
+  return !removes_in_sync_member(view, step) || may_shrink(view);
 }
 
 // A replica that placement does not want back is kept until the others are in sync.
@@ -291,6 +332,7 @@ bool ViewRules::admit_or_evict(QueueView& view, std::size_t at, bool admit) cons
   member.in_sync = admit;
   if (admit) {
     view.members.insert(first_joining(view), member);
+    raise_slack(view);  // GM16. The master may have relied on it.
   } else {
     member.joined = view.revision + 1;
     view.members.push_back(member);
@@ -346,6 +388,7 @@ bool ViewRules::lose_membership(QueueView& view, NodeId id, const NodeEntry* suc
     view.members.insert(view.members.begin(), new_member(next, view.revision + 1, true));
     lead(view, 0);
     view.delivered_below = 0;
+    view.rule.slack = 0;
     if (tracks_formers()) record_loss(view, view.epoch, level_);
   }
   return true;
@@ -365,17 +408,63 @@ void ViewRules::await_promotion(QueueView& view, const NodeEntry* successor) con
   }
 }
 
-void ViewRules::note_forced_boot(QueueView& view) const {
+// The other replicas may have a history that this log does not know of.
+void ViewRules::note_forced_boot(QueueView& view, NodeId forced) const {
   record_loss(view, view.epoch + 1, level_);
+  if (!view.rule.direct) return;
+  view.rule.slack = 0;
+  for (const QueueMember& member : view.members) {
+    if (member.in_sync && member.node != forced) remember_former(view, member);
+  }
+  for (FormerReplica& replica : view.former) forbid_reuse(replica);
 }
 
 // --- damaged and former replicas -----------------------------------------------------------------
 
 bool ViewRules::take_replica_state(QueueView& view, const ChangeView& command) const {
   if (!tracks_formers()) return false;
+  if (command.kind >= ViewChangeKind::kDemote) return take_request_of_master(view, command);
   if (command.kind == ViewChangeKind::kDamaged) return take_damage(view, command);
-  if (command.kind == ViewChangeKind::kOutdate) return view.led() && outdate_formers(view);
+  if (command.kind == ViewChangeKind::kOutdate) return may_outdate(view) && outdate_formers(view);
   return take_report(view, command);
+}
+
+bool ViewRules::take_request_of_master(QueueView& view, const ChangeView& request) const {
+  if (!view.rule.direct || view.vacant() || view.elects) return false;
+  if (request.kind == ViewChangeKind::kStart) {
+    if (view.started_epoch == view.epoch || request.length == 0) return false;
+    view.started_epoch = view.epoch;  // MR20
+    limit_common(view, request.length);
+    return true;
+  }
+  if (view.revision != request.revision) return false;
+  if (request.kind == ViewChangeKind::kLowerSlack) {  // GM16
+    if (!view.led() || request.length >= view.rule.slack) return false;
+    view.rule.slack = static_cast<std::uint32_t>(request.length);
+    outdate_formers(view);
+    return true;
+  }
+  if (request.kind == ViewChangeKind::kElect) {
+    if (view.rule.slack == 0) return false;
+    end_in_sync_members(view);
+    mark(view);
+    return true;
+  }
+  const auto member = member_on(view, request.node);
+  if (member == view.members.end() || member == view.members.begin() || !member->in_sync ||
+      member->ended) {
+    return false;
+  }
+  const auto at = static_cast<std::size_t>(member - view.members.begin());
+  if (request.kind == ViewChangeKind::kDemote) {
+    demote(view, at);
+    return true;
+  }
+  const bool steps_down = request.kind == ViewChangeKind::kStepDown;
+  if (!steps_down && !node(request.node).accepts_work()) return false;
+  lead(view, at);
+  if (steps_down) demote(view, 1);
+  return true;
 }
 
 // MR14
@@ -402,6 +491,8 @@ bool ViewRules::take_report(QueueView& view, const ChangeView& report) const {
   if (replica->reported && !replica->unchecked) return false;
   replica->length = report.length;
   replica->reported = true;
+  // MR20. All that it has is of the present history, and it may advance along that.
+  if (report.length > 1 && report.length <= replica->common_below) replica->common_below = 0;
   // Its files were salvaged, or its disk works again: an operator may promote it.
   if (replica->fault == ReplicaFault::kDamaged && view.needs_promotion() && report.length > 1) {
     replica->fault = ReplicaFault::kOutdated;
@@ -415,6 +506,11 @@ bool ViewRules::take_report(QueueView& view, const ChangeView& report) const {
     return true;
   }
   const std::uint64_t shared_below = replica->shared_below;
+  // It is ahead of enough electors to have every confirmed message. Other ones may lag.
+  if (std::exchange(view.rule.slack, 0) > 0) {
+    outdate_formers(view);
+    replica->fault = ReplicaFault::kNone;
+  }
   for (QueueMember& member : view.members) {
     if (!member.in_sync || member.node == report.node) continue;
     member.ended = true;
@@ -446,6 +542,7 @@ Outcome ViewRules::promote(QueueView& view, std::optional<NodeId>& chosen) const
   const bool readable = replica != nullptr && replica->fault <= ReplicaFault::kOutdated;
   if (!readable && member == view.members.end()) return Outcome::kNoNode;
   supersede_formers(view, *chosen);
+  view.rule.slack = 0;
   if (readable) {
     reinstate(view, *view.former_on(*chosen));
     view.delivered_below = UINT64_MAX;

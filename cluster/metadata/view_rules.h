@@ -46,6 +46,11 @@ class ViewRules {
   static bool let_wait(QueueView& view, bool wait);
   // The record's view with the group size and majority that are now due. None: nothing changed.
   std::optional<QueueView> with_group_size(const QueueRecord& record) const;
+  // The record's view with the commit rule that is due before that step. None: nothing changed.
+  std::optional<QueueView> with_commit_rule(const QueueRecord& record,
+                                            const PlacementStep& next) const;
+  // False: the step must wait until the master has lowered the slack.
+  static bool may_take(const QueueView& view, const PlacementStep& step);
   // The record's view without the former replicas that are no longer needed. None: nothing changed.
   std::optional<QueueView> without_unneeded_formers(const QueueRecord& record) const;
 
@@ -61,7 +66,7 @@ class ViewRules {
   // queue must be deleted.
   bool lose_membership(QueueView& view, NodeId id, const NodeEntry* successor) const;
   // After force_boot, other nodes may have confirmed messages that the forced node lacks.
-  void note_forced_boot(QueueView& view) const;
+  void note_forced_boot(QueueView& view, NodeId forced) const;
 
   // --- requests of replicas; false means that nothing changed ---
   // Whether a LeadQueues of the master's node, with that `up_to`, applies to the view.
@@ -102,6 +107,8 @@ class ViewRules {
   void await_promotion(QueueView& view, const NodeEntry* successor) const;
   bool take_damage(QueueView& view, const ChangeView& report) const;
   bool take_report(QueueView& view, const ChangeView& report) const;
+  // ViewChangeKind::kDemote and the later kinds.
+  bool take_request_of_master(QueueView& view, const ChangeView& request) const;
 
   const NodeTable& nodes_;
   const runtime::FeatureLevel level_;

@@ -65,6 +65,7 @@ class MasterPort {
   // Reads those above `above`, if something is written(). It must end before the queue.
   std::unique_ptr<store::BacklogReader> read_backlog(std::uint64_t above,
                                                      std::function<void()> moved) const;
+  std::size_t lanes() const { return queue_.core.state.lanes(); }
   // Of the messages with numbers above one and up to another, the first ones that together weigh
   // about `weight`.
   struct Portion {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "queue/flow_facts.h"
 #include "queue/outbox_marks.h"
 #include "queue/side_tables.h"
 #include "queue/store/segment_table.h"
@@ -29,8 +30,8 @@ class MasterRing {
   virtual std::uint64_t synced_messages() const = 0;
   // Published, and not yet taken by all copies that have to.
   virtual std::uint64_t messages_under_way() const = 0;
-  // When the oldest publish that waits for replicas arrived; `now_ms` if there is none.
-  virtual std::uint64_t unsettled_since_ms(std::uint64_t now_ms) const = 0;
+  // Adds how long publishes have waited for replicas, and how far those lag.
+  virtual void describe(FlowFacts& facts, std::uint64_t now_ms) const = 0;
   // More of it is on the disk.
   virtual void disk_kept() = 0;
   // The files are damaged. True: another replica takes over, so clients are not to be told.

@@ -57,8 +57,8 @@ FlowFacts QueueMeter::flow_facts() const {
   const std::uint64_t now = core_.now_ms();
   FlowFacts facts;
   if (messages() > 0) facts.stalled_ms = now - dispatcher_.progress_ms();
-  const std::uint64_t in_ring = core_.ring == nullptr ? now : core_.ring->unsettled_since_ms(now);
-  facts.confirm_wait_ms = now - std::min(in_ring, backing_.unsettled_since_ms(now));
+  facts.confirm_wait_ms = now - backing_.unsettled_since_ms(now);
+  if (core_.ring != nullptr) core_.ring->describe(facts, now);
   facts.expiring = core_.state.ready_expiring() != 0;
   facts.had_consumer = dispatcher_.consumers().had_any();
   facts.damaged = !backing_.damage().ok();

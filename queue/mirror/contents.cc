@@ -102,6 +102,19 @@ void Contents::forget_new() {
   remove_from_memory({stored_up_to_ + 1, forgotten_up_to_});
 }
 
+void Contents::roll_back() {
+  const NumberRange unstored{stored_up_to_ + 1, store::kNumberMask};
+  remove_from_memory(unstored);
+  forget(unstored);
+  next_ = unstored.first;
+  sure_up_to_ = std::min(sure_up_to_, stored_up_to_);
+  new_from_ = forgotten_up_to_ = 0;
+  whole_ = false;
+  gone_.clear();
+  absent_.clear();
+  purged_ = {};
+}
+
 bool Contents::has_room() const {
   if (store_ == nullptr) return true;
   const store::StoreOptions& options = stores_->options();

@@ -103,6 +103,8 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   // Puts some of what is above stored_up_to() into the store; false: there is no more.
   bool store_some();
   std::uint64_t stored_up_to() const { return stored_up_to_; }
+  // MR20. Forgets all that is above, and what it knows of uncommitted removals.
+  void roll_back();
   // Numbers that have left, of a copy that joins: to be remembered until completed().
   const store::RangeSet& gone() const { return gone_; }
   void completed() {  // nothing is missing any more: what is new stays
@@ -175,8 +177,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   };
   const Purge& purged() const { return purged_; }
   void set_purged(Purge purge) { purged_ = std::move(purge); }
-  SideTables take_tables() { return std::exchange(tables_, {}); }
-  void set_tables(SideTables tables) { tables_ = std::move(tables); }
+  SideTables& tables() { return tables_; }
   // All of it goes, on the disk too.
   void erase();
   // Of a durable queue: see QueueStore. `owner` has the contents from then on.

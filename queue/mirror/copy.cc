@@ -78,6 +78,12 @@ void Copy::release_retained() {
   retained.reset();
 }
 
+bool Copy::resumes() const {
+  const cluster::metadata::FormerReplica* const replica = view().former_on(self.node);
+  return view().rule.direct && record->durable && services.stores != nullptr &&
+         replica != nullptr && replica->joined == self.joined && joins();
+}
+
 void Copy::set_rest_aside() {
   set_aside(former->take_rest());
   if (former->empty()) former.reset();

@@ -30,6 +30,8 @@ struct Copy final : Membership, ContentsOwner, FormerOwner {
   bool is_superseded(std::uint64_t joined) const;
   // Erases the retained replica, or sets it aside if it is superseded.
   void release_retained();
+  // MR20. It joins with the files of this node's former replica.
+  bool resumes() const;
   // MR9. Numbers that the master has never given.
   void set_rest_aside();
   // MR11. Of a copy that leads before it has compared what it had with what there was.
@@ -42,7 +44,7 @@ struct Copy final : Membership, ContentsOwner, FormerOwner {
   const cluster::metadata::QueueRecord& queue() const override { return *record; }
   void contents_kept() noexcept override { ask_turn(); }
   void visit_outbox(const std::function<void(const OutboxRun&)>& visit) const override {
-    for (const OutboxRun& run : outbox.runs()) visit(run);
+    for (const OutboxRun& run : (resumed == nullptr ? outbox : resumed->outbox).runs()) visit(run);
   }
   void former_moved() noexcept override { ask_turn(); }
 
@@ -57,6 +59,14 @@ struct Copy final : Membership, ContentsOwner, FormerOwner {
   cluster::metadata::ReplicaFault former_fault = cluster::metadata::ReplicaFault::kNone;
   std::unique_ptr<RetainedReplica> retained;  // null: none; `former` reads it
   std::unique_ptr<Former> former;             // null: it had nothing, or all of it is here
+  // While it resumes: the tables that belong to the messages in its store. Null otherwise.
+  struct Resumed {
+    Resumed(Producers&& known, OutboxTable&& runs)
+        : producers(std::move(known)), outbox(std::move(runs)) {}
+    Producers producers;
+    OutboxTable outbox;
+  };
+  std::unique_ptr<Resumed> resumed;
   bool has_lost = false;  // some of that may have been lost with others, and not have left
 };
 

@@ -11,6 +11,8 @@ namespace {
 
 // To look at a message that need not be sent costs so much less.
 constexpr std::size_t kLookShare = 8;
+// Of the messages in memory, for each lane.
+constexpr std::size_t kListedAtOnce = std::size_t{32} * 1024;
 
 // Behind that number it has everything, and claims nothing.
 std::uint64_t end_of(const Missing& question, std::uint64_t up_to) {
@@ -52,6 +54,8 @@ void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint
   // It goes on reading behind the last answer.
   const bool follows = guest->answer == nullptr && guest->above <= question->above;
   if (!follows) guest->reader.reset();
+  guest->scan.reset();
+  guest->alive.clear();
   if (question->above == 0) guest->messages = 0;
   guest->above = question->above;
   guest->answer = std::make_unique<Older>(question->ring);
@@ -78,8 +82,10 @@ std::uint64_t Donor::given(const gm::MemberId& id) const {
 void Donor::go_on(const Send& send) {
   for (Guest& guest : guests_) {
     if (guest.answer == nullptr) continue;
-    const Part part = put_together(guest);
+    const bool lists = guest.question->purpose == Missing::Purpose::kListAlive;
+    const Part part = lists ? list_alive(guest) : put_together(guest);
     if (part == Part::kLater) continue;
+    guest.scan.reset();
     const std::unique_ptr<Missing> question = std::move(guest.question);
     std::unique_ptr<Older> answer = std::move(guest.answer);
     if (part == Part::kNever) {
@@ -106,6 +112,34 @@ Donor::Part Donor::put_together(Guest& guest) {
     if (part != Part::kWhole) return part;
   }
   if (reached >= up_to) reached = std::max(reached, std::min(all, queue_.next_number() - 1));
+  return Part::kWhole;
+}
+
+// MR20
+Donor::Part Donor::list_alive(Guest& guest) {
+  const std::uint64_t above = guest.question->above;
+  const std::uint64_t up_to = std::max(above + 1, guest.question->from) - 1;
+  const std::uint64_t written = std::min(queue_.written(), up_to);
+  if (above < written) {
+    if (guest.scan == nullptr) {
+      guest.scan =
+          std::make_unique<store::LiveScan>(*queue_.store(), queue_.lanes(), above, moved_);
+    }
+    const store::LiveScan::Step step = guest.scan->step(written, guest.alive);
+    if (step == store::LiveScan::Step::kLater) return Part::kLater;
+    if (step == store::LiveScan::Step::kFailed) return Part::kNever;
+    guest.answer->up_to = guest.scan->reached();
+  } else {
+    const MasterPort::Portion portion{above, up_to, kListedAtOnce, [](const Entry&) { return 1U; }};
+    guest.answer->up_to = queue_.visit_portion(portion, [&guest](const Entry& entry, Terms) {
+      guest.alive.add(number_of(entry.position()), number_of(entry.position()));
+    });
+  }
+  for (const auto& [first, last] : guest.alive) {
+    guest.answer->kept.add(NumberRange{first, last});
+    guest.messages += last - first + 1;
+  }
+  guest.alive.clear();
   return Part::kWhole;
 }
 

@@ -14,6 +14,7 @@
 #include "queue/mirror/former.h"
 #include "queue/mirror/letters.h"
 #include "queue/store/backlog_reader.h"
+#include "queue/store/live_scan.h"
 
 namespace ringtail::queue {
 
@@ -46,6 +47,8 @@ class Donor {
     std::uint64_t messages = 0;  // with so many
     std::uint64_t had_below = 0;
     std::unique_ptr<store::BacklogReader> reader;  // null: nothing was read for it
+    std::unique_ptr<store::LiveScan> scan;         // while it is told which messages are alive,
+    store::RangeSet alive;                         // and those found so far
 
     bool lacks(std::uint64_t number) const;
     std::size_t weight_of(Position position, const Message& message) const;
@@ -54,6 +57,7 @@ class Donor {
 
   std::size_t portion_octets() const;
   Part put_together(Guest& guest);
+  Part list_alive(Guest& guest);
   Part take_from_disk(Guest& guest, std::uint64_t up_to);
   void take_from_memory(Guest& guest, std::uint64_t up_to);
   void add(Guest& guest, Position position, const MessageRef& message, std::uint64_t expires_at_ms);

@@ -71,7 +71,7 @@ void move_to_master(Contents& contents, QueueProcess& process, std::uint64_t del
                     const std::vector<OutboxRun>& runs) {
   QueueParts& queue = process.parts();
   QueueState& state = queue.core.state;
-  queue.core.tables = contents.take_tables();
+  queue.core.tables = std::exchange(contents.tables(), {});
   state.restore_next(contents.next());
   queue.dead_letters.restore(runs);
   queue.dispatcher.set_delivered_before(delivered);
@@ -105,7 +105,7 @@ bool move_to_mirror(QueueProcess& process, Contents& contents, std::uint64_t pur
   process.stop_browsing();
   const bool readable = !queue.backing.is_unreadable();
   Contents::OnDisk on_disk = paged_messages(queue);
-  contents.set_tables(std::exchange(queue.core.tables, {}));
+  contents.tables() = std::exchange(queue.core.tables, {});
   move_memory(queue, contents, on_disk);
   queue.dead_letters.visit_paged([&on_disk](const store::CountedMessage& one) {
     count_on_disk(on_disk, one.position);

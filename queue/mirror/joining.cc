@@ -18,6 +18,13 @@ Terms terms_of(std::uint64_t expires_at_ms, const store::StoreShard* stores) {
   return Terms::expiring_at(stores->monotonic_of(expires_at_ms));
 }
 
+// From this number on the replica's messages may not be of the master's history; 0: all are.
+std::uint64_t shared_with_master(const cluster::metadata::FormerReplica& replica) {
+  if (replica.common_below <= 1) return replica.shared_below;
+  return replica.shared_below == 0 ? replica.common_below
+                                   : std::min(replica.shared_below, replica.common_below);
+}
+
 // Whether the master has sent the very same.
 bool is_among(const std::vector<Older::Message>& messages, const KeptMessage& one) {
   const auto at = std::lower_bound(messages.begin(), messages.end(), store::number_of(one.position),
@@ -30,17 +37,52 @@ bool is_among(const std::vector<Older::Message>& messages, const KeptMessage& on
 
 }  // namespace
 
+void Joining::resume(Contents& contents) {
+  const gm::Epoch verified = resumption_ == nullptr ? 0 : resumption_->verified();
+  stop_resuming();
+  resumption_ = std::make_unique<Resumption>(copy_, contents, question_, verified);
+  at_ = {};
+  at_.above = resumption_->length() - 1;
+}
+
+void Joining::stop_resuming() {
+  if (resumption_ == nullptr) return;
+  resumption_->roll_back();
+  resumption_.reset();
+  slot_.reset();
+}
+
+void Joining::end_resumption() {
+  resumption_.reset();
+  copy_.resumed.reset();
+}
+
+// MR20. True: it has dropped what has left the queue, and may fetch what is newer.
+bool Joining::catch_up_in_place(Contents& contents) {
+  if (resumption_->is_done()) return true;
+  if (resumption_->holds_entries()) {
+    slot_.reset();
+  } else if (!acquire_slot(contents)) {
+    return false;
+  }
+  resumption_->advance();
+  at_.kept_messages = resumption_->kept_messages();
+  return resumption_->is_done();
+}
+
 void Joining::epoch_began() {
+  if (resumption_ != nullptr) resumption_->epoch_began();
   if (at_.step == Step::kAsked) at_.step = Step::kToAsk;
   at_.answer.reset();
 }
 
 std::uint64_t Joining::tick_ms() const {
-  if (!copy_.joins()) return 0;
+  if (!is_incomplete()) return 0;
   return at_.waits ? kMirrorAskAgainMs : kMirrorTickMs;
 }
 
 void Joining::tick() {
+  if (resumption_ != nullptr) resumption_->tick();
   const std::uint64_t patience_ms = at_.waits && !at_.moved ? kAskIdleMs : kMirrorAskAgainMs;
   if (at_.step != Step::kAsked || copy_.now_ms() < at_.asked_ms + patience_ms) return;
   at_.step = Step::kToAsk;
@@ -57,7 +99,7 @@ bool Joining::is_to_wait() const {
 
 // MR7
 void Joining::go_on(Contents& contents) {
-  if (!copy_.joins() || copy_.member->complete()) return;
+  if (!is_incomplete() || (resumption_ != nullptr && !catch_up_in_place(contents))) return;
   // What had happened to the queue when the master answered has happened here, too: what has left
   // it is known, and what leaves from here on is here.
   if (at_.answer != nullptr && copy_.applied.last() >= at_.answer->entry) {
@@ -77,6 +119,10 @@ void Joining::go_on(Contents& contents) {
   if (at_.step == Step::kAsked) return;
   if (at_.step == Step::kToAsk) return ask(contents);
   if (at_.step == Step::kFetched) {
+    // Its files would send such a message on again, under a number that its target discards.
+    if (resumption_ != nullptr && !copy_.outbox.covers(copy_.resumed->outbox)) {
+      return resumption_->fail("it has dead letters that the master does not know");
+    }
     if (copy_.former != nullptr) return copy_.set_rest_aside();
     if (!store_all(contents)) return copy_.ask_turn();
     at_.step = Step::kStored;
@@ -113,6 +159,7 @@ bool Joining::store_all(Contents& contents) {
   const bool more = contents.store_some();
   at_.position = std::max(at_.position, contents.take_published());
   if (more) return false;
+  end_resumption();
   contents.note_delivered(copy_.mark);
   store_letters(contents);
   contents.store_rows();
@@ -130,6 +177,7 @@ void Joining::store_letters(Contents& contents) const {
 
 bool Joining::make_do(Contents& contents) {
   if (copy_.member->complete()) return true;
+  end_resumption();
   if (contents.next() == 0) contents.set_next(at_.above + 1);
   const bool all = store_all(contents);
   copy_.applied.await(at_.position);
@@ -172,6 +220,11 @@ void Joining::ask(Contents& contents) {
 }
 
 void Joining::take_answer(std::unique_ptr<Older> letter, const Contents& contents) {
+  if (letter->purpose != Missing::Purpose::kFetch) {
+    if (resumption_ == nullptr || letter->epoch != copy_.member->view().epoch) return;
+    if (slot_) slot_->renew();
+    return resumption_->take_answer(std::move(letter));
+  }
   if (!copy_.joins() || letter->epoch != copy_.member->view().epoch || at_.step != Step::kAsked ||
       letter->question != question_) {
     return;
@@ -244,7 +297,7 @@ bool Joining::take_former(const Older& letter, Contents& contents) {
   auto expiry = letter.expiries.begin();
   std::vector<KeptMessage> lost;
   const auto* before = copy_.view().former_on(copy_.self.node);
-  const std::uint64_t shared_below = before == nullptr ? 0 : before->shared_below;
+  const std::uint64_t shared_below = before == nullptr ? 0 : shared_with_master(*before);
   const auto others = [&](KeptMessage& one) {
     // MR15. Only a master that had the message can vouch for its removal.
     const bool unshared = shared_below != 0 && store::number_of(one.position) >= shared_below;

@@ -9,6 +9,7 @@
 
 #include "queue/mirror/copy.h"
 #include "queue/mirror/letters.h"
+#include "queue/mirror/resumption.h"
 #include "queue/store/slots.h"
 
 namespace ringtail::queue {
@@ -20,6 +21,12 @@ class Joining {
 
   // The ring begins anew for this copy, behind a gap: so does everything but what was found out.
   void begin_behind_gap() { at_ = {}; }
+  // MR20. The same, or a new membership, with the messages that are here.
+  void resume(Contents& contents);
+  // Before the contents are used in any other way.
+  void stop_resuming();
+  // Null: it does not resume, or has all messages in its store again.
+  Resumption* resumption() const { return resumption_.get(); }
   // What was asked of a former master is not answered any more.
   void epoch_began();
   // Something has left the queue: a copy that waits may lack nothing any more.
@@ -37,9 +44,9 @@ class Joining {
   bool make_do(Contents& contents);
 
   // What leaves the queue may yet be in a portion.
-  bool expects_older() const { return copy_.joins() && at_.step < Step::kFetched; }
+  bool expects_older() const { return at_.step < Step::kFetched && is_incomplete(); }
   // All that is older is in the store: what is new can follow.
-  bool is_stored() const { return !copy_.joins() || at_.step == Step::kStored; }
+  bool is_stored() const { return !is_incomplete() || at_.step == Step::kStored; }
 
  private:
   enum class Step : std::uint8_t {
@@ -64,6 +71,10 @@ class Joining {
     bool alone = false;  // it lacks none: all that is older has left
   };
 
+  // A demoted mirror joins, and lacks nothing.
+  bool is_incomplete() const { return !copy_.member->complete() && copy_.joins(); }
+  bool catch_up_in_place(Contents& contents);
+  void end_resumption();
   bool is_to_wait() const;
   bool acquire_slot(Contents& contents);
   void ask(Contents& contents);
@@ -78,6 +89,7 @@ class Joining {
   Copy& copy_;
   Progress at_;
   std::optional<store::Slots::Request> slot_;
+  std::unique_ptr<Resumption> resumption_;
   std::uint64_t question_ = 0;  // the last one that it asked
   bool doubts_ = false;         // some that were here are other ones than the master's
 };

@@ -122,6 +122,7 @@ void put_missing(const Missing& letter, mirror::wire::Missing& header, runtime::
   header.set_claimed_up_to(letter.claimed_up_to);
   header.set_from_number(letter.from);
   header.set_only_whether(letter.only_whether);
+  header.set_purpose(static_cast<mirror::wire::Purpose>(letter.purpose));
 }
 Fault take_missing(const mirror::wire::Missing& header, Octets octets, Missing& letter) {
   letter.question = header.question();
@@ -129,12 +130,16 @@ Fault take_missing(const mirror::wire::Missing& header, Octets octets, Missing& 
   letter.claimed_up_to = header.claimed_up_to();
   letter.from = header.from_number();
   letter.only_whether = header.only_whether();
+  if (!mirror::wire::Purpose_IsValid(header.purpose())) return "an unknown purpose";
+  letter.purpose = static_cast<Missing::Purpose>(header.purpose());
   if (const Fault fault = take(header.claimed(), letter.claimed)) return fault;
   return octets.empty() ? nullptr : "extra bytes after a request";
 }
 
 void put_older(const Older& letter, mirror::wire::Older& header, runtime::OutChain& octets) {
   header.set_question(letter.question);
+  header.set_purpose(static_cast<mirror::wire::Purpose>(letter.purpose));
+  header.set_refused(letter.refused);
   header.set_is_some_older(letter.is_some_older);
   put(letter.kept, *header.mutable_kept());
   header.set_digest(letter.digest);
@@ -189,6 +194,9 @@ Fault take_messages(const mirror::wire::Older& header, Octets body, Older& lette
 
 Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) {
   letter.question = header.question();
+  if (!mirror::wire::Purpose_IsValid(header.purpose())) return "an unknown purpose";
+  letter.purpose = static_cast<Missing::Purpose>(header.purpose());
+  letter.refused = header.refused();
   letter.is_some_older = header.is_some_older();
   letter.digest = header.digest();
   if (const Fault fault = take(header.kept(), letter.kept)) return fault;

@@ -35,6 +35,13 @@ struct Missing : MirrorLetter {
   std::uint64_t from = 0;  // it gets those from this number on round the ring; 0: it does not know
   // It is to be sent nothing: it asks whether there is anything before `from`.
   bool only_whether = false;
+  // MR20. With the latter two, the mirror has all messages below `from`.
+  enum class Purpose : std::uint8_t {
+    kFetch,
+    kMayResume,  // whether those are of the master's history
+    kListAlive,  // which of them are alive, from behind `above` on: the answer's `kept`
+  };
+  Purpose purpose = Purpose::kFetch;
 };
 
 // The answer: every message above the question's `above`, before its `from` and up to `up_to` that
@@ -56,6 +63,8 @@ struct Older : MirrorLetter {
     std::uint64_t expires_at_ms = 0;  // since 1970
   };
   std::uint64_t question = 0;
+  Missing::Purpose purpose = Missing::Purpose::kFetch;
+  bool refused = false;        // to kMayResume
   bool is_some_older = false;  // to a question whether there is
   std::uint64_t clock_ms = 0;  // the donor's wall clock, which the expiries refer to; 0: unknown
   std::uint64_t up_to = 0;

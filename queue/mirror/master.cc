@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "queue/mirror/handover.h"
+#include "queue/mirror/resumption.h"
 
 namespace ringtail::queue {
 
@@ -161,7 +162,11 @@ void Master::look_at_view(bool alone) {
   const auto* const policy = copy_.record->policy.get();
   const auto wish = cluster::metadata::wanted_mirrors(copy_.record->options, policy);
   is_sole_ = in_sync == 1;
-  lease_.set_needed(!is_sole_ || (wish && wish->promotes_unsynced(false) && others > 0));
+  const QueueView& view = copy_.view();
+  const bool formers_may_lead =  // MR19
+      view.rule.direct && (view.quorum > 1 || view.rule.slack > 0) && view.electors().size() > 1;
+  lease_.set_needed(!is_sole_ || formers_may_lead ||
+                    (wish && wish->promotes_unsynced(false) && others > 0));
   too_few_ = in_sync < wanted_in_sync(copy_.record->options, policy);
   gate_.view_changed(in_sync);
   if (donor_ != nullptr) {
@@ -205,6 +210,7 @@ void Master::begin_turn_end() {
 }
 
 void Master::end_turn() {
+  gate_.lower_slack(queue_.store());
   settle();
   let_letters_go();
   give_older();
@@ -215,10 +221,10 @@ std::uint64_t Master::tick_ms() const {
   const QueueView& view = copy_.view();
   const gm::Member& member = *copy_.member;
   const std::uint64_t at_rest = consumers_due_ms_ == 0 ? 0 : kMirrorAskAgainMs;
+  if (lease_.is_lost() || gate_.has_excess_slack()) return kMirrorTickMs;
   if (view.members.size() == 1 && settling_.empty() && noting_.empty()) return at_rest;
-  const bool soon = lease_.is_lost() || member.committed() < member.log().last().number ||
-                    !settling_.empty() || !noting_.empty() || brings_older(view) ||
-                    slaves_hold_burst();
+  const bool soon = member.committed() < member.log().last().number || !settling_.empty() ||
+                    !noting_.empty() || brings_older(view) || slaves_hold_burst();
   if (soon) return kMirrorTickMs;
   return view.members.back().in_sync ? at_rest : kMirrorAskAgainMs;
 }
@@ -278,7 +284,7 @@ bool Master::note_outbox(const OutboxRun& run) {
 bool Master::may_deliver(std::uint64_t number) {
   if (copy_.view().members.size() == 1) {
     marks_.want(number);
-    return true;
+    return lease_.holds();
   }
   if (marks_.announce(number)) copy_.ask_turn();
   return number <= copy_.mark && lease_.holds();
@@ -293,14 +299,20 @@ void Master::answer(std::unique_ptr<Missing> question) {
     answer->is_some_older = queue_.has_older(question->from);
     return send_older(*question, std::move(answer));
   }
+  const auto* const former = copy_.view().former_on(question->sender.node);
+  // MR17. Its position is about to be reported, and it will ask again.
+  if (former != nullptr && former->unchecked) return;
+  if (question->purpose == Missing::Purpose::kMayResume) {
+    auto answer = std::make_unique<Older>(copy_.record->qid.value);
+    answer->refused =
+        !may_resume(copy_.view(), question->sender, question->from, queue_.next_number());
+    return send_older(*question, std::move(answer));
+  }
   if (donor_ == nullptr) {
     donor_ = std::make_unique<Donor>(queue_, copy_.services.stores, [this] { copy_.ask_turn(); });
   }
   const auto wish =
       cluster::metadata::wanted_mirrors(copy_.record->options, copy_.record->policy.get());
-  const auto* const former = copy_.view().former_on(question->sender.node);
-  // MR17. Its position is about to be reported, and it will ask again.
-  if (former != nullptr && former->unchecked) return;
   const bool intact =
       former != nullptr && former->fault <= cluster::metadata::ReplicaFault::kOutdated;
   donor_->ask(std::move(question), wish ? wish->sync_batch_size : 0,
@@ -322,7 +334,8 @@ void Master::send_older(const Missing& question, std::unique_ptr<Older> older) {
   older->question = question.question;
   older->clock_ms = copy_.wall_of(copy_.now_ms());
   older->next = queue_.next_number();
-  older->last = older->up_to + 1 >= older->next;
+  older->purpose = question.purpose;
+  older->last = question.purpose == Missing::Purpose::kFetch && older->up_to + 1 >= older->next;
   if (older->last) {
     older->mark = std::max(copy_.mark, marks_.wanted());
     older->had_consumers = copy_.had_consumers;

@@ -140,7 +140,7 @@ class Master final : private MasterRing {
   bool may_deliver(std::uint64_t number) override;
   std::uint64_t synced_messages() const override;
   std::uint64_t messages_under_way() const override { return under_way_.messages(); }
-  std::uint64_t unsettled_since_ms(std::uint64_t now_ms) const override;
+  void describe(FlowFacts& facts, std::uint64_t now_ms) const override;
   void disk_kept() override { copy_.ask_turn(); }
   bool replica_damaged() override;
   std::uint64_t joined() const override { return copy_.self.joined; }

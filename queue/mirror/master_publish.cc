@@ -18,6 +18,20 @@ constexpr std::size_t kBatchOctets = 512U << 10;
 // Less than this for each idle queue is not worth a ring entry.
 constexpr std::uint64_t kAnnouncedBurstBytes = 16 * 1024;
 
+ReplicaLag::Cause cause_of(const gm::MemberLag& lag) {
+  switch (lag.cause) {
+    case gm::MemberLag::Cause::kNetwork:
+      return ReplicaLag::Cause::kNetwork;
+    case gm::MemberLag::Cause::kDisk:
+      return ReplicaLag::Cause::kDisk;
+    case gm::MemberLag::Cause::kUnresponsive:
+      return ReplicaLag::Cause::kUnresponsive;
+    case gm::MemberLag::Cause::kNone:
+      break;
+  }
+  return ReplicaLag::Cause::kNone;
+}
+
 }  // namespace
 
 Producer Master::producer_of(const Address& channel) const {
@@ -171,10 +185,8 @@ void Master::flush_batch() {
     marks_.want(queue_.next_number() + under_way_.messages() + DeliveryMarks::kStep);
   }
   gm::Entry made = writer_.finish(next, marks_.wanted(), queue_.next_number());
-  if (std::exchange(writes_expiries_, false)) {
-    made.arrived_ms = copy_.now_ms();
-    made.origin_clock_ms = copy_.wall_of(made.arrived_ms);
-  }
+  made.arrived_ms = copy_.now_ms();
+  if (std::exchange(writes_expiries_, false)) made.origin_clock_ms = copy_.wall_of(made.arrived_ms);
   const gm::Number entry = copy_.member->append(std::move(made)).number;
   under_way_.enter(entry);
   for (std::size_t at = noting_.size(); at-- > 0 && noting_[at].entry == 0;) {
@@ -244,9 +256,14 @@ void Master::settle() {
   }
 }
 
-std::uint64_t Master::unsettled_since_ms(std::uint64_t now_ms) const {
-  return std::min(settling_.empty() ? now_ms : settling_.front().since_ms,
-                  under_way_.empty() ? now_ms : under_way_.since_ms());
+void Master::describe(FlowFacts& facts, std::uint64_t now_ms) const {
+  const std::uint64_t since_ms = std::min(settling_.empty() ? now_ms : settling_.front().since_ms,
+                                          under_way_.empty() ? now_ms : under_way_.since_ms());
+  facts.confirm_wait_ms = std::max(facts.confirm_wait_ms, now_ms - since_ms);
+  if (copy_.member == nullptr) return;
+  for (const gm::MemberLag& one : copy_.member->lag(now_ms)) {
+    facts.replicas.push_back({one.id.node, one.delay_ms, one.bytes, cause_of(one)});
+  }
 }
 
 // MR18. The messages stay in the queue, but their publisher must not rely on that.
@@ -264,7 +281,8 @@ void Master::let_letters_go() {
   while (!noting_.empty() && noting_.front().applied) {
     const Noting& first = noting_.front();
     const bool is_replicated = !is_only_copy();
-    if (is_replicated && copy_.record->durable && first.entry > copy_.member->kept()) return;
+    // An election compares lengths, and could choose a replica that does not know of them.
+    if (is_replicated && copy_.record->durable && first.entry > copy_.member->kept_by_all()) return;
     queue_.release_run(first.run.first, is_replicated);
     noting_.pop_front();
   }

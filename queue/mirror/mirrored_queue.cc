@@ -36,6 +36,8 @@ MirroredQueue::MirroredQueue(const MirrorServices& services, RecordPtr record,
   copy_.services.shard.add(copy_.address.actor, *this);
   if (copy_.state == Copy::State::kDormant) return;
   replica_.make_member();
+  // MR20. The view gives it the files of a replica that this node does not have.
+  if (copy_.resumes()) copy_.transition(Copy::State::kBroken);
   if (origin != Origin::kEnded) replica_.apply_view();
 }
 
@@ -57,7 +59,8 @@ void MirroredQueue::set_record(RecordPtr record) {
   if (copy_.retained != nullptr) {
     const QueueMember* own = copy_.view().member_on(copy_.self.node);
     if (own != nullptr && own->in_sync && own->joined == copy_.retained->joined) {
-      reinstate_retained();
+      // MR16. The replacement may have confirmed messages only if the retained one was outdated.
+      reinstate_retained(copy_.former_fault != cluster::metadata::ReplicaFault::kNone);
     } else if (former == nullptr || former->joined != copy_.retained->joined) {
       copy_.release_retained();
     }
@@ -70,15 +73,14 @@ void MirroredQueue::set_record(RecordPtr record) {
   }
 }
 
-// MR16. The replacement may have confirmed messages only if the retained replica was outdated.
-void MirroredQueue::reinstate_retained() {
+void MirroredQueue::reinstate_retained(bool superseded) {
   copy_.former.reset();
   copy_.member.reset();
   copy_.transition(Copy::State::kEnded);
-  if (copy_.former_fault == cluster::metadata::ReplicaFault::kNone) {
-    slave_->contents().erase();
-  } else {
+  if (superseded) {
     slave_->contents().quarantine();
+  } else {
+    slave_->contents().erase();
   }
   const std::unique_ptr<RetainedReplica> retained = std::move(copy_.retained);
   copy_.self.joined = retained->joined;
@@ -88,6 +90,23 @@ void MirroredQueue::reinstate_retained() {
   slave_ = std::make_unique<Slave>(copy_);
   slave_->set_contents(std::move(retained->contents));
   slave_->contents().reinstate(copy_);
+}
+
+void MirroredQueue::stop_resuming() {
+  if (slave_ != nullptr) slave_->joining().stop_resuming();
+}
+
+// MR20. For a new membership with the files of the former replica. False: they cannot be used, and
+// it has asked for new ones.
+bool MirroredQueue::take_former_files(const gm::MemberId& self) {
+  if (copy_.retained != nullptr && copy_.retained->joined == self.joined) reinstate_retained(false);
+  const bool dormant = copy_.state == Copy::State::kDormant;
+  const std::uint64_t has = dormant ? master_->process().found_copy() : copy_.self.joined;
+  if (has == self.joined && copy_.state != Copy::State::kBroken) return true;
+  replica_.end_membership();
+  copy_.propose(gm::ViewChange::Kind::kEvict, self);
+  copy_.ask_turn();
+  return false;
 }
 
 void MirroredQueue::changed(RecordPtr record) {
@@ -137,6 +156,7 @@ void MirroredQueue::demote() {
 void MirroredQueue::suspend(RecordPtr record) {
   set_record(std::move(record));
   awaited_.reset();
+  stop_resuming();
   if (copy_.state != Copy::State::kDormant) {
     if (master_ != nullptr) demote();
     replica_.end_membership();
@@ -177,6 +197,11 @@ void MirroredQueue::renew(RecordPtr record, const gm::MemberId& self) {
     return;
   }
   if (master_ != nullptr && !dormant) demote();
+  stop_resuming();
+  const auto* const former = copy_.view().former_on(self.node);
+  const bool resumes = copy_.view().rule.direct && former != nullptr &&
+                       former->joined == self.joined && !copy_.view().member_on(self.node)->in_sync;
+  if (resumes && !take_former_files(self)) return;
   const std::uint64_t had = dormant ? master_->process().found_copy() : copy_.self.joined;
   const bool same = copy_.view().member_on(self.node)->in_sync &&
                     (self.joined == copy_.self.joined || !copy_.tracks_formers());
@@ -191,7 +216,9 @@ void MirroredQueue::renew(RecordPtr record, const gm::MemberId& self) {
   copy_.self = self;
   if (same && broken && copy_.tracks_formers()) return copy_.ask_turn();  // it is reported
   copy_.transition(Copy::State::kMember);
-  if (!same || broken) {
+  if (copy_.resumes()) {
+    slave_->joining().resume(slave_->contents());
+  } else if (!same || broken) {
     copy_.has_lost = (copy_.has_lost && copy_.former != nullptr) || copy_.view().has_lost(had);
     begin_anew(had);
   } else {
@@ -208,6 +235,7 @@ void MirroredQueue::renew(RecordPtr record, const gm::MemberId& self) {
 }
 
 void MirroredQueue::leave() {
+  stop_resuming();
   for (const LetterPtr& letter : replica_.take_early()) copy_.pass_over(*letter);
   if (copy_.state == Copy::State::kDormant) {
     if (copy_.is_held()) return master_->process().removed();
@@ -221,6 +249,7 @@ void MirroredQueue::leave() {
 }
 
 void MirroredQueue::erase_all() {
+  stop_resuming();
   slave_->contents().erase();
   if (copy_.former != nullptr) copy_.former->erase();
   copy_.release_retained();
@@ -241,6 +270,7 @@ std::unique_ptr<QueueProcess> MirroredQueue::release(const QueueRecord& without_
     }
     return master_->release();
   }
+  replica_.leave_metadata();
   do {
     RT_CHECK(master_ != nullptr || copy_.member->is_master(),
              "a queue's home has no replica of it");
@@ -317,6 +347,10 @@ void MirroredQueue::apply(gm::Number entry) {
 
 // A number that was taken out of its files cannot come back there.
 bool MirroredQueue::restart_behind_gap() {
+  if (copy_.resumes()) {
+    slave_->joining().resume(slave_->contents());
+    return true;
+  }
   if (slave_->contents().store() != nullptr) return false;
   slave_->begin_behind_gap();
   copy_.outbox.clear();
@@ -357,7 +391,7 @@ store::QueueStore* MirroredQueue::store() {
 }
 
 std::uint64_t MirroredQueue::length() const {
-  return master_ != nullptr ? master_->queue().next_number() : slave_->contents().next();
+  return master_ != nullptr ? master_->queue().next_number() : slave_->length();
 }
 
 std::optional<ReplicaCondition> MirroredQueue::retained_condition() {

@@ -73,7 +73,10 @@ class MirroredQueue final : public QueueActor, private ReplicatedState, private 
 
  private:
   void set_record(RecordPtr record);
-  void reinstate_retained();
+  // `superseded`: the replacement may have confirmed messages.
+  void reinstate_retained(bool superseded);
+  void stop_resuming();
+  bool take_former_files(const gm::MemberId& self);
   void wake_as_slave();
   void begin_anew(std::uint64_t had);
   void erase_all();
@@ -91,6 +94,7 @@ class MirroredQueue final : public QueueActor, private ReplicatedState, private 
     copy_.set_aside(entries);
   }
   bool restart_behind_gap() override;
+  bool holds_entries() const override { return slave_ != nullptr && slave_->holds_entries(); }
   void handle(runtime::LetterPtr request) override { master_->handle(std::move(request)); }
   void handle_sync(runtime::LetterPtr letter) override;
   void begin_turn_end() override;

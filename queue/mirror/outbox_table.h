@@ -49,6 +49,11 @@ class OutboxTable {
     used_up_to_ = 0;
   }
   std::size_t size() const { return marks_.size(); }
+  // Whether every message that is in transit there is in transit here.
+  bool covers(const OutboxTable& other) const {
+    return std::all_of(other.marks_.begin(), other.marks_.end(),
+                       [this](const auto& mark) { return marks_.contains(mark.first); });
+  }
 
   // In the order of the letters' numbers.
   std::vector<OutboxRun> runs() const {

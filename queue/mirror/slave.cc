@@ -27,7 +27,7 @@ void Slave::begin_behind_gap() {
 }
 
 void Slave::apply(const gm::Entry& entry) {
-  if (entry.begins_epoch) return;
+  if (entry.begins_epoch || holds_entries()) return;
   const std::uint64_t arrived_ms = entry.origin_clock_ms == 0 ? 0 : copy_.wall_of(entry.arrived_ms);
   copy_.master_clock.observe(entry.at.epoch, entry.origin_clock_ms, arrived_ms);
   if (read_changes(entry, *this)) return copy_.applied.await(contents_->take_published());
@@ -41,7 +41,11 @@ void Slave::apply(const gm::Entry& entry) {
 void Slave::begins(std::uint64_t next, std::uint64_t mark, std::uint64_t sure) {
   if (mark > copy_.mark) {
     copy_.mark = mark;
-    if (!copy_.joins()) contents_->note_delivered(mark);
+    if (joining_.is_stored()) contents_->note_delivered(mark);
+  }
+  Resumption* const resumption = joining_.resumption();
+  if (resumption != nullptr && next < resumption->length()) {
+    return resumption->fail("it is ahead of the replication log");
   }
   contents_->note_sure(sure);
   if (contents_->next() == 0) contents_->set_next(next);
@@ -53,6 +57,7 @@ void Slave::begins(std::uint64_t next, std::uint64_t mark, std::uint64_t sure) {
 }
 
 void Slave::published(Published& published) {
+  if (holds_entries()) return;
   copy_.producers.took(published.producer, published.up_to, published.refused);
   copy_.producers.applied(published.producer, published.up_to);
   // Not yet of a copy that leads before it had everything.
@@ -69,11 +74,18 @@ void Slave::published(Published& published) {
 void Slave::removed(const MessageRun& run) {
   joining_.messages_left();
   copy_.outbox.remove(run.numbers);
-  contents_->remove(run, joining_.expects_older());
+  Resumption* const resumption = joining_.resumption();
+  if (resumption == nullptr) return contents_->remove(run, joining_.expects_older());
+  const MessageRun rest = resumption->postpone(run);
+  if (rest.numbers.first <= rest.numbers.last) contents_->remove(rest, joining_.expects_older());
 }
 
 void Slave::purged(std::uint64_t up_to, const std::vector<MessageRun>& kept) {
   joining_.messages_left();
+  Resumption* const resumption = joining_.resumption();
+  if (resumption != nullptr && !resumption->is_done()) {
+    return resumption->fail("the queue was purged meanwhile");
+  }
   if (!contents_->purge(up_to, kept, joining_.expects_older())) {
     copy_.join_anew(Copy::State::kStale);
   }

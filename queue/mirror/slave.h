@@ -20,6 +20,13 @@ class Slave final : private ChangesReader {
 
   Contents& contents() { return *contents_; }
   Joining& joining() { return joining_; }
+  // The number behind its last message, or behind the last one before a gap that it is filling.
+  std::uint64_t length() const {
+    return joining_.resumption() == nullptr ? contents_->next() : contents_->stored_up_to() + 1;
+  }
+  bool holds_entries() const {
+    return joining_.resumption() != nullptr && joining_.resumption()->holds_entries();
+  }
   // The changes of an entry that is committed.
   void apply(const gm::Entry& entry);
   // MR8. Everything behind an entry comes round the ring. What is here may have left meanwhile: the

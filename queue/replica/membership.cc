@@ -44,6 +44,8 @@ gm::RingView Membership::ring_view() const {
   ring.epoch = view().epoch;
   ring.revision = view().revision;
   ring.led = view().led();
+  ring.rule = view().rule;
+  ring.elected = view().elected_epoch == view().epoch;
   for (const QueueMember& one : view().members) {
     if (one.ended) continue;
     ring.members.push_back({{one.node, one.life, one.joined},

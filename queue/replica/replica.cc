@@ -7,6 +7,19 @@
 
 namespace ringtail::queue {
 
+namespace {
+
+// With slack nothing else bounds what waits for a slow disk.
+constexpr std::uint64_t kJournalBacklogMax = std::uint64_t{64} * 1024 * 1024;
+constexpr std::uint64_t kCongestedTickMs = 10;
+
+// 0 stands for never.
+std::uint64_t sooner(std::uint64_t one_ms, std::uint64_t other_ms) {
+  return one_ms == 0 || other_ms == 0 ? one_ms + other_ms : std::min(one_ms, other_ms);
+}
+
+}  // namespace
+
 // --- memberships and views ----------------------------------------------------------------------
 
 void Replica::make_member() {
@@ -33,12 +46,13 @@ void Replica::apply_view() {
   if (own_.state == State::kStale) own_.join_anew(State::kStale);
   gm::Member& member = *own_.member;
   const bool new_epoch = ring.epoch != member.view().epoch;
-  if (!leads && state_.is_master()) state_.demote();
+  // GM15. Only a mirror can apply the entries that a takeover fetches.
+  if (state_.is_master() && (!leads || (new_epoch && ring.needs_takeover()))) state_.demote();
   if (own_.state == State::kBroken) return;
   const bool alone = ring.members.size() == 1 || member.view().members.size() == 1;
   member.set_view(ring, own_.now_ms());
-  if (new_epoch) epoch_begins_ = member.log().last().number;
   state_.view_changed(new_epoch, alone);
+  update_hold();
   take_part_in_election();
   look_at_timer();
   own_.ask_turn();
@@ -49,11 +63,12 @@ void Replica::apply_view() {
 void Replica::end_membership() {
   if (own_.member == nullptr) return;
   const std::unique_ptr<gm::Member> member = std::move(own_.member);
+  kept_entries_.update();
   if (own_.state != Membership::State::kBroken) own_.transition(Membership::State::kEnded);
   const auto node = own_.services.view.node(own_.self.node);
   if (node != nullptr && node->up && node->life == own_.self.life) return;
   std::vector<const gm::Entry*> tail;
-  for (gm::Number at = member->committed() + 1; at <= member->log().last().number; ++at) {
+  for (gm::Number at = member->applied() + 1; at <= member->log().last().number; ++at) {
     if (const gm::Entry* entry = member->log().find(at)) tail.push_back(entry);
   }
   state_.set_aside(tail);
@@ -61,10 +76,28 @@ void Replica::end_membership() {
 
 // MR4. Until then it is a mirror that leads the ring, because its entries may still be cut.
 void Replica::begin_to_serve() {
-  if (state_.serves() || !own_.member->is_master()) return;
-  if (!own_.view().led() || own_.member->committed() < epoch_begins_) return;
+  const gm::Number start = own_.member->epoch_start();
+  if (state_.serves() || start == 0 || !start_is_recorded()) return;
+  if (!own_.view().led() || own_.member->committed() < start) return;
   if (!state_.begin_to_serve()) return own_.ask_turn();
   for (runtime::LetterPtr& letter : take_early()) receive_request(std::move(letter));
+}
+
+// MR20. Former replicas may have other messages under the numbers that this master is to assign.
+bool Replica::start_is_recorded() {
+  const cluster::metadata::QueueView& view = own_.view();
+  if (!in_metadata_ || !view.rule.direct || !own_.record->durable || view.former.empty() ||
+      view.started_epoch == view.epoch) {
+    return true;
+  }
+  const bool asked =
+      start_proposed_epoch_ == view.epoch && own_.now_ms() < start_proposed_ms_ + kMirrorAskAgainMs;
+  if (asked || view.elects) return false;
+  start_proposed_epoch_ = view.epoch;
+  start_proposed_ms_ = own_.now_ms();
+  own_.propose(gm::ViewChange::Kind::kStart, own_.self,
+               std::max<std::uint64_t>(1, state_.length()));
+  return false;
 }
 
 void Replica::peer_down(runtime::NodeId peer) {
@@ -119,11 +152,22 @@ void Replica::turn_end() {
   if (!own_.takes_part()) return;
   state_.begin_turn_end();
   note_stored();
+  update_hold();
+  kept_entries_.limit();
   own_.member->turn_end(own_.now_ms());
+  kept_entries_.update();
   begin_to_serve();
   state_.end_turn();
   look_at_timer();
 }
+
+bool Replica::is_congested() {
+  const store::QueueStore* const files = state_.store();
+  return own_.view().rule.direct && files != nullptr && files->failure().ok() &&
+         files->appended() - files->kept() > kJournalBacklogMax;
+}
+
+void Replica::update_hold() { own_.member->hold(state_.holds_entries() || is_congested()); }
 
 // A failed journal is a fault of the node, not of one replica. The only in-sync replica keeps
 // delivering when it cannot write, and the only replica answers its clients itself.
@@ -159,7 +203,7 @@ void Replica::note_stored() {
   const gm::Number stored = own_.applied.stored(files == nullptr ? 0 : files->kept());
   if (files != nullptr && own_.applied.awaits()) files->await();
   gm::Member& member = *own_.member;
-  if (stored > member.stored()) member.stored(std::min(stored, member.committed()));
+  if (stored > member.stored()) member.stored(std::min(stored, member.applied()));
 }
 
 // --- time ---------------------------------------------------------------------------------------
@@ -184,8 +228,10 @@ void Replica::take_part_in_election() {
 
 void Replica::look_at_timer() {
   if (own_.view().vacant() || own_.view().elects) return;
-  const bool awaits_promotion = !state_.is_master() && own_.member->is_master();
-  const std::uint64_t wanted = awaits_promotion ? kMirrorTickMs : state_.tick_ms();
+  const bool awaits_promotion = !state_.serves() && own_.member->is_master();
+  std::uint64_t wanted = sooner(state_.tick_ms(), own_.member->tick_ms());
+  if (awaits_promotion) wanted = sooner(wanted, kMirrorTickMs);
+  if (is_congested()) wanted = kCongestedTickMs;
   if (wanted != 0 && (timer_ms_ == 0 || timer_ms_ > wanted)) look_again_in(wanted);
 }
 
@@ -229,6 +275,7 @@ void Replica::restarted(const gm::Position& base) {
   if (!state_.restart_behind_gap()) return own_.join_anew(Membership::State::kBroken);
   own_.producers.clear();
   own_.applied.begin_behind(base.number);
+  update_hold();
   own_.ask_turn();
 }
 

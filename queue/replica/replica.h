@@ -11,6 +11,7 @@
 #include "broker/runtime/timer.h"
 #include "gm/member.h"
 #include "queue/replica/candidacy.h"
+#include "queue/replica/kept_entries.h"
 #include "queue/replica/membership.h"
 #include "queue/replica/replica_reporter.h"
 #include "queue/replica/replicated_state.h"
@@ -33,6 +34,8 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
   void apply_view();
   // The view no longer has this membership.
   void end_membership();
+  // The queue is no longer mirrored, so the metadata answers no more proposals.
+  void leave_metadata() { in_metadata_ = false; }
   // If there is an election.
   void take_part_in_election();
 
@@ -47,6 +50,9 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
  private:
   void receive_request(runtime::LetterPtr letter);
   void begin_to_serve();
+  bool start_is_recorded();
+  bool is_congested();
+  void update_hold();
   bool is_damaged();
   void check_replica();
   void note_stored();
@@ -74,7 +80,11 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
   Candidacy candidacy_{own_};
   ReplicaReporter reporter_{own_};
   std::uint64_t first_epoch_ = 0;  // 0: this replica has not seen the queue gain its mirrors
-  gm::Number epoch_begins_ = 0;    // the first entry of its epoch
+  KeptEntries kept_entries_{own_};
+  bool in_metadata_ = true;
+  // When it last proposed the start of an epoch, and of which.
+  gm::Epoch start_proposed_epoch_ = 0;
+  std::uint64_t start_proposed_ms_ = 0;
   std::vector<runtime::LetterPtr> early_;
   std::unique_ptr<runtime::Timer> timer_;  // null: it does not run
   std::uint64_t timer_ms_ = 0;             // how long it runs; 0: it does not

@@ -35,6 +35,8 @@ class ReplicatedState {
   // A joining mirror has missed entries, and starts again behind them. False: it cannot, and must
   // rejoin.
   virtual bool restart_behind_gap() = 0;
+  // It cannot apply entries at present. They are sent again afterwards.
+  virtual bool holds_entries() const = 0;
 
   // --- messages ---
   // A client's request, once it serves().

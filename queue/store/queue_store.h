@@ -88,6 +88,7 @@ struct PersistentAmount {
 
 class BacklogReader;
 struct DeletionRecord;
+class LiveScan;
 class RangeReader;
 class ScatteredReader;
 class SegmentCheck;
@@ -234,6 +235,7 @@ class QueueStore final : public JournalUser {
 
  private:
   friend class BacklogReader;
+  friend class LiveScan;
   friend class RangeReader;
   friend class ScatteredReader;
   friend class SegmentCheck;

@@ -9,15 +9,12 @@ namespace ringtail::cluster::metadata {
 
 namespace {
 
+// With slack, only a running master or enough electors together have every confirmed message.
 bool is_complete_beside(const QueueView& view, NodeId node) {
-  const auto eligible = [&](const QueueMember& one) {
-    return one.node != node && view.is_eligible(one);
-  };
-  const auto complete = [node](const FormerReplica& one) {
-    return one.node != node && one.fault == ReplicaFault::kNone;
-  };
-  return std::any_of(view.members.begin(), view.members.end(), eligible) ||
-         std::any_of(view.former.begin(), view.former.end(), complete);
+  std::vector<NodeId> electors = view.electors();
+  std::erase(electors, node);
+  if (electors.size() > view.rule.slack) return true;
+  return !electors.empty() && !view.vacant() && !view.elects && view.members.front().node != node;
 }
 
 // An unmirrored queue that is being moved counts: the operator has asked to keep it.
