@@ -65,9 +65,9 @@ void LagWatch::observe(Number last, std::uint64_t now_ms) {
   }
   for (Penalty& penalty : penalties_) {
     for (const Watched& one : watched_) {
-      const bool late =
-          one.id.node == penalty.node && one.stored.target != 0 && late_ms(one) >= kShownLateMs;
-      if (late) penalty.late_ms = now_ms;
+      if (one.id.node != penalty.node) continue;
+      const std::uint64_t late = late_ms(one);
+      if (late > one.late_ms && late >= kShownLateMs) penalty.late_ms = now_ms;
     }
   }
 }

@@ -117,7 +117,8 @@ void Resumption::verify() {
   if (former == nullptr || former->fault > ReplicaFault::kOutdated) {
     return fail("its files are damaged or superseded");
   }
-  if (former->reported && !former->unchecked) ask(Missing::Purpose::kMayResume);
+  if (!former->reported || former->unchecked || !copy_.member->takes_part()) return;
+  ask(Missing::Purpose::kMayResume);
 }
 
 // --- comparing -----------------------------------------------------------------------------------
