@@ -60,7 +60,7 @@ TEST_CASE("a deletion is reported although the master that clients know was repl
     CAPTURE(by_snapshot);
     PuppetMasters sim;
     sim.apply(cluster::metadata::EnableFeatureLevel{runtime::kLossProtectionLevel});
-    REQUIRE(sim.shard().view().feature_level() == runtime::kLossProtectionLevel);
+    REQUIRE(sim.shard().view().feature_level() >= runtime::kLossProtectionLevel);
     sim.declare();
     sim.lead(kOne);
     AmqpClient client(sim.host);

@@ -7,8 +7,11 @@ TEST_CASE("MR15: damage that shows while the others rejoin is repaired from thei
   for (const bool restart : {false, true}) {
     DiskWorld world(1);
     world.declare("q");
+    // The mirrors lose this transient message, so they cannot continue in place (MR20).
+    const auto client = world.connect(1);
+    client->publish(1, "", "q", "0");
     REQUIRE(world.publish("q", 600) == 600);
-    for (const std::uint32_t node : {3U, 2U, 1U}) world.stop(node);
+    for (const std::uint32_t node : {3U, 2U}) world.stop(node);
     world.damage(1, "0030.seg", Damage::kFlip, true);
     world.brokers.start_all();
     REQUIRE(world.await([&] {
@@ -19,9 +22,20 @@ TEST_CASE("MR15: damage that shows while the others rejoin is repaired from thei
     }));
     if (restart) world.kill_all();
     world.converge();
-    CHECK(world.master_of("q") != 1);
     CHECK(world.lost("q") == 0);
+    CHECK(world.master_of("q") != 1);
   }
+}
+
+TEST_CASE("MR15: damage that shows after the others continued in place is repaired from them") {
+  DiskWorld world(1);
+  world.declare("q");
+  REQUIRE(world.publish("q", 600) == 600);
+  for (const std::uint32_t node : {3U, 2U, 1U}) world.stop(node);
+  world.damage(1, "0030.seg", Damage::kFlip, true);
+  world.converge();
+  CHECK(world.lost("q") == 0);
+  CHECK(world.master_of("q") != 1);
 }
 
 TEST_CASE("MR15: a replica that rejoins stays on the shard that has its messages") {

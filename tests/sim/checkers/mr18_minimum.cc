@@ -31,7 +31,9 @@ TEST_CASE("MR18: publishes under way are refused when too few replicas remain") 
 
 TEST_CASE("MR18: a short pause after a long idle time evicts no replica") {
   DiskWorld world(3);
-  world.declare("q");
+  // With a lower minimum the mirror would be demoted (GM17).
+  world.declare("q", 1, amqp::FieldTable().set("x-ha-policy", "all").set("x-ha-min-in-sync", 3));
+  world.converge();
   REQUIRE(world.publish("q", 1) == 1);
   world.pass(20'000);
   world.through = 1;
