@@ -28,6 +28,29 @@ void traffic(DiskWorld& world, std::uint64_t limit_ms) {
   }
 }
 
+// The node's disk is slow, or its messages take long, but it is not declared down.
+void begin_to_lag(DiskWorld& world, std::uint32_t node) {
+  runtime::SimRng& rng = world.brokers.world.rng();
+  const std::uint64_t delay_ns = rng.between(100, 300) * runtime::kMillisecondNs;
+  if (rng.chance(0.5)) {
+    runtime::SimDiskOptions& disk = world.brokers.host(node).drive().options();
+    disk.sync_min_ns = disk.sync_max_ns = delay_ns;
+    return;
+  }
+  for (const std::uint32_t other : {node % 3 + 1, (node + 1) % 3 + 1}) {
+    world.brokers.world.network().paths().set_delay(world.brokers.host(other),
+                                                    world.brokers.host(node), delay_ns, delay_ns);
+  }
+}
+
+void end_lag(DiskWorld& world, std::uint32_t node) {
+  world.brokers.host(node).drive().options() = {};
+  for (const std::uint32_t other : {node % 3 + 1, (node + 1) % 3 + 1}) {
+    world.brokers.world.network().paths().set_delay(world.brokers.host(other),
+                                                    world.brokers.host(node), 0, 0);
+  }
+}
+
 void halt(DiskWorld& world, Moment moment, std::uint32_t victim, std::uint32_t last) {
   if (moment == Moment::kOneStopped) {
     world.stop(victim);
@@ -53,7 +76,7 @@ void outage(DiskWorld& world, Moment moment, std::uint32_t victim) {
   world.through = 0;
 }
 
-void run(std::uint64_t seed) {
+void run(std::uint64_t seed, bool one_lags) {
   DiskWorld world(seed, seed % 5 == 0 ? 2 : 0);
   runtime::SimRng& rng = world.brokers.world.rng();
   const auto some_node = [&rng] { return static_cast<std::uint32_t>(rng.between(1, 3)); };
@@ -68,6 +91,11 @@ void run(std::uint64_t seed) {
     if (round == 0 || rng.chance(0.5)) before = world.files(victim);
     traffic(world, 5000);
     for (const std::string& queue : kQueues) world.consume(queue, rng.below(8));
+  }
+  const std::uint32_t laggard = one_lags ? some_node() : 0;
+  if (one_lags) {
+    begin_to_lag(world, laggard);
+    traffic(world, 5000);
   }
   const auto moment = static_cast<Moment>(seed % 6);
   const auto how = static_cast<Damage>(rng.below(4));
@@ -92,6 +120,7 @@ void run(std::uint64_t seed) {
     world.pass(rng.below(2000));
     rng.chance(0.5) ? world.kill_all() : world.brokers.crash(some_node());
   }
+  if (one_lags) end_lag(world, laggard);
   world.converge();
   for (const std::string& queue : kQueues) {
     CAPTURE(queue);
@@ -109,7 +138,13 @@ void run(std::uint64_t seed) {
 
 TEST_CASE("one bad disk loses no confirmed message") {
   for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(100); ++seed) {
-    SUBCASE(("seed " + std::to_string(seed)).c_str()) { run(seed); }
+    SUBCASE(("seed " + std::to_string(seed)).c_str()) { run(seed, false); }
+  }
+}
+
+TEST_CASE("one bad disk loses no confirmed message while a replica lags") {
+  for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(100); ++seed) {
+    SUBCASE(("seed " + std::to_string(seed)).c_str()) { run(seed, true); }
   }
 }
 

@@ -168,6 +168,10 @@ class MirrorWorld {
     }
     settle();
   }
+  // A disk request may still be under way.
+  ~MirrorWorld() {
+    for (const auto& host : hosts) host->drive().kill_processes();
+  }
   metadata::NodeRecord node_record(std::uint32_t id) {
     return {.id = NodeId{id},
             .name = std::string(1, static_cast<char>('a' + id - 1)),
@@ -175,6 +179,18 @@ class MirrorWorld {
             .shards = 1,
             .boot = ++boots,
             .process = boots};
+  }
+
+  // A world begins at the base level.
+  void enable_all_features() {
+    log.push_back(metadata::EnableFeatureLevel{runtime::kSupportedLevel});
+    settle();
+  }
+  // A policy for all queues.
+  void confirm_on(const std::string& mode) {
+    metadata::PolicyRecord policy{.vhost = "/", .name = "confirm", .pattern = ""};
+    policy.definition["ha-confirm"] = mode;
+    log.push_back(metadata::PutPolicy{std::move(policy)});
   }
 
   Qid declare(const std::string& name, metadata::QueueOptions options = {}) {

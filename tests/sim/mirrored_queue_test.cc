@@ -16,11 +16,18 @@ enum class Deaths : std::uint8_t {
   kLossy,  // who is left may lead, whatever it lacks
 };
 
+enum class Rules : std::uint8_t {
+  kRing,      // of the base level
+  kDirect,    // enabled at the start or on the way
+  kMajority,  // and confirms change between a majority and all in-sync replicas
+};
+
 // A few channels publish and consume while nodes die, come back, and hear of things late.
 class Chance {
  public:
-  Chance(std::uint64_t seed, MirrorWorld::Disks disks, Deaths deaths)
+  Chance(std::uint64_t seed, MirrorWorld::Disks disks, Deaths deaths, Rules rules)
       : deaths_(deaths),
+        rules_(rules),
         random_(seed),
         // Mostly most messages are on the disks alone.
         world_(disks, seed,
@@ -29,6 +36,10 @@ class Chance {
     if (below(2) == 0) world_.ring.keep_bytes = 1 + below(300);
     world_.mirrors.automatic_sync = below(3) != 0;
     world_.mirrors.promote_unsynced_on_failure = deaths == Deaths::kLossy;
+    if (rules == Rules::kMajority || (rules == Rules::kDirect && below(4) != 0)) {
+      world_.enable_all_features();
+    }
+    if (rules == Rules::kMajority) world_.confirm_on("majority");
     world_.declare("q", random_options());
     for (int each = 0; each < 2; ++each) {
       publishers_.push_back(std::make_unique<MirrorChannel>(world_, "q"));
@@ -70,6 +81,7 @@ class Chance {
   void step() {
     if (below(100) == 0) return be_calm();
     if (below(60) == 0) return evict();
+    if (rules_ != Rules::kRing && below(150) == 0) return change_rules();
     if (deaths_ == Deaths::kAll && below(150) == 0) return all_die();
     if (below(4) == 0) world_.sim.run_for(below(4000) * runtime::kMicrosecondNs);
     switch (below(20)) {
@@ -116,6 +128,10 @@ class Chance {
     }
   }
 
+  void change_rules() {
+    if (rules_ == Rules::kMajority) return world_.confirm_on(below(3) == 0 ? "all" : "majority");
+    world_.log.push_back(metadata::EnableFeatureLevel{runtime::kSupportedLevel});
+  }
   // What was published before may be gone from here on.
   void purge() {
     consumer_->purge();
@@ -165,9 +181,11 @@ class Chance {
     world_.settle_log();
     const auto record = world_.record();
     const auto& member = record->view->members[below(3) % record->view->members.size()];
-    world_.log.push_back(
-        metadata::ChangeView{"/", "q", record->qid, record->view->epoch, record->view->revision,
-                             metadata::ViewChangeKind::kEvict, member.node, member.life});
+    const bool demotes = record->view->rule.direct && below(3) != 0;
+    world_.log.push_back(metadata::ChangeView{
+        "/", "q", record->qid, record->view->epoch, record->view->revision,
+        demotes ? metadata::ViewChangeKind::kDemote : metadata::ViewChangeKind::kEvict, member.node,
+        member.life});
   }
   // S9: what is acknowledged while nothing else happens is gone for ever.
   void be_calm() {
@@ -189,7 +207,7 @@ class Chance {
       if (world_.cut.contains(id)) world_.go_on(id, ++lives_[id]);
       if (!world_.alive(id)) world_.come_back(id, ++lives_[id]);
     }
-    for (int round = 0; round < 30; ++round) {
+    for (int round = 0; round < (rules_ == Rules::kRing ? 30 : 60); ++round) {
       world_.settle();
       world_.sync();
       world_.pass(300);
@@ -199,6 +217,8 @@ class Chance {
     world_.settle();
     const auto record = world_.record();
     REQUIRE(record != nullptr);
+    // With slack, an election also follows the failure of two nodes.
+    all_died_ = all_died_ || (rules_ == Rules::kMajority && record->view->elected_epoch != 0);
     // L5: all are in sync again.
     CHECK(record->view->members.size() == 3);
     for (const auto& member : record->view->members) CHECK(member.in_sync);
@@ -266,6 +286,7 @@ class Chance {
   }
 
   const Deaths deaths_;
+  const Rules rules_;
   int priorities_ = 0;
   std::uint64_t max_length_ = 0;  // 0: none
   bool all_died_ = false;
@@ -280,7 +301,8 @@ class Chance {
   std::set<std::string> purged_;
 };
 
-void run_seeds(MirrorWorld::Disks disks, std::uint64_t each, Deaths deaths = Deaths::kSome) {
+void run_seeds(MirrorWorld::Disks disks, std::uint64_t each, Deaths deaths = Deaths::kSome,
+               Rules rules = Rules::kRing) {
   const char* first = std::getenv("RINGTAIL_SIM_SEED");
   const char* factor = std::getenv("RINGTAIL_SIM_FACTOR");
   const std::uint64_t from = first == nullptr ? 1 : std::strtoull(first, nullptr, 10);
@@ -289,7 +311,7 @@ void run_seeds(MirrorWorld::Disks disks, std::uint64_t each, Deaths deaths = Dea
       1, each * (factor == nullptr ? 1 : std::strtoull(factor, nullptr, 10)));
   for (std::uint64_t seed = from; seed < from + count; ++seed) {
     CAPTURE(seed);
-    Chance(seed, disks, deaths).run(400);
+    Chance(seed, disks, deaths, rules).run(400);
   }
 }
 
@@ -303,6 +325,18 @@ TEST_CASE("mirrored queues keep what they promise under chance, and what their d
 
 TEST_CASE("mirrored queues keep what was confirmed when all nodes die at once") {
   run_seeds(MirrorWorld::Disks::kKept, 40, Deaths::kAll);
+}
+
+TEST_CASE("direct views keep what they promise under chance") {
+  run_seeds(MirrorWorld::Disks::kNone, 60, Deaths::kSome, Rules::kDirect);
+  run_seeds(MirrorWorld::Disks::kKept, 40, Deaths::kSome, Rules::kDirect);
+  run_seeds(MirrorWorld::Disks::kKept, 40, Deaths::kAll, Rules::kDirect);
+  run_seeds(MirrorWorld::Disks::kKept, 20, Deaths::kLossy, Rules::kDirect);
+}
+
+TEST_CASE("confirms on a majority lose nothing under chance") {
+  run_seeds(MirrorWorld::Disks::kKept, 60, Deaths::kSome, Rules::kMajority);
+  run_seeds(MirrorWorld::Disks::kKept, 40, Deaths::kAll, Rules::kMajority);
 }
 
 // What is lost is lost; nobody waits for ever, and all are in sync in the end.

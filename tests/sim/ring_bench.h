@@ -14,7 +14,7 @@
 
 namespace ringtail::sim {
 
-class RingBench final : public gm::Directory {
+class RingBench : public gm::Directory {
  public:
   using Frame = std::variant<gm::HandOn, gm::Report>;
 
@@ -30,6 +30,7 @@ class RingBench final : public gm::Directory {
     void restarted(const gm::Position& base) override { restarts.push_back(base); }
     void diverged(const gm::Position& at) override { divergences.push_back(at); }
     void send(const gm::MemberId& to, gm::HandOn frame) override {
+      bench.sessions[to.node.value] = frame.session;
       bench.under_way[{self.node.value, to.node.value}].emplace_back(self, std::move(frame));
     }
     void send(const gm::MemberId& to, const gm::Report& frame) override {
@@ -49,7 +50,8 @@ class RingBench final : public gm::Directory {
   };
 
   // Members 1 to `count` in sync, and see the first view.
-  explicit RingBench(std::uint32_t count) {
+  explicit RingBench(std::uint32_t count, const gm::CommitRule& rule = {}) {
+    view.rule = rule;
     view.epoch = view.revision = 1;
     for (std::uint32_t number = 1; number <= count; ++number) {
       view.members.push_back({id(number), gm::Standing::kInSync});
@@ -94,7 +96,7 @@ class RingBench final : public gm::Directory {
     entry.changes = runtime::Bytes::copy({&octet, 1});
     return member(by).append(std::move(entry));
   }
-  void store(std::uint32_t number) { member(number).stored(member(number).committed()); }
+  void store(std::uint32_t number) { member(number).stored(member(number).applied()); }
   void turn(std::uint32_t number) { member(number).turn_end(now_ms); }
 
   // One frame, or all of them, from one to another; false: there was none.
@@ -133,6 +135,7 @@ class RingBench final : public gm::Directory {
   std::map<std::pair<std::uint32_t, std::uint32_t>, std::deque<std::pair<gm::MemberId, Frame>>>
       under_way;
   std::vector<gm::ViewChange> proposals;
+  std::map<std::uint32_t, std::uint64_t> sessions;  // of the last frame to each member
 };
 
 }  // namespace ringtail::sim

@@ -37,7 +37,6 @@ void RingNode::committed(Number up_to) {
     applied.push_back(waiting[number]);
     disk.push_back(number);
     waiting.erase(number);
-    world_.note_committed(*this, number, applied.back());
   }
 }
 
@@ -51,10 +50,11 @@ void RingNode::restarted(const Position& base) {
   applied.assign(base.number, UINT64_MAX);
   waiting.clear();
   disk.clear();
+  checked = base.number;
   awaits_older = true;
 }
 
-void RingNode::diverged(const Position&) { ++world_.diverged; }
+void RingNode::diverged(const Position&) { world_.note_diverged(*this); }
 
 void RingNode::send(const MemberId& to, HandOn frame) {
   auto& session = world_.sessions[{number_, to.node.value}];
@@ -70,8 +70,11 @@ void RingNode::propose(const ViewChange& change) { world_.agree(change); }
 
 // --- the world -----------------------------------------------------------------------------------
 
-RingWorld::RingWorld(std::uint64_t seed, std::uint32_t nodes) : random_(seed) {
+RingWorld::RingWorld(std::uint64_t seed, std::uint32_t nodes, const CommitRule& rule)
+    : random_(seed) {
   RingView view;
+  view.rule = rule;
+  view.rule.slack = rule.wanted_slack(nodes);
   view.epoch = view.revision = 1;
   for (std::uint32_t number = 1; number <= nodes; ++number) {
     nodes_.push_back(std::make_unique<RingNode>(*this, number));
@@ -94,12 +97,24 @@ void RingWorld::agree(const ViewChange& change) {
 // Any order, any delay: what is no longer of the present view is refused.
 static bool apply_change(RingView& view, const ViewChange& change) {
   if (change.epoch != view.epoch || change.revision != view.revision) return false;
+  using Kind = ViewChange::Kind;
+  if (change.kind == Kind::kLowerSlack) {
+    view.rule.slack = static_cast<std::uint32_t>(change.length);
+    return true;
+  }
   const auto at = std::find_if(view.members.begin(), view.members.end(),
                                [&](const RingMember& one) { return one.id == change.member; });
   if (at == view.members.end() || at == view.members.begin()) return false;
   RingMember member = *at;
   view.members.erase(at);
-  if (change.kind == ViewChange::Kind::kEvict) {
+  if (change.kind == Kind::kHandOver || change.kind == Kind::kStepDown) {
+    view.members.insert(view.members.begin(), member);
+    ++view.epoch;
+    if (change.kind == Kind::kHandOver) return true;
+    member = view.members[1];
+    view.members.erase(view.members.begin() + 1);
+  }
+  if (change.kind != Kind::kAdmit) {
     member.standing = Standing::kJoining;
     view.members.push_back(member);
     return true;
@@ -109,6 +124,7 @@ static bool apply_change(RingView& view, const ViewChange& change) {
       std::find_if(view.members.begin(), view.members.end(),
                    [](const RingMember& one) { return one.standing == Standing::kJoining; });
   view.members.insert(joining, member);
+  view.rule.slack = std::max(view.rule.slack, view.rule.wanted_slack(view.in_sync_count()));
   return true;
 }
 
@@ -126,10 +142,14 @@ void RingWorld::show_view(RingNode& node) {
     node.waiting.clear();
     node.disk.clear();
     node.awaits_older = false;
+    node.checked = 0;
     const bool first = view.revision == 1;
-    node.member = std::make_unique<Member>(
-        MemberOptions{.self = at->id, .window_bytes = 64, .keep_bytes = 128, .lag_ms = 300}, node,
-        node, Log{}, 0, first);
+    node.member = std::make_unique<Member>(MemberOptions{.self = at->id,
+                                                         .window_bytes = 64,
+                                                         .keep_bytes = 128,
+                                                         .lag_ms = 300,
+                                                         .relay_bytes = 16},
+                                           node, node, Log{}, 0, first);
     if (!first) node.awaits_older = true;
   }
   node.member->set_view(view, now_ms);
@@ -142,6 +162,7 @@ void RingWorld::kill(RingNode& node) {
   std::erase_if(next.members,
                 [&](const RingMember& one) { return one.id.node.value == node.number_; });
   if (next.members.empty() || next.members.front().standing != Standing::kInSync) return;
+  if (next.in_sync_count() <= next.rule.slack) return;
   // It goes on for a while without knowing, or its process has ended.
   if (chance(60)) {
     node.up = false;
@@ -213,7 +234,7 @@ void RingWorld::mend_sessions() {
 
 void RingWorld::append() {
   for (auto& one : nodes_) {
-    if (!one->member || !one->member->is_master() || !one->member->takes_part()) continue;
+    if (!one->member || one->member->epoch_start() == 0 || !one->member->takes_part()) continue;
     if (chance(30)) continue;
     Entry entry;
     entry.changes = encode(++values_);
@@ -247,8 +268,30 @@ void RingWorld::older() {
 void RingWorld::turns() {
   for (auto& one : nodes_) {
     if (one->member && (calm_ || chance(50))) one->member->turn_end(now_ms);
+    if (one->member) after_turn(*one);
     if (one->member && chance(5)) one->member->tick(now_ms);
   }
+}
+
+void RingWorld::after_turn(RingNode& node) {
+  Member& member = *node.member;
+  while (node.checked < member.committed()) note_committed(node, ++node.checked);
+  const RingView& own = member.view();
+  if (!own.rule.direct) return;
+  if (calm_ || chance(2)) member.hold(!calm_ && chance(20));
+  if (const auto slack = member.lower_slack(); slack && chance(20)) {
+    agree({0, own.epoch, own.revision, ViewChange::Kind::kLowerSlack, node.self, *slack});
+  }
+}
+
+// GM14. A member that is not in sync may have applied entries of an earlier epoch, and starts anew.
+void RingWorld::note_diverged(const RingNode& node) {
+  if (!view().rule.direct || view().in_sync(node.self)) ++diverged;
+  RingView next = view();
+  for (RingMember& one : next.members) {
+    if (one.id == node.self) one.id.joined = next.revision + 1;
+  }
+  change_view(std::move(next));
 }
 
 void RingWorld::step() {
@@ -268,6 +311,8 @@ void RingWorld::step() {
     if (proposals_.empty()) return;
     const auto at = below(static_cast<std::uint32_t>(proposals_.size()));
     RingView next = view();
+    needs_election = needs_election || (proposals_[at].kind == ViewChange::Kind::kElect &&
+                                        next.in_sync_count() <= next.rule.slack);
     const bool changes = apply_change(next, proposals_[at]);
     if (changes || chance(50)) proposals_.erase(proposals_.begin() + at);
     if (changes) change_view(std::move(next));
@@ -285,8 +330,9 @@ void RingWorld::step() {
   }
 }
 
-void RingWorld::note_committed(RingNode& node, Number number, std::uint64_t value) {
+void RingWorld::note_committed(RingNode& node, Number number) {
   ++commits;
+  const std::uint64_t value = node.applied.at(number - 1);
   const bool master = node.member != nullptr && node.member->is_master();
   if (number > all_.size()) {
     // Only an origin is the first to commit.
@@ -294,7 +340,9 @@ void RingWorld::note_committed(RingNode& node, Number number, std::uint64_t valu
     CHECK(number == all_.size() + 1);
     all_.push_back(value);
     const Epoch epoch = node.member->view().epoch;
-    CHECK_MESSAGE(epoch >= committed_epoch_, "a former origin has committed");
+    // With slack it may still count reports that were sent before the takeover.
+    if (!view().rule.direct)
+      CHECK_MESSAGE(epoch >= committed_epoch_, "a former origin has committed");
     committed_epoch_ = std::max(committed_epoch_, epoch);
     check_in_sync();
   } else {
@@ -302,30 +350,37 @@ void RingWorld::note_committed(RingNode& node, Number number, std::uint64_t valu
   }
 }
 
-// Every member in sync has all that anybody has committed.
+// Every member in sync, but for the slack, has all that anybody has committed.
 void RingWorld::check_in_sync() const {
+  std::uint32_t lacking = 0;
   for (const RingMember& one : view().members) {
     if (one.standing != Standing::kInSync) continue;
     const RingNode& node = *nodes_[one.id.node.value - 1];
     if (node.member == nullptr || node.self != one.id) continue;
     for (Number number = node.applied.size() + 1; number <= all_.size(); ++number) {
       const auto at = node.waiting.find(number);
-      REQUIRE_MESSAGE(at != node.waiting.end(), "one in sync lacks what is committed");
+      if (at == node.waiting.end()) {
+        ++lacking;
+        break;
+      }
       CHECK(at->second == all_[number - 1]);
     }
     CHECK(std::find(node.applied.begin(), node.applied.end(), UINT64_MAX) == node.applied.end());
   }
+  REQUIRE_MESSAGE(lacking <= view().rule.slack, "too many in sync lack what is committed");
 }
 
 void RingWorld::check_kept(Number number) const {
+  std::uint32_t lacking = 0;
   for (const RingMember& one : view().members) {
     if (one.standing != Standing::kInSync) continue;
     const RingNode& node = *nodes_[one.id.node.value - 1];
     if (node.member == nullptr || node.self != one.id) continue;
-    CHECK_MESSAGE(node.applied.size() >= number, "kept, and not yet known to be committed");
-    CHECK_MESSAGE((node.disk.empty() || node.disk.front() > number),
-                  "kept, and on its way to a disk");
+    if (node.applied.size() < number || (!node.disk.empty() && node.disk.front() <= number)) {
+      ++lacking;
+    }
   }
+  CHECK_MESSAGE(lacking <= view().rule.slack, "kept, and not on enough disks");
 }
 
 bool RingWorld::settled() const {
@@ -346,7 +401,7 @@ bool RingWorld::settle() {
       for (auto& one : nodes_) come_back(*one);
     }
     step();
-    if (round % 100 == 0 && settled()) return true;
+    if (needs_election || (round % 100 == 0 && settled())) return true;
   }
   return settled();
 }

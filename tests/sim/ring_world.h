@@ -47,6 +47,7 @@ class RingNode final : public MemberOwner, public Directory {
   std::map<Number, std::uint64_t> waiting;  // received, not yet committed
   std::deque<Number> disk;                  // under way to it
   bool awaits_older = false;
+  Number checked = 0;  // it is known to have the committed entries up to here
   std::uint64_t appended = 0;
 };
 
@@ -64,7 +65,7 @@ class RingWorld {
     bool broken = false;
   };
 
-  RingWorld(std::uint64_t seed, std::uint32_t nodes);
+  RingWorld(std::uint64_t seed, std::uint32_t nodes, const CommitRule& rule = {});
 
   void step();
   // Nothing goes wrong any more: true when all nodes are equal, in sync and done.
@@ -72,8 +73,9 @@ class RingWorld {
 
   // --- for nodes ---
   void agree(const ViewChange& change);
-  void note_committed(RingNode& node, Number number, std::uint64_t value);
+  void note_committed(RingNode& node, Number number);
   void check_kept(Number number) const;
+  void note_diverged(const RingNode& node);
 
   RingNode& node(const MemberId& id) { return *nodes_[id.node.value - 1]; }
   std::uint32_t below(std::uint32_t limit) { return static_cast<std::uint32_t>(random_() % limit); }
@@ -82,7 +84,9 @@ class RingWorld {
 
   std::uint64_t now_ms = 1000;
   std::map<std::pair<std::uint32_t, std::uint32_t>, Session> sessions;
-  std::uint64_t diverged = 0;
+  std::uint64_t diverged = 0;  // in a direct view, only members that were in sync
+  // A takeover has too few members, which a ring alone cannot resolve.
+  bool needs_election = false;
   std::uint64_t commits = 0;
 
  private:
@@ -96,6 +100,7 @@ class RingWorld {
   void disk();
   void older();
   void turns();
+  void after_turn(RingNode& node);
   void change_view(RingView view);
   void check_in_sync() const;
   bool settled() const;

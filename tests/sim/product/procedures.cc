@@ -53,6 +53,10 @@ void set_mirroring_policy(Scenario& s) {
   broker::Json definition = {{"ha-mode", "all"}};
   if (s.chance(0.6)) definition = {{"ha-mode", "exactly"}, {"ha-params", s.chance(0.8) ? 2 : 3}};
   if (s.chance(0.15)) definition["ha-sync-mode"] = "manual";
+  if (s.chance(0.5)) {
+    definition["ha-confirm"] = "majority";
+    s.ledger.note("majority confirms");
+  }
   s.request("PUT", "/policies/%2F/ha", {{"pattern", "^ha"}, {"definition", definition}});
 }
 

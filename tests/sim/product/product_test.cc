@@ -92,7 +92,8 @@ void run_seeds(std::uint64_t count) {
   for (const char* event :
        {"confirmed", "delivered from another queue", "queue deleted", "purged", "committed",
         "shovel defined", "move", "session resumed", "node forgotten", "disk lost", "restore",
-        "will set", "message backed up", "backup page restored", "forwarding defined"}) {
+        "will set", "message backed up", "backup page restored", "forwarding defined",
+        "majority confirms"}) {
     CHECK_MESSAGE(counts[event] > 0, std::string(event));
   }
 }

@@ -1,0 +1,153 @@
+// The slack of a direct view, and the elections that follow from it.
+#include <doctest/doctest.h>
+
+#include <memory>
+
+#include "cluster/metadata/former_replicas.h"
+#include "cluster/metadata/view_rules.h"
+
+namespace ringtail::cluster::metadata::commit_rules_test {
+namespace {
+
+constexpr NodeId kA{1};
+constexpr NodeId kB{2};
+constexpr NodeId kC{3};
+
+// A quorum queue on three nodes, led by A.
+struct QuorumGroup {
+  QuorumGroup() {
+    for (const NodeId id : {kA, kB, kC}) set_node(id, true);
+    queue.home = kA;
+    queue.durable = true;
+    queue.options.type = QueueType::kQuorum;
+    view = *rules().first_view(queue);
+  }
+  ViewRules rules() { return {nodes, runtime::kSupportedLevel, last_mark}; }
+  void set_node(NodeId id, bool up) {
+    NodeEntry& entry = nodes[id];
+    const Life life = entry.record == nullptr ? 1 : entry.record->life + (up ? 1 : 0);
+    entry.record = std::make_shared<NodeRecord>(NodeRecord{
+        .id = id, .name = std::to_string(id.value), .shards = 1, .life = life, .up = up});
+    entry.queues_of_shard = {0};
+  }
+  void crash(NodeId id) {
+    set_node(id, false);
+    if (rules().end_membership(view, id)) rules().fail_over(queue, view);
+  }
+  void restart(NodeId id) {
+    set_node(id, true);
+    rules().fill_vacancy(view, true);
+  }
+  ChangeView request(ViewChangeKind kind, NodeId id, std::uint64_t length = 0) const {
+    return {"", "", {}, view.epoch, view.revision, kind, id, nodes.at(id).record->life, length, 1};
+  }
+  bool ask(ViewChangeKind kind, NodeId id, std::uint64_t length = 0) {
+    return rules().take_replica_state(view, request(kind, id, length));
+  }
+  void offer(NodeId id, std::uint64_t length) {
+    REQUIRE(rules().take_offer(view, request(ViewChangeKind::kOffer, id, length)));
+  }
+  // The master stops waiting for nodes that are down.
+  void end_election() {
+    REQUIRE(rules().change_member(queue, view, request(ViewChangeKind::kLead, master())));
+  }
+  void lose_third() {
+    crash(kC);
+    rules().confirm_lead(view);
+  }
+  NodeId master() const { return view.members.front().node; }
+
+  NodeTable nodes;
+  std::uint64_t last_mark = 0;
+  QueueRecord queue = {};
+  QueueView view = {};
+};
+
+TEST_CASE_FIXTURE(QuorumGroup, "commit rules: a former replica is outdated only with the slack") {
+  REQUIRE(view.rule.slack == 1);
+  lose_third();
+  CHECK_FALSE(ask(ViewChangeKind::kOutdate, kA));
+  CHECK(view.electors().size() == 3);
+  ChangeView late = request(ViewChangeKind::kLowerSlack, kA);
+  --late.revision;
+  CHECK_FALSE(rules().take_replica_state(view, late));
+  CHECK(ask(ViewChangeKind::kLowerSlack, kA));
+  CHECK(view.rule.slack == 0);
+  CHECK(view.fault_on(kC) == ReplicaFault::kOutdated);
+}
+
+TEST_CASE_FIXTURE(QuorumGroup, "commit rules: a returning replica keeps its files and adds slack") {
+  lose_third();
+  REQUIRE(ask(ViewChangeKind::kLowerSlack, kA));
+  restart(kC);
+  view.revision = 9;
+  rules().take_step(queue, view, {PlacementStepKind::kJoin, kC}, false);
+  CHECK(view.member_on(kC)->joined == 1);
+  REQUIRE(rules().change_member(queue, view, request(ViewChangeKind::kAdmit, kC)));
+  CHECK(view.rule.slack == 1);
+}
+
+TEST_CASE_FIXTURE(QuorumGroup, "commit rules: a replica leaves only when the others have all") {
+  const PlacementStep leave{PlacementStepKind::kLeave, kC};
+  queue.view = std::make_shared<QueueView>(view);
+  view = rules().with_commit_rule(queue, leave).value();
+  CHECK(view.rule.usable_slack(3) == 0);
+  CHECK_FALSE(ViewRules::may_take(view, leave));
+  REQUIRE(ask(ViewChangeKind::kLowerSlack, kA));
+  CHECK(ViewRules::may_take(view, leave));
+}
+
+TEST_CASE_FIXTURE(QuorumGroup, "commit rules: one elector of three does not lead") {
+  crash(kB);
+  crash(kA);
+  CHECK(view.vacant());
+  CHECK(view.member_on(kC)->ended);
+  CHECK_FALSE(view.needs_promotion());
+  restart(kB);
+  REQUIRE(view.elects);
+  const NodeId leader = master();
+  const NodeId other = leader == kB ? kC : kB;
+  offer(leader, 5);
+  SUBCASE("two do, and the absent one is compared later") {
+    offer(other, 7);
+    end_election();
+    CHECK(master() == other);
+    CHECK(view.elected_epoch == view.epoch);
+    CHECK(view.former_on(kA)->unchecked);
+  }
+  SUBCASE("nor if the second fails during the election") {
+    crash(other);
+    end_election();
+    CHECK(view.vacant());
+  }
+}
+
+TEST_CASE_FIXTURE(QuorumGroup, "commit rules: former replicas lead if they are a majority") {
+  lose_third();
+  REQUIRE(ask(ViewChangeKind::kLowerSlack, kA));
+  crash(kB);
+  rules().confirm_lead(view);
+  crash(kA);
+  restart(kB);
+  CHECK(view.vacant());
+  restart(kC);
+  CHECK(view.elects);
+  CHECK(master() == kB);
+}
+
+TEST_CASE_FIXTURE(QuorumGroup, "commit rules: an election passes on where the winner diverges") {
+  lose_third();
+  REQUIRE(ask(ViewChangeKind::kStart, kA, 10));
+  crash(kB);
+  crash(kA);
+  for (const NodeId id : {kA, kB, kC}) restart(id);
+  offer(kA, 12);
+  offer(kB, 12);
+  offer(kC, 15);
+  REQUIRE(master() == kC);
+  REQUIRE(ask(ViewChangeKind::kStart, kC, 15));
+  CHECK(view.former_on(kA)->common_below == 10);
+}
+
+}  // namespace
+}  // namespace ringtail::cluster::metadata::commit_rules_test
