@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """The damage matrix: one kind of file on one of three nodes is damaged. Nothing may be lost, and
-the cluster must heal without an operator. Runs a sample, or with --all every cell."""
+the cluster must heal without an operator, also if a third replica lacks the last confirmed
+messages. Runs a sample, or with --all every cell."""
 
 import itertools
 import sys
@@ -17,6 +18,8 @@ FILES = {'journal': 'journal/*', 'marks': 'journal_oldest/*', 'segment': 'queues
 DAMAGES = ('flip', 'truncate', 'delete', 'stale')
 ROLES = {'master': 1, 'slave': 2}
 MOMENTS = ('running', 'one-stopped', 'all-killed', 'all-stopped')
+THIRD_REPLICA = ('in-step', 'lagging')
+LAGGARD = 3
 QUEUES = {'classic': MIRRORED, 'quorum': QUORUM}
 
 
@@ -47,7 +50,7 @@ def make_snapshots(cluster):
         any(cluster.data(number).glob(FILES['snapshot'])) for number in cluster.addresses))
 
 
-def fill(cluster, victim, kind):
+def fill(cluster, victim, kind, lagging):
     """Long enough for segments and indexes. Returns earlier contents of the victim's files."""
     cluster.start_stopped()
     for name, arguments in QUEUES.items():
@@ -63,8 +66,12 @@ def fill(cluster, victim, kind):
     if FILES[kind].startswith('queues'):
         flush_journals(cluster, victim)
     for name in QUEUES:
-        cluster.publish(1, name, range(200, 210))
+        cluster.publish(1, name, range(200, 205))
         cluster.await_replicas(name)
+    if lagging:
+        cluster.freeze(LAGGARD)
+    for name in QUEUES:
+        cluster.publish(1, name, range(205, 210))
     return earlier
 
 
@@ -88,18 +95,21 @@ def flush_journals(cluster, victim):
     raise Wrong('the indexes are not written')
 
 
-def run_cell(arguments, kind, how, role, moment):
-    victim = ROLES[role]
+def run_cell(arguments, kind, how, role, moment, third):
+    victim, lagging = ROLES[role], third == 'lagging'
     with Replicated(arguments) as cluster:
-        earlier = fill(cluster, victim, kind)
+        earlier = fill(cluster, victim, kind, lagging)
         if moment == 'all-killed':
             cluster.kill_all()
+        elif lagging:  # before it can read what it has missed
+            cluster.kill(LAGGARD)
         for number in {'one-stopped': [victim], 'all-stopped': [3, 2, 1]}.get(moment, []):
-            cluster.stop(number)
+            if not (lagging and number == LAGGARD):
+                cluster.stop(number)
         damage(cluster, victim, kind, how, earlier)
         if moment == 'running':  # it goes on writing, and must still be right at its next start
             for name in QUEUES:
-                cluster.publish(3, name, [210])
+                cluster.publish(2 if lagging else 3, name, [210])
             cluster.kill(victim)
         cluster.start_stopped()
         for name in QUEUES:
@@ -114,8 +124,8 @@ def main():
         parser.add_argument('--all', action='store_true')
         parser.add_argument('--jobs', type=int, default=2)
     arguments = arguments_of(__doc__, more)
-    cells = list(itertools.product(FILES, DAMAGES, ROLES, MOMENTS))
-    cells = [cell for cell in (cells if arguments.all else cells[3::27])
+    cells = list(itertools.product(FILES, DAMAGES, ROLES, MOMENTS, THIRD_REPLICA))
+    cells = [cell for cell in (cells if arguments.all else cells[6::53])
              if arguments.only in ' '.join(cell)]
 
     def passes(cell):

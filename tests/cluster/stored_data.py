@@ -19,9 +19,9 @@ from support.fixtures import FIXTURES, Single, unpack
 from support.mqtt_wire import PUBCOMP, PUBREC, Mqtt, number_property, packet
 from support.replicated import MIRRORED, QUORUM
 
-NEWEST = 6  # feature level
+NEWEST = 7  # feature level
 LEVELS = {**{'level-%d' % level: level for level in range(NEWEST + 1)}, 'release-0.2.0': 5}
-WITH_FORWARDING = ('release-0.2.0', 'level-6')
+WITH_FORWARDING = ('release-0.2.0', 'level-6', 'level-7')
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
 
 BARE_MESSAGE = encode(described(0x73, 'id')) + data_section(b'one') * 2
