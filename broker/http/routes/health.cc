@@ -60,6 +60,13 @@ std::optional<Response> failed_disk(Call& call) {
                    {{"alarms", Json::array({alarm})}});
 }
 
+bool holds_lease(Call& call) {
+  bool leased = false;
+  call.on_shard(runtime::ShardId{0},
+                [&leased](BrokerShard& shard) { leased = shard.services().holds_lease(); });
+  return leased;
+}
+
 // Only its own node knows that an unmirrored queue is damaged.
 Response queue_health(Call& call) {
   Json queues = Json::array();
@@ -87,7 +94,10 @@ Response queue_health(Call& call) {
   }
   Json details = Json::object();
   if (!warnings.empty()) details["warnings"] = warnings;
-  if (queues.empty()) return ok(details);
+  if (queues.empty()) {
+    if (holds_lease(call)) return ok(details);
+    return unhealthy("The node is not in contact with a majority of nodes", details);
+  }
   details["queues"] = queues;
   return unhealthy(reason, details);
 }
