@@ -92,6 +92,7 @@ void LagWatch::close_probes(Watched& one, const Commit::Progress& progress) {
   if (took_ms > kLateByMs && took_ms > limit_ms(one)) {
     one.late_ms = std::min(one.late_ms + now_ms_ - one.stored.opened_ms, kUnresponsiveMs);
     ++one.late_probes;
+    one.late_by_network = is_network_bound(one);
   } else {
     one.late_ms /= 2;
     one.late_probes = 0;
@@ -193,8 +194,10 @@ std::vector<MemberLag> LagWatch::describe(std::uint64_t now_ms) const {
     lag.delay_ms = std::max(one.stored.took_ms, one.stored.age_ms(now_ms));
     if (one.received.age_ms(now_ms) >= kUnresponsiveMs) {
       lag.cause = MemberLag::Cause::kUnresponsive;
-    } else if (late_ms(one) >= kShownLateMs) {
-      lag.cause = is_network_bound(one) ? MemberLag::Cause::kNetwork : MemberLag::Cause::kDisk;
+    } else if (const std::uint64_t late = late_ms(one); late >= kShownLateMs) {
+      // Entries that are on time say nothing about the cause.
+      const bool network = late > one.late_ms ? is_network_bound(one) : one.late_by_network;
+      lag.cause = network ? MemberLag::Cause::kNetwork : MemberLag::Cause::kDisk;
     }
   }
   return all;

@@ -55,6 +55,7 @@ class LagWatch {
     std::uint64_t closed_ms = 0;
     std::uint64_t late_ms = 0;  // the time for which its recent probes were open and late
     std::uint32_t late_probes = 0;
+    bool late_by_network = false;  // the last late probe
   };
   struct Penalty {
     runtime::NodeId node;

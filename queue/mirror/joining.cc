@@ -136,8 +136,7 @@ void Joining::go_on(Contents& contents) {
   if (copy_.services.stores != nullptr && copy_.services.stores->quarantines()) return;
   runtime::log(runtime::LogLevel::kInfo, "mirror",
                "the mirror of queue '{}' in vhost '{}' is synchronised and has everything: {} "
-               "messages; {} were local, "
-               "{} were transferred ({} bytes)",
+               "messages; {} were local, {} were transferred ({} bytes)",
                copy_.record->name, copy_.record->vhost, contents.size(), at_.kept_messages,
                at_.sent_messages, at_.sent_octets);
   copy_.member->completed();

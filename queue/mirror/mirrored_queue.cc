@@ -14,6 +14,27 @@ using cluster::metadata::QueueMember;
 using cluster::metadata::QueueRecord;
 using runtime::LetterPtr;
 
+namespace {
+
+// GM17. The membership goes on, so nothing else reports these changes.
+void log_in_sync_change(const QueueRecord& before, const QueueRecord& after, runtime::NodeId node) {
+  const QueueMember* const was = before.view->member_on(node);
+  const QueueMember* const now = after.view->member_on(node);
+  if (was == nullptr || now == nullptr || was->in_sync == now->in_sync) return;
+  if (!now->in_sync) {
+    runtime::log(runtime::LogLevel::kWarning, "mirror",
+                 "the mirror of queue '{}' in vhost '{}' lags and has left the in-sync set; "
+                 "ringtailctl explain_queue shows the cause",
+                 after.name, after.vhost);
+  } else if (after.view->rule.direct && before.view->former_on(node) != nullptr) {
+    runtime::log(runtime::LogLevel::kInfo, "mirror",
+                 "the mirror of queue '{}' in vhost '{}' is in the in-sync set again", after.name,
+                 after.vhost);
+  }
+}
+
+}  // namespace
+
 MirroredQueue::MirroredQueue(const MirrorServices& services, RecordPtr record,
                              const gm::MemberId& self, std::unique_ptr<QueueProcess> process,
                              Origin origin)
@@ -110,6 +131,7 @@ bool MirroredQueue::take_former_files(const gm::MemberId& self) {
 }
 
 void MirroredQueue::changed(RecordPtr record) {
+  log_in_sync_change(*copy_.record, *record, copy_.self.node);
   set_record(std::move(record));
   if (copy_.state == Copy::State::kDormant) return;
   if (master_ != nullptr) master_->process().changed(copy_.record);

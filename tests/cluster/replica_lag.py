@@ -208,6 +208,8 @@ def a_lagging_mirror_is_demoted_and_readmitted(cluster: Lagging) -> None:
             return row['in_sync']
         cluster.await_that('the mirror is in sync again', readmitted, 60)
         cluster.await_replicas('demoting')
+        for text in ('lags and has left the in-sync set', 'is in the in-sync set again'):
+            cluster.await_log(SLOW_NODE, f"queue 'demoting' in vhost '/' {text}")
         expect(cluster.queue('demoting')['epoch'], before['epoch'], 'the epoch')
 
 
@@ -230,9 +232,24 @@ def the_minimum_prevents_a_demotion(cluster: Lagging) -> None:
     expect(len(publisher.confirmed), publisher.next, 'the publishes that were confirmed')
 
 
+def check_queues_fails_without_a_majority(cluster: Lagging) -> None:
+    def passes() -> bool:
+        return cluster.get(1, 'health/checks/queues') is not None
+    cluster.await_that('the check passes', passes)
+    for number in (2, 3):
+        cluster.freeze(number)
+    for number in (2, 3):
+        cluster.kill(number)
+    cluster.await_that('the check fails', lambda: not passes())
+    expect_in('not in contact with a majority', cluster.ctl(1, 'check_queues', code=69))
+    cluster.start_stopped()
+    cluster.await_that('the check passes again', passes, 60)
+
+
 CASES = [policies_are_validated, ha_confirm_needs_the_feature_flag, every_node_shows_the_replicas,
          a_quorum_queue_goes_on_confirming, a_majority_queue_goes_on_confirming,
-         a_lagging_mirror_is_demoted_and_readmitted, the_minimum_prevents_a_demotion]
+         a_lagging_mirror_is_demoted_and_readmitted, the_minimum_prevents_a_demotion,
+         check_queues_fails_without_a_majority]
 
 
 def main() -> int:
