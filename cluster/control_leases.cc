@@ -65,7 +65,7 @@ void ControlPlane::tick() {
   keep_links_to_servers();
   look_who_is_reached(now);
   owner_.prepare_snapshot();
-  if (state_ == State::kComing) tell_own_address();
+  if (state_ == State::kComing || state_ == State::kServing) tell_own_address();
   if (raft_.leads()) {
     lead_tick(now);
   } else if (now >= next_heartbeat_ms_) {

@@ -236,6 +236,10 @@ void ControlPlane::keep_links_to_servers() {
     if (auto address = server_address(server.id)) members.push_back(*std::move(address));
     wanted.insert(server.id);
   }
+  // A node that joined while this one was away may lead, or need its vote.
+  for (const auto& [node, address] : moved_) {
+    if (hub_.control().is_heard(node) && wanted.insert(node).second) members.push_back(address);
+  }
   keep_links(members);
   wanted.insert(raft_.leader());  // a log that is behind may not name it yet
   owner_.store().for_each_node([&wanted](const auto& record) { wanted.insert(record->id); });
@@ -252,10 +256,14 @@ void ControlPlane::keep_links_to_servers() {
 }
 
 // A node that comes back may listen elsewhere now. The log hears of that with its next life, and it
-// has no part in the log before others reach it.
+// has no part in the log before others reach it. A serving node tells only those that have no link
+// to it, whose log may not name it yet.
 void ControlPlane::tell_own_address() {
-  const std::string address = to_text(own_member());
-  for (const NodeId node : linked_) hub_.control().send(node, kOwnAddress, address);
+  ControlBus& links = hub_.control();
+  for (const NodeId node : linked_) {
+    if (!links.is_connected(node) || (state_ == State::kServing && links.is_heard(node))) continue;
+    links.send(node, kOwnAddress, to_text(own_member()));
+  }
 }
 
 void ControlPlane::address_came(NodeId from, std::string_view header) {

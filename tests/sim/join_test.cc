@@ -56,6 +56,31 @@ TEST_CASE("a node that dies as soon as it has joined joins again") {
   }
 }
 
+TEST_CASE("a node that was frozen while others joined votes for them and follows them") {
+  for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(4); ++seed) {
+    CAPTURE(seed);
+    Cluster cluster(seed, 5);
+    SimClusterOptions joins;
+    joins.join = {{ClusterNode::host_of(1), kClusterPort}};
+    const auto start = [&](std::uint32_t number) {
+      cluster.start(number, number == 1 ? SimClusterOptions{} : joins);
+      const bool serves = cluster.run_until([&] { return cluster.node(number)->serves(); });
+      cluster.world.run_for(5 * kSecondNs);  // it becomes a voter
+      return serves;
+    };
+    for (const std::uint32_t number : {1U, 2U, 3U}) REQUIRE(start(number));
+    cluster.node(3)->pause();
+    for (const std::uint32_t number : {4U, 5U}) REQUIRE(start(number));
+    for (const std::uint32_t number : {1U, 2U}) cluster.kill(number);
+    cluster.node(3)->resume();
+    REQUIRE(cluster.run_until([&] {
+      return cluster.node(3)->store(0).node(cluster.node(5)->id()) != nullptr &&
+             cluster.node(3)->control().holds_lease();
+    }));
+    CHECK(cluster.propose(4, queue("there", *cluster.node(4))).outcome == Outcome::kDone);
+  }
+}
+
 TEST_CASE("a node that dies while it begins its cluster begins it again") {
   for (std::uint64_t after_us = 0; after_us < 30'000; after_us += 500) {
     CAPTURE(after_us);
