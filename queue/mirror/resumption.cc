@@ -138,10 +138,10 @@ void Resumption::advance() {
       finish();
     } else if (answer_ == nullptr) {
       return ask(Missing::Purpose::kListAlive);
-    } else if (copy_.applied.last() >= answer_->entry) {
-      step_ = Step::kComparing;
     } else {
-      return;  // the master's removals count only once they are committed
+      // The master's removals count only once they are committed.
+      if (copy_.applied.last() < answer_->entry) return;
+      step_ = Step::kComparing;
     }
   }
 }

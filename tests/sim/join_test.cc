@@ -70,6 +70,7 @@ TEST_CASE("a node that was frozen while others joined votes for them and follows
     };
     for (const std::uint32_t number : {1U, 2U, 3U}) REQUIRE(start(number));
     cluster.node(3)->pause();
+    cluster.world.run_for(10 * kSecondNs);  // its links end, so no later entry waits in a socket
     for (const std::uint32_t number : {4U, 5U}) REQUIRE(start(number));
     for (const std::uint32_t number : {1U, 2U}) cluster.kill(number);
     cluster.node(3)->resume();

@@ -18,6 +18,23 @@ TEST_CASE("MR18: a quorum queue confirms on two of three, a classic queue on the
   CHECK(world.refused == 0);
 }
 
+TEST_CASE("MR18: a minority confirms no transient message either") {
+  DiskWorld world(1);
+  world.declare("q", 1, amqp::FieldTable().set("x-queue-type", "quorum"));
+  for (const std::uint32_t node : {3U, 2U}) world.stop(node);
+  const auto client = world.connect(1);
+  client->send(1, amqp::ConfirmSelect{});
+  client->publish(1, "", "q", "transient");
+  const auto confirmed = [&client] {
+    client->poll();
+    ServerFrame frame;
+    return client->take<amqp::BasicAck>(1, frame);
+  };
+  CHECK_FALSE(world.await(confirmed, 5000));
+  world.brokers.start(2);
+  CHECK(world.await(confirmed));
+}
+
 TEST_CASE("MR18: publishes under way are refused when too few replicas remain") {
   DiskWorld world(2);
   world.declare("q", 1, amqp::FieldTable().set("x-ha-policy", "all").set("x-ha-min-in-sync", 3));

@@ -122,6 +122,17 @@ TEST_CASE_FIXTURE(QuorumGroup, "commit rules: one elector of three does not lead
   }
 }
 
+TEST_CASE_FIXTURE(QuorumGroup, "commit rules: a damaged replica does not hold the election") {
+  for (const NodeId id : {kC, kB, kA}) crash(id);
+  const NodeId damaged = master();
+  for (FormerReplica& replica : view.former) {
+    if (replica.node == damaged) replica.fault = ReplicaFault::kDamaged;
+  }
+  for (const NodeId id : {kA, kB, kC}) restart(id);
+  REQUIRE_FALSE(view.vacant());
+  CHECK(master() != damaged);
+}
+
 TEST_CASE_FIXTURE(QuorumGroup, "commit rules: former replicas lead if they are a majority") {
   lose_third();
   REQUIRE(ask(ViewChangeKind::kLowerSlack, kA));
