@@ -99,7 +99,15 @@ void Scenario::queue_changed(const QueueRecordPtr& record) {
 void Scenario::queue_removed(const cluster::metadata::QueueRecord& record) {
   QueueHistory* const queue = ledger.find_queue(record.name);
   if (queue == nullptr || !deleted_.insert(record.qid).second) return;
-  ledger.deleted(*queue, number_of(record.home), is_meant_to_be_mirrored(record));
+  const std::uint32_t home = number_of(record.home);
+  ledger.deleted(*queue, home, is_meant_to_be_mirrored(record));
+  // A node that is cut off serves its unmirrored queues until it learns that they were deleted.
+  constexpr Ms kLongestPartition = 15'000;
+  const bool cut_off =
+      cluster.node(home) != nullptr && !cluster.node(home)->control().holds_lease();
+  if (cut_off && record.view == nullptr && !queue->restored_after_deletion) {
+    queue->waivers.push_back(now() + kLongestPartition);
+  }
 }
 
 bool Scenario::attempt(const std::function<void()>& action) {
