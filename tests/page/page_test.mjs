@@ -139,6 +139,8 @@ await test('a sync that is under way can be stopped', async () => {
   const queue = JSON.parse(await ask('GET', 'queues/%2F/worker.000'));
   const path = (url) => url.pathname === '/api/queues/%2F/worker.000';
   const json = { ...queue, state: 'syncing', synchronised_slave_nodes: [], sync_messages: 0 };
+  // A mirror that fetches older messages has no lag figures.
+  json.replica_lag = [];
   await page.route(path, (route) => route.fulfill({ json }));
   const [request] = await Promise.all([
     page.waitForRequest(/worker\.000\/actions$/),
