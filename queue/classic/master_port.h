@@ -39,6 +39,7 @@ class MasterPort {
                         store::JournalPosition position) {
     queue_.backing.settle_when_kept(channel, up_to, position);
   }
+  bool delays_confirms() const { return queue_.backing.delays_confirms(); }
 
   // --- deliveries ---
   bool has_consumers() const { return queue_.dispatcher.consumers().count() > 0; }

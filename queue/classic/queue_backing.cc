@@ -157,13 +157,19 @@ std::uint64_t QueueBacking::awaited_write() const {
   if (!stored_->has_backlog || core_.state.ready() == 0) return 0;
   store::StoreShard& stores = *core_.services.stores;
   const store::StoreOptions& options = stores.options();
+  // Room for two full writes keeps the disk busy, but many queues cannot all have it.
+  const std::uint64_t least = stores.memory().memory_is_short() ? 0 : 2 * options.write_bytes;
   const std::uint64_t bytes =
-      std::min(options.unwritten_bytes,
-               std::max<std::uint64_t>(2 * options.write_bytes, stores.memory().allowance(*this)));
+      std::min(options.unwritten_bytes, std::max(least, stores.memory().allowance(*this)));
   const std::uint64_t ahead = std::clamp<std::uint64_t>(bytes / mean_ready_size(core_.state), 1,
                                                         options.unwritten_messages);
   const std::uint64_t written = core_.last_number() - std::min(core_.last_number(), ahead);
   return written > store_->written() ? written : 0;
+}
+
+bool QueueBacking::delays_confirms() const {
+  return store_ != nullptr && core_.services.stores->memory().memory_is_short() &&
+         store_->writing() && store_->failure().ok() && awaited_write() != 0;
 }
 
 void QueueBacking::settle_when_kept(const runtime::Address& channel, std::uint64_t up_to,

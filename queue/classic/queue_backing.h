@@ -89,6 +89,9 @@ class QueueBacking final : private store::MemoryHolder {
   // Settles them up to `up_to` when the journal has reached that position.
   void settle_when_kept(const runtime::Address& channel, std::uint64_t up_to,
                         store::JournalPosition position);
+  // For a replicated queue: memory is short, and too much of the backlog is not paged out yet. A
+  // turn follows when that may have changed.
+  bool delays_confirms() const;
   // The journal or the segments have advanced.
   void settle_kept();
   void peer_down(runtime::NodeId peer);

@@ -1,5 +1,6 @@
 // Copies of a queue whose messages are on the disks alone, but for a few.
 #include <algorithm>
+#include <optional>
 
 #include "broker/runtime/memory_gauge.h"
 #include "tests/sim/mirror_world.h"
@@ -119,6 +120,41 @@ TEST_CASE("slaves page out the last publish of a queue that stays idle") {
   CHECK(memory_after_publish(kBodyBytes) - before < kBodyBytes);
   stage.kill(1);
   stage.check_drained();
+}
+
+TEST_CASE("near the watermark, confirms wait until a backlog is paged out") {
+  store::StoreOptions options = MirrorWorld::small_memory();
+  options.unwritten_bytes = store::StoreOptions().unwritten_bytes;
+  options.busy_files_max = 1;
+  for (const bool mirrored : {true, false}) {
+    for (const bool is_short : {true, false}) {
+      CAPTURE(mirrored);
+      CAPTURE(is_short);
+      MirrorWorld world(MirrorWorld::Disks::kKept, 1, options);
+      world.enable_all_features();
+      if (!mirrored) world.mirrors = {};
+      world.declare("q");
+      MirrorChannel channel(world, "q");
+      channel.persistent = true;
+      const auto publish = [&] {
+        for (int count = 0; count < 50; ++count) channel.publish(std::string(1000, '.'));
+        world.settle();
+      };
+      publish();
+      REQUIRE(channel.unsettled.empty());
+
+      store::StoreShard& stores = *world.node(1).stores;
+      stores.memory().set_limits(options.memory_budget_bytes, is_short ? 0 : UINT64_MAX);
+      std::optional<store::Slots::Request> only_slot;  // no segment is written while it is held
+      REQUIRE(only_slot.emplace(stores.file_slots(), [] {}).acquire());
+      publish();
+      CHECK(channel.unsettled.empty() == !is_short);
+
+      only_slot.reset();
+      world.settle_for(300);
+      CHECK(channel.confirmed.size() == 100);
+    }
+  }
 }
 
 TEST_CASE("released bodies come back after a requeue, a transfer, a failover and a sync") {
