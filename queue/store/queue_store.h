@@ -398,7 +398,8 @@ class QueueStore final : public JournalUser {
   PersistentAmount above_assigned_;
   std::uint64_t written_ = 0;
   std::uint64_t covered_ = 0;
-  bool writing_ = false;
+  bool writing_ = false;  // or waiting for the window
+  WriteWindow::Share window_{shared_.write_window()};
   bool committing_ = false;
   // An index commit that waits for the journal: what it covers, and until when.
   std::optional<std::pair<std::uint64_t, JournalPosition>> waiting_commit_;

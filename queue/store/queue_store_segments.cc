@@ -60,13 +60,19 @@ void QueueStore::write_some() {
   if (writing_ || committing_ || !failure_.ok() || shared_.closing()) return;
   std::uint64_t up_to = 0;
   const std::vector<StoredMessage> messages = collect(up_to);
-  assigned_ = up_to;
   if (messages.empty()) {
-    written_ = up_to;
+    written_ = assigned_ = up_to;
     continue_leaving();
     return;
   }
   writing_ = true;
+  const bool admitted = window_.admit([this] {
+    writing_ = false;
+    write_some();
+    if (!writing_) write_done(failure_);  // nothing was left, but the owner waits
+  });
+  if (!admitted) return;
+  assigned_ = up_to;
   encode(messages);
 }
 
@@ -84,6 +90,7 @@ void QueueStore::encode(const std::vector<StoredMessage>& messages) {
   std::map<std::uint8_t, Outgoing> lanes;
   std::size_t room = 0;
   for (const StoredMessage& one : messages) room += segment_record_size_max(*one.message);
+  window_.hold(room);
   ++writes_under_way_;  // as long as there may come another one
   for (const StoredMessage& one : messages) {
     const std::uint8_t lane = lane_of(one.position);
@@ -134,6 +141,7 @@ void QueueStore::send(Outgoing& outgoing) {
 }
 
 void QueueStore::write_done(const Status& status) {
+  window_.release();
   if (!status.ok()) return;  // nothing more is written, and nothing leaves memory
   writing_ = false;
   written_ = assigned_;

@@ -30,6 +30,7 @@ StoreShard::StoreShard(runtime::Shard& shard, std::string data_dir, StoreOptions
       memory_(shard, options.memory_budget_bytes, options.node_memory),
       sync_slots_(shard.env(), options.syncs_at_once),
       file_slots_(shard.env(), options.busy_files_max),
+      write_window_(shard.env().timers(), options.write_window_bytes),
       deletion_writer_(std::make_unique<DeletionWriter>(*this)) {}
 
 StoreShard::~StoreShard() = default;

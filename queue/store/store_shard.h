@@ -20,6 +20,7 @@
 #include "queue/store/memory_budget.h"
 #include "queue/store/scrubber.h"
 #include "queue/store/slots.h"
+#include "queue/store/write_window.h"
 
 namespace ringtail::queue::store {
 
@@ -58,6 +59,8 @@ struct StoreOptions {
   std::size_t paged_out_messages = 8 * 1024;
   std::size_t write_messages = 2 * 1024;
   std::size_t write_bytes = 1024 * 1024;
+  // What all queues of a shard have on its way to segments, about.
+  std::size_t write_window_bytes = 4 * 1024 * 1024;
   std::size_t load_bytes = 512 * 1024;
   // For each kind of buffer of all replicas of a shard that are being synchronised.
   std::size_t sync_bytes = 8 * 1024 * 1024;
@@ -141,6 +144,7 @@ class StoreShard {
   MemoryBudget& memory() { return memory_; }
   Slots& sync_slots() { return sync_slots_; }
   Slots& file_slots() { return file_slots_; }
+  WriteWindow& write_window() { return write_window_; }
   // Replicas that are being synchronised, on either side, share a part of the budget.
   void backlog_reader_began() { ++backlog_readers_; }
   void backlog_reader_ended() { --backlog_readers_; }
@@ -201,6 +205,7 @@ class StoreShard {
   MemoryBudget memory_;
   Slots sync_slots_;
   Slots file_slots_;
+  WriteWindow write_window_;
   bool starting_ = false;
   std::size_t backlog_readers_ = 0;
   std::size_t light_ = 0;

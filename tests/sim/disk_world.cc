@@ -17,7 +17,7 @@ DiskWorld::DiskWorld(std::uint64_t seed, std::uint64_t scrub_interval_s, Sizes s
   sizes.head_messages_max = sizes.write_messages = sizes.light_messages = 4;
   sizes.write_bytes = sizes.load_bytes = sizes.portion_bytes = sizes.compact_bytes = 2000 * scale;
   sizes.segment_bytes = 5000 * scale;
-  sizes.syncs_at_once = sizes.busy_files_max = 1;
+  sizes.syncs_at_once = sizes.busy_files_max = sizes.write_window_bytes = 1;
   brokers.scrub_interval_s = scrub_interval_s;
   brokers.set_shards(1, 3);
   brokers.started = [this](BrokerNode& started) {

@@ -40,6 +40,7 @@ queue::store::StoreOptions small_options(runtime::SimRng& rng) {
   options.light_messages = static_cast<std::size_t>(rng.between(0, 32));
   options.mark_step_min = rng.between(1, 32);
   options.mark_step_max = rng.between(32, 256);
+  options.write_window_bytes = std::size_t{1} << rng.between(0, 20);
   return options;
 }
 
