@@ -67,9 +67,18 @@ int write_all(int fd, std::span<const std::uint8_t> bytes, std::uint64_t offset,
   return 0;
 }
 
+// Waits until the device has the range; an errno, 0: it has, or the system cannot tell.
+int write_range_back(int fd, std::uint64_t from, std::uint64_t to) {
+  const int result = ::sync_file_range(fd, static_cast<off_t>(from), static_cast<off_t>(to - from),
+                                       SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
+  const bool unsupported = errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP;
+  return result == 0 || unsupported ? 0 : errno;
+}
+
 // Room first, so that a full disk is known before anything is written, and in one piece. Then zeros
 // over it: a block that was only allocated is marked so, and the first write to it changes the
 // file's metadata, which makes a file system with a journal commit that with nearly every sync.
+// The zeros go to the device piece by piece, or the file's first sync would hold up all others.
 int write_zeros(int fd, std::uint64_t from, std::uint64_t to) {
   int error = EINTR;
   while (error == EINTR) {
@@ -79,6 +88,7 @@ int write_zeros(int fd, std::uint64_t from, std::uint64_t to) {
     const std::size_t size = std::min<std::uint64_t>(kZerosSize, to - from);
     std::uint64_t written = 0;
     error = write_all(fd, {kZeros, size}, from, written);
+    if (error == 0) error = write_range_back(fd, from, from + size);
     from += size;
   }
   return error;
@@ -288,11 +298,7 @@ void UvFile::write_back(Operation& operation) noexcept {
   operation.error = write_all(fd, request.content, operation.offset, request.transferred);
   const std::uint64_t from = operation.offset / kPage * kPage;
   const std::uint64_t to = (operation.offset + request.transferred) / kPage * kPage;
-  if (operation.error != 0 || to == from) return;
-  const int result = ::sync_file_range(fd, static_cast<off_t>(from), static_cast<off_t>(to - from),
-                                       SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER);
-  const bool unsupported = errno == ENOSYS || errno == EPERM || errno == EOPNOTSUPP;
-  if (result == 0 || unsupported) return;
+  if (operation.error != 0 || to == from || write_range_back(fd, from, to) == 0) return;
   operation.error =
       EIO;  // also for a full disk: earlier pages may be lost, so a retry is no remedy
   operation.sync_failed = true;
