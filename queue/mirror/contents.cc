@@ -71,16 +71,16 @@ void Contents::take_out(std::uint64_t number, Slot& slot) {
   bytes_ -= slot.message->budgeted_size();
   slot = {};
   const std::uint64_t at = number / kBlockSlots * kBlockSlots;
-  const auto block = blocks_.find(at);
-  if (--block->second->used > 0) return;
+  Block& block = last_block_ != nullptr && last_block_at_ == at ? *last_block_ : *blocks_.at(at);
+  if (--block.used > 0) return;
   last_block_ = nullptr;
-  blocks_.erase(block);
+  blocks_.erase(at);
 }
 
 void Contents::push(PublishedMessage message, bool in_order) {
   const std::uint64_t number = next_++;
   // One that joins may have got it from its donor already.
-  if (find(number) == nullptr && !gone_.contains(number)) {
+  if (find(number) == nullptr && (gone_.empty() || !gone_.contains(number))) {
     const std::uint8_t lane = lane_in(owner_->queue(), *message.message);
     const Terms terms = message.expires_at_ms == kNoExpiration || stores_ == nullptr
                             ? Terms()
