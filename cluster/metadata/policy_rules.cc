@@ -230,6 +230,15 @@ std::string ha_confirm_fault(const PolicyDefinition& definition, bool of_operato
   return "";
 }
 
+std::string ha_confirm_target_fault(const PolicyRecord& policy) {
+  using enum PolicyTarget;
+  const PolicyTarget target = policy.apply_to;
+  const bool matches_classic = target == kAll || target == kQueues || target == kClassicQueues;
+  if (matches_classic || !policy.definition.contains("ha-confirm")) return "";
+  return line(fmt::format(R"(ha-confirm applies only to classic queues, but apply-to is "{}")",
+                          name_of(target)));
+}
+
 // --- sharding ------------------------------------------------------------------------------------
 
 std::string sharding_fault(const PolicyDefinition& definition) {
@@ -435,8 +444,8 @@ std::string_view name_of(PolicyTarget target) {
 }
 
 std::string policy_fault(const PolicyRecord& policy) {
-  const std::string faults =
-      definition_fault(policy.definition, policy.of_operator) + pattern_fault(policy.pattern);
+  const std::string faults = definition_fault(policy.definition, policy.of_operator) +
+                             ha_confirm_target_fault(policy) + pattern_fault(policy.pattern);
   return faults.empty() ? "" : std::string(kValidationFailed) + faults;
 }
 

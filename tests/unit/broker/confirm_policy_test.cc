@@ -50,6 +50,19 @@ TEST_CASE_FIXTURE(ConfirmPolicy, "ha-confirm majority excludes promoting unsynch
   }
 }
 
+TEST_CASE_FIXTURE(ConfirmPolicy, "ha-confirm is refused where it cannot match a classic queue") {
+  using enum cluster::metadata::PolicyTarget;
+  for (const auto target : {kAll, kQueues, kClassicQueues}) {
+    record.apply_to = target;
+    CHECK(fault() == "");
+  }
+  for (const auto target : {kExchanges, kStreams, kQuorumQueues}) {
+    record.apply_to = target;
+    CHECK(fault().starts_with("ha-confirm applies only to classic queues, but apply-to is"));
+  }
+  CHECK(fault().ends_with(R"("quorum_queues")"));
+}
+
 TEST_CASE_FIXTURE(ConfirmPolicy, "an operator policy can only require ha-confirm all") {
   record.of_operator = true;
   CHECK(fault() == R"(ha-confirm must be "all" in an operator policy, not "majority")");
