@@ -268,7 +268,12 @@ void ControlPlane::tell_own_address() {
 
 void ControlPlane::address_came(NodeId from, std::string_view header) {
   const auto member = parse_member(header);
-  if (member && member->node == from) moved_.insert_or_assign(from, *member);
+  if (!member || member->node != from) return;
+  // Of nodes that are not members, only those with a link are kept.
+  std::erase_if(moved_, [this](const auto& known) {
+    return !linked_.contains(known.first) && !hub_.control().is_heard(known.first);
+  });
+  moved_.insert_or_assign(from, *member);
 }
 
 std::optional<MemberAddress> ControlPlane::server_address(NodeId node) const {
