@@ -24,7 +24,8 @@ TEST_CASE("a leader that stands still costs no other node its lease") {
     const auto a_lease_has_ended = [&] {
       bool found = false;
       each([&](BrokerNode& node) {
-        found = found || (node.id() != leader && !node.control().holds_lease());
+        if (node.id() == leader) return;
+        found = found || !node.control().holds_lease() || node.shard(0).peers().is_cut_off();
       });
       return found;
     };

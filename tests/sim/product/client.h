@@ -36,6 +36,8 @@ class Client {
   virtual ~Client() = default;
   // Publishes a persistent message to amq.topic, and returns whether it was confirmed.
   virtual bool publish(const std::string& key, const std::string& body) = 0;
+  // A message that it publishes waits in its session, and may reach the queue after the confirm.
+  virtual bool stages_publishes() const { return false; }
   virtual void subscribe(const std::string& queue, std::uint16_t prefetch) = 0;
   // Returns a payload that ends with the message's body, or nothing if none comes in time.
   virtual std::optional<std::string> receive(Ms limit) = 0;

@@ -32,8 +32,7 @@ bool may_reach(const QueueHistory& from, const QueueHistory& to, const Message& 
 // Each deletion is judged separately. It also takes what is published until the queue is back.
 bool is_deleted_with(const QueueHistory& queue, const Message& message) {
   if (queue.deletions.empty() || message.sent > queue.available) return false;
-  // A QoS 2 message may still have waited in its publisher's session.
-  return !queue.restored_after_deletion || queue.receives_qos_2 ||
+  return !queue.restored_after_deletion || message.staged ||
          std::ranges::none_of(queue.deletions, [&](const Deletion& one) {
            return message.sent > one.available && message.confirmed < one.time;
          });

@@ -27,6 +27,7 @@ struct Message {
   Ms delay = 0;
   Ms expiration = 0;  // its own TTL; 0: none
   bool rolled_back = false;
+  bool staged = false;  // in its publisher's session, so it may reach its queue after the confirm
   // A consumer has sent an acknowledgement, or a rejection without requeue.
   bool consumed = false;
   bool rejected = false;

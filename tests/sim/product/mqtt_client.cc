@@ -51,6 +51,8 @@ class MqttClient final : public Client {
     return connack[0] == 1;
   }
 
+  bool stages_publishes() const override { return qos_ == 2; }
+
   bool publish(const std::string& key, const std::string& body) override {
     // The session may still hold the id of a publish that an earlier connection gave up.
     const Ms unique = fibers_.now() / 2 % 65'535 + 1;

@@ -24,6 +24,7 @@ Scenario::Scenario(std::uint64_t seed) : cluster(seed, cluster_size(seed), 1, fa
   cluster.world.set_buggify(chance(0.3));
   // Small files are reused and retired within a run, and are quick to allocate.
   cluster.sizes.journal.file_size = cluster.sizes.journal.file_size_max = 64 * 1024;
+  cluster.sizes.write_window_bytes = 1;  // queues take turns
   if (chance(0.2)) cluster.memory_budget = 4096;  // queues page their messages out
   cluster.configure = [](std::uint32_t, runtime::Config& config) {
     config.services[0].listeners = {{"", kMqttPort}};
@@ -102,12 +103,14 @@ void Scenario::queue_removed(const cluster::metadata::QueueRecord& record) {
   const std::uint32_t home = number_of(record.home);
   ledger.deleted(*queue, home, is_meant_to_be_mirrored(record));
   // A node that is cut off serves its unmirrored queues until it learns that they were deleted.
-  constexpr Ms kLongestPartition = 15'000;
-  const bool cut_off =
-      cluster.node(home) != nullptr && !cluster.node(home)->control().holds_lease();
-  if (cut_off && record.view == nullptr && !queue->restored_after_deletion) {
-    queue->waivers.push_back(now() + kLongestPartition);
-  }
+  const auto is_cut_off = [this, home] {
+    return cluster.node(home) != nullptr && !cluster.node(home)->control().holds_lease();
+  };
+  if (!is_cut_off() || record.view != nullptr || queue->restored_after_deletion) return;
+  fibers.spawn([this, is_cut_off, &until = queue->waivers.emplace_back(kNever)] {
+    fibers.wait([&is_cut_off] { return !is_cut_off(); }, kNever);
+    until = now();
+  });
 }
 
 bool Scenario::attempt(const std::function<void()>& action) {

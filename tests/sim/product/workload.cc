@@ -108,6 +108,7 @@ void Workload::publish(Queue& queue) {
   for (std::uint64_t left = scenario.between(1, 30); left > 0 && scenario.is_active(); --left) {
     const bool large = amqp091 != nullptr && scenario.chance(0.03);
     Message& message = scenario.ledger.sent(queue.history, large ? queue.large_size : 0);
+    message.staged = client->stages_publishes();
     amqp::BasicProperties properties;
     for (const auto& decorate : queue.decorators) decorate(message, properties);
     const bool confirmed =
