@@ -60,8 +60,7 @@ void ControlPlane::control_received(NodeId from, NodeLife, ControlKind kind,
       if (from == raft_.leader()) led_ms_ = now_ms();
       return raft_.received(from, header, runtime::as_text(body));
     case kProposal:
-      // Who proposed it gives it to the next leader again.
-      if (!raft_.leads()) return;
+      // If this node is not the leader, the sender submits it again to the next one.
       if (const auto read = metadata::decode_proposal(header); !read.ok()) {
         return log(LogLevel::kError, "cluster", "a proposal of {} is refused: it {}", name_of(from),
                    read.status().text());

@@ -216,7 +216,10 @@ void RaftNode::engine_changed() {
     applied_told_ = applied_;
     if (callbacks_.applied) callbacks_.applied(applied_told_);
   }
-  if (!finished_.empty() || engine_.commit_unannounced() || changer_.busy()) want_turn_end();
+  if (!finished_.empty() || engine_.commit_unannounced() || changer_.busy() ||
+      (!waiting_.empty() && leads())) {
+    want_turn_end();
+  }
 }
 
 void RaftNode::notice_end_of_leadership() {
@@ -279,7 +282,9 @@ void RaftNode::change_membership(const std::function<Status(const Done&)>& begin
 
 void RaftNode::propose(std::vector<std::string> payloads, ProposedDone done, bool transient) {
   RT_CHECK(!payloads.empty(), "an empty proposal");
-  if (failed_ || closing_ || !leads()) return done(Proposed::kNotLeader, 0);
+  // Followers know a new leader, and send it proposals, before its first entry has committed.
+  const bool is_elected = leading_ != 0 && !engine_.established();
+  if (failed_ || closing_ || !(leads() || is_elected)) return done(Proposed::kNotLeader, 0);
   if (proposed_bytes_ >= options_.most_proposed_bytes) return done(Proposed::kBusy, 0);
   Batch batch;
   for (const std::string& payload : payloads) batch.bytes += payload.size() + 64;
