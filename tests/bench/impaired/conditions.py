@@ -15,10 +15,13 @@ from support.processes import end
 from support.waiting import wait
 
 MASTER, MIRROR, OTHER = 1, 2, 3
-PACED = '--rate 500 --confirm 10000'
+PACED_PER_S = 500
+PACED = f'--rate {PACED_PER_S} --confirm 10000'
 # The impairment begins after ONSET_S of load. Latencies count from ADAPT_S later, gaps throughout.
 ONSET_S = 0.5
 ADAPT_S = 1.0
+# A classic queue judges its mirrors by its own messages, so many queues take longer to adapt.
+ADAPT_MESSAGES = 8
 WARMUP_S = 0.5
 
 Report = dict[str, Any]
@@ -104,7 +107,10 @@ class Scenario:
             broker.await_one()
 
     def steady(self, run: Run) -> Figures:
-        paced = self.load(run, MASTER, PACED, ONSET_S + ADAPT_S, self.condition.impair)
+        adapt_s = ADAPT_S
+        if isinstance(run.broker, RingtailOnHosts) and run.broker.policy:
+            adapt_s = max(ADAPT_S, ADAPT_MESSAGES * self.queues / PACED_PER_S)
+        paced = self.load(run, MASTER, PACED, ONSET_S + adapt_s, self.condition.impair)
         latency = paced['confirm_latency_ms']
         if latency['samples'] == 0:
             raise Wrong('no confirm arrived after the warm-up')
