@@ -70,6 +70,7 @@ MirroredQueue::~MirroredQueue() {
 // --- views --------------------------------------------------------------------------------------
 
 void MirroredQueue::set_record(RecordPtr record) {
+  replica_.apply_postponed();
   if (record->view->lossy_epoch > copy_.view().lossy_epoch) {
     runtime::log(runtime::LogLevel::kWarning, "mirror",
                  "queue '{}' in vhost '{}' may lack confirmed messages since epoch {}",

@@ -12,6 +12,7 @@ namespace {
 // With slack nothing else bounds what waits for a slow disk.
 constexpr std::uint64_t kJournalBacklogMax = std::uint64_t{64} * 1024 * 1024;
 constexpr std::uint64_t kCongestedTickMs = 10;
+constexpr std::uint64_t kPostponeMs = 1;
 
 // 0 stands for never.
 std::uint64_t sooner(std::uint64_t one_ms, std::uint64_t other_ms) {
@@ -115,6 +116,7 @@ void Replica::peer_up(runtime::NodeId peer) {
 
 void Replica::receive(runtime::LetterPtr letter) {
   if (letter->kind < runtime::kRingLetters) return receive_request(std::move(letter));
+  apply_postponed();
   if (!own_.takes_part()) return;
   if (letter->kind == gm::kHandOn) {
     auto& hand_on = runtime::letter_cast<gm::HandOnLetter>(*letter);
@@ -149,6 +151,8 @@ void Replica::receive_request(runtime::LetterPtr letter) {
 
 void Replica::turn_end() {
   check_replica();
+  // The ring is about to release committed entries.
+  if (has_postponed() && own_.applied.last() < own_.member->committed()) apply_postponed();
   if (!own_.takes_part()) return;
   state_.begin_turn_end();
   note_stored();
@@ -232,12 +236,14 @@ void Replica::look_at_timer() {
   std::uint64_t wanted = sooner(state_.tick_ms(), own_.member->tick_ms());
   if (awaits_promotion) wanted = sooner(wanted, kMirrorTickMs);
   if (is_congested()) wanted = kCongestedTickMs;
+  if (has_postponed()) wanted = kPostponeMs;
   if (wanted != 0 && (timer_ms_ == 0 || timer_ms_ > wanted)) look_again_in(wanted);
 }
 
 void Replica::tick() {
   timer_.reset();
   timer_ms_ = 0;
+  apply_postponed();
   if (own_.view().elects) return take_part_in_election();
   if (!own_.takes_part()) return;
   if (own_.view().vacant()) {
@@ -253,7 +259,27 @@ void Replica::tick() {
 // --- what the ring says -------------------------------------------------------------------------
 
 void Replica::committed(gm::Number up_to) {
-  while (own_.applied.last() < up_to && own_.state != Membership::State::kBroken) {
+  apply_up_to(may_postpone(up_to) ? own_.member->committed() : up_to);
+}
+
+// GM14. A mirror that has nothing on disk most likely gets transient messages, whose confirms wait
+// only for its report. It reports a large entry first, and applies it when the next frame arrives.
+bool Replica::may_postpone(gm::Number up_to) {
+  const gm::Member& member = *own_.member;
+  return up_to > member.committed() && !member.is_master() && state_.store() == nullptr &&
+         member.log().find(up_to)->size() >= own_.services.ring.relay_bytes;
+}
+
+bool Replica::has_postponed() const {
+  return own_.takes_part() && own_.applied.last() < own_.member->applied();
+}
+
+void Replica::apply_postponed() {
+  if (has_postponed()) apply_up_to(own_.member->applied());
+}
+
+void Replica::apply_up_to(gm::Number entry) {
+  while (own_.applied.last() < entry && own_.state != Membership::State::kBroken) {
     state_.apply(own_.applied.next());
   }
   own_.ask_turn();

@@ -30,6 +30,8 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
   void make_member();
   // The queue gains its mirrors in the current epoch, with this replica as its master (MR6).
   void note_first_epoch() { first_epoch_ = own_.view().epoch; }
+  // GM14. Must precede every change of Membership::record.
+  void apply_postponed();
   // Acts on the view in Membership::record.
   void apply_view();
   // The view no longer has this membership.
@@ -50,6 +52,9 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
  private:
   void receive_request(runtime::LetterPtr letter);
   void begin_to_serve();
+  bool may_postpone(gm::Number up_to);
+  bool has_postponed() const;
+  void apply_up_to(gm::Number entry);
   bool start_is_recorded();
   bool is_congested();
   void update_hold();

@@ -34,6 +34,8 @@ class Chance {
                below(4) == 0 ? MirrorWorld::store_options() : MirrorWorld::small_memory()) {
     // Those that join often fall behind a gap.
     if (below(2) == 0) world_.ring.keep_bytes = 1 + below(300);
+    // Nodes that have restarted treat every entry as a large one.
+    if (seed % 2 == 0) world_.ring.relay_bytes = 1;
     world_.mirrors.automatic_sync = below(3) != 0;
     world_.mirrors.promote_unsynced_on_failure = deaths == Deaths::kLossy;
     if (rules == Rules::kMajority || (rules == Rules::kDirect && below(4) != 0)) {

@@ -24,7 +24,7 @@ Scenario::Scenario(std::uint64_t seed) : cluster(seed, cluster_size(seed), 1, fa
   cluster.world.set_buggify(chance(0.3));
   // Small files are reused and retired within a run, and are quick to allocate.
   cluster.sizes.journal.file_size = cluster.sizes.journal.file_size_max = 64 * 1024;
-  cluster.sizes.write_window_bytes = 1;  // queues take turns
+  cluster.sizes.write_window_bytes = 1;           // queues take turns
   if (chance(0.2)) cluster.memory_budget = 4096;  // queues page their messages out
   cluster.configure = [](std::uint32_t, runtime::Config& config) {
     config.services[0].listeners = {{"", kMqttPort}};
