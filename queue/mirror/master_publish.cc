@@ -238,7 +238,8 @@ void Master::apply(gm::Number entry) {
 // MR2, MR11. Where this is the only copy, its own disk is all that is waited for, and the process
 // knows that one.
 void Master::settle() {
-  if (settling_.empty() || (is_sole_ && !lease_.holds()) || queue_.delays_confirms()) return;
+  if (settling_.empty() || (is_sole_ && !lease_.holds())) return;
+  if (queue_.delays_confirms()) return;
   while (!settling_.empty()) {
     const Settling& first = settling_.front();
     if (first.entry > copy_.member->committed()) return;
