@@ -84,7 +84,8 @@ void Scenario::queue_changed(const QueueRecordPtr& record) {
   revisions_[record->qid] = record->view->revision;
   // Other nodes may learn of a new master a little later.
   Ms& until = down_until_[record->name];
-  until = record->view->vacant() ? kNever : until == kNever ? now() + 2000 : until;
+  const bool down = record->view->vacant() || record->view->elects;
+  until = down ? kNever : until == kNever ? now() + 2000 : until;
   std::string text = fmt::format("{} epoch {}:", record->name, record->epoch());
   for (const cluster::metadata::QueueMember& one : record->view->members) {
     text += fmt::format(" n{}.{}#{}{}{}", number_of(one.node), one.life, one.joined,
