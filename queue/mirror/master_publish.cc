@@ -239,7 +239,8 @@ void Master::apply(gm::Number entry) {
 // knows that one.
 void Master::settle() {
   if (settling_.empty() || (is_sole_ && !lease_.holds())) return;
-  if (queue_.delays_confirms()) return;
+  // The only copy must not wait here: MirroredQueue::release() needs it to settle within one call.
+  if (!is_only_copy() && queue_.delays_confirms()) return;
   while (!settling_.empty()) {
     const Settling& first = settling_.front();
     if (first.entry > copy_.member->committed()) return;

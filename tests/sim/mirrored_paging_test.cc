@@ -157,6 +157,37 @@ TEST_CASE("near the watermark, confirms wait until a backlog is paged out") {
   }
 }
 
+TEST_CASE("a queue loses its mirrors while its confirms wait for paging") {
+  store::StoreOptions options = MirrorWorld::small_memory();
+  options.busy_files_max = 1;
+  MirrorWorld world(MirrorWorld::Disks::kKept, 1, options);
+  world.enable_all_features();
+  world.declare_plain("q");
+  world.mirror_all({"a", "b", "c"});
+  world.settle_for(600);
+  REQUIRE(world.members() == "a b c");
+  MirrorChannel channel(world, "q");
+  channel.persistent = true;
+  const auto publish = [&] {
+    for (int count = 0; count < 50; ++count) channel.publish(std::string(1000, '.'));
+    world.settle();
+  };
+  publish();
+  store::StoreShard& stores = *world.node(1).stores;
+  stores.memory().set_limits(options.memory_budget_bytes, 0);
+  std::optional<store::Slots::Request> only_slot;  // no segment is written while it is held
+  REQUIRE(only_slot.emplace(stores.file_slots(), [] {}).acquire());
+  publish();
+  REQUIRE(channel.unsettled.size() == 50);
+
+  world.log.push_back(metadata::DeletePolicy{"/", "ha"});
+  world.settle();
+  CHECK(world.record()->view == nullptr);
+  only_slot.reset();
+  world.settle_for(300);
+  CHECK(channel.confirmed.size() == 100);
+}
+
 TEST_CASE("released bodies come back after a requeue, a transfer, a failover and a sync") {
   Stage stage;
   stage.padding.assign(1000, '.');
