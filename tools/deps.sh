@@ -14,7 +14,7 @@ build_packages=(
   g++:g++ cmake:cmake make:make pkgconf:pkg-config python3:/usr/bin/python3
   libuv1-dev libfmt-dev libspdlog-dev libboost-dev zlib1g-dev doctest-dev libcxxopts-dev
   nlohmann-json3-dev libmimalloc-dev libpcre2-dev libdeflate-dev libssl-dev
-  libldap-dev libwslay-dev
+  libldap-dev libwslay-dev liblz4-dev libsnappy-dev libzstd-dev
   libprotobuf-dev protobuf-compiler:protoc 'libraft-dev>=0.22.1' prometheus-cpp-dev
 )
 page_packages=(nodejs:node npm:npm)

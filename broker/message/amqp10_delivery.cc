@@ -184,25 +184,39 @@ bool has_encoded_body(const queue::Message& message, const amqp::BasicProperties
          amqp10::value_of(body).descriptor >= amqp10::kData;
 }
 
-void append_converted_head(std::string& out, const queue::Delivery& delivery,
-                           std::string_view mqtt_exchange) {
-  const queue::Message& message = *delivery.message;
-  const bool from_mqtt = message.format() == queue::Format::kMqtt;
+// They always have a table of headers.
+amqp::BasicProperties properties_to_convert(const queue::Message& message,
+                                            std::string_view mqtt_exchange) {
   auto basic = amqp::BasicProperties::decode(BasicView(message).properties())
                    .value_or(amqp::BasicProperties());
   if (!basic.headers) basic.headers.emplace();
   if (basic.type) basic.headers->set("x-basic-type", *basic.type);
   if (basic.reply_to) basic.reply_to = address_text({true, *basic.reply_to});
-  if (from_mqtt) restore_mqtt_properties(message, mqtt_exchange, basic);
+  if (message.format() == queue::Format::kMqtt)
+    restore_mqtt_properties(message, mqtt_exchange, basic);
+  return basic;
+}
+
+void append_converted_head(std::string& out, const queue::Delivery& delivery,
+                           std::string_view mqtt_exchange) {
+  const queue::Message& message = *delivery.message;
+  amqp::BasicProperties basic = properties_to_convert(message, mqtt_exchange);
   append_header_section(out, delivery, basic.delivery_mode == 2, 0);
   append_message_annotations(out, delivery, {}, *basic.headers);
-  append_properties_section(out, basic, from_mqtt);
+  append_properties_section(out, basic, message.format() == queue::Format::kMqtt);
   append_application_properties(out, *basic.headers);
   if (!has_encoded_body(message, basic))
     Encoder(out).descriptor(amqp10::kData).binary_prefix(message.body_size());
 }
 
 }  // namespace
+
+void append_converted_properties(std::string& out, const queue::Message& message,
+                                 std::string_view mqtt_exchange) {
+  const amqp::BasicProperties basic = properties_to_convert(message, mqtt_exchange);
+  append_properties_section(out, basic, message.format() == queue::Format::kMqtt);
+  append_application_properties(out, *basic.headers);
+}
 
 void append_amqp10_head(std::string& out, const queue::Delivery& delivery,
                         std::string_view mqtt_exchange) {

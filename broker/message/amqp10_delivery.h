@@ -13,5 +13,8 @@ namespace ringtail::broker {
 // the bare message of an AMQP 1.0 publisher is copied byte for byte.
 void append_amqp10_head(std::string& out, const queue::Delivery& delivery,
                         std::string_view mqtt_exchange);
+// Only the properties and application properties, of a message in another format.
+void append_converted_properties(std::string& out, const queue::Message& message,
+                                 std::string_view mqtt_exchange);
 
 }  // namespace ringtail::broker

@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "broker/codec/amqp091/wire.h"
+
 namespace ringtail::broker {
 
 namespace {
@@ -53,6 +55,14 @@ std::string Annotations::encode() const {
   for (const std::string& name : removed_headers) table.entries().push_back({"removed", name});
   if (!headers.empty()) table.set("headers", headers);
   return table.encode();
+}
+
+void Annotations::encode_headers(std::span<const std::uint8_t> headers, std::string& out) {
+  constexpr std::string_view kName = "headers";
+  out.resize(1 + kName.size() + 1 + 4 + headers.size());
+  std::uint8_t* at = amqp::store_short_string(reinterpret_cast<std::uint8_t*>(out.data()), kName);
+  at = amqp::store_u8(at, static_cast<std::uint8_t>(amqp::FieldType::kTable));
+  amqp::store_long_bytes(at, headers);
 }
 
 queue::MessageRef annotated(const queue::Message& message, const Annotations& annotations,

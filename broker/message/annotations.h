@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@ struct Annotations {
   // Empty for an AMQP 0-9-1 message.
   static Annotations of(const queue::Message& message);
   std::string encode() const;
+  // Sets `out` to the encoding of annotations that have only these encoded `headers`.
+  static void encode_headers(std::span<const std::uint8_t> headers, std::string& out);
 
   // Changes to its AMQP 0-9-1 view, such as x-death.
   amqp::FieldTable headers;

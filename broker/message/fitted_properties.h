@@ -1,18 +1,26 @@
 // An AMQP 0-9-1 content header cannot be split, but publishers of other protocols are not bound by
-// any frame_max.
+// any frame_max, and a stream adds a header.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 #include <span>
 #include <string>
+#include <utility>
 
 #include "broker/codec/amqp091/content_header.h"
+#include "broker/message/stream_offset.h"
 
 namespace ringtail::broker {
 
+// Only a stream's offset is kept.
 inline void mark_headers_too_large(amqp::BasicProperties& properties) {
-  properties.headers.emplace().set("x-headers-too-large", true);
+  amqp::FieldTable kept;
+  kept.set("x-headers-too-large", true);
+  const amqp::FieldValue* const offset =
+      properties.headers ? properties.headers->find(kStreamOffsetHeader) : nullptr;
+  if (offset != nullptr && offset->as_int()) kept.set(kStreamOffsetHeader, *offset);
+  properties.headers = std::move(kept);
 }
 
 // Whether the content header fits into a frame. A `frame_max` of 0 is no limit.

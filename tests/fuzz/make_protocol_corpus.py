@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Writes the fuzz seeds of MQTT, STOMP, AMQP 1.0 and WebSocket into corpus/<target>/.
+"""Writes the fuzz seeds of MQTT, STOMP, AMQP 1.0, WebSocket and filters into corpus/<target>/.
 Files under other names, such as inputs that once failed, stay."""
 
 import pathlib
@@ -7,6 +7,7 @@ import uuid
 
 from proton import UNDESCRIBED, Array, Data, Described, symbol, timestamp, ubyte, uint, ulong
 from support.amqp10_wire import data_section, described, encode
+from support.compression import compress
 from support.mqtt_wire import connect_packet, number_property, packet, sized, text
 from support.stomp_wire import frame
 
@@ -30,6 +31,9 @@ SEEDS = {
         'send': frame('SEND', b'a\0b', destination='/exchange/x/k%2F', content_length=3, priority=1,
                       persistent='true', reply_to='q', timestamp=5, odd=r'a\c\n\\'),
         'subscribe': frame('SUBSCRIBE', id=1, destination='/topic/a', x_expires=5, durable='true'),
+        'stream': frame('SUBSCRIBE', destination='s', x_stream_offset='offset=1',
+                        x_stream_filter='a,b', x_stream_match_unfiltered='true',
+                        x_stream_offset_name='n'),
         'crlf': b'\nSEND\r\ndestination: q\r\n\r\nbody\0'},
     'amqp10_value_fuzz': {
         'message': encode(described(0x70, True, ubyte(3), uint(9)),
@@ -39,6 +43,23 @@ SEEDS = {
         + data_section(b'a') * 2,
         'value': encode(Described(symbol('amqp:amqp-value:*'), VALUES), Described(ulong(0x78), {})),
         'attach': encode(described(0x12, 'l', uint(0), True, None, None, described(0x28, 'a')))},
+    'filter_expression_fuzz': {
+        'logic': b"NOT b OR p.message_id NOT IN ('a', 0xFF) AND [x-a] IS NOT NULL",
+        'numbers': b'-n * (f + 1.5E-3) / h.priority % 2 <= UTC() - a.t',
+        'like': 's LIKE "a%_!€" ESCAPE \'!\''.encode(),
+        'properties': encode(Described(ulong(0x173), {symbol('message-id'): '&p:order'}),
+                             Described(symbol('amqp:application-properties-filter'),
+                                       {'f': 2.5, 's': '&s:€', 'b': None}))},
+    'filter_stream_entry_fuzz': {
+        'message': encode(Described(ulong(0x72), {symbol('x-exchange'): 'x', 'x-stream-offset': 1}),
+                          described(0x73, None, None, 'to', 'subject')) + data_section(b'a'),
+        'unordered': encode(Described(ulong(0x74), {'n': 1}),
+                            Described(ulong(0x72), {'x-stream-filter-value': 'v'}))
+        + data_section(b'a'),
+        'basic': b'\xb0\0\1t\0\0\0\x15\1nb\1\x0fx-stream-offsetV\2'},
+    'filter_decompress_fuzz': {
+        name: bytes([kind, 0, 120]) + compress(kind, b'one two ' * 15)
+        for kind, name in enumerate(('none', 'gzip', 'snappy', 'lz4', 'zstd'))},
     'websocket_fuzz': {
         'frames': UPGRADE + b'\x02\x82maskab\x89\x81maskp\x80\xfe\0\x80mask' + bytes(128),
         'close': UPGRADE + b'\x81\x81\0\0\0\0t\x88\x82\0\0\0\0\x03\xe8'},
