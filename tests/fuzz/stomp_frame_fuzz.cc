@@ -6,7 +6,9 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/protocol/stomp/headers.h"
+#include "broker/protocol/stomp/stream_headers.h"
 #include "broker/runtime/check.h"
+#include "broker/topology/consumer_arguments.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using namespace ringtail;
@@ -28,6 +30,14 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     broker::QueueDeclaration queue;
     if (!destination.parse(frame.find("destination").value_or(""), "amq.topic"))
       broker::read_queue_headers(destination, frame, queue);
+    if (amqp::FieldTable arguments; !broker::read_stream_headers(frame, arguments)) {
+      broker::ConsumerArguments decoded;
+      amqp::AmqpError error;
+      RT_CHECK(broker::decode_consumer_arguments(runtime::as_bytes(arguments.encode()), "/", "s",
+                                                 cluster::metadata::QueueType::kStream, decoded,
+                                                 error, 0),
+               "accepted headers are refused as arguments");
+    }
     std::string properties;
     if (broker::encode_stomp_properties(frame, properties)) continue;
     RT_CHECK(amqp::BasicProperties::decode(runtime::as_bytes(properties)).has_value(),

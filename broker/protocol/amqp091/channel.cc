@@ -12,6 +12,7 @@
 #include "broker/message/container.h"
 #include "broker/message/delivery_count.h"
 #include "broker/message/fitted_properties.h"
+#include "broker/message/stream_offset.h"
 #include "broker/session/direct_reply.h"
 #include "broker/topology/generated_name.h"
 
@@ -36,7 +37,11 @@ template <typename Write>
 void with_content(const queue::Message& message, std::uint16_t delivery_count,
                   const Connection& connection, const Write& write) {
   const bool is_basic = message.format() == queue::Format::kAmqp091;
-  if (delivery_count == 0 && is_basic) [[likely]]
+  // A header that fitted the publisher's frame may be too large with a stream's offset.
+  const bool may_shrink =
+      !is_basic || (!properties_fit(message.properties(), connection.frame_max()) &&
+                    has_stream_offset(message.properties()));
+  if (delivery_count == 0 && !may_shrink) [[likely]]
     return write(content_of(message));
   const queue::MessageRef converted = is_basic ? queue::MessageRef() : to_basic(message);
   amqp::Content content = content_of(is_basic ? message : *converted);
@@ -45,7 +50,7 @@ void with_content(const queue::Message& message, std::uint16_t delivery_count,
     edited = with_delivery_count(content.properties, delivery_count);
     content.properties = runtime::as_bytes(edited);
   }
-  if (!is_basic && !properties_fit(content.properties, connection.frame_max())) {
+  if (may_shrink && !properties_fit(content.properties, connection.frame_max())) {
     edited = without_large_headers(content.properties);
     if (delivery_count != 0)
       edited = with_delivery_count(runtime::as_bytes(edited), delivery_count);

@@ -2,8 +2,11 @@
 
 #include <fmt/format.h>
 
+#include <array>
+
 #include "broker/message/amqp10_delivery.h"
 #include "broker/message/amqp10_values.h"
+#include "broker/protocol/amqp10/source_filters.h"
 #include "broker/session/direct_reply.h"
 
 namespace ringtail::broker {
@@ -14,19 +17,17 @@ constexpr std::string_view kVolatileQueue = "rabbitmq:volatile-queue";
 constexpr std::uint64_t kDrainPauseMs = 20;
 // The queue's messages may be for other consumers, as with a single active consumer.
 constexpr std::uint32_t kDrainIdleRoundsMax = 50;
+// What the answer to an attach may have beyond the client's name, source and target.
+constexpr std::size_t kAttachRestMax = 160;
+
+Amqp10Error not_a_stream(std::string_view what) {
+  return {"amqp:not-implemented", fmt::format("{} needs a source that is a stream", what)};
+}
 
 }  // namespace
 
 Amqp10Refusal Amqp10ConsumerLink::read_source(const amqp10::Source& source,
                                               Amqp10Terminus& terminus) {
-  if (amqp10::Items(source.filter).left() != 0)
-    return Amqp10Error{"amqp:not-implemented",
-                       "filters need a stream, and streams are not supported"};
-  if (source.distribution_mode && source.distribution_mode->text != "move") {
-    return Amqp10Error{"amqp:not-implemented",
-                       fmt::format("distribution mode '{}' is not supported, only 'move'",
-                                   source.distribution_mode->text)};
-  }
   if (source.dynamic.value_or(false)) {
     const bool valid = sends_settled() || !amqp10::has_symbol(source.capabilities, kVolatileQueue);
     return valid ? Amqp10Refusal()
@@ -41,42 +42,84 @@ Amqp10Refusal Amqp10ConsumerLink::read_source(const amqp10::Source& source,
                      fmt::format("a source is /queues/NAME, not '{}'", address_)};
 }
 
+Amqp10Refusal Amqp10ConsumerLink::read_stream_fields(const amqp10::Attach& attach,
+                                                     const amqp10::Source& source,
+                                                     Request& request) {
+  const std::string_view mode = source.distribution_mode ? source.distribution_mode->text : "move";
+  if (mode != "move" && mode != "copy") {
+    return Amqp10Error{"amqp:not-implemented",
+                       fmt::format("distribution mode '{}' is not 'move' or 'copy'", mode)};
+  }
+  if (mode == "copy") request.needs_stream = "the distribution mode 'copy'";
+  if (amqp10::Items(source.filter).left() == 0) return std::nullopt;
+  const std::size_t answer_size =
+      attach.source.encoded.size() + attach.target.encoded.size() + name().size() + kAttachRestMax;
+  if (answer_size > client().frame_size_max()) {
+    return Amqp10Error{
+        "amqp:frame-size-too-small",
+        fmt::format("the answer repeats the filters, and needs frames of {} bytes", answer_size)};
+  }
+  request.needs_stream = "a filter";
+  request.filters = source.filter.encoded;
+  request.options.stream = queue::StreamReading();
+  return read_source_filters(source.filter, client().services().shard.env().clock().wall_ms(),
+                             *request.options.stream);
+}
+
 void Amqp10ConsumerLink::attach(const amqp10::Attach& attach) {
   amqp10::Source source;
   Amqp10Terminus terminus;
+  Request request{
+      {.tag = name(), .no_ack = sends_settled(), .cancel_on_failover = false, .credit = 0}};
   if (attach.source.descriptor != amqp10::Source::kDescriptor)
     return detach({"amqp:invalid-field", "the link has no source"});
   if (!accepts(decode_fields(attach.source, source)) || !accepts(read_source(source, terminus)) ||
-      !open_session())
+      !accepts(read_stream_fields(attach, source, request)))
     return;
-  SubscribeOptions options{
-      .tag = name(), .no_ack = sends_settled(), .cancel_on_failover = false, .credit = 0};
+  if (request.needs_stream != nullptr && !terminus.is_queue)
+    return detach(not_a_stream(request.needs_stream));
+  if (!open_session()) return;
   if (const auto priority = field_of(amqp10::find_in_map(attach.properties, "rabbitmq:priority"));
       priority && priority->type() != amqp::FieldType::kVoid) {
-    options.arguments = amqp::FieldTable().set("x-priority", *priority).encode();
+    request.options.arguments = amqp::FieldTable().set("x-priority", *priority).encode();
   }
-  const bool dynamic = source.dynamic.value_or(false);
-  const bool replies = dynamic && amqp10::has_symbol(source.capabilities, kVolatileQueue);
+  request.durable = source.durable;
+  request.dynamic = source.dynamic.value_or(false);
+  if (request.dynamic) request.capabilities = source.capabilities.encoded;
+  const bool replies = request.dynamic && amqp10::has_symbol(source.capabilities, kVolatileQueue);
   if (!replies)
-    dynamic ? add_temporary_queue_step()
-            : add_queue_steps(terminus, source.durable.value_or(0) != 0);
-  add_step([this, options, replies, dynamic, queue = terminus.key, durable = source.durable,
-            capabilities = std::string(dynamic ? source.capabilities.encoded : "")] {
+    request.dynamic ? add_temporary_queue_step()
+                    : add_queue_steps(terminus, source.durable.value_or(0) != 0);
+  add_step([this, request = std::move(request), replies, queue = terminus.key] {
     subscribe(replies                     ? std::string(kReplyTo)
               : temporary_queue().empty() ? queue
                                           : temporary_queue(),
-              options);
+              request);
     if (closed() || session().awaits_permission()) return;
     client().await(nullptr);  // the queue's answer is for this link alone to wait for
-    std::string address;
-    amqp10::Encoder(address).put(address_);
-    const std::string released = amqp10::encoded(amqp10::Released{});
-    accept(amqp10::encoded(amqp10::Source{.address = amqp10::value_of(address),
-                                          .durable = durable,
-                                          .dynamic = dynamic,
-                                          .default_outcome = amqp10::value_of(released),
-                                          .capabilities = amqp10::value_of(capabilities)}));
+    answer(request);
   });
+}
+
+// A stream always distributes copies, whatever the client has asked for.
+void Amqp10ConsumerLink::answer(const Request& request) {
+  static constexpr std::array<std::string_view, 2> kFilterCapabilities = {"AMQP_FILTEX_PROP_V1_0",
+                                                                          "AMQP_FILTEX_SQL_V1_0"};
+  std::string address;
+  amqp10::Encoder(address).put(address_);
+  const std::string released = amqp10::encoded(amqp10::Released{});
+  amqp10::Source source{.address = amqp10::value_of(address),
+                        .durable = request.durable,
+                        .dynamic = request.dynamic,
+                        .filter = amqp10::value_of(request.filters),
+                        .default_outcome = amqp10::value_of(released),
+                        .capabilities = amqp10::value_of(request.capabilities)};
+  std::string offered;
+  if (reads_stream()) {
+    source.distribution_mode = amqp10::Symbol{"copy"};
+    amqp10::Encoder(offered).texts(amqp10::Type::kSymbol, kFilterCapabilities);
+  }
+  accept(amqp10::encoded(source), amqp10::value_of(offered));
 }
 
 void Amqp10ConsumerLink::add_queue_steps(const Amqp10Terminus& terminus, bool durable) {
@@ -100,14 +143,21 @@ void Amqp10ConsumerLink::add_queue_steps(const Amqp10Terminus& terminus, bool du
   });
 }
 
-void Amqp10ConsumerLink::subscribe(const std::string& queue, const SubscribeOptions& options) {
-  if (queue == kReplyTo) {
-    session().subscribe(queue, options, [] {});
+void Amqp10ConsumerLink::subscribe(const std::string& queue, const Request& request) {
+  if (queue != kReplyTo) {
+    queue_ = session().topology().readable_queue(queue);
+    if (!queue_) return;
+  }
+  if (request.needs_stream != nullptr && !reads_stream())
+    return detach(not_a_stream(request.needs_stream));
+  if (!queue_) {
+    session().subscribe(queue, request.options, [] {});
     if (!closed()) address_ = address_text({true, session().reply_name()});
     return;
   }
-  queue_ = session().topology().readable_queue(queue);
-  if (queue_) session().subscriptions().subscribe(queue_, options, [] {});
+  SubscribeOptions options = request.options;
+  if (reads_stream() && !options.stream) options.stream = queue::StreamReading();
+  session().subscriptions().subscribe(queue_, std::move(options), [] {});
 }
 
 void Amqp10ConsumerLink::on_deliveries(std::string_view /*tag*/,
@@ -125,6 +175,7 @@ void Amqp10ConsumerLink::on_deliveries(std::string_view /*tag*/,
     }
   }
   idle_rounds_ = 0;
+  lowest_backlog_ = UINT64_MAX;
   if (draining()) client().schedule(*this);
 }
 
@@ -139,6 +190,7 @@ void Amqp10ConsumerLink::on_credit_changed() {
   drain_ = Drain::kNone;
   ++drain_round_;
   idle_rounds_ = 0;
+  lowest_backlog_ = UINT64_MAX;
 }
 
 void Amqp10ConsumerLink::do_work() {
@@ -170,6 +222,11 @@ void Amqp10ConsumerLink::continue_drain() {
 }
 
 void Amqp10ConsumerLink::on_ready_counted(std::uint64_t ready) {
+  // A stream that skips filtered messages makes progress without deliveries.
+  if (reads_stream() && ready < lowest_backlog_) {
+    lowest_backlog_ = ready;
+    idle_rounds_ = 0;
+  }
   if (ready > 0 && (!client().output_has_room() || ++idle_rounds_ <= kDrainIdleRoundsMax)) {
     drain_ = Drain::kPausing;
     if (drain_timer_ == nullptr) {

@@ -1,5 +1,5 @@
-// A link on which the client consumes a queue or direct replies. The queue gets the link's credit,
-// and the session layer gives it to a new master after a failover.
+// A link on which the client consumes a queue, a stream or direct replies. The queue gets the
+// link's credit, and the session layer gives it to a new master after a failover.
 #pragma once
 
 #include <cstdint>
@@ -25,9 +25,23 @@ class Amqp10ConsumerLink final : public Amqp10OutgoingLink {
   // deliveries that were on their way.
   enum class Drain : std::uint8_t { kNone, kAsking, kPausing, kStopping, kStopped };
 
+  // What is kept of the client's source until its attach is answered.
+  struct Request {
+    SubscribeOptions options;
+    std::optional<std::uint32_t> durable = {};
+    bool dynamic = false;
+    std::string capabilities = {};  // encoded, as is the next
+    std::string filters = {};
+    const char* needs_stream = nullptr;  // the reason
+  };
+
   Amqp10Refusal read_source(const amqp10::Source& source, Amqp10Terminus& terminus);
+  Amqp10Refusal read_stream_fields(const amqp10::Attach& attach, const amqp10::Source& source,
+                                   Request& request);
   void add_queue_steps(const Amqp10Terminus& terminus, bool durable);
-  void subscribe(const std::string& queue, const SubscribeOptions& options);
+  void subscribe(const std::string& queue, const Request& request);
+  void answer(const Request& request);
+  bool reads_stream() const { return queue_ && queue_.record()->type().is_log; }
   void continue_drain();
   void on_ready_counted(std::uint64_t ready);
   void on_credit_changed() override;
@@ -40,6 +54,7 @@ class Amqp10ConsumerLink final : public Amqp10OutgoingLink {
   Drain drain_ = Drain::kNone;
   std::uint32_t drain_round_ = 0;
   std::uint32_t idle_rounds_ = 0;
+  std::uint64_t lowest_backlog_ = UINT64_MAX;  // of a stream, since the last delivery or flow
   bool credit_due_ = false;
   bool paused_ = false;
   bool cancelled_ = false;

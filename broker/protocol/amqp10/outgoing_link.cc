@@ -29,13 +29,15 @@ Amqp10OutgoingLink::Amqp10OutgoingLink(Amqp10SessionFlow& flow, const amqp10::At
       receiver_settle_mode_(attach.rcv_settle_mode.value_or(0)),
       delivery_count_(kFirstDeliveryCount) {}
 
-void Amqp10OutgoingLink::accept(const std::string& source) {
+void Amqp10OutgoingLink::accept(const std::string& source,
+                                const amqp10::Value& offered_capabilities) {
   const std::string target = std::exchange(target_, {});
   send_attach({.snd_settle_mode = sends_settled_,
                .rcv_settle_mode = receiver_settle_mode_,
                .source = amqp10::value_of(source),
                .target = amqp10::value_of(target),
-               .initial_delivery_count = delivery_count_});
+               .initial_delivery_count = delivery_count_,
+               .offered_capabilities = offered_capabilities});
 }
 
 // --- credit -------------------------------------------------------------------------------------

@@ -32,7 +32,7 @@ class Amqp10OutgoingLink : public Amqp10Link {
   // Messages that wait for credit or for the session's window.
   std::size_t held() const { return held_.size(); }
   // Sends attach.
-  void accept(const std::string& source);
+  void accept(const std::string& source, const amqp10::Value& offered_capabilities = {});
   // Sends it now, or holds it. It never calls the broker session.
   void send(std::string_view head, const queue::MessageRef& body, DeliveryId id);
   // The same for a message whose sender cannot be slowed down. False: too much is held already, and

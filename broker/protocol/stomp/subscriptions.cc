@@ -4,6 +4,7 @@
 
 #include "broker/message/container.h"
 #include "broker/protocol/stomp/headers.h"
+#include "broker/protocol/stomp/stream_headers.h"
 #include "broker/runtime/text/parse_number.h"
 #include "broker/topology/generated_name.h"
 
@@ -64,11 +65,8 @@ StompRefusal StompSubscriptions::read_options(const stomp::Frame& frame, Subscri
         "Invalid header",
         fmt::format("'ack' must be auto, client or client-individual, not '{}'\n", ack)};
   }
-  for (const std::string_view name : {"x-stream-offset", "x-stream-filter"}) {
-    if (frame.find(name))
-      return StompError{"Invalid header",
-                        fmt::format("'{}' needs a stream, and streams are not supported\n", name)};
-  }
+  amqp::FieldTable arguments;
+  if (StompRefusal refusal = read_stream_headers(frame, arguments)) return refusal;
   options.no_ack = mode == Mode::kAuto;
   options.cancel_on_failover = false;
   std::optional<std::int64_t> priority;
@@ -78,7 +76,8 @@ StompRefusal StompSubscriptions::read_options(const stomp::Frame& frame, Subscri
     return refusal;
   if (StompRefusal refusal = read_number_header(frame, "prefetch-count", 0, UINT16_MAX, prefetch))
     return refusal;
-  if (priority) options.arguments = amqp::FieldTable().set("x-priority", *priority).encode();
+  if (priority) arguments.set("x-priority", *priority);
+  options.arguments = arguments.encode();
   if (prefetch)
     client_.session().subscriptions().set_consumer_prefetch(static_cast<std::uint16_t>(*prefetch),
                                                             false);
@@ -104,8 +103,20 @@ void StompSubscriptions::subscribe(const stomp::Frame& frame, const StompDestina
   }
   is_declared(frame, destination);
   by_tag_.emplace(options.tag, Subscription{destination, mode, queue.name});
+  if (frame.find("x-stream-filter")) add_stream_check_step(queue.name);
   client_.steps().add([this, name = queue.name, options, receipt = receipt_of(frame)] {
     client_.session().subscribe(name, options, [this, receipt] { client_.add_receipt(receipt); });
+  });
+}
+
+// Over AMQP 0-9-1, other queues ignore the filter.
+void StompSubscriptions::add_stream_check_step(const std::string& name) {
+  client_.steps().add([this, name] {
+    const ReadableQueue queue = client_.session().topology().readable_queue(name);
+    if (!queue || queue.record()->type().is_log) return;
+    client_.fail(
+        {"Invalid header", fmt::format("'x-stream-filter' needs a stream, but '{}' is a {} queue\n",
+                                       name, queue.record()->type().name)});
   });
 }
 

@@ -55,6 +55,7 @@ class StompSubscriptions {
 
   StompRefusal read_options(const stomp::Frame& frame, SubscribeOptions& options, Mode& mode);
   void add_own_queue_steps(const QueueDeclaration& queue, const StompDestination& destination);
+  void add_stream_check_step(const std::string& name);
   void add_deletion_step(const std::string& queue);
   void drop_settled_ranges(Subscription& subscription);
   void settle_up_to(Subscription& subscription, DeliveryId last, Settlement how);
