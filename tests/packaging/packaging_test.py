@@ -83,7 +83,7 @@ class Package(unittest.TestCase):
         for program in os.listdir(os.path.join(self.root, "usr/bin")):
             self.assertTrue(glob.glob(f"{self.root}/usr/share/man/man?/{program}.?.gz"), program)
         version = run(os.path.join(BUILD, "ringtailctl"), "version")
-        for name in ("rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues"):
+        for name in ("rabbitmqctl", "rabbitmq-diagnostics", "rabbitmq-queues", "rabbitmq-streams"):
             self.assertEqual(run(os.path.join(self.root, "usr/sbin", name), "version"), version)
             self.assertTrue(
                 os.path.isfile(f"{self.root}/usr/share/bash-completion/completions/{name}"))
