@@ -56,8 +56,10 @@ std::string encoded_death(const amqp::FieldTable& death) {
       put_field(map.key(Symbol{"last-time"}), value);
     } else if (name == "routing-keys" && value.as_array() != nullptr) {
       std::vector<std::string_view> keys;
-      for (const amqp::FieldValue& key : value.as_array()->items())
-        keys.push_back(key.as_text().value_or(""));
+      for (const amqp::FieldValue& key : value.as_array()->items()) {
+        const std::string_view given = key.as_text().value_or("");
+        keys.push_back(amqp::valid_utf8(given) ? given : "");
+      }
       map.key(Symbol{name}).texts(amqp10::Type::kString, keys);
     } else {
       put_field(map.key(Symbol{name}), value);
