@@ -18,20 +18,6 @@ constexpr std::size_t kBatchOctets = 512U << 10;
 // Less than this for each idle queue is not worth a ring entry.
 constexpr std::uint64_t kAnnouncedBurstBytes = 16 * 1024;
 
-ReplicaLag::Cause cause_of(const gm::MemberLag& lag) {
-  switch (lag.cause) {
-    case gm::MemberLag::Cause::kNetwork:
-      return ReplicaLag::Cause::kNetwork;
-    case gm::MemberLag::Cause::kDisk:
-      return ReplicaLag::Cause::kDisk;
-    case gm::MemberLag::Cause::kUnresponsive:
-      return ReplicaLag::Cause::kUnresponsive;
-    case gm::MemberLag::Cause::kNone:
-      break;
-  }
-  return ReplicaLag::Cause::kNone;
-}
-
 }  // namespace
 
 Producer Master::producer_of(const Address& channel) const {
@@ -262,10 +248,7 @@ void Master::describe(FlowFacts& facts, std::uint64_t now_ms) const {
   const std::uint64_t since_ms = std::min(settling_.empty() ? now_ms : settling_.front().since_ms,
                                           under_way_.empty() ? now_ms : under_way_.since_ms());
   facts.confirm_wait_ms = std::max(facts.confirm_wait_ms, now_ms - since_ms);
-  if (copy_.member == nullptr) return;
-  for (const gm::MemberLag& one : copy_.member->lag(now_ms)) {
-    facts.replicas.push_back({one.id.node, one.delay_ms, one.bytes, cause_of(one)});
-  }
+  facts.replicas = copy_.replica_lags();
 }
 
 // MR18. The messages stay in the queue, but their publisher must not rely on that.

@@ -409,7 +409,7 @@ std::uint64_t MirroredQueue::tick_ms() const {
 
 void MirroredQueue::tick() { master_ != nullptr ? master_->tick() : slave_->joining().tick(); }
 
-store::QueueStore* MirroredQueue::store() {
+store::ReplicaStore* MirroredQueue::store() {
   return master_ != nullptr ? master_->process().store() : slave_->contents().store();
 }
 

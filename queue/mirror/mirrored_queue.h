@@ -19,22 +19,19 @@
 #include "queue/mirror/copy.h"
 #include "queue/mirror/master.h"
 #include "queue/mirror/slave.h"
-#include "queue/queue_actor.h"
 #include "queue/replica/replica.h"
+#include "queue/replica/replicated_queue.h"
 
 namespace ringtail::queue {
 
 // Owned by its shard's registry, on that shard.
-class MirroredQueue final : public QueueActor, private ReplicatedState, private runtime::TurnTask {
+class MirroredQueue final : public ReplicatedQueue,
+                            private ReplicatedState,
+                            private runtime::TurnTask {
  public:
   using RecordPtr = QueueRecordPtr;
+  using Origin = ReplicaOrigin;
 
-  enum class Origin : std::uint8_t {
-    kMember,     // of the record's view
-    kDormant,    // in sync until its life ended: what a restart finds may be needed
-    kReturning,  // of the record's view, anew: what a restart finds need not be sent
-    kEnded,      // unmirrored until its life ended: suspend() must follow
-  };
   // `self`: this node's membership. `process`: of a queue that is mirrored from here on; null: the
   // copy begins with nothing, or with what a restart finds.
   MirroredQueue(const MirrorServices& services, RecordPtr record, const gm::MemberId& self,
@@ -43,24 +40,20 @@ class MirroredQueue final : public QueueActor, private ReplicatedState, private 
   MirroredQueue(const MirroredQueue&) = delete;
   MirroredQueue& operator=(const MirroredQueue&) = delete;
 
-  const cluster::metadata::QueueRecord& record() const { return *copy_.record; }
-  // Whether it has this membership, or is about to.
-  bool is_member(const gm::MemberId& id) const {
-    return awaited_ ? *awaited_ == id : copy_.member != nullptr && copy_.self == id;
-  }
   // The master's; null: this is a slave, or nothing at present.
   QueueProcess* process() { return master_ == nullptr ? nullptr : &master_->process(); }
-  // The membership has ended; what is here stays.
-  void suspend(RecordPtr record);
-  // Another membership: goes on with what is here if that one is in sync, else begins anew.
-  void renew(RecordPtr record, const gm::MemberId& self);
-  // The node is to have no copy any more.
-  void leave();
   // The queue is mirrored no more: its process, if this is the master, to go on alone. To be
   // destroyed next.
   std::unique_ptr<QueueProcess> release(const cluster::metadata::QueueRecord& without_mirrors);
 
-  // --- QueueActor ---
+  // --- ReplicatedQueue ---
+  const cluster::metadata::QueueRecord& latest_record() const override { return *copy_.record; }
+  bool is_member(const gm::MemberId& id) const override {
+    return awaited_ ? *awaited_ == id : copy_.member != nullptr && copy_.self == id;
+  }
+  void suspend(RecordPtr record) override;
+  void renew(RecordPtr record, const gm::MemberId& self) override;
+  void leave() override;
   void receive(runtime::LetterPtr letter) noexcept override { replica_.receive(std::move(letter)); }
   ServedQueue* served() override { return process(); }
   // With the same membership in its view.
@@ -101,7 +94,7 @@ class MirroredQueue final : public QueueActor, private ReplicatedState, private 
   void end_turn() override;
   std::uint64_t tick_ms() const override;
   void tick() override;
-  store::QueueStore* store() override;
+  store::ReplicaStore* store() override;
   std::uint64_t length() const override;
   std::optional<ReplicaCondition> retained_condition() override;
 

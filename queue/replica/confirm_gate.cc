@@ -27,7 +27,7 @@ void ConfirmGate::view_changed(std::uint64_t in_sync) {
 }
 
 // MR16. Lowering the slack outdates the former replicas too.
-bool ConfirmGate::admits(bool persistent, store::QueueStore* store) {
+bool ConfirmGate::admits(bool persistent, store::ReplicaStore* store) {
   if (lacks_majority_) return false;
   if (!persistent || !has_complete_former_) return true;
   if (has_excess_slack_ || own_.now_ms() < ask_again_ms_ || !may_outdate(store)) return false;
@@ -37,12 +37,12 @@ bool ConfirmGate::admits(bool persistent, store::QueueStore* store) {
 }
 
 // MR16. A master that restarted gives up its fallback only after it has read its own files.
-bool ConfirmGate::may_outdate(store::QueueStore* store) const {
+bool ConfirmGate::may_outdate(store::ReplicaStore* store) const {
   if (!own_.view().led() || (sole_ && store != nullptr && !store->verify())) return false;
   return !awaits_comparison();
 }
 
-void ConfirmGate::lower_slack(store::QueueStore* store) {
+void ConfirmGate::lower_slack(store::ReplicaStore* store) {
   if (!has_excess_slack_) return;
   const std::uint64_t revision = own_.view().revision;
   if (lowered_revision_ == revision && own_.now_ms() < lowered_ms_ + kMirrorAskAgainMs) return;

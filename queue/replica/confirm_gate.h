@@ -5,7 +5,7 @@
 #include <cstdint>
 
 #include "queue/replica/membership.h"
-#include "queue/store/queue_store.h"
+#include "queue/store/replica_store.h"
 
 namespace ringtail::queue {
 
@@ -19,16 +19,16 @@ class ConfirmGate {
   void open() { lacks_majority_ = has_complete_former_ = has_excess_slack_ = false; }
   bool is_open() const { return !lacks_majority_ && !has_complete_former_; }
   // False: ask again with the next view or tick. `store`: the master's, or null.
-  bool admits(bool persistent, store::QueueStore* store);
+  bool admits(bool persistent, store::ReplicaStore* store);
   // GM16. The view allows more replicas to lag than it should. lower_slack() proposes less as soon
   // as it may; it is to be called in every turn.
   bool has_excess_slack() const { return has_excess_slack_; }
-  void lower_slack(store::QueueStore* store);
+  void lower_slack(store::ReplicaStore* store);
   // MR17. A former replica that has not been compared yet may still replace this master.
   bool is_provisional() const;
 
  private:
-  bool may_outdate(store::QueueStore* store) const;
+  bool may_outdate(store::ReplicaStore* store) const;
   bool awaits_comparison() const;
 
   Membership& own_;

@@ -28,6 +28,20 @@ bool may_follow(Membership::State from, Membership::State to) {
   return false;
 }
 
+ReplicaLag::Cause cause_of(const gm::MemberLag& lag) {
+  switch (lag.cause) {
+    case gm::MemberLag::Cause::kNetwork:
+      return ReplicaLag::Cause::kNetwork;
+    case gm::MemberLag::Cause::kDisk:
+      return ReplicaLag::Cause::kDisk;
+    case gm::MemberLag::Cause::kUnresponsive:
+      return ReplicaLag::Cause::kUnresponsive;
+    case gm::MemberLag::Cause::kNone:
+      break;
+  }
+  return ReplicaLag::Cause::kNone;
+}
+
 }  // namespace
 
 Membership::Membership(const ReplicaServices& shared, QueueRecordPtr of, const gm::MemberId& id,
@@ -65,6 +79,15 @@ bool Membership::joins() const {
   return std::none_of(members.begin(), members.end(), [this](const QueueMember& one) {
     return one.in_sync && !one.ended && gm::MemberId{one.node, one.life, one.joined} == self;
   });
+}
+
+std::vector<ReplicaLag> Membership::replica_lags() const {
+  std::vector<ReplicaLag> all;
+  if (member == nullptr) return all;
+  for (const gm::MemberLag& one : member->lag(now_ms())) {
+    all.push_back({one.id.node, one.delay_ms, one.bytes, cause_of(one)});
+  }
+  return all;
 }
 
 void Membership::post(const gm::MemberId& to, std::unique_ptr<gm::RingLetter> letter) const {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
@@ -64,6 +65,8 @@ struct Membership {
   bool tracks_formers() const { return services.view.feature_level() >= runtime::kDiskFaultLevel; }
   // The replica is not in sync.
   bool joins() const;
+  // Of a master.
+  std::vector<ReplicaLag> replica_lags() const;
   std::uint64_t now_ms() const { return services.shard.env().clock().monotonic_ms(); }
   // The wall clock at a time of now_ms(); 0 on a node without stores, which replicates no expiry.
   std::uint64_t wall_of(std::uint64_t monotonic_ms) const {

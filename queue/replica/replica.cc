@@ -78,16 +78,21 @@ void Replica::end_membership() {
 // MR4. Until then it is a mirror that leads the ring, because its entries may still be cut.
 void Replica::begin_to_serve() {
   const gm::Number start = own_.member->epoch_start();
-  if (state_.serves() || start == 0 || !start_is_recorded()) return;
-  if (!own_.view().led() || own_.member->committed() < start) return;
+  if (state_.serves() || start == 0) return;
+  const bool started = own_.view().led() && own_.member->committed() >= start;
+  if (!start_is_recorded(started) || !started) return;
   if (!state_.begin_to_serve()) return own_.ask_turn();
   for (runtime::LetterPtr& letter : take_early()) receive_request(std::move(letter));
 }
 
 // MR20. Former replicas may have other messages under the numbers that this master is to assign.
-bool Replica::start_is_recorded() {
+// A stream's first start is recorded once its replicas have their files, which are missed from then
+// on if they are not there.
+bool Replica::start_is_recorded(bool started) {
   const cluster::metadata::QueueView& view = own_.view();
-  if (!in_metadata_ || !view.rule.direct || !own_.record->durable || view.former.empty() ||
+  const bool needed =
+      own_.record->type().is_log ? started && view.started_epoch == 0 : !view.former.empty();
+  if (!in_metadata_ || !view.rule.direct || !own_.record->durable || !needed ||
       view.started_epoch == view.epoch) {
     return true;
   }
@@ -166,7 +171,7 @@ void Replica::turn_end() {
 }
 
 bool Replica::is_congested() {
-  const store::QueueStore* const files = state_.store();
+  const store::ReplicaStore* const files = state_.store();
   return own_.view().rule.direct && files != nullptr && files->failure().ok() &&
          files->appended() - files->kept() > kJournalBacklogMax;
 }
@@ -177,7 +182,7 @@ void Replica::update_hold() { own_.member->hold(state_.holds_entries() || is_con
 // delivering when it cannot write, and the only replica answers its clients itself.
 bool Replica::is_damaged() {
   if (own_.state == Membership::State::kBroken) return true;
-  const store::QueueStore* files = state_.store();
+  const store::ReplicaStore* files = state_.store();
   if (files == nullptr || (files->damage().ok() && files->failure().ok())) return false;
   const cluster::metadata::QueueView& view = own_.view();
   if (!files->damage().ok()) return view.has_replica_beside(own_.self.node) || view.vacant();
@@ -202,7 +207,7 @@ void Replica::check_replica() {
 
 // The journal notifies once, so it is asked again while applied entries are not on the disk.
 void Replica::note_stored() {
-  store::QueueStore* const files = state_.store();
+  store::ReplicaStore* const files = state_.store();
   if (files != nullptr && !files->failure().ok() && !state_.is_master()) return;
   const gm::Number stored = own_.applied.stored(files == nullptr ? 0 : files->kept());
   if (files != nullptr && own_.applied.awaits()) files->await();

@@ -55,7 +55,7 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
   bool may_postpone(gm::Number up_to);
   bool has_postponed() const;
   void apply_up_to(gm::Number entry);
-  bool start_is_recorded();
+  bool start_is_recorded(bool started);
   bool is_congested();
   void update_hold();
   bool is_damaged();

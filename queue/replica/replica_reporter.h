@@ -7,15 +7,15 @@
 
 #include "broker/runtime/timer.h"
 #include "queue/replica/membership.h"
-#include "queue/store/queue_store.h"
+#include "queue/store/replica_store.h"
 
 namespace ringtail::queue {
 
 struct ReplicaCondition {
   std::uint64_t joined = 0;  // which of the node's replicas
   bool damaged = false;
-  std::uint64_t length = 0;            // the number of its next message
-  store::QueueStore* store = nullptr;  // null: it has nothing on disk
+  std::uint64_t length = 0;              // the number of its next message
+  store::ReplicaStore* store = nullptr;  // null: it has nothing on disk
 };
 
 // Lives with its copy, which calls update() in every turn.

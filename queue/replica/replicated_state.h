@@ -54,7 +54,7 @@ class ReplicatedState {
 
   // --- the disk ---
   // Null: it has nothing on disk.
-  virtual store::QueueStore* store() = 0;
+  virtual store::ReplicaStore* store() = 0;
   // The number that its next message gets. Elections compare it.
   virtual std::uint64_t length() const = 0;
   // Of the former replica that it keeps intact while it joins (MR15), if there is one.

@@ -28,6 +28,7 @@
 #include "queue/store/journal/journal.h"
 #include "queue/store/journal/journal_reader.h"
 #include "queue/store/queue_files.h"
+#include "queue/store/replica_store.h"
 #include "queue/store/segment_table.h"
 #include "queue/store/store_shard.h"
 #include "queue/terms.h"
@@ -70,22 +71,6 @@ inline MessageFacts facts_of(const Message& message, Terms terms) {
   return {message.body_size(), message.traits().persistent, terms.expires()};
 }
 
-// So many persistent messages, and the octets of their bodies.
-struct PersistentAmount {
-  std::uint64_t messages = 0;
-  std::uint64_t bytes = 0;
-
-  void add(std::uint64_t body_size) {
-    ++messages;
-    bytes += body_size;
-  }
-  void remove(std::uint64_t body_size) {
-    RT_DCHECK(messages > 0 && bytes >= body_size, "more persistent messages leave than came");
-    --messages;
-    bytes -= body_size;
-  }
-};
-
 class BacklogReader;
 struct DeletionRecord;
 class LiveScan;
@@ -95,7 +80,7 @@ class SegmentCheck;
 class SegmentWalk;
 
 // Lives in its queue, on the queue's shard.
-class QueueStore final : public JournalUser {
+class QueueStore final : public JournalUser, public ReplicaStore {
  public:
   // A durable queue's messages survive a restart where they are persistent; those of another one
   // only leave memory.
@@ -110,9 +95,9 @@ class QueueStore final : public JournalUser {
   bool durable() const { return durable_; }
   // It has nothing in segments.
   bool empty() const { return segments_.empty(); }
-  const runtime::Status& failure() const { return failure_; }
+  const runtime::Status& failure() const override { return failure_; }
   // Why its files cannot be read; ok: they can, as far as is known.
-  const runtime::Status& damage() const { return damage_; }
+  const runtime::Status& damage() const override { return damage_; }
   // Damage that the scrub has found and the queue has not reached yet.
   bool has_latent_damage() const { return latent_damage_; }
   void found_latent_damage(const runtime::Status& status);
@@ -120,9 +105,9 @@ class QueueStore final : public JournalUser {
   void check_index();
   // Whether the segments that the start found have been read without error. If not, it reads them
   // now, and store_kept() or store_failed() follows.
-  bool verify();
+  bool verify() override;
   // What a restart would find, dead letters on their way too. Looks at every segment.
-  PersistentAmount persistent() const;
+  PersistentAmount persistent() const override;
 
   // --- what happens to messages ---
   // publish() for each persistent message, then end_publish() before anything else.
@@ -152,10 +137,10 @@ class QueueStore final : public JournalUser {
   // All messages up to `number` have left, of all lanes, but these.
   void purged(std::uint64_t number, std::size_t lanes, std::vector<CountedMessage> kept);
   void end_turn();
-  JournalPosition kept() const { return shared_.journal().kept(); }
-  JournalPosition appended() const { return shared_.journal().appended(); }
+  JournalPosition kept() const override { return shared_.journal().kept(); }
+  JournalPosition appended() const override { return shared_.journal().appended(); }
   // store_kept() when more is kept.
-  void await();
+  void await() override;
 
   // Whether the disk knows that this message may have been delivered. False: store_kept() will tell
   // when to ask again.

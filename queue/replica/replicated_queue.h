@@ -1,0 +1,32 @@
+// What a shard's registry tells one replica of a queue, of whatever type, about its memberships.
+#pragma once
+
+#include <cstdint>
+
+#include "gm/ring_view.h"
+#include "queue/queue_actor.h"
+
+namespace ringtail::queue {
+
+enum class ReplicaOrigin : std::uint8_t {
+  kMember,     // of the record's view
+  kDormant,    // in sync until its node's incarnation ended: what a restart finds may be needed
+  kReturning,  // a new member of the record's view: what a restart finds need not be sent
+  kEnded,      // unmirrored until its node's incarnation ended: suspend() must follow
+};
+
+// QueueActor::changed() is called while the membership stays the same.
+class ReplicatedQueue : public QueueActor {
+ public:
+  virtual const cluster::metadata::QueueRecord& latest_record() const = 0;
+  // Whether it has this membership, or is about to.
+  virtual bool is_member(const gm::MemberId& id) const = 0;
+  // The membership has ended; the messages stay.
+  virtual void suspend(QueueRecordPtr record) = 0;
+  // Another membership. Unless that is in sync, the replica catches up with the master.
+  virtual void renew(QueueRecordPtr record, const gm::MemberId& self) = 0;
+  // The node is to have no replica any more.
+  virtual void leave() = 0;
+};
+
+}  // namespace ringtail::queue
