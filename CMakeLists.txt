@@ -90,6 +90,10 @@ function(ringtail_unity_groups target)
       set(group mirror)
     elseif(path MATCHES "^queue/store/")
       set(group store)
+    elseif(path MATCHES "^queue/stream/")
+      set(group streams)
+    elseif(path MATCHES "^broker/(filter|protocol/stream)/")
+      set(group stream_clients)
     elseif(path MATCHES "^tools/ctl/offline/")
       set(group ctl)
     else()
@@ -105,7 +109,8 @@ endfunction()
 set(generated)
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/generated)
 foreach(proto broker/shard/letters cluster/control cluster/metadata/commands cluster/metadata/records
-              cluster/raft/raft gm/letters queue/letters queue/mirror/letters)
+              cluster/raft/raft gm/letters queue/letters queue/mirror/letters
+              queue/stream/letters)
   set(out ${CMAKE_BINARY_DIR}/generated/${proto}.pb)
   add_custom_command(
     OUTPUT ${out}.cc ${out}.h
@@ -163,20 +168,24 @@ ringtail_layer(rt_cluster DIRS cluster cluster/link cluster/metadata cluster/met
                     cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_queue DIRS queue queue/classic queue/delivery queue/mirror queue/replica
-                    queue/store queue/store/deleted queue/store/journal
+                    queue/store queue/store/deleted queue/store/journal queue/stream
+                    queue/stream/log
                USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
-ringtail_layer(rt_message DIRS broker/codec/amqp10 broker/codec/mqtt broker/codec/stomp broker/message
-               USES rt_amqp rt_queue nlohmann_json::nlohmann_json)
+ringtail_layer(rt_message DIRS broker/codec/amqp10 broker/codec/mqtt broker/codec/stomp
+                    broker/codec/stream broker/message
+               USES rt_amqp rt_queue nlohmann_json::nlohmann_json PkgConfig::LZ4 PkgConfig::SNAPPY
+                    PkgConfig::ZSTD)
 ringtail_layer(rt_broker DIRS broker broker/auth broker/auth_backends broker/bridge
-                    broker/definitions broker/federation
+                    broker/definitions broker/federation broker/filter
                     broker/http broker/http/history broker/http/metrics broker/http/routes
                     broker/http/transport broker/http/views broker/move broker/mqtt_cluster
                     broker/protocol/amqp091 broker/protocol/amqp10 broker/protocol/mqtt
-                    broker/protocol/stomp broker/protocol/websocket
+                    broker/protocol/stomp broker/protocol/stream broker/protocol/websocket
                     broker/queue_client broker/routing broker/session broker/session/connection
                     broker/shard broker/shovel broker/topology
                USES rt_message rt_cluster rt_http_client rt_runtime PkgConfig::PROMETHEUS
-                    PkgConfig::LDAP ${WSLAY_LIBRARY})
+                    PkgConfig::LDAP ${WSLAY_LIBRARY} PkgConfig::LZ4 PkgConfig::SNAPPY
+                    PkgConfig::ZSTD)
 
 # The page for browsers, into share/page beside the programs: the one thing that is built from
 # packages of a network, and that may be missing (tools/page.sh).
@@ -309,7 +318,7 @@ foreach(source ${fuzz_sources})
     add_executable(${name} ${source} tests/fuzz/replay_main.cc)
   endif()
   target_link_libraries(${name} PRIVATE rt_message rt_simulator ZLIB::ZLIB)
-  if(name MATCHES "^(advanced|auth|bridge|http|mqtt|stomp|websocket)_")
+  if(name MATCHES "^(advanced|auth|bridge|filter|http|mqtt|stomp|websocket)_")
     target_link_libraries(${name} PRIVATE rt_broker)
   endif()
   if(name STREQUAL "backup_file_fuzz")

@@ -38,6 +38,7 @@ struct ConsumerStats {
   // The age of its oldest unacknowledged delivery. Empty if it has none, or if that is too far
   // behind those of other consumers on its channel to be found quickly.
   std::optional<std::uint64_t> oldest_ms;
+  std::optional<StreamProgress> stream = {};  // of a stream's consumer
 
   bool is_consumer() const { return state < HolderState::kCancelled; }
 };
@@ -83,6 +84,7 @@ struct FlowFacts {
   // Of every replica but those that still fetch older messages, the master first. Empty below
   // runtime::kMajorityConfirmLevel, and for a queue without mirrors.
   std::vector<ReplicaLag> replicas;
+  std::optional<StreamStatus> stream = {};  // of a stream
 };
 
 }  // namespace ringtail::queue

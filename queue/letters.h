@@ -18,6 +18,7 @@
 #include "broker/runtime/limits.h"
 #include "queue/message.h"
 #include "queue/message_counts.h"
+#include "queue/stream_types.h"
 
 namespace ringtail::queue {
 
@@ -54,6 +55,11 @@ enum QueueLetterKind : runtime::LetterKind {
   kBrowsed,
   kTaken,
   kAnnotate,  // from runtime::kAnnotationLevel on
+  // From runtime::kStreamLevel on.
+  kStreamCall,
+  kStreamReply,
+  kStreamSeek,
+  kStreamNotice,
 };
 
 // A consumer, for its queue: unique on its channel for the channel's life (the channel's counter,
@@ -116,6 +122,7 @@ struct Consume : QueueLetter {
   std::uint64_t window_bytes = runtime::kDeliverWindowBytes;
   std::uint64_t delivery_limit = kNoDeliveryLimit;
   std::uint64_t channel_limit = kNoDeliveryLimit;
+  std::optional<StreamReading> stream;  // of a stream's consumer, which ignores `channel_limit`
 };
 
 // No Deliver for this consumer follows the CancelOk. Its unacknowledged messages stay with the
@@ -254,6 +261,20 @@ struct Take : QueueLetter {
   std::uint64_t up_to = 0;
 };
 
+// A question to a stream. Answered by StreamReply, behind the channel's earlier publishes.
+struct StreamCall : QueueLetter {
+  explicit StreamCall(Qid queue) : QueueLetter(kStreamCall, queue) {}
+  RequestId request = 0;
+  StreamQuestion question;
+};
+
+// A group member's answer to a StreamNotice.
+struct StreamSeek : QueueLetter {
+  explicit StreamSeek(Qid queue) : QueueLetter(kStreamSeek, queue) {}
+  ConsumerId consumer = 0;
+  std::optional<StreamStart> start;  // none: it has stopped
+};
+
 // --- queue -> channel -------------------------------------------------------------------------
 
 // Every publish up to `up_to` is the queue's responsibility, or was refused: the refused numbers
@@ -303,6 +324,7 @@ struct Delivery {
   DeliveryToken token = 0;  // 0 for no-ack consumers
   MessageRef message;
   // The message's number in its queue, on every replica. 0 unless the consumer has asked for it.
+  // From a stream: the offset that follows this delivery.
   std::uint64_t number = 0;
   std::uint16_t released_count = 0;  // of delivery_count; see ReturnCount
 };
@@ -422,6 +444,25 @@ struct Cancelled : QueueLetter {
 struct Resumed : QueueLetter {
   explicit Resumed(Qid queue) : QueueLetter(kResumed, queue) {}
   ConsumerId consumer = 0;
+};
+
+struct StreamReply : QueueLetter {
+  explicit StreamReply(Qid queue) : QueueLetter(kStreamReply, queue) {}
+  RequestId request = 0;
+  Answer answer = Answer::kOk;
+  StreamAnswer found;
+};
+
+struct StreamNotice : QueueLetter {
+  enum class What : std::uint8_t {
+    kStarted,      // the consumer's start has turned out to be `offset`
+    kActivated,    // it is the active member of its group, and must say where it starts
+    kDeactivated,  // it gets no more deliveries; the next member waits for its answer
+  };
+  explicit StreamNotice(Qid queue) : QueueLetter(kStreamNotice, queue) {}
+  ConsumerId consumer = 0;
+  What what = What::kStarted;
+  std::uint64_t offset = 0;
 };
 
 // Everything that the channel had from this queue has gone back: whoever looks now finds it there.

@@ -13,6 +13,8 @@
 #include "queue/mirror/letters.h"
 #include "queue/return_counts.h"
 #include "queue/store/format_parts.h"
+#include "queue/stream/letters.h"
+#include "queue/stream_wire.h"
 
 namespace ringtail::queue {
 
@@ -65,6 +67,9 @@ void take_limits(const Header& header, LetterType& letter) {
   letter.channel_limit = header.has_channel_limit() ? header.channel_limit() : kNoDeliveryLimit;
 }
 
+using queue::put;  // stream_wire.h
+using queue::take;
+
 // --- put(): a letter into its header; take(): back ----------------------------------------------
 
 void put(const Consume& letter, wire::Consume& header) {
@@ -77,6 +82,7 @@ void put(const Consume& letter, wire::Consume& header) {
   header.set_priority(letter.priority);
   header.set_prefetch(letter.prefetch);
   put_limits(letter, header);
+  if (letter.stream) put(*letter.stream, *header.mutable_stream());
 }
 Fault take(const wire::Consume& header, Consume& letter) {
   if (header.tag().size() > runtime::kShortStringMax) return "a consumer tag that is too long";
@@ -89,7 +95,7 @@ Fault take(const wire::Consume& header, Consume& letter) {
   letter.priority = header.priority();
   letter.prefetch = header.prefetch();
   take_limits(header, letter);
-  return nullptr;
+  return header.has_stream() ? take(header.stream(), letter.stream.emplace()) : nullptr;
 }
 
 template <typename LetterType>
@@ -622,7 +628,12 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kBrowsed, kCodec<Browsed, wire::Browsed>);
   codecs.add(kTaken, kCodec<Taken, wire::Taken>);
   codecs.add(kAnnotate, kCodec<Annotate, wire::Annotate>);
+  codecs.add(kStreamCall, kCodec<StreamCall, wire::StreamCall>);
+  codecs.add(kStreamReply, kCodec<StreamReply, wire::StreamReply>);
+  codecs.add(kStreamSeek, kCodec<StreamSeek, wire::StreamSeek>);
+  codecs.add(kStreamNotice, kCodec<StreamNotice, wire::StreamNotice>);
   add_mirror_codecs(codecs);
+  stream::add_codecs(codecs);
   gm::add_codecs(codecs);
 }
 

@@ -68,6 +68,18 @@ Message* Message::create_around(const Message& body, std::span<const std::uint8_
   return message;
 }
 
+Message* Message::create_sharing(std::span<const std::uint8_t> properties, runtime::Bytes body,
+                                 const Traits& traits) {
+  Message* message = create({}, properties, body.size(), traits);
+  if (message->body_is_inline()) {
+    message->append_body(body.span());
+  } else {
+    message->body_received_ = body.size();
+    message->large_body_.append(std::move(body));
+  }
+  return message;
+}
+
 Message* Message::without_body(const Message& original) {
   constexpr std::size_t kPropertiesMax = 256;
   const auto properties = original.properties();

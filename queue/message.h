@@ -54,6 +54,9 @@ class Message {
   static Message* create_around(const Message& body, std::span<const std::uint8_t> route,
                                 std::span<const std::uint8_t> properties, const Traits& traits,
                                 std::span<const std::uint8_t> blind_keys = {});
+  // A complete message without a route. A large body is shared, not copied.
+  static Message* create_sharing(std::span<const std::uint8_t> properties, runtime::Bytes body,
+                                 const Traits& traits);
   // Stands in for a message that is on the disk: it has the traits and body_size() of the original,
   // its properties if they are short, and nothing else. It must not leave its queue.
   static Message* without_body(const Message& original);

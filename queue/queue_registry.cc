@@ -7,6 +7,7 @@
 #include "queue/mirror/mirrored_queue.h"
 #include "queue/missed_deletions.h"
 #include "queue/requests.h"
+#include "queue/stream/stream_queue.h"
 
 namespace ringtail::queue {
 
@@ -66,8 +67,10 @@ QueueRegistry::QueueRegistry(runtime::Shard& shard, cluster::metadata::View& vie
       outboxes_(shard, view, dead_letters, holds_lease),
       stores_(stores),
       cut_tails_(stores == nullptr ? nullptr : std::make_unique<CutTails>(*stores)),
-      replica_services_{shard, view, stores, std::move(propose_view), std::move(holds_lease),
-                        ring} {
+      replica_services_{shard, view, stores, std::move(propose_view), std::move(holds_lease), ring},
+      streams_(stores == nullptr
+                   ? nullptr
+                   : std::make_unique<stream::StreamShard>(replica_services_, removals_)) {
   if (!replica_services_.propose) replica_services_.propose = [](const auto&, const auto&) {};
   QueueRegistry::feature_level_changed(view.feature_level());
   view.add_observer(*this);
@@ -75,6 +78,10 @@ QueueRegistry::QueueRegistry(runtime::Shard& shard, cluster::metadata::View& vie
 }
 
 QueueRegistry::~QueueRegistry() { shard_.set_fallback(nullptr); }
+
+void QueueRegistry::set_stream_codec(const StreamCodec& codec) { streams_->set_codec(codec); }
+
+void QueueRegistry::remove_unused_streams() { streams_->remove_unused(); }
 
 ServedQueue* QueueRegistry::find(Qid qid) {
   const auto at = queues_.find(qid);
@@ -85,9 +92,20 @@ QueueProcess* QueueRegistry::find_process(Qid qid) {
   return dynamic_cast<QueueProcess*>(find(qid));
 }
 
-MirroredQueue* QueueRegistry::find_mirrored(Qid qid) {
+ReplicatedQueue* QueueRegistry::find_mirrored(Qid qid) {
   const auto at = queues_.find(qid);
-  return at == queues_.end() ? nullptr : dynamic_cast<MirroredQueue*>(at->second.get());
+  return at == queues_.end() ? nullptr : dynamic_cast<ReplicatedQueue*>(at->second.get());
+}
+
+void QueueRegistry::add_replica(const RecordPtr& record, const gm::MemberId& self,
+                                std::unique_ptr<QueueProcess> process, ReplicaOrigin origin) {
+  if (record->type().is_log) {
+    queues_.emplace(record->qid,
+                    std::make_unique<stream::StreamQueue>(*streams_, record, self, origin));
+  } else {
+    queues_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
+                                                                 std::move(process), origin));
+  }
 }
 
 std::unique_ptr<QueueProcess> QueueRegistry::take_process(const RecordPtr& record) {
@@ -142,9 +160,9 @@ void QueueRegistry::node_changed(
   for (auto& [qid, queue] : queues_) {
     queue->nodes_changed();
     // It may have been left out while this node was down.
-    const MirroredQueue* const copy = record->id == shard_.node() ? find_mirrored(qid) : nullptr;
-    if (copy == nullptr || own_member(copy->record())) continue;
-    if (comes_back(copy->record(), view_, shard_.node())) continue;
+    const ReplicatedQueue* const copy = record->id == shard_.node() ? find_mirrored(qid) : nullptr;
+    if (copy == nullptr || own_member(copy->latest_record())) continue;
+    if (comes_back(copy->latest_record(), view_, shard_.node())) continue;
     leaving_.insert(qid);
     shard_.flush_batches_at_turn_end(*this);
   }
@@ -195,10 +213,7 @@ void QueueRegistry::mirror_dormant(const RecordPtr& record) {
   for (const auto& member : record->view->members) {
     if (!starting || member.node != shard_.node() || member.shard != shard_.id()) continue;
     const gm::MemberId self{member.node, member.life, member.joined};
-    queues_.emplace(record->qid,
-                    std::make_unique<MirroredQueue>(mirror_services_, record, self, nullptr,
-                                                    MirroredQueue::Origin::kDormant));
-    return;
+    return add_replica(record, self, nullptr, ReplicaOrigin::kDormant);
   }
   elsewhere_.insert(record->qid);
 }
@@ -212,9 +227,7 @@ bool QueueRegistry::mirror_former(const RecordPtr& record) {
   }
   elsewhere_.erase(record->qid);
   const gm::MemberId self{former->node, 0, former->joined};
-  queues_.emplace(record->qid,
-                  std::make_unique<MirroredQueue>(mirror_services_, record, self, nullptr,
-                                                  MirroredQueue::Origin::kDormant));
+  add_replica(record, self, nullptr, ReplicaOrigin::kDormant);
   return true;
 }
 
@@ -226,9 +239,7 @@ bool QueueRegistry::mirror_ended(const RecordPtr& record) {
   std::unique_ptr<QueueProcess> process = take_process(record);
   if (process == nullptr) return false;
   const gm::MemberId self{member->node, member->life, member->joined};
-  queues_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
-                                                               std::move(process),
-                                                               MirroredQueue::Origin::kEnded));
+  add_replica(record, self, std::move(process), ReplicaOrigin::kEnded);
   return true;
 }
 
@@ -239,21 +250,20 @@ void QueueRegistry::mirror_anew(const RecordPtr& record, const gm::MemberId& sel
   const bool joins = std::none_of(
       record->view->members.begin(), record->view->members.end(),
       [this](const auto& member) { return member.node == shard_.node() && member.in_sync; });
-  const auto origin = starting && joins && process == nullptr ? MirroredQueue::Origin::kReturning
-                                                              : MirroredQueue::Origin::kMember;
-  queues_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
-                                                               std::move(process), origin));
+  const auto origin =
+      starting && joins && process == nullptr ? ReplicaOrigin::kReturning : ReplicaOrigin::kMember;
+  add_replica(record, self, std::move(process), origin);
 }
 
 // Makes this shard's copy of a mirrored queue what the record says.
 void QueueRegistry::mirror(const RecordPtr& record) {
   const auto own = own_member(*record);
-  MirroredQueue* const found = find_mirrored(record->qid);
+  ReplicatedQueue* const found = find_mirrored(record->qid);
   if (found == nullptr) {
     if (mirror_former(record) || (!own && mirror_ended(record))) return mirror(record);
     return own ? mirror_anew(record, *own) : mirror_dormant(record);
   }
-  MirroredQueue& copy = *found;
+  ReplicatedQueue& copy = *found;
   leaving_.erase(record->qid);
   if (own) {
     if (copy.is_member(*own)) return copy.changed(record);
@@ -324,7 +334,7 @@ void QueueRegistry::queue_changed(const std::shared_ptr<const QueueRecord>& reco
   if (record->view != nullptr) return mirror(record);
   elsewhere_.erase(record->qid);
   leaving_.erase(record->qid);
-  if (MirroredQueue* const mirrored = find_mirrored(record->qid)) {
+  if (auto* const mirrored = dynamic_cast<MirroredQueue*>(find_mirrored(record->qid))) {
     std::unique_ptr<QueueProcess> process = mirrored->release(*record);
     queues_.erase(record->qid);
     if (process == nullptr) return;

@@ -23,8 +23,13 @@
 
 namespace ringtail::queue {
 
-class MirroredQueue;
 class QueueProcess;
+class ReplicatedQueue;
+class StreamCodec;
+enum class ReplicaOrigin : std::uint8_t;
+namespace stream {
+class StreamShard;
+}
 
 // Lives as long as its shard and the shard's replica, on its thread. Makes itself an observer of
 // the replica (and makes what is in it already) and the shard's fallback for letters without a
@@ -42,6 +47,9 @@ class QueueRegistry : public runtime::Actor,
                 ProposeView propose_view = {}, std::function<bool()> holds_lease = {},
                 const gm::MemberOptions& ring = {});
   ~QueueRegistry() override;
+
+  // Before the node serves. It outlives the queues.
+  void set_stream_codec(const StreamCodec& codec);
 
   // Null: there is none, or only a slave of it.
   ServedQueue* find(Qid qid);
@@ -61,6 +69,8 @@ class QueueRegistry : public runtime::Actor,
   // Of messages that are of no queue's history (queue/mirror/cut_tails.h), as far as it has looked.
   std::uint64_t octets_kept_aside() const;
 
+  // A start, on one shard: removes the files of streams that this node no longer has. Blocks.
+  void remove_unused_streams();
   // A start: every queue of the node has what it had.
   void serve();
 
@@ -86,7 +96,9 @@ class QueueRegistry : public runtime::Actor,
 
   runtime::Address address_of(Qid qid) const;
   // Null: this shard has no copy of it, or the queue is not mirrored.
-  MirroredQueue* find_mirrored(Qid qid);
+  ReplicatedQueue* find_mirrored(Qid qid);
+  void add_replica(const RecordPtr& record, const gm::MemberId& self,
+                   std::unique_ptr<QueueProcess> process, ReplicaOrigin origin);
   // Takes an unmirrored queue out, for its first mirrors. Null: it is not here.
   std::unique_ptr<QueueProcess> take_process(const RecordPtr& record);
   // This shard's copy of a mirrored queue, in the node's present life.
@@ -122,6 +134,7 @@ class QueueRegistry : public runtime::Actor,
   ReplicaServices replica_services_;
   const MirrorServices mirror_services_{queue_services_, replica_services_, cut_tails_.get(),
                                         promotions_};
+  std::unique_ptr<stream::StreamShard> streams_;  // null: nothing is kept on a disk
   std::map<Qid, std::unique_ptr<QueueActor>> queues_;
   // The node has no copy of these any more, unless it gets one in this very turn: then that one
   // goes on with what they had.

@@ -164,6 +164,7 @@ void Recovery::start(std::function<void(const Status&)> done) {
     return;
   }
   stores_.open_deleted_queues();
+  queues_.remove_unused_streams();
   missed_ = std::make_unique<MissedDeletions>(stores_, std::exchange(deletions_, {}));
   for (std::size_t each = 0; each < shards_; ++each) {
     auto letter = std::make_unique<Begin>();

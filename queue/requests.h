@@ -29,7 +29,9 @@ bool with_request_kind(runtime::LetterKind kind, const Visit& visit) {
          is(kCancel, RequestKind<Cancel, CancelOk>()) || is(kPurge, RequestKind<Purge, Purged>()) ||
          is(kInspect, RequestKind<Inspect, Inspected>()) ||
          is(kDelete, RequestKind<Delete, DeleteResult>()) ||
-         is(kChannelGone, RequestKind<ChannelGone>());
+         is(kChannelGone, RequestKind<ChannelGone>()) ||
+         is(kStreamCall, RequestKind<StreamCall, StreamReply>()) ||
+         is(kStreamSeek, RequestKind<StreamSeek>());
 }
 
 inline bool is_for_queue(runtime::LetterKind kind) {

@@ -15,11 +15,12 @@ from lint_common import (CPP_SUFFIXES, Report, line_of, read, repo_files, repo_r
 # The folders of broker/, from the top. Each may include those behind it.
 BROKER_FOLDERS = ["http", "definitions", "shard", "move", "federation", "shovel", "bridge",
                   "protocol/amqp091", "protocol/amqp10", "protocol/mqtt", "protocol/stomp",
-                  "protocol/websocket", "mqtt_cluster", "session", "topology", "routing",
-                  "queue_client", "auth_backends", "auth", "message"]
+                  "protocol/stream", "protocol/websocket", "mqtt_cluster", "session", "topology",
+                  "routing", "queue_client", "auth_backends", "auth", "filter", "message"]
 
 # The codecs beside that of AMQP 0-9-1, whose helpers they use.
-CODECS = ["broker/codec/amqp10/", "broker/codec/mqtt/", "broker/codec/stomp/"]
+CODECS = ["broker/codec/amqp10/", "broker/codec/mqtt/", "broker/codec/stomp/",
+          "broker/codec/stream/"]
 
 # The folders of queue/, and those that each may include beside the files directly in queue/.
 QUEUE_FOLDERS = {"store": [], "delivery": ["store"], "replica": ["store"],
@@ -58,7 +59,8 @@ QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.
                     "queue/classic/queue_process.h",
                     "queue/recovery.h", "queue/store/store_shard.h", "queue/store/queue_store.h",
                     "queue/store/deleted/deleted_queues.h", "queue/store/backup_page.h",
-                    "queue/flow_facts.h"]
+                    "queue/flow_facts.h", "queue/stream_batch.h", "queue/stream_codec.h",
+                    "queue/stream_types.h"]
 MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],
@@ -80,14 +82,15 @@ MAY_INCLUDE = {
     "tools/perf": ["broker/runtime/", "broker/codec/amqp091/", "broker/amqp_client/",
                    "tools/perf/"],
     "tools/ctl": ["broker/runtime/", "broker/codec/amqp091/", "broker/http_client/", "tools/ctl/",
-                  "broker/message/", "queue/store/"],
+                  "broker/message/", "queue/store/", "queue/stream/"],
 }
 # Single files that may include more, each with its reason.
 EXTRA = {
     # They know every type of queue.
     "queue/queue_registry.h": ["queue/classic/", "queue/mirror/"],
-    "queue/queue_registry.cc": ["queue/classic/", "queue/mirror/"],
-    "queue/letters_codec.cc": ["queue/mirror/letters.h"],
+    "queue/queue_registry.cc": ["queue/classic/", "queue/mirror/", "queue/replica/",
+                                "queue/stream/"],
+    "queue/letters_codec.cc": ["queue/mirror/letters.h", "queue/stream/letters.h"],
     # They choose the real world for a program.
     "broker/app.h": ["broker/runtime/uv/"],
     "broker/app.cc": ["broker/runtime/uv/"],

@@ -56,8 +56,9 @@ WORKPLACE = re.compile(
     re.IGNORECASE)
 WORDS_EXEMPT = ("tests/lint/",)  # quotes what it expects to be refused
 
-RULE = re.compile(r"\b(GM|MR|CL)(\d+)\b")
-RULE_HOMES = {"GM": "gm/README.md", "MR": "queue/mirror/README.md", "CL": "cluster/README.md"}
+RULE = re.compile(r"\b(GM|MR|CL|ST)(\d+)\b")
+RULE_HOMES = {"GM": "gm/README.md", "MR": "queue/mirror/README.md", "CL": "cluster/README.md",
+              "ST": "queue/stream/README.md"}
 RULE_CODE = ("gm/", "queue/", "cluster/", "broker/")
 
 DOC_PATH = re.compile(r"`((?:broker|gm|queue|cluster|tests|tools|docs|\.ci)/[^`\s]*)`")
@@ -129,7 +130,7 @@ def check_rules(root, paths, report):
             for match in RULE.finditer(text):
                 marks.setdefault(match[0], (path, line_of(text, match.start())))
     checkers = {re.match(r"(\w+?)_", os.path.basename(path))[1].upper()
-                for path in paths if re.match(r"tests/sim/checkers/(gm|mr|cl)\d+_.*\.cc\Z", path)}
+                for path in paths if re.match(r"tests/sim/checkers/(gm|mr|cl|st)\d+_.*\.cc\Z", path)}
     rules = set()
     for family, home in RULE_HOMES.items():
         if home not in paths:

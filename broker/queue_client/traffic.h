@@ -20,7 +20,7 @@ inline constexpr std::array<std::uint64_t, 8> kMessageSizes = {
     100, 1'000, 10'000, 100'000, 1'000'000, 10'000'000, 50'000'000, 100'000'000};
 
 struct Traffic {
-  static constexpr std::size_t kQueueTypes = 2;
+  static constexpr std::size_t kQueueTypes = cluster::metadata::kQueueTypeCount;
 
   // By the type of the queue: copies that were routed to it (kPublish), and what consumers did.
   std::array<queue::QueueCounts, kQueueTypes> of_queues;

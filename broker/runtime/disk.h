@@ -101,6 +101,14 @@ class Disk {
   // when it failed, it holds the old or the new. Blocks; for small files that change rarely. The
   // directory must exist.
   virtual Status replace(const std::string& path, std::string_view content) = 0;
+  // Cuts a file that is at least so long. All of it is on stable storage when it returns ok.
+  // Blocks.
+  virtual Status truncate(const std::string& path, std::uint64_t size) {
+    constexpr std::uint64_t kAnySize = UINT32_MAX;
+    const Result<std::string> whole = read_whole(path, kAnySize);
+    RT_TRY(whole.status());
+    return replace(path, std::string_view(whole.value()).substr(0, size));
+  }
   // All of a small file; kInvalid: it is larger than `limit`. Blocks.
   Result<std::string> content(const std::string& path, std::uint64_t limit = kSmallFileMax) {
     return read_whole(path, limit);

@@ -24,7 +24,9 @@ inline constexpr FeatureLevel kAnnotationLevel = 5;
 inline constexpr FeatureLevel kLossProtectionLevel = 6;
 // Direct replication, confirms on a majority, and replicas that catch up in place.
 inline constexpr FeatureLevel kMajorityConfirmLevel = 7;
+// Streams.
+inline constexpr FeatureLevel kStreamLevel = 8;
 // The highest level that this build supports.
-inline constexpr FeatureLevel kSupportedLevel = kMajorityConfirmLevel;
+inline constexpr FeatureLevel kSupportedLevel = kStreamLevel;
 
 }  // namespace ringtail::runtime

@@ -75,6 +75,10 @@ void Session::receive(runtime::LetterPtr letter) noexcept {
       return subscriptions_.resumed(letter_cast<queue::Resumed>(*letter));
     case queue::kConsumeOk:
       return subscriptions_.subscribed(std::move(letter));
+    case queue::kStreamNotice:
+      return subscriptions_.notified(letter_cast<queue::StreamNotice>(*letter));
+    case queue::kStreamReply:
+      return queues_.complete<queue::StreamReply>(std::move(letter));
     case kDirectReply:
       return deliver_reply(letter_cast<DirectReply>(*letter).message);
     case kReplyProbed:

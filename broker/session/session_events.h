@@ -27,6 +27,9 @@ class SessionEvents {
   virtual void on_unroutable(const queue::Message& message) = 0;
   // Its queue was deleted or lost, or failed over and the consumer asked to be cancelled.
   virtual void on_consumer_cancelled(std::string_view consumer_tag) = 0;
+  // The consumer has become the active member of its group on a stream, or has ceased to be. The
+  // receiver answers with Subscriptions::answer_activity().
+  virtual void on_consumer_activity(std::string_view /*consumer_tag*/, bool /*active*/) {}
   // The receiver must close the session, now or when the pending requests have completed.
   virtual void on_error(amqp::AmqpError error, ErrorCause cause) = 0;
   // Session::busy() may have become false.

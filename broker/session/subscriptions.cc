@@ -9,11 +9,34 @@
 #include "broker/session/client_limits.h"
 #include "broker/session/short_tag.h"
 #include "broker/topology/argument_warnings.h"
-#include "broker/topology/queue_arguments.h"
+#include "broker/topology/consumer_arguments.h"
+#include "queue/stream_batch.h"
 
 namespace ringtail::broker {
 
 using queue::MessageEvent;
+
+namespace {
+
+std::size_t memory_of(const queue::StreamReading& reading) {
+  std::size_t size =
+      sizeof(reading) + reading.filter.size() + reading.offset_name.size() + reading.group.size();
+  for (const std::string& value : reading.filter_values) size += sizeof(std::string) + value.size();
+  return size;
+}
+
+// Notes where the consumer continues after a failover. Returns the number of messages.
+std::uint64_t advance(queue::StreamReading& reading, std::span<const queue::Delivery> run) {
+  using Kind = queue::StreamStart::Kind;
+  // With a name, what it has not settled comes again.
+  if (reading.offset_name.empty()) reading.start = {Kind::kOffset, run.back().number};
+  if (!reading.chunks) return run.size();
+  std::uint64_t messages = 0;
+  for (const queue::Delivery& one : run) messages += queue::chunk_records(*one.message);
+  return messages;
+}
+
+}  // namespace
 
 // --- consumers ----------------------------------------------------------------------------------
 
@@ -22,16 +45,28 @@ void Subscriptions::subscribe(const ReadableQueue& readable, SubscribeOptions op
   amqp::AmqpError error;
   ConsumerArguments arguments;
   if (!decode_consumer_arguments(runtime::as_bytes(options.arguments), queue->vhost, queue->name,
-                                 queue->options.type, arguments, error)) {
+                                 queue->options.type, arguments, error,
+                                 context_.services.shard.env().clock().wall_ms())) {
     return queues_.fail(std::move(error));
   }
   warn_of_consumer(*queue, options.arguments);
   if (options.exclusive && queue->options.single_active_consumer) {
     return queues_.fail(amqp::queue_in_exclusive_use(queue->vhost, queue->name));
   }
+  if (queue->type().is_log) {
+    if (!options.stream) {
+      auto refusal = refuse_stream_consumer(
+          queue->vhost, queue->name,
+          {options.no_ack, options.exclusive, prefetch_.local(), prefetch_.global()});
+      if (refusal) return queues_.fail(std::move(*refusal));
+      options.stream = std::move(arguments.stream);
+    }
+    options.stream->joined_ms = context_.services.shard.env().clock().wall_ms();
+  }
   // The tag is also the key of `by_tag_`.
-  const std::size_t size =
-      kConsumerOverheadBytes + 2 * options.tag.size() + options.arguments.size();
+  const std::size_t size = kConsumerOverheadBytes + 2 * options.tag.size() +
+                           options.arguments.size() +
+                           (options.stream ? memory_of(*options.stream) : 0);
   std::size_t& total = context_.connection.consumer_bytes();
   if (total + size > kConsumerBytesMax) {
     return queues_.fail(limit_exceeded(fmt::format(
@@ -80,6 +115,7 @@ std::unique_ptr<queue::Consume> Subscriptions::subscription(Consumer& consumer) 
   request->delivery_limit = delivery_limit(consumer);
   request->channel_limit = session_limit(*consumer.link);
   request->priority = consumer.priority;
+  if (consumer.stream) request->stream = *consumer.stream;
   return request;
 }
 
@@ -263,10 +299,11 @@ std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::D
     link.prefetched += static_cast<std::uint32_t>(count);
     link.last_tag = next_id_ - 1;
   }
-  context_.count(link, consumer->no_ack ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver,
-                 count);
-  if (redelivered != 0) context_.count(link, MessageEvent::kRedeliver, redelivered);
   const std::span<const queue::Delivery> run = deliveries.first(count);
+  const std::uint64_t messages = consumer->stream ? advance(*consumer->stream, run) : count;
+  context_.count(link, consumer->no_ack ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver,
+                 messages);
+  if (redelivered != 0) context_.count(link, MessageEvent::kRedeliver, redelivered);
   if (context_.services.tracer.may_trace() && !link.record->internal()) [[unlikely]] {
     for (const queue::Delivery& one : run) trace(link, *one.message, one.redelivered);
   }
@@ -287,11 +324,15 @@ void Subscriptions::return_unseen(QueueLink& link, queue::DeliveryToken token) {
                                             bool redelivered) {
   Tracer& tracer = context_.services.tracer;
   if (!tracer.traces(context_.connection.vhost())) return;
+  if (message.format() == queue::Format::kStream) return;  // a chunk
   tracer.delivered(context_.trace_place(), message, link.record->name, redelivered);
 }
 
 void Subscriptions::get(const ReadableQueue& readable, bool no_ack, GetDone done) {
   const QueueRecordPtr& queue = readable.record();
+  if (queue->type().is_log) {
+    return queues_.fail(amqp::not_for_streams("basic.get", queue->vhost, queue->name));
+  }
   auto request = std::make_unique<queue::Get>(queue->qid);
   request->no_ack = no_ack;
   queues_.request(queues_.link_to(queue), std::move(request),
@@ -399,6 +440,16 @@ void Subscriptions::set_credit(const std::string& tag, std::optional<std::uint32
 void Subscriptions::count_ready(const ReadableQueue& readable,
                                 std::function<void(std::uint64_t)> done) {
   const QueueRecordPtr& queue = readable.record();
+  if (queue->type().is_log) {
+    auto call = std::make_unique<queue::StreamCall>(queue->qid);
+    call->question.what = queue::StreamQuestion::What::kBacklog;
+    return queues_.request(queues_.link_to(queue), std::move(call),
+                           [this, queue, done = std::move(done)](runtime::Letter& letter) {
+                             const auto& reply = runtime::letter_cast<queue::StreamReply>(letter);
+                             if (reply.found.value) return done(*reply.found.value);
+                             queues_.fail(unusable_queue(reply.answer, *queue));
+                           });
+  }
   queues_.request(queues_.link_to(queue), std::make_unique<queue::Inspect>(queue->qid),
                   [this, queue, done = std::move(done)](runtime::Letter& letter) {
                     const auto& reply = runtime::letter_cast<queue::Inspected>(letter);
@@ -452,6 +503,40 @@ std::uint64_t Subscriptions::new_window(Consumer& consumer) {
     consumer.window_bytes = consumer.window_bytes * runtime::kShortStringMax / consumer.tag.size();
   }
   return consumer.window_bytes;
+}
+
+// --- streams ------------------------------------------------------------------------------------
+
+void Subscriptions::notified(const queue::StreamNotice& letter) {
+  using What = queue::StreamNotice::What;
+  using Kind = queue::StreamStart::Kind;
+  Consumer* const consumer = find(letter.consumer);
+  if (consumer == nullptr || !consumer->stream) return;
+  queue::StreamReading& reading = *consumer->stream;
+  if (letter.what == What::kStarted) {
+    reading.start = {Kind::kOffset, letter.offset};
+    return;
+  }
+  reading.active = letter.what == What::kActivated;
+  reading.start = {Kind::kPending};
+  context_.events.on_consumer_activity(consumer->tag, reading.active);
+}
+
+void Subscriptions::answer_activity(const std::string& tag,
+                                    std::optional<queue::StreamStart> start) {
+  const auto found = by_tag_.find(tag);
+  if (found == by_tag_.end() || !found->second->stream) return;
+  Consumer& consumer = *found->second;
+  queue::StreamReading& reading = *consumer.stream;
+  const bool awaited = reading.active && reading.start.kind == queue::StreamStart::Kind::kPending;
+  if (start && !awaited) return;
+  if (start) reading.start = *start;
+  if (consumer.resubscribe_due || consumer.link->waiting()) return;  // the subscription carries it
+  queues_.send_batches();  // the next member must find the offset that this one has stored
+  auto seek = std::make_unique<queue::StreamSeek>(consumer.link->record->qid);
+  seek->consumer = consumer.id;
+  seek->start = start;
+  queues_.post(*consumer.link, std::move(seek));
 }
 
 // --- the prefetch of the whole session ----------------------------------------------------------

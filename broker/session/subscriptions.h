@@ -33,6 +33,9 @@ struct SubscribeOptions {
   bool numbered = false;       // see queue::Delivery::number
   // How many deliveries it may get until set_credit(). Unset: any number.
   std::optional<std::uint32_t> credit = std::nullopt;
+  // How it reads a stream. Unset: as `arguments` say. After a failover it continues behind its last
+  // delivery, or behind its stored offset if it has a name for one.
+  cluster::metadata::Rare<queue::StreamReading> stream = {};
 };
 
 // kRelease requeues too, but not as a failed delivery. It needs runtime::kLossProtectionLevel.
@@ -63,7 +66,11 @@ class Subscriptions {
   void get(const ReadableQueue& readable, bool no_ack, GetDone done);
   // Allows this many deliveries beyond those reported so far. More may be on their way already.
   void set_credit(const std::string& tag, std::optional<std::uint32_t> credit);
-  // The number of ready messages. Deliveries that the queue has sent until then come first.
+  // For SessionEvents::on_consumer_activity(): where the consumer starts, or none if it has
+  // stopped.
+  void answer_activity(const std::string& tag, std::optional<queue::StreamStart> start);
+  // The number of ready messages, or of those in a stream that this session has yet to get.
+  // Deliveries that the queue has sent until then come first.
   void count_ready(const ReadableQueue& readable, std::function<void(std::uint64_t)> done);
   bool is_unacked(DeliveryId id) const { return unacked_.contains(id); }
   DeliveryId new_delivery_id() { return next_id_++; }
@@ -97,6 +104,7 @@ class Subscriptions {
   void subscribed(runtime::LetterPtr letter);
   void cancelled(const queue::Cancelled& letter);
   void resumed(const queue::Resumed& letter);
+  void notified(const queue::StreamNotice& letter);
 
   // --- failover: see QueueClientOwner ---
   void links_changed();
@@ -148,7 +156,8 @@ class Subscriptions {
   std::size_t deliver_run(QueueLink& link, std::span<const queue::Delivery> deliveries,
                           std::uint32_t stamp);
   bool must_return(const Consumer& consumer, const QueueLink& link) const {
-    return !consumer.no_ack && (link.paused_consumer != 0 || prefetch_.is_full());
+    return !consumer.no_ack && (link.paused_consumer != 0 || prefetch_.is_full()) &&
+           !consumer.stream;
   }
   void return_unseen(QueueLink& link, queue::DeliveryToken token);
   void trace(const QueueLink& link, const queue::Message& message, bool redelivered);

@@ -2,7 +2,8 @@
 // these, whoever set them.
 //
 // The names, ranges and the rule of merging are RabbitMQ's: of numbers the smaller counts, of
-// everything else the argument before the operator policy before the policy.
+// everything else the argument before the operator policy before the policy. For a stream, a policy
+// overrides the argument.
 #pragma once
 
 #include <cstdint>
@@ -46,6 +47,14 @@ struct Mirrors {
   bool operator==(const Mirrors&) const = default;
 };
 
+// 0: not set.
+struct StreamOptions {
+  std::uint64_t max_age_ms = 0;
+  std::uint64_t segment_bytes = 0;
+  std::uint32_t filter_bytes = 0;
+  bool operator==(const StreamOptions&) const = default;
+};
+
 struct QueueOptions {
   QueueType type = QueueType::kClassic;
   Rare<std::uint64_t> message_ttl_ms;         // 0: delivered at once or dropped
@@ -62,7 +71,8 @@ struct QueueOptions {
   Rare<Mirrors> mirrors;                // none: not mirrored
   // Publishes are refused while fewer members are in sync; none: 1.
   Rare<std::uint64_t> min_in_sync;
-  std::uint32_t group_size = 0;  // x-quorum-initial-group-size; 0: the default
+  std::uint32_t group_size = 0;  // the initial number of replicas; 0: the default
+  Rare<StreamOptions> stream;    // its size limit is `max_length_bytes`
   bool operator==(const QueueOptions&) const = default;
 };
 
@@ -91,6 +101,9 @@ std::uint64_t wanted_in_sync(const QueueOptions& arguments, const EffectivePolic
 // Whether a confirm needs a majority of the replicas instead of all that are in sync: a quorum
 // queue, or ha-confirm. It acts from runtime::kMajorityConfirmLevel on.
 bool confirms_on_majority(const QueueOptions& arguments, const EffectivePolicy* policy);
+
+// An age such as "7D": a positive number and one of the units Y, M, D, h, m and s. None: invalid.
+std::optional<std::uint64_t> parse_age_ms(std::string_view text);
 
 // The arguments' options with those of the policy (null: none) merged in.
 QueueOptions merged(const QueueOptions& arguments, const EffectivePolicy* policy);

@@ -13,6 +13,12 @@ constexpr auto kRefusedByClassic = std::to_array<std::string_view>(
 constexpr auto kRefusedByQuorum = std::to_array<std::string_view>(
     {"x-max-priority", "x-queue-mode", "x-queue-master-locator", "x-queue-version", "x-max-age",
      "x-stream-max-segment-size-bytes", "x-initial-cluster-size"});
+constexpr auto kRefusedByStream = std::to_array<std::string_view>(
+    {"x-expires", "x-message-ttl", "x-ha-policy", "x-dead-letter-exchange",
+     "x-dead-letter-routing-key", "x-dead-letter-strategy", "x-max-length", "x-max-priority",
+     "x-overflow", "x-queue-mode", "x-queue-master-locator", "x-queue-version",
+     "x-single-active-consumer", "x-delivery-limit", "x-max-in-memory-length",
+     "x-max-in-memory-bytes", "x-quorum-initial-group-size", "x-ha-min-in-sync"});
 
 // Unlike RabbitMQ, these include x-ha-policy and its list of nodes, because they act here.
 constexpr auto kComparedOfClassic = std::to_array<std::string_view>(
@@ -26,6 +32,9 @@ constexpr auto kComparedOfQuorum = std::to_array<std::string_view>(
      "x-max-in-memory-bytes", "x-overflow", "x-single-active-consumer", "x-queue-type",
      "x-quorum-initial-group-size", "x-delivery-limit", "x-ha-policy", "x-ha-policy-params",
      "x-ha-min-in-sync", "x-queue-leader-locator"});
+constexpr auto kComparedOfStream = std::to_array<std::string_view>(
+    {"x-max-length-bytes", "x-queue-type", "x-max-age", "x-stream-max-segment-size-bytes",
+     "x-initial-cluster-size", "x-queue-leader-locator"});
 
 // The unsupported_policies of RabbitMQ 3.10.8's queue types.
 constexpr auto kUnknownToClassic = std::to_array<std::string_view>(
@@ -35,6 +44,12 @@ constexpr auto kUnknownToQuorum = std::to_array<std::string_view>(
     {"max-priority", "queue-mode", "single-active-consumer", "ha-mode", "ha-params", "ha-sync-mode",
      "ha-promote-on-shutdown", "ha-promote-on-failure", "queue-master-locator",
      "initial-cluster-size", "max-age", "stream-max-segment-size-bytes"});
+constexpr auto kUnknownToStream = std::to_array<std::string_view>(
+    {"expires", "message-ttl", "dead-letter-exchange", "dead-letter-routing-key", "max-length",
+     "max-in-memory-length", "max-in-memory-bytes", "max-priority", "overflow", "queue-mode",
+     "single-active-consumer", "delivery-limit", "ha-mode", "ha-params", "ha-sync-mode",
+     "ha-promote-on-shutdown", "ha-promote-on-failure", "queue-master-locator",
+     "dead-letter-strategy"});
 
 // In the order of QueueType.
 constexpr std::array<QueueTypeInfo, kQueueTypeCount> kQueueTypes = {{
@@ -56,6 +71,15 @@ constexpr std::array<QueueTypeInfo, kQueueTypeCount> kQueueTypes = {{
      .counts_deliveries = true,
      .has_two_priorities = true,
      .preempts_active_consumer = true},
+    {.type = QueueType::kStream,
+     .name = "stream",
+     .module = "rabbit_stream_queue",
+     .policy_target = PolicyTarget::kStreams,
+     .refused_arguments = kRefusedByStream,
+     .compared_arguments = kComparedOfStream,
+     .unknown_policy_keys = kUnknownToStream,
+     .replicates_by_default = true,
+     .is_log = true},
 }};
 
 }  // namespace

@@ -10,8 +10,8 @@
 namespace ringtail::cluster::metadata {
 
 // The numbers of both enumerations are stored.
-enum class QueueType : std::uint8_t { kClassic, kQuorum };
-inline constexpr QueueType kLastQueueType = QueueType::kQuorum;
+enum class QueueType : std::uint8_t { kClassic, kQuorum, kStream };
+inline constexpr QueueType kLastQueueType = QueueType::kStream;
 inline constexpr std::size_t kQueueTypeCount = static_cast<std::size_t>(kLastQueueType) + 1;
 
 enum class PolicyTarget : std::uint8_t {
@@ -41,6 +41,8 @@ struct QueueTypeInfo {
   bool has_two_priorities = false;
   // A consumer of a higher priority takes over from the single active consumer.
   bool preempts_active_consumer = false;
+  // Consumers read it by offset and remove nothing. It needs runtime::kStreamLevel.
+  bool is_log = false;
 };
 
 const QueueTypeInfo& type_info(QueueType type);

@@ -371,7 +371,9 @@ struct QueueRecord {
   // Before it expires, it sends its messages on as dead letters.
   bool dead_letter_on_expiry() const { return holds_mqtt_state(); }
   // Whether an operator may restore its messages after it was deleted.
-  bool restorable() const { return durable && !exclusive() && !holds_mqtt_state(); }
+  bool restorable() const {
+    return durable && !exclusive() && !holds_mqtt_state() && !type().is_log;
+  }
   // No length limit refuses such a message from another queue, because its publisher already has
   // the acknowledgement.
   bool exempts_forwarded(runtime::MessageFormat format) const {

@@ -185,6 +185,12 @@ void encode(const QueueRecord& from, wire::Queue& to) {
   to.set_last_revision(from.last_revision);
   to.set_delays(from.delays);
   to.set_group_size(options.group_size);
+  if (options.stream) {
+    wire::StreamOptions& stream = *to.mutable_stream();
+    stream.set_max_age_ms(options.stream->max_age_ms);
+    stream.set_segment_bytes(options.stream->segment_bytes);
+    stream.set_filter_bytes(options.stream->filter_bytes);
+  }
   if (from.former_arguments) {
     for (const std::string& table : *from.former_arguments) to.add_former_arguments(table);
   }
@@ -418,6 +424,11 @@ QueueRecord decode(const wire::Queue& from) {
   to.last_revision = from.last_revision();
   to.delays = from.delays();
   options.group_size = from.group_size();
+  if (from.has_stream()) {
+    const wire::StreamOptions& stream = from.stream();
+    options.stream =
+        StreamOptions{stream.max_age_ms(), stream.segment_bytes(), stream.filter_bytes()};
+  }
   if (const auto& former = from.former_arguments(); !former.empty()) {
     to.former_arguments = std::vector<std::string>(former.begin(), former.end());
   }

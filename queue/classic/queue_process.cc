@@ -87,6 +87,9 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
     auto& request = runtime::letter_cast<Request>(*letter);
     if constexpr (std::is_same_v<Request, Publish>) {
       publish(parts_, request);
+    } else if constexpr (std::is_same_v<Request, StreamCall> ||
+                         std::is_same_v<Request, StreamSeek>) {
+      runtime::report_stray(request, parts_.core.shard.node(), "a queue that is no stream");
     } else {
       this->handle(std::as_const(request));
     }

@@ -28,6 +28,8 @@ class Scrubber {
   Scrubber& operator=(const Scrubber&) = delete;
 
   void store_ends(std::uint64_t id);
+  // What the scrub of the streams has read.
+  void count(std::uint64_t bytes) { statistics_.bytes += bytes; }
   const ScrubStatistics& statistics() const { return statistics_; }
 
  private:

@@ -85,6 +85,7 @@ void StoreShard::make_directory(const QueueIdentity& identity, const runtime::Al
 void StoreShard::close(std::function<void()> done) {
   closed_ = std::move(done);
   closing_ = true;
+  if (on_closing_) on_closing_();
   if (trash_timer_ != nullptr) trash_timer_->stop();
   journal_.close([this] {
     if (calls_.none()) {

@@ -73,6 +73,8 @@ struct StoreOptions {
   // Publishes wait when so much of a backlog is not written yet.
   std::uint64_t unwritten_messages = 128 * 1024;
   std::uint64_t unwritten_bytes = 32 * 1024 * 1024;
+  // A stream repeats its state after so many bytes, which bounds what a start reads of it.
+  std::uint64_t stream_checkpoint_bytes = 256 * 1024;
   // A segment is not added to when it has so much.
   std::uint64_t segment_bytes = 16 * 1024 * 1024;
   // A segment that is shorter is left as it is, however little of it is alive.
@@ -113,6 +115,7 @@ class StoreShard {
     stores_.erase(id);
   }
   const ScrubStatistics& scrub_statistics() const { return scrubber_.statistics(); }
+  void count_scrubbed(std::uint64_t bytes) { scrubber_.count(bytes); }
   // How often damage was found since the node started.
   std::uint64_t damage_found() const { return damage_found_; }
   void count_damage() { ++damage_found_; }
@@ -172,6 +175,8 @@ class StoreShard {
                       std::function<void()> done);
   // The node stops: nobody begins anything any more.
   bool closing() const { return closing_; }
+  // `action` runs when closing begins, and may still start work that close() waits for.
+  void on_closing(std::function<void()> action) { on_closing_ = std::move(action); }
   // Writes what is under way and waits for it; nothing may be appended any more.
   void close(std::function<void()> done);
   // Moves a queue's directory to set_aside/, with `rest` as a journal of its own, and then deletes
@@ -212,6 +217,7 @@ class StoreShard {
   bool compacting_ = false;
   bool closing_ = false;
   const runtime::Alive alive_;
+  std::function<void()> on_closing_;
   std::function<void()> closed_;
   std::uint64_t last_trash_ = 0;
   std::list<std::string> trash_;

@@ -20,6 +20,8 @@
 #include "broker/runtime/sim/sim_env.h"
 #include "queue/mirror/letters.h"
 #include "queue/recovery.h"
+#include "queue/stream/letters.h"
+#include "tests/sim/plain_stream_codec.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace ringtail::queue::test {
@@ -84,7 +86,9 @@ class MirrorWorld {
                 change.member.node, change.member.life, change.length, change.member.joined});
           },
           [this] { return holds_lease; }, world.ring);
-      if (stores != nullptr) recover();
+      if (stores == nullptr) return;
+      registry->set_stream_codec(codec);
+      recover();
     }
     void recover() {
       recovery = std::make_unique<Recovery>(shard, std::uint16_t{1}, replica, *registry, *stores);
@@ -125,6 +129,7 @@ class MirrorWorld {
     bool holds_lease = true;
     MirrorEnv env;
     DeadLetterLog dead_letters;
+    PlainStreamCodec codec;
     runtime::Mailboxes mailboxes{1};
     runtime::Shard shard{id, runtime::ShardId{0}, env, mailboxes};
     metadata::Store replica;
@@ -279,6 +284,9 @@ class MirrorWorld {
       const auto& older = static_cast<const Older&>(*next.letter);
       for (const auto& one : older.messages) sent.push_back(body_of(one.message));
     }
+    if (next.letter->kind == stream::kPortion) {
+      sent_bytes += static_cast<const stream::Portion&>(*next.letter).records.size();
+    }
     node(to).shard.post(sender, next.to, std::move(next.letter));
     node(to).run();
     return true;
@@ -429,6 +437,7 @@ class MirrorWorld {
   std::vector<std::unique_ptr<Node>> nodes;
   std::uint64_t boots = 0;
   std::vector<std::string> sent;  // to copies that joined: messages' bodies
+  std::uint64_t sent_bytes = 0;   // to replicas of streams that joined
 };
 
 // What a channel does with a mirrored queue: keeps what is not settled and sends it again to a new

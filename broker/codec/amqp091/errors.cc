@@ -304,6 +304,11 @@ AmqpError not_implemented(std::string text) {
   return error(ReplyCode::kNotImplemented, std::move(text));
 }
 
+AmqpError not_for_streams(std::string_view what, std::string_view vhost, std::string_view queue) {
+  return not_implemented(std::string(what) + " not supported by stream queues " +
+                         queue_text(vhost, queue));
+}
+
 AmqpError prefetch_size_not_implemented(std::uint32_t prefetch_size) {
   return error(ReplyCode::kNotImplemented, {"prefetch_size!=0 (", number(prefetch_size), ")"});
 }

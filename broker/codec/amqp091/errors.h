@@ -95,6 +95,7 @@ AmqpError annotations_too_large();
 
 // --- 540 ---
 AmqpError not_implemented(std::string text);
+AmqpError not_for_streams(std::string_view what, std::string_view vhost, std::string_view queue);
 AmqpError prefetch_size_not_implemented(std::uint32_t prefetch_size);
 
 // --- the connection's own ---

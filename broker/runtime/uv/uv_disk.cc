@@ -230,6 +230,15 @@ Status UvDisk::replace(const std::string& path, std::string_view content) {
   return sync_directory(directory.empty() ? "." : directory);
 }
 
+Status UvDisk::truncate(const std::string& path, std::uint64_t size) {
+  const int fd = ::open(path.c_str(), O_WRONLY | O_CLOEXEC);
+  if (fd < 0) return errno_status(errno, "cannot open " + path);
+  const bool done = ::ftruncate(fd, static_cast<off_t>(size)) == 0 && ::fdatasync(fd) == 0;
+  const int error = errno;
+  ::close(fd);
+  return done ? Status() : errno_status(error, "cannot truncate " + path);
+}
+
 Result<std::unique_ptr<FileLock>> UvDisk::lock(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640);
   if (fd < 0) return errno_status(errno, "cannot open " + path);

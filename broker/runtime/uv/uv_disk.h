@@ -32,6 +32,7 @@ class UvDisk final : public Disk {
   Status remove_tree(const std::string& path) override;
   Status sync_directory(const std::string& path) override;
   Status replace(const std::string& path, std::string_view content) override;
+  Status truncate(const std::string& path, std::uint64_t size) override;
   Result<std::string> read_whole(const std::string& path, std::uint64_t limit) override;
   Result<bool> readable_by_others(const std::string& path) override;
   Result<std::unique_ptr<FileLock>> lock(const std::string& path) override;

@@ -1,0 +1,75 @@
+// A reader's place in a stream, from which it takes chunks or single messages. It holds no data.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "queue/stream/bloom.h"
+#include "queue/stream/log/chunk_log.h"
+#include "queue/stream_batch.h"
+#include "queue/stream_codec.h"
+
+namespace ringtail::queue::stream {
+
+// What the cursors of one stream read from during one turn.
+struct Source {
+  ChunkLog& log;
+  BlockCache& cache;
+  const StreamCodec& codec;
+  std::string_view name;
+  std::uint64_t end = 0;    // the position up to which the log may be seen
+  std::int64_t budget = 0;  // about the bytes that may still be looked at
+};
+
+class Sink {
+ public:
+  virtual bool wants_more() const = 0;
+  // A message, or a chunk as in queue/stream_batch.h. `next` is the offset that follows it.
+  virtual void take(MessageRef message, std::uint64_t next) = 0;
+
+ protected:
+  ~Sink() = default;
+};
+
+class Cursor {
+ public:
+  enum class Unit : std::uint8_t { kMessages, kChunks };
+  enum class Stop : std::uint8_t {
+    kEnd,
+    kPaused,   // by the sink or the budget
+    kLoading,  // the log will report a change
+    kDamaged,
+  };
+
+  Cursor() = default;
+  // From the record at `position` on, it skips what is before `offset` or older than `time_ms`.
+  Cursor(std::uint64_t position, std::uint64_t offset, std::uint64_t time_ms = 0)
+      : position_(position), offset_(offset), time_ms_(time_ms) {}
+
+  // Of the next message that it looks at.
+  std::uint64_t offset() const { return offset_; }
+  Stop read(Source& source, Unit unit, const ChunkFilter& filter, Sink& sink);
+
+ private:
+  // Where it has paused in the chunk at position_.
+  struct Inside {
+    std::size_t entry_at = 0;
+    std::uint32_t records = 0;  // before the next message
+    std::size_t batch_at = 0;   // in the messages of the sub-entry batch at entry_at
+  };
+
+  bool read_chunk(Source& source, const Record& chunk, const runtime::Bytes& data, Sink& sink);
+  bool read_messages(Source& source, const Record& chunk, Sink& sink);
+  bool read_entries(Source& source, const Record& chunk, Sink& sink);
+  bool read_batch(Source& source, const Record& chunk, const StreamEntry& batch, Sink& sink);
+  bool is_skipped(const Record& chunk) const { return chunk.offset + inside_.records < offset_; }
+  void give(Source& source, const Record& chunk, MessageRef message, Sink& sink);
+
+  std::uint64_t position_ = 0;
+  std::uint64_t offset_ = 0;
+  std::uint64_t time_ms_ = 0;
+  Inside inside_;
+};
+
+}  // namespace ringtail::queue::stream

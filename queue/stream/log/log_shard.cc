@@ -1,0 +1,65 @@
+#include "queue/stream/log/log_shard.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "queue/store/queue_files.h"
+
+namespace ringtail::queue::stream {
+
+void LogShard::run(const Directory& directory, const runtime::Alive& asker,
+                   runtime::DiskCalls::Work work, runtime::DiskCalls::Done done) {
+  auto guarded = [directory, work = std::move(work)](runtime::Disk& disk) {
+    RT_TRY(directory.check_owner(disk));
+    return work(disk);
+  };
+  stores.calls().run(env().disk(), store::directory_lane(directory.path), asker, std::move(guarded),
+                     std::move(done));
+}
+
+void LogShard::open(const Directory& directory, const runtime::Alive& asker,
+                    runtime::DiskCalls::Opening work, runtime::DiskCalls::Opened done) {
+  auto guarded = [directory, work = std::move(work)](
+                     runtime::Disk& disk) -> runtime::Result<std::unique_ptr<runtime::File>> {
+    RT_TRY(directory.check_owner(disk));
+    return work(disk);
+  };
+  stores.calls().open(env().disk(), store::directory_lane(directory.path), asker,
+                      std::move(guarded), std::move(done));
+}
+
+void LogShard::read(const Directory& directory, const Landmark& segment, std::uint64_t position,
+                    std::uint64_t size, const runtime::Alive& asker, ReadDone done) {
+  auto read_opened = [this, &asker, size, offset = position - segment.position,
+                      done = std::move(done)](const runtime::Status& opened,
+                                              const runtime::FileRef& file) {
+    if (!opened.ok() || offset >= file->size()) return done(opened, {});
+    runtime::DiskCall& call = stores.calls().make(
+        file, asker, [done](const runtime::Status& status, runtime::DiskCall& own) {
+          done(status, own.written.slice(0, status.ok() ? own.request.transferred : 0));
+        });
+    const std::size_t wanted = std::min(size, file->size() - offset);
+    store::ByteBuffer buffer;
+    call.request.buffer = {buffer.reserve(wanted), wanted};
+    call.request.offset = offset;
+    buffer.advance(wanted);
+    call.written = buffer.share();
+    file->read_at(call.request);
+  };
+  stores.calls().open(env().disk(), store::directory_lane(directory.path), asker,
+                      directory.path_of(segment), runtime::OpenMode::kRead, std::move(read_opened));
+}
+
+std::string LogShard::trash_for(const Directory& directory) {
+  return fmt::format("{}{}{}", directory.path, store::kGoneInfix, env().rng().next());
+}
+
+std::string LogShard::aside_for(const Directory& directory) {
+  return fmt::format("{}{}-{}-{}", stores.set_aside(),
+                     directory.path.substr(directory.path.rfind('/')), directory.identity.qid.value,
+                     env().clock().wall_ms());
+}
+
+}  // namespace ringtail::queue::stream

@@ -1,0 +1,50 @@
+// What the logs of one shard's streams share.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+
+#include "queue/store/store_shard.h"
+#include "queue/stream/log/block_cache.h"
+#include "queue/stream/log/directory.h"
+
+namespace ringtail::queue::stream {
+
+class ChunkLog;
+
+// On its shard's thread. Outlives the logs.
+struct LogShard {
+  // Each holds a block of memory and a descriptor.
+  static constexpr std::size_t kReadsAtOnce = 16;
+  using ReadDone = std::function<void(const runtime::Status&, runtime::Bytes)>;
+
+  explicit LogShard(store::StoreShard& of)
+      : stores(of), cache(env(), of.memory()), read_slots(env(), kReadsAtOnce) {}
+
+  runtime::Env& env() { return stores.shard().env(); }
+  // Runs `work` on another thread, in order with all other work on the directory, if this shard
+  // still owns that.
+  void run(const Directory& directory, const runtime::Alive& asker, runtime::DiskCalls::Work work,
+           runtime::DiskCalls::Done done = nullptr);
+  // The same for work that opens a file.
+  void open(const Directory& directory, const runtime::Alive& asker,
+            runtime::DiskCalls::Opening work, runtime::DiskCalls::Opened done);
+  // Up to `size` bytes of a segment from `position` of the log on. `asker` stays where it is.
+  void read(const Directory& directory, const Landmark& segment, std::uint64_t position,
+            std::uint64_t size, const runtime::Alive& asker, ReadDone done);
+  // Unused names: under which the directory is removed, and under which it is kept.
+  std::string trash_for(const Directory& directory);
+  std::string aside_for(const Directory& directory);
+
+  store::StoreShard& stores;
+  BlockCache cache;
+  store::Slots read_slots;
+  std::size_t writes = 0;                   // under way
+  std::map<std::uint64_t, ChunkLog*> logs;  // by an id that is not used again
+  const runtime::Alive alive;
+};
+
+}  // namespace ringtail::queue::stream

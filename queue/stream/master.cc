@@ -1,0 +1,415 @@
+#include "queue/stream/master.h"
+
+#include <algorithm>
+#include <string>
+#include <type_traits>
+#include <utility>
+
+#include "broker/runtime/log/log.h"
+#include "queue/requests.h"
+#include "queue/store/format_parts.h"
+
+namespace ringtail::queue::stream {
+
+namespace {
+
+using Until = Writer::Until;
+
+// An entry of the ring takes no further publishes when it has so much.
+constexpr std::size_t kEntryBytes = std::size_t{512} * 1024;
+// What the consumers of one stream may read in one round of a turn.
+constexpr std::int64_t kReadBudget = std::int64_t{256} * 1024;
+constexpr std::uint64_t kRetentionTickMinMs = 100;
+constexpr std::uint64_t kRetentionTickMaxMs = 60'000;
+constexpr std::uint64_t kEvictionReportMs = 60'000;
+
+std::vector<NamedNumber> listed(const NameTable& table) {
+  std::vector<NamedNumber> all;
+  all.reserve(table.rows().size());
+  for (const auto& [name, row] : table.rows()) all.push_back({name, row.value});
+  return all;
+}
+
+}  // namespace
+
+Master::Master(StreamShard& shard, Membership& own, ChunkLog& log)
+    : shard_(shard),
+      own_(own),
+      log_(log),
+      links_(own.services.shard, own.address, own.turn),
+      writer_(own, log),
+      rates_(own.now_ms()) {
+  record_changed();
+  nodes_changed();
+}
+
+Master::~Master() {
+  if (going_) shard_.removals().process_ended(own_.record->qid);
+  links_.flush_all();
+}
+
+std::uint64_t Master::wall_ms() const { return own_.services.shard.env().clock().wall_ms(); }
+
+// --- events -------------------------------------------------------------------------------------
+
+void Master::record_changed() {
+  const cluster::metadata::QueueOptions options = options_in_force(*own_.record);
+  const store::StoreOptions& sizes = own_.services.stores->options();
+  retention_ = Retention(options);
+  writer_.sealer().set_sizes(
+      {retention_.segment_bytes(sizes.segment_bytes), sizes.stream_checkpoint_bytes,
+       std::clamp<std::size_t>(options.stream ? options.stream->filter_bytes : 0, kFilterBytesMin,
+                               kFilterBytesMax)});
+  writer_.view_changed();
+  own_.ask_turn();
+}
+
+void Master::peer_down(runtime::NodeId peer) {
+  for (ChannelLink* link : links_.of_node(peer)) {
+    readers_.forget(link->address);
+    links_.erase(*link);
+  }
+  own_.ask_turn();
+}
+
+void Master::nodes_changed() {
+  std::vector<Producer> gone;
+  for (const auto& [producer, number] : writer_.sealer().seal().producers) {
+    if (!producer.is_queue() && producer_of(producer.channel, {}) != producer) {
+      gone.push_back(producer);
+    }
+  }
+  for (const Producer& producer : gone) writer_.sealer().set_producer(producer, std::nullopt);
+  own_.ask_turn();
+}
+
+void Master::removed() {
+  const Qid qid = own_.record->qid;
+  going_ = true;
+  shard_.removals().queue_removed(qid);
+  writer_.run_all();
+  browser_.refuse_all();
+  links_.flush_all();
+  readers_.cancel_all([this, qid](const runtime::Address& channel, runtime::LetterPtr notice) {
+    if (shard_.removals().owe_notice(qid, channel, notice)) return;
+    own_.services.shard.post(own_.address, channel, std::move(notice));
+  });
+}
+
+// --- requests -----------------------------------------------------------------------------------
+
+void Master::handle(runtime::LetterPtr letter) {
+  if (const std::uint64_t now = own_.now_ms(); rates_.due(now) && letter->kind != kInspect) {
+    rates_.note(now, totals());
+  }
+  writer_.sealer().set_time(wall_ms());
+  with_request_kind(letter->kind, [&](auto kind) {
+    using Request = typename decltype(kind)::Request;
+    using Reply = typename decltype(kind)::Reply;
+    auto& request = runtime::letter_cast<Request>(*letter);
+    if constexpr (std::is_same_v<Request, Get> || std::is_same_v<Request, Take> ||
+                  std::is_same_v<Request, Purge>) {
+      auto reply = reply_to<Reply>(request);
+      reply->answer = Answer::kNotFound;
+      links_.reply(request.from, std::move(reply));
+    } else if constexpr (!std::is_same_v<Request, Annotate>) {  // nothing is delivered again
+      this->handle(request);
+    }
+  });
+  own_.ask_turn();
+}
+
+Producer Master::producer_of(const runtime::Address& channel, Qid source) const {
+  if (source != Qid{}) return Producer::of_queue(source);
+  const auto node = own_.services.view.node(channel.node);
+  return {channel, node == nullptr ? 0 : node->process};
+}
+
+// MR3. What it has already is settled with what has come since.
+void Master::handle(Publish& letter) {
+  if (letter.messages.empty()) return;
+  Sealer& sealer = writer_.sealer();
+  const Producer producer = producer_of(letter.from, letter.source);
+  const std::uint64_t taken = sealer.producer(producer).value_or(0);
+  if (letter.waits && (taken < letter.after || going_ || writer_.has_failed())) {
+    auto held = std::make_unique<Settled>(letter.qid);
+    held->held_from = letter.first_number;
+    return links_.reply(letter.from, std::move(held));
+  }
+  links_.find_or_add(letter.from);
+  std::uint64_t number = letter.first_number;
+  for (const MessageRef& message : letter.messages) {
+    if (number > taken && !writer_.has_failed()) {
+      if (sealer.size() >= kEntryBytes) writer_.flush();
+      append(*message);
+      sealer.set_producer(producer, number);
+    }
+    ++number;
+  }
+  writer_.when(Until::kSafe, [this, channel = letter.from, first = letter.first_number,
+                              up_to = number - 1, waits = letter.waits] {
+    if (!writer_.has_failed() || going_) return links_.settle(channel, up_to);
+    if (!waits) links_.reject(channel, first, up_to);
+  });
+}
+
+void Master::append(const Message& message) {
+  Sealer& sealer = writer_.sealer();
+  if (message.format() != Format::kStream) {
+    ++counts_[MessageEvent::kPublish];
+    return sealer.add_message(message, shard_.codec().filter_value(message));
+  }
+  const std::optional<StreamBatch> batch = read_stream_batch(message);
+  if (!batch) return;
+  std::string joined;
+  Octets body;
+  if (message.body_is_inline()) {
+    body = message.inline_body();
+  } else if (message.large_body().pieces().size() == 1) {
+    body = message.large_body().pieces().front().span();
+  } else {
+    joined = message.copy_body();  // an entry may lie across two pieces
+    body = runtime::as_bytes(joined);
+  }
+  if (batch->kind == StreamBatch::Kind::kOffset) {
+    return sealer.set_name(Names::kOffsets, batch->name, store::number_at<std::uint64_t>(body, 0));
+  }
+  counts_[MessageEvent::kPublish] +=
+      sealer.add_entries(batch->name, batch->kind == StreamBatch::Kind::kFilteredEntries, body);
+}
+
+void Master::handle(const Consume& letter) {
+  if (!going_) return readers_.consume(letter, shard_.codec());
+  auto reply = reply_to<ConsumeOk>(letter);
+  reply->answer = Answer::kNotFound;
+  links_.reply(letter.from, std::move(reply));
+}
+
+void Master::handle(const Cancel& letter) {
+  readers_.cancel(letter.from, letter.consumer);
+  links_.reply(letter.from, reply_to<CancelOk>(letter));
+}
+
+void Master::handle(const Inspect& letter) {
+  auto reply = reply_to<Inspected>(letter);
+  reply->answer = going_ ? Answer::kNotFound : Answer::kOk;
+  put_stats(stats(), *reply);
+  if (letter.source != Qid{}) {
+    reply->source_mark = writer_.sealer().producer(Producer::of_queue(letter.source)).value_or(0);
+  }
+  links_.reply(letter.from, std::move(reply));
+}
+
+void Master::handle(const Delete& letter) {
+  using cluster::metadata::DeletionCause;
+  auto reply = reply_to<DeleteResult>(letter);
+  const std::uint64_t messages = stats().messages_ready;
+  if (going_) {
+    reply->answer = Answer::kNotFound;
+  } else if (letter.if_empty && messages > 0) {
+    reply->answer = Answer::kNotEmpty;
+  } else if (letter.if_unused && readers_.count() > 0) {
+    reply->answer = Answer::kInUse;
+  } else {
+    reply->messages = messages;
+    going_ = true;
+    shard_.removals().start(own_.record,
+                            letter.by_operator ? DeletionCause::kOperator : DeletionCause::kClient,
+                            [this] { going_ = false; });
+  }
+  if (going_) return shard_.removals().owe(letter.qid, letter.from, std::move(reply));
+  links_.reply(letter.from, std::move(reply));
+}
+
+void Master::handle(const ChannelGone& letter) {
+  readers_.forget(letter.from);
+  if (ChannelLink* const link = links_.find(letter.from)) links_.erase(*link);
+  const Producer producer = producer_of(letter.from, letter.source);
+  const bool has_published = writer_.sealer().producer(producer).has_value();
+  if (letter.wants_notice) {
+    const auto notify = [this, letter] {
+      own_.services.shard.post(own_.address, letter.notify,
+                               std::make_unique<ChannelForgotten>(letter));
+    };
+    has_published ? writer_.when(Until::kCommitted, notify) : notify();
+  }
+  if (has_published && !letter.may_repeat) writer_.sealer().set_producer(producer, std::nullopt);
+}
+
+// An answer that a client acts on is given once no failover can contradict it.
+void Master::handle(const StreamCall& letter) {
+  using What = StreamQuestion::What;
+  StreamReply reply(letter.qid);
+  reply.request = letter.request;
+  answer(letter, reply);
+  const What what = letter.question.what;
+  auto send = [this, to = letter.from, reply]() mutable {
+    reply.found.status = status();
+    links_.reply(to, std::make_unique<StreamReply>(std::move(reply)));
+  };
+  const bool only_looks = what == What::kDetails || what == What::kBacklog ||
+                          (what == What::kStatus && writer_.safe().entry != 0);
+  only_looks ? send() : writer_.when(Until::kCurrent, std::move(send));
+}
+
+void Master::answer(const StreamCall& call, StreamReply& reply) {
+  using What = StreamQuestion::What;
+  const StreamQuestion& question = call.question;
+  Sealer& sealer = writer_.sealer();
+  readers_.store_offsets();
+  switch (question.what) {
+    case What::kStatus:
+      break;
+    case What::kDetails:
+      sealer.seal();
+      return describe(reply.found);
+    case What::kSequence:
+      reply.found.value = sealer.name(Names::kPublishers, question.name);
+      break;
+    case What::kOffset:
+    case What::kForgetOffset:
+      reply.found.value = sealer.name(Names::kOffsets, question.name);
+      if (question.what == What::kOffset || !reply.found.value) break;
+      return sealer.set_name(Names::kOffsets, question.name, std::nullopt);
+    case What::kBacklog:
+      reply.found.value = readers_.backlog_of(call.from);
+      break;
+    case What::kStartAt:
+      if (stats().messages_ready > 0 || question.value < sealer.next_offset() ||
+          question.value > std::uint64_t{INT64_MAX} / 2) {
+        reply.answer = Answer::kNotEmpty;
+      } else if (question.value > sealer.next_offset()) {
+        sealer.skip_to(question.value);
+      }
+      break;
+    case What::kActivate:
+      if (readers_.activate(question.name)) reply.found.value = 1;
+      break;
+  }
+  if (writer_.has_failed() && question.what == What::kSequence) reply.answer = Answer::kDamaged;
+}
+
+// --- turns --------------------------------------------------------------------------------------
+
+bool Master::has_readers() const { return readers_.count() > 0 || !browser_.is_idle(); }
+
+void Master::begin_turn_end() {
+  Sealer& sealer = writer_.sealer();
+  readers_.begin_turn_end();
+  // Consumers get the chance to see what is published, however small the limits are.
+  const std::uint64_t limit = has_readers() ? writer_.safe().end : UINT64_MAX;
+  if (!writer_.has_failed()) retention_.apply(log_, sealer, limit, wall_ms());
+  writer_.flush();
+  if (sealer.evicted_names() == reported_evictions_ || own_.now_ms() < report_again_ms_) return;
+  runtime::log(runtime::LogLevel::kWarning, "stream",
+               "stream '{}' in vhost '{}' has forgotten its {} least recently used publisher names "
+               "or stored offsets, because each kind is limited to {} bytes",
+               own_.record->name, own_.record->vhost, sealer.evicted_names() - reported_evictions_,
+               kNameTableBytesMax);
+  reported_evictions_ = sealer.evicted_names();
+  report_again_ms_ = own_.now_ms() + kEvictionReportMs;
+}
+
+void Master::end_turn() {
+  writer_.end_turn(has_readers());
+  if (has_readers()) {
+    Source source{
+        log_,       shard_.logs().cache, shard_.codec(), own_.record->name, writer_.safe().end,
+        kReadBudget};
+    const bool browses = browser_.read(source);
+    source.budget = kReadBudget;
+    if (readers_.read(source) || browses) own_.ask_turn();
+  }
+  // Retention looks at a segment once it is committed.
+  const std::uint64_t segments = log_.state().segment_position;
+  if (std::exchange(last_segment_, segments) != segments || writer_.sealer().size() != 0) {
+    own_.ask_turn();
+  }
+  links_.flush_all();
+}
+
+std::uint64_t Master::tick_ms() const {
+  if (const std::uint64_t for_readers = readers_.tick_ms()) return for_readers;
+  const auto& members = own_.view().members;
+  std::uint64_t wanted = writer_.needs_tick() || !members.back().in_sync ? kMirrorTickMs : 0;
+  if (const std::uint64_t due_ms = retention_.due_ms(); wanted == 0 && due_ms != 0) {
+    wanted =
+        std::clamp(due_ms - std::min(due_ms, wall_ms()), kRetentionTickMinMs, kRetentionTickMaxMs);
+  }
+  return wanted;
+}
+
+// --- listings -----------------------------------------------------------------------------------
+
+Master::Rates::Totals Master::totals() const {
+  Rates::Totals totals{};
+  auto* const depth = std::copy(counts_.all.begin(), counts_.all.end(), totals.begin());
+  depth[0] = log_.persistent().messages;
+  return totals;
+}
+
+// Reading removes nothing, so all messages count as ready.
+QueueStats Master::stats() const {
+  const Sealer& sealer = writer_.sealer();
+  QueueStats stats;
+  stats.messages_ready =
+      sealer.next_offset() - std::max(log_.first().offset, sealer.sealed().first.offset);
+  stats.messages_persistent = stats.messages_paged_out = stats.messages_ready;
+  stats.message_bytes_ready = stats.message_bytes_persistent = log_.persistent().bytes;
+  stats.counts = counts_;
+  stats.rates = rates_.per_second(own_.now_ms(), totals());
+  stats.idle_ms = rates_.idle_ms(own_.now_ms());
+  stats.consumers = readers_.count();
+  return stats;
+}
+
+StreamStatus Master::status() const {
+  const LogState& state = log_.state();
+  const Place first = log_.first();
+  const auto if_kept = [&first](const std::optional<Place>& chunk) {
+    return chunk && chunk->position >= first.position ? std::optional(chunk->offset) : std::nullopt;
+  };
+  StreamStatus status{.first_offset = first.offset,
+                      .next_offset = state.next_offset,
+                      .last_chunk = if_kept(state.last_chunk),
+                      .committed_chunk = if_kept(writer_.safe().last_chunk),
+                      .segments = log_.segments().size(),
+                      .bytes = log_.persistent().bytes,
+                      .evicted_names = writer_.sealer().evicted_names()};
+  readers_.visit([&](const Reader& reader) {
+    status.max_consumer_lag = std::max(status.max_consumer_lag, readers_.progress_of(reader).lag);
+  });
+  return status;
+}
+
+void Master::describe(StreamAnswer& found) const {
+  readers_.visit([&](const Reader& reader) {
+    if (reader.is_cancelled()) return;
+    const ConsumerStats stats = reader.stats();
+    found.consumers.push_back({stats.channel, stats.tag, reader.reading().group, stats.active,
+                               readers_.progress_of(reader)});
+  });
+  found.offsets = listed(writer_.sealer().sealed().offsets);
+  found.publishers = listed(writer_.sealer().sealed().publishers);
+}
+
+std::vector<ConsumerStats> Master::holders() const {
+  std::vector<ConsumerStats> all;
+  readers_.visit([&](const Reader& reader) {
+    all.push_back(reader.stats());
+    all.back().stream = readers_.progress_of(reader);
+  });
+  return all;
+}
+
+FlowFacts Master::flow_facts() const {
+  FlowFacts facts;
+  facts.confirm_wait_ms = writer_.wait_ms(own_.now_ms());
+  facts.had_consumer = readers_.count() > 0;
+  facts.damaged = !log_.damage().ok() || !log_.failure().ok();
+  facts.replicas = own_.replica_lags();
+  facts.stream = status();
+  return facts;
+}
+
+}  // namespace ringtail::queue::stream

@@ -1,0 +1,85 @@
+// What a stream's master does for its clients during one epoch.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "broker/runtime/rates.h"
+#include "queue/stream/browser.h"
+#include "queue/stream/readers.h"
+#include "queue/stream/retention.h"
+#include "queue/stream/stream_shard.h"
+#include "queue/stream/writer.h"
+
+namespace ringtail::queue::stream {
+
+// Owned by its StreamQueue. Clients repeat to the next master what this one has left unanswered.
+class Master {
+ public:
+  Master(StreamShard& shard, Membership& own, ChunkLog& log);
+  ~Master();
+  Master(const Master&) = delete;
+  Master& operator=(const Master&) = delete;
+
+  void handle(runtime::LetterPtr letter);
+  void record_changed();
+  void peer_down(runtime::NodeId peer);
+  // Forgets the producers whose process has ended.
+  void nodes_changed();
+  // The metadata has forgotten the stream.
+  void removed();
+
+  // Before and after the ring's turn.
+  void begin_turn_end();
+  void end_turn();
+  // 0: it needs none.
+  std::uint64_t tick_ms() const;
+  // New records are likely to be read soon.
+  bool has_readers() const;
+
+  QueueStats stats() const;
+  std::vector<ConsumerStats> holders() const;
+  FlowFacts flow_facts() const;
+
+ private:
+  using Rates = runtime::Rates<kQueueEvents + 2>;
+
+  void handle(Publish& letter);
+  void handle(const Consume& letter);
+  void handle(const Cancel& letter);
+  void handle(const Ack& letter) { readers_.settle(letter.from, letter.tokens); }
+  void handle(const Requeue& letter) { readers_.settle(letter.from, letter.tokens); }
+  void handle(const Credit& letter) { readers_.credit(letter); }
+  void handle(const StreamSeek& letter) { readers_.seek(letter); }
+  void handle(const Browse& letter) { browser_.browse(letter); }
+  void handle(const Inspect& letter);
+  void handle(const Delete& letter);
+  void handle(const ChannelGone& letter);
+  void handle(const StreamCall& letter);
+
+  Producer producer_of(const runtime::Address& channel, Qid source) const;
+  void append(const Message& message);
+  void answer(const StreamCall& call, StreamReply& reply);
+  void describe(StreamAnswer& found) const;
+  StreamStatus status() const;
+  Rates::Totals totals() const;
+  std::uint64_t wall_ms() const;
+
+  StreamShard& shard_;
+  Membership& own_;
+  ChunkLog& log_;
+  ChannelLinks links_;
+  Writer writer_;
+  QueueCounts counts_;
+  Rates rates_;
+  Readers readers_{own_, log_, writer_, links_, counts_};
+  Browser browser_{log_, writer_, links_};
+  Retention retention_;
+  std::uint64_t last_segment_ = 0;  // the position of the last one that retention has seen
+  std::uint64_t reported_evictions_ = 0;
+  std::uint64_t report_again_ms_ = 0;
+  bool going_ = false;  // its removal has been proposed
+};
+
+}  // namespace ringtail::queue::stream

@@ -1,0 +1,204 @@
+#include "queue/stream/sealer.h"
+
+#include <algorithm>
+#include <limits>
+#include <utility>
+
+#include "queue/store/message_codec.h"
+#include "queue/stream_batch.h"
+
+namespace ringtail::queue::stream {
+
+namespace {
+
+// A chunk takes no more entries when it has so much. One of messages grows when it is converted
+// for a consumer of the stream protocol.
+constexpr std::size_t kEntriesChunkBytes = std::size_t{256} * 1024;
+constexpr std::size_t kMessagesChunkBytes = std::size_t{128} * 1024;
+constexpr std::uint16_t kMessagesChunkEntries = 2048;
+
+}  // namespace
+
+void Sealer::add_message(const Message& message, const std::optional<std::string>& filter_value) {
+  open(RecordKind::kMessages);
+  store::put_content(out_, message);
+  ++open_.entries;
+  ++open_.records;
+  add_filter_value(filter_value);
+}
+
+std::uint64_t Sealer::add_entries(std::string_view publisher, bool has_filter, Octets published) {
+  const std::uint64_t before = next_offset();
+  std::optional<std::uint64_t> highest = name(Names::kPublishers, publisher);
+  // ST3
+  std::optional<std::uint64_t>* noted = nullptr;
+  out_.reserve(published.size() + 4 * kRecordHeaderSize);
+  for (PublishedEntry one; take_published_entry(published, has_filter, one);) {
+    if (one.entry.records == 0 || (!publisher.empty() && highest && one.id <= *highest)) continue;
+    open(RecordKind::kEntries);
+    out_.append(one.entry.encoded);
+    ++open_.entries;
+    open_.records += one.entry.records;
+    add_filter_value(one.filter_value);
+    if (publisher.empty()) continue;
+    if (noted == nullptr || open_.entries == 1) {
+      noted = &names_[static_cast<std::size_t>(Names::kPublishers)][std::string(publisher)];
+    }
+    *noted = highest = one.id;
+  }
+  return next_offset() - before;
+}
+
+void Sealer::add_filter_value(std::optional<std::string_view> value) {
+  if (!value) {
+    has_unfiltered_ = true;
+    return;
+  }
+  if (filter_.empty()) filter_.resize(sizes_.filter_bytes);
+  BloomHash(*value).add_to(filter_);
+}
+
+void Sealer::set_producer(const Producer& producer, std::optional<std::uint64_t> number) {
+  open(RecordKind::kChanges);
+  producers_[producer] = number;
+}
+
+void Sealer::set_name(Names which, std::string_view name, std::optional<std::uint64_t> value) {
+  open(RecordKind::kChanges);
+  names_[static_cast<std::size_t>(which)][std::string(name)] = value;
+}
+
+void Sealer::trim(const Place& first) {
+  open(RecordKind::kChanges);
+  first_ = first;
+  seal();
+}
+
+void Sealer::skip_to(std::uint64_t offset) {
+  seal();
+  open(RecordKind::kChanges);
+  open_.offset = offset;
+  trim({state_.first.position, offset});
+}
+
+void Sealer::begin_segment() {
+  seal();
+  write_checkpoint(RecordKind::kSegment);
+}
+
+std::optional<std::uint64_t> Sealer::producer(const Producer& producer) const {
+  if (const auto open = producers_.find(producer); open != producers_.end()) return open->second;
+  const auto known = state_.producers.find(producer);
+  return known == state_.producers.end() ? std::nullopt : std::optional(known->second);
+}
+
+std::optional<std::uint64_t> Sealer::name(Names which, std::string_view name) const {
+  const OpenNames& open = names_[static_cast<std::size_t>(which)];
+  const auto found = open.find(name);
+  return found != open.end() ? found->second : state_.names(which).find(name);
+}
+
+const LogState& Sealer::seal() {
+  if (!is_open_) return state_;
+  close();
+  evict(Names::kPublishers);
+  evict(Names::kOffsets);
+  return state_;
+}
+
+runtime::Bytes Sealer::take() {
+  seal();
+  // The records are kept for a while, and should hold no more memory than is counted for them.
+  if (out_.size() >= out_.capacity() - out_.capacity() / 4) return out_.share();
+  runtime::Bytes records = runtime::Bytes::copy(out_.span());
+  out_.release();
+  return records;
+}
+
+// --- records ------------------------------------------------------------------------------------
+
+// Changes fit into any record, and a record that has only changes can still become a chunk.
+void Sealer::open(RecordKind kind) {
+  if (is_open_) {
+    if (kind == RecordKind::kChanges) return;
+    if (open_.kind == RecordKind::kChanges) open_.kind = kind;
+    const std::size_t size = out_.size() - open_at_;
+    const bool has_room =
+        kind == RecordKind::kEntries
+            ? size < kEntriesChunkBytes && open_.entries < std::numeric_limits<std::uint16_t>::max()
+            : size < kMessagesChunkBytes && open_.entries < kMessagesChunkEntries;
+    if (open_.kind == kind && has_room) return;
+    seal();
+  }
+  // A large state is repeated less often, so that it stays a small part of the log.
+  const std::uint64_t least = 8 * state_.checkpoint_size;
+  const bool is_new_run = state_.runs.empty() || state_.runs.back().id != run_;
+  if (state_.end == 0 ||
+      state_.end - state_.segment_position >= std::max(sizes_.segment_bytes, least)) {
+    write_checkpoint(RecordKind::kSegment);
+  } else if (is_new_run ||
+             state_.end - state_.checkpoint_position >= std::max(sizes_.checkpoint_bytes, least)) {
+    write_checkpoint(RecordKind::kCheckpoint);
+  }
+  begin_record(kind);
+}
+
+void Sealer::begin_record(RecordKind kind) {
+  is_open_ = true;
+  open_ = {.kind = kind, .position = state_.end, .offset = state_.next_offset, .epoch = epoch_};
+  open_at_ = out_.size();
+  out_.reserve(kRecordHeaderSize);
+  out_.advance(kRecordHeaderSize);
+}
+
+void Sealer::write_checkpoint(RecordKind kind) {
+  std::vector<Run>& runs = state_.runs;
+  if (runs.empty() || runs.back().id != run_) runs.push_back({run_, state_.end});
+  while (runs.size() > kRunsMax || (runs.size() > 1 && runs[1].first < state_.first.position)) {
+    runs.erase(runs.begin());
+  }
+  begin_record(kind);
+  close();
+}
+
+void Sealer::close() {
+  const std::size_t data_at = open_at_ + kRecordHeaderSize;
+  const std::size_t rest_at = out_.size();
+  if (!filter_.empty() && has_unfiltered_) filter_[0] |= 1;
+  out_.append(filter_);
+  if (open_.is_checkpoint()) state_.put_checkpoint(out_);
+  if (first_) put_first(out_, *first_);
+  for (const auto& [producer, number] : producers_) put_producer(out_, producer, number);
+  for (const Names which : {Names::kPublishers, Names::kOffsets}) {
+    OpenNames& names = names_[static_cast<std::size_t>(which)];
+    for (const auto& [name, value] : names) put_name(out_, which, name, value);
+    names.clear();
+  }
+  open_.time_ms =
+      open_.is_chunk() ? std::max({state_.time_ms, now_ms_, std::uint64_t{1}}) : state_.time_ms;
+  open_.filter_size = static_cast<std::uint8_t>(filter_.size());
+  open_.data_size = static_cast<std::uint32_t>(rest_at - data_at);
+  open_.changes_size = static_cast<std::uint32_t>(out_.size() - rest_at - filter_.size());
+  open_.data_crc = runtime::checksum(0, out_.span().subspan(data_at, open_.data_size));
+  open_.rest_crc = runtime::checksum(0, out_.span().subspan(rest_at));
+  write_header(out_.reserve(0) - (out_.size() - open_at_), open_);
+  const bool applied = state_.apply(record_at(out_.span().subspan(open_at_)));
+  RT_CHECK(applied, "a record that was just sealed is invalid");
+  is_open_ = has_unfiltered_ = false;
+  open_ = {};
+  filter_.clear();
+  first_.reset();
+  producers_.clear();
+}
+
+void Sealer::evict(Names which) {
+  if (state_.names(which).bytes() <= kNameTableBytesMax) return;
+  begin_record(RecordKind::kChanges);
+  for (const std::string& name : state_.names(which).oldest()) {
+    set_name(which, name, std::nullopt);
+    ++evicted_;
+  }
+  close();
+}
+
+}  // namespace ringtail::queue::stream

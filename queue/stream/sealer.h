@@ -1,0 +1,90 @@
+// Turns what a stream's master takes in into records: drops duplicates, assigns offsets and times,
+// and decides where chunks, checkpoints and segments begin. Pure.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "queue/message.h"
+#include "queue/stream/bloom.h"
+#include "queue/stream/log/log_state.h"
+
+namespace ringtail::queue::stream {
+
+struct SealerSizes {
+  std::uint64_t segment_bytes = 0;
+  std::uint64_t checkpoint_bytes = 0;
+  std::size_t filter_bytes = kFilterBytesMin;
+};
+
+// Lives as long as one master. Its state runs ahead of the log, which has only what is committed.
+class Sealer {
+ public:
+  Sealer(LogState state, std::uint64_t run, std::uint64_t epoch)
+      : state_(std::move(state)), run_(run), epoch_(epoch) {}
+
+  void set_sizes(const SealerSizes& sizes) { sizes_ = sizes; }
+  // The wall clock, for the chunks that are sealed next.
+  void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
+
+  // --- what goes into the log ---
+  void add_message(const Message& message, const std::optional<std::string>& filter_value);
+  // As in queue/stream_batch.h. Returns the number of messages that were no duplicates.
+  std::uint64_t add_entries(std::string_view publisher, bool has_filter, Octets published);
+  // Without a value these remove the entry. It is in the same record as what was added last.
+  void set_producer(const Producer& producer, std::optional<std::uint64_t> number);
+  void set_name(Names which, std::string_view name, std::optional<std::uint64_t> value);
+  void trim(const Place& first);
+  // Only while it has no messages.
+  void skip_to(std::uint64_t offset);
+  void begin_segment();
+
+  // --- as of all that ---
+  std::optional<std::uint64_t> producer(const Producer& producer) const;
+  std::optional<std::uint64_t> name(Names which, std::string_view name) const;
+  std::uint64_t next_offset() const { return state_.next_offset + open_.records; }
+  // Without the open record.
+  const LogState& sealed() const { return state_; }
+  // Closes the open record first.
+  const LogState& seal();
+  std::uint64_t evicted_names() const { return evicted_; }
+
+  std::size_t size() const { return out_.size(); }
+  // The records since the last call.
+  runtime::Bytes take();
+
+ private:
+  using OpenNames = std::map<std::string, std::optional<std::uint64_t>, std::less<>>;
+
+  void open(RecordKind kind);
+  void begin_record(RecordKind kind);
+  void add_filter_value(std::optional<std::string_view> value);
+  void write_checkpoint(RecordKind kind);
+  void close();
+  void evict(Names which);
+
+  LogState state_;
+  const std::uint64_t run_;
+  const std::uint64_t epoch_;
+  SealerSizes sizes_;
+  std::uint64_t now_ms_ = 0;
+  std::uint64_t evicted_ = 0;
+  store::ByteBuffer out_;
+
+  // --- the open record ---
+  bool is_open_ = false;
+  RecordHeader open_;
+  std::size_t open_at_ = 0;  // in out_
+  std::vector<std::uint8_t> filter_;
+  bool has_unfiltered_ = false;
+  std::optional<Place> first_;
+  std::map<Producer, std::optional<std::uint64_t>> producers_;
+  OpenNames names_[2];
+};
+
+}  // namespace ringtail::queue::stream

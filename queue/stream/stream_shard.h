@@ -1,0 +1,45 @@
+// What the streams of one shard share, and the work that concerns all of them.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+
+#include "queue/removals.h"
+#include "queue/replica/membership.h"
+#include "queue/stream/log/log_shard.h"
+#include "queue/stream_codec.h"
+
+namespace ringtail::queue::stream {
+
+// Owned by the shard's registry. Outlives the streams.
+class StreamShard {
+ public:
+  // `replicas` has stores.
+  StreamShard(const ReplicaServices& replicas, Removals& removals);
+  ~StreamShard();
+  StreamShard(const StreamShard&) = delete;
+  StreamShard& operator=(const StreamShard&) = delete;
+
+  void set_codec(const StreamCodec& codec) { codec_ = &codec; }
+  const StreamCodec& codec() const { return *codec_; }
+  const ReplicaServices& replicas() const { return replicas_; }
+  Removals& removals() { return removals_; }
+  LogShard& logs() { return logs_; }
+
+  // While the node starts: removes the directories of streams that were deleted, or moved away,
+  // while it was down. Blocks.
+  void remove_unused();
+
+ private:
+  void scrub();
+
+  const ReplicaServices& replicas_;
+  Removals& removals_;
+  const StreamCodec* codec_ = nullptr;
+  LogShard logs_;
+  std::unique_ptr<runtime::Timer> scrub_timer_;
+  std::uint64_t scrubbed_log_ = 0;  // the one that is being checked, or was last
+  std::uint64_t scrubbed_up_to_ = 0;
+};
+
+}  // namespace ringtail::queue::stream

@@ -1,0 +1,283 @@
+// What a stream's consumers get, and what retention leaves them.
+#include "queue/stream/consumer_groups.h"
+#include "tests/sim/stream_world.h"
+
+namespace ringtail::queue::test {
+namespace {
+
+using StartAt = StreamStart::Kind;
+using Ask = StreamQuestion::What;
+
+TEST_CASE("a stream is read from any offset, and a place outside it means its nearer end") {
+  StreamStage stream;
+  stream.publish(35);
+  for (std::uint64_t offset = 0; offset <= 36; ++offset) {
+    CHECK(stream.read({.start = {StartAt::kOffset, offset}}) == StreamStage::numbers(offset, 35));
+  }
+  CHECK(joined(stream.read({.start = {StartAt::kLast}})) == "34");
+  StreamSession beyond(stream.world);
+  beyond.consume({.start = {StartAt::kOffset, UINT64_MAX}});
+  stream.world.settle();
+  stream.publish(1);
+  CHECK(joined(beyond.bodies) == "35");
+}
+
+TEST_CASE("a stream is read from a time") {
+  StreamStage stream;
+  stream.publish(25);
+  stream.settle_for(900);
+  const std::uint64_t time_ms = stream.world.node(1).env.clock().wall_ms() - 300;
+  stream.publish(25);
+  CHECK(stream.read({.start = {StartAt::kTime, time_ms}}) == StreamStage::numbers(25, 50));
+  CHECK(stream.read({.start = {StartAt::kTime, 0}}).size() == 50);
+  CHECK(stream.read({.start = {StartAt::kTime, UINT64_MAX}}).empty());
+}
+
+MessageRef sub_batch(std::uint8_t compression, const std::vector<std::string>& bodies,
+                     std::uint32_t extra_raw = 0) {
+  store::ByteBuffer inner;
+  for (const std::string& body : bodies) {
+    inner.put(static_cast<std::uint32_t>(body.size()));
+    inner.append(body);
+  }
+  std::string data(runtime::as_text(inner.span()));
+  if (compression != 0) std::reverse(data.begin(), data.end());
+  store::ByteBuffer out;
+  out.put(std::uint64_t{0});
+  out.put(static_cast<std::uint8_t>(0x80 | compression << 4));
+  out.put(static_cast<std::uint16_t>(bodies.size()));
+  out.put(static_cast<std::uint32_t>(data.size() + extra_raw));
+  out.put(static_cast<std::uint32_t>(data.size()));
+  out.append(data);
+  return make_stream_batch("", false, out.span());
+}
+
+TEST_CASE("sub-entry batches are unpacked within the prefetch, from any offset in them") {
+  StreamStage stream;
+  stream.publisher.publish("plain", sub_batch(0, {"0", "1", "2"}));
+  stream.publisher.publish("compressed", sub_batch(1, {"3", "4", "5"}));
+  stream.publisher.publish_named("", 6, 2);
+  stream.world.settle();
+  for (std::uint64_t offset = 0; offset < 8; ++offset) {
+    CAPTURE(offset);
+    StreamSession reader(stream.world);
+    reader.consume({.start = {StartAt::kOffset, offset}}, 1);
+    for (std::uint64_t next = offset + 1; next <= 8; ++next) {
+      stream.world.settle_for(300);
+      REQUIRE(reader.bodies == StreamStage::numbers(offset, next));
+      CHECK(reader.offsets.back() == next - 1);
+      reader.ack(0);
+    }
+    reader.end();
+  }
+}
+
+TEST_CASE("a batch that cannot be decompressed arrives as one message, and keeps its offsets") {
+  StreamStage stream;
+  stream.publisher.publish("bad", sub_batch(1, {"a", "b"}, 1));
+  stream.publisher.publish("after");
+  StreamSession reader(stream.world);
+  reader.consume_all();
+  stream.world.settle_for(300);
+  CHECK(reader.offsets == std::vector<std::uint64_t>{0, 2});
+}
+
+TEST_CASE("a consumer of chunks gets the entries of every protocol, from the chunk's beginning") {
+  StreamStage stream;
+  stream.publisher.publish_named("", 7, 3);
+  stream.world.settle();
+  stream.publisher.publish("x");
+  StreamSession reader(stream.world);
+  reader.consume({.start = {StartAt::kOffset, 1}, .chunks = true});
+  stream.world.settle_for(300);
+  const std::string size("\0\0\0\1", 4);
+  CHECK(reader.bodies == std::vector{size + "7" + size + "8" + size + "9", size + "x"});
+  CHECK(reader.offsets == std::vector<std::uint64_t>{0, 3});
+}
+
+TEST_CASE("a message that is larger than a block is replicated and read") {
+  StreamStage stream;
+  const std::string large(1'500'000, 'x');
+  stream.lose(3);
+  stream.publisher.publish(large);
+  stream.publish(1);
+  stream.restart(3);
+  CHECK(stream.read_from(3) == std::vector<std::string>{large, "0"});
+}
+
+TEST_CASE("filters skip chunks by their values, and messages one by one") {
+  StreamStage stream;
+  for (const char* const body : {"red:1", "blue:2", "none", "red:3"}) {
+    stream.publisher.publish(body);
+    stream.world.settle();
+  }
+  StreamReading red{.start = {StartAt::kFirst}, .filter_values = {"red"}};
+  CHECK(joined(stream.read(red)) == "red:1 red:3");
+  red.match_unfiltered = true;
+  CHECK(joined(stream.read(red)) == "red:1 none red:3");
+  CHECK(joined(stream.read({.start = {StartAt::kFirst}, .filter = "blue"})) == "blue:2");
+}
+
+TEST_CASE("a stored offset never passes an unsettled delivery, and survives a failover") {
+  StreamStage stream;
+  stream.publish(6);
+  const StreamReading named{.start = {StartAt::kFirst}, .offset_name = "n"};
+  StreamSession reader(stream.world);
+  reader.consume(named);
+  stream.world.settle_for(300);
+  reader.ack(3);
+  CHECK_FALSE(stream.publisher.ask({Ask::kOffset, "n"}).value);
+  reader.ack(0);
+  reader.ack(0);
+  stream.settle_for(600);
+  stream.lose(1);
+  stream.settle_for(600);
+  CHECK(stream.publisher.ask({Ask::kOffset, "n"}).value == 1);
+  CHECK(joined(stream.read(named)) == "2 3 4 5");
+  stream.publisher.publish("store", make_offset_store("n", 0));
+  CHECK(stream.publisher.ask({Ask::kForgetOffset, "n"}).value == 0);
+  CHECK(stream.publisher.ask({Ask::kStatus}).status.next_offset == 6);
+  CHECK(stream.read(named).size() == 6);
+}
+
+TEST_CASE("a stream forgets its least recently used names at the limit, and counts them") {
+  StreamStage stream(StreamStage::one_replica());
+  const auto name = [](int number) { return std::to_string(number) + std::string(240, 'n'); };
+  for (int number = 0; number < 3300; ++number) {
+    stream.publisher.publish("store", make_offset_store(name(number), 1));
+    if (number % 100 == 99) stream.publisher.publish("store", make_offset_store(name(1), 2));
+    if (number % 100 == 99) stream.world.settle();
+  }
+  const StreamAnswer details = stream.publisher.ask({Ask::kDetails});
+  CHECK(details.offsets.size() + details.status.evicted_names == 3300);
+  CHECK(details.offsets.size() * 340 <= stream::kNameTableBytesMax);
+  CHECK_FALSE(stream.publisher.ask({Ask::kOffset, name(0)}).value);
+  CHECK(stream.publisher.ask({Ask::kOffset, name(1)}).value == 2);
+}
+
+TEST_CASE("retention by size keeps at least the limit, on every replica") {
+  metadata::QueueOptions options;
+  options.max_length_bytes = 3000;
+  StreamStage stream(options);
+  StreamSession stalled(stream.world);
+  stalled.consume({.start = {StartAt::kFirst}}, 1);
+  stream.publish(150);
+  const StreamStatus status = stream.publisher.ask({Ask::kStatus}).status;
+  CHECK(status.bytes >= 3000);
+  CHECK(status.bytes < 3000 + 1500);
+  for (const std::uint32_t node : {1U, 2U, 3U}) CHECK(stream.log_of(node).size() == status.bytes);
+  CHECK(stream.read() == StreamStage::numbers(status.first_offset, 150));
+  stalled.ack(0);
+  stream.world.settle_for(300);
+  CHECK(stalled.offsets == std::vector<std::uint64_t>{0, status.first_offset});
+}
+
+TEST_CASE("retention by age empties an idle stream, whose offsets continue") {
+  metadata::QueueOptions options;
+  options.stream = metadata::StreamOptions{.max_age_ms = 8000};
+  StreamStage stream(options);
+  stream.publish(3);
+  stream.settle_for(3000);
+  CHECK(stream.read().size() == 3);
+  stream.settle_for(4000);
+  CHECK(stream.segments(2).size() == 1);
+  CHECK(stream.read().empty());
+  for (const std::uint32_t node : {1U, 2U, 3U}) stream.lose(node, true);
+  for (const std::uint32_t node : {1U, 2U, 3U}) stream.restart(node);
+  stream.settle_for(3000);
+  StreamSession reader(stream.world);
+  reader.consume_all();
+  stream.publish(1);
+  CHECK(reader.offsets == std::vector<std::uint64_t>{3});
+}
+
+TEST_CASE("an empty stream can continue at a later offset, and is browsed in pages") {
+  StreamStage stream;
+  stream.publisher.ask({Ask::kStartAt, "", 100});
+  stream.publish(5);
+  CHECK(stream.publisher.ask({Ask::kStartAt, "", 200}).status.next_offset == 105);
+  const BrowsePage first = stream.publisher.browse({.skip = 1, .count = 2, .body_limit = 9});
+  REQUIRE(first.messages.size() == 2);
+  CHECK(first.messages[0].position == 102);
+  CHECK(first.more);
+  const BrowsePage rest =
+      stream.publisher.browse({.after = first.last, .count = 9, .everything = true, .up_to = 104});
+  REQUIRE(rest.messages.size() == 1);
+  CHECK(rest.messages[0].message->copy_body() == "3");
+  CHECK_FALSE(rest.more);
+}
+
+TEST_CASE("a deleted stream cancels its consumers and leaves no files, also on an absent node") {
+  StreamStage stream;
+  StreamSession reader(stream.world);
+  reader.consume_all();
+  stream.publish(20);
+  stream.lose(3);
+  stream.world.log.push_back(metadata::DeleteQueue{"/", "s", stream.world.record("s")->qid});
+  stream.world.settle_for(600);
+  stream.restart(3);
+  stream.world.settle_for(600);
+  CHECK(joined(reader.events) == "subscribed cancelled");
+  for (const std::uint32_t node : {1U, 2U, 3U}) CHECK(stream.files(node, "/queues/").empty());
+}
+
+struct StreamGroup : StreamStage {
+  explicit StreamGroup(std::optional<std::uint32_t> partition = {}) {
+    publish(2);
+    first.consume({.group = "g", .partition = partition, .joined_ms = 1});
+    world.settle();
+    first.seek(StreamStart{StartAt::kFirst});
+    world.settle_for(300);
+    second.consume({.group = "g", .partition = partition, .joined_ms = 2});
+    world.settle();
+  }
+  StreamSession first{world};
+  StreamSession second{world};
+};
+
+TEST_CASE("the oldest member of a group is active, and the next one takes over") {
+  StreamGroup group;
+  CHECK(joined(group.first.bodies) == "0 1");
+  CHECK(joined(group.second.events) == "subscribed");
+  group.first.end();
+  group.publish(1);
+  CHECK(joined(group.second.events) == "subscribed active");
+  CHECK(group.second.bodies.empty());
+  group.second.seek(StreamStart{StartAt::kOffset, 2});
+  group.world.settle_for(300);
+  CHECK(joined(group.second.bodies) == "2");
+}
+
+TEST_CASE("a partition's member is activated when its predecessor has stopped, or is too late") {
+  StreamGroup group(1);
+  group.publish(1);
+  CHECK(joined(group.first.events) == "subscribed active inactive");
+  CHECK(joined(group.first.bodies) == "0 1");
+  CHECK(joined(group.second.events) == "subscribed");
+  SUBCASE("it answers") { group.first.seek(std::nullopt); }
+  SUBCASE("it does not") { group.settle_for(stream::ConsumerGroups::kStopMs); }
+  group.world.settle_for(300);
+  CHECK(joined(group.second.events) == "subscribed active");
+}
+
+TEST_CASE("a new master waits for the member that was active") {
+  StreamGroup group;
+  group.lose(1);
+  group.settle_for(300);
+  group.second.look();
+  group.settle_for(300);
+  CHECK(joined(group.second.events) == "subscribed subscribed");
+  bool in_time = true;
+  SUBCASE("it returns in time") {}
+  SUBCASE("it returns late") { in_time = false; }
+  if (!in_time) group.settle_for(stream::ConsumerGroups::kReturnMs);
+  group.first.look();
+  group.publish(1);
+  group.settle_for(stream::ConsumerGroups::kReturnMs);
+  CHECK(joined(group.first.bodies) == (in_time ? "0 1 2" : "0 1"));
+  CHECK(group.first.reading->active == in_time);
+  CHECK(group.second.reading->active == !in_time);
+}
+
+}  // namespace
+}  // namespace ringtail::queue::test
