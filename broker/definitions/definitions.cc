@@ -86,7 +86,11 @@ constexpr std::array<std::string_view, 12> kRemarks = {"rabbit_version",
                                                        "bunny_version"};
 
 // Keys of policies that something here acts on, or that ask for what is so anyway.
-constexpr std::array<std::string_view, 27> kActing = {"message-ttl",
+constexpr std::array<std::string_view, 31> kActing = {"message-ttl",
+                                                      "max-age",
+                                                      "initial-cluster-size",
+                                                      "stream-max-segment-size-bytes",
+                                                      "stream-filter-size-bytes",
                                                       "expires",
                                                       "max-length",
                                                       "max-length-bytes",
@@ -469,7 +473,8 @@ void Import::vhost(DefinitionItem& item) {
       item.text_or("default_queue_type", inner.text_or("default_queue_type", "undefined"));
   if (type == "rabbit_classic_queue") type = "classic";
   if (type == "rabbit_quorum_queue") type = "quorum";
-  if (type == "classic" || type == "quorum") {
+  if (type == "rabbit_stream_queue") type = "stream";
+  if (cluster::metadata::find_queue_type(type) != nullptr) {
     record.default_queue_type = type;
   } else if (!type.empty() && type != "undefined") {
     remark(fmt::format("created without its default_queue_type '{}', which is not known", type));
@@ -658,11 +663,13 @@ void Import::queue(DefinitionItem& item) {
     return decode_queue(queue, options_.accept_quorum, options_.honor_ha_policy);
   };
   if (const auto fault = item.fault().empty() ? decode(record) : std::nullopt) {
-    // Without a type it may yet become a quorum queue, by its vhost's default.
-    QueueRecord quorum = record;
-    table.set("x-queue-type", "quorum");
-    quorum.arguments = table.encode();
-    if (typed || !type.empty() || decode(quorum)) item.fail(*fault);
+    // Without a type it may yet become a quorum queue or a stream, by its vhost's default.
+    const auto fails_as = [&](const char* other_type) {
+      QueueRecord other = record;
+      other.arguments = table.set("x-queue-type", other_type).encode();
+      return decode(other).has_value();
+    };
+    if (typed || !type.empty() || (fails_as("quorum") && fails_as("stream"))) item.fail(*fault);
   }
   add(kQueues, item, DeclareQueue{std::move(record), {}, false});
 }

@@ -98,7 +98,7 @@ struct Definitions {
   List<cluster::metadata::ExchangeRecord> exchanges;
   List<cluster::metadata::QueueRecord> queues;
   std::deque<cluster::metadata::BindingRecord> bindings;
-  bool quorum_by_default = false;  // in the node's configuration
+  std::string default_queue_type;  // in the node's configuration
 };
 
 // As RabbitMQ 3.10.8 exports: without exclusive queues, the default exchange, amq.* exchanges and

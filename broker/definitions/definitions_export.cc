@@ -73,13 +73,13 @@ OrderedJson begin(const char* key, const std::string& name, const std::string& v
   return json;
 }
 
-// An import would make a quorum queue of a classic one where that is the default.
+// An import would change the type of a classic queue where the default is another one.
 OrderedJson queues_json(const Definitions& definitions, bool name_vhost) {
-  std::set<std::string_view> quorum_vhosts;
+  std::set<std::string_view> other_default;
   for (const auto& vhost : definitions.vhosts) {
-    const std::string& type = vhost->default_queue_type;
-    if (type.empty() ? definitions.quorum_by_default : type == "quorum")
-      quorum_vhosts.insert(vhost->name);
+    const std::string& own = vhost->default_queue_type;
+    const std::string& type = own.empty() ? definitions.default_queue_type : own;
+    if (!type.empty() && type != "classic") other_default.insert(vhost->name);
   }
   OrderedJson list = OrderedJson::array();
   for (const auto& record : definitions.queues) {
@@ -87,7 +87,7 @@ OrderedJson queues_json(const Definitions& definitions, bool name_vhost) {
     json["durable"] = record->durable;
     json["auto_delete"] = record->auto_delete;
     if (record->options.type == cluster::metadata::QueueType::kClassic &&
-        quorum_vhosts.contains(record->vhost)) {
+        other_default.contains(record->vhost)) {
       json["type"] = "classic";
     }
     json["arguments"] = json_of_arguments(record->arguments);

@@ -115,10 +115,16 @@ bool PendingImport::admit(BrokerShard& shard, Command& command) {
   return !refusal || reject(command, refusal->text);
 }
 
-bool PendingImport::admit_vhost(BrokerShard& shard, const Command& command) {
+bool PendingImport::admit_vhost(BrokerShard& shard, Command& command) {
   const std::uint64_t limit = shard.config().vhost_max;
-  const std::string& name = std::get<cluster::metadata::PutVhost>(command).record.name;
-  if (limit == 0 || shard.view().has_vhost(name)) return true;
+  auto& record = std::get<cluster::metadata::PutVhost>(command).record;
+  if (record.default_queue_type == "stream" &&
+      shard.view().feature_level() < runtime::kStreamLevel) {
+    record.default_queue_type.clear();
+    definitions_.problems.push_back(fmt::format("{}: created without its default_queue_type: {}",
+                                                subject_of(command), kStreamsNeedFlag));
+  }
+  if (limit == 0 || shard.view().has_vhost(record.name)) return true;
   std::uint64_t count = 0;
   shard.view().for_each_vhost([&count](const auto&) { ++count; });
   return count < limit || reject(command, fmt::format("vhost_max ({}) is reached", limit));

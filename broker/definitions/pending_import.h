@@ -46,7 +46,7 @@ class PendingImport {
 
  private:
   bool admit(BrokerShard& shard, Command& command);
-  bool admit_vhost(BrokerShard& shard, const Command& command);
+  bool admit_vhost(BrokerShard& shard, Command& command);
   bool admit_protection(BrokerShard& shard, const Command& command);
   bool admit_policy(BrokerShard& shard, const Command& command);
   bool admit_parameter(BrokerShard& shard, Command& command);

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <array>
 #include <cstddef>
+#include <span>
 #include <string_view>
 #include <utility>
 
@@ -34,14 +35,22 @@ constexpr std::array<std::string_view, 12> kChangeableArguments = {"x-message-tt
                                                                    kHaPolicyArgument,
                                                                    kHaPolicyParams,
                                                                    "x-ha-min-in-sync"};
+constexpr std::array<std::string_view, 3> kChangeableOfStream = {"x-max-age", "x-max-length-bytes",
+                                                                 "x-stream-max-segment-size-bytes"};
+
+std::span<const std::string_view> changeable_arguments(const QueueRecord& queue) {
+  if (queue.type().is_log) return kChangeableOfStream;
+  return kChangeableArguments;
+}
 
 Refusal refuse_argument_name(const Declarer& who, const QueueRecord& queue, std::string_view name) {
   const auto refusal = [name](std::string_view why) {
     return amqp::precondition_failed(
         fmt::format("argument '{}' cannot be changed: {}", name.substr(0, 255), why));
   };
-  if (std::count(kChangeableArguments.begin(), kChangeableArguments.end(), name) == 0) {
-    return refusal(fmt::format("only {} can", fmt::join(kChangeableArguments, ", ")));
+  const auto changeable = changeable_arguments(queue);
+  if (std::count(changeable.begin(), changeable.end(), name) == 0) {
+    return refusal(fmt::format("only {} can", fmt::join(changeable, ", ")));
   }
   if (name != kHaPolicyArgument && name != kHaPolicyParams) return std::nullopt;
   if (queue.type().replicates_by_default) {
@@ -81,15 +90,17 @@ Refusal refuse_mirror_nodes(const Declarer& who, const ArgumentChange& change,
   return std::nullopt;
 }
 
-bool same_changeable_arguments(const std::string& one, const std::string& other) {
-  return !amqp::inequivalent_argument(decoded(one), decoded(other), kChangeableArguments, "");
+bool same_changeable_arguments(const QueueRecord& queue, const std::string& one,
+                               const std::string& other) {
+  return !amqp::inequivalent_argument(decoded(one), decoded(other), changeable_arguments(queue),
+                                      "");
 }
 
 // The first set is never dropped for room: it is the one that applications were written with.
 void remember_arguments(const std::string& replaced, QueueRecord& queue) {
   std::vector<std::string> former = queue.former_arguments.value_or({});
   const bool known = std::any_of(former.begin(), former.end(), [&](const std::string& table) {
-    return same_changeable_arguments(table, replaced);
+    return same_changeable_arguments(queue, table, replaced);
   });
   if (!known) former.push_back(replaced);
   if (former.size() > kFormerArgumentsMax) former.erase(former.begin() + 1);
@@ -129,7 +140,7 @@ Refusal change_queue_arguments(const Declarer& who, const ArgumentChange& change
   if (sets_either(change, kHaPolicyArgument, kHaPolicyParams)) {
     if (auto refusal = refuse_mirror_nodes(who, change, queue)) return refusal;
   }
-  if (!same_changeable_arguments(arguments, queue.arguments)) {
+  if (!same_changeable_arguments(queue, arguments, queue.arguments)) {
     remember_arguments(std::exchange(queue.arguments, arguments), queue);
   }
   if (change.forget_former) queue.former_arguments.reset();

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -37,12 +38,18 @@ Warning overridden_locator{
 Warning zero_priority{"with an x-max-priority of 0, message priorities have no effect"};
 Warning wide_priority{"x-priority is limited to the range of a signed 32-bit integer"};
 Warning stream_filter{
-    "x-stream-filter and x-stream-match-unfiltered have no effect: the consumer receives all "
-    "messages"};
+    "x-stream-filter and x-stream-match-unfiltered have no effect except on a stream: the consumer "
+    "receives all messages"};
+Warning overridden_retention{
+    "the policy's retention overrides x-max-age or x-max-length-bytes, as on RabbitMQ"};
 Warning zero_timeout_key{"a consumer-timeout of 0 selects the node's consumer_timeout"};
 Warning zero_target_key{"a target-group-size of 0 has no effect"};
 Warning sharding_keys{"shards-per-node and routing-key have no effect: no queues are created"};
-Warning stream_policy{"the policy is for streams, which are not supported, and matches no queue"};
+Warning federated_stream{"the policy's federation keys have no effect on a stream"};
+Warning zero_age_key{"a max-age of 0 has no effect"};
+Warning unmatched_policy{
+    "the policy matches no queue: it is for streams, but its apply-to or one of its keys excludes "
+    "them"};
 Warning several_upstreams{
     "only the first of federation-upstream, federation-upstream-set and "
     "federation-upstream-pattern has an effect"};
@@ -67,8 +74,24 @@ bool is_for_streams(const PolicyRecord& policy) {
          keys.contains("stream-max-segment-size-bytes") || keys.contains("initial-cluster-size");
 }
 
+std::vector<Warning*> warnings_for_streams(const PolicyRecord& policy) {
+  using enum PolicyTarget;
+  const auto& keys = policy.definition;
+  const auto in_policy = [&keys](std::string_view key) { return keys.contains(key); };
+  if ((policy.apply_to != kAll && policy.apply_to != kQueues && policy.apply_to != kStreams) ||
+      std::ranges::any_of(type_info(QueueType::kStream).unknown_policy_keys, in_policy) ||
+      in_policy("target-group-size")) {
+    return {&unmatched_policy};
+  }
+  const auto age = keys.find("max-age");
+  if (age == keys.end() || cluster::metadata::parse_age_ms(std::get<std::string>(age->second))) {
+    return {};
+  }
+  return {&zero_age_key};
+}
+
 std::vector<Warning*> warnings_of(const PolicyRecord& policy) {
-  if (is_for_streams(policy)) return {&stream_policy};
+  if (is_for_streams(policy)) return warnings_for_streams(policy);
   const auto& keys = policy.definition;
   const auto is_zero = [&keys](std::string_view key) {
     const auto found = keys.find(key);
@@ -101,7 +124,7 @@ void warn_of_queue(const QueueRecord& queue) {
   const auto warn = [&queue](Warning& warning) {
     log_once(warning, "queue", queue.vhost, queue.name);
   };
-  const bool quorum = queue.type().replicates_by_default;
+  const bool quorum = queue.type().replicates_by_default && !queue.type().is_log;
   if (argument("x-consumer-timeout") && !queue.options.consumer_timeout_ms) warn(timeout_argument);
   if (const auto size = argument("x-quorum-target-group-size")) {
     if (!quorum || size->as_int().value_or(0) <= 0) warn(target_size_argument);
@@ -115,12 +138,21 @@ void warn_of_queue(const QueueRecord& queue) {
   };
   if (quorum && overrides("x-overflow")) warn(overridden_overflow);
   if (overrides("x-queue-master-locator")) warn(overridden_locator);
+  if (!queue.type().is_log || queue.policy == nullptr) return;
+  for (const auto& [key, value] : queue.policy->definition) {
+    if (key.starts_with("federation-upstream")) warn(federated_stream);
+  }
+  const auto in_force = cluster::metadata::merged(queue.options, queue.policy.get());
+  if (overrides("x-max-age") || (queue.options.max_length_bytes &&
+                                 queue.options.max_length_bytes != in_force.max_length_bytes)) {
+    warn(overridden_retention);
+  }
 }
 
 void warn_of_consumer(const QueueRecord& queue, std::string_view arguments) {
   const auto table = runtime::as_bytes(arguments);
-  if (amqp::find_in_table(table, "x-stream-filter") ||
-      amqp::find_in_table(table, "x-stream-match-unfiltered")) {
+  if (!queue.type().is_log && (amqp::find_in_table(table, "x-stream-filter") ||
+                               amqp::find_in_table(table, "x-stream-match-unfiltered"))) {
     log_once(stream_filter, "a consumer of queue", queue.vhost, queue.name);
   }
   const auto priority = amqp::find_in_table(table, "x-priority");

@@ -10,6 +10,7 @@
 #include "broker/routing/federation_exchange.h"
 #include "broker/topology/channel_names.h"
 #include "broker/topology/definition_budget.h"
+#include "broker/topology/generated_name.h"
 #include "broker/topology/mirror_arguments.h"
 #include "broker/topology/queue_arguments.h"
 #include "broker/topology/services.h"
@@ -78,7 +79,7 @@ Refusal refuse_local_destination(const Declarer& who, const BindingRecord& recor
   const auto queue = who.services.view.queue(record.vhost, record.destination);
   if (queue == nullptr || queue->options.type == cluster::metadata::QueueType::kClassic) return {};
   return amqp::precondition_failed(
-      "Queue type rabbit_quorum_queue not valid for this exchange type");
+      fmt::format("Queue type {} not valid for this exchange type", queue->type().module));
 }
 
 // The operator and the broker itself are not limited.
@@ -224,6 +225,24 @@ bool first_node_is_up(const Declarer& who, const QueueRecord& wanted) {
   return node != nullptr && node->up;
 }
 
+Refusal refuse_new_stream(const Declarer& who, const QueueRecord& wanted) {
+  if (!wanted.type().is_log) return std::nullopt;
+  if (who.services.view.feature_level() < runtime::kStreamLevel) {
+    return amqp::precondition_failed(std::string(kStreamsNeedFlag));
+  }
+  if (wanted.name.starts_with(kGeneratedQueuePrefix)) {
+    return amqp::precondition_failed(
+        fmt::format("Cannot declare a server-named queue of type {}", wanted.type().module));
+  }
+  const std::string_view property = wanted.auto_delete   ? "auto-delete"
+                                    : wanted.exclusive() ? "exclusive-owner"
+                                    : !wanted.durable    ? "non-durable"
+                                                         : "";
+  if (property.empty()) return std::nullopt;
+  return amqp::precondition_failed(fmt::format("invalid property '{}' for {}", property,
+                                               amqp::queue_text(wanted.vhost, wanted.name)));
+}
+
 }  // namespace
 
 Refusal refuse_new_queue(const Declarer& who, QueueRecord& wanted) {
@@ -240,7 +259,9 @@ Refusal refuse_new_queue(const Declarer& who, QueueRecord& wanted) {
                               .accept_quorum = config.accept_quorum_queues,
                               .honor_ha_policy = config.honor_ha_policy_argument},
                              wanted.options, error)) {
-    settle_group_size(wanted, config.quorum_group_size);
+    if (auto refusal = refuse_new_stream(who, wanted)) return refusal;
+    const auto policy = wanted.type().is_log ? who.services.view.effective_policy(wanted) : nullptr;
+    settle_group_size(wanted, config.quorum_group_size, policy.get());
     return first_node_is_up(who, wanted) ? refuse_over_budget(who, wanted)
                                          : refuse_missing_master(wanted);
   }
@@ -302,10 +323,18 @@ Refusal refuse_internal_queue(const QueueRecord& queue) {
   return amqp::delay_queue_refused(queue.vhost, queue.name, queue.delayed_exchange());
 }
 
+Refusal refuse_for_stream(std::string_view operation, const QueueRecord& queue) {
+  if (!queue.type().is_log) return std::nullopt;
+  return amqp::not_for_streams(operation, queue.vhost, queue.name);
+}
+
 Refusal refuse_purge(const Declarer& who, const QueueRecord& queue) {
   if (queue.holds_mqtt_state()) return refuse_internal_queue(queue);
-  if (!queue.delays) return refuse_permission(who, Permission::kRead, "queue", queue.name);
-  return refuse_permission(who, Permission::kConfigure, "exchange", queue.delayed_exchange());
+  if (queue.delays) {
+    return refuse_permission(who, Permission::kConfigure, "exchange", queue.delayed_exchange());
+  }
+  if (auto refusal = refuse_permission(who, Permission::kRead, "queue", queue.name)) return refusal;
+  return refuse_for_stream("queue.purge", queue);
 }
 
 // --- bindings ---

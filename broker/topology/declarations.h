@@ -19,6 +19,10 @@ struct TopologyServices;
 
 using Refusal = std::optional<amqp::AmqpError>;
 
+// Why a stream, or a vhost whose default type is stream, is refused below runtime::kStreamLevel.
+inline constexpr std::string_view kStreamsNeedFlag =
+    "queue type stream needs the feature flag stream_queue: run enable_feature_flag all";
+
 // Who wishes it. Borrowed for the call.
 struct Declarer {
   const TopologyServices& services;
@@ -59,6 +63,8 @@ Refusal refuse_other_queue(const runtime::Config& config,
 
 // No client uses the queue of a delayed exchange, or one with MQTT state. None: it is another one.
 Refusal refuse_internal_queue(const cluster::metadata::QueueRecord& queue);
+// For an operation that would remove messages from the queue, which a stream does not allow.
+Refusal refuse_for_stream(std::string_view operation, const cluster::metadata::QueueRecord& queue);
 // That of an exchange that delays may be purged by who may configure the exchange.
 Refusal refuse_purge(const Declarer& who, const cluster::metadata::QueueRecord& queue);
 

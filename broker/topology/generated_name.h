@@ -10,6 +10,8 @@
 
 namespace ringtail::broker {
 
+inline constexpr std::string_view kGeneratedQueuePrefix = "amq.gen-";
+
 // Appends 22 random characters, so that no client can guess the name and declare it first.
 inline std::string generate_name(runtime::Rng& rng, std::string_view prefix) {
   constexpr std::string_view kAlphabet =

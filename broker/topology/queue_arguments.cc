@@ -9,6 +9,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
 #include "broker/topology/channel_names.h"
+#include "broker/topology/generated_name.h"
 #include "broker/topology/mirror_arguments.h"
 #include "cluster/metadata/placement/quorum_group.h"
 
@@ -27,6 +28,9 @@ namespace {
 // RabbitMQ 3.10's longest time to live of a queue: ten years of 365 days.
 constexpr std::int64_t kExpiryMaxMs = 315'360'000'000;
 constexpr std::int64_t kPriorityMax = 255;
+constexpr std::int64_t kSegmentBytesMax = 3'000'000'000;
+constexpr std::int64_t kFilterBytesMin = 16;
+constexpr std::int64_t kFilterBytesMax = 255;
 
 constexpr std::string_view kTypeArgument = "x-queue-type";
 // Some RabbitMQ releases export this for a queue without a type.
@@ -194,7 +198,7 @@ Detail queue_type(Decoding& decoding, const ValueView& value) {
   if (*text == "quorum" && !decoding.context.accept_quorum) {
     return "\"queue type 'quorum' is refused by the configuration of this node\"";
   }
-  if (*text != "classic" && *text != "quorum" && *text != kNoType) {
+  if (cluster::metadata::find_queue_type(*text) == nullptr && *text != kNoType) {
     return fmt::format("\"unsupported queue type '{}'\"", *text);
   }
   return {};
@@ -235,7 +239,34 @@ Detail consumer_timeout(Decoding& decoding, const ValueView& value) {
   return {};
 }
 
-Detail nothing(Decoding&, const ValueView&) { return {}; }
+Detail max_age(Decoding& decoding, const ValueView& value) {
+  const auto text = value.as_text();
+  if (!text) return unacceptable(value);
+  const auto ms = cluster::metadata::parse_age_ms(*text);
+  if (!ms) return "invalid_max_age";
+  decoding.options.stream->max_age_ms = *ms;
+  return {};
+}
+
+Detail segment_size(Decoding& decoding, const ValueView& value) {
+  std::int64_t number = 0;
+  if (auto fault = take_count(value, number)) return fault;
+  if (number > kSegmentBytesMax) return fmt::format("{{max_value_exceeded,{}}}", number);
+  decoding.options.stream->segment_bytes = static_cast<std::uint64_t>(number);
+  return {};
+}
+
+// Other types of queue store it and do not look at it.
+Detail filter_size(Decoding& decoding, const ValueView& value) {
+  if (!decoding.options.stream) return {};
+  const auto number = value.as_int();
+  if (!number) return not_an_integer(value);
+  if (*number < kFilterBytesMin || *number > kFilterBytesMax) {
+    return fmt::format("\"expected {} to {}, got {}\"", kFilterBytesMin, kFilterBytesMax, *number);
+  }
+  decoding.options.stream->filter_bytes = static_cast<std::uint32_t>(*number);
+  return {};
+}
 
 // --- the table ----------------------------------------------------------------------------------
 
@@ -245,7 +276,7 @@ struct Argument {
 };
 
 // In RabbitMQ's order of checks; what a type does not take comes last, in the order of the table.
-constexpr std::array<Argument, 25> kArguments = {{
+constexpr std::array<Argument, 26> kArguments = {{
     {"x-expires", expires},
     {"x-message-ttl", message_ttl},
     {kHaPolicyArgument, ha_policy},
@@ -268,9 +299,10 @@ constexpr std::array<Argument, 25> kArguments = {{
     {"x-queue-leader-locator", locator},
     {"x-consumer-timeout", consumer_timeout},
     {"x-ha-min-in-sync", min_in_sync},
-    {"x-max-age", nothing},
-    {"x-stream-max-segment-size-bytes", nothing},
-    {"x-initial-cluster-size", nothing},
+    {"x-max-age", max_age},
+    {"x-stream-max-segment-size-bytes", segment_size},
+    {"x-stream-filter-size-bytes", filter_size},
+    {"x-initial-cluster-size", initial_group_size},
 }};
 
 AmqpError not_for_type(std::string_view argument, const std::string& resource, QueueType type) {
@@ -289,6 +321,12 @@ bool taken_by(const Argument& argument, QueueType type) {
   return std::ranges::count(type_info(type).refused_arguments, argument.name) == 0;
 }
 
+// Federation needs a queue that removes what it has delivered.
+bool may_default_to_stream(const QueueRecord& wanted) {
+  return !wanted.name.starts_with(kGeneratedQueuePrefix) &&
+         !amqp::find_in_table(runtime::as_bytes(wanted.arguments), "x-internal-purpose");
+}
+
 }  // namespace
 
 bool decode_queue_arguments(std::span<const std::uint8_t> arguments,
@@ -298,6 +336,7 @@ bool decode_queue_arguments(std::span<const std::uint8_t> arguments,
   if (arguments.empty()) return true;
   const std::string resource = amqp::queue_text(context.vhost, context.queue);
   options.type = type_of(arguments);
+  if (type_info(options.type).is_log) options.stream = cluster::metadata::StreamOptions{};
   Decoding decoding{context, options, arguments};
   // Which queue it is to be comes before everything else.
   if (const auto type = amqp::find_in_table(arguments, kTypeArgument)) {
@@ -345,7 +384,8 @@ void settle_queue_type(const VhostRecord* vhost, const QueueRecord* current, Que
     std::string type;
     if (current != nullptr) {
       type = current->type().name;
-    } else if (wanted.durable && !wanted.exclusive() && !wanted.auto_delete) {
+    } else if (wanted.durable && !wanted.exclusive() && !wanted.auto_delete &&
+               (usual != "stream" || may_default_to_stream(wanted))) {
       type = usual;
     }
     if (!type.empty() && type != "classic") {
@@ -354,15 +394,20 @@ void settle_queue_type(const VhostRecord* vhost, const QueueRecord* current, Que
       wanted.arguments = table.encode();
     }
   }
-  if (type_info(type_of(runtime::as_bytes(wanted.arguments))).replicates_by_default &&
-      !wanted.exclusive()) {
-    wanted.durable = true;
-  }
+  const auto& info = type_info(type_of(runtime::as_bytes(wanted.arguments)));
+  if (info.replicates_by_default && !info.is_log && !wanted.exclusive()) wanted.durable = true;
 }
 
-void settle_group_size(QueueRecord& wanted, std::uint32_t configured) {
+void settle_group_size(QueueRecord& wanted, std::uint32_t configured,
+                       const cluster::metadata::EffectivePolicy* policy) {
   if (!wanted.type().replicates_by_default) return;
   std::uint32_t& size = wanted.options.group_size;
+  if (wanted.type().is_log) {
+    const std::uint64_t count =
+        policy == nullptr ? 0 : policy->number("initial-cluster-size").value_or(0);
+    if (count > 0) size = static_cast<std::uint32_t>(std::min<std::uint64_t>(count, UINT32_MAX));
+    return;
+  }
   if (size == 0) size = configured;
   const auto argument =
       amqp::find_in_table(runtime::as_bytes(wanted.arguments), "x-quorum-target-group-size");
@@ -379,32 +424,6 @@ NamedExchange exchange_argument(std::span<const std::uint8_t> arguments, std::st
   const auto text = value->as_text();
   name = text ? std::string(*text) : amqp::type_name(value->type);
   return text ? NamedExchange::kName : NamedExchange::kWrongType;
-}
-
-bool decode_consumer_arguments(std::span<const std::uint8_t> arguments, std::string_view vhost,
-                               std::string_view queue, QueueType type, ConsumerArguments& out,
-                               AmqpError& error) {
-  if (arguments.empty()) return true;
-  const std::string resource = amqp::queue_text(vhost, queue);
-  if (const auto value = amqp::find_in_table(arguments, "x-priority")) {
-    const auto number = value->as_int();
-    if (!number) {
-      error = amqp::invalid_argument("x-priority", resource, *not_an_integer(*value));
-      return false;
-    }
-    out.priority =
-        static_cast<std::int32_t>(std::clamp<std::int64_t>(*number, INT32_MIN, INT32_MAX));
-  }
-  const auto cancel = amqp::find_in_table(arguments, "x-cancel-on-ha-failover");
-  if (cancel && !cancel->as_bool()) {
-    error = amqp::invalid_argument("x-cancel-on-ha-failover", resource, *unacceptable(*cancel));
-    return false;
-  }
-  if (amqp::find_in_table(arguments, "x-stream-offset")) {
-    error = not_for_type("x-stream-offset", resource, type);
-    return false;
-  }
-  return true;
 }
 
 }  // namespace ringtail::broker

@@ -4,7 +4,6 @@
 // Differences from RabbitMQ 3.10, all in the client's favour or clearer:
 //   x-queue-type "quorum"    a durable queue mirrored on a majority (decision 0008); a declaration
 //                            that is not durable, exclusive or auto-delete is taken as well
-//   x-queue-type "stream"    refused: there is no reading by offset
 //   x-delivery-limit         honoured on classic queues too; must be an integer, negative is none
 //   x-dead-letter-strategy, x-queue-leader-locator   taken on classic queues too
 //   x-ha-policy              honoured (mirror_arguments.h), as is x-ha-min-in-sync, our own:
@@ -50,27 +49,22 @@ std::span<const std::string_view> compared_queue_arguments(cluster::metadata::Qu
 // queue that is there
 // (`current`, null: none), so that a default may change under clients that declare again; for a new
 // queue the default itself, if the queue may have it (durable, not exclusive, not auto-delete). A
-// quorum queue is durable whatever was said, unless it is exclusive.
+// quorum queue is durable whatever was said, unless it is exclusive. A server-named queue does not
+// become a stream.
 void settle_queue_type(const cluster::metadata::VhostRecord* vhost,
                        const cluster::metadata::QueueRecord* current,
                        cluster::metadata::QueueRecord& wanted, std::string_view node_default = {});
 
 // Gives a new quorum queue, whose arguments are decoded, the configured group size (0: not set) if
-// it names none, and then raises that to its x-quorum-target-group-size.
-void settle_group_size(cluster::metadata::QueueRecord& wanted, std::uint32_t configured);
+// it names none, and then raises that to its x-quorum-target-group-size. A new stream takes the
+// initial-cluster-size of its policy (null: none) instead of its own.
+void settle_group_size(cluster::metadata::QueueRecord& wanted, std::uint32_t configured,
+                       const cluster::metadata::EffectivePolicy* policy);
 
 // The dead letter exchange of a declaration, as its permissions need it before anything else is
 // looked at: kAbsent, kName (in `name`) or kWrongType (its type name in `name`).
 enum class NamedExchange : std::uint8_t { kAbsent, kName, kWrongType };
 NamedExchange exchange_argument(std::span<const std::uint8_t> arguments, std::string_view key,
                                 std::string& name);
-
-// The arguments of basic.consume; false as above. Unknown ones are not looked at.
-struct ConsumerArguments {
-  std::int32_t priority = 0;  // x-priority, held to 32 bits
-};
-bool decode_consumer_arguments(std::span<const std::uint8_t> arguments, std::string_view vhost,
-                               std::string_view queue, cluster::metadata::QueueType type,
-                               ConsumerArguments& out, amqp::AmqpError& error);
 
 }  // namespace ringtail::broker

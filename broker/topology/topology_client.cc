@@ -110,9 +110,10 @@ void TopologyClient::declare_queue(QueueDeclaration declaration, QueueDone done)
   wanted->vhost = client_.vhost;
   const bool generated = declaration.name.empty();
   const std::unique_ptr<std::string> earlier = std::move(refused_name_);
-  wanted->name = !generated           ? std::move(declaration.name)
-                 : earlier != nullptr ? *earlier
-                                      : generate_name(services_.shard.env().rng(), "amq.gen-");
+  wanted->name = !generated ? std::move(declaration.name)
+                 : earlier != nullptr
+                     ? *earlier
+                     : generate_name(services_.shard.env().rng(), kGeneratedQueuePrefix);
   wanted->home = services_.shard.node();
   wanted->durable = declaration.durable && !declaration.exclusive;
   wanted->auto_delete = declaration.auto_delete;
@@ -204,7 +205,7 @@ void TopologyClient::purge_queue(const std::string& name, CountDone done) {
   } else if (refused(refuse_purge(declarer(), *queue))) {
     return;
   }
-  if (queue == nullptr) return;
+  if (queue == nullptr || refused(refuse_for_stream("queue.purge", *queue))) return;
   queues_.request(queues_.link_to(queue), std::make_unique<queue::Purge>(queue->qid),
                   [this, queue, done = std::move(done)](runtime::Letter& letter) {
                     const auto& reply = runtime::letter_cast<queue::Purged>(letter);

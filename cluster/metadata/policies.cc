@@ -67,12 +67,14 @@ bool applies_to(PolicyTarget target, const PolicySubject& subject) {
 bool suits(const PolicyRecord& policy, const PolicySubject& subject, std::string_view despite) {
   if (subject.exchange) return true;
   const PolicyDefinition& definition = policy.definition;
-  // RabbitMQ skips users' policies with this key too, but earlier releases have applied those.
-  if (policy.of_operator && !type_info(subject.type).replicates_by_default &&
+  const QueueTypeInfo& type = type_info(subject.type);
+  // The key is for quorum queues. RabbitMQ keeps users' policies with it from classic queues too,
+  // but earlier releases have applied those.
+  if ((type.is_log || (policy.of_operator && !type.replicates_by_default)) &&
       definition.contains("target-group-size")) {
     return false;
   }
-  const std::span<const std::string_view> unknown = type_info(subject.type).unknown_policy_keys;
+  const std::span<const std::string_view> unknown = type.unknown_policy_keys;
   return std::none_of(unknown.begin(), unknown.end(), [&](std::string_view key) {
     return key != despite && definition.contains(key);
   });

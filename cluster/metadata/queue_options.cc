@@ -1,6 +1,7 @@
 #include "cluster/metadata/queue_options.h"
 
 #include <algorithm>
+#include <array>
 
 #include "cluster/metadata/records.h"
 
@@ -51,7 +52,37 @@ std::optional<Mirrors> mirrors_of(const EffectivePolicy& policy) {
   return wish;
 }
 
+void apply_stream_policy(const EffectivePolicy& policy, QueueOptions& options) {
+  if (const auto bytes = policy.number("max-length-bytes")) options.max_length_bytes = *bytes;
+  StreamOptions stream = options.stream.value_or({});
+  if (const std::string* age = policy.text("max-age")) {
+    stream.max_age_ms = parse_age_ms(*age).value_or(stream.max_age_ms);
+  }
+  stream.segment_bytes =
+      policy.number("stream-max-segment-size-bytes").value_or(stream.segment_bytes);
+  stream.filter_bytes = static_cast<std::uint32_t>(
+      policy.number("stream-filter-size-bytes").value_or(stream.filter_bytes));
+  options.stream = stream;
+}
+
 }  // namespace
+
+std::optional<std::uint64_t> parse_age_ms(std::string_view text) {
+  constexpr std::uint64_t kDayMs = 86'400'000;
+  constexpr std::string_view kUnits = "YMDhms";
+  constexpr std::array<std::uint64_t, 6> kUnitMs = {365 * kDayMs, 30 * kDayMs, kDayMs,
+                                                    3'600'000,    60'000,      1'000};
+  // Longer ages are held to this, so that adding one to a time cannot overflow.
+  constexpr std::uint64_t kAgeMaxMs = 100'000 * kUnitMs[0];
+  const std::size_t unit = text.empty() ? std::string_view::npos : kUnits.find(text.back());
+  if (unit == std::string_view::npos) return std::nullopt;
+  std::uint64_t ms = 0;
+  for (const char digit : text.substr(0, text.size() - 1)) {
+    if (digit < '0' || digit > '9') return std::nullopt;
+    ms = std::min(kAgeMaxMs, ms * 10 + static_cast<std::uint64_t>(digit - '0') * kUnitMs[unit]);
+  }
+  return ms == 0 ? std::nullopt : std::optional(ms);
+}
 
 std::optional<Mirrors> wanted_mirrors(const QueueOptions& arguments,
                                       const EffectivePolicy* policy) {
@@ -95,6 +126,7 @@ QueueOptions merged(const QueueOptions& arguments, const EffectivePolicy* policy
   if (!options.min_in_sync) options.min_in_sync = policy->number("ha-min-in-sync");
   unless_set(options.dead_letter_exchange, "dead-letter-exchange");
   unless_set(options.dead_letter_routing_key, "dead-letter-routing-key");
+  if (type_info(options.type).is_log) apply_stream_policy(*policy, options);
   if (const std::string* overflow = policy->text("overflow"); overflow && !options.overflow) {
     if (*overflow == "reject-publish") {
       options.overflow = Overflow::kRejectPublish;

@@ -4,7 +4,7 @@ The names are those that RabbitMQ 4.2.5 validates or reads: in rabbit_amqqueue, 
 queue types' capabilities, and the exchange types and policy validators of its bundled plug-ins.
 """
 
-from client import CLASSIC, OPERATOR, POLICY, QUORUM, TYPES
+from client import CLASSIC, OPERATOR, POLICY, QUORUM, STREAM, TYPES
 from support.raw import Typed
 
 TEN_YEARS = 315_360_000_000
@@ -41,8 +41,18 @@ QUEUE_ARGUMENTS = {
     'x-ha-policy': ['all'],
     'x-unknown': [1],
 }
-QUEUE_TYPES = [CLASSIC, QUORUM, 'stream', 'undefined', 'rabbit_classic_queue',
+QUEUE_TYPES = [CLASSIC, QUORUM, STREAM, 'undefined', 'rabbit_classic_queue',
                'rabbit_quorum_queue', 'rabbit_stream_queue', 'Quorum']
+STREAM_ARGUMENTS = {
+    'x-max-age': ['1D', '1Y', '1M', '1h', '1m', '1s', '0s', '1d', 'D', '1', '-1s', '1.5h'],
+    'x-max-length-bytes': [100],
+    'x-stream-max-segment-size-bytes': [100, 3_000_000_000, 3_000_000_001],
+    'x-stream-filter-size-bytes': [32, 15, 16, 255, 256],
+    'x-initial-cluster-size': [3],
+    'x-queue-leader-locator': LOCATORS,
+}
+PROPERTIES = (('transient', {'durable': False}), ('server-named', {'name': ''}),
+              ('exclusive', {'exclusive': True}), ('auto-delete', {'auto_delete': True}))
 CONSUMER_ARGUMENTS = {
     'x-priority': [5, 2**31, -2**31 - 1],
     'x-cancel-on-ha-failover': [True, False],
@@ -171,13 +181,25 @@ def queue_probes():
                        declares_twice('queue', kind, first, second))
         yield (f'declare {kind} x-dead-letter-routing-key', 'no-exchange',
                accepts('queue', kind, {'x-dead-letter-routing-key': 'one'}))
-        for variant, flags in (('transient', {'durable': False}), ('server-named', {'name': ''}),
-                               ('exclusive', {'exclusive': True}),
-                               ('auto-delete', {'auto_delete': True})):
+        for variant, flags in PROPERTIES:
             yield f'declare {kind} properties', variant, accepts('queue', kind, **flags)
         for name, values in CONSUMER_ARGUMENTS.items():
             for variant, value in field_values(values):
                 yield f'consume {kind} {name}', variant, consumes(kind, {name: value})
+
+
+def stream_probes():
+    for name, values in STREAM_ARGUMENTS.items():
+        for variant, value in field_values(values):
+            yield f'declare stream {name}', variant, accepts('queue', STREAM, {name: value})
+        for variant, first, second in redeclarations(name, values):
+            yield (f'redeclare stream {name}', variant,
+                   declares_twice('queue', STREAM, first, second))
+    for name, values in QUEUE_ARGUMENTS.items():
+        if name not in STREAM_ARGUMENTS:
+            yield 'declare stream with', name, accepts('queue', STREAM, beside(name, values[0]))
+    for variant, flags in PROPERTIES:
+        yield 'declare stream properties', variant, accepts('queue', STREAM, **flags)
 
 
 def queue_type_probes():
@@ -245,6 +267,7 @@ def policy_probes():
 
 def probes():
     yield from queue_probes()
+    yield from stream_probes()
     yield from queue_type_probes()
     yield from exchange_probes()
     yield from policy_probes()

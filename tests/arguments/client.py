@@ -6,7 +6,7 @@ from support import raw
 from support.http_api import Refused, call_api
 from support.waiting import poll
 
-CLASSIC, QUORUM = 'classic', 'quorum'
+CLASSIC, QUORUM, STREAM = 'classic', 'quorum', 'stream'
 TYPES = (CLASSIC, QUORUM)
 POLICY, OPERATOR = 'policies', 'operator-policies'
 # How long an effect may take. Only a probe whose effect never comes waits that long.

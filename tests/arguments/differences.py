@@ -13,7 +13,6 @@ INTEGERS = f'100 b:100 B:100 s:100 u:100 i:100 l:100 0 -1 b:-1 {2**63 - 1} {-2**
 REFUSES_THREE = 'holds:ab,nacks:3,dead:'
 
 DIFFERENCES = {
-    'Streams': [('declare x-queue-type', "'stream'", '406')],
     'Default delivery limit': [('effect quorum delivery-limit', 'unset', 'unlimited')],
     'Transient, exclusive, auto-delete or server-named quorum queues': [
         ('declare quorum properties', '*', 'ok')],
@@ -42,11 +41,13 @@ DIFFERENCES = {
     'Classic mirroring': [
         *((f'declare {kind} x-ha-policy', "b'all' '' 'other' 2 True None ['all']", '406')
           for kind in TYPES),
+        ('declare stream with', 'x-ha-policy', '406'),
         *((f'redeclare {kind} x-ha-policy', 'removed added', '406') for kind in TYPES),
         *((f'consume {kind} x-cancel-on-ha-failover', "1 'true' None", '406') for kind in TYPES),
         *((f'{kind} ha-mode', "'all'", 'ok') for kind in (POLICY, OPERATOR)),
         *((f'effect classic {kind} with', 'ha-mode', 'applies') for kind in (POLICY, OPERATOR)),
-        *((f'effect quorum {kind} with', 'ha-mode', 'skipped') for kind in (POLICY, OPERATOR))],
+        *((f'effect {queue} {kind} with', 'ha-mode', 'skipped')
+          for queue in ('quorum', 'stream') for kind in (POLICY, OPERATOR))],
     '`reject-publish` on quorum queues': [
         ('effect quorum overflow', 'argument=reject-publish policy=reject-publish '
          'operator=reject-publish policy=drop-head,operator=reject-publish', REFUSES_THREE)],
@@ -75,6 +76,7 @@ DIFFERENCES = {
     'Values on which RabbitMQ fails internally': [
         ('declare exchange hash-header', "b'one' 2 True None ['one']", '406'),
         ('declare exchange hash-property', "b'message_id' 2 True None ['message_id']", '406'),
+        ('declare stream x-max-age', "'D' '-1s' '' 'other'", '406'),
         (f'{POLICY} max-age', "2 '' 'other' True None ['one']", '400'),
         ('effect classic queue-master-locator', 'policy=client-local,operator=balanced', 'spread'),
         ('effect classic queue-master-locator', 'policy=balanced,operator=client-local', 'local')],

@@ -4,7 +4,7 @@ import dataclasses
 import functools
 
 from acceptance import LOCATORS, MATCHES, OVERFLOWS, POLICY_KEYS, TARGETS
-from client import CLASSIC, EFFECT_SECONDS, OPERATOR, POLICY, QUORUM, TYPES, Closed
+from client import CLASSIC, EFFECT_SECONDS, OPERATOR, POLICY, QUORUM, STREAM, TYPES, Closed
 from support.raw import Typed
 
 SOURCES = ('argument', 'policy', 'operator')
@@ -265,6 +265,17 @@ def policy_applies(kind, policy_kind, definition, target, client):
     return 'skipped' if client.drain(name) == 'ab' else 'applies'
 
 
+def policy_applies_to_stream(policy_kind, definition, target, client):
+    """A weaker policy applies otherwise, so that RabbitMQ's statistics show one or the other."""
+    name = client.name()
+    client.policy(policy_kind, name + '$', {'max-length-bytes': 1}, priority=-1)
+    client.policy(policy_kind, name + '$', {**definition, 'max-length-bytes': 2}, target)
+    client.queue(STREAM, name=name)
+    in_force = client.eventually(
+        lambda: client.api('GET', f'queues/%2F/{name}').get('effective_policy_definition'))
+    return 'applies' if in_force['max-length-bytes'] == 2 else 'skipped'
+
+
 def alternate_exchange(sources, client):
     name = client.name()
     alternates = {source: client.exchange('fanout') for source in sources}
@@ -361,6 +372,12 @@ def policy_probes():
                 yield subject, key, (policy_applies, kind, policy_kind, {key: values[0]}, 'queues')
         for target in TARGETS:
             yield f'effect {kind} apply-to', target, (policy_applies, kind, POLICY, {}, target)
+    for policy_kind in (POLICY, OPERATOR):
+        for key, values in POLICY_KEYS.items():
+            yield (f'effect stream {policy_kind} with', key,
+                   (policy_applies_to_stream, policy_kind, {key: values[0]}, 'queues'))
+    for target in TARGETS:
+        yield 'effect stream apply-to', target, (policy_applies_to_stream, POLICY, {}, target)
 
 
 def exchange_probes():

@@ -155,8 +155,8 @@ def what_has_no_effect_is_logged_once(cluster: Moving) -> None:
             'queue-leader-locator': 'balanced', 'federation-upstream': 'a',
             'federation-upstream-set': 'all'})
     put_policy(cluster, 'policies', 'idle', {'overflow': 'drop-head'})
-    put_policy(cluster, 'policies', 'unused', {'max-age': '1D'})
-    for text in ("policy 'unused' in vhost '/': the policy is for streams",
+    put_policy(cluster, 'policies', 'unused', {'max-age': '1D', 'max-length': 1})
+    for text in ("policy 'unused' in vhost '/': the policy matches no queue",
                  "'idle0' in vhost '/': x-consumer-timeout has no effect", 'x-stream-filter and',
                  'x-quorum-target-group-size has no effect', 'x-overflow overrides', 'of 0 selects',
                  'shards-per-node and', 'target-group-size of 0', 'use only that key',

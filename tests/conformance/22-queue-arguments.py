@@ -367,16 +367,16 @@ def a_quorum_queue_refuses_what_it_cannot_be():
            arguments={'x-queue-type': 'quorum'})
 
 
-@case(only='ringtail')
-def a_stream_is_refused():
+@case
+def a_stream_must_be_durable_and_shared():
     conn = connect()
-    for flags in ({'durable': True}, {}):
+    for flags, name in (({}, 'non-durable'),
+                        ({'durable': True, 'auto_delete': True}, 'auto-delete'),
+                        ({'durable': True, 'exclusive': True}, 'exclusive-owner')):
         queue = unique('q')
-        conn.method(1, 'queue.declare', queue=queue, arguments={'x-queue-type': 'stream'}, **flags)
-        got = conn.expect_close(1, 406, "PRECONDITION_FAILED - invalid arg 'x-queue-type' for queue"
-                                " '%s' in vhost '/'" % queue, 'queue.declare', starts=True)
-        assert 'stream' in got.reply_text, 'text %r' % got.reply_text
-        conn.open_channel(1)
+        refuse(conn, 406, "PRECONDITION_FAILED - invalid property '%s' for queue '%s' in vhost '/'"
+               % (name, queue), 'queue.declare', queue=queue,
+               arguments={'x-queue-type': 'stream'}, **flags)
 
 
 @case

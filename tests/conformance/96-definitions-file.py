@@ -25,7 +25,7 @@ DEFINITIONS = {
                {'name': 'old', 'vhost': 'shop', 'durable': True, 'auto_delete': False,
                 'arguments': {'x-max-length': 'many'}},
                {'name': 'log', 'vhost': 'shop', 'durable': True, 'auto_delete': False,
-                'arguments': {'x-queue-type': 'stream'}}],
+                'arguments': {'x-queue-type': 'delayed'}}],
     'bindings': [{'source': 'x', 'vhost': 'shop', 'destination': 'q', 'destination_type': 'queue',
                   'routing_key': '', 'arguments': {}},
                  {'source': 'x', 'vhost': 'shop', 'destination': 'log', 'destination_type': 'queue',

@@ -67,7 +67,7 @@ void read_bindings(Call& call, Definitions& definitions) {
 // Read in portions; what changes meanwhile may be in it or not. `vhost` empty: of all.
 Definitions read_definitions(Call& call, const std::string& vhost) {
   Definitions definitions;
-  definitions.quorum_by_default = call.config().default_queue_type == "quorum";
+  definitions.default_queue_type = call.config().default_queue_type;
   call.read([&](const View& view) { definitions.read_heads(view, vhost); });
   std::vector<std::shared_ptr<const QueueRecord>> queues = queue_records(call, vhost);
   for (auto& record : queues) definitions.add_queue(std::move(record));

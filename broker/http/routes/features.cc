@@ -44,6 +44,7 @@ constexpr std::array kFlags = {
                 runtime::kLossProtectionLevel},
     FeatureFlag{"majority_confirms", "A slow replica does not delay a queue's confirms",
                 runtime::kMajorityConfirmLevel},
+    FeatureFlag{"stream_queue", "Support queues of type `stream`", runtime::kStreamLevel},
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {

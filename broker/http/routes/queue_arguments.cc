@@ -33,12 +33,16 @@ ArgumentChange read_argument_change(Body& body) {
   return change;
 }
 
-// Of an argument and a policy, the smaller number applies.
+// Of an argument and a policy, the smaller number applies. For a stream, the policy does.
 void warn_of_lower_policy(const cluster::metadata::QueueRecord& queue, const ArgumentChange& change,
                           std::vector<std::string>& warnings) {
   if (queue.policy == nullptr) return;
   for (const amqp::FieldEntry& entry : change.set.entries()) {
     const std::string_view key = std::string_view(entry.name).substr(2);
+    if (queue.type().is_log && queue.policy->definition.contains(key)) {
+      warnings.push_back(fmt::format("a policy sets {}, which applies instead", key));
+      continue;
+    }
     const auto theirs = queue.policy->number(key);
     const auto ours = entry.value.as_int();
     if (key == "ha-min-in-sync" || !theirs || !ours || std::cmp_less_equal(*ours, *theirs))

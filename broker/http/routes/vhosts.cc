@@ -178,9 +178,14 @@ Response put_vhost(Call& call) {
   }
   if (record.default_queue_type == "undefined") record.default_queue_type.clear();
   const std::string& type = record.default_queue_type;
-  if (!type.empty() && type != "classic" && type != "quorum") {
-    body.fail("default_queue_type '" + type + "' is not one of classic and quorum");
+  if (!type.empty() && cluster::metadata::find_queue_type(type) == nullptr) {
+    body.fail("default_queue_type '" + type + "' is not one of classic, quorum and stream");
   }
+  call.read([&](const View& view) {
+    if (type == "stream" && view.feature_level() < runtime::kStreamLevel) {
+      body.fail(kStreamsNeedFlag);
+    }
+  });
   const std::optional<bool> protect = read_deletion_protection(body);
   if (!body.ok()) return body.fault();
   if (protect.value_or(false) && !has_loss_protection(call))

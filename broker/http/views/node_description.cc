@@ -41,7 +41,8 @@ Json exchange_types() {
 }
 
 const char* node_default_queue_type(const Call& call) {
-  return call.config().default_queue_type == "quorum" ? "quorum" : "classic";
+  const std::string& type = call.config().default_queue_type;
+  return type.empty() ? "classic" : type.c_str();
 }
 
 const char* crypto_library_version() { return OpenSSL_version(OPENSSL_VERSION); }

@@ -269,13 +269,8 @@ TEST_CASE("deletion protection is imported from beside a vhost's metadata too") 
 
 TEST_CASE("a file of RabbitMQ 4.1") {
   const auto imported = import_text(file_text("definitions-4.1.json"));
-  REQUIRE(imported.problems.size() == 3);
-  CHECK(imported.problems[0] ==
-        "vhost 'logs': created without its default_queue_type 'stream', which is not known");
-  CHECK(imported.problems[1] ==
-        "policy 'retention' in vhost 'logs': kept, but nothing here acts on max-age");
+  CHECK(imported.problems.empty());
   CHECK(only<ProtectVhost>(imported).enabled);
-  CHECK(imported.problems[2].starts_with("queue 'audit' in vhost 'logs': "));
   Store store(1);
   CHECK(apply_all(store, imported) == "");
   CHECK(store.vhost("safe")->description == "All quorum");
@@ -283,7 +278,8 @@ TEST_CASE("a file of RabbitMQ 4.1") {
   CHECK(store.vhost("safe")->default_queue_type == "quorum");
   CHECK(store.queue("safe", "implied")->options.type == QueueType::kQuorum);
   CHECK(store.queue("safe", "plain")->options.type == QueueType::kClassic);
-  CHECK(store.queue("logs", "audit") == nullptr);
+  CHECK(store.vhost("logs")->default_queue_type == "stream");
+  CHECK(store.queue("logs", "audit")->options.stream->max_age_ms == 604'800'000);
 }
 
 TEST_CASE("commands come in an order in which each finds what it needs") {

@@ -9,6 +9,7 @@
 
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
+#include "broker/topology/consumer_arguments.h"
 
 namespace queue_arguments_test {
 
@@ -247,12 +248,39 @@ TEST_CASE("arguments of other types of queue") {
 TEST_CASE("types of queue") {
   CHECK(decoded(quorum()).type == QueueType::kQuorum);
   CHECK(decoded(FieldTable().set("x-queue-type", "classic")).type == QueueType::kClassic);
-  CHECK(detail("x-queue-type", "stream") == "\"unsupported queue type 'stream'\"");
+  CHECK(decoded(FieldTable().set("x-queue-type", "stream")).type == QueueType::kStream);
   CHECK(detail("x-queue-type", "Classic") == "\"unsupported queue type 'Classic'\"");
   CHECK(detail("x-queue-type", "") == "\"unsupported queue type ''\"");
   CHECK(fault(quorum(), nullptr, false) ==
         "invalid arg 'x-queue-type' for queue 'q' in vhost '/': \"queue type 'quorum' is refused "
         "by the configuration of this node\"");
+}
+
+TEST_CASE("a stream's policy overrides its arguments, whether it asks for more or for less") {
+  using cluster::metadata::StreamOptions;
+  const QueueOptions own = decoded(FieldTable()
+                                       .set("x-queue-type", "stream")
+                                       .set("x-max-age", "2h")
+                                       .set("x-max-length-bytes", std::int64_t{500})
+                                       .set("x-stream-max-segment-size-bytes", std::int64_t{100})
+                                       .set("x-stream-filter-size-bytes", std::int64_t{32})
+                                       .set("x-initial-cluster-size", std::int64_t{5}));
+  CHECK(own.stream == StreamOptions{7'200'000, 100, 32});
+  CHECK(own.group_size == 5);
+  cluster::metadata::EffectivePolicy policy;
+  policy.definition = {{"max-age", "1M"},
+                       {"max-length-bytes", std::int64_t{900}},
+                       {"stream-filter-size-bytes", std::int64_t{16}}};
+  CHECK(merged(own, &policy).stream == StreamOptions{2'592'000'000, 100, 16});
+  CHECK(merged(own, &policy).max_length_bytes == 900);
+  policy.definition = {{"max-age", "0s"}};
+  CHECK(merged(own, &policy).stream == own.stream);
+}
+
+TEST_CASE("an age that would overflow is held to a very long one") {
+  using cluster::metadata::parse_age_ms;
+  CHECK(parse_age_ms("100000Y") == 3'153'600'000'000'000);
+  CHECK(parse_age_ms("18446744073709551617s") == parse_age_ms("100000Y"));
 }
 
 TEST_CASE("a delivery limit is for every queue") {
