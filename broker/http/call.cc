@@ -230,7 +230,8 @@ QueueAnswer Call::ask_queue(const cluster::metadata::QueueRecord& queue,
   return *result;
 }
 
-std::vector<QueueAnswer> Call::inspect_queues(const std::vector<QueuePtr>& queues) {
+std::vector<QueueAnswer> Call::ask_queues(const std::vector<QueuePtr>& queues,
+                                          const QueueQuestion& question) {
   QueueAnswer unreached;
   unreached.node_down = true;
   std::vector<QueueAnswer> answers;
@@ -249,9 +250,7 @@ std::vector<QueueAnswer> Call::inspect_queues(const std::vector<QueuePtr>& queue
     batch->answers.resize(size);
     batch->open = size;
     const Status status = gateway_.on_shard_later(
-        ShardId{0}, [batch](BrokerShard& shard, const std::function<void()>& done) {
-          QueueQuestion question;
-          question.what = QueueQuestion::What::kInspect;
+        ShardId{0}, [batch, question](BrokerShard& shard, const std::function<void()>& done) {
           for (std::size_t i = 0; i < batch->queues.size(); ++i) {
             shard.queue_calls().ask(*batch->queues[i], question,
                                     [batch, done, i](const QueueAnswer& answer) {

@@ -94,9 +94,10 @@ class Call {
   runtime::ShardId nearest_shard(const cluster::metadata::QueueRecord& queue) const;
   // Asks a queue; kNotFound: it is gone, or its node is.
   QueueAnswer ask_queue(const cluster::metadata::QueueRecord& queue, const QueueQuestion& question);
-  // How much queues of other nodes hold, many questions on their way at a time; an answer for each.
+  // Asks many queues the same, many questions on their way at a time; an answer for each.
   // A node that keeps silent does not fail the call: its queues count as not reached (node_down).
-  std::vector<QueueAnswer> inspect_queues(const std::vector<QueuePtr>& queues);
+  std::vector<QueueAnswer> ask_queues(const std::vector<QueuePtr>& queues,
+                                      const QueueQuestion& question);
 
   // --- other nodes ---
   // Another node asks, on behalf of a client that it has: for what is here alone.

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "broker/http/views/cluster_nodes.h"
 #include "broker/runtime/feature_level.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/declarations.h"
@@ -33,6 +34,21 @@ std::optional<Response> open_queue(Call& call, amqp::Permission permission, Call
   return bad_request(
       "this needs the feature flag 'relocation': upgrade all nodes, then run "
       "'ringtailctl enable_feature_flag relocation'");
+}
+
+runtime::NodeId read_home_node(Call& call, Body& body) {
+  const std::string name = body.text("node", "");
+  if (name.empty()) return {};
+  const ClusterNodes nodes(call);
+  const ClusterNode* const node = nodes.named(name);
+  if (node == nullptr || !node->running || node->drained) {
+    body.fail("node " + name + " is not in the cluster, does not run, or is drained");
+  } else if (node->witness || node->decommissioning) {
+    body.fail("node " + name + " is a witness or is being decommissioned");
+  } else {
+    return node->id;
+  }
+  return {};
 }
 
 void allow_only(Body& body, std::initializer_list<std::string_view> keys) {

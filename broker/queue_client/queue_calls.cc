@@ -64,6 +64,11 @@ void QueueCalls::send(const cluster::metadata::QueueRecord& queue, queue::Reques
     letter->request = request;
     letter->range = question.range;
     post(queue, std::move(letter));
+  } else if (question.what == QueueQuestion::What::kStream) {
+    auto letter = std::make_unique<queue::StreamCall>(queue.qid);
+    letter->request = request;
+    letter->question = question.stream;
+    post(queue, std::move(letter));
   } else {
     auto letter = std::make_unique<queue::Delete>(queue.qid);
     letter->request = request;
@@ -135,6 +140,9 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
   } else if (letter->kind == queue::kBrowsed) {
     auto& browsed = runtime::letter_cast<queue::Browsed>(*letter);
     answered(browsed.request, {.answer = browsed.answer, .page = std::move(browsed.page)});
+  } else if (letter->kind == queue::kStreamReply) {
+    auto& reply = runtime::letter_cast<queue::StreamReply>(*letter);
+    answered(reply.request, {.answer = reply.answer, .stream = std::move(reply.found)});
   } else if (letter->kind == queue::kGetResult) {
     const auto& got = runtime::letter_cast<queue::GetResult>(*letter);
     if (got.answer == queue::Answer::kNotFound) published_.erase(got.qid);

@@ -22,7 +22,8 @@ struct QueueQuestion {
   // kTry: publishes a message to the queue and gets one from it.
   // kInspect: how much it holds.
   // kPublish: answered when `messages` are settled, with the number that the queue has taken.
-  enum class What : std::uint8_t { kPurge, kDelete, kTry, kInspect, kPublish, kBrowse };
+  // kStream: only for a stream.
+  enum class What : std::uint8_t { kPurge, kDelete, kTry, kInspect, kPublish, kBrowse, kStream };
   What what = What::kPurge;
   bool if_unused = false;  // of kDelete
   bool if_empty = false;
@@ -32,6 +33,7 @@ struct QueueQuestion {
   // numbered: the queue takes each number once, in order, and only while it has room.
   runtime::Qid source = {};
   std::uint64_t first_number = 0;
+  queue::StreamQuestion stream = {};  // of kStream
 };
 
 struct QueueAnswer {
@@ -44,6 +46,7 @@ struct QueueAnswer {
   queue::BrowsePage page = {};             // of kBrowse
   // The highest number of QueueQuestion::source that the queue has taken.
   std::uint64_t source_mark = 0;
+  queue::StreamAnswer stream = {};  // of kStream
 };
 
 // Owned by the BrokerShard, on its shard; an actor, which queues of any shard answer.

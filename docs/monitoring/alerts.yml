@@ -55,7 +55,11 @@ groups:
             Check that node's disk, network and load. The label cause of ringtail_replicas_lagging
             says which is slow, and so does ringtailctl explain_queue.
       - alert: RingtailBacklogGrows
-        expr: rabbitmq_queue_messages_ready > 100000 and deriv(rabbitmq_queue_messages_ready[30m]) > 0
+        # Messages in streams are no backlog.
+        expr: >-
+          (rabbitmq_queue_messages_ready - ringtail_stream_messages or rabbitmq_queue_messages_ready)
+          > 100000 and deriv((rabbitmq_queue_messages_ready - ringtail_stream_messages
+          or rabbitmq_queue_messages_ready)[30m:1m]) > 0
         for: 30m
         labels: {severity: ticket}
         annotations:

@@ -195,6 +195,8 @@ tests:
     interval: 1m
     input_series:
       - {series: 'rabbitmq_queue_messages_ready{instance="a"}', values: '90000+500x300'}
+      - {series: 'rabbitmq_queue_messages_ready{instance="streams"}', values: '200010+500x300'}
+      - {series: 'ringtail_stream_messages{instance="streams"}', values: '200000+500x300'}
       - {series: 'rabbitmq_disk_space_available_bytes{instance="a"}', values: '10000000000-4000000x600'}
       - {series: 'rabbitmq_disk_space_available_limit_bytes{instance="a"}', values: '5000000000x600'}
       - {series: 'rabbitmq_build_info{job="ringtail", instance="a", rabbitmq_version="3.10.8", product_version="1"}', values: '1x300'}

@@ -19,6 +19,9 @@ void write_connections(MetricsText& text, const Traffic& traffic,
 // --- lag.cc: replicas that are behind their masters ---
 void write_replica_lag(MetricsText& text, Call& call, const std::vector<QueueSample>& queues);
 
+// --- streams.cc ---
+void write_streams(MetricsText& text, const std::vector<QueueSample>& queues);
+
 // --- auth_backends.cc: the external back ends that are configured ---
 void write_auth_backends(MetricsText& text, Call& call);
 

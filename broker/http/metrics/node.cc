@@ -47,8 +47,9 @@ std::uint64_t count_of(const Traffic& traffic) {
   return traffic.*kCount;
 }
 
-constexpr std::array<const char*, Traffic::kQueueTypes> kQueueTypeNames = {"rabbit_classic_queue",
-                                                                           "rabbit_quorum_queue"};
+std::string queue_type_label(std::size_t type) {
+  return std::string(type_info(static_cast<cluster::metadata::QueueType>(type)).module);
+}
 
 struct Figures {
   const NodeSample& node;
@@ -396,11 +397,11 @@ void write_consuming(MetricsText& text, const NodeSample& node) {
     text.begin_detailed(fmt::format("rabbitmq_global_messages_{}_total", family.name), family.help,
                         MetricType::Counter);
     for_each_protocol(node, [&](const char* protocol, const Traffic& traffic) {
-      for (std::size_t type = 0; type < kQueueTypeNames.size(); ++type) {
+      for (std::size_t type = 0; type < Traffic::kQueueTypes; ++type) {
         std::uint64_t sum = 0;
         for (const MessageEvent event : family.events) sum += traffic.of_queues[type][event];
         text.add(static_cast<double>(sum),
-                 {{"protocol", protocol}, {"queue_type", kQueueTypeNames[type]}});
+                 {{"protocol", protocol}, {"queue_type", queue_type_label(type)}});
       }
     });
   }
@@ -412,7 +413,7 @@ void write_deaths(MetricsText& text, const std::array<queue::DeathCounts, 2>& de
                                                                       "maxlen", "delivery_limit"};
   const auto add = [&text](std::size_t type, const char* strategy, std::uint64_t count) {
     text.add(static_cast<double>(count),
-             {{"queue_type", kQueueTypeNames[type]}, {"dead_letter_strategy", strategy}});
+             {{"queue_type", queue_type_label(type)}, {"dead_letter_strategy", strategy}});
   };
   for (std::size_t reason = 0; reason < kReasons.size(); ++reason) {
     text.begin_detailed(

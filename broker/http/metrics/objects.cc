@@ -72,7 +72,7 @@ double depth(const Queue& queue) {
   return static_cast<double>(queue->row.stats.messages_ready +
                              queue->row.stats.messages_unacknowledged);
 }
-double capacity(const Queue& queue) { return consumer_capacity(queue->row.stats); }
+double capacity(const Queue& queue) { return consumer_capacity(queue->row); }
 constexpr auto ready = figure<&queue::QueueStats::messages_ready>;
 constexpr auto unacked = figure<&queue::QueueStats::messages_unacknowledged>;
 constexpr auto octets = figure<&queue::QueueStats::message_bytes_ready>;

@@ -118,7 +118,10 @@ std::vector<QueueSample> sample_queues(Call& call) {
       call,
       [&some](const queue::ServedQueue& queue) {
         some.push_back({{.record = queue.shared_record(), .stats = queue.stats(), .known = true}});
-        if (queue.record().view != nullptr) some.back().lag = queue.flow_facts().replicas;
+        if (queue.record().view == nullptr && !queue.record().type().is_log) return;
+        queue::FlowFacts flow = queue.flow_facts();
+        some.back().lag = std::move(flow.replicas);
+        some.back().row.stream = flow.stream;
       },
       [&] {
         std::move(some.begin(), some.end(), std::back_inserter(samples));

@@ -107,7 +107,10 @@ Response browse_queue(Call& call) {
       continue;
     }
     Json messages = Json::array();
-    for (const auto& one : page.messages) messages.push_back(browsed_json(one, query.base64));
+    for (const auto& one : page.messages) {
+      messages.push_back(browsed_json(one, query.base64));
+      if (record->type().is_log) messages.back()["offset"] = one.position - 1;
+    }
     return json_response({{"messages", std::move(messages)},
                           {"skipped", query.skip - question.range.skip},
                           {"next", page.more ? Json(std::to_string(page.last)) : Json()},

@@ -74,7 +74,7 @@ void count_delayed(Call& call, const std::vector<ExchangePtr>& exchanges,
       }
     });
   }
-  const std::vector<QueueAnswer> answers = call.inspect_queues(queues);
+  const std::vector<QueueAnswer> answers = call.ask_queues(queues, {QueueQuestion::What::kInspect});
   for (std::size_t i = 0; i < rows.size(); ++i) {
     if (answers[i].answer == queue::Answer::kOk) {
       all[rows[i]].delayed = answers[i].stats.messages_ready;

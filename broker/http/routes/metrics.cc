@@ -46,6 +46,7 @@ Response scrape(Call& call, Detail detail) {
   write_global(text, node);
   write_tls(text);
   write_queues(text, node.traffic, queues);
+  write_streams(text, queues);
   write_replica_lag(text, call, queues);
   write_connections(text, node.traffic, connections);
   if (text.detailed()) write_cluster(text, call);

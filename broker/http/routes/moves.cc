@@ -146,6 +146,9 @@ Response start_move_job(Call& call, Body& body, std::optional<std::string> desti
   if (!body.ok()) return body.fault();
   Call::QueuePtr source;
   if (auto refusal = open_queue(call, amqp::Permission::kRead, source)) return *refusal;
+  if (const Refusal refusal = refuse_for_stream("moving messages", *source)) {
+    return bad_request(refusal->text + ": a shovel can copy them");
+  }
   const MoveRequest request{
       source->vhost,          source->name,
       std::move(destination), static_cast<std::uint64_t>(limit),

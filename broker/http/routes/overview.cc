@@ -181,6 +181,8 @@ void add_routes(Router& router) {
   add_feature_routes(router);
   add_replica_routes(router);
   add_quorum_status_routes(router);
+  add_stream_client_routes(router);
+  add_stream_routes(router);
   add_import_routes(router);
   add_backup_routes(router);
   add_deleted_queue_routes(router);

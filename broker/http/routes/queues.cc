@@ -10,6 +10,7 @@
 #include "broker/http/declaring.h"
 #include "broker/http/history/traffic_history.h"
 #include "broker/http/listing.h"
+#include "broker/http/queue_access.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/cluster_nodes.h"
@@ -20,6 +21,7 @@
 #include "broker/http/views/queue_rows.h"
 #include "broker/http/views/replica_lag.h"
 #include "broker/http/views/shapes.h"
+#include "broker/http/views/stream_rows.h"
 #include "broker/session/connection/client_connection.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
@@ -178,6 +180,11 @@ bool wants_figures(const Call& call) {
   return !wants_depth_only(call) || call.request().flag("enable_queue_totals");
 }
 
+void read_shown_figures(Call& call, std::span<QueueRow* const> rows) {
+  read_figures(call, rows);
+  if (!wants_depth_only(call)) read_stream_status(call, rows);
+}
+
 // The objects within a row are most of the work for it.
 bool wants_nested(const Request& request) {
   return wants_member(request, "message_stats") || wants_member(request, "backing_queue_status") ||
@@ -201,13 +208,14 @@ Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row, bool
   put_count(json, "reductions", 0);
   json["consumers"] = stats.consumers;
   if (stats.idle_ms > 0) json["idle_since"] = time_before(stats.idle_ms);
-  json["consumer_utilisation"] = consumer_capacity(stats);
-  json["consumer_capacity"] = consumer_capacity(stats);
+  json["consumer_utilisation"] = consumer_capacity(row);
+  json["consumer_capacity"] = consumer_capacity(row);
   json["exclusive_consumer_tag"] = Json();
   json["single_active_consumer_tag"] = Json();
   json["head_message_timestamp"] = stats.head_timestamp == 0 ? Json() : Json(stats.head_timestamp);
   json["memory"] = memory_of(stats);
   json["storage_version"] = 1;
+  put_stream_status(json, row);
   if (!nested) return json;
   json["garbage_collection"] = {{"min_heap_size", 233},
                                 {"min_bin_vheap_size", 46422},
@@ -273,11 +281,11 @@ Response queues_response(Call& call, const std::string& vhost) {
     samples = samples_of_shown(call, rows, page);
     if (!figures_of_page) return;
     for (const std::size_t row : page) wanted.push_back(&rows[row]);
-    read_figures(call, wanted);
+    read_shown_figures(call, wanted);
   };
   if (wants_figures(call) && !figures_of_page) {
     for (QueueRow& row : rows) wanted.push_back(&row);
-    read_figures(call, wanted);
+    read_shown_figures(call, wanted);
     std::erase_if(rows, [](const QueueRow& row) { return row.gone; });
   }
   const ClusterNodes nodes(call);
@@ -394,29 +402,13 @@ Response get_queue(Call& call) {
   if (queue == nullptr) return not_found();
   if (call.for_peer()) return json_response(users_here(call, queue));
   QueueRow row{queue};
-  read_figures(call, std::array{&row});
+  read_shown_figures(call, std::array{&row});
   if (row.gone) return not_found();
   Json json = queue_json(call, ClusterNodes(call), row);
   put_users(*queue, users_of(call, queue, row.stats.consumers), json);
   json["incoming"] = Json::array();
   json["deliveries"] = Json::array();
   return object_response(call.request(), std::move(json));
-}
-
-// The node on which the queue is to be declared; no id: the one that is asked.
-runtime::NodeId wanted_home(Call& call, Body& body) {
-  const std::string name = body.text("node", "");
-  if (name.empty()) return {};
-  const ClusterNodes nodes(call);
-  const ClusterNode* const node = nodes.named(name);
-  if (node == nullptr || !node->running || node->drained) {
-    body.fail("node " + name + " is not in the cluster, does not run, or is drained");
-  } else if (node->witness || node->decommissioning) {
-    body.fail("node " + name + " is a witness or is being decommissioned");
-  } else {
-    return node->id;
-  }
-  return {};
 }
 
 Response put_queue(Call& call) {
@@ -428,7 +420,7 @@ Response put_queue(Call& call) {
   wanted.auto_delete = body.boolean("auto_delete", false);
   wanted.arguments = body.arguments("arguments");
   // Of one that is there the node may have died since.
-  if (queue_in_path(call) == nullptr) wanted.home = wanted_home(call, body);
+  if (queue_in_path(call) == nullptr) wanted.home = read_home_node(call, body);
   if (!body.ok()) return body.fault();
   const auto refused = refusal_of(call, wanted.vhost, [&](const Declarer& who) {
     auto refusal = refuse_queue_name(wanted.name);

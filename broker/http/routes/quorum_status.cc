@@ -14,7 +14,7 @@ namespace ringtail::broker::http {
 namespace {
 
 bool is_quorum_queue(const cluster::metadata::QueueRecord& queue) {
-  return queue.type().replicates_by_default;
+  return queue.type().replicates_by_default && !queue.type().is_log;
 }
 
 Response quorum_queue_status(Call& call) {
@@ -22,7 +22,8 @@ Response quorum_queue_status(Call& call) {
   call.read([&](const auto& view) { queue = view.queue(call.part(0), call.part(1)); });
   if (queue == nullptr) return not_found();
   if (!is_quorum_queue(*queue)) {
-    return json_response({{"status", "failed"}, {"reason", "classic_queue_not_supported"}}, 503);
+    const std::string reason = std::string(queue->type().name) + "_queue_not_supported";
+    return json_response({{"status", "failed"}, {"reason", reason}}, 503);
   }
   const ClusterNodes nodes(call);
   std::vector<Json> rows;

@@ -2,6 +2,7 @@
 #include "cluster/metadata/placement/rebalance.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,6 +21,7 @@ using cluster::metadata::MastersOfNodes;
 using cluster::metadata::MoveReplicas;
 using cluster::metadata::MoveSchedule;
 using cluster::metadata::QueueRecord;
+using cluster::metadata::QueueType;
 using cluster::metadata::RebalancePlan;
 using cluster::metadata::Transfer;
 using runtime::NodeId;
@@ -34,7 +36,7 @@ constexpr std::size_t kMovesPerCommand = 500;
 
 using Queues = std::vector<std::shared_ptr<const QueueRecord>>;
 
-// Which queues: "all", "classic", "quorum" or "stream" (there are none), and patterns of names.
+// Which queues: "all", "classic", "quorum" or "stream", and patterns of names.
 struct Choice {
   std::string type;
   std::optional<Pattern> vhost;
@@ -107,20 +109,20 @@ void schedule_moves(Call& call, const std::vector<cluster::metadata::ReplicaMove
 Json masters_json(const ClusterNodes& nodes, const Queues& queues, const MoveSchedule& moves) {
   Json rows = Json::array();
   for (const auto& node : nodes.data_nodes()) {
-    std::size_t classic = 0;
-    std::size_t quorum = 0;
+    std::map<QueueType, std::size_t> masters;
     std::size_t replicas = 0;
     std::size_t pending = 0;
     for (const auto& queue : queues) {
       if (queue->view->member_on(node.id) != nullptr) ++replicas;
       if (queue->home != node.id || queue->view->vacant()) continue;
-      ++(queue->type().replicates_by_default ? quorum : classic);
+      ++masters[queue->options.type];
       const auto* const move = moves.find(queue->qid);
       if (move != nullptr && !move->evacuation) ++pending;
     }
     rows.push_back({{"node", node.name},
-                    {"quorum_queues", quorum},
-                    {"classic_queues", classic},
+                    {"quorum_queues", masters[QueueType::kQuorum]},
+                    {"classic_queues", masters[QueueType::kClassic]},
+                    {"streams", masters[QueueType::kStream]},
                     {"replicas", replicas},
                     {"pending_moves", pending}});
   }

@@ -1,4 +1,5 @@
-// Promoting a replica of a queue that is down, and changing the replicas of quorum queues.
+// Promoting a replica of a queue that is down, and changing the replicas of quorum queues and
+// streams.
 #include "broker/http/body.h"
 #include "broker/http/losses.h"
 #include "broker/http/router.h"
@@ -111,7 +112,8 @@ Response change_member(Call& call) {
   if (!body.ok()) return body.fault();
   const auto record = queue_of_path(call);
   if (record == nullptr) return not_found();
-  if (!has_group(*record)) return bad_request("'" + record->name + "' is not a quorum queue");
+  if (!has_group(*record))
+    return bad_request("'" + record->name + "' is not a quorum queue or a stream");
   const ClusterNodes nodes(call);
   if (nodes.named(name) == nullptr) return unknown_member(name);
   const auto result = call.propose(cluster::metadata::ResizeQuorum{
@@ -122,13 +124,17 @@ Response change_member(Call& call) {
 
 Response resize_all(Call& call, bool add,
                     const std::function<bool(const QueueRecord&, std::uint32_t size)>& wanted) {
+  const std::string_view type = call.request().parameter("type");
+  if (!type.empty() && type != "quorum" && type != "stream") {
+    return bad_request("the type '" + std::string(type) + "' is neither 'quorum' nor 'stream'");
+  }
   const ClusterNodes nodes(call);
   const ClusterNode* const node = nodes.named(call.part(0));
   if (node == nullptr) return unknown_member(call.part(0));
   std::vector<cluster::metadata::Command> commands;
   std::vector<Json> rows;
   for (const auto& record : queue_records(call, "")) {
-    if (!has_group(*record)) continue;
+    if (!has_group(*record) || record->type().is_log != (type == "stream")) continue;
     const std::uint32_t size = replicas_of(*record->view, nodes.data_nodes().size());
     if (!wanted(*record, size)) continue;
     commands.emplace_back(

@@ -30,6 +30,9 @@ void add_move_routes(Router& router);
 void add_queue_argument_routes(Router& router);
 void add_replica_routes(Router& router);
 void add_quorum_status_routes(Router& router);
+void add_stream_client_routes(Router& router);
+void add_stream_routes(Router& router);
+void add_super_stream_routes(Router& router);  // a part of those
 void add_import_routes(Router& router);
 void add_backup_routes(Router& router);
 void add_deleted_queue_routes(Router& router);

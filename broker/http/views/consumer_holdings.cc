@@ -21,8 +21,11 @@ void add_consumers(const queue::ServedQueue& process, ConsumerList& all) {
 Json holdings_json(const ConsumerList& consumers) {
   Json holdings = Json::object();
   for (const queue::ConsumerStats& one : consumers) {
-    holdings[session_key(one.channel) + " " + one.tag] =
-        Json::array({one.unacked, one.oldest_ms ? Json(*one.oldest_ms) : Json()});
+    Json& holding = holdings[session_key(one.channel) + " " + one.tag];
+    holding = Json::array({one.unacked, one.oldest_ms ? Json(*one.oldest_ms) : Json()});
+    if (!one.stream) continue;
+    holding.push_back({{"offset", one.stream->offset}, {"offset_lag", one.stream->lag}});
+    if (!one.active) holding.back().update({{"active", false}, {"activity_status", "waiting"}});
   }
   return holdings;
 }
@@ -51,6 +54,7 @@ void put_holding(Json& consumer, const Json& holdings) {
   if (found == holdings.end()) return;
   consumer["messages_unacknowledged"] = found->at(0);
   consumer["oldest_unacknowledged_ms"] = found->at(1);
+  if (found->size() > 2) consumer.update(found->at(2));
 }
 
 }  // namespace ringtail::broker::http

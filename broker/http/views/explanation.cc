@@ -117,7 +117,10 @@ class Explainer {
   std::vector<Finding> run() && {
     explain_replicas();
     explain_alarms();
-    if (facts_.stats && !facts_.replicas.down) {
+    if (facts_.stats && !facts_.replicas.down && type_info(facts_.options.type).is_log) {
+      explain_confirms();
+      explain_stream();
+    } else if (facts_.stats && !facts_.replicas.down) {
       explain_confirms();
       explain_limits();
       explain_dead_letters();
@@ -478,6 +481,32 @@ class Explainer {
             quantity(stats_.messages_ready, "message"),
             fmt::group_digits(stats_.messages_unacknowledged),
             consumed > 0 ? fmt::format(", and {:.1f} a second are consumed", consumed) : ""));
+  }
+
+  // Reading removes nothing from a stream, so neither its messages nor a slow consumer are a
+  // problem of the stream.
+  void explain_stream() {
+    std::size_t named = 0;
+    for (const ConsumerStats& holder : facts_.holders) {
+      if (!holder.stream || holder.stream->lag == 0 ||
+          holder.oldest_ms.value_or(0) < stalled_after_ms_ || ++named > kClientsNamedMax) {
+        continue;
+      }
+      findings_.push_back(
+          {Cause::kHeld, false,
+           fmt::format("is {} behind and {}.", quantity(holder.stream->lag, "message"),
+                       held_phrase(holder, false)),
+           "Check whether the client is blocked.", holder.channel});
+    }
+    if (has_problem()) return;
+    std::string text =
+        fmt::format("The stream has {} and {}", quantity(stats_.messages_ready, "message"),
+                    quantity(stats_.consumers, "consumer"));
+    if (flow_.stream && flow_.stream->max_consumer_lag > 0) {
+      text += fmt::format("; the slowest is {} behind",
+                          quantity(flow_.stream->max_consumer_lag, "message"));
+    }
+    add(Cause::kOk, false, text + ".");
   }
 
   void explain_missing_facts() {

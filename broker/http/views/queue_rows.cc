@@ -57,7 +57,7 @@ void ask_for_figures(Call& call, std::span<QueueRow* const> rows) {
   for (const QueueRow* row : rows) {
     if (!row->known) asked.push_back(row->record);
   }
-  const std::vector<QueueAnswer> answers = call.inspect_queues(asked);
+  const std::vector<QueueAnswer> answers = call.ask_queues(asked, {QueueQuestion::What::kInspect});
   auto answer = answers.begin();
   for (QueueRow* row : rows) {
     if (row->known) continue;
@@ -216,8 +216,10 @@ std::uint64_t memory_of(const QueueStats& stats) {
          kMessage * (ready_in_memory(stats) + stats.messages_unacknowledged);
 }
 
-int consumer_capacity(const QueueStats& stats) {
-  return stats.consumers > 0 && stats.messages_ready == 0 ? 1 : 0;
+int consumer_capacity(const QueueRow& row) {
+  const std::uint64_t waiting =
+      row.stream ? row.stream->max_consumer_lag : row.stats.messages_ready;
+  return row.stats.consumers > 0 && waiting == 0 ? 1 : 0;
 }
 
 void put_depth(Json& object, const QueueTotals& totals) {

@@ -19,7 +19,8 @@ struct QueueRow {
   queue::QueueStats stats = {};
   // The queue's node has been heard; otherwise the figures are not known.
   bool known = false;
-  bool gone = false;  // it went while it was asked
+  bool gone = false;                                         // it went while it was asked
+  cluster::metadata::Rare<queue::StreamStatus> stream = {};  // see stream_rows.h
 };
 
 // Those of this node that clients use, for sums: what waits in queues that delay is none's to
@@ -68,7 +69,7 @@ std::uint64_t bytes_in_memory(const queue::QueueStats& stats);
 // What the queue's messages take in memory, about.
 std::uint64_t memory_of(const queue::QueueStats& stats);
 // 1: its consumers could take more at this moment. What is ready waits for nothing else.
-int consumer_capacity(const queue::QueueStats& stats);
+int consumer_capacity(const QueueRow& row);
 // messages, messages_ready, messages_unacknowledged.
 void put_depth(Json& object, const QueueTotals& totals);
 Json message_stats_json(const QueueTotals& totals);

@@ -166,6 +166,18 @@ TEST_CASE_FIXTURE(Facts, "explanation: a queue without a consumer may wait by de
   CHECK(!explain(*this, kMinuteMs).front().problem);
 }
 
+TEST_CASE_FIXTURE(Facts, "explanation: a stream is healthy, whatever its consumers do") {
+  options.type = cluster::metadata::QueueType::kStream;
+  options.max_length_bytes = 0;
+  stall(2000);
+  CHECK(text() == "The stream has 2,000 messages and 0 consumers.");
+  hold(HolderState::kAtPrefetch, 5, 5).stream = queue::StreamProgress{.offset = 5, .lag = 1995};
+  flow->stream = queue::StreamStatus{.max_consumer_lag = 1995};
+  CHECK(text() ==
+        "X is 1,995 messages behind and holds its 5 of 5 messages, the oldest for 3 minutes.\n"
+        "The stream has 2,000 messages and 1 consumer; the slowest is 1,995 messages behind.");
+}
+
 TEST_CASE_FIXTURE(Facts, "explanation: a full drop-head queue is named without recent drops") {
   options.max_length = 3;
   stall(2, 10);
