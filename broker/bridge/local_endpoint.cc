@@ -6,7 +6,9 @@
 #include "broker/auth/authenticator.h"
 #include "broker/bridge/endpoint.h"
 #include "broker/session/local_client.h"
+#include "broker/session/short_tag.h"
 #include "broker/topology/cluster_name.h"
+#include "broker/topology/consumer_arguments.h"
 #include "broker/topology/generated_name.h"
 
 namespace ringtail::broker {
@@ -143,7 +145,8 @@ class LocalEndpoint final : public Endpoint {
                       {.tag = tag_,
                        .no_ack = request.no_ack,
                        .cancel_on_failover = false,
-                       .arguments = request.arguments},
+                       .arguments = request.arguments,
+                       .stream = reading_of(request)},
                       std::move(done));
   }
   void cancel(Done done) override {
@@ -195,6 +198,21 @@ class LocalEndpoint final : public Endpoint {
 
  private:
   TopologyClient& topology() { return client_->session().topology(); }
+
+  // A bridge subscribes again after every interruption. On a stream it would then skip or repeat
+  // messages, so it stores its offset under its own name. None: the session decides.
+  std::optional<queue::StreamReading> reading_of(const ConsumeRequest& request) const {
+    const auto source = services_.view.queue(uri_.vhost, request.queue);
+    ConsumerArguments arguments;
+    amqp::AmqpError error;
+    if (source == nullptr || !source->type().is_log ||
+        !decode_consumer_arguments(runtime::as_bytes(request.arguments), uri_.vhost, request.queue,
+                                   source->options.type, arguments, error)) {
+      return std::nullopt;
+    }
+    if (arguments.stream.offset_name.empty()) arguments.stream.offset_name = short_tag(owner_.name);
+    return std::move(arguments.stream);
+  }
 
   // The session survives a refusal, so earlier publishes still get their confirms.
   template <typename Publish>

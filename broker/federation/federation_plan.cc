@@ -78,9 +78,10 @@ class VhostUpstreams {
   std::map<const EffectivePolicy*, std::vector<FederationLink>> chosen_;  // looked up only
 };
 
-// The queue of another broker's link would otherwise be federated in turn.
+// The queue of another broker's link would otherwise be federated in turn. A link fetches what
+// consumers lack, which a stream cannot tell.
 bool may_federate(const cluster::metadata::QueueRecord& queue) {
-  return !queue.exclusive() && !queue.internal() &&
+  return !queue.exclusive() && !queue.internal() && !queue.type().is_log &&
          !amqp::find_in_table(runtime::as_bytes(queue.arguments), "x-internal-purpose");
 }
 
