@@ -147,6 +147,8 @@ std::span<const Command> list_commands();
 std::span<const Command> queue_commands();
 std::span<const Command> mirror_commands();
 std::span<const Command> replica_commands();
+std::span<const Command> stream_commands();
+std::span<const Command> stream_client_commands();
 std::span<const Command> import_commands();
 std::span<const Command> backup_commands();
 std::span<const Command> deleted_queue_commands();

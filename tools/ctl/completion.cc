@@ -17,7 +17,8 @@ constexpr std::string_view kFormatterNames =
 std::string programs_like(std::string_view program) {
   return program == kPluginsProgram
              ? std::string(program)
-             : "ringtailctl rabbitmqctl rabbitmq-diagnostics rabbitmq-queues rabbitmq-upgrade";
+             : "ringtailctl rabbitmqctl rabbitmq-diagnostics rabbitmq-queues rabbitmq-streams "
+               "rabbitmq-upgrade";
 }
 
 // The name of a function of the shell.

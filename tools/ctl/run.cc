@@ -74,6 +74,8 @@ std::vector<const Command*> all_commands(std::string_view program) {
     add(commands);
   }
   add(explain_queue_commands());
+  add(stream_commands());
+  add(stream_client_commands());
   add(backup_commands());
   add(deleted_queue_commands());
   add(bridge_commands());

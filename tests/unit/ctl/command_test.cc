@@ -44,10 +44,10 @@ TEST_CASE("an unknown command names the nearest") {
 
 TEST_CASE("a command of RabbitMQ's that is not here is told apart, with what does instead") {
   FakeApi api;
-  const Ran ran = run(api, {"stream_status", "-p", "v"});
+  const Ran ran = run(api, {"reset_stats_db", "-p", "v"});
   CHECK(ran.code == kExitUnavailable);
   CHECK(ran.out.empty());
-  CHECK(ran.err == "Error:\nstream_status is not in this version: there are no streams\n");
+  CHECK(ran.err == "Error:\nreset_stats_db is not in this version: there is no such database\n");
   CHECK(run(api, {"remote_shell"}).code == kExitUnavailable);
   CHECK(run(api, {"help", "remote_shell"}).code == kExitUnavailable);
   CHECK(api.requests.empty());

@@ -22,6 +22,8 @@ constexpr std::string_view kSecrets = "a value of the configuration can be $(NAM
 constexpr std::array kAbsent = {
     Absent{"autocomplete", "'completion bash' prints what makes the shell do it"},
     Absent{"consume_event_stream", "log_tail_stream shows what happens"},
+    Absent{"coordinator_status",
+           "streams have no coordinator; see stream_status and cluster_status"},
     Absent{"decode", kSecrets},
     Absent{"discover_peers", "cluster_status lists the nodes"},
     Absent{"encode", kSecrets},
@@ -39,7 +41,7 @@ constexpr std::array kAbsent = {
     Absent{"rename_cluster_node", kRename},
     Absent{"reset_stats_db", "there is no such database"},
     Absent{"schema_info", kNoErlang},
-    Absent{"stream_status", "there are no streams"},
+    Absent{"set_stream_retention_policy", "set_policy with max-age or max-length-bytes does it"},
     Absent{"update_cluster_nodes", "reset the node, then join_cluster"},
 };
 

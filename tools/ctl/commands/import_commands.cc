@@ -12,6 +12,7 @@
 #include "tools/ctl/files.h"
 #include "tools/ctl/message_json.h"
 #include "tools/ctl/offline/queue_contents.h"
+#include "tools/ctl/offline/stream_contents.h"
 
 namespace ringtail::ctl {
 
@@ -76,6 +77,13 @@ class Importer final : public Findings {
   }
 
   void read_directory(DataDirectory& files, const std::string& path) {
+    if (is_stream_directory(files.disk(), path)) {
+      StreamContents stream(files.disk(), path, *this);
+      stream.read(true);
+      if (!stream.is_supported())
+        return check({runtime::Code::kUnsupported, path + " is a stream of a later release"});
+      return stream.for_each([&](const Json& message) { add(message, path); });
+    }
     const auto name = read_file(path + "/queue");
     if (!name.ok()) return check(name.status().within(path + " is not a queue's directory"));
     const auto identity =

@@ -85,6 +85,10 @@ int quorum_status(Context& context) {
   int code = kExitOk;
   Json queue;
   if (!find_queue(context, queue, code)) return code;
+  if (field(queue, "type") == "stream") {
+    return context.fail(kExitUnavailable,
+                        "Cannot get quorum status of a stream: use stream_status");
+  }
   if (field(queue, "type") != "quorum") {
     return context.fail(kExitUnavailable, "Cannot get quorum status of a classic queue");
   }
@@ -115,8 +119,13 @@ int rebalance_queues(Context& context, const std::string& type) {
   Reply reply;
   if (const int code = run_rebalance(context, body, reply); code != kExitOk) return code;
   Table table{{"Node name", "Number of quorum queues", "Number of replicated classic queues"}, {}};
-  for (const Json& row : reply.json()) {
+  const Json rows = reply.json();
+  const bool streams = std::any_of(rows.begin(), rows.end(),
+                                   [](const Json& row) { return field(row, "streams") > 0; });
+  if (streams) table.columns.emplace_back("Number of streams");
+  for (const Json& row : rows) {
     table.add({field(row, "node"), field(row, "quorum_queues"), field(row, "classic_queues")});
+    if (streams) table.rows.back().push_back(field(row, "streams"));
   }
   return context.print(table);
 }

@@ -64,9 +64,18 @@ int change_member(Context& context) {
   return ask_of_queue(context, request, answer, code) ? context.done() : code;
 }
 
+bool resizes_streams(const Context& context) {
+  return context.line.has("streams") || context.line.program == "rabbitmq-streams";
+}
+
+const char* resized_kind(const Context& context) {
+  return resizes_streams(context) ? "streams" : "quorum queues";
+}
+
 int resize_queues(Context& context, const char* method, const char* action, const Json& body) {
   const std::string path =
-      path_of({"queues", "quorum", "replicas", "on", context.argument(0), action});
+      path_of({"queues", "quorum", "replicas", "on", context.argument(0), action}) +
+      (resizes_streams(context) ? "?type=stream" : "");
   Json rows;
   int code = kExitOk;
   if (!context.ask({method, path, json_line(body)}, rows, code)) return code;
@@ -81,8 +90,8 @@ int resize_queues(Context& context, const char* method, const char* action, cons
 }
 
 int grow_queues(Context& context) {
-  context.banner(
-      fmt::format("Growing {} quorum queues on {} ...", context.argument(1), context.argument(0)));
+  context.banner(fmt::format("Growing {} {} on {} ...", context.argument(1), resized_kind(context),
+                             context.argument(0)));
   return resize_queues(context, "POST", "grow",
                        {{"strategy", context.argument(1)},
                         {"vhost_pattern", context.line.value("vhost-pattern", ".*")},
@@ -90,7 +99,7 @@ int grow_queues(Context& context) {
 }
 
 int shrink_queues(Context& context) {
-  context.banner(fmt::format("Shrinking quorum queues on {} ...", context.argument(0)));
+  context.banner(fmt::format("Shrinking {} on {} ...", resized_kind(context), context.argument(0)));
   return resize_queues(context, "DELETE", "shrink", Json::object());
 }
 
@@ -162,13 +171,16 @@ std::span<const Command> replica_commands() {
               "Adds a quorum queue replica on a node", 2, 2, "vhost", change_member<true>},
       Command{kGroup, "delete_member", "[--vhost <vhost>] <queue> <node>",
               "Removes a quorum queue replica from a node", 2, 2, "vhost", change_member<false>},
-      Command{kGroup, "grow",
-              "<node> all | even [--vhost-pattern <pattern>] [--queue-pattern <pattern>]",
-              "Adds replicas of quorum queues on a node", 2, 2, "vhost-pattern queue-pattern",
-              grow_queues,
-              "'all' selects all quorum queues, 'even' those with an even number of replicas."},
-      Command{kGroup, "shrink", "<node>", "Removes all quorum queue replicas from a node", 1, 1, "",
-              shrink_queues},
+      Command{
+          kGroup, "grow",
+          "<node> all | even [--vhost-pattern <pattern>] [--queue-pattern <pattern>] [--streams]",
+          "Adds replicas of quorum queues on a node", 2, 2, "vhost-pattern queue-pattern streams",
+          grow_queues,
+          "'all' selects all quorum queues, 'even' those with an even number of replicas.\n"
+          "With --streams, or as rabbitmq-streams, it selects streams instead."},
+      Command{kGroup, "shrink", "<node> [--streams]",
+              "Removes all quorum queue replicas from a node", 1, 1, "streams", shrink_queues,
+              "With --streams, or as rabbitmq-streams, it removes those of streams instead."},
   };
   return kCommands;
 }
