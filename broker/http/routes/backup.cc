@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -13,6 +14,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/queue_rows.h"
+#include "broker/http/views/stream_rows.h"
 #include "broker/mqtt_cluster/will_record.h"
 #include "broker/runtime/text/base64.h"
 #include "broker/runtime/text/parse_number.h"
@@ -106,11 +108,25 @@ Response list_backup_queues(Call& call) {
   for (const Call::QueuePtr& queue : queue_records(call, "")) {
     if (!is_backed_up(*queue)) continue;
     Json row = {{"vhost", queue->vhost}, {"name", queue->name}, {"id", queue->qid.value}};
+    if (queue->type().is_log) row["stream"] = true;
     if (queue->delays) row["delayed_exchange"] = queue->delayed_exchange();
     if (is_stored_mqtt_queue(*queue)) row["mqtt_arguments"] = base64_encode(queue->arguments);
     queues.push_back(std::move(row));
   }
   return json_response({{"nodes", std::move(nodes)}, {"queues", std::move(queues)}});
+}
+
+// The command derives the offsets of a stream's messages from the position of the last one.
+void end_at_gap(queue::BrowsePage& page) {
+  auto& messages = page.messages;
+  const auto gap = std::ranges::adjacent_find(messages, [](const auto& one, const auto& next) {
+    return one.position + 1 != next.position;
+  });
+  if (gap != messages.end()) {
+    messages.erase(gap + 1, messages.end());
+    page.more = true;
+  }
+  if (!messages.empty()) page.last = messages.back().position;
 }
 
 Response get_backup_page(Call& call) {
@@ -126,9 +142,10 @@ Response get_backup_page(Call& call) {
   Call::QueuePtr queue;
   if (auto refusal = open_backup_queue(call, queue)) return *refusal;
   if (id != 0 && id != queue->qid.value) return failure(404, "not_found", "the queue was deleted");
-  const QueueAnswer answer = call.ask_queue(*queue, question);
+  QueueAnswer answer = call.ask_queue(*queue, question);
   if (answer.answer != queue::Answer::kOk) return backup_failure(answer);
-  const queue::BrowsePage& page = answer.page;
+  queue::BrowsePage& page = answer.page;
+  if (queue->type().is_log) end_at_gap(page);
   Response response;
   response.content_type = "application/octet-stream";
   response.body =
@@ -202,6 +219,7 @@ Response declare_mqtt_queue(Call& call) {
 // A queue with drop-head would confirm more than this, and drop other messages for them.
 std::size_t messages_that_fit(const QueueRecord& queue, const QueueAnswer& state,
                               const QueueQuestion& batch) {
+  if (queue.type().is_log) return batch.messages.size();  // its limit is one of retention
   const auto limits = cluster::metadata::merged(queue.options, queue.policy.get());
   std::uint64_t count = state.stats.messages_ready;
   std::uint64_t bytes = state.stats.message_bytes_ready;
@@ -279,6 +297,84 @@ Response restore_backup_page(Call& call) {
   return restore_stopped(restored, "it is at its length limit, or cannot store more");
 }
 
+// --- the offsets of streams ---
+
+std::optional<Response> describe_stream(Call& call, Call::QueuePtr& stream,
+                                        queue::StreamAnswer& details) {
+  if (auto refusal = open_backup_queue(call, stream)) return refusal;
+  if (!stream->type().is_log) return bad_request("the queue is not a stream");
+  QueueAnswer answer = ask_stream(call, *stream, {queue::StreamQuestion::What::kDetails});
+  if (answer.answer != queue::Answer::kOk) return backup_failure(answer);
+  details = std::move(answer.stream);
+  return std::nullopt;
+}
+
+// The names are in base64, because they need not be UTF-8.
+Response get_stream_offsets(Call& call) {
+  Call::QueuePtr stream;
+  queue::StreamAnswer details;
+  if (auto refusal = describe_stream(call, stream, details)) return *refusal;
+  Json offsets = Json::array();
+  for (const queue::NamedNumber& one : details.offsets) {
+    offsets.push_back({{"name", base64_encode(one.name)}, {"offset", one.value}});
+  }
+  return json_response({{"next_offset", details.status.next_offset},
+                        {"offsets", std::move(offsets)},
+                        {"publishers", details.publishers.size()}});
+}
+
+std::vector<queue::NamedNumber> read_saved_offsets(Body& body) {
+  std::vector<queue::NamedNumber> offsets;
+  const Json* const rows = body.find("offsets");
+  if (rows == nullptr) return offsets;
+  for (const Json& row : *rows) {
+    const bool typed = row.is_object() && row.value("name", Json()).is_string() &&
+                       row.value("offset", Json()).is_number_unsigned();
+    auto name = typed ? base64_decode(row["name"].get<std::string>()) : std::nullopt;
+    if (!name || name->empty() || name->size() > queue::kStreamNameMax) {
+      body.fail("each of offsets must have an offset, and a name of 1 to 255 bytes in base64");
+      break;
+    }
+    offsets.push_back({*std::move(name), row["offset"].get<std::uint64_t>()});
+  }
+  return offsets;
+}
+
+// Precedes the messages. A stream never goes back, so that no offset gets a second message.
+Response restore_stream_offsets(Call& call) {
+  std::uint64_t source = 0;
+  std::uint64_t first = 0;
+  if (auto fault = read_backup_parameters(
+          call.request(), {{"source", source, 1, kBackupSourceMax}, {"first_offset", first}})) {
+    return *fault;
+  }
+  Body body(call.request());
+  allow_only(body, {"offsets"});
+  std::vector<queue::NamedNumber> offsets = read_saved_offsets(body);
+  if (!body.ok()) return body.fault();
+  Call::QueuePtr stream;
+  queue::StreamAnswer details;
+  if (auto refusal = describe_stream(call, stream, details)) return *refusal;
+  const QueueAnswer state = inspect_for_restore(call, *stream, source);
+  if (state.answer != queue::Answer::kOk) return backup_failure(state);
+  const queue::StreamStatus& status = details.status;
+  bool kept = status.next_offset == first + state.source_mark;
+  if (status.first_offset == status.next_offset && status.next_offset < first &&
+      state.source_mark == 0) {
+    const QueueAnswer moved =
+        ask_stream(call, *stream, {.what = queue::StreamQuestion::What::kStartAt, .value = first});
+    kept = moved.answer == queue::Answer::kOk;
+    if (!kept && moved.answer != queue::Answer::kNotEmpty) return backup_failure(moved);
+  }
+  std::set<std::string_view> present;
+  for (const queue::NamedNumber& one : details.offsets) present.insert(one.name);
+  std::erase_if(offsets, [&present](const auto& one) { return present.contains(one.name); });
+  if (kept && !store_offsets(call, *stream, offsets)) {
+    return backup_unavailable("the stream has not confirmed the stored offsets");
+  }
+  return json_response({{"offsets_kept", kept}});
+}
+
 }  // namespace
 
 void add_backup_routes(Router& router) {
@@ -289,6 +385,8 @@ void add_backup_routes(Router& router) {
   router.add({"GET", "/api/backup/queues/*/*/messages", kAccess, get_backup_page});
   router.add({"POST", "/api/backup/queues/*/*/messages", kAccess, restore_backup_page,
               queue::store::kBackupPageBytesMax});
+  router.add({"GET", "/api/backup/queues/*/*/stream", kAccess, get_stream_offsets});
+  router.add({"PUT", "/api/backup/queues/*/*/stream", kAccess, restore_stream_offsets});
 }
 
 }  // namespace ringtail::broker::http

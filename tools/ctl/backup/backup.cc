@@ -66,9 +66,24 @@ Status Backup::read_passes(const Json& first_listing) {
       const SavedQueue& saved = contents_.queues[index];
       stage_ = fmt::format("queue {} of {}, pass {}", ++done, present.value().size(), pass);
       if (saved.incomplete || (pass > 1 && !vhosts.contains(saved.name.vhost))) continue;
-      RT_TRY(read_queue(index));
+      if (saved.stream && saved.messages == 0) RT_TRY(read_stream_offsets(index));
+      if (!saved.incomplete) RT_TRY(read_queue(index));
     }
   }
+  return {};
+}
+
+// Before the messages, so that a restored consumer may repeat some but skips none.
+Status Backup::read_stream_offsets(std::size_t index) {
+  SavedQueue& saved = contents_.queues[index];
+  const Result<Reply> reply = cluster_.send({"GET", path_of_queue(saved.name) + "/stream"});
+  RT_TRY(reply.status());
+  if (!reply.value().good()) return take_refusal(index, reply.value());
+  const Json state = reply.value().json();
+  if (!field(state, "offsets").is_array()) return malformed_page(saved.name);
+  saved.stream = {.next_offset = migrate::count_at(state, "next_offset").value_or(0),
+                  .publishers = migrate::count_at(state, "publishers").value_or(0),
+                  .offsets = field(state, "offsets")};
   return {};
 }
 
@@ -86,7 +101,7 @@ Status Backup::read_queue(std::size_t index) {
     const std::optional<BackupCursor> next = BackupCursor::take(page);
     if (!next) return malformed_page(name);
     cursor = *next;
-    RT_TRY(write_page(index, page));
+    RT_TRY(write_page(index, page, cursor.last));
     cluster_.progress("Read", messages_, stage_);
   }
   if (cursor.forwarded_up_to > place.read_up_to) unsettled_.insert(name.vhost);
@@ -94,11 +109,17 @@ Status Backup::read_queue(std::size_t index) {
   return {};
 }
 
-Status Backup::write_page(std::size_t index, std::string_view page) {
+Status Backup::write_page(std::size_t index, std::string_view page, std::uint64_t last) {
   if (page.empty()) return {};
   SavedQueue& saved = contents_.queues[index];
   const auto messages = queue::store::read_backup_page(page);
   if (!messages) return malformed_page(saved.name);
+  if (saved.stream) {
+    // A message's position is the offset that follows it.
+    SavedStream& stream = *saved.stream;
+    if (saved.messages > 0 && stream.next_offset + messages->size() != last) stream.has_gap = true;
+    stream.next_offset = last;
+  }
   saved.messages += messages->size();
   messages_ += messages->size();
   return out_.write(RecordType::kMessages,
@@ -132,11 +153,18 @@ Status Backup::write_end() {
   for (const Json& row : field(listing.value(), "queues")) present.insert(id_of_row(row));
   Json deleted = Json::array();
   Json incomplete = Json::array();
+  Json streams = Json::array();
   for (std::size_t index = 0; index < places_.size(); ++index) {
     SavedQueue& saved = contents_.queues[index];
     saved.deleted = !present.contains(places_[index].id);
     if (saved.deleted) deleted.push_back(index);
     if (saved.incomplete) incomplete.push_back(index);
+    if (!saved.stream) continue;
+    streams.push_back({{"queue", index},
+                       {"next_offset", saved.stream->next_offset},
+                       {"has_gap", saved.stream->has_gap},
+                       {"publishers", saved.stream->publishers},
+                       {"offsets", saved.stream->offsets}});
   }
   contents_.finished_at_ms = wall_clock_ms();
   contents_.unsettled_vhosts.assign(unsettled_.begin(), unsettled_.end());
@@ -144,6 +172,7 @@ Status Backup::write_end() {
                     {"messages", contents_.message_count()},
                     {"deleted", std::move(deleted)},
                     {"incomplete", std::move(incomplete)},
+                    {"streams", std::move(streams)},
                     {"unsettled_vhosts", contents_.unsettled_vhosts}};
   return out_.write(RecordType::kEnd, {json_line(end)});
 }

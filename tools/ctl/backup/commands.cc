@@ -39,7 +39,14 @@ int fail_with(Context& context, const Status& status, std::string_view consequen
 std::vector<std::string> warnings_of(const Contents& contents) {
   std::vector<std::string> warnings;
   for (const SavedQueue& saved : contents.queues) {
-    if (!saved.incomplete || saved.deleted) continue;
+    if (saved.deleted) continue;
+    if (saved.stream && saved.stream->has_gap) {
+      warnings.push_back(fmt::format(
+          "stream {} dropped messages before they were read, or has unreadable ones: a restore "
+          "gives the messages before that gap higher offsets",
+          migrate::describe(saved.name)));
+    }
+    if (!saved.incomplete) continue;
     warnings.push_back(fmt::format("queue {} was unavailable: the backup may lack its messages",
                                    migrate::describe(saved.name)));
   }

@@ -103,7 +103,17 @@ class ContentsReader {
     contents_.unsettled_vhosts = texts_at(end, "unsettled_vhosts");
     RT_TRY(mark(field(end, "deleted"), &SavedQueue::deleted));
     RT_TRY(mark(field(end, "incomplete"), &SavedQueue::incomplete));
+    for (const Json& row : field(end, "streams")) RT_TRY(take_stream(row));
     return count_at(end, "messages") == contents_.message_count() ? Status() : malformed();
+  }
+
+  Status take_stream(const Json& row) {
+    const std::uint64_t index = count_at(row, "queue").value_or(UINT64_MAX);
+    if (index >= contents_.queues.size() || !field(row, "offsets").is_array()) return malformed();
+    SavedQueue& saved = contents_.queues[index];
+    saved.stream = {count_at(row, "next_offset").value_or(0), migrate::flag_at(row, "has_gap"),
+                    count_at(row, "publishers").value_or(0), field(row, "offsets")};
+    return saved.stream->next_offset < saved.messages ? malformed() : Status();
   }
 
   Status mark(const Json& indexes, bool SavedQueue::*flag) {
@@ -128,7 +138,9 @@ class ContentsReader {
 SavedQueue::SavedQueue(const Json& row)
     : name(migrate::name_of(row)),
       delayed_exchange(optional_text(row, "delayed_exchange")),
-      mqtt_arguments(optional_text(row, "mqtt_arguments")) {}
+      mqtt_arguments(optional_text(row, "mqtt_arguments")) {
+  if (migrate::flag_at(row, "stream")) stream.emplace();
+}
 
 std::uint64_t Contents::queue_count() const {
   return static_cast<std::uint64_t>(

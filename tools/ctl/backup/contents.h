@@ -20,6 +20,14 @@ namespace ringtail::ctl::backup {
 
 using migrate::Name;
 
+struct SavedStream {
+  // Its messages are saved as if their offsets led up to this one without a gap.
+  std::uint64_t next_offset = 0;
+  bool has_gap = false;          // the earlier ones had lower offsets than that
+  std::uint64_t publishers = 0;  // named ones, whose publishing ids are not saved
+  Json offsets = Json::array();  // that consumers had stored, as the HTTP API has them
+};
+
 struct SavedQueue {
   // `row`: of GET /api/backup/queues, which a queue record holds too.
   explicit SavedQueue(const Json& row);
@@ -27,6 +35,7 @@ struct SavedQueue {
   Name name;
   std::optional<std::string> delayed_exchange;  // it holds that exchange's delayed messages
   std::optional<std::string> mqtt_arguments;    // it holds MQTT state
+  std::optional<SavedStream> stream;
   std::uint64_t messages = 0;
   std::uint64_t body_bytes = 0;
   bool deleted = false;     // before the backup ended, so it is not restored

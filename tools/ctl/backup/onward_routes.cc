@@ -31,10 +31,11 @@ std::string policy_name_of(const metadata::Policies& matcher, const Json& object
                            std::string_view kind) {
   const std::string vhost = text_at(object, "vhost");
   const std::string name = text_at(object, "name");
-  const bool quorum = text_at(field(object, "arguments"), "x-queue-type") == "quorum";
+  const metadata::QueueTypeInfo* const type =
+      metadata::find_queue_type(text_at(field(object, "arguments"), "x-queue-type"));
   const metadata::EffectivePolicyPtr policy =
       matcher.of({vhost, name, kind == "exchanges",
-                  quorum ? metadata::QueueType::kQuorum : metadata::QueueType::kClassic});
+                  type == nullptr ? metadata::QueueType::kClassic : type->type});
   return policy == nullptr ? "" : policy->policy;
 }
 

@@ -123,6 +123,7 @@ std::vector<std::string> Restore::missing_definition_names() const {
 
 Status Restore::run(std::istream& file) {
   RT_TRY(create_definitions());
+  RT_TRY(prepare_streams());
   const Result<Contents> again =
       read_contents(file, [this](const SavedPage& page) { return send_page(page); });
   RT_TRY(again.status());
@@ -165,6 +166,43 @@ Status Restore::import(const Json& definitions) {
                                                 .timeout_ms = migrate::kDefinitionsTimeoutMs});
   RT_TRY(reply.status());
   if (!reply.value().warning.empty()) report_.notes.push_back(reply.value().warning);
+  return {};
+}
+
+Status Restore::prepare_streams() {
+  bool has_messages = false;
+  bool has_publishers = false;
+  for (std::size_t index = 0; index < targets_.size(); ++index) {
+    const SavedQueue& saved = contents_.queues[index];
+    if (!targets_[index].selected || !saved.stream || saved.stream->next_offset == 0) continue;
+    has_messages |= saved.messages > 0;
+    has_publishers |= saved.stream->publishers > 0;
+    const Result<Reply> reply =
+        cluster_.send({"PUT",
+                       fmt::format("{}/stream?source={}&first_offset={}", path_of_queue(saved.name),
+                                   source_, saved.stream->next_offset - saved.messages),
+                       json_line({{"offsets", saved.stream->offsets}})});
+    RT_TRY(reply.status());
+    const Reply& answer = reply.value();
+    if (answer.status >= 500 || answer.status == 401) {
+      return {Code::kUnavailable,
+              fmt::format("stream {}: {}", describe(saved.name), answer.reason())};
+    }
+    if (migrate::flag_at(answer.json(), "offsets_kept")) continue;
+    report_.notes.push_back(fmt::format(
+        "Stream {} does not get the backup's offsets, nor those that its consumers had stored: {}.",
+        describe(saved.name), answer.good() ? "it has had other messages" : answer.reason()));
+  }
+  if (has_messages) {
+    report_.notes.emplace_back(
+        "Messages in streams get the time of the restore, which max-age and consumers that start "
+        "at a time go by. Filter values that were published over the stream protocol are lost.");
+  }
+  if (has_publishers) {
+    report_.notes.emplace_back(
+        "The publishing ids of named stream publishers are not restored, so a stream does not "
+        "recognise a message from before the backup that is published again.");
+  }
   return {};
 }
 

@@ -58,6 +58,7 @@ class Restore {
   runtime::Status plan_definitions(const Json& listing);
   runtime::Status create_definitions();
   runtime::Status import(const Json& definitions);
+  runtime::Status prepare_streams();
   runtime::Status send_page(const SavedPage& page);
   void count_restored(const SavedPage& page, std::uint64_t up_to, std::uint64_t elapsed_ms);
 
