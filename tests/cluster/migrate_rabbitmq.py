@@ -319,6 +319,7 @@ def there_and_back(arguments):
             report = run.report()
         expect((report['total']['moved'], report['immovable_messages'] > 0),
                (50 * len(queues), True), 'the counts')
+        expect(new.api('GET', 'queues/%2F/log')['type'], 'stream', 'the type of the stream')
         expect(lengths(rabbit)['reply'], 1, 'the auto-delete queue at the source')
         expect([(row['name'], row['state']) for row in new.api('GET', 'shovels')],
                [('own', 'paused')], "the source's shovel")

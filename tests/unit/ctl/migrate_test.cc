@@ -219,11 +219,28 @@ TEST_CASE("migrate: a dry run reports what is left out, and changes nothing") {
   CHECK(ran.code == kExitOk);
   CHECK(world.destination.changes.empty());
   CHECK(has(ran.out, "1,200 in 1 queue"));
-  CHECK(has(ran.out, "type stream:\n    queue 'log' in vhost '/': 7 messages"));
+  CHECK(has(ran.out, "enable_feature_flag all:\n    queue 'log' in vhost '/': 7 messages"));
   CHECK(has(ran.out, "queue 'reply' in vhost '/': 1 message"));
   CHECK(has(ran.out, "binding from 'amq.topic' to queue 'log'"));
   CHECK(has(ran.out, "Exclusive"));
   CHECK_FALSE(has(ran.out, "\x1b"));
+}
+
+TEST_CASE("migrate: a stream is declared and bound, and its messages stay") {
+  World world;
+  world.destination.answer("GET feature-flags", R"([{"name":"relocation","state":"enabled"},
+                                                    {"name":"stream_queue","state":"enabled"}])");
+  world.add_queue("log", 7, R"({"type":"stream","arguments":{"x-max-age":"7D","x-max-length":1}})");
+  world.define("bindings", R"({"vhost":"/","source":"amq.topic","destination":"log",
+                               "destination_type":"queue","routing_key":"k"})");
+  const Ran ran = world.run({});
+  CHECK(ran.code == kExitOk);
+  CHECK(has(ran.out, "start empty at offset 0"));
+  CHECK(has(ran.out, "7 in streams"));
+  const Json sent = world.sent("POST definitions");
+  CHECK(json_line(sent["queues"][0]["arguments"]) ==
+        R"({"x-max-age":"7D","x-queue-type":"stream"})");
+  CHECK(sent["bindings"].size() == 1);
 }
 
 TEST_CASE("migrate: node names are mapped in policies and arguments, never to a witness") {

@@ -59,12 +59,6 @@ bool is_forwarding_queue(std::string_view name) {
   return name == runtime::kBroadcastQueue || name == runtime::kReplyQueue;
 }
 
-bool is_flag_enabled(const Json& flags, std::string_view name) {
-  return std::ranges::any_of(flags, [name](const Json& flag) {
-    return text_at(flag, "name") == name && text_at(flag, "state") == "enabled";
-  });
-}
-
 Status unless_missing(const Status& status) {
   return status.code() == Code::kNotFound ? Status() : status;
 }

@@ -87,6 +87,12 @@ std::optional<std::uint64_t> count_at(const Json& object, const char* key) {
   return value.get<std::uint64_t>();
 }
 
+bool is_flag_enabled(const Json& flags, std::string_view name) {
+  return std::ranges::any_of(flags, [name](const Json& flag) {
+    return text_at(flag, "name") == name && text_at(flag, "state") == "enabled";
+  });
+}
+
 bool flag_at(const Json& object, const char* key) {
   const Json& value = field(object, key);
   return value.is_boolean() && value.get<bool>();

@@ -51,6 +51,9 @@ std::string text_at(const Json& object, const char* key);
 std::optional<std::uint64_t> count_at(const Json& object, const char* key);
 bool flag_at(const Json& object, const char* key);
 
+// `flags`: the rows of /api/feature-flags.
+bool is_flag_enabled(const Json& flags, std::string_view name);
+
 // Of a row of /api/queues: the argument x-KEY, or else the policies' KEY, or else null.
 const Json& queue_setting(const Json& queue, const char* key);
 bool has_length_limit(const Json& queue);

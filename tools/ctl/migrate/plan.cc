@@ -32,6 +32,9 @@ constexpr std::array<std::string_view, 5> kClusterParameters = {
     "cluster_name", "cluster_tags", "internal_cluster_id", "imported_definition_hash_value",
     kStateParameter};
 
+constexpr char kStreamPlace[] = "in streams";
+constexpr char kStreamFlagMissing[] =
+    "Streams need Ringtail's feature flag stream_queue: run enable_feature_flag all";
 constexpr char kUnselectedPlace[] = "in queues that are not selected";
 
 bool has_default_password(const Json& user) {
@@ -61,8 +64,8 @@ std::optional<Exclusion> exclusion_of(const Json& queue) {
     return Exclusion{"in exclusive queues",
                      "Exclusive queues belong to a connection. Their clients declare them again"};
   }
-  if (!type.empty() && type != "classic" && type != "quorum") {
-    return Exclusion{type == "stream" ? "in streams" : "in queues of other types",
+  if (!type.empty() && type != "classic" && type != "quorum" && type != "stream") {
+    return Exclusion{"in queues of other types",
                      fmt::format("Ringtail has no queues of type {}", cell_text(type))};
   }
   if (flag_at(queue, "auto_delete")) {
@@ -118,6 +121,11 @@ class Planner {
 
   bool is_selected(const Json& object) const {
     return !object.contains("vhost") || settings_.selects_vhost(text_at(object, "vhost"));
+  }
+
+  bool takes_streams() const {
+    return snapshot_.destination.rabbitmq ||
+           is_flag_enabled(snapshot_.feature_flags, "stream_queue");
   }
 
   void copy(const Section& section, Adapter adapt) {
@@ -192,6 +200,9 @@ class Planner {
         if (!value.empty() && value != "undefined") vhost[key] = value;
       }
     }
+    if (text_at(vhost, "default_queue_type") == "stream" && !takes_streams()) {
+      plan_.add(Kind::kBlocker, kStreamFlagMissing, subject_);
+    }
     // RabbitMQ 4 imports the default type only from here.
     if (snapshot_.destination.rabbitmq && vhost.contains("default_queue_type")) {
       const Json type = vhost["default_queue_type"];
@@ -254,7 +265,7 @@ class Planner {
   Verdict adapt_policy_of(Json& policy, bool operator_policy) {
     const BrokerSnapshot& destination = snapshot_.destination;
     const std::string target = text_at(policy, "apply-to");
-    if (target == "streams" && !destination.rabbitmq) return skip("Ringtail has no streams");
+    if (target == "streams" && !takes_streams()) return skip(kStreamFlagMissing);
     if (destination.rabbitmq && *destination.rabbitmq < Version{3, 12, 0} &&
         (target == "streams" || target.ends_with("_queues"))) {
       return skip(
@@ -323,13 +334,17 @@ class Planner {
   bool needs_explicit_type(const std::string& vhost) const {
     const auto& version = snapshot_.destination.rabbitmq;
     const auto row = vhosts_.find({"", vhost});
-    return version &&
-           (*version >= kRabbitMq4 || (*version >= Version{3, 11, 0} && row != vhosts_.end() &&
-                                       text_at(*row->second, "default_queue_type") == "quorum"));
+    const std::string usual =
+        row == vhosts_.end() ? "" : text_at(*row->second, "default_queue_type");
+    return version && (*version >= kRabbitMq4 ||
+                       (*version >= Version{3, 11, 0} && (usual == "quorum" || usual == "stream")));
   }
 
   std::optional<Exclusion> why_excluded(const Json& queue) const {
     const Name name = name_of(queue);
+    if (text_at(queue, "type") == "stream" && !takes_streams()) {
+      return Exclusion{kStreamPlace, kStreamFlagMissing};
+    }
     std::optional<Exclusion> exclusion = exclusion_of(queue);
     if (exclusion || !snapshot_.destination.rabbitmq || !name.name.starts_with("amq.gen-") ||
         destination_queues_.contains(name)) {
@@ -391,7 +406,13 @@ class Planner {
     const auto messages = count_at(queue, "messages");
     if (!settings_.selects_vhost(name.vhost)) return leave(kUnselectedPlace, messages);
     const std::string subject = "queue " + describe(name);
-    if (const auto exclusion = why_excluded(queue)) {
+    std::optional<Exclusion> exclusion = why_excluded(queue);
+    if (!exclusion && text_at(queue, "type") == "stream") {
+      exclusion = {kStreamPlace,
+                   "Streams are declared and bound, but start empty at offset 0. Their messages, "
+                   "stored offsets and publishing ids stay at the source"};
+    }
+    if (exclusion) {
       const std::string count = messages ? counted(*messages, "message") : "not counted yet";
       plan_.add(Kind::kSkipped, exclusion->reason,
                 messages == 0 ? subject : subject + ": " + count);

@@ -20,6 +20,7 @@ struct NewerKey {
 constexpr std::array kNewerKeys = {
     NewerKey{"consumer-timeout", {3, 12, 0}, {3, 12, 0}},
     NewerKey{"target-group-size", {3, 13, 0}, {3, 13, 0}},
+    NewerKey{"stream-filter-size-bytes", {3, 13, 0}, {3, 13, 0}},
     NewerKey{"queue-version", {3, 10, 0}, {3, 13, 0}},
     NewerKey{"overflow", {}, {4, 0, 0}},
     NewerKey{"ha-mode", {}, {3, 12, 0}},
@@ -64,7 +65,15 @@ std::vector<std::string> remove_unsupported_keys(Json& policy_definition, bool o
 
 std::vector<std::string> remove_unsupported_arguments(Json& queue_arguments,
                                                       const BrokerSnapshot& destination) {
-  if (!destination.rabbitmq || !queue_arguments.is_object()) return {};
+  if (!queue_arguments.is_object()) return {};
+  if (text_at(queue_arguments, "x-queue-type") == "stream") {
+    // RabbitMQ 3 accepts these on a stream, and ignores them.
+    return keep_members(queue_arguments, [](const std::string& key, const Json&) {
+      return !key.starts_with("x-dead-letter-") && !key.starts_with("x-ha-") &&
+             key != "x-max-length" && key != "x-single-active-consumer";
+    });
+  }
+  if (!destination.rabbitmq) return {};
   const bool quorum = text_at(queue_arguments, "x-queue-type") == "quorum";
   return keep_members(queue_arguments, [&](const std::string& key, const Json& value) {
     if (key != "x-delivery-limit") return !key.starts_with("x-ha-");

@@ -179,10 +179,7 @@ void review_protocols(const Snapshot& snapshot, const Settings& settings, Plan& 
     const std::string protocol = text_at(listener, "protocol");
     for (const std::string_view name : {"mqtt", "stomp", "stream"}) {
       if (protocol.find(name) == std::string::npos || !protocols.emplace(name).second) continue;
-      plan.add(Kind::kNote,
-               name == "stream"
-                   ? "The source serves protocols that Ringtail lacks"
-                   : "The source serves protocols that you must enable in the destination",
+      plan.add(Kind::kNote, "The source serves protocols that you must enable in the destination",
                std::string(name));
     }
   }
@@ -261,9 +258,8 @@ bool has_delivery_limit(const Json& queue, const BrokerSnapshot& broker) {
 
 void review_policy(const Json& definition, const std::string& subject, const Snapshot& snapshot,
                    Plan& plan) {
-  for (const char* key : {"initial-cluster-size", "max-age", "max-in-memory-bytes",
-                          "max-in-memory-length", "routing-key", "shards-per-node",
-                          "stream-filter-size-bytes", "stream-max-segment-size-bytes"}) {
+  for (const char* key :
+       {"max-in-memory-bytes", "max-in-memory-length", "routing-key", "shards-per-node"}) {
     if (!definition.contains(key) || snapshot.destination.rabbitmq) continue;
     plan.add(Kind::kNote, "These policy keys have no effect in Ringtail", subject + ": " + key);
   }
