@@ -26,8 +26,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 SIZE = 3
 # The last two kill nodes.
 TESTS = ['forms_test.mjs', 'views_test.mjs', 'messages_test.mjs', 'links_test.mjs',
-         'deleted_test.mjs', 'charts_test.mjs', 'stuck_test.mjs', 'page_test.mjs',
-         'losses_test.mjs']
+         'deleted_test.mjs', 'charts_test.mjs', 'stuck_test.mjs', 'stream_test.mjs',
+         'page_test.mjs', 'losses_test.mjs']
 QUEUES = ['orders', 'invoices', 'emails', 'payments', 'payments.retry', 'search.index',
           'thumbnails']
 MANY = 120  # more than the list shows at once
@@ -86,10 +86,26 @@ class Holder(threading.Thread):
             channel.start_consuming()
 
 
+def read_stream(cluster, number):
+    """Acknowledges the first message of the stream of stream_test.mjs, and holds two more."""
+    def take(channel, method, *_):
+        if method.delivery_tag == 1:
+            channel.basic_ack(1)
+
+    with contextlib.suppress(pika.exceptions.AMQPError):  # the virtual host is deleted
+        channel = cluster.connect(number, virtual_host='logs').channel()
+        channel.basic_qos(prefetch_count=2)
+        channel.basic_consume('events', take, arguments={
+            'x-stream-offset': 'first', 'x-stream-offset-name': '<img src=x>'})
+        channel.start_consuming()
+
+
 def answer(cluster, order):
     """'@kill 2': something happens to a node, or on it."""
     what, number = order.split()
     {'kill': cluster.kill, 'start': cluster.start,
+     'read': lambda node: threading.Thread(target=read_stream, args=(cluster, node),
+                                           daemon=True).start(),
      'hold': lambda node: Holder(cluster, node).start()}[what](int(number))
 
 

@@ -32,6 +32,10 @@ const ACTIVITY = [
   },
   { title: 'Activity status', cell: (one) => (one.activity_status ?? 'up').replace('_', ' ') },
 ];
+const PROGRESS = [
+  { title: 'Next offset', number: true, cell: (one) => count(one.offset) },
+  { title: 'Offset lag', number: true, cell: (one) => count(one.offset_lag) },
+];
 
 // `link`: the other end of each consumer, 'channel' or 'queue'.
 export function Consumers({ rows, link, empty = 'No consumers.' }) {
@@ -42,6 +46,7 @@ export function Consumers({ rows, link, empty = 'No consumers.' }) {
     { title: 'Ack required', cell: (one) => yesNo(one.ack_required) },
     { title: 'Exclusive', cell: (one) => yesNo(one.exclusive) },
     { title: 'Prefetch count', number: true, cell: (one) => prefetch(one.prefetch_count) },
+    ...(rows.some((one) => one.offset !== undefined) ? PROGRESS : []),
     ...(link === 'channel' ? ACTIVITY : []),
     { title: 'Arguments', cell: (one) => <Arguments of={one.arguments} /> },
   ];

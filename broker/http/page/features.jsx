@@ -5,6 +5,7 @@ const ARGUMENTS = new Map([
   ['x-expires', 'Exp'],
   ['x-max-length', 'Lim'],
   ['x-max-length-bytes', 'Lim B'],
+  ['x-max-age', 'Age'],
   ['x-delivery-limit', 'DlL'],
   ['x-overflow', 'Ovfl'],
   ['x-dead-letter-exchange', 'DLX'],

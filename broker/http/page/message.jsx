@@ -56,6 +56,7 @@ export function Message({ number, message, shownBytes }) {
       <h3>Message {number}</h3>
       <Facts
         of={[
+          ['Offset', message.offset !== undefined && String(message.offset)],
           ['Exchange', exchangeName(message.exchange)],
           ['Routing key', message.routing_key],
           ['Redelivered', message.redelivered ? 'yes' : 'no'],

@@ -36,6 +36,7 @@ const APPLY_TO = [
   ['all', 'Exchanges and queues'],
   ['classic_queues', 'Classic queues'],
   ['quorum_queues', 'Quorum queues'],
+  ['streams', 'Streams'],
 ];
 const FORM_KEYS = [
   'ha-mode',

@@ -13,10 +13,13 @@ import { Publish } from './publish.jsx';
 import { EditArguments, FormerArguments } from './queue_arguments.jsx';
 import { Replicas } from './replicas.jsx';
 import { go, href } from './lib/route.js';
+import { isStream, Offsets, Tracking } from './stream.jsx';
 import { Arguments, DialogButton, Facts, PollState, notify, Section } from './ui.jsx';
 import { bytes, count, dateTime, many } from './lib/words.js';
 
 const CAPACITY_READINGS = 20;
+const RESTORABLE =
+  'Persistent messages can be restored only while they are listed under Deleted queues.';
 const CONFIRM_MODES = { all: 'all synchronised replicas', majority: 'a majority of the replicas' };
 
 // The API reports 0 or 1 for the present moment. The mean of recent polls estimates the share of
@@ -36,13 +39,13 @@ function ConsumerCapacity({ queue, at }) {
 
 function Details({ vhost, queue, at, actions }) {
   const { delayed_exchange: delays, former_arguments: former, idle_since: idle, policy } = queue;
-  const measured = queue.consumer_capacity !== undefined;
+  const measured = queue.consumer_capacity !== undefined && !isStream(queue);
   return (
     <Section title="Details" actions={actions}>
       <Facts
         of={[
           ['Messages', count(queue.messages)],
-          ['Message bytes', bytes(queue.message_bytes)],
+          ['Message bytes', !isStream(queue) && bytes(queue.message_bytes)],
           ['Waiting dead letters', queue.messages_dlx > 0 && count(queue.messages_dlx)],
           ['Consumers', count(queue.consumers)],
           ['Consumer capacity', measured && <ConsumerCapacity queue={queue} at={at} />],
@@ -85,14 +88,18 @@ function Remove({ queue, path, reload }) {
   };
   return (
     <div class="buttons">
-      <DialogButton label="Purge" danger title={`Purge ${queue.name}?`} onSubmit={purge}>
-        <p>{purged} will be deleted permanently.</p>
-      </DialogButton>
+      {!isStream(queue) && (
+        <DialogButton label="Purge" danger title={`Purge ${queue.name}?`} onSubmit={purge}>
+          <p>{purged} will be deleted permanently.</p>
+        </DialogButton>
+      )}
       {queue.delayed_exchange === undefined && (
         <DialogButton label="Delete" danger title={`Delete ${queue.name}?`} onSubmit={remove}>
           <p>
-            The queue, its bindings and {content} will be deleted. Persistent messages can be
-            restored only while they are listed under Deleted queues.
+            The queue, its bindings and {content} will be deleted.{' '}
+            {isStream(queue)
+              ? 'A deleted stream cannot be restored.'
+              : RESTORABLE}
             {queue.consumers > 0 && ` ${many(queue.consumers, 'consumer')} will be cancelled.`}
           </p>
         </DialogButton>
@@ -111,6 +118,7 @@ function Use({ vhost, queue, path }) {
         link="channel"
         empty={consumers > 0 ? `${many(consumers, 'consumer')} on other nodes.` : 'No consumers.'}
       />
+      {isStream(queue) && <Tracking queue={queue} />}
       <BindingTable
         title="Bindings"
         path={`${path}/bindings`}
@@ -121,11 +129,11 @@ function Use({ vhost, queue, path }) {
       {!queue.exclusive && (
         <>
           <Browse vhost={vhost} queue={queue.name} />
-          <Moves vhost={vhost} queue={queue} path={path} />
+          {!isStream(queue) && <Moves vhost={vhost} queue={queue} path={path} />}
         </>
       )}
       <Publish vhost={vhost} queue={queue.name} />
-      <Get vhost={vhost} queue={queue.name} />
+      {!isStream(queue) && <Get vhost={vhost} queue={queue.name} />}
     </>
   );
 }
@@ -178,6 +186,7 @@ export function Queue({ me, names: [vhost, name] }) {
           stats={queue.message_stats}
         />
       )}
+      {isStream(queue) && <Offsets queue={queue} />}
       <Details vhost={vhost} queue={queue} at={at} actions={edit} />
       {delays === undefined && <Use vhost={vhost} queue={queue} path={path} />}
     </>

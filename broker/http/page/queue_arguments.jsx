@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks';
 
 import { parseExactly, send } from './lib/api.js';
+import { isStream, RetentionFields } from './stream.jsx';
 import { Arguments, Check, DialogButton, Field, notify, Select } from './ui.jsx';
 
 const NUMBERS = {
@@ -24,7 +25,9 @@ const NODES = 'x-ha-policy-params';
 const DEFAULT_EXCHANGE = 'amq.default';
 
 function valueOfField(name, text) {
-  if (name in NUMBERS) return /^-?\d+$/.test(text) ? parseExactly(String(BigInt(text))) : text;
+  if (name in NUMBERS || name === 'x-stream-max-segment-size-bytes') {
+    return /^-?\d+$/.test(text) ? parseExactly(String(BigInt(text))) : text;
+  }
   if (name === NODES) return text.split(',').map((node) => node.trim());
   return name === DEAD_LETTER_EXCHANGE && text === DEFAULT_EXCHANGE ? '' : text;
 }
@@ -40,9 +43,7 @@ function changeOf(form, initial) {
   return change;
 }
 
-function ArgumentFields({ queue }) {
-  // A poll must not change the fields while the form is open.
-  const [{ arguments: current, former_arguments: former }] = useState(queue);
+function QueueFields({ queue, current }) {
   const exchange = current[DEAD_LETTER_EXCHANGE];
   const bound = (name) => ({ name, defaultValue: current[name] });
   return (
@@ -69,6 +70,23 @@ function ArgumentFields({ queue }) {
       )}
       <Select label="Overflow" options={OVERFLOWS} {...bound('x-overflow')} />
       <p>A lower length limit or TTL also removes messages that are already in the queue.</p>
+    </>
+  );
+}
+
+function ArgumentFields({ queue }) {
+  // A poll must not change the fields while the form is open.
+  const [{ arguments: current, former_arguments: former }] = useState(queue);
+  return (
+    <>
+      {isStream(queue) ? (
+        <>
+          <p>Empty fields are not set. Lowering a maximum deletes the excess messages for good.</p>
+          <RetentionFields current={current} />
+        </>
+      ) : (
+        <QueueFields queue={queue} current={current} />
+      )}
       {former ? (
         <Check label="Refuse clients that declare former arguments" name="forget" />
       ) : (

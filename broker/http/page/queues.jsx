@@ -1,4 +1,4 @@
-import { useRef } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 
 import { api, ask, useNodes, usePoll } from './lib/api.js';
 import { COPY_FIELDS, copiesOf, safetyOf } from './lib/copies.js';
@@ -6,6 +6,7 @@ import { Features } from './features.jsx';
 import { argumentsOf, TYPES_HINT } from './lib/forms.js';
 import { Listing } from './listing.jsx';
 import { href } from './lib/route.js';
+import { RetentionFields } from './stream.jsx';
 import { Area, Check, DialogButton, Field, notify, Select, Status } from './ui.jsx';
 import { count, nodeName, rate } from './lib/words.js';
 import './styles/queues.css';
@@ -37,15 +38,49 @@ export function VhostSelect({ initial }) {
   );
 }
 
+const TYPES = [
+  ['classic', 'Classic (mirrored by policy)'],
+  ['quorum', 'Quorum (replicated)'],
+  ['stream', 'Stream (replicated log)'],
+];
+
+function TypeFields() {
+  const [type, setType] = useState('classic');
+  return (
+    <>
+      <Select label="Type" name="type" options={TYPES} onChange={(e) => setType(e.target.value)} />
+      {type === 'stream' ? (
+        <>
+          <RetentionFields />
+          <Field
+            label="Number of replicas"
+            hint="3 unless set, or every node of a smaller cluster."
+            name="x-initial-cluster-size"
+            type="number"
+            min="1"
+          />
+        </>
+      ) : (
+        <>
+          <Check label="Durable (survives a restart)" name="durable" defaultChecked />
+          <Check label="Auto-delete (when its last consumer is cancelled)" name="auto_delete" />
+        </>
+      )}
+    </>
+  );
+}
+
 function Add({ vhost, done }) {
   const submit = async (form) => {
     const type = form.get('type');
+    const fields = [...form].filter(([name, text]) => name.startsWith('x-') && text !== '');
     await ask('PUT', api`queues/${form.get('vhost')}/${form.get('name')}`, {
-      durable: form.has('durable'),
+      durable: type === 'stream' || form.has('durable'),
       auto_delete: form.has('auto_delete'),
       arguments: {
         ...argumentsOf(form.get('arguments')),
-        ...(type === 'quorum' && { 'x-queue-type': type }),
+        ...argumentsOf(fields.map((field) => field.join(': ')).join('\n')),
+        ...(type !== 'classic' && { 'x-queue-type': type }),
       },
     });
     notify(`Queue ${form.get('name')} added.`);
@@ -55,16 +90,7 @@ function Add({ vhost, done }) {
     <DialogButton label="Add a queue" submit="Add" onSubmit={submit}>
       <Field label="Name" name="name" required autofocus />
       <VhostSelect initial={vhost} />
-      <Select
-        label="Type"
-        name="type"
-        options={[
-          ['classic', 'Classic (mirrored by policy)'],
-          ['quorum', 'Quorum (replicated)'],
-        ]}
-      />
-      <Check label="Durable (survives a restart)" name="durable" defaultChecked />
-      <Check label="Auto-delete (when its last consumer is cancelled)" name="auto_delete" />
+      <TypeFields />
       <Area label="Arguments" name="arguments" hint={TYPES_HINT} />
     </DialogButton>
   );

@@ -43,12 +43,12 @@ function trouble(kind, queues, nodes) {
   };
 }
 
-// Queues that have grown without a consumer; those that delay are to have none. `lows`: when each
-// had the fewest messages, and how many.
+// Queues that have grown without a consumer; those that delay are to have none, and a stream grows
+// either way. `lows`: when each had the fewest messages, and how many.
 function growing(queues, lows, at) {
   const found = [];
-  for (const { vhost, name, messages = 0, consumers, delayed_exchange: delays } of queues) {
-    if (delays !== undefined) continue;
+  for (const { vhost, name, type, messages = 0, consumers, delayed_exchange: delays } of queues) {
+    if (delays !== undefined || type === 'stream') continue;
     const key = `${vhost}\n${name}`;
     const low = lows.get(key);
     if (consumers !== 0 || !low || messages < low.messages) lows.set(key, { messages, at });
