@@ -184,8 +184,7 @@ ringtail_layer(rt_broker DIRS broker broker/auth broker/auth_backends broker/bri
                     broker/queue_client broker/routing broker/session broker/session/connection
                     broker/shard broker/shovel broker/topology
                USES rt_message rt_cluster rt_http_client rt_runtime PkgConfig::PROMETHEUS
-                    PkgConfig::LDAP ${WSLAY_LIBRARY} PkgConfig::LZ4 PkgConfig::SNAPPY
-                    PkgConfig::ZSTD)
+                    PkgConfig::LDAP ${WSLAY_LIBRARY})
 
 # The page for browsers, into share/page beside the programs: the one thing that is built from
 # packages of a network, and that may be missing (tools/page.sh).

@@ -48,8 +48,8 @@ class Master {
   void handle(Publish& letter);
   void handle(const Consume& letter);
   void handle(const Cancel& letter);
-  void handle(const Ack& letter) { readers_.settle(letter.from, letter.tokens); }
-  void handle(const Requeue& letter) { readers_.settle(letter.from, letter.tokens); }
+  void handle(const Ack& letter) { readers_.settle(letter.from, letter.tokens, false); }
+  void handle(const Requeue& letter) { readers_.settle(letter.from, letter.tokens, true); }
   void handle(const Credit& letter) { readers_.credit(letter); }
   void handle(const StreamSeek& letter) { readers_.seek(letter); }
   void handle(const Browse& letter) { browser_.browse(letter); }

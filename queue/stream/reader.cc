@@ -100,14 +100,17 @@ Cursor::Stop Reader::read(Source& source, ChannelLinks& links, std::uint64_t now
 }
 
 // A token has only the lower half of its offset, which lies shortly before the last one.
-void Reader::settle(DeliveryToken token) {
+void Reader::settle(DeliveryToken token, bool requeued) {
   if (unacked_ > 0) --unacked_;
   const std::uint64_t last = delivered_below_ - 1;
-  unsettled_.erase(last - static_cast<std::uint32_t>(last - token));
+  const std::uint64_t offset = last - static_cast<std::uint32_t>(last - token);
+  unsettled_.erase(offset);
+  if (requeued) first_requeued_ = std::min(first_requeued_, offset);
 }
 
 std::optional<std::uint64_t> Reader::take_settled_offset() {
-  const std::uint64_t below = unsettled_.empty() ? delivered_below_ : *unsettled_.begin();
+  const std::uint64_t below =
+      std::min(first_requeued_, unsettled_.empty() ? delivered_below_ : *unsettled_.begin());
   if (reading_.offset_name.empty() || !stored_below_ || below <= *stored_below_) return {};
   stored_below_ = below;
   return below - 1;

@@ -51,7 +51,8 @@ class Reader final : public ReaderHook {
   bool can_take() const;
   void credit(const Credit& letter);
   Cursor::Stop read(Source& source, ChannelLinks& links, std::uint64_t now_ms);
-  void settle(DeliveryToken token);
+  // The stored offset never passes a delivery that is `requeued`.
+  void settle(DeliveryToken token, bool requeued);
   std::uint32_t unacked() const { return unacked_; }
   // With StreamReading::offset_name: the offset to store, if it has moved since the last call.
   std::optional<std::uint64_t> take_settled_offset();
@@ -89,6 +90,7 @@ class Reader final : public ReaderHook {
   // --- with a name for its offset ---
   std::set<std::uint64_t> unsettled_;
   std::uint64_t delivered_below_ = 0;
+  std::uint64_t first_requeued_ = UINT64_MAX;
   std::optional<std::uint64_t> stored_below_;  // none: it has had no delivery
 };
 

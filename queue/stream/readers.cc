@@ -142,14 +142,15 @@ void Readers::credit(const Credit& letter) {
   wake(*reader);
 }
 
-void Readers::settle(const runtime::Address& channel, const std::vector<DeliveryToken>& tokens) {
+void Readers::settle(const runtime::Address& channel, const std::vector<DeliveryToken>& tokens,
+                     bool requeued) {
   auto found = all_.end();
   for (const DeliveryToken token : tokens) {
     const ConsumerId id = Reader::consumer_of(token);
     if (found == all_.end() || found->first.second != id) found = all_.find({channel, id});
     if (found == all_.end() || found->second->unacked() == 0) continue;
     Reader& reader = *found->second;
-    reader.settle(token);
+    reader.settle(token, requeued);
     --unacked_;
     ++counts_[MessageEvent::kAck];
     if (store_offsets_ms_ == 0 && !reader.reading().offset_name.empty()) {

@@ -28,7 +28,8 @@ class Readers {
   void consume(const Consume& letter, const StreamCodec& codec);
   void cancel(const runtime::Address& channel, ConsumerId id);
   void credit(const Credit& letter);
-  void settle(const runtime::Address& channel, const std::vector<DeliveryToken>& tokens);
+  void settle(const runtime::Address& channel, const std::vector<DeliveryToken>& tokens,
+              bool requeued);
   void seek(const StreamSeek& letter);
   void forget(const runtime::Address& channel);
   // Ends every consumer, and passes its Cancelled to `send`.

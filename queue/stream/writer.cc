@@ -16,6 +16,7 @@ Writer::Writer(Membership& own, ChunkLog& log)
 void Writer::view_changed() {
   const cluster::metadata::QueueView& view = own_.view();
   is_sole_ = view.in_sync_count() == 1;
+  too_few_ = view.in_sync_count() < view.rule.min_in_sync;  // MR18
   lease_.set_needed(view.has_replica_beside(own_.self.node));
   gate_.view_changed(view.in_sync_count());
 }
@@ -64,8 +65,8 @@ void Writer::advance(bool is_wanted) {
   is_wanted_ = is_wanted;
   const gm::Number kept = own_.member->kept();
   if (points_.empty() || points_.front().entry > kept) return;
-  const bool may_pass =
-      (is_wanted || gate_.is_open()) && (!is_sole_ || lease_.holds()) && gate_.admits(true, &log_);
+  const bool may_pass = !too_few_ && (is_wanted || gate_.is_open()) &&
+                        (!is_sole_ || lease_.holds()) && gate_.admits(true, &log_);
   // Otherwise only the latest point is kept, for when it passes.
   while (points_.size() > 1 && points_[1].entry <= kept) points_.pop_front();
   if (!may_pass) return;

@@ -71,6 +71,7 @@ class Writer {
   ConfirmGate gate_{own_};
   Lease lease_{own_};
   bool is_sole_ = false;
+  bool too_few_ = false;  // are in sync
   bool is_wanted_ = false;
   runtime::Fifo<Point> points_;  // not safe yet
   Point safe_;

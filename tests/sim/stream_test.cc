@@ -140,6 +140,22 @@ TEST_CASE("a stored offset never passes an unsettled delivery, and survives a fa
   CHECK(stream.read(named).size() == 6);
 }
 
+TEST_CASE("what a named consumer requeues frees its prefetch, and comes again at its next start") {
+  StreamStage stream;
+  stream.publish(4);
+  const StreamReading named{.start = {StartAt::kFirst}, .offset_name = "n"};
+  StreamSession reader(stream.world);
+  reader.consume(named, 2);
+  stream.world.settle_for(300);
+  reader.ack(0);
+  reader.ack<Requeue>(0);
+  stream.world.settle_for(300);
+  CHECK(joined(reader.bodies) == "0 1 2 3");
+  reader.ack(0);
+  reader.end();
+  CHECK(joined(stream.read(named)) == "1 2 3");
+}
+
 TEST_CASE("a stream forgets its least recently used names at the limit, and counts them") {
   StreamStage stream(StreamStage::one_replica());
   const auto name = [](int number) { return std::to_string(number) + std::string(240, 'n'); };

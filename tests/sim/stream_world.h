@@ -48,8 +48,9 @@ class StreamSession final : public runtime::Actor {
   }
   void consume_all() { consume({.start = {StreamStart::Kind::kFirst}}); }
   // Of `held`.
+  template <typename How = Ack>
   void ack(std::size_t index) {
-    auto letter = std::make_unique<Ack>(record_->qid);
+    auto letter = std::make_unique<How>(record_->qid);
     letter->tokens.push_back(held.at(index));
     held.erase(held.begin() + static_cast<std::ptrdiff_t>(index));
     post(std::move(letter));

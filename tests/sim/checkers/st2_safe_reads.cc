@@ -21,6 +21,26 @@ TEST_CASE("ST2: a message is confirmed and delivered when two of three disks hav
   CHECK(joined(reader.bodies) == "0 1");
 }
 
+TEST_CASE("ST2: nothing is confirmed or delivered while fewer are in sync than the policy wants") {
+  StreamStage stream;
+  metadata::PolicyRecord policy{.vhost = "/", .name = "all", .pattern = ""};
+  policy.definition["ha-min-in-sync"] = std::int64_t{3};
+  stream.world.log.emplace_back(metadata::PutPolicy{std::move(policy)});
+  StreamSession reader(stream.world);
+  reader.consume_all();
+  stream.publish(1);
+  stream.lose(3);
+  stream.settle_for(900);
+  stream.publish(1);
+  stream.settle_for(3000);
+  CHECK(joined(stream.publisher.confirmed) == "0");
+  CHECK(joined(reader.bodies) == "0");
+  stream.restart(3);
+  stream.settle_for(3000);
+  CHECK(joined(stream.publisher.confirmed) == "0 1");
+  CHECK(joined(reader.bodies) == "0 1");
+}
+
 TEST_CASE("ST2: the master delivers what its own disk does not have yet") {
   StreamStage stream;
   StreamSession reader(stream.world);
