@@ -10,6 +10,7 @@
 #include "broker/runtime/envelope.h"
 #include "queue/letters.h"
 #include "queue/letters_codec.h"
+#include "queue/stream/letters.h"
 
 namespace {
 
@@ -47,8 +48,10 @@ Wire wire_of(const runtime::LetterCodec& codec, const runtime::Letter& letter) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size < 2) return 0;
-  constexpr unsigned kKinds = queue::kAnnotate - queue::kPublish + 1;
-  const auto kind = static_cast<runtime::LetterKind>(queue::kPublish + data[0] % kKinds);
+  constexpr unsigned kKinds = queue::kStreamNotice - queue::kPublish + 1;
+  const unsigned choice = data[0] % (kKinds + 2);
+  const auto kind = static_cast<runtime::LetterKind>(
+      choice < kKinds ? queue::kPublish + choice : queue::stream::kFetch + choice - kKinds);
   const runtime::LetterCodec* const codec = codecs().find(kind);
   RT_CHECK(codec != nullptr, "a kind without a codec");
   const std::size_t header_size = std::min<std::size_t>(data[1], size - 2);

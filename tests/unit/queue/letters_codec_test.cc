@@ -17,6 +17,8 @@
 #include "queue/mirror/letters.h"
 #include "queue/requests.h"
 #include "queue/return_counts.h"
+#include "queue/stream/letters.h"
+#include "queue/stream/sealer.h"
 
 namespace ringtail::queue::letters_codec_test {
 namespace {
@@ -632,6 +634,62 @@ TEST_CASE("a copy that joins gets the side tables, in the form of its feature le
   CHECK(!crossed(older)->side_rows.front().persistent);
   older.tags_rows = true;
   CHECK(crossed(older)->side_rows == older.side_rows);
+}
+
+TEST_CASE("a session's requests to a stream cross whole") {
+  Consume consume(Qid{1});
+  CHECK_FALSE(crossed(consume)->stream);
+  consume.stream = {
+      {StreamStart::Kind::kTime, 7}, true, {"a", ""}, true, "f", "n", "g", 0, 9, true};
+  CHECK(crossed(consume)->stream == consume.stream);
+
+  StreamCall call(Qid{1});
+  call.epoch = 3;
+  call.question = {StreamQuestion::What::kActivate, "g", 5};
+  const auto asked = crossed(call);
+  CHECK(asked->epoch == 3);
+  CHECK(asked->question.what == call.question.what);
+  CHECK(asked->question.name == "g");
+  CHECK(asked->question.value == 5);
+
+  StreamSeek seek(Qid{1});
+  CHECK_FALSE(crossed(seek)->start);
+  seek.start = StreamStart{};
+  CHECK(crossed(seek)->start == seek.start);
+}
+
+TEST_CASE("a stream's answers cross whole") {
+  StreamReply reply(Qid{1});
+  CHECK_FALSE(crossed(reply)->found.value);
+  const runtime::Address channel{runtime::NodeId{1}, runtime::ShardId{2}, runtime::ActorId{3}};
+  reply.found = {
+      0, {1, 2, 0, 4, 5, 6, 7, 8}, {{channel, "t", "g", false, {1, 2, 3}}}, {{"o", 1}}, {{"p", 2}}};
+  const StreamAnswer found = crossed(reply)->found;
+  CHECK(found.value == 0);
+  CHECK(found.status == reply.found.status);
+  CHECK(found.consumers == reply.found.consumers);
+  CHECK(found.offsets == reply.found.offsets);
+  CHECK(found.publishers == reply.found.publishers);
+
+  StreamNotice notice(Qid{1});
+  notice.what = StreamNotice::What::kDeactivated;
+  notice.offset = 8;
+  CHECK(crossed(notice)->what == notice.what);
+  CHECK(crossed(notice)->offset == 8);
+}
+
+TEST_CASE("a portion of a stream's log crosses only if its records are valid at its position") {
+  stream::Sealer sealer({}, 1, 1);
+  sealer.set_name(stream::Names::kOffsets, "n", 1);
+  stream::Portion portion(1);
+  portion.runs = {{7, 0}, {8, 100}};
+  portion.records.append(sealer.take());
+  const auto got = crossed(portion);
+  CHECK(got->runs == portion.runs);
+  CHECK(got->records.size() == portion.records.size());
+  portion.position = 1;
+  const Wire wire = to_wire(portion);
+  CHECK_FALSE(from_wire(stream::kPortion, wire.header, wire.body).ok());
 }
 
 TEST_CASE("a large body leaves as slices, small messages side by side") {
