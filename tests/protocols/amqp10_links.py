@@ -210,7 +210,7 @@ def the_management_node_declares_mirrored_queues(node):
                 ('PUT', '/queues/a%20b', mirrored, 201), ('PUT', '/queues/a%20b', mirrored, 200),
                 ('PUT', '/queues/a%20b', {'durable': False}, 409), ('GET', '/queues/no', None, 404),
                 ('PUT', '/queues/q', {'durable': 'yes'}, 400), ('PUT', '/queues/amq.q', {}, 403),
-                ('PUT', '/queues/s', {'arguments': {'x-queue-type': 'stream'}}, 409),
+                ('PUT', '/queues/s', {'arguments': {'x-queue-type': 'stream'}}, 201),
                 ('PUT', '/exchanges/x', {'type': 'topic'}, 204),
                 ('POST', '/bindings', binding, 204),
                 ('DELETE', '/queues/a%20b/messages', None, 200), ('GET', '/users', None, 400)):

@@ -108,7 +108,7 @@ def errors_name_the_fault_and_close(node):
             (b'SEND\n' + b'x' * 70_000, '65536'),
             (frame('SUBSCRIBE', id=1, destination='/amq/queue/amq.gen-none'), 'NOT_FOUND'),
             (frame('SUBSCRIBE', id=1, destination='/topic/a', ack='never'), "not 'never'"),
-            (frame('SUBSCRIBE', id=1, destination='/queue/s', x_queue_type='stream'), 'stream'),
+            (frame('SUBSCRIBE', id=1, destination='/queue/s', x_queue_type='stream'), 'prefetch'),
             (frame('ACK', id='1'), 'valid "id"'), (frame('COMMIT', transaction='t'), '"t"'),
             (frame('SHOUT'), 'SHOUT')):
         with Stomp(node.at('stomp')) as client:
