@@ -20,7 +20,7 @@ constexpr std::uint32_t kDrainIdleRoundsMax = 50;
 // What the answer to an attach may have beyond the client's name, source and target.
 constexpr std::size_t kAttachRestMax = 160;
 
-Amqp10Error not_a_stream(std::string_view what) {
+Amqp10Error stream_needed_for(std::string_view what) {
   return {"amqp:not-implemented", fmt::format("{} needs a source that is a stream", what)};
 }
 
@@ -77,7 +77,7 @@ void Amqp10ConsumerLink::attach(const amqp10::Attach& attach) {
       !accepts(read_stream_fields(attach, source, request)))
     return;
   if (request.needs_stream != nullptr && !terminus.is_queue)
-    return detach(not_a_stream(request.needs_stream));
+    return detach(stream_needed_for(request.needs_stream));
   if (!open_session()) return;
   if (const auto priority = field_of(amqp10::find_in_map(attach.properties, "rabbitmq:priority"));
       priority && priority->type() != amqp::FieldType::kVoid) {
@@ -149,7 +149,7 @@ void Amqp10ConsumerLink::subscribe(const std::string& queue, const Request& requ
     if (!queue_) return;
   }
   if (request.needs_stream != nullptr && !reads_stream())
-    return detach(not_a_stream(request.needs_stream));
+    return detach(stream_needed_for(request.needs_stream));
   if (!queue_) {
     session().subscribe(queue, request.options, [] {});
     if (!closed()) address_ = address_text({true, session().reply_name()});

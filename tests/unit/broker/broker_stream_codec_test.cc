@@ -91,7 +91,7 @@ TEST_CASE("stream codec: the offset is added to any AMQP 0-9-1 properties") {
     wanted.headers = (flags & 16) != 0 ? FieldTable().set("a", true) : FieldTable();
     wanted.headers->set("x-stream-offset", std::int64_t{1} << 40);
     std::string continued = given.encode();
-    continued[1] |= 1;
+    continued[1] = static_cast<char>(continued[1] | 1);
     continued.insert(2, 2, '\0');
     for (const std::string& properties : {given.encode(), continued}) {
       const auto message = codec().with_offset(*basic_message(properties), std::uint64_t{1} << 40);

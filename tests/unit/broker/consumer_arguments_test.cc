@@ -28,6 +28,25 @@ struct Decoded : ConsumerArguments {
   amqp::AmqpError error;
 };
 
+// The texts were recorded from RabbitMQ 3.10.8.
+TEST_CASE("consumer arguments: those of a classic queue") {
+  const auto classic = [](std::string_view name, const FieldValue& value) {
+    return Decoded(name, value, QueueType::kClassic);
+  };
+  CHECK(classic("x-priority", std::int16_t{-5}).priority == -5);
+  CHECK(classic("x-priority", std::int64_t{1} << 40).priority == INT32_MAX);
+  CHECK(classic("x-priority", "a").error.text ==
+        "invalid arg 'x-priority' for queue 'q' in vhost '/': \"expected integer, got longstr\"");
+  CHECK(classic("x-cancel-on-ha-failover", true).error.text == "");
+  CHECK(classic("x-cancel-on-ha-failover", std::int32_t{1}).error.text ==
+        "invalid arg 'x-cancel-on-ha-failover' for queue 'q' in vhost '/': "
+        "{unacceptable_type,signedint}");
+  CHECK(classic("x-stream-offset", "first").error.text ==
+        "invalid arg 'x-stream-offset' for queue 'q' in vhost '/' of queue type "
+        "rabbit_classic_queue");
+  CHECK(classic("x-stream-filter", true).error.text == "");
+}
+
 TEST_CASE("consumer arguments: where a stream's consumer starts") {
   const std::vector<std::pair<FieldValue, queue::StreamStart>> cases = {
       {"first", {Kind::kFirst}},
