@@ -73,6 +73,7 @@ std::uint64_t Reader::place(const Cursor& cursor) {
 void Reader::stop() {
   ++ticket_;
   is_placed_ = running_ = false;
+  unlink();
 }
 
 void Reader::cancel() {

@@ -74,8 +74,8 @@ void Readers::consume(const Consume& letter, const StreamCodec& codec) {
   if (groups_.is_active(reader)) start(reader, reading.start, nullptr);
 }
 
-// A start at the end of the log is reported once it is safe, so that it means the same message to
-// the next master.
+// A start at the end of the log is reported once it is safe and certainly the end, so that it
+// means the same message to the next master.
 void Readers::start(Reader& reader, StreamStart start, std::function<void()> started) {
   if (start.kind == StartKind::kPending && !reader.reading().group.empty()) return;
   Sealer& sealer = writer_.sealer();
@@ -94,8 +94,8 @@ void Readers::start(Reader& reader, StreamStart start, std::function<void()> sta
   const bool at_last = start.kind == StartKind::kLast && state.last_chunk;
   const Place place = at_last ? *state.last_chunk : Place{state.end, state.next_offset};
   const std::uint64_t ticket = reader.place({place.position, place.offset});
-  writer_.when(Writer::Until::kSafe, [this, key = Key(reader.channel(), reader.id()), ticket,
-                                      offset = place.offset, started = std::move(started)] {
+  writer_.when(Writer::Until::kCurrent, [this, key = Key(reader.channel(), reader.id()), ticket,
+                                         offset = place.offset, started = std::move(started)] {
     Reader* const own = find(key.first, key.second);
     if (own != nullptr && own->start(ticket)) {
       auto notice = std::make_unique<StreamNotice>(own_.record->qid);
@@ -116,7 +116,6 @@ void Readers::stop(Reader& reader) {
   if (reader.is_cancelled()) return;
   --count_;
   reader.cancel();
-  reader.unlink();
   if (!reader.reading().group.empty()) groups_.leave(reader);
 }
 

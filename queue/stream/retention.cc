@@ -41,8 +41,12 @@ void Retention::apply(const ChunkLog& log, Sealer& sealer, std::uint64_t limit,
   for (; next != segments.end(); ++next) {
     const bool is_surplus = max_bytes_ && state.end - next->position >= *max_bytes_;
     const bool is_old = max_age_ms_ != 0 && next->time_ms + max_age_ms_ <= now_ms;
-    if ((!is_surplus && !is_old) || next->position > limit) {
+    if (!is_surplus && !is_old) {
       if (max_age_ms_ != 0) due_ms_ = next->time_ms + max_age_ms_;
+      break;
+    }
+    if (next->position > limit) {
+      due_ms_ = now_ms;
       break;
     }
     first = {next->position, std::max(first.offset, next->offset)};

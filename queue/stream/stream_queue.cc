@@ -64,7 +64,10 @@ FlowFacts StreamQueue::Served::flow_facts() const {
   return stream_.master_ == nullptr ? FlowFacts() : stream_.master_->flow_facts();
 }
 
-runtime::Status StreamQueue::Served::damage() const { return stream_.log_.failure(); }
+runtime::Status StreamQueue::Served::damage() const {
+  const ChunkLog& log = stream_.log_;
+  return log.damage().ok() ? log.failure() : log.damage();
+}
 
 // --- memberships --------------------------------------------------------------------------------
 

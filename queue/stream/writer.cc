@@ -48,6 +48,7 @@ void Writer::end_turn(bool has_readers) {
     return !waiting_[static_cast<std::size_t>(until)].empty();
   };
   gate_.lower_slack(&log_);
+  if (lease_.is_lost()) lease_.holds();  // or the ticks would go on when it is back
   advance(has_readers || waits(Until::kSafe) || waits(Until::kCurrent));
   const gm::Number safe = has_failed() ? UINT64_MAX : safe_.entry;
   run(Until::kSafe, safe);

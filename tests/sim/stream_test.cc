@@ -276,6 +276,17 @@ TEST_CASE("a partition's member is activated when its predecessor has stopped, o
   CHECK(joined(group.second.events) == "subscribed active");
 }
 
+TEST_CASE("a member that is activated again reads an idle stream from where it says") {
+  StreamGroup group(1);
+  group.first.seek(std::nullopt);
+  group.world.settle_for(300);
+  group.second.end();
+  group.world.settle_for(300);
+  group.first.seek(StreamStart{StartAt::kOffset, 1});
+  group.world.settle_for(300);
+  CHECK(joined(group.first.bodies) == "0 1 1");
+}
+
 TEST_CASE("a new master waits for the member that was active") {
   StreamGroup group;
   group.lose(1);

@@ -36,6 +36,9 @@ std::vector<TroubledQueue> troubled_queues(Call& call) {
       if (!one->damage().ok() || one->has_latent_damage())
         damaged.insert(queue::store::queue_of(one->qid()));
     }
+    shard.queues().visit_some({}, SIZE_MAX, [&damaged](const queue::ServedQueue& one) {
+      if (one.record().type().is_log && !one.damage().ok()) damaged.insert(one.record().qid);
+    });
   });
   const ClusterNodes nodes(call);
   std::vector<TroubledQueue> found;

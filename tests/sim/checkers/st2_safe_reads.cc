@@ -89,8 +89,13 @@ TEST_CASE("ST2: a deposed master confirms, delivers and answers nothing new") {
     }
   };
   run();
-  stream.publisher.publish("late");
+  StreamSession late(stream.world);
+  late.consume({.start = {StreamStart::Kind::kOffset, 9}});
+  run();
+  CHECK(late.events.empty());
   reader.send({StreamQuestion::What::kSequence, "p"});
+  run();
+  stream.publisher.publish("late");
   run();
   CHECK(joined(stream.publisher.confirmed) == "0 1");
   CHECK(joined(reader.bodies) == "0 1");
