@@ -8,6 +8,7 @@ of queues hold: whole ones, cut ones, and ones with something wrong in them.
 import argparse
 import json
 import os
+import pathlib
 import random
 import subprocess
 import sys
@@ -15,6 +16,7 @@ import tempfile
 import unittest
 
 import ringtail_files
+import stream_files
 
 BUILD = "build"
 SEEDS = (1, 2)
@@ -27,20 +29,17 @@ class Formats(unittest.TestCase):
         self.folder = tempfile.TemporaryDirectory()
         self.addCleanup(self.folder.cleanup)
 
-    def make(self, seed):
-        """The whole files, by name."""
-        subprocess.run([os.path.join(BUILD, "make_queue_files"), self.folder.name, str(seed)],
-                       check=True)
-        files = {}
-        for name in sorted(os.listdir(self.folder.name)):
-            with open(os.path.join(self.folder.name, name), "rb") as file:
-                files[name] = file.read()
-            os.remove(os.path.join(self.folder.name, name))
-        return files
+    def make(self, seed, part="."):
+        """The whole files, by name. Those of the stream are in the part "stream"."""
+        with tempfile.TemporaryDirectory() as made:
+            subprocess.run([os.path.join(BUILD, "make_queue_files"), made, str(seed)], check=True)
+            return {path.name: path.read_bytes()
+                    for path in sorted(pathlib.Path(made, part).iterdir()) if path.is_file()}
 
     def dump(self, files, expected_code):
         """The lines of ringtail-dump, by file."""
         for name, data in files.items():
+            pathlib.Path(self.folder.name, name).parent.mkdir(exist_ok=True)
             with open(os.path.join(self.folder.name, name), "wb") as file:
                 file.write(data)
         result = subprocess.run([os.path.join(BUILD, "ringtail-dump"), "--json", *files],
@@ -56,8 +55,11 @@ class Formats(unittest.TestCase):
         return found
 
     def check_same(self, files, found):
-        for name, data in files.items():
-            expected = ringtail_files.read_file(data)
+        self.check_lines(found, {name: ringtail_files.read_file(data)
+                                 for name, data in files.items()})
+
+    def check_lines(self, found, wanted):
+        for name, expected in wanted.items():
             with self.subTest(file=name):
                 self.assertEqual(len(found[name]), len(expected))
                 for ours, theirs in zip(found[name], expected):
@@ -89,6 +91,42 @@ class Formats(unittest.TestCase):
             self.check_same(files, found)
             damages += sum("damage" in line for lines in found.values() for line in lines)
         self.assertGreater(damages, 50)
+
+    def check_streams(self, directories, expected_code):
+        """Returns all lines of ringtail-dump."""
+        found = self.dump({f"{directory}/{name}": data for directory, files in directories.items()
+                           for name, data in files.items()}, expected_code)
+        for directory, files in directories.items():
+            self.check_lines(found, {f"{directory}/{name}": lines for name, lines
+                                     in stream_files.read_directory(files).items()})
+        return [line for lines in found.values() for line in lines]
+
+    def test_whole_streams(self):
+        lines = self.check_streams({seed: self.make(seed, "stream") for seed in SEEDS}, 0)
+        self.assertEqual({line.get("record") for line in lines}, set(stream_files.KINDS))
+        self.assertTrue(any(line.get("publishers") and line["offsets"] for line in lines))
+
+    def test_damaged_streams(self):
+        chance = random.Random(7)
+        directories = {}
+        for seed in SEEDS:
+            files = self.make(seed, "stream")
+            for variant in range(VARIANTS):
+                directories[f"{seed}.{variant}"] = {
+                    name: self.damaged(chance, data) if chance.random() < 0.6 else data
+                    for name, data in files.items() if chance.random() < 0.9}
+        lines = self.check_streams(directories, 1)
+        self.assertGreater(sum("damage" in line for line in lines), 50)
+
+    def test_the_end_of_a_stream_is_torn_only_beyond_its_mark(self):
+        files = self.make(1, "stream")
+        last = max(filter(stream_files.landmark, files))
+        lines = self.check_streams({"torn": {**files, last: files[last][:-1]}}, 0)
+        self.assertTrue(any(line.get("torn") for line in lines))
+        cut = {**files, last: files[last][:100]}
+        self.check_streams({"cut": cut}, 1)
+        del cut["mark"]
+        self.check_streams({"unmarked": cut}, 0)
 
     def damaged(self, chance, data):
         data = bytearray(data)

@@ -1,7 +1,9 @@
-// Writes journals, segments, indexes and identities with varied content into a directory, the same
-// for the same seed: make_queue_files DIRECTORY [SEED]. What reads them stands beside it.
+// Writes journals, segments, indexes and identities with varied content into a directory, and a
+// stream into its subdirectory "stream", the same for the same seed: make_queue_files DIRECTORY
+// [SEED]. What reads them stands beside it.
 #include <cstdio>
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <string>
 #include <vector>
@@ -9,6 +11,8 @@
 #include "queue/store/index_format.h"
 #include "queue/store/journal/journal_format.h"
 #include "queue/store/segment_format.h"
+#include "queue/stream/log/directory.h"
+#include "queue/stream/sealer.h"
 #include "tests/unit/queue/store_fixture.h"
 
 namespace {
@@ -34,11 +38,13 @@ class Maker {
     save("queue-0", identity("/", "orders"));
     save("queue-1", identity("vh\xc3\xb6st", random_.text(255)));
     save("queue-2", identity(random_.text(20), ""));
+    save_stream();
   }
   bool ok() const { return ok_; }
 
  private:
-  void save(const std::string& name, const ByteBuffer& bytes) {
+  void save(const std::string& name, const ByteBuffer& bytes) { save(name, bytes.span()); }
+  void save(const std::string& name, std::span<const std::uint8_t> bytes) {
     std::ofstream file(directory_ + "/" + name, std::ios::binary);
     file.write(reinterpret_cast<const char*>(bytes.data()),
                static_cast<std::streamsize>(bytes.size()));
@@ -50,6 +56,80 @@ class Maker {
     return static_cast<std::uint8_t>(random_.chance(2) ? 0 : random_.number());
   }
   std::uint64_t expires() { return random_.chance(3) ? random_.any_size() : kNoExpiration; }
+
+  // Publishing ids are random, so some entries are dropped as duplicates.
+  void add_entries(stream::Sealer& sealer) {
+    const bool has_filter = random_.chance(2);
+    ByteBuffer published;
+    for (std::uint64_t left = 1 + random_.below(3); left > 0; --left) {
+      published.put(random_.any_size());
+      if (has_filter) published.append(std::string("\0\3", 2) + random_.text(3));
+      if (random_.chance(3)) {
+        published.put(static_cast<std::uint8_t>(0x80 | random_.below(5) << 4));
+        published.put(static_cast<std::uint16_t>(1 + random_.below(500)));
+        published.put(static_cast<std::uint32_t>(random_.number()));
+      }
+      const std::string data = random_.text(random_.below(200));
+      published.put(static_cast<std::uint32_t>(data.size()));
+      published.append(data);
+    }
+    sealer.add_entries(random_.text(random_.below(3)), has_filter, published.span());
+  }
+
+  void add_to_stream(stream::Sealer& sealer) {
+    const auto value = random_.chance(4) ? std::nullopt : std::optional(random_.any_size());
+    switch (random_.below(7)) {
+      case 0:
+        return sealer.set_name(static_cast<stream::Names>(random_.below(2)),
+                               "name " + std::to_string(random_.below(4)), value);
+      case 1:
+        return sealer.set_producer(Producer::of_queue(qid()), value);
+      case 2:
+        return sealer.trim({0, random_.below(3)});
+      case 3:
+      case 4:
+        return add_entries(sealer);
+      default:
+        return sealer.add_message(*random_.message(kLargest / 10),
+                                  value ? std::nullopt : std::optional(random_.text(4)));
+    }
+  }
+
+  // Three masters write it in turn. Its mark lags behind the last one.
+  void save_stream() {
+    std::error_code ignored;
+    std::filesystem::create_directory(directory_ + "/stream", ignored);
+    std::vector<std::uint8_t> log;
+    stream::LogState state;
+    stream::Mark mark;
+    for (std::uint64_t epoch = 1; epoch <= 3; ++epoch) {
+      stream::Sealer sealer(state, random_.number(), epoch);
+      sealer.set_sizes({.segment_bytes = 8000, .checkpoint_bytes = 2000});
+      if (epoch == 1) sealer.skip_to(random_.below(1000));
+      for (std::uint64_t write = 0; write < 15; ++write) {
+        mark = {state.end, state.checkpoint_position};
+        sealer.set_time(1'700'000'000'000 + epoch * 1000 + write);
+        for (std::uint64_t left = 1 + random_.below(5); left > 0; --left) add_to_stream(sealer);
+        const ringtail::runtime::Bytes records = sealer.take();
+        log.insert(log.end(), records.span().begin(), records.span().end());
+        stream::stamp_leads(std::span(log).last(records.size()));
+        state = sealer.sealed();
+      }
+    }
+    for (stream::Octets rest = log; !rest.empty();) {
+      const stream::Record first = stream::record_at(rest);
+      std::size_t size = first.size();
+      while (size < rest.size() && rest[size] != rest[0]) {
+        size += stream::record_at(rest.subspan(size)).size();
+      }
+      save("stream/" + stream::segment_name(stream::landmark_of(first)), rest.first(size));
+      rest = rest.subspan(size);
+    }
+    using ringtail::runtime::as_bytes;
+    save("stream/mark", as_bytes(stream::encode_mark(mark)));
+    save("stream/stream", as_bytes(stream::encode_owner({qid(), ringtail::runtime::ShardId{2}})));
+    save("stream/queue", identity("/", "events"));
+  }
 
   void add_record(BatchWriter& batch, const std::vector<MessageRef>& shared) {
     switch (random_.below(8)) {

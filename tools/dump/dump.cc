@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <zlib.h>
 
+#include <array>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -13,6 +14,8 @@
 #include "queue/store/index_format.h"
 #include "queue/store/journal/journal_format.h"
 #include "queue/store/segment_format.h"
+#include "queue/stream_batch.h"
+#include "tools/ctl/offline/stream_segment_walk.h"
 
 namespace ringtail::dump {
 
@@ -59,13 +62,8 @@ std::uint32_t body_sum(const Message& message) {
   return static_cast<std::uint32_t>(sum);
 }
 
-void add_message(Line& line, const StoredMessage& stored) {
-  const Message& message = *stored.message;
+void add_content(Line& line, const Message& message) {
   const Message::Traits& traits = message.traits();
-  line["number"] = queue::store::number_of(stored.position);
-  line["lane"] = queue::store::lane_of(stored.position);
-  if (stored.expires_at_ms != queue::kNoExpiration) line["expires-at"] = stored.expires_at_ms;
-  line["delivered"] = stored.delivered;
   if (traits.format != queue::Format::kAmqp091) line["format"] = static_cast<int>(traits.format);
   line["persistent"] = traits.persistent;
   if (traits.has_priority) line["priority"] = traits.priority;
@@ -76,6 +74,14 @@ void add_message(Line& line, const StoredMessage& stored) {
   if (!message.blind_keys().empty()) line["blind-keys"] = hex(message.blind_keys());
   line["body-size"] = message.body_size();
   line["body-crc"] = body_sum(message);
+}
+
+void add_message(Line& line, const StoredMessage& stored) {
+  line["number"] = queue::store::number_of(stored.position);
+  line["lane"] = queue::store::lane_of(stored.position);
+  if (stored.expires_at_ms != queue::kNoExpiration) line["expires-at"] = stored.expires_at_ms;
+  line["delivered"] = stored.delivered;
+  add_content(line, *stored.message);
 }
 
 // --- journal ---
@@ -317,6 +323,111 @@ Status dump_cut_tail(Content content, const std::string& name, const Sink& out, 
   return dump_journal(content.subspan(size), name, out, damaged);
 }
 
+// --- streams ---
+
+// False: its data is not as many messages as its header says.
+bool add_chunk(Line& line, const queue::stream::Record& chunk) {
+  Line items = Line::array();
+  std::uint64_t offset = chunk.offset;
+  Content rest = chunk.data;
+  while (!rest.empty()) {
+    Line item = {{"offset", offset}};
+    if (chunk.kind == queue::stream::RecordKind::kMessages) {
+      queue::store::ByteReader in(rest);
+      const queue::MessageRef message = queue::store::get_content(in);
+      if (!message) return false;
+      add_content(item, *message);
+      rest = rest.subspan(in.offset());
+      ++offset;
+    } else {
+      queue::StreamEntry entry;
+      if (!queue::take_stream_entry(rest, entry)) return false;
+      if (entry.is_batch) {
+        item["records"] = entry.records;
+        item["compression"] = entry.compression;
+        item["raw-size"] = entry.raw_size;
+      }
+      item["size"] = entry.data.size();
+      item["crc"] = crc32_z(0, entry.data.data(), entry.data.size());
+      offset += entry.records;
+    }
+    items.push_back(std::move(item));
+  }
+  if (!chunk.filter.empty()) line["filter"] = hex(chunk.filter);
+  const bool counts_fit = items.size() == chunk.entries && offset == chunk.offset + chunk.records;
+  line["messages"] = std::move(items);
+  return counts_fit;
+}
+
+Line state_line(const queue::stream::LogState& state) {
+  const auto named = [](const queue::stream::NameTable& table) {
+    Line rows = Line::array();
+    for (const auto& [name, row] : table.rows()) {
+      rows.push_back({{"name", printable(name)}, {"value", row.value}});
+    }
+    return rows;
+  };
+  Line runs = Line::array();
+  for (const auto& run : state.runs) runs.push_back({{"id", run.id}, {"first", run.first}});
+  return {{"first-position", state.first.position},
+          {"first-offset", state.first.offset},
+          {"next-offset", state.next_offset},
+          {"producers", state.producers.size()},
+          {"runs", runs},
+          {"publishers", named(state.publishers)},
+          {"offsets", named(state.offsets)}};
+}
+
+bool dump_chunks(Content content, const std::string& name, const queue::stream::Landmark& segment,
+                 std::uint64_t synced, const Sink& out) {
+  using Step = ctl::StreamSegmentWalk::Step;
+  constexpr std::array kKinds = {"segment", "checkpoint", "changes", "entries", "messages"};
+  out({{"file", name}, {"kind", "chunks"}, {"position", segment.position}, {"synced", synced}});
+  bool is_whole = true;
+  ctl::StreamSegmentWalk walk(content, segment, synced);
+  for (Step step = walk.next(); step != Step::kEnd; step = walk.next()) {
+    const char* fault = walk.fault();
+    if (step == Step::kRecord) {
+      const queue::stream::Record& record = walk.record();
+      Line line = {
+          {"at", walk.at()},        {"record", kKinds[static_cast<std::size_t>(record.kind) - 1]},
+          {"size", record.size()},  {"offset", record.offset},
+          {"time", record.time_ms}, {"epoch", record.epoch},
+          {"lead", record.lead}};
+      if (!record.is_chunk() || add_chunk(line, record)) {
+        out(line);
+        continue;
+      }
+      fault = "a chunk does not match its counts";
+    }
+    is_whole = false;
+    out({{"at", walk.at()}, {"damage", fault}});
+  }
+  if (walk.state()) out(state_line(*walk.state()));
+  out({{"end", walk.at()}, {"torn", walk.torn()}});
+  return is_whole;
+}
+
+Status dump_owner(Content content, const std::string& name, const Sink& out) {
+  const auto owner = queue::stream::decode_owner(content, name);
+  RT_TRY(owner.status());
+  out({{"file", name},
+       {"kind", "stream"},
+       {"qid", owner.value().qid.value},
+       {"shard", owner.value().shard.value}});
+  return {};
+}
+
+Status dump_mark(Content content, const std::string& name, const Sink& out) {
+  const auto mark = queue::stream::decode_mark(content, name);
+  RT_TRY(mark.status());
+  out({{"file", name},
+       {"kind", "mark"},
+       {"synced", mark.value().synced},
+       {"checkpoint", mark.value().checkpoint}});
+  return {};
+}
+
 Status dump_any(Content content, const std::string& name, const Sink& out, bool& damaged) {
   constexpr std::size_t kMagicSize = 8;
   const std::string_view magic = runtime::as_text(content).substr(0, kMagicSize);
@@ -325,6 +436,8 @@ Status dump_any(Content content, const std::string& name, const Sink& out, bool&
   if (magic == "RTQINDEX") return dump_index(content, name, out);
   if (magic == "RTCUTTL1") return dump_cut_tail(content, name, out, damaged);
   if (magic == "RTQUEUE1") return dump_identity(content, name, out);
+  if (magic == "RTSTREAM") return dump_owner(content, name, out);
+  if (magic == "RTSTMARK") return dump_mark(content, name, out);
   return {runtime::Code::kCorrupt,
           fmt::format("{} is no file of a queue: it begins with \"{}\"", name, printable(magic))};
 }
@@ -338,7 +451,10 @@ std::string scalar(const Line& value) {
 
 }  // namespace
 
-bool dump_file(Content content, const std::string& name, const Sink& out) {
+bool dump_file(Content content, const std::string& name, std::uint64_t synced, const Sink& out) {
+  // A segment of a stream has no magic number: its name says where it belongs.
+  const auto segment = queue::stream::segments_among({name.substr(name.rfind('/') + 1)});
+  if (!segment.empty()) return dump_chunks(content, name, segment.front(), synced, out);
   bool damaged = false;
   if (const Status status = dump_any(content, name, out, damaged); !status.ok()) {
     out({{"file", name}, {"damage", status.text()}});

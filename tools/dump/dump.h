@@ -16,7 +16,9 @@ using Sink = std::function<void(const Line&)>;
 
 // Tells `out` all that the file says, its header first and how it ends last. False: it is damaged,
 // or none of ours; lines with "damage" say where and how.
-bool dump_file(std::span<const std::uint8_t> content, const std::string& name, const Sink& out);
+// `synced` is for a segment of a stream: the position up to which its log was on disk, if known.
+bool dump_file(std::span<const std::uint8_t> content, const std::string& name, std::uint64_t synced,
+               const Sink& out);
 
 // A line for people.
 std::string text_of(const Line& line);

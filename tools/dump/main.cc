@@ -3,12 +3,14 @@
 
 #include <cstdint>
 #include <cstdio>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <string>
 #include <string_view>
 #include <vector>
 
+#include "queue/stream/log/directory.h"
 #include "tools/dump/dump.h"
 
 namespace {
@@ -18,7 +20,9 @@ constexpr int kExitUsage = 2;
 constexpr std::string_view kUsage =
     "usage: ringtail-dump [--json] FILE...\n"
     "Prints the contents of a node's queue files: journals, segments, queue indexes, identity\n"
-    "files and files in cut/. Each record and each damaged region is printed on its own line.\n"
+    "files, files in cut/ and the files of streams. Each record and each damaged region is\n"
+    "printed on its own line. A stream's segment must keep its name, and is checked against\n"
+    "the next segment and the mark in its directory.\n"
     "With --json, each line is a JSON object.\n"
     "The exit code is 1 if a file is damaged and 2 if a file cannot be read.\n";
 
@@ -26,6 +30,28 @@ bool read_file(const std::string& path, std::vector<std::uint8_t>& bytes) {
   std::ifstream file(path, std::ios::binary);
   bytes.assign(std::istreambuf_iterator<char>(file), std::istreambuf_iterator<char>());
   return file.good() || file.eof();
+}
+
+// For a segment of a stream: where the next one begins, or else what the mark says. Otherwise 0.
+std::uint64_t synced_position(const std::filesystem::path& file) {
+  namespace stream = ringtail::queue::stream;
+  const auto own = stream::segments_among({file.filename().string()});
+  if (own.empty()) return 0;
+  const std::filesystem::path directory = file.has_parent_path() ? file.parent_path() : ".";
+  std::vector<std::string> names;
+  std::error_code error;
+  for (std::filesystem::directory_iterator at(directory, error), end; at != end;
+       at.increment(error)) {
+    names.push_back(at->path().filename().string());
+  }
+  for (const stream::Landmark& segment : stream::segments_among(names)) {
+    if (segment.position > own.front().position) return segment.position;
+  }
+  std::vector<std::uint8_t> bytes;
+  const std::string mark_file = (directory / stream::kMarkFile).string();
+  if (!read_file(mark_file, bytes)) return 0;
+  const auto mark = stream::decode_mark(bytes, mark_file);
+  return mark.ok() ? mark.value().synced : 0;
 }
 
 }  // namespace
@@ -59,8 +85,8 @@ int main(int argc, char** argv) {
       fmt::print(stderr, "cannot read {}\n", file);
       return kExitUsage;
     }
-    const bool good =
-        ringtail::dump::dump_file(bytes, file, [json](const ringtail::dump::Line& line) {
+    const bool good = ringtail::dump::dump_file(
+        bytes, file, synced_position(file), [json](const ringtail::dump::Line& line) {
           using Handler = ringtail::dump::Line::error_handler_t;
           fmt::print("{}\n", json ? line.dump(-1, ' ', false, Handler::replace)
                                   : ringtail::dump::text_of(line));
