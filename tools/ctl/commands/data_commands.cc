@@ -14,6 +14,8 @@
 #include "tools/ctl/message_json.h"
 #include "tools/ctl/offline/queue_contents.h"
 #include "tools/ctl/offline/queue_writer.h"
+#include "tools/ctl/offline/stream_contents.h"
+#include "tools/ctl/offline/stream_writer.h"
 
 namespace ringtail::ctl {
 
@@ -29,6 +31,10 @@ constexpr int kExitNotRead = 2;
 
 // A directory that a deleted queue or a former copy has left, and that goes bit by bit.
 constexpr std::string_view kGone = ".gone";
+
+bool belongs_to_another(const StreamContents& contents, const DurableQueue& queue) {
+  return !queue.is_stream || (contents.qid() != Qid{} && contents.qid() != queue.qid);
+}
 
 // --- check_data ----------------------------------------------------------------------------------
 
@@ -53,7 +59,8 @@ class Check final : public Findings {
       damage(names.status().text());
     }
     for (const auto& [directory, queue] : data_.queues()) {
-      if (!seen_.contains(directory)) check_queue(directory, queue.qid);
+      if (seen_.contains(directory)) continue;
+      queue.is_stream ? check_stream(directory, &queue) : check_queue(directory, queue.qid);
     }
     summary();
     return damages_ == 0 ? kExitOk : kExitDamaged;
@@ -98,6 +105,10 @@ class Check final : public Findings {
     }
     seen_[name] = true;
     const auto known = data_.queues().find(name);
+    const DurableQueue* const queue = known == data_.queues().end() ? nullptr : &known->second;
+    if ((queue != nullptr && queue->is_stream) || is_stream_directory(data_.disk(), path)) {
+      return check_stream(name, queue);
+    }
     const auto content = data_.disk().read(path + "/queue");
     Qid identified;
     if (content.ok()) {
@@ -126,6 +137,36 @@ class Check final : public Findings {
     ++queues_;
     segments_ += contents.segments();
     messages_ += contents.count();
+  }
+
+  // `queue` is the one of this directory in the metadata, or null.
+  void check_stream(const std::string& directory, const DurableQueue* queue) {
+    const std::string path = data_.queue_path(directory);
+    StreamContents contents(data_.disk(), path, *this);
+    if (queue == nullptr && know_queues_) {
+      return note(path +
+                  ": there is no stream of this name; the next start removes it, or sets it "
+                  "aside if the stream is newer than the metadata");
+    }
+    const std::uint64_t before = damages_;
+    if (queue != nullptr && belongs_to_another(contents, *queue)) {
+      const std::string text = fmt::format("{}: belongs to number {}; '{}' has number {}", path,
+                                           contents.qid().value, queue->name, queue->qid.value);
+      if (!queue->is_stream || !queue->must_have_files) return note(text);
+      damage(text);
+    } else if (queue == nullptr || queue->must_have_files ||
+               is_stream_directory(data_.disk(), path)) {
+      contents.read(false);
+    }
+    ++queues_;
+    segments_ += contents.segments();
+    messages_ += contents.count();
+    if (damages_ == before || queue == nullptr || !contents.is_supported()) return;
+    note(fmt::format("stream '{}' in vhost '{}': {}", queue->name, queue->vhost,
+                     queue->salvageable
+                         ? "no other replica can repair it; salvage_queue keeps what is readable"
+                         : "the node repairs it from another replica when a start, a consumer or "
+                           "the scrub finds the damage"));
   }
 
   void summary() {
@@ -183,15 +224,35 @@ class ExportFindings final : public Findings {
   bool damaged_ = false;
 };
 
+// `queue` is the one of this directory in the metadata, or null.
+int export_stream(Context& context, DataDirectory& data, const std::string& directory,
+                  const DurableQueue* queue, ExportFindings& findings) {
+  StreamContents contents(data.disk(), data.queue_path(directory), findings);
+  if (queue != nullptr && !context.line.has("directory") && belongs_to_another(contents, *queue)) {
+    return context.fail(kExitNotRead,
+                        fmt::format("{} belongs to an earlier queue of this name; --directory {} "
+                                    "exports it",
+                                    data.queue_path(directory), directory));
+  }
+  contents.read(false);
+  contents.for_each([&](const Json& message) { context.out << json_line(message) << '\n'; });
+  return findings.damaged() ? kExitDamaged : kExitOk;
+}
+
 int export_from(Context& context, DataDirectory& data, const std::string& directory) {
   ExportFindings findings(context);
   const Status metadata = data.read_queues();
   if (!metadata.ok()) findings.damage(metadata.text());
-  if (const Status journals = data.read_journals(); !journals.ok()) {
-    findings.damage(journals.text());
-  }
+  const Status journals = data.read_journals();
   data.find_copies();
   const auto known = data.queues().find(directory);
+  const DurableQueue* const queue = known == data.queues().end() ? nullptr : &known->second;
+  const bool has_stream_files = is_stream_directory(data.disk(), data.queue_path(directory));
+  const bool by_directory = queue == nullptr || context.line.has("directory");
+  if ((queue != nullptr && queue->is_stream) || (has_stream_files && by_directory)) {
+    return export_stream(context, data, directory, queue, findings);
+  }
+  if (!journals.ok()) findings.damage(journals.text());
   // What the metadata does not know, say what a former copy has left, says itself whose it is.
   const Qid qid = known != data.queues().end() ? known->second.qid : data.identify(directory);
   if (qid == Qid{}) {
@@ -246,6 +307,32 @@ Status rebuild(DataDirectory& data, const std::string& directory, QueueContents&
   return swapped.status();
 }
 
+int salvage_stream(Context& context, DataDirectory& data, const std::string& directory) {
+  const DurableQueue& queue = data.queues().at(directory);
+  const std::string path = data.queue_path(directory);
+  ExportFindings findings(context);
+  StreamContents contents(data.disk(), path, findings);
+  if (belongs_to_another(contents, queue)) {
+    findings.damage(path + " belongs to an earlier queue of this name");
+  } else {
+    contents.read(false);
+  }
+  if (!contents.is_supported()) return context.fail(kExitNotRead, "nothing was changed");
+  if (!findings.damaged()) return context.done("No damage was found; nothing was changed");
+  const std::string fresh = data.path() + "/salvage";
+  StreamWriter writer(fresh, {queue.qid, queue.vhost, queue.name});
+  Status status = make_empty_directory(fresh);
+  if (status.ok()) {
+    contents.for_each_record([&writer](const auto& record) { writer.add(record); });
+    status = writer.finish();
+  }
+  const auto old =
+      status.ok() ? swap_in_directory(fresh, path, data.path() + "/set_aside") : status;
+  if (!old.ok()) return context.fail(kExitNotRead, old.status().text());
+  return context.done(fmt::format("Kept {} messages at their offsets; the damaged files are in {}",
+                                  contents.count(), old.value()));
+}
+
 int salvage_queue(Context& context) {
   const auto directory = queue::store::directory_name(context.line.vhost(), context.argument(1));
   if (!directory.ok()) return context.fail(kExitData, directory.status().text());
@@ -266,6 +353,7 @@ int salvage_queue(Context& context) {
                         "the queue has other replicas: start the node, and a damaged replica is "
                         "repaired from them");
   }
+  if (known->second.is_stream) return salvage_stream(context, data, directory.value());
   ExportFindings findings(context);
   const auto& journaled = data.journaled(known->second.qid);
   if (!journaled.damage.empty()) findings.damage(journaled.damage);

@@ -26,6 +26,13 @@ bool has_copy_on(const cluster::metadata::QueueRecord& queue, runtime::NodeId no
                      [node](const auto& member) { return member.node == node; });
 }
 
+// The first replicas make their directories only after the declaration.
+bool has_had_files_on(const cluster::metadata::QueueRecord& queue, runtime::NodeId node) {
+  if (queue.view == nullptr || queue.view->started_epoch == 0) return false;
+  const auto* const member = queue.view->member_on(node);
+  return queue.view->former_on(node) != nullptr || (member != nullptr && member->in_sync);
+}
+
 }  // namespace
 
 Status DataDirectory::lock() {
@@ -52,10 +59,15 @@ Status DataDirectory::read_queues() {
   read.value().store->for_each_queue([this, node](const auto& record) {
     const auto directory = queue::store::directory_name(record->vhost, record->name);
     if (!directory.ok() || !record->durable || record->exclusive()) return;
-    queues_[directory.value()] = {
-        record->qid, record->vhost, record->name, has_copy_on(*record, node),
-        record->view == nullptr || !record->view->has_replica_beside(node) ||
-            record->view->needs_promotion()};
+    queues_[directory.value()] = {record->qid,
+                                  record->vhost,
+                                  record->name,
+                                  has_copy_on(*record, node),
+                                  record->view == nullptr ||
+                                      !record->view->has_replica_beside(node) ||
+                                      record->view->needs_promotion(),
+                                  record->type().is_log,
+                                  has_had_files_on(*record, node)};
   });
   return {};
 }
@@ -81,6 +93,11 @@ void DataDirectory::find_copies() {
   }
   for (auto at = queues_.begin(); at != queues_.end();) {
     DurableQueue& queue = at->second;
+    if (queue.is_stream) {
+      const bool is_here = queue.must_have_files || disk_.list(queue_path(at->first)).ok();
+      at = is_here ? std::next(at) : queues_.erase(at);
+      continue;
+    }
     const Qid number = queue.qid;
     const auto in_journal = journaled_copies.find(number);
     const bool is_journaled = in_journal != journaled_copies.end();

@@ -21,6 +21,8 @@ struct DurableQueue {
   bool has_copy = false;  // here, as the metadata says
   // A salvaged replica has gaps, so it must not pass for complete beside others.
   bool salvageable = false;
+  bool is_stream = false;
+  bool must_have_files = false;  // of a stream: a start would miss its directory
 };
 
 // Holds the directory's lock while it lives.
