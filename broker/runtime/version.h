@@ -14,5 +14,6 @@ inline constexpr std::string_view kVersionLine =
 // The RabbitMQ release whose behaviour a protocol has. Clients test it for features.
 inline constexpr const char* kRabbitVersion = "3.10.8";
 inline constexpr const char* kRabbitVersionOfAmqp10 = "4.2.5";
+inline constexpr const char* kRabbitVersionOfStreams = "4.2.5";
 
 }  // namespace ringtail::runtime

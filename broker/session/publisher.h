@@ -96,6 +96,7 @@ class Publisher {
  private:
   friend class MqttQueues;
   friend class Session;
+  friend class StreamAccess;
 
   // An exchange that the user may publish to.
   struct Grant {

@@ -140,6 +140,7 @@ class Session final : public runtime::Actor, private QueueClientOwner {
 
  private:
   friend class ClientConnection;
+  friend class StreamAccess;
 
   struct Transaction {
     std::vector<DeferredPublish> publishes;

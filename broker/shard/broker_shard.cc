@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "broker/auth/external_permissions.h"
+#include "broker/filter/broker_stream_codec.h"
 #include "broker/move/moves.h"
 #include "broker/mqtt_cluster/client_ids.h"
 #include "broker/mqtt_cluster/retained_indexes.h"
@@ -111,6 +112,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       connection_budget_({tallies == nullptr ? nullptr : &tallies->connections, shard.id()}),
       dead_letters_(shard, metadata_.store(), routes_, recent_history_, traffic_),
       stores_(shard, config.data_dir, configured(sizes, config, shards, shard.env().disk())),
+      stream_codec_(std::make_unique<BrokerStreamCodec>(config.mqtt.exchange)),
       queues_(
           shard, metadata_.store(),
           [this](const std::shared_ptr<const QueueRecord>& record, DeletionCause cause,
@@ -129,10 +131,11 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       recovery_(shard, shards, metadata_.store(), queues_, stores_),
       tls_handshakes_(shard.env(), config.tls.handshake_timeout_ms, runtime::kTlsHandshakesMax),
       services_by_protocol_{session_services(Protocol::kAmqp091), session_services(Protocol::kMqtt),
-                            session_services(Protocol::kStomp),
-                            session_services(Protocol::kAmqp10)},
+                            session_services(Protocol::kStomp), session_services(Protocol::kAmqp10),
+                            session_services(Protocol::kStream)},
       intake_(std::make_unique<ClientIntake>(services_by_protocol_, tls_handshakes_, shards)),
       moves_(std::make_unique<Moves>(services_, queue_calls_)) {
+  queues_.set_stream_codec(*stream_codec_);
   set_watermark(alarms_.memory_limit());
   if (config.cluster.witness) alarms_.keep_local();  // blocking publishers would not relieve it
   shard_.add(kBrokerShardActor, *this);

@@ -34,6 +34,7 @@ namespace ringtail::broker {
 
 struct BudgetTallies;
 class BridgeRunner;
+class BrokerStreamCodec;
 class ClientIds;
 class ClientIntake;
 class DiskMonitor;
@@ -202,6 +203,7 @@ class BrokerShard : public runtime::Actor,
   DeadLetters dead_letters_;
   BodyTurns body_turns_{shard_.env().timers()};
   queue::store::StoreShard stores_;
+  std::unique_ptr<BrokerStreamCodec> stream_codec_;
   queue::QueueRegistry queues_;
   queue::Recovery recovery_;
   QueueCalls queue_calls_{shard_};

@@ -4,6 +4,7 @@
 #include "broker/protocol/amqp10/connection.h"
 #include "broker/protocol/mqtt/connection.h"
 #include "broker/protocol/stomp/connection.h"
+#include "broker/protocol/stream/connection.h"
 #include "broker/protocol/websocket/websocket_stream.h"
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/proxy_stream.h"
@@ -74,6 +75,11 @@ void ClientIntake::adopt(Adopt& letter) {
           .start(config.stomp.login_timeout_ms);
     case Protocol::kAmqp10:
       return start_amqp10(std::move(stream), {});
+    case Protocol::kStream:
+      return connections
+          .add(std::make_unique<StreamProtocolConnection>(services, std::move(stream),
+                                                          stream_deletions_))
+          .start(config.handshake_timeout_ms);
   }
 }
 

@@ -10,6 +10,7 @@
 
 #include "broker/mqtt_cluster/pending_subscriptions.h"
 #include "broker/protocol/amqp091/connection.h"
+#include "broker/protocol/stream/deletion_watch.h"
 #include "broker/runtime/tls/tls_stream.h"
 #include "broker/session/services.h"
 #include "broker/session/warning_limit.h"
@@ -36,7 +37,9 @@ class ClientIntake final : private Amqp10Intake {
   ClientIntake(const Services& services, runtime::TlsHandshakes& handshakes, std::uint16_t shards)
       : services_(services),
         handshakes_(handshakes),
-        pending_subscriptions_(services[0].shard, shards) {}
+        pending_subscriptions_(services[0].shard, shards) {
+    services[0].metadata.store().add_observer(stream_deletions_);
+  }
 
   void use_certificate(UseCertificate& letter) {
     contexts_[letter.config] = std::move(letter.context);
@@ -52,6 +55,7 @@ class ClientIntake final : private Amqp10Intake {
   const Services& services_;
   runtime::TlsHandshakes& handshakes_;
   PendingSubscriptions pending_subscriptions_;
+  StreamDeletionWatch stream_deletions_;
   WarningLimit refusals_logged_;
   std::map<const runtime::TlsConfig*, runtime::TlsContext> contexts_;
 };

@@ -127,7 +127,7 @@ Status Listener::open_defaults() {
       return one.purpose.service == &service && one.purpose.tls == nullptr;
     });
     if (is_open || own.no_default_listener || config.cluster.witness ||
-        !plugins_.contains(service.plugin()))
+        !is_enabled(service, plugins_))
       continue;
     const Status status = open_bound(service.default_port, {&service, nullptr, true});
     if (!status.ok())
@@ -141,7 +141,7 @@ Status Listener::set_plugins(runtime::PluginNames plugins) {
   plugins_ = std::move(plugins);
   if (suspended_) return {};
   std::erase_if(listeners_, [this](const Socket& one) {
-    return one.purpose.by_plugin && !plugins_.contains(one.purpose.service->plugin());
+    return one.purpose.by_plugin && !is_enabled(*one.purpose.service, plugins_);
   });
   const std::size_t before = listeners_.size();
   const Status status = open_defaults();

@@ -169,6 +169,8 @@ std::string plain_protocol(std::string name) {
       {"mqtt(s|\\+tls|\\+ssl)", "mqtt/ssl"},
       {"stomp1[._]?[012]", "stomp"},
       {"stomp(s|\\+tls|\\+ssl)", "stomp/ssl"},
+      {"streams", "stream"},
+      {"streams?[+_](tls|ssl)", "stream/ssl"},
       {"http(1|1\\.1|_api|/management)|management(_ui)?|ui", "http"},
       {"cli|distribution", "clustering"},
       {"(cli|distribution)/(ssl|tls)", "clustering/ssl"},

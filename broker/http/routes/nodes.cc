@@ -97,7 +97,10 @@ Json plugins_json(Call& call) {
     const auto serves = [&service](const ListenerFact& one) {
       return one.protocol == service.plain_name || one.protocol == service.tls_name;
     };
-    if (std::any_of(listeners.begin(), listeners.end(), serves)) names.push_back(service.plugin());
+    if (std::none_of(listeners.begin(), listeners.end(), serves)) continue;
+    names.push_back(service.plugin());
+    if (service.protocol == runtime::Protocol::kStream)
+      names.push_back(runtime::kStreamManagementPlugin);
   }
   return names;
 }

@@ -20,7 +20,7 @@ constexpr std::size_t kAdvancedEntriesMax = 2000;
 constexpr std::size_t kAdvancedNameMax = 512;
 constexpr std::size_t kAdvancedLinesBytesMax = 8UL * 1024 * 1024;
 
-constexpr std::array<std::pair<std::string_view, std::string_view>, 16> kApplicationPrefixes = {{
+constexpr std::array<std::pair<std::string_view, std::string_view>, 17> kApplicationPrefixes = {{
     {"rabbit", ""},
     {"kernel", "distribution"},
     {"rabbitmq_amqp1_0", "amqp1_0"},
@@ -33,6 +33,7 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 16> kApplica
     {"rabbitmq_mqtt", "mqtt"},
     {"rabbitmq_prometheus", "prometheus"},
     {"rabbitmq_stomp", "stomp"},
+    {"rabbitmq_stream", "stream"},
     {"rabbitmq_web_amqp", "web_amqp"},
     {"rabbitmq_web_dispatch", "http_dispatch"},
     {"rabbitmq_web_mqtt", "web_mqtt"},

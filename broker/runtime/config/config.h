@@ -212,11 +212,13 @@ struct Config {
                                                            {},
                                                            {.tls = {.keys = "web_mqtt.ssl"}},
                                                            {.tls = {.keys = "web_stomp.ssl"}},
-                                                           {.tls = {.keys = "web_amqp.ssl"}}}};
+                                                           {.tls = {.keys = "web_amqp.ssl"}},
+                                                           {}}};
   PluginNames plugins;  // enabled when the node started
   MqttConfig mqtt;
   StompConfig stomp;
   Amqp10Config amqp10;
+  StreamProtocolConfig stream;
   InterceptorConfig interceptors;
   // HTTP, on every address of `bind`; kept apart from 0, which is any free port.
   std::uint16_t management_port = 15672;

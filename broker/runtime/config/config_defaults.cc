@@ -46,10 +46,11 @@ std::string apply_import_backend(ConfigDraft&, std::string_view value) {
 
 std::string apply_default_queue_type(ConfigDraft& draft, std::string_view value) {
   const bool quorum = value == "quorum" || value == "rabbit_quorum_queue";
-  if (!quorum && value != "classic" && value != "rabbit_classic_queue") {
-    return "is not a supported queue type (classic, quorum)";
+  const bool stream = value == "stream" || value == "rabbit_stream_queue";
+  if (!quorum && !stream && value != "classic" && value != "rabbit_classic_queue") {
+    return "is not a supported queue type (classic, quorum, stream)";
   }
-  draft.config.default_queue_type = quorum ? "quorum" : "classic";
+  draft.config.default_queue_type = quorum ? "quorum" : stream ? "stream" : "classic";
   return {};
 }
 
@@ -212,8 +213,8 @@ constexpr std::array kDefaultKeys = {
             "only `local_filesystem` is supported"),
     ignored("definitions.**", "definitions are imported from local files at every start"),
     applied("default_queue_type", apply_default_queue_type,
-            "type of durable queues in virtual hosts that have no default queue type: `classic` or "
-            "`quorum`"),
+            "type of durable queues in virtual hosts that have no default queue type: `classic`, "
+            "`quorum` or `stream`"),
     applied("queue_types.quorum.accept queue_types.quorum.enabled", apply_accept_quorum,
             "`false` refuses declarations of new quorum queues"),
     refused("queue_types.classic.enabled", "classic queues cannot be disabled", "true"),

@@ -11,8 +11,7 @@ namespace {
 
 constexpr std::array kIgnoredKeys = {
     refused("nodename distributed_cookie", "use `node_name` and `cookie_file`"),
-    ignored("stream.**", "streams are not supported"),
-    ignored("amqp1_0.** mqtt.** stomp.** web_amqp.** web_mqtt.** web_stomp.**",
+    ignored("amqp1_0.** mqtt.** stomp.** stream.** web_amqp.** web_mqtt.** web_stomp.**",
             "it tunes RabbitMQ's sockets or HTTP server, has no equivalent here, or is misspelt"),
     ignored("consistent_hashing.** event_exchange.** exchange_types.** federation.** shovel.** "
             "tracing.** channel_interceptor.priorities.*",

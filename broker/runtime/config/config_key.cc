@@ -20,6 +20,7 @@ struct KeySection {
 constexpr std::array kKeySections = {
     KeySection{"Listeners, limits and storage", node_keys},
     KeySection{"MQTT, STOMP, AMQP 1.0 and WebSocket", protocol_keys},
+    KeySection{"The stream protocol", stream_keys},
     KeySection{"Authentication", access_keys},
     KeySection{"Order of back ends", auth_chain_keys},
     KeySection{"LDAP and HTTP back ends", auth_backend_keys},

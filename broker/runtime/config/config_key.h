@@ -38,6 +38,7 @@ constexpr ConfigKey refused(std::string_view patterns, std::string_view note,
 
 std::span<const ConfigKey> node_keys();
 std::span<const ConfigKey> protocol_keys();
+std::span<const ConfigKey> stream_keys();
 std::span<const ConfigKey> access_keys();
 std::span<const ConfigKey> auth_chain_keys();
 std::span<const ConfigKey> auth_backend_keys();

@@ -1,4 +1,4 @@
-// The keys of MQTT, STOMP, AMQP 1.0 and WebSocket.
+// The keys of MQTT, STOMP, AMQP 1.0, WebSocket and the stream protocol.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -147,6 +147,14 @@ std::string apply_websocket_frames(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
+std::string apply_stream_initial_frame_max(ConfigDraft& draft, std::string_view value) {
+  constexpr std::uint64_t kLargest = std::uint64_t{1024} * 1024;
+  std::uint64_t bytes = 0;
+  if (!parse_size(value, bytes)) return std::string(kSizeRule);
+  draft.config.stream.initial_frame_max = bytes == 0 ? kLargest : std::min(bytes, kLargest);
+  return {};
+}
+
 template <auto kField>
 constexpr ApplyValue kMqttText = apply_section_text<&Config::mqtt, kField>;
 template <auto kField>
@@ -157,6 +165,10 @@ template <auto kField>
 constexpr ApplyValue kStompText = apply_section_text<&Config::stomp, kField>;
 template <auto kField>
 constexpr ApplyValue kStompSwitch = apply_section_switch<&Config::stomp, kField>;
+template <auto kField>
+constexpr ApplyValue kStreamText = apply_section_text<&Config::stream, kField>;
+template <auto kField, std::uint64_t kLeast, std::uint64_t kMost>
+constexpr ApplyValue kStreamNumber = apply_section_number<&Config::stream, kField, kLeast, kMost>;
 
 constexpr std::array kProtocolKeys = {
     applied("mqtt.listeners.tcp.** mqtt.listeners.ssl.** stomp.listeners.tcp.** "
@@ -281,9 +293,54 @@ constexpr std::array kProtocolKeys = {
             "`false` refuses version 1 addresses (default: `true`)"),
 };
 
+constexpr std::array kStreamKeys = {
+    applied("stream.listeners.tcp.** stream.listeners.ssl.**", apply_service_listener,
+            "opens a [listener](PROTOCOLS.md#listeners): `port` (on every `bind` address), "
+            "`address:port` or `none`"),
+    applied("stream.listeners.tcp stream.listeners.ssl", apply_no_service_listener,
+            "`none`: enabling the plug-in opens no such listener"),
+    applied("stream.proxy_protocol", apply_service_proxy,
+            "`true` requires a PROXY protocol header on these listeners"),
+    applied("stream.advertised_host", kStreamText<&StreamProtocolConfig::advertised_host>,
+            "host that clients of the [stream protocol](STREAM-PROTOCOL.md#load-balancers) are "
+            "told to connect to"),
+    applied("stream.advertised_port",
+            kStreamNumber<&StreamProtocolConfig::advertised_port, 1, UINT16_MAX>,
+            "its port (default: the port that the client has connected to)"),
+    applied("stream.advertised_tls_host", kStreamText<&StreamProtocolConfig::advertised_tls_host>,
+            "the host for TLS clients (default: `stream.advertised_host`)"),
+    applied("stream.advertised_tls_port",
+            kStreamNumber<&StreamProtocolConfig::advertised_tls_port, 1, UINT16_MAX>,
+            "the port for TLS clients (default: the port that the client has connected to)"),
+    applied("stream.frame_max", kStreamNumber<&StreamProtocolConfig::frame_max, 0, UINT32_MAX>,
+            "largest frame from a client; 0 for as large as `max_message_size` needs (default: "
+            "1MiB)"),
+    applied("stream.initial_frame_max", apply_stream_initial_frame_max,
+            "largest frame before Open; 0 or more than 1MiB means 1MiB (default: 72KiB)"),
+    applied("stream.heartbeat", kStreamNumber<&StreamProtocolConfig::heartbeat_s, 0, UINT32_MAX>,
+            "heartbeat interval that the node proposes, in seconds; 0 for none (default: 60)"),
+    applied("stream.initial_credits",
+            kStreamNumber<&StreamProtocolConfig::initial_credits, 1, UINT32_MAX>,
+            "unconfirmed entries at which a connection is no longer read (default: 50000)"),
+    applied("stream.credits_required_for_unblocking",
+            kStreamNumber<&StreamProtocolConfig::credits_required_for_unblocking, 0, UINT32_MAX>,
+            "it is read again when it is this many below that number (default: 12500)"),
+    applied("stream.max_connections",
+            kStreamNumber<&StreamProtocolConfig::max_connections, 0, UINT32_MAX>,
+            "stream protocol connections per node, or `infinity` (default)"),
+    applied("stream.max_super_stream_partitions",
+            kStreamNumber<&StreamProtocolConfig::max_super_stream_partitions, 0, UINT32_MAX>,
+            "partitions of a new super stream, or `infinity` (default: 1000)"),
+    ignored("stream.data_dir", "streams are stored in `data_dir`"),
+    ignored("stream.replication.**", "streams are replicated over the cluster port"),
+    ignored("stream.ssl_cert_login", "add `EXTERNAL` to `auth_mechanisms`"),
+    ignored("stream.max_uncompressed_sub_entry_batch_size", "the limit is 16 MiB"),
+};
+
 }  // namespace
 
 std::span<const ConfigKey> protocol_keys() { return kProtocolKeys; }
+std::span<const ConfigKey> stream_keys() { return kStreamKeys; }
 
 const TlsConfig& tls_of_service(const Config& config, std::size_t service) {
   const TlsConfig& own = config.services.at(service).tls;

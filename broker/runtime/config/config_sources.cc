@@ -176,6 +176,7 @@ class SourceReader {
     }
     for (const std::string& name : sources_.plugins) {
       if (is_always_on(name) || service_of_plugin(name) != nullptr ||
+          name == kStreamManagementPlugin ||
           std::count(kCoveredPlugins.begin(), kCoveredPlugins.end(), name) != 0) {
         continue;
       }

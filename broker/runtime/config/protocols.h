@@ -14,10 +14,10 @@
 
 namespace ringtail::runtime {
 
-enum class Protocol : std::uint8_t { kAmqp091, kMqtt, kStomp, kAmqp10 };
+enum class Protocol : std::uint8_t { kAmqp091, kMqtt, kStomp, kAmqp10, kStream };
 // As metrics label them.
-inline constexpr std::array<const char*, 4> kProtocolLabels = {"amqp091", "mqtt", "stomp",
-                                                               "amqp10"};
+inline constexpr std::array<const char*, 5> kProtocolLabels = {"amqp091", "mqtt", "stomp", "amqp10",
+                                                               "stream"};
 inline constexpr std::size_t kProtocols = kProtocolLabels.size();
 constexpr std::size_t index_of(Protocol protocol) { return static_cast<std::size_t>(protocol); }
 
@@ -43,6 +43,7 @@ inline constexpr std::array kServices = {
             Protocol::kStomp, true},
     Service{"web_amqp", "AMQP 1.0 over WebSocket", "http/web-amqp", "https/web-amqp", 15678,
             Protocol::kAmqp10, true},
+    Service{"stream", "RabbitMQ Stream", "stream", "stream/ssl", 5552, Protocol::kStream, false},
 };
 
 inline std::size_t index_of(const Service& service) {
@@ -103,6 +104,23 @@ struct Amqp10Config {
   std::uint64_t link_max = 256;    // of a session
 };
 
+struct StreamProtocolConfig {
+  // What clients are told to connect to. Empty or 0: see docs/STREAM-PROTOCOL.md.
+  std::string advertised_host = {};
+  std::string advertised_tls_host = {};
+  std::uint64_t advertised_port = 0;
+  std::uint64_t advertised_tls_port = 0;
+  std::uint64_t frame_max = 1024 * 1024;        // 0: as large as max_message_size needs
+  std::uint64_t initial_frame_max = 72 * 1024;  // a token of 64 KiB fits
+  std::uint64_t heartbeat_s = 60;
+  // A connection may have this many unconfirmed entries. Then it waits until the second number of
+  // them has been confirmed.
+  std::uint64_t initial_credits = 50'000;
+  std::uint64_t credits_required_for_unblocking = 12'500;
+  std::uint64_t max_connections = UINT32_MAX;
+  std::uint64_t max_super_stream_partitions = 1000;
+};
+
 // message_interceptors.incoming.*: headers that the node adds to published messages. Each value
 // says whether a header that the publisher has set is overwritten. None: the header is not added.
 struct InterceptorConfig {
@@ -120,6 +138,14 @@ PluginNames parse_plugin_names(std::string_view text);
 std::string enabled_plugins_path();
 // A missing file enables none. Blocks.
 Result<PluginNames> read_plugins_file(const std::string& path);
+
+// Its routes always exist. Enabling it enables the plug-in rabbitmq_stream, as in RabbitMQ.
+inline constexpr std::string_view kStreamManagementPlugin = "rabbitmq_stream_management";
+
+inline bool is_enabled(const Service& service, const PluginNames& plugins) {
+  return plugins.contains(service.plugin()) ||
+         (service.protocol == Protocol::kStream && plugins.contains(kStreamManagementPlugin));
+}
 
 inline constexpr std::string_view kEventExchangePlugin = "rabbitmq_event_exchange";
 

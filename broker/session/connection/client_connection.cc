@@ -125,6 +125,7 @@ void ClientConnection::request_admission(std::string vhost) {
   letter->user = identity_.user;
   letter->vhost = identity_.vhost;
   letter->external = external_ != nullptr;
+  letter->stream = services_.protocol == runtime::Protocol::kStream;
   services_.shard.post(address_, ConnectionRegistry::address(address_.node), std::move(letter));
 }
 

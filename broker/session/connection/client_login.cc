@@ -18,6 +18,7 @@ void ClientLogin::authenticate(LoginRequest request, Authenticator::LoginDone do
 
 bool ClientLogin::accept(const LoginOutcome& outcome) {
   backend_failed_ = outcome.any_failed() && !outcome.loopback_only;
+  needs_loopback_ = outcome.loopback_only;
   if (outcome.principal) count_attempt(outcome.principal->name, true);
   return outcome.principal.has_value();
 }

@@ -26,6 +26,7 @@ class ClientLogin {
   void count_attempt(const std::string& user, bool accepted) const;
   // A back end could not decide on the login, so the credentials may be right.
   bool backend_failed() const { return backend_failed_; }
+  bool needs_loopback() const { return needs_loopback_; }
 
   // The connection times the pause itself. False: too many connections of this shard are pausing,
   // so this one must answer at once.
@@ -40,6 +41,7 @@ class ClientLogin {
   const SessionServices& services_;
   const ClientSocket& socket_;
   bool backend_failed_ = false;
+  bool needs_loopback_ = false;
   bool pausing_ = false;
 };
 

@@ -52,6 +52,8 @@ void ConnectionRegistry::receive(runtime::LetterPtr letter) noexcept {
 Admission ConnectionRegistry::judge(const Admit& letter, std::uint64_t& limit) const {
   limit = config_.connection_max;
   if (limit != 0 && members_.size() >= limit) return Admission::kNodeFull;
+  limit = config_.stream.max_connections;
+  if (letter.stream && stream_connections_ >= limit) return Admission::kNodeFull;
   const auto vhost = view_.vhost(letter.vhost);
   if (vhost == nullptr) return Admission::kNoVhost;
   if (const auto& most = vhost->limits.max_connections) {
@@ -72,8 +74,10 @@ void ConnectionRegistry::admit(const Admit& letter) {
   answer->admission = judge(letter, answer->limit);
   if (answer->admission == Admission::kYes) {
     const bool added =
-        members_.emplace(letter.connection, Member{letter.user, letter.vhost, 0}).second;
+        members_.emplace(letter.connection, Member{letter.user, letter.vhost, 0, letter.stream})
+            .second;
     RT_CHECK(added, "a connection asked twice to be admitted");
+    if (letter.stream) ++stream_connections_;
     ++vhosts_[letter.vhost];
     ++users_[letter.user].connections;
   }
@@ -84,6 +88,7 @@ void ConnectionRegistry::leave(std::uint64_t connection) {
   const auto found = members_.find(connection);
   if (found == members_.end()) return;  // it was refused
   set_channels(found->second, 0);
+  if (found->second.stream) --stream_connections_;
   const auto vhost = vhosts_.find(found->second.vhost);
   if (--vhost->second == 0) vhosts_.erase(vhost);
   const auto user = users_.find(found->second.user);

@@ -39,6 +39,7 @@ struct Admit : runtime::Letter {
   std::string user;
   std::string vhost;
   bool external = false;  // the user need not exist in the metadata
+  bool stream = false;    // it counts towards stream.max_connections
 };
 
 struct Admitted : runtime::Letter {
@@ -98,6 +99,7 @@ class ConnectionRegistry : public runtime::Actor {
     std::string user;
     std::string vhost;
     std::uint32_t channels = 0;
+    bool stream = false;
   };
   struct UserCount {
     std::uint64_t connections = 0;
@@ -115,6 +117,7 @@ class ConnectionRegistry : public runtime::Actor {
   const cluster::metadata::View& view_;
   const runtime::Address address_;
   std::unordered_map<std::uint64_t, Member> members_;  // by connection
+  std::uint64_t stream_connections_ = 0;
   // Only what is not zero.
   std::map<std::string, std::uint64_t> vhosts_;
   std::map<std::string, UserCount> users_;

@@ -73,6 +73,16 @@ void StreamConnection::log_in(LoginRequest request) {
   login_.authenticate(std::move(request), std::move(done));
 }
 
+void StreamConnection::log_in_again(std::string password, std::function<void()> accepted) {
+  steps_.hold();
+  auto done = [this, accepted = std::move(accepted)](const LoginOutcome& outcome) {
+    if (!ending_) login_.accept(outcome) ? accepted() : refuse_login(user(), outcome.refusals());
+    steps_.release();
+    resume();
+  };
+  login_.authenticate({user(), std::move(password)}, std::move(done));
+}
+
 void StreamConnection::on_login(const std::string& user, LoginOutcome outcome) {
   if (ending_) return;
   if (!login_.accept(outcome)) return refuse_login(user, outcome.refusals());

@@ -1,5 +1,5 @@
-// What the connections of MQTT, STOMP and AMQP 1.0 share: buffering input, waiting for requests,
-// logging in, alarms, idle timeouts, output and the way a connection ends.
+// What the connections of MQTT, STOMP, AMQP 1.0 and the stream protocol share: buffering input,
+// waiting for requests, logging in, alarms, idle timeouts, output and the way a connection ends.
 //
 // A protocol handles one packet or frame at a time. While a request is in progress, later input
 // waits. Input that has arrived is handled even if the client has closed its socket since.
@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -95,9 +96,15 @@ class StreamConnection : public ClientConnection,
   const runtime::Stream& stream() const { return socket_.stream(); }
   // Input waits until the answer.
   void log_in(LoginRequest request);
+  // Checks the password of the user who is logged in. A refusal ends the connection as above.
+  void log_in_again(std::string password, std::function<void()> accepted);
   void refuse_login(const std::string& user, const std::string& reason);
   // A back end could not decide on the login, so the credentials may be right.
   bool backend_failed() const { return login_.backend_failed(); }
+  // The login was refused because the user may connect only over loopback.
+  bool needs_loopback() const { return login_.needs_loopback(); }
+  // For a handshake that continues after the login: it must reach set_timeouts() in this time.
+  void set_deadline(std::uint64_t timeout_ms) { timer_->start(timeout_ms); }
   void admit_to(std::string vhost);
   // Call this from on_admission(). `mechanism` lasts as long as the connection.
   void open(std::string_view mechanism);

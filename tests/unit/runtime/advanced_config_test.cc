@@ -238,7 +238,7 @@ TEST_CASE("plug-ins, variables and files without effect are named") {
       {{"rabbitmq.conf", "default_user = $(RABBITMQ_DEFAULT_USER)\n"},
        {"rabbitmq.config", "[{rabbit, [{default_pass, <<\"secret\">>}]}].\n"},
        {"rabbitmq-env.conf", "NODENAME=secret\nexport LOGS=secret\n"},
-       {"enabled_plugins", "[rabbitmq_management,rabbitmq_stream,rabbitmq_event_exchange].\n"}},
+       {"enabled_plugins", "[rabbitmq_management,rabbitmq_top,rabbitmq_event_exchange].\n"}},
       {{"RABBITMQ_DEFAULT_USER", "u"},
        {"RABBITMQ_NODE_PORT", "secret"},
        {"RABBITMQ_SERVICE_HOST", "10.0.0.1"},
@@ -247,7 +247,7 @@ TEST_CASE("plug-ins, variables and files without effect are named") {
   const Config config = set_up.config(kDirectory);
   CHECK(config.event_exchange);
   CHECK(config.warnings.size() == 5);
-  for (const char* part : {"plug-in rabbitmq_stream has no effect", "classic format",
+  for (const char* part : {"plug-in rabbitmq_top has no effect", "classic format",
                            "so NODENAME has no effect; use --node-name", "so LOGS has no effect",
                            "RABBITMQ_NODE_PORT has no effect; use --amqp-port"}) {
     expect_text(warnings_of(config), part);
@@ -255,7 +255,7 @@ TEST_CASE("plug-ins, variables and files without effect are named") {
   expect_text(warnings_of(config), "secret", false);
   const Config by_file = set_up.config(kFound);
   CHECK(!by_file.event_exchange);
-  expect_text(warnings_of(by_file), "does not enable rabbitmq_event_exchange, rabbitmq_stream;");
+  expect_text(warnings_of(by_file), "does not enable rabbitmq_event_exchange, rabbitmq_top;");
   const std::string classic = set_up.error({"--config", "DIR/rabbitmq.config"});
   expect_text(classic, "classic format, Erlang terms");
   expect_text(classic, "secret", false);

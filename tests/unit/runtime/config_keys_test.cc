@@ -118,7 +118,7 @@ TEST_CASE("a key that restricts access or asks for replicas is refused where it 
        {"trust_store.directory = /x", "trust_store.url = https://x", "trust_store.providers.1 = a",
         "management.disable_basic_auth = true", "ssl_options.cacerts.1 = x",
         "management.ssl.crl_sources.1 = http", "queue_types.classic.enabled = false",
-        "default_queue_type = stream", "credential_validator.validation_backend = mine",
+        "default_queue_type = lazy", "credential_validator.validation_backend = mine",
         "cluster_formation.peer_discovery_backend = consul",
         "default_users.a.password = encrypted:x",
         "quorum_queue.continuous_membership_reconciliation.target_group_size = 5"}) {

@@ -21,25 +21,23 @@ namespace {
 
 using runtime::BuiltInPlugin;
 using runtime::kBuiltInPlugins;
-using Names = std::set<std::string>;
+using Names = runtime::PluginNames;
 
 // Behind "rabbitmq_". Charts and playbooks enable them as a matter of course, used or not, and
 // would stop at a refusal; they are listed as enabled, never as running.
-constexpr std::array<std::string_view, 10> kAbsentPlugins = {"event_exchange",
-                                                             "message_deduplication",
-                                                             "peer_discovery_aws",
-                                                             "peer_discovery_consul",
-                                                             "peer_discovery_etcd",
-                                                             "sharding",
-                                                             "stream",
-                                                             "stream_management",
-                                                             "top",
-                                                             "tracing"};
+constexpr std::array<std::string_view, 8> kAbsentPlugins = {"event_exchange",
+                                                            "message_deduplication",
+                                                            "peer_discovery_aws",
+                                                            "peer_discovery_consul",
+                                                            "peer_discovery_etcd",
+                                                            "sharding",
+                                                            "top",
+                                                            "tracing"};
 
 // These are built in too, but are listed only once somebody has enabled them.
-constexpr std::array<std::string_view, 5> kOptionalPlugins = {
-    "exchange_federation", "federation_common", "peer_discovery_common", "peer_discovery_k8s",
-    "queue_federation"};
+constexpr std::array<std::string_view, 6> kOptionalPlugins = {
+    "exchange_federation", "federation_common", "peer_discovery_common",
+    "peer_discovery_k8s",  "queue_federation",  "stream_management"};
 
 bool is_among(std::span<const std::string_view> plugins, std::string_view name) {
   return std::ranges::any_of(
@@ -83,7 +81,7 @@ Names with_implied(const Names& enabled) {
     if (enabled.contains(name) || (plugin.implicit && !enabled.empty())) all.insert(name);
   }
   for (const runtime::Service& service : runtime::kServices) {
-    if (enabled.contains(service.plugin())) all.insert(service.plugin());
+    if (is_enabled(service, enabled)) all.insert(service.plugin());
   }
   return all;
 }
@@ -92,6 +90,8 @@ Names with_implied(const Names& enabled) {
 
 const char* state_of(const BuiltInPlugin& plugin, const Names& enabled) {
   if (enabled.contains(std::string(plugin.name))) return "enabled";
+  const runtime::Service* const service = runtime::service_of_plugin(plugin.name);
+  if (service != nullptr && is_enabled(*service, enabled)) return "implicit";
   return plugin.implicit && !enabled.empty() ? "implicit" : "not_enabled";
 }
 
@@ -206,7 +206,7 @@ bool all_known(Context& context, int& code) {
 // False: the node could not open a listener, and the error is printed.
 bool apply_to_node(Context& context, const Names& before, const Names& wanted, int& code) {
   const auto is_named = [&](const runtime::Service& one) {
-    return before.contains(one.plugin()) || wanted.contains(one.plugin());
+    return is_enabled(one, before) || is_enabled(one, wanted);
   };
   if (context.line.has("offline") || std::ranges::none_of(runtime::kServices, is_named))
     return true;
@@ -222,7 +222,7 @@ bool apply_to_node(Context& context, const Names& before, const Names& wanted, i
   }
   for (const runtime::Service& service : runtime::kServices) {
     const bool listens = listens_for(reply.value().json(), service, {});
-    if (!is_named(service) || listens == wanted.contains(service.plugin())) continue;
+    if (!is_named(service) || listens == is_enabled(service, wanted)) continue;
     context.err << fmt::format("Warning: {} {}\n", service.plugin(),
                                listens ? "keeps the listeners that the configuration file names"
                                        : "has no listener: the node is drained or a witness, or "

@@ -1,0 +1,332 @@
+#include "broker/protocol/stream/connection.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "broker/auth/auth.h"
+#include "broker/auth/external_permissions.h"
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/protocol/stream/queries.h"
+#include "broker/runtime/version.h"
+#include "broker/topology/cluster_name.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+// Of a frame other than Publish.
+constexpr std::uint32_t kStreamRequestBytesMax = 1024 * 1024;
+
+std::uint32_t offered_stream_frame_max(const runtime::Config& config) {
+  constexpr std::uint64_t kRoomAroundMessage = std::uint64_t{64} * 1024;
+  const std::uint64_t useful = std::clamp<std::uint64_t>(
+      config.max_message_size + kRoomAroundMessage, kStreamRequestBytesMax, INT32_MAX);
+  const std::uint64_t wanted = config.stream.frame_max;
+  return static_cast<std::uint32_t>(wanted == 0 ? useful : std::min(wanted, useful));
+}
+
+// Whether a consumer needs it to continue, so that it may pass a publish that an alarm blocks.
+bool overtakes_blocked_publish(stream::Key key) {
+  switch (static_cast<stream::Key>(static_cast<std::uint16_t>(key) & ~stream::kResponseBit)) {
+    case stream::Key::kCredit:
+    case stream::Key::kHeartbeat:
+    case stream::Key::kConsumerUpdate:
+    case stream::Key::kStoreOffset:
+    case stream::Key::kQueryOffset:
+    case stream::Key::kSubscribe:
+    case stream::Key::kUnsubscribe:
+      return true;
+    default:
+      return false;
+  }
+}
+
+}  // namespace
+
+// --- frames -------------------------------------------------------------------------------------
+
+std::uint32_t StreamProtocolConnection::size_limit(std::optional<stream::Key> key) const {
+  if (stage_ != Stage::kOpen) return static_cast<std::uint32_t>(config().initial_frame_max);
+  if (!key || key == stream::Key::kPublish) return frame_max_;
+  return std::min(frame_max_, kStreamRequestBytesMax);
+}
+
+std::size_t StreamProtocolConnection::handle_next(std::string_view input) {
+  const std::optional<std::uint32_t> size = stream::peek_size(input);
+  if (!size) return 0;
+  const std::optional<stream::Key> key = stream::peek_key(input);
+  if (const std::uint32_t limit = size_limit(key); *size > limit) {
+    fail(stream::Code::kFrameTooLarge,
+         fmt::format("a frame has {} bytes; the limit is {}", *size, limit));
+    return 0;
+  }
+  const std::size_t whole = stream::kSizeFieldBytes + *size;
+  const bool complete = input.size() >= whole;
+  const bool publishes = stage_ == Stage::kOpen && key == stream::Key::kPublish;
+  if ((publishes && !admit_publish(complete)) || !complete) return 0;
+  stream::Command command;
+  if (const char* fault = read_command(input.substr(stream::kSizeFieldBytes, *size), command)) {
+    fail(stream::Code::kUnknownFrame,
+         fmt::format("invalid frame with key {} and version {}: {}",
+                     static_cast<unsigned>(command.key), command.version, fault));
+    return 0;
+  }
+  stage_ == Stage::kOpen ? handle(command) : handle_handshake(command);
+  return awaits_permission() ? 0 : whole;
+}
+
+StreamProtocolConnection::Ahead StreamProtocolConnection::handle_ahead(std::string_view input) {
+  const std::optional<std::uint32_t> size = stream::peek_size(input);
+  const std::optional<stream::Key> key = stream::peek_key(input);
+  if (!size || !key || input.size() - stream::kSizeFieldBytes < *size || is_busy()) return {};
+  const bool overtakes =
+      overtakes_blocked_publish(*key) || (key == stream::Key::kClose && !exempt_last_input());
+  return {overtakes ? handle_next(input) : stream::kSizeFieldBytes + *size, overtakes};
+}
+
+void StreamProtocolConnection::handle(const stream::Command& command) {
+  switch (command.key) {
+    case stream::Key::kPublish:
+      return publishers_.publish(command);
+    case stream::Key::kCredit:
+      return subscriptions_.add_credit(command);
+    case stream::Key::kConsumerUpdate:
+      return subscriptions_.take_update(command);
+    case stream::Key::kHeartbeat:
+      return;
+    default:
+      begin_request(command);
+      handle_request(command);
+  }
+}
+
+void StreamProtocolConnection::handle_request(const stream::Command& command) {
+  using stream::Key;
+  switch (command.key) {
+    case Key::kDeclarePublisher:
+      return publishers_.declare(command);
+    case Key::kDeletePublisher:
+      return publishers_.remove(command);
+    case Key::kSubscribe:
+      return subscriptions_.subscribe(command);
+    case Key::kUnsubscribe:
+      return subscriptions_.unsubscribe(command);
+    case Key::kStoreOffset:
+      return store_stream_offset(*this, command);
+    case Key::kQueryOffset:
+    case Key::kQuerySequence:
+      return query_stream_name(*this, command);
+    case Key::kStats:
+      return query_stream_stats(*this, command);
+    case Key::kResolveOffset:
+      return resolve_stream_offset(*this, command);
+    case Key::kCreate:
+      return topology_.create(command);
+    case Key::kDelete:
+      return topology_.remove(command);
+    case Key::kCreateSuperStream:
+      return topology_.create_super_stream(command);
+    case Key::kDeleteSuperStream:
+      return topology_.remove_super_stream(command);
+    case Key::kMetadata:
+      return topology_.metadata(command);
+    case Key::kRoute:
+      return topology_.route(command);
+    case Key::kPartitions:
+      return topology_.partitions(command);
+    case Key::kCommandVersions:
+      if (command.accepts_deliver_2) subscriptions_.use_deliver_2();
+      return send(response().command_versions());
+    case Key::kSaslHandshake:
+      return offer_mechanisms();
+    case Key::kSaslAuthenticate:
+      return renew_login(command);
+    case Key::kClose:
+      return close(command);
+    default:
+      fail(stream::Code::kUnknownFrame,
+           fmt::format("command {} is not allowed after Open", static_cast<unsigned>(command.key)));
+  }
+}
+
+void StreamProtocolConnection::do_work() {
+  close_failed_sessions();
+  subscriptions_.pass_on_credit();
+}
+
+void StreamProtocolConnection::on_stream_lost(StreamSession& session) {
+  publishers_.on_stream_lost(session);
+  subscriptions_.on_stream_lost(session);
+  if (session.users == 0) return;
+  send(stream::Writer::command(stream::Key::kMetadataUpdate)
+           .code(stream::Code::kStreamUnavailable)
+           .string(session.stream()->name));
+}
+
+// --- the handshake ------------------------------------------------------------------------------
+
+void StreamProtocolConnection::handle_handshake(const stream::Command& command) {
+  using stream::Key;
+  const Key key = command.key;
+  if (key == Key::kHeartbeat) return;
+  const Stage next = key == Key::kPeerProperties     ? Stage::kIntroduced
+                     : key == Key::kSaslHandshake    ? Stage::kOffered
+                     : key == Key::kSaslAuthenticate ? Stage::kLoggedIn
+                     : key == Key::kTune             ? Stage::kTuned
+                     : key == Key::kOpen             ? Stage::kOpen
+                                                     : Stage::kNew;
+  if (next <= stage_ || (next > Stage::kLoggedIn && stage_ < Stage::kLoggedIn)) {
+    return fail(stream::Code::kUnknownFrame,
+                fmt::format("command {} is not allowed at this point of the handshake",
+                            static_cast<unsigned>(key)));
+  }
+  stage_ = next;  // later frames wait for the outcome, and a refusal ends the connection
+  begin_request(command);
+  if (key == Key::kPeerProperties) return introduce(command);
+  if (key == Key::kSaslHandshake) return offer_mechanisms();
+  if (key == Key::kSaslAuthenticate) return authenticate(command);
+  if (key == Key::kOpen) return admit_to(std::string(command.stream));
+  if (command.frame_max != 0) frame_max_ = std::min(frame_max_, command.frame_max);
+  heartbeat_s_ = command.heartbeat_s;
+}
+
+void StreamProtocolConnection::introduce(const stream::Command& command) {
+  amqp::FieldTable given;
+  for (const auto& [key, value] : command.properties) {
+    given.entries().push_back({std::string(key.substr(0, runtime::kShortStringMax)), value});
+    if (key == "connection_name") connection_name_ = value;
+  }
+  client_properties_ = given.encode();
+  const runtime::Config& node = services().config;
+  const std::string cluster = cluster_name(services().view, node);
+  const std::string_view version = node.product_version.empty()
+                                       ? std::string_view(runtime::kRabbitVersionOfStreams)
+                                       : node.product_version;
+  send(response().properties({{"cluster_name", cluster},
+                              {"product", node.product},
+                              {"version", version},
+                              {"platform", "C++"},
+                              {"ringtail_version", runtime::kVersion}}));
+}
+
+void StreamProtocolConnection::offer_mechanisms() {
+  const std::string offered = offered_mechanisms(services().config, stream().tls() != nullptr);
+  std::vector<std::string_view> names;
+  for (std::string_view rest = offered; !rest.empty();) {
+    names.push_back(rest.substr(0, rest.find(' ')));
+    rest.remove_prefix(std::min(rest.size(), names.back().size() + 1));
+  }
+  stream::Writer frame = response();
+  frame.count(names.size());
+  for (const std::string_view name : names) frame.string(name);
+  send(frame);
+}
+
+// None: it has been refused.
+std::optional<LoginRequest> StreamProtocolConnection::read_login(const stream::Command& command) {
+  runtime::Result<LoginRequest> login =
+      read_sasl(services().config, {command.name, command.data, stream().tls()});
+  if (login.ok()) return std::move(login).value();
+  const runtime::Code code = login.status().code();
+  if (code == runtime::Code::kUnsupported) answer(stream::Code::kMechanismUnsupported);
+  if (code == runtime::Code::kInvalid) answer(stream::Code::kSaslError);
+  refuse_login(user(), for_log(login.status().text()));
+  return std::nullopt;
+}
+
+void StreamProtocolConnection::authenticate(const stream::Command& command) {
+  std::optional<LoginRequest> login = read_login(command);
+  if (!login) return;
+  sasl_mechanism_ = command.name;
+  log_in(std::move(*login));
+}
+
+void StreamProtocolConnection::on_logged_in() {
+  answer();
+  frame_max_ = offered_stream_frame_max(services().config);
+  heartbeat_s_ = static_cast<std::uint32_t>(config().heartbeat_s);
+  send(stream::Writer::command(stream::Key::kTune).u32(frame_max_).u32(heartbeat_s_));
+  set_deadline(services().config.handshake_timeout_ms);
+}
+
+void StreamProtocolConnection::on_login_refused(const std::string& /*user*/) {
+  answer(needs_loopback() ? stream::Code::kLoopbackOnly : stream::Code::kAuthenticationFailed);
+}
+
+void StreamProtocolConnection::on_admission(Refusal refusal) {
+  if (refusal) {
+    answer(stream::Code::kVhostRefused);
+    return drop(refusal->text);
+  }
+  open(sasl_mechanism_);
+  open_control();
+  const std::uint64_t heartbeat_ms = std::uint64_t{heartbeat_s_} * 1000;
+  set_timeouts(2 * heartbeat_ms, heartbeat_ms);
+  const StreamEndpoint own = advertised();
+  const std::string port = std::to_string(own.port);
+  send(response().properties({{"advertised_host", own.host}, {"advertised_port", port}}));
+}
+
+// A token names its user itself, so the name beside it does not count.
+void StreamProtocolConnection::renew_login(const stream::Command& command) {
+  if (command.name != sasl_mechanism_) {
+    answer(stream::Code::kMechanismChanged);
+    return drop(fmt::format("the SASL mechanism cannot change from {}", sasl_mechanism_));
+  }
+  std::optional<LoginRequest> login = read_login(command);
+  if (!login) return;
+  if (!login->password) return answer();  // the certificate is the same
+  if (identity().external != nullptr && identity().external->has_token()) {
+    steps().hold();
+    return update_secret(std::move(*login->password), [this](const AuthVerdict& verdict) {
+      if (!ending()) verdict.allowed() ? answer() : refuse_login(user(), verdict.reason);
+      steps().release();
+      resume();
+    });
+  }
+  if (login->user == user()) return log_in_again(std::move(*login->password), [this] { answer(); });
+  answer(stream::Code::kUserChanged);
+  drop(fmt::format("the user cannot change to '{}'", shown_user(login->user)));
+}
+
+// --- ending -------------------------------------------------------------------------------------
+
+void StreamProtocolConnection::send_heartbeat() {
+  stream::Writer frame = stream::Writer::command(stream::Key::kHeartbeat);
+  send(frame);
+}
+
+void StreamProtocolConnection::on_idle_timeout() {
+  drop("the client has sent nothing for two heartbeat intervals");
+}
+
+// As in RabbitMQ, the client gets no Close, after which the Java client would not reconnect.
+void StreamProtocolConnection::drop(std::string_view reason) {
+  if (ending()) return;
+  log(runtime::LogLevel::kWarning, fmt::format("closing the connection: {}", for_log(reason)));
+  end();
+}
+
+void StreamProtocolConnection::close(const stream::Command& command) {
+  log(runtime::LogLevel::kInfo, fmt::format("closed by the client: {}", for_log(command.name)));
+  closed_by_client_ = true;
+  end();
+}
+
+// The streams now have all that the client has sent, such as its last offsets.
+void StreamProtocolConnection::on_ended() {
+  if (closed_by_client_) answer();
+}
+
+void StreamProtocolConnection::describe(ConnectionInfo& info) const {
+  StreamConnection::describe(info);
+  info.protocol = "stream";
+  info.frame_max = frame_max_;
+  info.timeout_s = static_cast<std::uint16_t>(std::min<std::uint32_t>(heartbeat_s_, UINT16_MAX));
+  info.client_properties = client_properties_;
+  info.user_provided_name = connection_name_;
+  if (publishers_.is_out_of_credit() && is_open()) info.state = "flow";
+}
+
+}  // namespace ringtail::broker

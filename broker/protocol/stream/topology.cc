@@ -1,0 +1,287 @@
+#include "broker/protocol/stream/topology.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <set>
+
+#include "broker/codec/amqp091/field_table.h"
+#include "broker/codec/amqp091/utf8.h"
+#include "broker/protocol/stream/super_stream.h"
+#include "broker/runtime/text/parse_number.h"
+
+namespace ringtail::broker {
+
+namespace {
+
+// The queue arguments without "x-".
+constexpr std::array<std::string_view, 4> kCreateNumbers = {
+    "max-length-bytes", "stream-max-segment-size-bytes", "stream-filter-size-bytes",
+    "initial-cluster-size"};
+constexpr std::array<std::string_view, 2> kCreateTexts = {"max-age", "queue-leader-locator"};
+
+}  // namespace
+
+QueueRecordPtr StreamTopology::find_stream(std::string_view name) const {
+  QueueRecordPtr queue = client_.services().view.queue(client_.vhost(), name);
+  return queue != nullptr && queue->type().is_log ? queue : nullptr;
+}
+
+// --- steps --------------------------------------------------------------------------------------
+
+// It checks all that the changes need, so that none is made if one would be refused.
+void StreamTopology::require_permissions(std::function<void()> allowed) {
+  client_.steps().add([this, needed = SuperStreamPermissions(changed_.name, changed_.partitions),
+                       allowed = std::move(allowed)]() mutable {
+    bool granted = false;
+    client_.attempt([&] { granted = needed.require(client_.control()); });
+    if (granted) allowed();
+  });
+}
+
+// A change that succeeds adds the next one, so a failure ends the chain.
+void StreamTopology::add_change(std::function<void(TopologyClient&)> change) {
+  client_.steps().add([this, change = std::move(change)] {
+    client_.attempt([&] { change(client_.control().topology()); },
+                    stream::Code::kStreamUnavailable);
+  });
+}
+
+// --- streams ------------------------------------------------------------------------------------
+
+bool StreamTopology::check_new_name(std::string_view name) {
+  const bool valid = !name.empty() && name.size() <= runtime::kShortStringMax &&
+                     !name.starts_with("amq.") && amqp::valid_utf8(name) &&
+                     name.find_first_of("\r\n") == std::string_view::npos;
+  return valid || client_.refuse(stream::Code::kPreconditionFailed,
+                                 fmt::format("a name must be one line of 1 to 255 bytes of UTF-8 "
+                                             "that does not begin with 'amq.', not '{}'",
+                                             name));
+}
+
+std::optional<std::string> StreamTopology::read_arguments(const stream::Command& command) {
+  amqp::FieldTable arguments;
+  arguments.set("x-queue-type", "stream");
+  if (command.key == stream::Key::kCreateSuperStream)
+    arguments.set("x-queue-leader-locator", "balanced");
+  for (const auto& [key, value] : command.properties) {
+    std::int64_t number = 0;
+    if (std::ranges::count(kCreateTexts, key) != 0) {
+      arguments.set(fmt::format("x-{}", key), value);
+    } else if (std::ranges::count(kCreateNumbers, key) == 0) {
+      client_.warn(fmt::format("the argument '{}' of stream '{}' is unknown and has no effect", key,
+                               command.stream));
+    } else if (runtime::parse_number(value, number)) {
+      arguments.set(fmt::format("x-{}", key), number);
+    } else {
+      client_.refuse(stream::Code::kPreconditionFailed,
+                     fmt::format("the argument '{}' must be a whole number, not '{}'", key, value));
+      return std::nullopt;
+    }
+  }
+  return arguments.encode();
+}
+
+void StreamTopology::create(const stream::Command& command) {
+  if (!check_new_name(command.stream)) return;
+  std::optional<std::string> arguments = read_arguments(command);
+  if (!arguments) return;
+  const QueueDeclaration wanted{
+      .name = std::string(command.stream), .durable = true, .arguments = std::move(*arguments)};
+  add_change([this, wanted](TopologyClient& topology) {
+    const bool exists = find_stream(wanted.name) != nullptr;
+    topology.declare_queue(wanted, [this, exists](const QueueStatus&) {
+      client_.answer(exists ? stream::Code::kStreamExists : stream::Code::kOk);
+    });
+  });
+}
+
+void StreamTopology::remove(const stream::Command& command) {
+  if (command.stream.size() > runtime::kShortStringMax)
+    return client_.answer(stream::Code::kNoStream);
+  add_change([this, name = std::string(command.stream)](TopologyClient& topology) {
+    Session& control = client_.control();
+    if (!control.require(
+            refuse_permission(control.declarer(), amqp::Permission::kConfigure, "queue", name)))
+      return;
+    if (find_stream(name) == nullptr) return client_.answer(stream::Code::kNoStream);
+    topology.delete_queue(name, false, false, [this](std::uint64_t) { client_.answer(); });
+  });
+}
+
+// --- lookups, which need no permission, like a passive declaration ------------------------------
+
+// Every node serves every stream, so this one names itself as the leader and as the replica.
+void StreamTopology::metadata(const stream::Command& command) {
+  constexpr std::uint16_t kOwnNode = 0;
+  constexpr std::uint16_t kNoNode = UINT16_MAX;
+  const StreamEndpoint own = client_.advertised();
+  stream::Writer frame = client_.response();
+  frame.count(1).u16(kOwnNode).string(own.host).u32(own.port).count(command.streams.size());
+  for (const std::string_view name : command.streams) {
+    const QueueRecordPtr queue = find_stream(name);
+    frame.string(name);
+    if (queue == nullptr || !client_.is_available(*queue)) {
+      frame.code(queue == nullptr ? stream::Code::kNoStream : stream::Code::kStreamUnavailable);
+      frame.u16(kNoNode).count(0);
+    } else if (queue->view == nullptr || queue->view->members.size() < 2) {
+      frame.code(stream::Code::kOk).u16(kOwnNode).count(0);
+    } else {
+      frame.code(stream::Code::kOk).u16(kOwnNode).count(1).u16(kOwnNode);
+    }
+  }
+  client_.send(frame);
+}
+
+void StreamTopology::answer_names(const Names& names) {
+  stream::Writer frame = client_.response();
+  frame.count(names.size());
+  for (const std::string& name : names) frame.string(name);
+  client_.send(frame);
+}
+
+void StreamTopology::route(const stream::Command& command) {
+  constexpr std::array<std::uint8_t, 2> kNoProperties = {0, 0};
+  const SessionServices& services = client_.services();
+  const Exchange* const exchange = services.routes.find(client_.vhost(), command.stream);
+  if (exchange == nullptr) return client_.answer(stream::Code::kNoStream);
+  std::vector<const cluster::metadata::QueueRecord*> reached;
+  if (command.name.size() <= runtime::kShortStringMax)
+    services.routes.route(*exchange, {command.name, kNoProperties, {}, services.chance.next()},
+                          reached);
+  Names names;
+  for (const cluster::metadata::QueueRecord* queue : reached) {
+    if (queue->type().is_log) names.push_back(queue->name);
+  }
+  answer_names(names);
+}
+
+void StreamTopology::partitions(const stream::Command& command) {
+  const cluster::metadata::View& view = client_.services().view;
+  if (view.exchange(client_.vhost(), command.stream) == nullptr)
+    return client_.answer(stream::Code::kNoStream);
+  answer_names(partitions_of(view, client_.vhost(), command.stream));
+}
+
+// --- creating and deleting super streams --------------------------------------------------------
+
+bool StreamTopology::check_super_stream(const stream::Command& command) {
+  const std::vector<std::string_view>& names = command.streams;
+  if (!check_new_name(command.stream) ||
+      !std::ranges::all_of(names, [this](std::string_view one) { return check_new_name(one); }))
+    return false;
+  const std::uint64_t most = client_.config().max_super_stream_partitions;
+  const auto is_too_long = [](std::string_view key) {
+    return key.size() > runtime::kShortStringMax;
+  };
+  std::string fault;
+  if (names.empty() || names.size() > most) {
+    fault = fmt::format("1 to {} partitions, not {}", most, names.size());
+  } else if (names.size() != command.binding_keys.size() ||
+             std::ranges::any_of(command.binding_keys, is_too_long)) {
+    fault = "one binding key of at most 255 bytes for each partition";
+  } else if (std::set(names.begin(), names.end()).size() != names.size()) {
+    fault = "a different name for each partition";
+  }
+  return fault.empty() ||
+         client_.refuse(stream::Code::kPreconditionFailed,
+                        fmt::format("super stream '{}' needs {}", command.stream, fault));
+}
+
+void StreamTopology::create_super_stream(const stream::Command& command) {
+  if (!check_super_stream(command)) return;
+  std::optional<std::string> arguments = read_arguments(command);
+  if (!arguments) return;
+  changed_ = {std::string(command.stream),
+              {command.streams.begin(), command.streams.end()},
+              {command.binding_keys.begin(), command.binding_keys.end()},
+              std::move(*arguments)};
+  require_permissions([this] { begin_super_stream(); });
+}
+
+void StreamTopology::begin_super_stream() {
+  add_change([this](TopologyClient& topology) {
+    const cluster::metadata::View& view = client_.services().view;
+    const std::string& vhost = client_.vhost();
+    const auto exists = [&](const std::string& name) { return view.queue(vhost, name) != nullptr; };
+    if (view.exchange(vhost, changed_.name) != nullptr ||
+        std::ranges::any_of(changed_.partitions, exists))
+      return client_.answer(stream::Code::kStreamExists);
+    const cluster::metadata::ExchangeRecord exchange{
+        .vhost = vhost,
+        .name = changed_.name,
+        .type = "direct",
+        .durable = true,
+        .arguments = amqp::FieldTable().set("x-super-stream", true).encode()};
+    topology.declare_exchange(exchange, [this] {
+      client_.on_request_failure([this](stream::Code code) {
+        changed_.partitions.resize(changed_.created);
+        client_.on_request_failure([this, code](stream::Code) { client_.answer(code); });
+        remove_partitions(code);
+      });
+      add_partitions();
+    });
+  });
+}
+
+void StreamTopology::add_partitions() {
+  if (changed_.created == changed_.partitions.size()) {
+    changed_ = {};
+    return client_.answer();
+  }
+  const auto bind = [this](TopologyClient& topology) {
+    const std::size_t index = changed_.created - 1;
+    amqp::FieldTable arguments;
+    arguments.set(kPartitionIndexArgument, static_cast<std::int64_t>(index));
+    topology.bind({.vhost = client_.vhost(),
+                   .source = changed_.name,
+                   .destination = changed_.partitions[index],
+                   .routing_key = changed_.binding_keys[index],
+                   .arguments = arguments.encode()},
+                  [this] { add_partitions(); });
+  };
+  add_change([this, bind](TopologyClient& topology) {
+    topology.declare_queue({.name = changed_.partitions[changed_.created],
+                            .durable = true,
+                            .arguments = changed_.arguments},
+                           [this, bind](const QueueStatus&) {
+                             ++changed_.created;
+                             add_change(bind);
+                           });
+  });
+}
+
+void StreamTopology::remove_super_stream(const stream::Command& command) {
+  if (command.stream.size() > runtime::kShortStringMax)
+    return client_.answer(stream::Code::kNoStream);
+  const std::string name(command.stream);
+  Session& control = client_.control();
+  if (!client_.attempt([&] { control.require(refuse_exchange_delete(control.declarer(), name)); }))
+    return;
+  const cluster::metadata::View& view = client_.services().view;
+  if (view.exchange(client_.vhost(), name) == nullptr)
+    return client_.answer(stream::Code::kNoStream);
+  changed_ = {name, partitions_of(view, client_.vhost(), name)};
+  require_permissions([this] { remove_partitions(stream::Code::kOk); });
+}
+
+// The exchange goes last, so that a deletion that fails can be repeated.
+void StreamTopology::remove_partitions(stream::Code outcome) {
+  add_change([this, outcome](TopologyClient& topology) {
+    Names& left = changed_.partitions;
+    while (!left.empty() && find_stream(left.back()) == nullptr) left.pop_back();
+    if (left.empty()) {
+      return topology.delete_exchange(changed_.name, false, [this, outcome] {
+        changed_ = {};
+        client_.answer(outcome);
+      });
+    }
+    topology.delete_queue(left.back(), false, false, [this, outcome](std::uint64_t) {
+      changed_.partitions.pop_back();
+      remove_partitions(outcome);
+    });
+  });
+}
+
+}  // namespace ringtail::broker
