@@ -17,8 +17,6 @@ using cluster::metadata::View;
 
 namespace {
 
-constexpr std::string_view kClosedText = "Closed via management plugin";
-
 Response connections_response(Call& call, const std::vector<ConnectionRow>& rows) {
   Listing listing;
   listing.count = rows.size();
@@ -67,44 +65,19 @@ Response get_connection(Call& call) {
   return object_response(call.request(), connection_json(call, rows.front().info));
 }
 
-std::string reason_of(Call& call) {
-  const std::string_view given = call.request().header("x-reason");
-  return std::string(given.empty() ? kClosedText : given);
-}
-
-void close_all(Call& call, const std::vector<ConnectionRow>& rows) {
-  const std::string reason = reason_of(call);
-  call.on_every_shard([&](BrokerShard& shard) {
-    for (const ConnectionRow& row : rows) {
-      if (ClientConnection* connection = shard.connections().find(row.info.id)) {
-        connection->close_forced(reason);
-      }
-    }
-  });
-}
-
-// Users see only their own connections here, unless they are monitors, who may look but not close.
-bool may_close(Call& call, const ConnectionRow& row) {
-  return call.is_administrator() || row.info.user == call.user().name;
-}
-
 Response delete_connection(Call& call) {
   const auto rows = named_connections(call, false);
   if (rows.empty()) return answer_from_elsewhere(call);
-  if (!may_close(call, rows.front())) {
-    return not_authorised("User not authorised to access object");
-  }
-  close_all(call, {rows.front()});
-  return no_content();
+  return close_connection(call, rows.front().info);
 }
 
 Response delete_connections_of_user(Call& call) {
   if (!call.is_administrator() && call.user().name != call.part(0)) {
     return not_authorised("User not authorised to access object");
   }
-  close_all(call, connection_rows(call, false, [&](const ConnectionInfo& info) {
-              return info.user == call.part(0);
-            }));
+  close_connections(call, connection_rows(call, false, [&](const ConnectionInfo& info) {
+                      return info.user == call.part(0);
+                    }));
   call.ask_others();
   return no_content();
 }

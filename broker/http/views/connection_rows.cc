@@ -87,6 +87,26 @@ std::vector<ConnectionRow> connection_rows(
   return rows;
 }
 
+void close_connections(Call& call, const std::vector<ConnectionRow>& rows) {
+  const std::string_view given = call.request().header("x-reason");
+  const std::string reason(given.empty() ? "Closed via management plugin" : given);
+  call.on_every_shard([&](BrokerShard& shard) {
+    for (const ConnectionRow& row : rows) {
+      if (ClientConnection* connection = shard.connections().find(row.info.id)) {
+        connection->close_forced(reason);
+      }
+    }
+  });
+}
+
+Response close_connection(Call& call, const ConnectionInfo& info) {
+  if (!call.is_administrator() && info.user != call.user().name) {
+    return not_authorised("User not authorised to access object");
+  }
+  close_connections(call, {{info, {}}});
+  return no_content();
+}
+
 Json connection_json(Call& call, const ConnectionInfo& info) {
   Json json = {{"name", info.name},
                {"pid", pid_text(call.config().node_name, call.facts().started_ms, info.id, 0)},

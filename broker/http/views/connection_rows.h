@@ -32,6 +32,11 @@ std::deque<ConnectionRow> all_connection_rows(
 // Every connection of this node, on its shard's thread, a few in each trip. `visit` ends none.
 void for_each_connection(Call& call, const std::function<void(ClientConnection&)>& visit);
 
+// The client is given the request's header X-Reason.
+void close_connections(Call& call, const std::vector<ConnectionRow>& rows);
+// Refuses a monitor, who may see the connections of others but not close them.
+Response close_connection(Call& call, const ConnectionInfo& info);
+
 Json connection_json(Call& call, const ConnectionInfo& info);
 Json channel_json(Call& call, const ConnectionInfo& connection, const ChannelInfo& channel);
 Json consumer_json(Call& call, const ConnectionInfo& connection, const ChannelInfo& channel,
