@@ -90,7 +90,7 @@ def answers(scene, routes, ctl):
 
 def record(arguments):
     with RabbitCluster(arguments.record, plugins=[*PLUGINS, 'rabbitmq_stream_management'],
-                       settings=['stream.listeners.tcp = none'], slow=arguments.slow) as rabbit:
+                       slow=arguments.slow) as rabbit:
         scene = rabbitmq_scene(rabbit)
         routes = re.findall(r'/\S*', rabbit.ctl('eval', LIST_ROUTES).removesuffix('ok\n'))
         save(ANSWERS, answers(scene, routes, rabbit.ctl))

@@ -10,6 +10,7 @@ from scene import EVERYTHING, RESIDENT, VHOSTS, Outcome, Row, quoted
 from support.checks import Wrong
 from support.mqtt_wire import Mqtt
 from support.paths import TESTS
+from support.stream_wire import Stream
 
 # What a response may give away. See Scene.populate().
 MARKERS = [f'{word}-{kind}' for word in VHOSTS for kind in (
@@ -194,6 +195,16 @@ def open_victim(scene):
     scene.open('victim', ('victim', 'x'))
 
 
+def open_stream_client(scene):
+    """The resident's connection of the stream protocol, with a publisher and a consumer."""
+    client = scene.streamer = Stream(scene.at('stream'), RESIDENT, name='home-client-stream')
+    client.create('home-queue-log')
+    client.declare(0, 'home-queue-log')
+    client.join(0, 'home-queue-log', 'home-consumer')
+    scene.names['streamer'] = quoted('%s:%d -> %s:%d' % (*client.socket.getsockname(),
+                                                         *client.socket.getpeername()))
+
+
 def find_link(scene):
     """Ringtail's `instance` tells the restarted link from the one that is still ending."""
     def runs_again():
@@ -372,7 +383,26 @@ OWN = [
     row('GET backup/queues/<%2F>/<home-queue>', rule=administrators, also=[400]),
     row('GET backup/queues/<%2F>/<home-queue>/messages', rule=administrators),
     *rows('''PUT backup/queues/<%2F>/<absent>
-             POST backup/queues/<%2F>/<absent>/messages''', rule=administrators, also=[400]),
+             POST backup/queues/<%2F>/<absent>/messages
+             GET backup/queues/<%2F>/<home-queue>/stream
+             PUT backup/queues/<%2F>/<absent>/stream''', rule=administrators, also=[400]),
+    row('GET stream/<%2F>/<home-queue>/tracking', rule=like('GET queues/%2F'), also=[400]),
+    row('GET stream/connections', rule=managers, undo=[open_stream_client]),
+    *rows('''GET stream/publishers
+             GET stream/consumers''', rule=managers),
+    *rows('''GET stream/connections/<%2F>
+             GET stream/publishers/<%2F>
+             GET stream/publishers/<%2F>/<home-queue-log>
+             GET stream/consumers/<%2F>''',
+          rule=lambda user, _: user.monitor or user.manager and user.member),
+    *rows('''GET stream/connections/<%2F>/<{streamer}>
+             GET stream/connections/<%2F>/<{streamer}>/publishers
+             GET stream/connections/<%2F>/<{streamer}>/consumers''',
+          rule=like('GET connections/{home}')),
+    row('POST stream/<%2F>/<home-queue-log>/groups/<home-consumer>/activate',
+        rule=lambda user, _: user.manager and user.may('configure', 'home-queue-log')),
+    row('DELETE stream/connections/<%2F>/<{streamer}>', rule=administrators,
+        undo=[open_stream_client]),
     row('GET deleted-queues', rule=managers, undo=[keep_deleted_queue]),
     row('GET deleted-queues/<%2F>', rule=managers),
     row('GET ' + DELETED, rule=like('GET queues/%2F')),
@@ -407,6 +437,7 @@ def moving(request, body=None, **more):
 
 GET = {'count': 1, 'ackmode': 'ack_requeue_true', 'encoding': 'auto'}
 DEAD_LETTERS = {'x-dead-letter-exchange': 'private.x'}
+PARTITIONS = {'partitions': 1}
 READER = like('POST queues/%2F/private.q/get')
 MOVER = like('POST queues/%2F/private.q/get', 'POST exchanges/%2F/amq.default/publish nowhere')
 RESOURCES = [
@@ -414,6 +445,18 @@ RESOURCES = [
     row('GET queues/<%2F>/<home-queue>/bindings'),
     row('GET exchanges/<%2F>/<home-exchange>'),
     row('GET aliveness-test/<%2F>'),
+    # The queue is no stream, which only a user who may read it is told.
+    row('PUT stream/<%2F>/<private.q>/tracking/offsets/<name>', {'offset': 0}, rule=READER,
+        also=[400]),
+    row('DELETE stream/<%2F>/<private.q>/tracking/offsets/<name>', rule=READER, also=[400]),
+    row('PUT stream/super-streams/<%2F>/<private.super>', PARTITIONS,
+        undo=[('DELETE', 'stream/super-streams/%2F/private.super')],
+        rule=lambda user, _: user.manager and all(
+            user.may(kind, 'private.super') for kind in ('configure', 'write', 'read'))),
+    row('DELETE stream/super-streams/<%2F>/<private.doomed>',
+        undo=[('DELETE', 'stream/super-streams/%2F/private.doomed'),
+              ('PUT', 'stream/super-streams/%2F/private.doomed', PARTITIONS)],
+        rule=like('DELETE queues/%2F/private.new')),
     *put_and_delete('queues/<%2F>/<private.new>', DURABLE),
     row('PUT queues/<%2F>/<app.q>', DURABLE),
     row('PUT queues/<%2F>/<app.new>', DURABLE | {'arguments': DEAD_LETTERS},

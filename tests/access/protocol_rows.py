@@ -1,4 +1,4 @@
-"""The rows of the access table for AMQP 0-9-1, AMQP 1.0, MQTT and STOMP."""
+"""The rows of the access table for AMQP 0-9-1, AMQP 1.0, MQTT, STOMP and the stream protocol."""
 
 import contextlib
 import functools
@@ -9,11 +9,13 @@ from proton import Described, symbol, ubyte, uint, ulong
 from people import GRANTS, IMPERSONATOR, ROOT, User, users_of
 from scene import Outcome, Row
 from support import auth
+from support import stream_wire
 from support.amqp10_wire import (ATTACH, FLOW, SOURCE, TARGET, TRANSFER, Amqp10, data_section,
                                  decode, described, encode, serial)
 from support.checks import Wrong
 from support.mqtt_wire import PINGRESP, Mqtt, number_property, packet
 from support.stomp_wire import Stomp, frame
+from support.stream_wire import OK, Stream, string
 
 # How the wire clients report an error or the end of the connection. A timeout is neither.
 REFUSED = (Wrong, ConnectionError)
@@ -420,6 +422,73 @@ STOMP = [
 ]
 
 
+# --- the stream protocol ---
+
+def as_root(scene, operation):
+    with Stream(scene.at('stream'), ROOT.login) as client:
+        return operation(client)
+
+
+def stream_row(name, operation, prepare=None, **more):
+    """`operation(client)` returns the response code. An administrator runs `prepare(client)`."""
+    @unless_refused
+    def attempt(scene, user):
+        with Stream(scene.at('stream'), user.login) as client:
+            return operation(client) == OK
+    return Row(name, attempt, prepare and (lambda scene: as_root(scene, prepare)), **more)
+
+
+def create_log(client):
+    client.create('private.log')
+    client.store('reader', 'private.log', 0)
+    client.query(stream_wire.QUERY_OFFSET, 'reader', 'private.log')
+
+
+def store_offset(scene, user):
+    name = scene.unique()
+    with Stream(scene.at('stream'), user.login) as client:
+        client.store(name, 'private.log', 1)
+        client.query(stream_wire.QUERY_OFFSET, name, 'private.log')
+    return as_root(scene, lambda client: client.query(
+        stream_wire.QUERY_OFFSET, name, 'private.log')) == (OK, 1)
+
+
+def command(key, *texts):
+    return lambda client: client.code(key, b''.join(map(string, texts)))
+
+
+def super_stream_rows(name, partition):
+    def create(client):
+        return client.create_super(name, [partition])
+    delete = command(stream_wire.DELETE_SUPER, name)
+    return [stream_row(f'CreateSuperStream {name} {partition}', create, delete),
+            stream_row(f'Partitions {name}', command(stream_wire.PARTITIONS, name), create),
+            stream_row(f'Route {name}', command(stream_wire.ROUTE, '0', name)),
+            stream_row(f'DeleteSuperStream {name}', delete, create)]
+
+
+STREAM = [
+    *(Row(f'connect to {vhost}', unless_refused(lambda scene, user, vhost=vhost: Stream(
+        scene.at('stream'), user.login, vhost).socket.close()), nobody=vhost != '/')
+      for vhost in ('/', 'other')),
+    stream_row('DeclarePublisher', lambda client: client.declare(0, 'private.log'), create_log),
+    stream_row('Subscribe', lambda client: client.subscribe(0, 'private.log')),
+    Row('StoreOffset', store_offset),
+    stream_row('QueryOffset', command(stream_wire.QUERY_OFFSET, 'reader', 'private.log')),
+    stream_row('QueryPublisherSequence', command(stream_wire.QUERY_SEQUENCE, 'p', 'private.log')),
+    stream_row('StreamStats', command(stream_wire.STATS, 'private.log')),
+    stream_row('ResolveOffsetSpec', lambda client: client.code(
+        stream_wire.RESOLVE, string('private.log') + stream_wire.FIRST), rule=like('Subscribe')),
+    stream_row('Metadata', lambda client: client.metadata('private.log')['private.log'][0]),
+    stream_row('Create', lambda client: client.create('private.made'),
+               command(stream_wire.DELETE, 'private.made')),
+    stream_row('Delete', command(stream_wire.DELETE, 'private.made'),
+               lambda client: client.create('private.made')),
+    *super_stream_rows('private.whole', 'app.part'),
+    *super_stream_rows('app.whole', 'private.part'),
+]
+
+
 def after_login(rows):
     """Users without access to the virtual host try only to connect: a refusal takes seconds."""
     return [row if row.only or row.name.startswith('connect')
@@ -429,4 +498,5 @@ def after_login(rows):
 USERS = users_of(['untagged'], GRANTS, IMPERSONATOR, *(
     User('administrator', grant) for grant in ('outsider', 'nothing', 'public')))
 SECTIONS = {name: (USERS, after_login(rows)) for name, rows in (
-    ('amqp091', AMQP091), ('amqp10', AMQP10), ('mqtt', MQTT), ('stomp', STOMP))}
+    ('amqp091', AMQP091), ('amqp10', AMQP10), ('mqtt', MQTT), ('stomp', STOMP),
+    ('stream', STREAM))}

@@ -25,7 +25,8 @@ from support.rabbitmq_cluster import NO_BUSY_WAIT, RabbitCluster
 RECORDED = pathlib.Path(__file__).with_name('recorded')
 SECTIONS = protocol_rows.SECTIONS | http_rows.SECTIONS
 PLUGINS = [f'rabbitmq_{name}' for name in (
-    'mqtt', 'stomp', 'shovel', 'shovel_management', 'federation', 'federation_management')]
+    'mqtt', 'stomp', 'stream', 'shovel', 'shovel_management', 'federation',
+    'federation_management')]
 SHOWS = ' shows '
 
 
@@ -96,7 +97,7 @@ def record_section(scene, section):
 
 
 def rabbitmq_scene(rabbit):
-    ports = dict(zip(('mqtt', 'stomp'), free_ports(rabbit.addresses.values(), 2)))
+    ports = dict(zip(('mqtt', 'stomp', 'stream'), free_ports(rabbit.addresses.values(), 3)))
     rabbit.settings += [f'{LISTENER_KEYS[name]} = {{address}}:{port}'
                         for name, port in ports.items()] + ['collect_statistics_interval = 500']
     rabbit.erlang_flags = NO_BUSY_WAIT + ' +S 1:1'

@@ -6,6 +6,7 @@ import pathlib
 import uuid
 
 from proton import UNDESCRIBED, Array, Data, Described, symbol, timestamp, ubyte, uint, ulong
+from support import stream_wire as stream
 from support.amqp10_wire import data_section, described, encode
 from support.compression import compress
 from support.mqtt_wire import connect_packet, number_property, packet, sized, text
@@ -27,6 +28,15 @@ SEEDS = {
         'puback': packet(0x40, b'\0\1\x80' + sized(b'\x1f' + text('why'))),
         'disconnect': packet(0xe0, b'\4' + sized(number_property(17, 1))),
         'record': b'\1' + bytes(32) + b'\1\0\7' + bytes(8) + b'\0\1\0\3'},
+    'stream_frame_fuzz': {
+        'publish': stream.publish_frame(1, [(1, stream.entry(b'a')), (2, stream.batch([b'b']))]),
+        'filtered': stream.publish_frame(1, [(1, stream.entry(b'a'))], 'red'),
+        'subscribe': stream.frame(stream.SUBSCRIBE, bytes(5) + stream.string('s')
+                                  + stream.at_time(1) + b'\0\1' + stream.properties({'name': 'g'})),
+        'super': stream.frame(stream.CREATE_SUPER, bytes(4) + stream.string('s')
+                              + stream.strings(['a']) * 2 + stream.properties({'max-age': '1h'})),
+        'login': stream.frame(stream.AUTHENTICATE, bytes(4) + stream.plain_login(('u', 'p'))),
+        'versions': stream.frame(stream.VERSIONS, bytes(7) + b'\1\0\x08\0\1\0\2')},
     'stomp_frame_fuzz': {
         'send': frame('SEND', b'a\0b', destination='/exchange/x/k%2F', content_length=3, priority=1,
                       persistent='true', reply_to='q', timestamp=5, odd=r'a\c\n\\'),

@@ -1,4 +1,4 @@
-"""What the tests of MQTT, STOMP and AMQP 1.0 share: nodes with all listeners, and a socket."""
+"""What the tests of the protocols share: nodes with all listeners, and a socket."""
 
 import socket
 
@@ -8,7 +8,7 @@ from support.replicated import Replicated
 
 LISTENER_KEYS = {'mqtt': 'mqtt.listeners.tcp.default', 'stomp': 'stomp.listeners.tcp.default',
                  'web_mqtt': 'web_mqtt.tcp.port', 'web_stomp': 'web_stomp.tcp.port',
-                 'web_amqp': 'web_amqp.tcp.port'}
+                 'web_amqp': 'web_amqp.tcp.port', 'stream': 'stream.listeners.tcp.default'}
 TIMEOUT_S = 20
 
 
@@ -17,8 +17,8 @@ class Nodes(Replicated):
 
     def __init__(self, arguments, size=1, settings=''):
         super().__init__(arguments, size)
-        self.ports = dict(zip(LISTENER_KEYS, free_ports(self.addresses.values(), 5)),
-                          amqp=self.port)
+        ports = free_ports(self.addresses.values(), len(LISTENER_KEYS))
+        self.ports = dict(zip(LISTENER_KEYS, ports), amqp=self.port)
         self.configure(''.join('%s = %d\n' % (key, self.ports[name])
                                for name, key in LISTENER_KEYS.items()) + settings)
 
