@@ -79,6 +79,9 @@ def answers(scene, routes, ctl):
         if request in found:
             raise Wrong(f'{request} is asked twice')
         found[request] = answer_to(scene, request, body)
+    clients['stream'] = api_requests.add_stream_client(scene)
+    for request, body in api_requests.STREAMS:
+        found[request] = answer_to(scene, request, body)
     for client in clients.values():
         client.socket.close()
     ctl('set_vm_memory_high_watermark', '0')

@@ -9,6 +9,7 @@ from scene import EVERYTHING, RESIDENT, quoted
 from support.amqp10_wire import Amqp10
 from support.mqtt_wire import Mqtt
 from support.stomp_wire import Stomp
+from support.stream_wire import Stream
 
 # Every kind of value that JSON can put into a binding's arguments, for their properties_key.
 BINDING_ARGUMENTS = {
@@ -90,6 +91,21 @@ def complete(scene):
         scene.await_text('connections/' + scene.names[key], '"recv_oct_details"')
     scene.await_text('nodes', '"mem_used_details"')
     return clients
+
+
+def add_stream_client(scene):
+    """It publishes to a stream, consumes it and stores an offset."""
+    client = Stream(scene.at('stream'), name='streamer')
+    client.create('log')
+    client.declare(0, 'log', 'writer')
+    client.publish(0, [1])
+    client.subscribe(0, 'log', options={'name': 'reader'})
+    client.store('reader', 'log', 0)
+    for path, text in (('publishers', '"confirmed": 1'), ('consumers', '"consumed": 1'),
+                       ('connections', '"recv_oct_details"'), ('%2F/log/tracking', 'reader')):
+        scene.await_text('stream/' + path, text)
+    scene.names['streamer'] = quoted(scene.admin('GET', 'stream/connections')[0]['name'])
+    return client
 
 
 def lines(text):
@@ -205,7 +221,6 @@ READS = lines('''
     GET federation-links/%2F
     GET federation-links/state/down
     GET federation-links/other/state/down
-    GET stream/connections
 ''') + [(f'GET bindings/%2F/e/{name}/q/bound', None) for name in [*BINDING_ARGUMENTS, 'typed']]
 
 CHECKS = lines('''
@@ -319,3 +334,20 @@ CHANGES = [
     ('DELETE reset/{node}', None),
     ('DELETE reset', None),
 ]
+
+# Asked last, after add_stream_client().
+STREAMS = [*lines('''
+    GET stream/connections
+    GET stream/connections/%2F
+    GET stream/connections/%2F/{streamer}
+    GET stream/connections/%2F/none
+    GET stream/connections/%2F/{streamer}/publishers
+    GET stream/connections/%2F/{streamer}/consumers
+    GET stream/publishers
+    GET stream/publishers/%2F
+    GET stream/publishers/%2F/log
+    GET stream/consumers
+    GET stream/consumers/%2F
+    GET stream/%2F/log/tracking
+    DELETE stream/connections/%2F/{streamer}'''),
+           ('PUT stream/super-streams/%2F/parts', {'partitions': 1})]

@@ -29,8 +29,8 @@ def expect(files, code, *texts):
 
 @case(only=HAVE)
 def a_check_names_every_refused_key_and_warns_of_ignored_ones():
-    expect({'main.conf': 'heartbeat = 5\nstream.frame_max = 1\n'}, 0,
-           "warning: key 'stream.frame_max'", 'is valid')
+    expect({'main.conf': 'heartbeat = 5\nstream.data_dir = /x\n'}, 0,
+           "warning: key 'stream.data_dir'", 'is valid')
     expect({'main.conf': 'trust_store.directory = /x\nheartbeat = soon\nhartbeat = 1\n'}, 78,
            'line 1: trust_store.directory', "line 2: heartbeat: 'soon'", 'line 3: unknown key')
 
