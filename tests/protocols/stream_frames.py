@@ -27,7 +27,7 @@ def connect(node, stream=None, publisher='', **options):
     """With `stream`, which it creates, it has the publisher 0."""
     client = Stream(node.at('stream'), **options)
     if stream:
-        expect((client.create(stream), client.declare(0, stream, publisher)), (OK, OK), 'the set-up')
+        expect((client.create(stream), client.declare(0, stream, publisher)), (OK, OK), 'set-up')
     return client
 
 
