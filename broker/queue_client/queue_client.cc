@@ -311,7 +311,14 @@ void QueueClient::follow_master(QueueLink& link, Moves& moves) {
 }
 
 void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& moves) {
-  if (may_have_forgotten_publishes(*link.record, *current)) link.kept.clear();
+  if (may_have_forgotten_publishes(*link.record, *current)) {
+    // ST3. Once a stream had later publishing ids, it would take the rejected ones for duplicates.
+    if (current->type().is_log && !link.kept.empty() && link.publishes != nullptr) {
+      link.mark_batch();
+      link.publishes.reset();
+    }
+    link.kept.clear();
+  }
   reject_unbuffered(link);
   if (link.publishes != nullptr) {
     link.mark_batch();

@@ -54,6 +54,8 @@ class StreamAccess {
   // The answer reflects what this session has published and stored.
   void ask(const ReadableQueue& stream, queue::StreamQuestion question,
            std::function<void(const queue::StreamAnswer&)> done);
+  // Something has been rejected since the last call, though it may not have been reported yet.
+  bool take_rejected() { return session_.publisher_.take_rejected(); }
   bool has_unsettled() const { return session_.queues_.has_unsettled_publishes(); }
 
  private:

@@ -171,6 +171,7 @@ bool Cursor::read_batch(Source& source, const Record& chunk, const StreamEntry& 
   if (batch.compression != 0) {
     held = decompressed(source, chunk.position + inside_.entry_at, batch);
     if (held.empty()) {
+      source.undecodable = chunk.offset + inside_.records;
       if (!is_skipped(chunk))
         give(source, chunk, source.codec.decode(batch.data, source.name), sink);
       inside_.records += batch.records;

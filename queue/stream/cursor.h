@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 
 #include "queue/stream/bloom.h"
@@ -20,6 +21,8 @@ struct Source {
   std::string_view name;
   std::uint64_t end = 0;    // the position up to which the log may be seen
   std::int64_t budget = 0;  // about the bytes that may still be looked at
+  // Set by a cursor: the first offset of a batch that it could not decompress.
+  std::optional<std::uint64_t> undecodable = {};
 };
 
 class Sink {

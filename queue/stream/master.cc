@@ -21,7 +21,7 @@ constexpr std::size_t kEntryBytes = std::size_t{512} * 1024;
 constexpr std::int64_t kReadBudget = std::int64_t{256} * 1024;
 constexpr std::uint64_t kRetentionTickMinMs = 100;
 constexpr std::uint64_t kRetentionTickMaxMs = 60'000;
-constexpr std::uint64_t kEvictionReportMs = 60'000;
+constexpr std::uint64_t kWarnAgainMs = 60'000;
 
 std::vector<NamedNumber> listed(const NameTable& table) {
   std::vector<NamedNumber> all;
@@ -193,7 +193,9 @@ void Master::handle(const Cancel& letter) {
 void Master::handle(const Inspect& letter) {
   auto reply = reply_to<Inspected>(letter);
   reply->answer = going_ ? Answer::kNotFound : Answer::kOk;
-  put_stats(stats(), *reply);
+  QueueStats now = stats();
+  now.messages_ready = messages_taken();  // the answer follows what the channel has published
+  put_stats(now, *reply);
   if (letter.source != Qid{}) {
     reply->source_mark = writer_.sealer().producer(Producer::of_queue(letter.source)).value_or(0);
   }
@@ -203,7 +205,7 @@ void Master::handle(const Inspect& letter) {
 void Master::handle(const Delete& letter) {
   using cluster::metadata::DeletionCause;
   auto reply = reply_to<DeleteResult>(letter);
-  const std::uint64_t messages = stats().messages_ready;
+  const std::uint64_t messages = messages_taken();
   if (going_) {
     reply->answer = Answer::kNotFound;
   } else if (letter.if_empty && messages > 0) {
@@ -275,7 +277,7 @@ void Master::answer(const StreamCall& call, StreamReply& reply) {
       reply.found.value = readers_.backlog_of(call.from);
       break;
     case What::kStartAt:
-      if (stats().messages_ready > 0 || question.value < sealer.next_offset() ||
+      if (messages_taken() > 0 || question.value < sealer.next_offset() ||
           question.value > std::uint64_t{INT64_MAX} / 2) {
         reply.answer = Answer::kNotEmpty;
       } else if (question.value > sealer.next_offset()) {
@@ -300,14 +302,19 @@ void Master::begin_turn_end() {
   const std::uint64_t limit = has_readers() ? writer_.safe().end : UINT64_MAX;
   if (!writer_.has_failed()) retention_.apply(log_, sealer, limit, wall_ms());
   writer_.flush();
-  if (sealer.evicted_names() == reported_evictions_ || own_.now_ms() < report_again_ms_) return;
+  if (sealer.evicted_names() == reported_evictions_ || !may_warn()) return;
   runtime::log(runtime::LogLevel::kWarning, "stream",
                "stream '{}' in vhost '{}' has forgotten its {} least recently used publisher names "
                "or stored offsets, because each kind is limited to {} bytes",
                own_.record->name, own_.record->vhost, sealer.evicted_names() - reported_evictions_,
                kNameTableBytesMax);
   reported_evictions_ = sealer.evicted_names();
-  report_again_ms_ = own_.now_ms() + kEvictionReportMs;
+}
+
+bool Master::may_warn() {
+  if (own_.now_ms() < warn_again_ms_) return false;
+  warn_again_ms_ = own_.now_ms() + kWarnAgainMs;
+  return true;
 }
 
 void Master::end_turn() {
@@ -319,6 +326,13 @@ void Master::end_turn() {
     const bool browses = browser_.read(source);
     source.budget = kReadBudget;
     if (readers_.read(source) || browses) own_.ask_turn();
+    if (source.undecodable && may_warn()) {
+      runtime::log(
+          runtime::LogLevel::kWarning, "stream",
+          "the batch at offset {} of stream '{}' in vhost '{}' cannot be decompressed, and "
+          "is delivered as one message",
+          *source.undecodable, own_.record->name, own_.record->vhost);
+    }
   }
   // Retention looks at a segment once it is committed.
   const std::uint64_t segments = log_.state().segment_position;
@@ -349,11 +363,14 @@ Master::Rates::Totals Master::totals() const {
 }
 
 // Reading removes nothing, so all messages count as ready.
+std::uint64_t Master::messages_before(std::uint64_t offset) const {
+  const std::uint64_t first = std::max(log_.first().offset, writer_.sealer().sealed().first.offset);
+  return offset - std::min(offset, first);
+}
+
 QueueStats Master::stats() const {
-  const Sealer& sealer = writer_.sealer();
   QueueStats stats;
-  stats.messages_ready =
-      sealer.next_offset() - std::max(log_.first().offset, sealer.sealed().first.offset);
+  stats.messages_ready = messages_before(writer_.counted_offset());
   stats.messages_persistent = stats.messages_paged_out = stats.messages_ready;
   stats.message_bytes_ready = stats.message_bytes_persistent = log_.persistent().bytes;
   stats.counts = counts_;

@@ -63,8 +63,12 @@ class Master {
   void answer(const StreamCall& call, StreamReply& reply);
   void describe(StreamAnswer& found) const;
   StreamStatus status() const;
+  std::uint64_t messages_before(std::uint64_t offset) const;
+  // With those that are not yet safe.
+  std::uint64_t messages_taken() const { return messages_before(writer_.sealer().next_offset()); }
   Rates::Totals totals() const;
   std::uint64_t wall_ms() const;
+  bool may_warn();
 
   StreamShard& shard_;
   Membership& own_;
@@ -78,7 +82,7 @@ class Master {
   Retention retention_;
   std::uint64_t last_segment_ = 0;  // the position of the last one that retention has seen
   std::uint64_t reported_evictions_ = 0;
-  std::uint64_t report_again_ms_ = 0;
+  std::uint64_t warn_again_ms_ = 0;
   bool going_ = false;  // its removal has been proposed
 };
 

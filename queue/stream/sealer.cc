@@ -16,6 +16,8 @@ namespace {
 constexpr std::size_t kEntriesChunkBytes = std::size_t{256} * 1024;
 constexpr std::size_t kMessagesChunkBytes = std::size_t{128} * 1024;
 constexpr std::uint16_t kMessagesChunkEntries = 2048;
+// A filter skips whole chunks, so those with filter values stay small.
+constexpr std::uint16_t kFilteredChunkEntries = 100;
 
 }  // namespace
 
@@ -127,7 +129,8 @@ void Sealer::open(RecordKind kind) {
         kind == RecordKind::kEntries
             ? size < kEntriesChunkBytes && open_.entries < std::numeric_limits<std::uint16_t>::max()
             : size < kMessagesChunkBytes && open_.entries < kMessagesChunkEntries;
-    if (open_.kind == kind && has_room) return;
+    const bool is_selective = filter_.empty() || open_.entries < kFilteredChunkEntries;
+    if (open_.kind == kind && has_room && is_selective) return;
     seal();
   }
   // A large state is repeated less often, so that it stays a small part of the log.

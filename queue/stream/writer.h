@@ -2,6 +2,7 @@
 // is safe, which means that it may be confirmed and read because no failure can undo it.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -47,6 +48,8 @@ class Writer {
 
   // Nothing is safe until its entry is above 0.
   const Point& safe() const { return safe_; }
+  // The end of the messages that are safe, or that the log had when this master took over.
+  std::uint64_t counted_offset() const { return std::max(inherited_offset_, safe_.next_offset); }
   // The only in-sync replica cannot write. The actions then run at once.
   bool has_failed() const { return is_sole_ && !log_.failure().ok(); }
   bool holds_lease() { return lease_.holds(); }
@@ -68,6 +71,7 @@ class Writer {
   Membership& own_;
   ChunkLog& log_;
   Sealer sealer_;
+  const std::uint64_t inherited_offset_ = sealer_.next_offset();
   ConfirmGate gate_{own_};
   Lease lease_{own_};
   bool is_sole_ = false;

@@ -85,6 +85,7 @@ class PuppetMasters final : public runtime::RemotePost {
   // Its first master is on kOne. `by_argument`: it was declared with x-ha-policy.
   void declare(bool by_argument = false, bool durable = true, bool mirrored = true) {
     cluster::metadata::DeclareQueue command;
+    command.record.options.type = type;
     command.record.vhost = "/";
     command.record.name = "q";
     command.record.home = kOne;
@@ -258,6 +259,7 @@ class PuppetMasters final : public runtime::RemotePost {
     return asked;
   }
 
+  cluster::metadata::QueueType type = cluster::metadata::QueueType::kClassic;
   // To its last moment the node has somewhere to post.
   std::vector<Letter> sent;
   runtime::Address channel;  // that sent the letter taken last

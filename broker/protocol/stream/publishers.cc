@@ -112,6 +112,8 @@ void StreamPublishers::publish(const stream::Command& command) {
   const auto found = publishers_.find(command.id);
   if (found == publishers_.end()) return refuse_all(command, stream::Code::kNoPublisher);
   Publisher& publisher = found->second;
+  if (!publisher.session->may_publish())
+    return refuse_all(command, stream::Code::kStreamUnavailable);
   Session& control = client_.control();
   bool allowed = false;
   if (const Refusal refusal = control.attempt(

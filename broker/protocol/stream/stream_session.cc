@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "broker/protocol/stream/client.h"
+#include "broker/session/stream_access.h"
 
 namespace ringtail::broker {
 
@@ -29,11 +30,20 @@ void StreamSession::on_deliveries(std::string_view tag, std::span<const queue::D
 
 // A rejection ends the stream's publishers. If they continued, a named publisher could not repeat
 // the rejected ids, because the stream would take them for duplicates.
+void StreamSession::fail_publishers() {
+  fail(stream::Code::kStreamUnavailable,
+       fmt::format("stream '{}' is down or has refused messages", stream_->name));
+}
+
+bool StreamSession::may_publish() {
+  if (StreamAccess(session_).take_rejected()) fail_publishers();
+  return !failure_;
+}
+
 void StreamSession::on_confirm(PublishId id, bool /*multiple*/, bool accepted) {
   if (accepted) return client_.on_confirmed(*this, std::min(id, first_rejected_ - 1));
   first_rejected_ = std::min(first_rejected_, id);
-  fail(stream::Code::kStreamUnavailable,
-       fmt::format("stream '{}' is down or has refused messages", stream_->name));
+  fail_publishers();
 }
 
 void StreamSession::on_consumer_cancelled(std::string_view /*tag*/) {

@@ -40,12 +40,15 @@ class StreamSession final : private SessionEvents {
   const QueueRecordPtr& stream() const { return stream_; }
   // What its request in progress is answered with. None: it has not failed.
   std::optional<stream::Code> failure() const { return failure_; }
+  // False: it has failed, because an earlier publish was rejected.
+  bool may_publish();
 
   UnconfirmedFrames unconfirmed;
   std::uint32_t users = 0;  // publishers and subscriptions
 
  private:
   void fail(stream::Code code, std::string_view reason);
+  void fail_publishers();
 
   void on_deliveries(std::string_view tag, std::span<const queue::Delivery> deliveries,
                      DeliveryId first) override;

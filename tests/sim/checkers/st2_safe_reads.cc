@@ -15,8 +15,10 @@ TEST_CASE("ST2: a message is confirmed and delivered when two of three disks hav
   stream.settle_for(600);
   CHECK(joined(stream.publisher.confirmed) == "0");
   CHECK(joined(reader.bodies) == "0");
+  CHECK(stream.world.process("s").stats().messages_ready == 1);
   stream.drive(3).set_hanging(false);
   stream.settle_for(600);
+  CHECK(stream.world.process("s").stats().messages_ready == 2);
   CHECK(joined(stream.publisher.confirmed) == "0 1");
   CHECK(joined(reader.bodies) == "0 1");
 }
