@@ -247,7 +247,9 @@ void StreamProtocolConnection::on_logged_in() {
   frame_max_ = offered_stream_frame_max(services().config);
   heartbeat_s_ = static_cast<std::uint32_t>(config().heartbeat_s);
   send(stream::Writer::command(stream::Key::kTune).u32(frame_max_).u32(heartbeat_s_));
-  set_deadline(services().config.handshake_timeout_ms);
+  open_deadline_ = services().shard.env().timers().make(
+      [this] { drop("the client has not opened a virtual host within the time limit"); });
+  open_deadline_->start(services().config.handshake_timeout_ms);
 }
 
 void StreamProtocolConnection::on_login_refused(const std::string& /*user*/) {
@@ -259,6 +261,7 @@ void StreamProtocolConnection::on_admission(Refusal refusal) {
     answer(stream::Code::kVhostRefused);
     return drop(refusal->text);
   }
+  open_deadline_.reset();
   open(sasl_mechanism_);
   open_control();
   const std::uint64_t heartbeat_ms = std::uint64_t{heartbeat_s_} * 1000;

@@ -73,7 +73,8 @@ class StreamProtocolConnection final : public StreamClient {
   StreamSubscriptions subscriptions_{*this};
   StreamTopology topology_{*this};
   Stage stage_ = Stage::kNew;
-  std::string client_properties_;  // an encoded field table
+  std::unique_ptr<runtime::Timer> open_deadline_;  // between the login and Open
+  std::string client_properties_;                  // an encoded field table
   std::string connection_name_;
   std::string sasl_mechanism_;
   std::uint32_t heartbeat_s_ = 0;

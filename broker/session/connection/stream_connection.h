@@ -103,8 +103,6 @@ class StreamConnection : public ClientConnection,
   bool backend_failed() const { return login_.backend_failed(); }
   // The login was refused because the user may connect only over loopback.
   bool needs_loopback() const { return login_.needs_loopback(); }
-  // For a handshake that continues after the login: it must reach set_timeouts() in this time.
-  void set_deadline(std::uint64_t timeout_ms) { timer_->start(timeout_ms); }
   void admit_to(std::string vhost);
   // Call this from on_admission(). `mechanism` lasts as long as the connection.
   void open(std::string_view mechanism);
