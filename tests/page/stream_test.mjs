@@ -42,7 +42,7 @@ async function main() {
     const shows = (name, pattern) =>
       until(`${name} shows ${pattern}`, async () => pattern.test(await section(name).innerText()));
     await shows('Stream', /First offset\s+0\s+Last offset\s+8\s[^]*7D or [^]*consumer lag\s+6/);
-    await shows('Consumers', /Next offset\s+Offset lag[^]*\s2\s+3\s+6\s+2\s/);
+    await shows('Consumers', /Next offset\s+Offset lag[^]*\s2\s+2\s+3\s+6\s/);
     await shows('Stored offsets', /<img src=x>\s+0\s+8/);
     assert.equal(await page.getByRole('button', { name: /^(Purge|Move|Get)/ }).count(), 0);
     await checkLayout('stream', page.locator('main'));

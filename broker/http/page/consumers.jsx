@@ -22,16 +22,25 @@ const CLIENT = {
   title: 'Client',
   cell: ({ channel_details: channel }) => channel.user_provided_name ?? '–',
 };
-// Only the queue knows what a consumer holds, and whether it waits behind a single active consumer.
-const ACTIVITY = [
-  { title: 'Unacked', number: true, cell: (one) => count(one.messages_unacknowledged) },
-  {
-    title: 'Oldest unacked',
-    number: true,
-    cell: ({ oldest_unacknowledged_ms: ms }) => (typeof ms === 'number' ? duration(ms) : '–'),
-  },
-  { title: 'Activity status', cell: (one) => (one.activity_status ?? 'up').replace('_', ' ') },
+const MODES = [
+  { title: 'Ack required', cell: (one) => yesNo(one.ack_required) },
+  { title: 'Exclusive', cell: (one) => yesNo(one.exclusive) },
 ];
+// Only the queue knows what a consumer holds, and whether it waits behind a single active consumer.
+const UNACKED = {
+  title: 'Unacked',
+  number: true,
+  cell: (one) => count(one.messages_unacknowledged),
+};
+const OLDEST = {
+  title: 'Oldest unacked',
+  number: true,
+  cell: ({ oldest_unacknowledged_ms: ms }) => (typeof ms === 'number' ? duration(ms) : '–'),
+};
+const ACTIVITY = {
+  title: 'Activity status',
+  cell: (one) => (one.activity_status ?? 'up').replace('_', ' '),
+};
 const PROGRESS = [
   { title: 'Next offset', number: true, cell: (one) => count(one.offset) },
   { title: 'Offset lag', number: true, cell: (one) => count(one.offset_lag) },
@@ -39,15 +48,14 @@ const PROGRESS = [
 
 // `link`: the other end of each consumer, 'channel' or 'queue'.
 export function Consumers({ rows, link, empty = 'No consumers.' }) {
+  const ofStream = link === 'channel' && rows.some((one) => one.offset !== undefined);
   const columns = [
     { title: 'Consumer tag', cell: ({ consumer_tag: tag }) => <code>{tag}</code> },
     ...(link === 'channel' ? [CLIENT] : []),
     LINKS[link],
-    { title: 'Ack required', cell: (one) => yesNo(one.ack_required) },
-    { title: 'Exclusive', cell: (one) => yesNo(one.exclusive) },
+    ...(ofStream ? [] : MODES),
     { title: 'Prefetch count', number: true, cell: (one) => prefetch(one.prefetch_count) },
-    ...(rows.some((one) => one.offset !== undefined) ? PROGRESS : []),
-    ...(link === 'channel' ? ACTIVITY : []),
+    ...(link === 'channel' ? [UNACKED, ...(ofStream ? PROGRESS : [OLDEST]), ACTIVITY] : []),
     { title: 'Arguments', cell: (one) => <Arguments of={one.arguments} /> },
   ];
   return (

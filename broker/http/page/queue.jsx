@@ -168,7 +168,11 @@ export function Queue({ me, names: [vhost, name] }) {
     <>
       <div class="title">
         <h1>
-          <small>Queue{vhost !== '/' && ` in ${vhost}`}</small> {name}
+          <small>
+            {isStream(queue) ? 'Stream' : 'Queue'}
+            {vhost !== '/' && ` in ${vhost}`}
+          </small>{' '}
+          {name}
         </h1>
         <Remove queue={queue} path={path} reload={reload} />
       </div>

@@ -117,7 +117,7 @@ class Explainer {
   std::vector<Finding> run() && {
     explain_replicas();
     explain_alarms();
-    if (facts_.stats && !facts_.replicas.down && type_info(facts_.options.type).is_log) {
+    if (facts_.stats && !facts_.replicas.down && is_stream()) {
       explain_confirms();
       explain_stream();
     } else if (facts_.stats && !facts_.replicas.down) {
@@ -141,6 +141,7 @@ class Explainer {
   bool has(Cause cause) const {
     return std::ranges::any_of(findings_, [cause](const auto& one) { return one.cause == cause; });
   }
+  bool is_stream() const { return type_info(facts_.options.type).is_log; }
   bool has_problem() const { return std::ranges::any_of(findings_, &Finding::problem); }
   float rate(queue::MessageEvent event) const {
     return stats_.rates[static_cast<std::size_t>(event)];
@@ -206,8 +207,8 @@ class Explainer {
       add(Cause::kBelowMinimum, true,
           fmt::format("The queue {} publishes because only {} of the {} replicas that it needs {} "
                       "in sync.",
-                      in_sync < replicas.minimum ? "rejects" : "does not confirm", in_sync, needed,
-                      by_number(in_sync, "is", "are")),
+                      in_sync < replicas.minimum && !is_stream() ? "rejects" : "does not confirm",
+                      in_sync, needed, by_number(in_sync, "is", "are")),
           absent.empty() ? "Synchronise its replicas, or add nodes for them."
                          : fmt::format("Start {}.", absent));
     } else if (!absent.empty()) {
@@ -486,27 +487,24 @@ class Explainer {
   // Reading removes nothing from a stream, so neither its messages nor a slow consumer are a
   // problem of the stream.
   void explain_stream() {
-    std::size_t named = 0;
-    for (const ConsumerStats& holder : facts_.holders) {
-      if (!holder.stream || holder.stream->lag == 0 ||
-          holder.oldest_ms.value_or(0) < stalled_after_ms_ || ++named > kClientsNamedMax) {
-        continue;
-      }
-      findings_.push_back(
-          {Cause::kHeld, false,
-           fmt::format("is {} behind and {}.", quantity(holder.stream->lag, "message"),
-                       held_phrase(holder, false)),
-           "Check whether the client is blocked.", holder.channel});
-    }
     if (has_problem()) return;
-    std::string text =
-        fmt::format("The stream has {} and {}", quantity(stats_.messages_ready, "message"),
-                    quantity(stats_.consumers, "consumer"));
-    if (flow_.stream && flow_.stream->max_consumer_lag > 0) {
-      text += fmt::format("; the slowest is {} behind",
-                          quantity(flow_.stream->max_consumer_lag, "message"));
-    }
-    add(Cause::kOk, false, text + ".");
+    add(Cause::kOk, false,
+        fmt::format("The stream has {} and {}.", quantity(stats_.messages_ready, "message"),
+                    quantity(stats_.consumers, "consumer")));
+    const auto lag = [](const ConsumerStats& one) { return one.stream ? one.stream->lag : 0; };
+    const auto slowest = std::ranges::max_element(facts_.holders, {}, lag);
+    if (slowest == facts_.holders.end() || lag(*slowest) == 0) return;
+    findings_.push_back(
+        {Cause::kOk, false,
+         fmt::format("is furthest behind, by {}{}.", quantity(lag(*slowest), "message"),
+                     why_reader_waits(slowest->state)),
+         "", slowest->channel});
+  }
+
+  static std::string_view why_reader_waits(HolderState state) {
+    if (state == HolderState::kAtPrefetch) return "; its prefetch is used up";
+    if (state == HolderState::kNoCredit) return "; it grants no credit";
+    return state == HolderState::kNotReading ? "; its connection is busy or not being read" : "";
   }
 
   void explain_missing_facts() {

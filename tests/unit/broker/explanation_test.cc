@@ -172,10 +172,10 @@ TEST_CASE_FIXTURE(Facts, "explanation: a stream is healthy, whatever its consume
   stall(2000);
   CHECK(text() == "The stream has 2,000 messages and 0 consumers.");
   hold(HolderState::kAtPrefetch, 5, 5).stream = queue::StreamProgress{.offset = 5, .lag = 1995};
-  flow->stream = queue::StreamStatus{.max_consumer_lag = 1995};
+  hold(HolderState::kReady, 1, 5).stream = queue::StreamProgress{.offset = 1990, .lag = 10};
   CHECK(text() ==
-        "X is 1,995 messages behind and holds its 5 of 5 messages, the oldest for 3 minutes.\n"
-        "The stream has 2,000 messages and 1 consumer; the slowest is 1,995 messages behind.");
+        "The stream has 2,000 messages and 2 consumers.\n"
+        "X is furthest behind, by 1,995 messages; its prefetch is used up.");
 }
 
 TEST_CASE_FIXTURE(Facts, "explanation: a full drop-head queue is named without recent drops") {
