@@ -55,11 +55,12 @@ groups:
             Check that node's disk, network and load. The label cause of ringtail_replicas_lagging
             says which is slow, and so does ringtailctl explain_queue.
       - alert: RingtailBacklogGrows
-        # Messages in streams are no backlog.
+        # Messages in streams are no backlog. "+ 0" drops the metric's name, as the subtraction does.
         expr: >-
-          (rabbitmq_queue_messages_ready - ringtail_stream_messages or rabbitmq_queue_messages_ready)
-          > 100000 and deriv((rabbitmq_queue_messages_ready - ringtail_stream_messages
-          or rabbitmq_queue_messages_ready)[30m:1m]) > 0
+          (rabbitmq_queue_messages_ready - ringtail_stream_messages
+          or rabbitmq_queue_messages_ready + 0) > 100000
+          and deriv((rabbitmq_queue_messages_ready - ringtail_stream_messages
+          or rabbitmq_queue_messages_ready + 0)[30m:1m]) > 0
         for: 30m
         labels: {severity: ticket}
         annotations:
