@@ -30,6 +30,23 @@ bool find_stream(Context& context, const std::string& name, Json& stream, int& c
   return false;
 }
 
+// Context::change() would take a missing super stream or offset for a missing route. False: the
+// error is printed.
+bool change_stream_object(Context& context, const Request& request, int& code) {
+  Reply reply;
+  if (!context.send(request, reply, code)) return false;
+  if (reply.good()) return true;
+  if (reply.status != 404) {
+    code = context.refused(reply);
+  } else if (context.vhost_exists(context.line.vhost(), code)) {
+    const Json answer = reply.json();
+    code = field(answer, "error") == "not_found"
+               ? context.fail(kExitData, cell_text(field(answer, "reason")))
+               : context.refused(reply);
+  }
+  return false;
+}
+
 bool names_node(const Json& nodes, const Json& node) {
   return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
 }
@@ -171,10 +188,8 @@ std::string super_stream_path(const Context& context) {
 }
 
 int change_super_stream(Context& context, const Request& request, const char* result) {
-  Reply reply;
   int code = kExitOk;
-  if (!context.send(request, reply, code)) return code;
-  if (!reply.good()) return context.refused(reply);
+  if (!change_stream_object(context, request, code)) return code;
   return context.done(fmt::format("Super stream {} has been {}", context.argument(0), result));
 }
 
@@ -243,8 +258,10 @@ int reset_offset(Context& context) {
   if (Json stream; !find_stream(context, name, stream, code)) return code;
   const std::string path =
       path_of({"stream", line.vhost(), name, "tracking", "offsets", reference});
-  return context.change(line.has("forget") ? Request{"DELETE", path}
-                                           : Request{"PUT", path, json_line({{"offset", offset}})});
+  const Request request = line.has("forget")
+                              ? Request{"DELETE", path}
+                              : Request{"PUT", path, json_line({{"offset", offset}})};
+  return change_stream_object(context, request, code) ? context.done() : code;
 }
 
 }  // namespace
