@@ -117,7 +117,8 @@ def expect_text(text: str, part: str) -> None:
         raise Wrong(f'{part!r} is not in {text[-600:]!r}')
 
 
-def run_on_one_cluster(cases: list[Callable[[Moving], None]], arguments: argparse.Namespace) -> int:
+def run_on_one_cluster(cases: list[Callable[[Any], None]], arguments: argparse.Namespace,
+                       kind: type[Moving] = Moving) -> int:
     """Nodes that a case has stopped are started for the next one."""
     def bound(case: Callable[[Moving], None]) -> Callable[[Any], None]:
         def run(_: Any) -> None:
@@ -125,5 +126,5 @@ def run_on_one_cluster(cases: list[Callable[[Moving], None]], arguments: argpars
             case(cluster)
         run.__name__ = case.__name__
         return run
-    with Moving(arguments) as cluster:
+    with kind(arguments) as cluster:
         return run_cases([bound(case) for case in cases], arguments)

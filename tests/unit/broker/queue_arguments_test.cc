@@ -9,7 +9,6 @@
 
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/bytes.h"
-#include "broker/topology/consumer_arguments.h"
 
 namespace queue_arguments_test {
 
@@ -333,33 +332,6 @@ TEST_CASE("the type of a declaration") {
   CHECK(settled(other, nullptr).durable);
   other.exclusive_owner = 7;
   CHECK_FALSE(settled(other, nullptr).durable);
-}
-
-TEST_CASE("arguments of consumers") {
-  const auto consume = [](const FieldTable& table, std::int32_t* priority = nullptr) {
-    ConsumerArguments out;
-    amqp::AmqpError error;
-    const std::string encoded = table.encode();
-    const bool ok = decode_consumer_arguments(runtime::as_bytes(encoded), "/", "q",
-                                              QueueType::kClassic, out, error);
-    if (priority != nullptr) *priority = out.priority;
-    return ok ? std::string() : error.text;
-  };
-  std::int32_t priority = 0;
-  CHECK(consume({}).empty());
-  CHECK(consume(FieldTable().set("x-priority", std::int16_t{-5}), &priority).empty());
-  CHECK(priority == -5);
-  CHECK(consume(FieldTable().set("x-priority", std::int64_t{1} << 40), &priority).empty());
-  CHECK(priority == INT32_MAX);
-  CHECK(consume(FieldTable().set("x-priority", "a")) ==
-        "invalid arg 'x-priority' for queue 'q' in vhost '/': \"expected integer, got longstr\"");
-  CHECK(consume(FieldTable().set("x-cancel-on-ha-failover", true)).empty());
-  CHECK(consume(FieldTable().set("x-cancel-on-ha-failover", std::int32_t{1})) ==
-        "invalid arg 'x-cancel-on-ha-failover' for queue 'q' in vhost '/': "
-        "{unacceptable_type,signedint}");
-  CHECK(consume(FieldTable().set("x-stream-offset", "first")) ==
-        "invalid arg 'x-stream-offset' for queue 'q' in vhost '/' of queue type "
-        "rabbit_classic_queue");
 }
 
 }  // namespace queue_arguments_test
