@@ -178,6 +178,7 @@ void CatchUp::fetch() {
   // Otherwise the log would be ahead of the ring.
   if (own_.applied.last() < master_entry_) return;
   step_ = Step::kLinked;
+  asked_ms_ = 0;  // a late answer would put the log ahead of the ring
   linked_at_ = end;
   own_.applied.await(end);
 }

@@ -271,8 +271,11 @@ void Master::answer(const StreamCall& call, StreamReply& reply) {
     case What::kOffset:
     case What::kForgetOffset:
       reply.found.value = sealer.name(Names::kOffsets, question.name);
-      if (question.what == What::kOffset || !reply.found.value) break;
-      return sealer.set_name(Names::kOffsets, question.name, std::nullopt);
+      if (question.what == What::kForgetOffset && reply.found.value) {
+        sealer.set_name(Names::kOffsets, question.name, std::nullopt);
+      }
+      if (reply.found.value == kBeforeZero) reply.found.value.reset();
+      break;
     case What::kBacklog:
       reply.found.value = readers_.backlog_of(call.from);
       break;
@@ -298,9 +301,8 @@ bool Master::has_readers() const { return readers_.count() > 0 || !browser_.is_i
 void Master::begin_turn_end() {
   Sealer& sealer = writer_.sealer();
   readers_.begin_turn_end();
-  // Consumers get the chance to see what is published, however small the limits are.
-  const std::uint64_t limit = has_readers() ? writer_.safe().end : UINT64_MAX;
-  if (!writer_.has_failed()) retention_.apply(log_, sealer, limit, wall_ms());
+  // ST4. A replica that is overtaken empties itself, so a majority must be beyond the trim.
+  if (!writer_.has_failed()) retention_.apply(log_, sealer, writer_.safe().end, wall_ms());
   writer_.flush();
   if (sealer.evicted_names() == reported_evictions_ || !may_warn()) return;
   runtime::log(runtime::LogLevel::kWarning, "stream",
@@ -318,7 +320,9 @@ bool Master::may_warn() {
 }
 
 void Master::end_turn() {
-  writer_.end_turn(has_readers());
+  const std::uint64_t was_safe = writer_.safe().end;
+  writer_.end_turn(has_readers() || retention_.is_held_back());
+  if (retention_.is_held_back() && writer_.safe().end != was_safe) own_.ask_turn();
   if (has_readers()) {
     Source source{
         log_,       shard_.logs().cache, shard_.codec(), own_.record->name, writer_.safe().end,
@@ -407,6 +411,7 @@ void Master::describe(StreamAnswer& found) const {
                                readers_.progress_of(reader)});
   });
   found.offsets = listed(writer_.sealer().sealed().offsets);
+  std::erase_if(found.offsets, [](const NamedNumber& one) { return one.value == kBeforeZero; });
   found.publishers = listed(writer_.sealer().sealed().publishers);
 }
 

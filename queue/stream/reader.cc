@@ -27,7 +27,9 @@ class Reader::Deliveries final : public Sink {
     reader_.messages_.sent(1);
     reader_.bytes_.sent(message->footprint());
     reader_.delivered_below_ = next;
-    if (!reader_.stored_below_) reader_.stored_below_ = offset;
+    if (!reader_.stored_below_ && reader_.reading_.start.kind == StreamStart::Kind::kFirst) {
+      reader_.stored_below_ = offset;
+    }
     Delivery& delivery = links_.add_delivery(link_);
     delivery.consumer = reader_.id_;
     delivery.message = std::move(message);
@@ -112,7 +114,8 @@ void Reader::settle(DeliveryToken token, bool requeued) {
 std::optional<std::uint64_t> Reader::take_settled_offset() {
   const std::uint64_t below =
       std::min(first_requeued_, unsettled_.empty() ? delivered_below_ : *unsettled_.begin());
-  if (reading_.offset_name.empty() || !stored_below_ || below <= *stored_below_) return {};
+  if (reading_.offset_name.empty() || delivered_below_ == 0) return {};
+  if (stored_below_ && below <= *stored_below_) return {};
   stored_below_ = below;
   return below - 1;
 }

@@ -20,6 +20,8 @@ namespace ringtail::queue::stream {
 using ReaderHook =
     boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
 
+inline constexpr std::uint64_t kBeforeZero = UINT64_MAX;
+
 class Reader final : public ReaderHook {
  public:
   // The consumer's id is in the upper half of its tokens.
@@ -54,7 +56,8 @@ class Reader final : public ReaderHook {
   // The stored offset never passes a delivery that is `requeued`.
   void settle(DeliveryToken token, bool requeued);
   std::uint32_t unacked() const { return unacked_; }
-  // With StreamReading::offset_name: the offset to store, if it has moved since the last call.
+  // With StreamReading::offset_name: the offset to store, if it has moved since the last call. It
+  // is kBeforeZero while the message at offset 0 is unsettled.
   std::optional<std::uint64_t> take_settled_offset();
 
   // --- listings ---
@@ -91,7 +94,8 @@ class Reader final : public ReaderHook {
   std::set<std::uint64_t> unsettled_;
   std::uint64_t delivered_below_ = 0;
   std::uint64_t first_requeued_ = UINT64_MAX;
-  std::optional<std::uint64_t> stored_below_;  // none: it has had no delivery
+  // None: its start has yet to be stored, without which it might begin later the next time.
+  std::optional<std::uint64_t> stored_below_;
 };
 
 }  // namespace ringtail::queue::stream

@@ -82,7 +82,7 @@ void Readers::start(Reader& reader, StreamStart start, std::function<void()> sta
   if (const std::string& name = reader.reading().offset_name; !name.empty()) {
     store_offsets();
     if (const auto stored = sealer.name(Names::kOffsets, name)) {
-      start = {StartKind::kOffset, std::max(*stored, *stored + 1)};
+      start = {StartKind::kOffset, *stored == kBeforeZero ? 0 : *stored + 1};
     }
   }
   const LogState& state = sealer.seal();
@@ -227,7 +227,8 @@ void Readers::read_one(Reader& reader, Source& source, std::uint64_t now_ms) {
   unacked_ += reader.unacked();
   counts_[reader.no_ack() ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver] +=
       reader.consumed() - consumed;
-  if (reader.no_ack() && store_offsets_ms_ == 0 && !reader.reading().offset_name.empty()) {
+  const bool may_have_moved = reader.no_ack() || (consumed == 0 && reader.consumed() > 0);
+  if (may_have_moved && store_offsets_ms_ == 0 && !reader.reading().offset_name.empty()) {
     store_offsets_ms_ = own_.now_ms() + kStoreOffsetsMs;
   }
   if (reason == Cursor::Stop::kPaused) return wake(reader);

@@ -34,6 +34,7 @@ void Retention::apply(const ChunkLog& log, Sealer& sealer, std::uint64_t limit,
   // The log begins later than its state says if an operator has removed segments.
   Place first = log.first().position > state.first.position ? log.first() : state.first;
   due_ms_ = 0;
+  is_held_back_ = false;
   const auto& segments = log.segments();
   auto next = std::partition_point(segments.begin(), segments.end(), [&first](const Landmark& one) {
     return one.position <= first.position;
@@ -47,6 +48,7 @@ void Retention::apply(const ChunkLog& log, Sealer& sealer, std::uint64_t limit,
     }
     if (next->position > limit) {
       due_ms_ = now_ms;
+      is_held_back_ = true;
       break;
     }
     first = {next->position, std::max(first.offset, next->offset)};

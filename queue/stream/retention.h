@@ -21,12 +21,15 @@ class Retention {
   void apply(const ChunkLog& log, Sealer& sealer, std::uint64_t limit, std::uint64_t now_ms);
   // When apply() has more to do though nothing is published; 0: never.
   std::uint64_t due_ms() const { return due_ms_; }
+  // The last apply() would have trimmed beyond its limit.
+  bool is_held_back() const { return is_held_back_; }
 
  private:
   std::optional<std::uint64_t> max_bytes_;
   std::uint64_t max_age_ms_ = 0;
   std::uint64_t segment_bytes_ = 0;
   std::uint64_t due_ms_ = 0;
+  bool is_held_back_ = false;
 };
 
 }  // namespace ringtail::queue::stream

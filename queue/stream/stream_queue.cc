@@ -99,6 +99,12 @@ bool StreamQueue::accept_loss() {
                            view.members.front().node == own_.self.node;
   if (!is_promoted || accepted_epoch_ == view.epoch) return true;
   if (log_.is_writable()) {
+    if (!log_.damage().ok()) {
+      runtime::log(runtime::LogLevel::kWarning, "storage",
+                   "stream '{}' in vhost '{}' is promoted with damage that no replica can copy. If "
+                   "it goes down again, stop this node and run salvage_queue: {}",
+                   own_.record->name, own_.record->vhost, log_.damage().text());
+    }
     log_.forget_damage();
     accepted_epoch_ = view.epoch;
     return true;

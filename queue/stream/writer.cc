@@ -43,13 +43,13 @@ void Writer::when(Until until, std::function<void()> action) {
   own_.ask_turn();
 }
 
-void Writer::end_turn(bool has_readers) {
+void Writer::end_turn(bool is_wanted) {
   const auto waits = [this](Until until) {
     return !waiting_[static_cast<std::size_t>(until)].empty();
   };
   gate_.lower_slack(&log_);
   if (lease_.is_lost()) lease_.holds();  // or the ticks would go on when it is back
-  advance(has_readers || waits(Until::kSafe) || waits(Until::kCurrent));
+  advance(is_wanted || waits(Until::kSafe) || waits(Until::kCurrent));
   const gm::Number safe = has_failed() ? UINT64_MAX : safe_.entry;
   run(Until::kSafe, safe);
   if (waits(Until::kCurrent) && lease_.holds()) run(Until::kCurrent, safe);

@@ -41,8 +41,8 @@ class Writer {
   void flush();
   // `action` runs in end_turn(), after all earlier ones with that condition.
   void when(Until until, std::function<void()> action);
-  // `has_readers`: the safe point is wanted though no action waits.
-  void end_turn(bool has_readers);
+  // `is_wanted`: the safe point is needed though no action waits.
+  void end_turn(bool is_wanted);
   // The stream has been deleted, so nothing is left to wait for.
   void run_all();
 

@@ -171,6 +171,40 @@ TEST_CASE("a stream forgets its least recently used names at the limit, and coun
   CHECK(stream.publisher.ask({Ask::kOffset, name(1)}).value == 2);
 }
 
+TEST_CASE("a named consumer that settles nothing gets its first message again") {
+  for (const int before : {0, 3}) {
+    StreamStage stream;
+    stream.publish(before);
+    const StreamReading named{.start = {StartAt::kNext}, .offset_name = "n"};
+    StreamSession reader(stream.world);
+    reader.consume(named);
+    stream.world.settle_for(300);
+    stream.publish(2);
+    stream.settle_for(600);
+    CHECK(stream.publisher.ask({Ask::kOffset, "n"}).value.has_value() == (before > 0));
+    stream.lose(1);
+    stream.settle_for(600);
+    CHECK(stream.read(named) == StreamStage::numbers(stream.published - 2, stream.published));
+  }
+}
+
+TEST_CASE("retention frees a full disk") {
+  StreamStage stream(StreamStage::one_replica());
+  stream.publish(60);
+  const std::size_t before = stream.segments(1).size();
+  stream.drive(1).fail_call(runtime::SimDiskCall::kWrite, 1, runtime::Code::kNoSpace, 1000);
+  stream.publish(1);
+  metadata::PolicyRecord policy{.vhost = "/", .name = "short", .pattern = ""};
+  policy.definition["max-length-bytes"] = std::int64_t{1000};
+  stream.world.log.emplace_back(metadata::PutPolicy{std::move(policy)});
+  stream.settle_for(3000);
+  CHECK(stream.segments(1).size() < before - 2);
+  stream.drive(1).forget_failures();
+  stream.settle_for(1500);
+  CHECK(stream.publisher.confirmed.size() == 61);
+  CHECK(stream.read().back() == "60");
+}
+
 TEST_CASE("retention by size keeps at least the limit, on every replica") {
   metadata::QueueOptions options;
   options.max_length_bytes = 3000;

@@ -22,13 +22,14 @@ constexpr std::size_t kOwnSyncsMax = 8;
 
 }  // namespace
 
-Appender::Appender(LogShard& shard, const Directory& directory, const Mark& synced,
-                   const Mark& marked, std::function<void()> on_progress)
+Appender::Appender(LogShard& shard, const Directory& directory, std::uint64_t first,
+                   const Mark& synced, const Mark& marked, std::function<void()> on_progress)
     : shard_(shard),
       directory_(directory),
       on_progress_(std::move(on_progress)),
       synced_(synced),
-      marked_(marked) {
+      marked_(marked),
+      synced_first_(first) {
   if (synced_ != marked_) look_again_in(kMarkMs);
 }
 
@@ -120,7 +121,7 @@ void Appender::written(const Status& status, std::size_t pieces) {
   synced_ = {last.position + last.records.size(), last.checkpoint};
   synced_first_ = last.first;
   for (; pieces > 0; --pieces) pending_.pop_front();
-  busy_ = has_warned_ = false;
+  busy_ = has_warned_ = lacks_room_ = false;
   was_written_ = true;
   if (pending_.empty() && shard_.env().disk().descriptors_are_scarce()) file_.reset();
   if (timer_ == nullptr) look_again_in(kMarkMs);
@@ -139,7 +140,9 @@ void Appender::give_up(const Status& status) {
                    stream.vhost, status.text());
     }
     waits_ = true;
-    return look_again_in(store::kDiskRetryMs);
+    lacks_room_ = status.code() == runtime::Code::kNoSpace;
+    look_again_in(store::kDiskRetryMs);
+    return on_progress_();
   }
   runtime::log(runtime::LogLevel::kError, "storage",
                "this node's replica of stream '{}' in vhost '{}' cannot be written: {}",

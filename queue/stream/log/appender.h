@@ -24,10 +24,10 @@ class Appender {
     std::uint64_t first = 0;
   };
 
-  // The disk has the log as far as `synced`, and `marked` in its mark file. `on_progress` runs when
-  // more is synced, when it has become idle and when it has failed.
-  Appender(LogShard& shard, const Directory& directory, const Mark& synced, const Mark& marked,
-           std::function<void()> on_progress);
+  // The disk has the log from `first` to `synced`, and `marked` in its mark file. `on_progress`
+  // runs when more is synced, when it has become idle and when it has failed.
+  Appender(LogShard& shard, const Directory& directory, std::uint64_t first, const Mark& synced,
+           const Mark& marked, std::function<void()> on_progress);
   ~Appender();
   Appender(const Appender&) = delete;
   Appender& operator=(const Appender&) = delete;
@@ -49,8 +49,9 @@ class Appender {
   // The beginning of the log, as far as the disk knows it.
   std::uint64_t synced_first() const { return synced_first_; }
   const runtime::Status& failure() const { return failure_; }
-  // It touches no file until it is given more.
-  bool is_idle() const { return !busy_ && (pending_.empty() || !failure_.ok()); }
+  // It has written everything, or cannot go on for now.
+  bool is_idle() const { return !busy_ && (pending_.empty() || waits_ || !failure_.ok()); }
+  bool lacks_room() const { return lacks_room_; }
 
  private:
   void open_segment();
@@ -68,12 +69,13 @@ class Appender {
   Landmark file_segment_;
   Mark synced_;
   Mark marked_;
-  std::uint64_t synced_first_ = 0;
+  std::uint64_t synced_first_;
   runtime::Status failure_;
   bool busy_ = false;
   bool writing_ = false;                   // counted in LogShard::writes
   bool waits_ = false;                     // for room or a descriptor
   bool has_warned_ = false;                // of that
+  bool lacks_room_ = false;                // its last attempt found the disk full
   bool was_written_ = false;               // since the timer last ran
   std::unique_ptr<runtime::Timer> timer_;  // null: it does not run
   const runtime::Alive alive_;

@@ -80,13 +80,16 @@ void ChunkLog::take_loaded(Loaded loaded) {
   checkpoints_ = std::move(loaded.checkpoints);
   tail_damaged_ = !loaded.damage.ok();
   const Mark synced{state_.end, state_.checkpoint_position};
-  appender_ = std::make_unique<Appender>(
-      shard_, directory_, synced, tail_damaged_ ? synced : loaded.mark, [this] { progressed(); });
+  appender_ =
+      std::make_unique<Appender>(shard_, directory_, state_.first.position, synced,
+                                 tail_damaged_ ? synced : loaded.mark, [this] { progressed(); });
   if (tail_damaged_) {
     note_damage(state_.end, loaded.damage);
   } else if (first().position > state_.first.position) {
     note_damage(state_.first.position,
                 store::corrupt(directory_.path + " lacks its first segment"));
+  } else {
+    remove_trimmed();
   }
   begin_check();
   on_change_();
@@ -166,16 +169,19 @@ void ChunkLog::progressed() {
   // A cut waits for the pending writes. The appender cannot be destroyed in its own callback.
   appender_->flush();
   if (!appender_->is_idle()) return;
-  if (!failure().ok()) plan_->cut_at = std::min(*plan_->cut_at, appender_->synced());
+  if (unsynced_bytes() > 0) plan_->cut_at = std::min(*plan_->cut_at, appender_->synced());
   pause_ = shard_.env().timers().make([this] { load_directory(); });
   pause_->start(0);
 }
 
-// Only once the disk knows that they are not needed, or a start would miss them.
+// Only once the disk knows that they are not needed, or a start would miss them. A full disk cannot
+// be told until they are gone.
 void ChunkLog::remove_trimmed() {
   if (!tail_damaged_ && damaged_up_to_ < appender_->synced_first()) forget_damage();
+  const std::uint64_t first =
+      appender_->lacks_room() ? state_.first.position : appender_->synced_first();
   std::vector<std::string> paths;
-  while (segments_.size() > 1 && segments_[1].position <= appender_->synced_first()) {
+  while (segments_.size() > 1 && segments_[1].position <= first && segments_[1].position < kept()) {
     paths.push_back(directory_.path_of(segments_.front()));
     segments_.pop_front();
   }
@@ -187,7 +193,8 @@ void ChunkLog::remove_trimmed() {
 }
 
 void ChunkLog::cut(std::uint64_t position, bool keep) {
-  plan_ = LoadPlan{.create = true, .repair = true, .cut_at = position, .keep_cut = keep};
+  plan_ = LoadPlan{.create = true, .repair = true, .cut_at = position};
+  if (keep) plan_->aside = shard_.aside_for(directory_);
   alive_ = std::make_unique<runtime::Alive>();
   after_pause_.clear();
   pause_.reset();

@@ -7,6 +7,7 @@
 
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/text/parse_number.h"
+#include "queue/store/disk_retry.h"
 #include "queue/store/format_parts.h"
 
 namespace ringtail::queue::stream {
@@ -95,31 +96,43 @@ Status move_aside(Disk& disk, const std::string& directory, const std::string& a
   return sync_with_parents(disk, aside);
 }
 
-// Copies, so that a crash leaves the log whole.
-Status copy_aside(Disk& disk, const Directory& from, const std::vector<Landmark>& segments,
-                  std::uint64_t position, const std::string& aside) {
-  bool copied = false;
+bool exists(Disk& disk, const std::string& path) {
+  return disk.open(path, runtime::OpenMode::kRead).ok();
+}
+
+// Makes `aside` a stream's directory, with a copy of the segment that `position` splits. False: the
+// log has nothing from there on. It may be repeated, and keeps what an earlier call has put there.
+Result<bool> prepare_aside(Disk& disk, const Directory& from, const std::vector<Landmark>& segments,
+                           std::uint64_t position, const std::string& aside) {
+  bool is_needed = false;
   for (auto one = segments.rbegin(); one != segments.rend(); ++one) {
     const auto file = disk.open(from.path_of(*one), runtime::OpenMode::kRead);
     RT_TRY(file.status());
     const std::uint64_t size = file.value()->size();
     if (size == 0) continue;
     if (one->position + size <= position) break;
-    if (!std::exchange(copied, true)) {
+    if (!std::exchange(is_needed, true) && !exists(disk, aside + "/" + kOwnerFile)) {
       RT_TRY(disk.make_directory(aside));
       RT_TRY(write_identity(disk, aside, from.identity));
       RT_TRY(disk.replace(aside + "/" + kOwnerFile, encode_owner({from.identity.qid, from.shard})));
+      runtime::log(runtime::LogLevel::kWarning, "storage",
+                   "stream '{}' in vhost '{}' may lack what this node's replica had from position "
+                   "{} on, which is set aside in {}",
+                   from.identity.name, from.identity.vhost, position, aside);
     }
+    const std::string copy = aside + "/" + segment_name(*one);
+    if (one->position >= position || exists(disk, copy)) continue;
     const Result<std::string> content = disk.content(from.path_of(*one), size);
-    RT_TRY(content.status());
-    RT_TRY(disk.replace(aside + "/" + segment_name(*one), content.value()));
+    if (store::may_pass(content.status())) return content.status();
+    if (content.ok()) {
+      RT_TRY(disk.replace(copy, content.value()));
+    } else {
+      runtime::log(runtime::LogLevel::kError, "storage", "a segment cannot be set aside: {}",
+                   content.status().text());
+    }
   }
-  if (!copied) return {};
-  runtime::log(runtime::LogLevel::kWarning, "storage",
-               "stream '{}' in vhost '{}' may lack what this node's replica had from position {} "
-               "on, which is set aside in {}",
-               from.identity.name, from.identity.vhost, position, aside);
-  return sync_with_parents(disk, aside);
+  if (is_needed) RT_TRY(sync_with_parents(disk, aside));
+  return is_needed;
 }
 
 }  // namespace
@@ -224,14 +237,22 @@ Status Directory::cut(Disk& disk, std::uint64_t position, const std::string& asi
   const Result<std::vector<std::string>> names = disk.list(path);
   RT_TRY(names.status());
   std::vector<Landmark> segments = segments_among(names.value());
-  if (!aside.empty()) RT_TRY(copy_aside(disk, *this, segments, position, aside));
+  const Result<bool> keeps =
+      aside.empty() ? Result<bool>(false) : prepare_aside(disk, *this, segments, position, aside);
+  RT_TRY(keeps.status());
   const Status unmarked = disk.remove(path + "/" + kMarkFile);
   if (unmarked.code() != Code::kNotFound) {
     RT_TRY(unmarked);
     RT_TRY(disk.sync_directory(path));
   }
   for (; !segments.empty() && segments.back().position >= position; segments.pop_back()) {
-    RT_TRY(disk.remove(path_of(segments.back())));
+    const std::string kept = aside + "/" + segment_name(segments.back());
+    if (keeps.value() && !exists(disk, kept)) {
+      RT_TRY(disk.rename(path_of(segments.back()), kept));
+      RT_TRY(disk.sync_directory(aside));
+    } else {
+      RT_TRY(disk.remove(path_of(segments.back())));
+    }
     RT_TRY(disk.sync_directory(path));
   }
   if (segments.empty()) return {};

@@ -22,7 +22,7 @@ Loader::Loader(LogShard& shard, const Directory& directory, const LoadPlan& plan
                 aside = shard_.aside_for(directory_)](runtime::Disk& disk) -> Status {
     auto claimed = directory.claim(disk, plan.create, trash, aside);
     if (claimed.ok() && plan.cut_at) {
-      RT_TRY(directory.cut(disk, *plan.cut_at, plan.keep_cut ? aside : ""));
+      RT_TRY(directory.cut(disk, *plan.cut_at, plan.aside));
       claimed = directory.claim(disk, plan.create, trash, aside);
     }
     RT_TRY(claimed.status());
@@ -105,10 +105,9 @@ void Loader::cut_tail() {
   if (damaged ? !plan_.repair : !has_excess_ && end == loaded_.mark.synced) return finish({});
   loaded_.damage = {};
   loaded_.mark = {};
-  const std::string aside = damaged && plan_.keep_cut ? shard_.aside_for(directory_) : "";
   shard_.run(
       directory_, alive_,
-      [directory = directory_, end, aside](runtime::Disk& disk) {
+      [directory = directory_, end, aside = plan_.aside](runtime::Disk& disk) {
         return directory.cut(disk, end, aside);
       },
       [this](const Status& status) { finish(status); });

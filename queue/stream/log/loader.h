@@ -18,7 +18,7 @@ struct LoadPlan {
   // It also cuts off what is damaged at the end, and everything from `cut_at` on.
   bool repair = false;
   std::optional<std::uint64_t> cut_at = {};
-  bool keep_cut = false;  // in set_aside/
+  std::string aside = {};  // the directory for what is cut off; empty: that is deleted
 };
 
 struct Loaded {

@@ -65,6 +65,40 @@ TEST_CASE("ST4: a replica that retention has overtaken begins where the master d
   CHECK(stream.files(3, "/set_aside/").empty());
 }
 
+TEST_CASE("ST4: retention overtakes no replica that an election may need") {
+  metadata::QueueOptions options;
+  options.stream = metadata::StreamOptions{.max_age_ms = 4000};
+  StreamStage stream(options);
+  stream.publish(3);
+  stream.lose(2);
+  stream.lose(3);
+  stream.publish(30);
+  stream.settle_for(9000);
+  CHECK(stream.world.process("s").flow_facts().stream->first_offset <= 3);
+  stream.restart(2);
+  stream.settle_for(9000);
+  CHECK(stream.publisher.ask({}).status.first_offset == 33);
+}
+
+TEST_CASE("ST4: a replica with a full disk empties itself when retention has overtaken it") {
+  metadata::QueueOptions options;
+  options.max_length_bytes = 2000;
+  StreamStage stream(options);
+  stream.publish(5);
+  const std::string oldest = stream.segments(3).front();
+  stream.drive(3).fail_call(runtime::SimDiskCall::kWrite, 1, runtime::Code::kNoSpace, 100'000);
+  stream.publish(1);
+  stream.world.cut_off(3, 1);
+  stream.settle_for(600);
+  stream.publish(100);
+  stream.world.go_on(3, 2);
+  stream.settle_for(3000);
+  CHECK(stream.files(3, oldest).empty());
+  stream.drive(3).forget_failures();
+  stream.settle_for(3000);
+  CHECK(stream.read_from(3).back() == "105");
+}
+
 TEST_CASE("ST4: a replica catches up while publishes keep coming") {
   StreamStage stream;
   stream.lose(3);

@@ -56,6 +56,17 @@ TEST_CASE("ST5: a replica that lacks synced data does not lead until it is promo
   CHECK(stream.read().size() == left.size() + 1);
 }
 
+TEST_CASE("ST5: what a promotion cuts off is set aside once, however often that fails") {
+  SoleStream stream;
+  stream.flip(1, stream.last, stream.drive(1).content(stream.last).value().size() - 1);
+  REQUIRE_FALSE(stream.restarts());
+  stream.drive(1).fail_call(runtime::SimDiskCall::kWrite, 2, runtime::Code::kNoSpace, 3);
+  stream.promote();
+  stream.settle_for(6000);
+  CHECK(stream.read().size() == stream.published - 1);
+  CHECK(stream.files(1, "/set_aside/").size() == 3);  // a segment, `queue` and `stream`
+}
+
 TEST_CASE("ST5: a missing directory is not taken for an empty stream") {
   SoleStream stream;
   for (const std::string& path : stream.files(1, "/queues/"))
