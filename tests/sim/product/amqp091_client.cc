@@ -59,9 +59,15 @@ bool Amqp091Client::publish(const std::string& key, const std::string& body) {
 }
 
 void Amqp091Client::subscribe(const std::string& queue, std::uint16_t prefetch) {
+  subscribe(queue, prefetch, {});
+}
+
+void Amqp091Client::subscribe(const std::string& queue, std::uint16_t prefetch,
+                              const amqp::FieldTable& arguments) {
+  const std::string encoded = arguments.encode();
   call<amqp::BasicQosOk>(amqp::BasicQos{.prefetch_count = prefetch});
-  call<amqp::BasicConsumeOk>(
-      amqp::BasicConsume{.queue = queue, .consumer_tag = "c", .arguments = {}});
+  call<amqp::BasicConsumeOk>(amqp::BasicConsume{
+      .queue = queue, .consumer_tag = "c", .arguments = runtime::as_bytes(encoded)});
 }
 
 std::optional<std::string> Amqp091Client::receive(Ms limit) {
@@ -70,6 +76,9 @@ std::optional<std::string> Amqp091Client::receive(Ms limit) {
   cancelled_ = frame->is<amqp::BasicCancel>();
   if (cancelled_) throw ClientError();
   delivery_tag_ = frame->as<amqp::BasicDeliver>().delivery_tag;
+  const auto headers = amqp::PropertiesView(runtime::as_bytes(frame->properties)).headers();
+  const auto offset = headers ? amqp::find_in_table(*headers, "x-stream-offset") : std::nullopt;
+  stream_offset_ = offset ? offset->as_int() : std::nullopt;
   return std::move(frame->body);
 }
 

@@ -26,6 +26,10 @@ class Amqp091Client final : public Client {
                     amqp::BasicProperties properties = {});
   bool publish(const std::string& exchange, const std::string& key, const std::string& body,
                const amqp::BasicProperties& properties);
+  void subscribe(const std::string& queue, std::uint16_t prefetch,
+                 const amqp::FieldTable& arguments);
+  // Of the message that was received last.
+  std::optional<std::uint64_t> stream_offset() const { return stream_offset_; }
   std::optional<std::string> get(const std::string& queue);
   // The broker has cancelled the consumer.
   bool cancelled() const { return cancelled_; }
@@ -61,6 +65,7 @@ class Amqp091Client final : public Client {
   bool confirms_ = false;
   bool cancelled_ = false;
   std::uint64_t delivery_tag_ = 0;
+  std::optional<std::uint64_t> stream_offset_;
 };
 
 }  // namespace ringtail::sim::product

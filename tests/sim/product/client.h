@@ -14,6 +14,7 @@ namespace ringtail::sim::product {
 
 inline constexpr std::uint16_t kMqttPort = 1883;
 inline constexpr std::uint16_t kStompPort = 61613;
+inline constexpr std::uint16_t kStreamPort = 5552;
 // A client gives up its connection if a reply takes longer.
 inline constexpr Ms kReplyTimeout = 5000;
 

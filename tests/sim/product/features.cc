@@ -462,6 +462,18 @@ void mqtt_session(Workload& w, Queue& q) {
   w.add_publisher(session);
 }
 
+// --- streams ---
+
+void dead_letters_into(Workload& w, Queue& stream) {
+  Queue& source = w.add_queue("source");
+  w.add_publisher(source);
+  rejections(w, source);
+  expire_messages(w.scenario, source, w.scenario.between(1, 500), false);
+  source.arguments.set("x-dead-letter-exchange", "amq.topic");
+  source.arguments.set("x-dead-letter-routing-key", stream.key);
+  source.history.dead_letter_target = &stream.history;
+}
+
 struct Feature {
   const char* name;
   void (*apply)(Workload&, Queue&);
@@ -494,6 +506,26 @@ constexpr Feature kFeatures[] = {
     {"MQTT session", mqtt_session},
 };
 
+// None of these may store a message twice.
+constexpr Feature kStreamFeatures[] = {
+    {"dead letters", dead_letters_into}, {"delays", delays}, {"large messages", large_messages},
+    {"transactions", transactions},      {"STOMP", stomp},   {"AMQP 1.0", amqp_1_0},
+    {"MQTT publisher", mqtt_publisher},
+};
+
+void add_streams(Workload& workload) {
+  Scenario& scenario = workload.scenario;
+  for (int left = scenario.chance(0.3) ? 2 : 1; left > 0; --left) {
+    Queue& stream = workload.add_stream();
+    workload.add_publisher(stream);
+    for (const Feature& feature : kStreamFeatures) {
+      if (!scenario.chance(0.3)) continue;
+      scenario.ledger.note(fmt::format("stream feature: {}", feature.name), stream.key);
+      feature.apply(workload, stream);
+    }
+  }
+}
+
 }  // namespace
 
 void add_features(Workload& workload) {
@@ -505,7 +537,8 @@ void add_features(Workload& workload) {
     const auto place = static_cast<std::ptrdiff_t>(scenario.between(0, chosen.size()));
     if (scenario.chance(share)) chosen.insert(chosen.begin() + place, feature);
   }
-  for (std::uint64_t left = scenario.between(2, 3); left > 0; --left) {
+  if (scenario.has_streams) add_streams(workload);
+  for (auto left = scenario.has_streams ? 1 : scenario.between(2, 3); left > 0; --left) {
     Queue& queue = workload.add_queue("work");
     workload.add_publisher(queue);
     for (const Feature& feature : chosen) {

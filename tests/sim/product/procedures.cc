@@ -255,12 +255,13 @@ struct Procedure {
   const char* name;
   void (*run)(Scenario&);
   std::uint32_t least_nodes;
+  bool discards_disks = false;
 };
 
 constexpr Procedure kProcedures[] = {
     {"change policy", change_policy, 2}, {"rebalance", rebalance, 2},
     {"restart node", restart_node, 1},   {"decommission", decommission, 3},
-    {"scale down", scale_down, 3},       {"restart cluster", restart_cluster, 1},
+    {"scale down", scale_down, 3, true}, {"restart cluster", restart_cluster, 1, true},
 };
 
 }  // namespace
@@ -270,6 +271,7 @@ void start_operator(Scenario& scenario) {
   for (const Procedure& procedure : kProcedures) {
     if (scenario.cluster.size() >= procedure.least_nodes && scenario.chance(0.3)) {
       chosen.push_back(procedure);
+      scenario.has_bad_disk |= procedure.discards_disks;
     }
   }
   set_mirroring_policy(scenario);

@@ -56,58 +56,85 @@ void play(Scenario& s, Workload& workload) {
   s.phase = Phase::kDraining;
   s.fibers.pass(500);  // for the last confirms
   s.fibers.wait([&s] { return s.ledger.all_accounted_for(); }, kRecoveryLimit);
+  workload.check_streams(kRecoveryLimit);
   s.ledger.close();
   workload.check_topology();
   report_unavailable_queues(s);
 }
 
+using Counts = std::map<std::string, std::uint64_t>;
+
 struct Result {
   std::vector<std::string> violations;
-  std::map<std::string, std::uint64_t> counts;
+  Counts counts;
   std::uint64_t digest = 0;
 };
 
-Result run_seed(std::uint64_t seed) {
+Result run_seed(std::uint64_t seed, const Extras& extras = {}) {
   const bool trace = environment_number("RINGTAIL_SIM_TRACE", 0) != 0;
   runtime::set_log_level(trace ? runtime::LogLevel::kInfo : runtime::LogLevel::kNone);
-  Scenario scenario(seed);
+  Scenario scenario(seed, extras);
   Workload workload(scenario);
   scenario.fibers.run([&] { play(scenario, workload); });
   return {scenario.ledger.violations(), scenario.ledger.counts(), scenario.cluster.world.digest()};
 }
 
-void run_seeds(std::uint64_t count) {
-  std::map<std::string, std::uint64_t> counts;
+enum class Seeds : std::uint8_t { kAll, kWithStreams, kWithoutExtras };
+
+Counts run_seeds(std::uint64_t count, Seeds which) {
+  Counts counts;
   for (std::uint64_t seed = first_seed(); seed < first_seed() + count; ++seed) {
+    const Extras extras{.streams = seed % 3 == 0, .short_of_memory = seed % 7 == 0};
+    if (which == Seeds::kWithStreams && !extras.streams) continue;
     CAPTURE(seed);
-    Result result = run_seed(seed);
+    Result result = run_seed(seed, which == Seeds::kWithoutExtras ? Extras() : extras);
     result.violations.resize(std::min<std::size_t>(result.violations.size(), 5));
     const std::string violations = fmt::format("{}", fmt::join(result.violations, "\n"));
     CHECK_MESSAGE(violations.empty(), violations);
     for (const auto& [event, times] : result.counts) counts[event] += times;
   }
   MESSAGE(fmt::format("{}", counts));
-  if (count == 1) return;
-  // A workload that has stopped doing these things would pass without proving anything.
-  for (const char* event :
-       {"confirmed", "delivered from another queue", "queue deleted", "purged", "committed",
-        "shovel defined", "move", "session resumed", "node forgotten", "disk lost", "restore",
-        "will set", "message backed up", "backup page restored", "forwarding defined",
-        "majority confirms"}) {
-    CHECK_MESSAGE(counts[event] > 0, std::string(event));
-  }
+  return counts;
+}
+
+// A workload that has stopped doing these things would pass without proving anything.
+void expect_events(const Counts& counts, std::initializer_list<const char*> events) {
+  for (const char* event : events) CHECK_MESSAGE(counts.contains(event), std::string(event));
+}
+
+void expect_queue_events(const Counts& counts) {
+  expect_events(counts, {"confirmed", "delivered from another queue", "queue deleted", "purged",
+                         "committed", "shovel defined", "move", "session resumed", "node forgotten",
+                         "disk lost", "restore", "will set", "message backed up",
+                         "backup page restored", "forwarding defined", "majority confirms"});
 }
 
 }  // namespace
 
-TEST_CASE("the whole product loses nothing without a true reason") { run_seeds(seeds(100)); }
+TEST_CASE("the whole product loses nothing without a true reason") {
+  const Counts counts = run_seeds(seeds(100), Seeds::kAll);
+  if (seeds(100) == 1) return;
+  expect_queue_events(counts);
+  expect_events(counts, {"read from a chunk", "removed by retention", "stored offset",
+                         "resumed at a stored offset", "stored message sent again",
+                         "stream replica damaged"});
+}
 
-TEST_CASE("500 seeds, for the mutants" * doctest::skip()) { run_seeds(500); }
+TEST_CASE("only the seeds with streams" * doctest::skip()) {
+  run_seeds(seeds(100), Seeds::kWithStreams);
+}
+
+// The mutants are faults of queues, which the extras would take seeds away from.
+TEST_CASE("500 seeds, for the mutants" * doctest::skip()) {
+  expect_queue_events(run_seeds(500, Seeds::kWithoutExtras));
+}
 
 TEST_CASE("a seed of the product simulation repeats exactly") {
   const std::uint64_t digest = run_seed(4).digest;
   CHECK(run_seed(4).digest == digest);
   CHECK(run_seed(5).digest != digest);
+  const Extras all{.streams = true, .short_of_memory = true};
+  CHECK(run_seed(4, all).digest == run_seed(4, all).digest);
 }
 
 }  // namespace ringtail::sim::product

@@ -16,17 +16,26 @@ std::uint32_t cluster_size(std::uint64_t seed) {
 }  // namespace
 
 bool is_meant_to_be_mirrored(const cluster::metadata::QueueRecord& record) {
+  if (record.options.group_size == 1) return false;
   const auto wish = cluster::metadata::wanted_mirrors(record.options, record.policy.get());
   return wish && (wish->mode != cluster::metadata::MirrorMode::kExactly || wish->count > 1);
 }
 
-Scenario::Scenario(std::uint64_t seed) : cluster(seed, cluster_size(seed), 1, false), rng_(~seed) {
+Scenario::Scenario(std::uint64_t seed, const Extras& extras)
+    : has_streams(extras.streams), cluster(seed, cluster_size(seed), 1, false), rng_(~seed) {
   cluster.world.set_buggify(chance(0.3));
   // Small files are reused and retired within a run, and are quick to allocate.
   cluster.sizes.journal.file_size = cluster.sizes.journal.file_size_max = 64 * 1024;
   cluster.sizes.write_window_bytes = 1;           // queues take turns
   if (chance(0.2)) cluster.memory_budget = 4096;  // queues page their messages out
-  cluster.configure = [](std::uint32_t, runtime::Config& config) {
+  if (has_streams) {
+    cluster.sizes.stream_checkpoint_bytes = between(200, 3000);
+    cluster.scrub_interval_s = between(3, 20);
+  }
+  if (extras.short_of_memory && chance(0.7)) cluster.memory_budget = 4096;
+  cluster.configure = [extras](std::uint32_t, runtime::Config& config) {
+    if (extras.short_of_memory) config.paging_ratio = 1e-15;
+    if (extras.streams) config.services[5].listeners = {{"", kStreamPort}};
     config.services[0].listeners = {{"", kMqttPort}};
     config.services[1].listeners = {{"", kStompPort}};
   };

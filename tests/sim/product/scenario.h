@@ -20,6 +20,12 @@ namespace ringtail::sim::product {
 
 using QueueRecordPtr = std::shared_ptr<const cluster::metadata::QueueRecord>;
 
+// These are not drawn from a scenario's random numbers, so a seed without them is not affected.
+struct Extras {
+  bool streams = false;
+  bool short_of_memory = false;  // queues without files page their messages out too
+};
+
 class Scenario : private cluster::metadata::Observer {
  public:
   enum class Phase : std::uint8_t {
@@ -29,7 +35,7 @@ class Scenario : private cluster::metadata::Observer {
     kDraining
   };
 
-  explicit Scenario(std::uint64_t seed);
+  explicit Scenario(std::uint64_t seed, const Extras& extras = {});
   ~Scenario() override;
 
   // --- chance and time ---
@@ -66,6 +72,7 @@ class Scenario : private cluster::metadata::Observer {
   void stop_gracefully(std::uint32_t number);
   bool await_whole_cluster(Ms limit);
 
+  const bool has_streams;
   BrokerCluster cluster;
   Fibers fibers{cluster.world};
   Ledger ledger{fibers, cluster.size()};
@@ -77,6 +84,8 @@ class Scenario : private cluster::metadata::Observer {
   bool applications_stopped = false;
   int faults_under_way = 0;
   bool procedure_under_way = false;
+  // A disk has been damaged, or the operator may discard one. Three replicas survive only one.
+  bool has_bad_disk = false;
 
  private:
   bool phase_is_active() const { return phase == Phase::kFaults || phase == Phase::kHealing; }

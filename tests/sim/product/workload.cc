@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "tests/sim/product/streams.h"
+
 namespace ringtail::sim::product {
 
 namespace {
@@ -19,6 +21,9 @@ std::unique_ptr<Client> connect_amqp091(const Endpoint& endpoint) {
 }
 
 }  // namespace
+
+Workload::Workload(Scenario& its_scenario) : scenario(its_scenario) {}
+Workload::~Workload() = default;
 
 // The operator's mirroring policy matches the names that begin with "ha".
 Queue& Workload::add_queue(const std::string& role) {
@@ -41,6 +46,14 @@ Queue& Workload::add_implicit_queue(const std::string& name, std::function<void(
   return queue;
 }
 
+Queue& Workload::add_stream() {
+  Queue& queue = add_implicit_queue(fmt::format("stream{}", queues_.size()), {});
+  queue.declare = [this, &queue] { declare(queue); };
+  queue.stream = true;
+  streams_.push_back(std::make_unique<StreamWorkload>(scenario, queue));
+  return queue;
+}
+
 void Workload::add_publisher(Queue& queue) {
   scenario.repeat(10, 400, [this, &queue] { publish(queue); });
 }
@@ -48,7 +61,7 @@ void Workload::add_publisher(Queue& queue) {
 void Workload::start() {
   for (Queue& queue : queues_) {
     scenario.fibers.spawn([this, &queue] { keep_declared(queue); });
-    if (queue.consumers.empty()) continue;
+    if (queue.consumers.empty() || queue.stream) continue;
     for (std::uint64_t at = 0; at < std::max<std::uint64_t>(1, queue.consumer_count); ++at) {
       scenario.fibers.spawn([this, &queue] { run_consumer(queue, queue.consumer_count == 0); });
     }
@@ -67,10 +80,20 @@ void Workload::check_topology() {
     if (queue.history.available == kNever) continue;  // the ledger judges its deletion
     if (view.queue("/", name) == nullptr) {
       scenario.ledger.fail(name + " is missing");
-    } else if (!queue.consumers.empty() && !scenario.cluster.knows_binding(1, name, queue.key)) {
+    } else if ((queue.stream || !queue.consumers.empty()) &&
+               !scenario.cluster.knows_binding(1, name, queue.key)) {
       scenario.ledger.fail(name + " has lost its binding");
     }
   }
+}
+
+void Workload::check_streams(Ms limit) {
+  const auto is_settled = [](const auto& stream) { return stream->why_not_settled().empty(); };
+  const Ms deadline = scenario.now() + limit;
+  while (!std::ranges::all_of(streams_, is_settled) && scenario.now() < deadline) {
+    scenario.fibers.pass(250);
+  }
+  for (const auto& stream : streams_) stream->close();
 }
 
 void Workload::declare(const Queue& queue) {

@@ -22,6 +22,7 @@ struct Queue {
   std::string key;  // of its binding to amq.topic
   amqp::FieldTable arguments;
   bool quorum = false;
+  bool stream = false;
   bool auto_delete = false;
   // Creates it and its bindings; the default uses the fields above.
   std::function<void()> declare;
@@ -44,14 +45,19 @@ struct Queue {
   bool has_late_publishes = false;  // the broker publishes to it after it has confirmed
 };
 
+class StreamWorkload;
+
 class Workload {
  public:
-  explicit Workload(Scenario& its_scenario) : scenario(its_scenario) {}
+  explicit Workload(Scenario& its_scenario);
+  ~Workload();
 
   // A durable queue, replicated in a random way. It gets consumers, but no publisher.
   Queue& add_queue(const std::string& role);
   // One that the broker declares itself, when `declare` runs.
   Queue& add_implicit_queue(const std::string& name, std::function<void()> declare);
+  // It has its own readers, and ignores `consumers`.
+  Queue& add_stream();
   void add_publisher(Queue& queue);
 
   // Starts the consumers, and declares each queue now and whenever it has been deleted.
@@ -59,6 +65,8 @@ class Workload {
   bool is_declared() const;
   // Reports the queues and bindings that are missing.
   void check_topology();
+  // Waits until the streams have been read and their replicas are equal, and judges them.
+  void check_streams(Ms limit);
 
   Scenario& scenario;
 
@@ -70,6 +78,7 @@ class Workload {
   void consume(Queue& queue, Subscription& subscription, Client& client);
 
   std::deque<Queue> queues_;
+  std::vector<std::unique_ptr<StreamWorkload>> streams_;
 };
 
 // Adds queues, and applies a random subset of the features to them.
