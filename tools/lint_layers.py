@@ -104,6 +104,7 @@ EXTRA = {
     # Which queues a node that does not run has.
     "tools/ctl/commands/import_commands.cc": ["queue/mirror/cut_tails.h"],
     "tools/ctl/offline/data_directory.cc": ["cluster/offline.h"],
+    "tools/ctl/offline/stream_contents.cc": ["queue/stream_batch.h"],
     # A restore must choose among policies exactly as a node does.
     "tools/ctl/backup/onward_routes.h": ["cluster/metadata/policies.h"],
     "tools/ctl/backup/onward_routes.cc": ["cluster/metadata/policy_rules.h"],
