@@ -1,30 +1,49 @@
 #!/usr/bin/env python3
 """The damage matrix: one kind of file on one of three nodes is damaged. Nothing may be lost, and
 the cluster must heal without an operator, also if a third replica lacks the last confirmed
-messages. Runs a sample, or with --all every cell."""
+messages. A stream on a single node must lose no more than what is damaged. Runs a sample, or with
+--all every cell."""
 
 import itertools
+import pathlib
+import shutil
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-from support.checks import Wrong, expect
+from support import stream_replicas
+from support.checks import Wrong, expect, expect_in
 from support.cluster import ERRORS, arguments_of
 from support.queue_files import directory_name
-from support.replicated import MIRRORED, QUORUM, Replicated, flip
+from support.replicated import MIRRORED, QUORUM, Replicated, body_of, flip
+from support.stream_replicas import STREAM, read_stream
 
 FILES = {'journal': 'journal/*', 'marks': 'journal_oldest/*', 'segment': 'queues/*/*.seg',
          'index': 'queues/*/index', 'queue': 'queues/*/queue', 'node': 'node',
          'log': 'raft/log-*', 'snapshot': 'raft/snapshot-*', 'ballot': 'raft/ballot'}
+# The pattern in the stream's directory, and which of the sorted files.
+STREAM_FILES = {'stream-first': ('*.chunks', slice(1)), 'stream-middle': ('*.chunks', slice(1, 2)),
+                'stream-last': ('*.chunks', slice(-1, None)), 'stream-mark': ('mark', slice(1)),
+                'stream-owner': ('stream', slice(1)), 'stream-directory': ('*', slice(None))}
 DAMAGES = ('flip', 'truncate', 'delete', 'stale')
 ROLES = {'master': 1, 'slave': 2}
 MOMENTS = ('running', 'one-stopped', 'all-killed', 'all-stopped')
 THIRD_REPLICA = ('in-step', 'lagging')
 LAGGARD = 3
 QUEUES = {'classic': MIRRORED, 'quorum': QUORUM}
+# MR17. The node that stopped last leads alone with a log that looks whole, and the outdated third
+# replica is ahead of it. That counts as a possible loss, although the second one has everything.
+REPORTS_NEEDLESSLY = ('stream', 'stream-directory', 'stale', 'master', 'all-stopped', 'in-step')
+
+
+def files_of(cluster, victim, kind):
+    if kind in FILES:
+        return list(cluster.data(victim).glob(FILES[kind]))
+    pattern, which = STREAM_FILES[kind]
+    return sorted(stream_replicas.directory(cluster, victim, 'stream').glob(pattern))[which]
 
 
 def damage(cluster, victim, kind, how, earlier):
-    paths = list(cluster.data(victim).glob(FILES[kind]))
+    paths = files_of(cluster, victim, kind)
     if not paths:
         raise Wrong('there is no %s file to damage' % kind)
     for path in paths:
@@ -37,6 +56,8 @@ def damage(cluster, victim, kind, how, earlier):
             path.write_bytes(earlier[path])
         else:
             path.unlink()
+    if (kind, how) == ('stream-directory', 'delete'):
+        shutil.rmtree(paths[0].parent)
 
 
 def make_snapshots(cluster):
@@ -50,28 +71,35 @@ def make_snapshots(cluster):
         any(cluster.data(number).glob(FILES['snapshot'])) for number in cluster.addresses))
 
 
+def publish_to_all(cluster, number, numbers):
+    for name in QUEUES:
+        cluster.publish(number, name, numbers)
+    stream_replicas.append(cluster, number, 'stream', numbers)
+
+
 def fill(cluster, victim, kind, lagging):
     """Long enough for segments and indexes. Returns earlier contents of the victim's files."""
     cluster.start_stopped()
-    for name, arguments in QUEUES.items():
+    for name, arguments in {**QUEUES, 'stream': STREAM}.items():
         cluster.declare(1, name, arguments)
-        cluster.publish(1, name, range(100))
+    publish_to_all(cluster, 1, range(100))
+    needs_segments = FILES.get(kind, '').startswith('queues')
     if kind == 'snapshot':
         make_snapshots(cluster)
-    if FILES[kind].startswith('queues'):
+    if needs_segments:
         flush_journals(cluster, victim)
-    earlier = {path: path.read_bytes() for path in cluster.data(victim).glob(FILES[kind])}
-    for name in QUEUES:
-        cluster.publish(1, name, range(100, 200))
-    if FILES[kind].startswith('queues'):
+    if kind in STREAM_FILES:
+        stream_replicas.await_mark(cluster, victim, 'stream')
+    earlier = {path: path.read_bytes() for path in files_of(cluster, victim, kind)}
+    publish_to_all(cluster, 1, range(100, 200))
+    if needs_segments:
         flush_journals(cluster, victim)
-    for name in QUEUES:
-        cluster.publish(1, name, range(200, 205))
-        cluster.await_replicas(name)
+    publish_to_all(cluster, 1, range(200, 205))
+    for name in [*QUEUES, 'stream']:
+        cluster.await_replicas(name, cluster.size)
     if lagging:
         cluster.freeze(LAGGARD)
-    for name in QUEUES:
-        cluster.publish(1, name, range(205, 210))
+    publish_to_all(cluster, 1, range(205, 210))
     return earlier
 
 
@@ -80,7 +108,7 @@ def flush_journals(cluster, victim):
     def indexes():
         return {path.read_bytes() for path in cluster.data(victim).glob(FILES['index'])}
     before = indexes()
-    directories = {directory_name(name) for name in QUEUES}
+    directories = {directory_name(name) for name in [*QUEUES, 'stream']}
     fillers = ['filler%d' % one for one in range(4)]
     for _ in range(5):  # how much it takes depends on how the writes were batched
         for name in fillers:
@@ -108,15 +136,57 @@ def run_cell(arguments, kind, how, role, moment, third):
                 cluster.stop(number)
         damage(cluster, victim, kind, how, earlier)
         if moment == 'running':  # it goes on writing, and must still be right at its next start
-            for name in QUEUES:
-                cluster.publish(2 if lagging else 3, name, [210])
+            publish_to_all(cluster, 2 if lagging else 3, [210])
             cluster.kill(victim)
         cluster.start_stopped()
-        for name in QUEUES:
+        published = list(range(211 if moment == 'running' else 210))
+        for name in [*QUEUES, 'stream']:
             cluster.await_replicas(name)
             cluster.ctl(victim, 'transfer_queue', name, cluster.name(victim))
-            expect(cluster.drain(3, name), list(range(211 if moment == 'running' else 210)), name)
-            expect(cluster.queue(name).get('lossy_epoch'), None, 'a reported loss')
+            if name in QUEUES:
+                expect(cluster.drain(3, name), published, name)
+            else:  # reading makes the victim find damage in older segments
+                expect(read_stream(cluster, 3, name), dict(enumerate(published)), name)
+                cluster.await_replicas(name)
+                stream_replicas.await_equal_logs(cluster, name)
+            if (name, kind, how, role, moment, third) != REPORTS_NEEDLESSLY:
+                expect(cluster.queue(name).get('lossy_epoch'), None, 'a reported loss')
+
+
+def run_single_cell(arguments, kind, how, _role, moment):
+    """check_data tells whether messages are lost, and salvage_queue keeps all others."""
+    def numbers_in(contents):
+        log = b''.join(contents)
+        return {number for number in range(210) if body_of(number) in log}
+
+    with Replicated(arguments, 1) as node:
+        earlier = fill(node, 1, kind, False)
+        if moment == 'killed' or kind == 'stream-mark':
+            stream_replicas.await_mark(node, 1, 'stream')
+        (node.kill if moment == 'killed' else node.stop)(1)
+        before = {path: path.read_bytes() for path in stream_replicas.segments(node, 1, 'stream')}
+        damage(node, 1, kind, how, earlier)
+        unchanged = [content for path, content in before.items()
+                     if path.exists() and path.read_bytes() == content]
+        intact = numbers_in(unchanged)
+        readable = numbers_in(map(pathlib.Path.read_bytes,
+                                  stream_replicas.segments(node, 1, 'stream')))
+        # Nothing on the node shows that a whole directory has gone back in time.
+        is_damaged = len(intact) < 210 and (kind, how) != ('stream-directory', 'stale')
+        report = node.ctl(1, 'check_data', str(node.data(1)), code=int(is_damaged))
+        if is_damaged:
+            expect_in('salvage_queue keeps what is readable', report)
+            node.ctl(1, 'salvage_queue', str(node.data(1)), 'stream')
+            node.ctl(1, 'check_data', str(node.data(1)))
+        node.start_stopped()
+        stream_replicas.append(node, 1, 'stream', [210])
+        found = read_stream(node, 1, 'stream')
+        expect(found.pop(max(found)), 210, 'the new message')
+        expect(list(found), list(found.values()), 'the offsets')
+        expect(intact - set(found), set(), 'lost from intact segments')
+        expect(len(readable) - len(found) <= 20 * (len(before) - len(unchanged)), True,
+               'at most one chunk of each damaged segment is lost')
+        node.ctl(1, 'check_queues')
 
 
 def main():
@@ -125,12 +195,15 @@ def main():
         parser.add_argument('--jobs', type=int, default=2)
     arguments = arguments_of(__doc__, more)
     cells = list(itertools.product(FILES, DAMAGES, ROLES, MOMENTS, THIRD_REPLICA))
-    cells = [cell for cell in (cells if arguments.all else cells[6::53])
+    streams = list(itertools.product(STREAM_FILES, DAMAGES, ROLES, MOMENTS, THIRD_REPLICA))
+    single = list(itertools.product(STREAM_FILES, DAMAGES, ['single'], ['stopped', 'killed']))
+    sample = cells[6::53] + streams[76::75] + single[1::21]
+    cells = [cell for cell in (cells + streams + single if arguments.all else sample)
              if arguments.only in ' '.join(cell)]
 
     def passes(cell):
         try:
-            run_cell(arguments, *cell)
+            (run_single_cell if 'single' in cell else run_cell)(arguments, *cell)
         except (Wrong, *ERRORS) as error:
             print('not ok %s: %r' % (' '.join(cell), error), flush=True)
             return False

@@ -11,17 +11,19 @@ import zlib
 
 from damage import make_snapshots
 
+from support import stream_wire
 from support.amqp10_wire import (DETACH, MODIFIED, Amqp10, annotations_of, data_section, described,
                                  encode)
 from support.checks import expect
 from support.cluster import arguments_of, run_cases
 from support.fixtures import FIXTURES, Single, unpack
 from support.mqtt_wire import PUBCOMP, PUBREC, Mqtt, number_property, packet
-from support.replicated import MIRRORED, QUORUM
+from support.replicated import MIRRORED, QUORUM, body_of
+from support.stream_replicas import STREAM, append, deliveries, number_of, read_stream
 
-NEWEST = 7  # feature level
+NEWEST = 8  # feature level
 LEVELS = {**{'level-%d' % level: level for level in range(NEWEST + 1)}, 'release-0.2.0': 5}
-WITH_FORWARDING = ('release-0.2.0', 'level-6', 'level-7')
+WITH_FORWARDING = ('release-0.2.0', 'level-6', 'level-7', 'level-8')
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
 
 BARE_MESSAGE = encode(described(0x73, 'id')) + data_section(b'one') * 2
@@ -158,6 +160,39 @@ def check_rabbitmq4_objects(node):
                'the stored delivery count')
 
 
+def publish_named(client, publishing_id, numbers):
+    entries = [data_section(body_of(one)) for one in numbers]
+    client.send(stream_wire.publish_frame(0, [(publishing_id, stream_wire.batch(entries))], 'eu'))
+    expect(client.outcomes(1), [(publishing_id, stream_wire.OK)], 'the confirm')
+
+
+def write_streams(node):
+    node.declare(1, 'log', STREAM)
+    append(node, 1, 'log', range(100))
+    with stream_wire.Stream(node.at('stream')) as client:
+        client.declare(0, 'log', 'writer')
+        client.store('reader', 'log', 41)
+        publish_named(client, 7, [100, 101])
+    node.declare(1, 'trimmed', {**STREAM, 'x-max-length-bytes': 30_000})
+    append(node, 1, 'trimmed', range(1, 97))
+    append(node, 1, 'trimmed', range(98, 194))
+    node.await_that('retention', lambda: 0 < node.queue('trimmed')['messages'] < 150)
+
+
+def check_streams(node):
+    with stream_wire.Stream(node.at('stream')) as client:
+        expect(client.query(stream_wire.QUERY_OFFSET, 'reader', 'log')[1], 41, 'the stored offset')
+        client.declare(0, 'log', 'writer')
+        publish_named(client, 7, [100, 101])  # a duplicate
+        publish_named(client, 8, [102])
+        client.subscribe(0, 'log', options={'filter.0': 'eu'})
+        expect(client.chunk().offset, 100, 'the first chunk with the filter value')
+    expect(read_stream(node, 1, 'log'), dict(enumerate(range(103))), 'the stream')
+    with node.connect(1) as connection:
+        offset, body = next(filter(None, deliveries(connection.channel(), 'trimmed', 'first')))
+    expect(offset > 0 and number_of(body), offset + 1 + (offset >= 96), 'the oldest message')
+
+
 def write_fixture(arguments):
     with Single(arguments) as node:
         with open(node.path('cluster.conf'), 'a', encoding='ascii') as settings:
@@ -187,6 +222,8 @@ def write_fixture(arguments):
         if LEVELS[arguments.write] >= 6:
             write_waiting_messages(node)
             write_rabbitmq4_objects(node)
+        if LEVELS[arguments.write] >= 8:
+            write_streams(node)
         node.stop(1)
         with tarfile.open(FIXTURES / (arguments.write + '.tar.xz'), 'w:xz') as archive:
             archive.add(node.data(1), '.')
@@ -220,13 +257,15 @@ def every_fixture_opens_whole(arguments):
             if level >= 6:
                 check_waiting_messages(node)
                 check_rabbitmq4_objects(node)
+            if level >= 8:
+                check_streams(node)
 
 
 def later_versions_are_refused_and_left_alone(arguments):
-    for pattern, header_size in (('journal/00001-*', 32), ('queues/*/index', 28),
-                                 ('raft/ballot', 24)):
+    for level, pattern, header_size in ((1, 'journal/00001-*', 32), (1, 'queues/*/index', 28),
+                                        (1, 'raft/ballot', 24), (8, 'queues/*/stream', 22)):
         with Single(arguments) as node:
-            unpack(node, 'level-1')
+            unpack(node, 'level-%d' % level)
             path = min(node.data(1).glob(pattern))
             content = path.read_bytes()
             header = content[:8] + struct.pack('>I', 99) + content[12:header_size]
