@@ -129,8 +129,8 @@ def check_rules(root, paths, report):
             text = read(root, path)
             for match in RULE.finditer(text):
                 marks.setdefault(match[0], (path, line_of(text, match.start())))
-    checkers = {re.match(r"(\w+?)_", os.path.basename(path))[1].upper()
-                for path in paths if re.match(r"tests/sim/checkers/(gm|mr|cl|st)\d+_.*\.cc\Z", path)}
+    checkers = {re.match(r"(\w+?)_", os.path.basename(path))[1].upper() for path in paths
+                if re.match(r"tests/sim/checkers/(gm|mr|cl|st)\d+_.*\.cc\Z", path)}
     rules = set()
     for family, home in RULE_HOMES.items():
         if home not in paths:
