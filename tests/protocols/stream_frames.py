@@ -319,6 +319,19 @@ def confirms_keep_their_order_and_fit_the_frame_size(node):
         expect(confirmed, list(range(8000)), 'the confirms')
 
 
+def frames_may_end_anywhere_in_a_read(node):
+    with connect(node, 'large') as client:
+        messages = [bytes([number]) * (number * 7919 % 150000) for number in range(100)]
+        client.send(b''.join(publish_frame(0, [(number, entry(one))]) + frame(wire.HEARTBEAT)
+                             for number, one in enumerate(messages)))
+        expect(client.outcomes(100), [(number, OK) for number in range(100)], 'the confirms')
+        client.subscribe(0, 'large')
+        received = []
+        while len(received) < 100:
+            received += client.chunk().entries
+        expect(received == messages, True, 'the messages are unchanged')
+
+
 def unused_streams_do_not_pile_up_in_a_connection(node):
     with connect(node, name='wanderer') as client:
         for number in range(70):
@@ -386,5 +399,6 @@ if __name__ == '__main__':
         super_streams_are_created_whole_or_not_at_all,
         a_group_hands_over_when_its_member_has_answered, operators_see_publishers_and_consumers,
         an_alarm_blocks_publishes_but_not_credit, confirms_keep_their_order_and_fit_the_frame_size,
-        unused_streams_do_not_pile_up_in_a_connection, a_malformed_frame_ends_only_its_connection,
-        the_handshake_has_an_order_and_limits], __doc__, SETTINGS))
+        frames_may_end_anywhere_in_a_read, unused_streams_do_not_pile_up_in_a_connection,
+        a_malformed_frame_ends_only_its_connection, the_handshake_has_an_order_and_limits],
+        __doc__, SETTINGS))

@@ -63,6 +63,7 @@ std::size_t StreamProtocolConnection::handle_next(std::string_view input) {
   }
   const std::size_t whole = stream::kSizeFieldBytes + *size;
   const bool complete = input.size() >= whole;
+  incomplete_size_ = complete ? 0 : whole;
   const bool publishes = stage_ == Stage::kOpen && key == stream::Key::kPublish;
   if ((publishes && !admit_publish(complete)) || !complete) return 0;
   stream::Command command;

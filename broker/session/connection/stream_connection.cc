@@ -119,7 +119,14 @@ void StreamConnection::on_read(std::span<std::uint8_t> data) noexcept {
   received_at_ms_ = now_ms();
   services().alarms.check_memory();
   if (ending_) return;
-  const std::string_view input = runtime::as_text(data);
+  std::string_view input = runtime::as_text(data);
+  if (!kept_.empty() && incomplete_size_ > kept_.size() &&
+      incomplete_size_ - kept_.size() < input.size()) {
+    const std::size_t missing = incomplete_size_ - kept_.size();
+    keep(input.substr(0, missing), 0);
+    input.remove_prefix(missing);
+    keep({}, handle_all(kept_));
+  }
   if (kept_.empty()) {
     keep(input.substr(handle_all(input)), 0);
     look_ahead();

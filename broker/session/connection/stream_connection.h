@@ -115,6 +115,10 @@ class StreamConnection : public ClientConnection,
   void linger();
   void describe(ConnectionInfo& info) const override;
 
+  // The whole size of the incomplete packet, if handle_next() knows it. Only that packet is then
+  // copied together, and what arrives behind it is handled in place.
+  std::size_t incomplete_size_ = 0;
+
  private:
   template <void (StreamConnection::*kRun)()>
   struct Task final : runtime::TurnTask {
