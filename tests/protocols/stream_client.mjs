@@ -8,9 +8,6 @@ const require = createRequire(join(packages, 'x.js'));
 const { connect, Offset } = require('rabbitmq-stream-js-client');
 const { CompressionType } = require('rabbitmq-stream-js-client/dist/compression');
 
-const client = await connect({
-  hostname, port: Number(port), username: 'guest', password: 'guest', vhost: '/',
-});
 const texts = (count) => Array.from({ length: count }, (_, number) => String(number));
 
 // `subscribe` is given the handler of its consumer.
@@ -24,7 +21,7 @@ function receive(count, subscribe) {
 }
 const bodies = (messages) => messages.map((message) => message.content.toString());
 
-async function deduplicatesAndTracks() {
+async function deduplicatesAndTracks(client) {
   const stream = 'js-plain';
   await client.createStream({ stream });
   const publisher = await client.declarePublisher({ stream, publisherRef: 'named' });
@@ -47,7 +44,7 @@ async function deduplicatesAndTracks() {
   assert.equal(await consumer.queryOffset(), 1999n);
 }
 
-async function readsCompressedBatches() {
+async function readsCompressedBatches(client) {
   const stream = 'js-batches';
   await client.createStream({ stream });
   const publisher = await client.declarePublisher({ stream });
@@ -58,7 +55,7 @@ async function readsCompressedBatches() {
   assert.deepEqual(bodies(messages), texts(50));
 }
 
-async function sharesASuperStream() {
+async function sharesASuperStream(client) {
   const superStream = 'js-super';
   await client.createSuperStream({ streamName: superStream }, undefined, 3);
   const publisher = await client.declareSuperStreamPublisher(
@@ -69,9 +66,16 @@ async function sharesASuperStream() {
   assert.deepEqual(bodies(messages).sort(), texts(300).sort());
 }
 
-await deduplicatesAndTracks();
-await readsCompressedBatches();
-await sharesASuperStream();
-await client.close();
-console.log('all is well');
-process.exit(0);
+async function main() {
+  const client = await connect({
+    hostname, port: Number(port), username: 'guest', password: 'guest', vhost: '/',
+  });
+  await deduplicatesAndTracks(client);
+  await readsCompressedBatches(client);
+  await sharesASuperStream(client);
+  await client.close();
+  console.log('all is well');
+  process.exit(0);
+}
+
+main();

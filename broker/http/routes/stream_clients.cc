@@ -186,14 +186,15 @@ Response activate_stream_group(Call& call) {
   Call::QueuePtr stream;
   if (auto refusal = open_queue(call, amqp::Permission::kConfigure, stream)) return *refusal;
   const std::string& name = call.part(2);
-  const Response no_group = failure(
+  Response no_group = failure(
       404, "not_found", fmt::format("'{}' has no consumer group named '{}'", stream->name, name));
   if (!stream->type().is_log || name.size() > queue::kStreamNameMax) return no_group;
   const QueueAnswer answer =
       ask_stream(call, *stream, {queue::StreamQuestion::What::kActivate, name});
   if (answer.answer != queue::Answer::kOk)
     return failure(503, "service_unavailable", "the stream is not available");
-  return answer.stream.value ? no_content() : no_group;
+  if (answer.stream.value) return no_content();
+  return no_group;
 }
 
 }  // namespace
