@@ -166,8 +166,9 @@ void StreamWorkload::read_chunks() {
   }
 }
 
-// It starts behind its stored offset, and returns there after a failover. Now and then it leaves
-// one delivery unacknowledged or requeues it, which must come again.
+// It starts behind its stored offset, also after a failover. That may lie ahead of it, because of
+// what its previous connection acknowledged. Now and then it leaves one delivery unacknowledged or
+// requeues it, which must come again.
 void StreamWorkload::read_by_name() {
   Reading reading = begin_reading();
   Amqp091Client client(s_.endpoint());
@@ -177,9 +178,9 @@ void StreamWorkload::read_by_name() {
     const std::optional<StreamDelivery> delivery = receive(client, reading);
     if (!delivery) continue;
     const std::uint64_t offset = delivery->offset;
-    const bool returns = reading.next && offset < *reading.next &&
+    const bool resumes = reading.next && offset != *reading.next &&
                          (was_damaged_ || s_.ledger.disturbances_since(reading.subscribed) > 0);
-    if (!reading.next || returns) {
+    if (!reading.next || resumes) {
       if (offset > 0) s_.ledger.note("resumed at a stored offset");
       history_.resumes_at(offset);
       reading.next = offset;
