@@ -46,6 +46,8 @@ const char* fault_of(const StreamEntry& entry);
 // `published` has only entries without a fault. An empty `publisher` is not deduplicated.
 MessageRef make_stream_batch(std::string_view publisher, bool has_filter,
                              std::span<const std::uint8_t> published);
+// The stored offset of a consumer that continues at offset 0. Operators see it as -1.
+inline constexpr std::uint64_t kOffsetBeforeZero = UINT64_MAX;
 // Stores a consumer's offset, in order with the session's other publishes.
 MessageRef make_offset_store(std::string_view name, std::uint64_t offset);
 

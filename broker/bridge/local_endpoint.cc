@@ -207,7 +207,8 @@ class LocalEndpoint final : public Endpoint {
     amqp::AmqpError error;
     if (source == nullptr || !source->type().is_log ||
         !decode_consumer_arguments(runtime::as_bytes(request.arguments), uri_.vhost, request.queue,
-                                   source->options.type, arguments, error)) {
+                                   source->options.type, arguments, error,
+                                   services_.shard.env().clock().wall_ms())) {
       return std::nullopt;
     }
     if (arguments.stream.offset_name.empty()) arguments.stream.offset_name = short_tag(owner_.name);

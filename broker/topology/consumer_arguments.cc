@@ -44,8 +44,10 @@ struct ConsumerDecoder {
     } else if (const auto text = value.as_text()) {
       const std::optional<queue::StreamStart> start = parse_stream_start(*text, now_ms);
       if (!start) {
-        return fmt::format("'{}' is not first, last, next or an age such as 1h",
-                           amqp::utf8_prefix(*text, 40));
+        return fmt::format(
+            "'{}' is not first, last, next or an age such as 1h, and an offset must "
+            "be an integer",
+            amqp::utf8_prefix(*text, 40));
       }
       out.stream.start = *start;
     } else {

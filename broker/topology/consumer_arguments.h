@@ -23,7 +23,7 @@ struct ConsumerArguments {
 bool decode_consumer_arguments(std::span<const std::uint8_t> arguments, std::string_view vhost,
                                std::string_view queue, cluster::metadata::QueueType type,
                                ConsumerArguments& out, amqp::AmqpError& error,
-                               std::uint64_t now_ms = 0);
+                               std::uint64_t now_ms);
 
 // A consumer that is paced by its acknowledgements, not by credit.
 struct PacedConsumer {

@@ -243,7 +243,10 @@ Detail max_age(Decoding& decoding, const ValueView& value) {
   const auto text = value.as_text();
   if (!text) return unacceptable(value);
   const auto ms = cluster::metadata::parse_age_ms(*text);
-  if (!ms) return "invalid_max_age";
+  if (!ms) {
+    return fmt::format("invalid_max_age: '{}' is not a positive number with Y, M, D, h, m or s",
+                       amqp::utf8_prefix(*text, 40));
+  }
   decoding.options.stream->max_age_ms = *ms;
   return {};
 }

@@ -274,7 +274,6 @@ void Master::answer(const StreamCall& call, StreamReply& reply) {
       if (question.what == What::kForgetOffset && reply.found.value) {
         sealer.set_name(Names::kOffsets, question.name, std::nullopt);
       }
-      if (reply.found.value == kBeforeZero) reply.found.value.reset();
       break;
     case What::kBacklog:
       reply.found.value = readers_.backlog_of(call.from);
@@ -411,7 +410,6 @@ void Master::describe(StreamAnswer& found) const {
                                readers_.progress_of(reader)});
   });
   found.offsets = listed(writer_.sealer().sealed().offsets);
-  std::erase_if(found.offsets, [](const NamedNumber& one) { return one.value == kBeforeZero; });
   found.publishers = listed(writer_.sealer().sealed().publishers);
 }
 

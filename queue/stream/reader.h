@@ -20,8 +20,6 @@ namespace ringtail::queue::stream {
 using ReaderHook =
     boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
 
-inline constexpr std::uint64_t kBeforeZero = UINT64_MAX;
-
 class Reader final : public ReaderHook {
  public:
   // The consumer's id is in the upper half of its tokens.
@@ -57,7 +55,7 @@ class Reader final : public ReaderHook {
   void settle(DeliveryToken token, bool requeued);
   std::uint32_t unacked() const { return unacked_; }
   // With StreamReading::offset_name: the offset to store, if it has moved since the last call. It
-  // is kBeforeZero while the message at offset 0 is unsettled.
+  // is kOffsetBeforeZero while the message at offset 0 is unsettled.
   std::optional<std::uint64_t> take_settled_offset();
 
   // --- listings ---

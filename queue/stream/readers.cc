@@ -79,10 +79,11 @@ void Readers::consume(const Consume& letter, const StreamCodec& codec) {
 void Readers::start(Reader& reader, StreamStart start, std::function<void()> started) {
   if (start.kind == StartKind::kPending && !reader.reading().group.empty()) return;
   Sealer& sealer = writer_.sealer();
-  if (const std::string& name = reader.reading().offset_name; !name.empty()) {
+  const std::string& name = reader.reading().offset_name;
+  if (!name.empty()) {
     store_offsets();
     if (const auto stored = sealer.name(Names::kOffsets, name)) {
-      start = {StartKind::kOffset, *stored == kBeforeZero ? 0 : *stored + 1};
+      start = {StartKind::kOffset, *stored == kOffsetBeforeZero ? 0 : *stored + 1};
     }
   }
   const LogState& state = sealer.seal();
@@ -93,6 +94,10 @@ void Readers::start(Reader& reader, StreamStart start, std::function<void()> sta
   }
   const bool at_last = start.kind == StartKind::kLast && state.last_chunk;
   const Place place = at_last ? *state.last_chunk : Place{state.end, state.next_offset};
+  // Otherwise it would miss what is published before its next start.
+  if (!name.empty() && sealer.name(Names::kOffsets, name) != place.offset - 1) {
+    sealer.set_name(Names::kOffsets, name, place.offset - 1);
+  }
   const std::uint64_t ticket = reader.place({place.position, place.offset});
   writer_.when(Writer::Until::kCurrent, [this, key = Key(reader.channel(), reader.id()), ticket,
                                          offset = place.offset, started = std::move(started)] {

@@ -6,6 +6,7 @@ import argparse
 import contextlib
 import json
 import sys
+import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -145,13 +146,17 @@ def a_stored_offset_is_listed_and_reset(cluster: Streaming) -> None:
     cluster.declare(1, 'reset', STREAM)
     cluster.send('reset', range(20))
     expect_text(cluster.ctl(1, *reset, code=65), 'no offset is stored under')
-    for options, first in ((None, 0), (('--to', '12'), 13), ((), 1), (('--forget',), 0)):
+    for options, first in ((None, 0), (('--to', '12'), 13), ((), 1), (('--to', '-1'), 0),
+                           (('--forget',), 0)):
         if options is not None:
             cluster.ctl(3, *reset, *options)
         with cluster.reader('reset', name, 2, prefetch=1) as offsets:
             expect(offsets, [first, first + 1], f'the offsets after {options}')
     expect(cluster.ctl_json('list_stream_tracking', 'reset'),
            [{'type': 'offset', 'name': name, 'tracking_value': 1}], 'the list')
+    expect_text(cluster.ctl(1, *reset, '--to', '20', code=69), "beyond the stream's last, 19")
+    cluster.ctl(1, *reset, '--to', '-1')
+    expect(cluster.stored('reset'), {name: -1}, 'the offset before the first')
     expect(cluster.ctl_json('list_stream_tracking', 'reset', '--writer'), [], 'the publishers')
 
 
@@ -255,6 +260,20 @@ def a_shovel_continues_where_it_stopped(cluster: Streaming) -> None:
     cluster.ctl(1, 'start_shovel', 'copy')
     cluster.await_value('the copies', lambda: cluster.numbers('copy'), list(range(20)))
     cluster.api('DELETE', 'parameters/shovel/%2F/copy')
+
+
+def a_shovel_counts_an_age_from_now(cluster: Streaming) -> None:
+    cluster.declare(1, 'aged', STREAM)
+    cluster.send('aged', range(5))
+    aged_at = time.time() + 1.1
+    cluster.await_that('they are old', lambda: time.time() > aged_at)
+    cluster.api('PUT', 'parameters/shovel/%2F/recent', {'value': {
+        'src-uri': 'amqp://', 'src-queue': 'aged', 'dest-uri': 'amqp://', 'dest-queue': 'recent',
+        'src-consumer-args': {'x-stream-offset': '1s'}}})
+    cluster.await_that('it consumes', lambda: cluster.queue('aged')['consumers'] == 1)
+    cluster.send('aged', range(5, 8))
+    cluster.await_value('the copies', lambda: cluster.numbers('recent'), [5, 6, 7])
+    cluster.api('DELETE', 'parameters/shovel/%2F/recent')
 
 
 def definitions_keep_the_types(cluster: Streaming) -> None:
@@ -379,7 +398,8 @@ def an_upgraded_node_needs_the_feature_flag(cluster: Streaming) -> None:
 CASES = [what_would_remove_messages_is_refused, offsets_and_lag_are_reported,
          a_stored_offset_is_listed_and_reset, retention_follows_the_policy_before_the_argument,
          replicas_and_the_master_are_changed, a_super_stream_is_created_whole_or_not_at_all,
-         a_shovel_continues_where_it_stopped, definitions_keep_the_types,
+         a_shovel_continues_where_it_stopped, a_shovel_counts_an_age_from_now,
+         definitions_keep_the_types,
          a_restore_keeps_offsets_or_says_that_it_does_not,
          clients_of_the_stream_protocol_are_shown_and_backed_up,
          a_migration_declares_streams_and_leaves_their_messages,

@@ -181,11 +181,20 @@ TEST_CASE("a named consumer that settles nothing gets its first message again") 
     stream.world.settle_for(300);
     stream.publish(2);
     stream.settle_for(600);
-    CHECK(stream.publisher.ask({Ask::kOffset, "n"}).value.has_value() == (before > 0));
+    CHECK(stream.publisher.ask({Ask::kOffset, "n"}).value == stream.published - 3);
     stream.lose(1);
     stream.settle_for(600);
     CHECK(stream.read(named) == StreamStage::numbers(stream.published - 2, stream.published));
   }
+}
+
+TEST_CASE("a named consumer that has had no delivery misses nothing before its next start") {
+  StreamStage stream;
+  stream.publish(3);
+  const StreamReading named{.start = {StartAt::kNext}, .offset_name = "n"};
+  CHECK(stream.read(named).empty());
+  stream.publish(2);
+  CHECK(joined(stream.read(named)) == "3 4");
 }
 
 TEST_CASE("retention frees a full disk") {

@@ -11,6 +11,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/stream_rows.h"
+#include "queue/stream_batch.h"
 
 namespace ringtail::broker::http {
 
@@ -47,7 +48,11 @@ Response get_tracking(Call& call) {
   const QueueAnswer answer = ask_stream(call, *stream, {queue::StreamQuestion::What::kDetails});
   if (answer.answer != queue::Answer::kOk) return stream_failure(answer);
   Json tracking = Json::object();
-  if (type != "writer") tracking["offsets"] = numbers_by_name(answer.stream.offsets);
+  if (type != "writer") {
+    for (Json& offset : tracking["offsets"] = numbers_by_name(answer.stream.offsets)) {
+      if (offset.get<std::uint64_t>() == queue::kOffsetBeforeZero) offset = -1;
+    }
+  }
   if (type != "offset") tracking["writers"] = numbers_by_name(answer.stream.publishers);
   return json_response(tracking);
 }
@@ -68,7 +73,8 @@ std::optional<Response> ask_about_offset(Call& call, queue::StreamQuestion::What
   if (!answer.stream.value) {
     return failure(404, "not_found", fmt::format("no offset is stored under the name '{}'", name));
   }
-  call.add_audit_detail(fmt::format("the stored offset was {}", *answer.stream.value));
+  call.add_audit_detail(
+      fmt::format("the stored offset was {}", static_cast<std::int64_t>(*answer.stream.value)));
   return std::nullopt;
 }
 
@@ -77,11 +83,16 @@ Response put_stored_offset(Call& call) {
   allow_only(body, {"offset"});
   body.require({"offset"});
   const std::int64_t offset = body.integer("offset", 0);
-  if (offset < 0) body.fail(fmt::format("offset must be 0 or more, not {}", offset));
+  if (offset < -1) body.fail(fmt::format("offset must be -1 or more, not {}", offset));
   if (!body.ok()) return body.fault();
   Call::QueuePtr stream;
   if (auto refusal = ask_about_offset(call, queue::StreamQuestion::What::kOffset, stream)) {
     return *refusal;
+  }
+  const QueueAnswer state = ask_stream(call, *stream, {queue::StreamQuestion::What::kStatus});
+  if (state.answer != queue::Answer::kOk) return stream_failure(state);
+  if (const auto end = static_cast<std::int64_t>(state.stream.status.next_offset); offset >= end) {
+    return bad_request(fmt::format("offset {} is beyond the stream's last, {}", offset, end - 1));
   }
   const std::array stored{queue::NamedNumber{call.part(2), static_cast<std::uint64_t>(offset)}};
   return store_offsets(call, *stream, stored) ? no_content() : stream_unavailable();

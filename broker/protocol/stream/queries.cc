@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "queue/stream_batch.h"
+
 namespace ringtail::broker {
 
 namespace {
@@ -53,7 +55,8 @@ void query_stream_name(StreamClient& client, const stream::Command& command) {
   const What what = command.key == stream::Key::kQueryOffset ? What::kOffset : What::kSequence;
   ask_named_stream(client, command.stream, {what, std::string(command.name)},
                    [&client, what](const queue::StreamAnswer& answer) {
-                     if (!answer.value && what == What::kOffset)
+                     const bool is_none = !answer.value || answer.value == queue::kOffsetBeforeZero;
+                     if (is_none && what == What::kOffset)
                        return client.answer(stream::Code::kNoOffset);
                      client.send(client.response().u64(answer.value.value_or(0)));
                    });

@@ -30,6 +30,7 @@ class BlockCache final : private store::MemoryHolder {
     std::uint64_t log = 0;
     Kind kind = Kind::kRecords;
     std::uint64_t position = 0;
+    // NOLINTNEXTLINE(modernize-use-nullptr): a false finding of clang-tidy 14
     friend auto operator<=>(const Key&, const Key&) = default;
   };
 

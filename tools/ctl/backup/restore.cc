@@ -28,7 +28,7 @@ Status refuse_occupied(std::vector<std::string> queues) {
   queues.resize(std::min(count, kOccupiedQueuesShown));
   return {Code::kExists,
           fmt::format("{} already {} messages, which may be the same as the backup's:\n  {}{}\n"
-                      "Purge them, choose other queues, or add --append.",
+                      "Purge them (delete a stream), choose other queues, or add --append.",
                       counted(count, "queue"), count == 1 ? "has" : "have",
                       fmt::join(queues, "\n  "), count > queues.size() ? "\n  ..." : "")};
 }

@@ -249,7 +249,7 @@ int reset_offset(Context& context) {
   if (name.empty() || reference.empty()) return context.misused("Give --stream and --reference.");
   if (line.has("to") && line.has("forget"))
     return context.misused("Give --to or --forget, not both.");
-  std::uint64_t offset = 0;
+  std::int64_t offset = 0;
   if (!runtime::parse_number(line.value("to", "0"), offset)) {
     return context.misused(fmt::format("--to takes an offset, not '{}'.", line.value("to", "")));
   }
@@ -307,7 +307,8 @@ std::span<const Command> stream_commands() {
           "Changes the offset that is stored under a name", 0, 0,
           "vhost stream reference to forget", reset_offset,
           "Sets it to 0, or to --to; a consumer continues behind that offset. --forget deletes\n"
-          "it. Stop the consumer first, or it stores its own offset again.",
+          "it, and --to -1 replays everything. Stop the consumer first, or it stores its own\n"
+          "offset again.",
           "--stream events --reference billing --to 1200"},
   };
   return kCommands;
