@@ -159,6 +159,7 @@ void ChunkLog::flush() {
   if (!is_ready()) return;
   appender_->flush();
   load_next();
+  if (!loading_) read_file_.reset();
 }
 
 void ChunkLog::progressed() {
@@ -200,6 +201,7 @@ void ChunkLog::cut(std::uint64_t position, bool keep) {
   pause_.reset();
   wanted_.clear();
   read_slot_.reset();
+  read_file_.reset();
   loading_ = checking_ = false;
   shard_.cache.forget(std::exchange(cache_id_, shard_.cache.new_log()));
   progressed();
@@ -259,7 +261,7 @@ void ChunkLog::load_next() {
   if (!read_slot_->acquire()) return;
   loading_ = true;
   const std::uint64_t position = wanted_.front();
-  read_block(position, kBlockBytes, [this, position](const Bytes& block) {
+  auto loaded = [this, position](const Bytes& block) {
     if (!block.empty()) {
       shard_.cache.add(key(BlockCache::Kind::kRecords, position), block);
     } else if (position >= first().position) {
@@ -271,11 +273,13 @@ void ChunkLog::load_next() {
     read_slot_.reset();
     on_change_();
     load_next();
-  });
+  };
+  read_block(position, kBlockBytes, std::move(loaded), true);
 }
 
 // `done` gets nothing if the position has been trimmed, or is damaged. It may run inside the call.
-void ChunkLog::read_block(std::uint64_t position, std::uint64_t size, BlockDone done) {
+void ChunkLog::read_block(std::uint64_t position, std::uint64_t size, BlockDone done,
+                          bool keeps_file) {
   const auto next = segment_behind(position);
   if (next == segments_.begin()) {
     note_damage(position, store::corrupt(directory_.path + " lacks its first segment"));
@@ -299,7 +303,11 @@ void ChunkLog::read_block(std::uint64_t position, std::uint64_t size, BlockDone 
                                                         position - segment.position, rule));
     done({});
   };
-  shard_.read(directory_, segment, position, std::min(size, left), *alive_, std::move(take));
+  // An open file does not see the last segment grow.
+  keeps_file = keeps_file && next != segments_.end();
+  if (keeps_file && std::exchange(read_segment_, segment) != segment) read_file_.reset();
+  shard_.read(directory_, segment, position, std::min(size, left), *alive_, std::move(take),
+              keeps_file ? &read_file_ : nullptr);
 }
 
 void ChunkLog::after_pause(std::function<void()> action) {

@@ -101,7 +101,8 @@ class ChunkLog final : public store::ReplicaStore {
   std::uint64_t seek(const IsBefore& is_before) const;
   std::deque<Landmark>::const_iterator segment_behind(std::uint64_t position) const;
   void load_next();
-  void read_block(std::uint64_t position, std::uint64_t size, BlockDone done);
+  void read_block(std::uint64_t position, std::uint64_t size, BlockDone done,
+                  bool keeps_file = false);
   void note_damage(std::uint64_t position, const runtime::Status& damage);
   void after_pause(std::function<void()> action);
 
@@ -123,6 +124,9 @@ class ChunkLog final : public store::ReplicaStore {
   std::deque<std::uint64_t> wanted_;  // positions; the first one is being read
   std::optional<store::Slots::Request> read_slot_;
   bool loading_ = false;
+  // Open while one load follows another, so that a read overlaps with sending the previous block.
+  runtime::FileRef read_file_;
+  Landmark read_segment_;
 
   runtime::Status damage_;
   std::uint64_t damaged_up_to_ = 0;        // retention may remove it all

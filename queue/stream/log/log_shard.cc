@@ -31,11 +31,13 @@ void LogShard::open(const Directory& directory, const runtime::Alive& asker,
 }
 
 void LogShard::read(const Directory& directory, const Landmark& segment, std::uint64_t position,
-                    std::uint64_t size, const runtime::Alive& asker, ReadDone done) {
-  auto read_opened = [this, &asker, size, offset = position - segment.position,
+                    std::uint64_t size, const runtime::Alive& asker, ReadDone done,
+                    runtime::FileRef* kept) {
+  auto read_opened = [this, &asker, size, kept, offset = position - segment.position,
                       done = std::move(done)](const runtime::Status& opened,
                                               const runtime::FileRef& file) {
     if (!opened.ok() || offset >= file->size()) return done(opened, {});
+    if (kept != nullptr) *kept = file;
     runtime::DiskCall& call = stores.calls().make(
         file, asker, [done](const runtime::Status& status, runtime::DiskCall& own) {
           done(status, own.written.slice(0, status.ok() ? own.request.transferred : 0));
@@ -48,6 +50,7 @@ void LogShard::read(const Directory& directory, const Landmark& segment, std::ui
     call.written = buffer.share();
     file->read_at(call.request);
   };
+  if (kept != nullptr && *kept != nullptr) return read_opened({}, runtime::FileRef(*kept));
   stores.calls().open(env().disk(), store::directory_lane(directory.path), asker,
                       directory.path_of(segment), runtime::OpenMode::kRead, std::move(read_opened));
 }

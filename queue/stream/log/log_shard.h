@@ -33,8 +33,10 @@ struct LogShard {
   void open(const Directory& directory, const runtime::Alive& asker,
             runtime::DiskCalls::Opening work, runtime::DiskCalls::Opened done);
   // Up to `size` bytes of a segment from `position` of the log on. `asker` stays where it is.
+  // `kept`, which belongs to the asker, has the segment's open file or gets it.
   void read(const Directory& directory, const Landmark& segment, std::uint64_t position,
-            std::uint64_t size, const runtime::Alive& asker, ReadDone done);
+            std::uint64_t size, const runtime::Alive& asker, ReadDone done,
+            runtime::FileRef* kept = nullptr);
   // Unused names: under which the directory is removed, and under which it is kept.
   std::string trash_for(const Directory& directory);
   std::string aside_for(const Directory& directory);
