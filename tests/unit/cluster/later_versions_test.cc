@@ -13,7 +13,7 @@ TEST_CASE("an unknown value, field or feature level is unsupported") {
   runtime::FeatureLevel level = runtime::kSupportedLevel;
   runtime::Code expected = runtime::Code::kUnsupported;
   SUBCASE("nothing unknown") { expected = runtime::Code::kOk; }
-  SUBCASE("a queue type") { queue.set_type(static_cast<wire::QueueType>(2)); }
+  SUBCASE("a queue type") { queue.set_type(static_cast<wire::QueueType>(3)); }
   SUBCASE("an optional value") { queue.set_overflow(static_cast<wire::Overflow>(3)); }
   SUBCASE("field 100") { REQUIRE(queue.ParseFromString("\xa0\x06\x01")); }
   SUBCASE("a level") { ++level; }
