@@ -10,6 +10,7 @@
 
 #include "cluster/metadata/records.h"
 #include "queue/annotations.h"
+#include "queue/features.h"
 #include "queue/message.h"
 
 namespace ringtail::queue {
@@ -55,6 +56,8 @@ class DeadLetterRouter {
   virtual std::uint64_t timestamp_of(const Message&) const { return 0; }
   // Null: its queues refuse annotations.
   virtual const MessageAnnotator* annotator() const { return nullptr; }
+  // Null: its queues have no retries, groups or deduplication.
+  virtual const FeatureSource* feature_source() const { return nullptr; }
 };
 
 }  // namespace ringtail::queue

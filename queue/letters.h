@@ -16,6 +16,7 @@
 #include "broker/runtime/ids.h"
 #include "broker/runtime/letter.h"
 #include "broker/runtime/limits.h"
+#include "queue/features.h"
 #include "queue/message.h"
 #include "queue/message_counts.h"
 #include "queue/stream_types.h"
@@ -60,6 +61,9 @@ enum QueueLetterKind : runtime::LetterKind {
   kStreamReply,
   kStreamSeek,
   kStreamNotice,
+  // From runtime::kQueueFeaturesLevel on.
+  kWithdraw,
+  kWithdrawn,
 };
 
 // A consumer, for its queue: unique on its channel for the channel's life (the channel's counter,
@@ -103,6 +107,8 @@ struct Publish : QueueLetter {
   // The queue takes none unless it has number `after`, which was sent before them.
   bool waits = false;
   std::uint64_t after = 0;
+  // An operator moves or restores these messages, so they are not deduplicated.
+  bool moved = false;
 
   bool is_from_backup() const { return (source.value & kBackupSourceBit) != 0; }
 };
@@ -156,6 +162,8 @@ struct Requeue : QueueLetter {
   bool redelivered = true;
   // The consumer does not count these as failed deliveries. From runtime::kLossProtectionLevel on.
   bool released = false;
+  // For the retry type only: a nack, a release or a time-out, as opposed to a failure.
+  bool returned = false;
   std::vector<DeliveryToken> tokens;
 };
 
@@ -259,6 +267,13 @@ struct Take : QueueLetter {
   std::uint32_t count = 0;
   // Only messages with numbers up to this one; 0: those that are in the queue now.
   std::uint64_t up_to = 0;
+};
+
+// Removes messages from a delay queue before they are due. Answered by Withdrawn.
+struct Withdraw : QueueLetter {
+  explicit Withdraw(Qid queue) : QueueLetter(kWithdraw, queue) {}
+  RequestId request = 0;
+  std::vector<std::uint64_t> positions;  // ascending; as in BrowsedMessage
 };
 
 // A question to a stream. Answered by StreamReply, behind the channel's earlier publishes.
@@ -393,6 +408,13 @@ struct Taken : QueueLetter {
   bool finished = false;  // no message up to `up_to` is ready any more
 };
 
+struct Withdrawn : QueueLetter {
+  explicit Withdrawn(Qid queue) : QueueLetter(kWithdrawn, queue) {}
+  RequestId request = 0;
+  Answer answer = Answer::kOk;
+  std::vector<std::uint64_t> positions;  // of the messages that were removed
+};
+
 struct Purged : QueueLetter {
   explicit Purged(Qid queue) : QueueLetter(kPurged, queue) {}
   RequestId request = 0;
@@ -420,6 +442,7 @@ struct Inspected : QueueLetter {
   std::uint64_t head_timestamp = 0;
   std::uint64_t messages_dlx = 0;
   std::uint64_t message_bytes_dlx = 0;
+  FeatureStats features;
   // The highest number of Inspect::source that the queue has taken; 0: none, or unknown.
   std::uint64_t source_mark = 0;
 };

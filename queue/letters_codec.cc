@@ -136,13 +136,19 @@ constexpr bool Requeue::*kFlag<Requeue> = &Requeue::redelivered;
 template <typename LetterType>
 void put(const LetterType& letter, wire::Tokens& header) {
   header.set_flag(letter.*kFlag<LetterType>);
-  if constexpr (std::is_same_v<LetterType, Requeue>) header.set_released(letter.released);
+  if constexpr (std::is_same_v<LetterType, Requeue>) {
+    header.set_released(letter.released);
+    header.set_returned(letter.returned);
+  }
   header.mutable_tokens()->Add(letter.tokens.begin(), letter.tokens.end());
 }
 template <typename LetterType>
 Fault take(const wire::Tokens& header, LetterType& letter) {
   letter.*kFlag<LetterType> = header.flag();
-  if constexpr (std::is_same_v<LetterType, Requeue>) letter.released = header.released();
+  if constexpr (std::is_same_v<LetterType, Requeue>) {
+    letter.released = header.released();
+    letter.returned = header.returned();
+  }
   letter.tokens.assign(header.tokens().begin(), header.tokens().end());
   return nullptr;
 }
@@ -316,6 +322,31 @@ void take_numbers(const Field& field, Numbers& numbers) {
   std::copy_n(field.begin(), known, numbers.begin());
 }
 
+void put(const FeatureStats& stats, wire::FeatureStats& header) {
+  header.set_retries_waiting(stats.retries_waiting);
+  header.set_next_retry_ms(stats.next_retry_ms);
+  header.set_groups_active(stats.groups_active);
+  header.set_groups_blocked(stats.groups_blocked);
+  header.set_messages_blocked(stats.messages_blocked);
+  header.set_look_ahead_exhausted(stats.look_ahead_exhausted);
+  header.set_deduplication_keys(stats.deduplication_keys);
+  header.set_duplicates(stats.duplicates);
+  header.set_keys_evicted(stats.keys_evicted);
+  header.set_keys_refused(stats.keys_refused);
+}
+FeatureStats feature_stats_in(const wire::FeatureStats& header) {
+  return {.retries_waiting = header.retries_waiting(),
+          .next_retry_ms = header.next_retry_ms(),
+          .groups_active = header.groups_active(),
+          .groups_blocked = header.groups_blocked(),
+          .messages_blocked = header.messages_blocked(),
+          .look_ahead_exhausted = header.look_ahead_exhausted(),
+          .deduplication_keys = header.deduplication_keys(),
+          .duplicates = header.duplicates(),
+          .keys_evicted = header.keys_evicted(),
+          .keys_refused = header.keys_refused()};
+}
+
 void put(const Inspected& letter, wire::Inspected& header) {
   header.set_request(letter.request);
   put_answer(letter.answer, header);
@@ -333,6 +364,7 @@ void put(const Inspected& letter, wire::Inspected& header) {
   header.set_messages_dlx(letter.messages_dlx);
   header.set_message_bytes_dlx(letter.message_bytes_dlx);
   header.set_source_mark(letter.source_mark);
+  if (letter.features != FeatureStats()) put(letter.features, *header.mutable_features());
   header.mutable_counts()->Assign(letter.counts.all.begin(), letter.counts.all.end());
   header.mutable_rates()->Assign(letter.rates.begin(), letter.rates.end());
 }
@@ -352,6 +384,7 @@ Fault take(const wire::Inspected& header, Inspected& letter) {
   letter.messages_dlx = header.messages_dlx();
   letter.message_bytes_dlx = header.message_bytes_dlx();
   letter.source_mark = header.source_mark();
+  letter.features = feature_stats_in(header.features());
   take_numbers(header.counts(), letter.counts.all);
   take_numbers(header.rates(), letter.rates);
   return take_answer(header, letter.answer);
@@ -363,6 +396,7 @@ void put_messages(const Publish& letter, wire::Publish& header, runtime::OutChai
   header.set_first_number(letter.first_number);
   header.set_waits(letter.waits);
   header.set_after(letter.after);
+  header.set_moved(letter.moved);
   header.set_source(letter.source.value);
   header.set_count(static_cast<std::uint32_t>(letter.messages.size()));
   std::string& heads = *header.mutable_heads();
@@ -376,6 +410,7 @@ void put_messages(const Publish& letter, wire::Publish& header, runtime::OutChai
 Fault take_messages(const wire::Publish& header, ByteReader& octets, Publish& letter) {
   letter.first_number = header.first_number();
   letter.waits = header.waits();
+  letter.moved = header.moved();
   letter.after = header.after();
   letter.source = Qid{header.source()};
   if (letter.first_number == 0) return "a publish without a number";

@@ -91,6 +91,13 @@ Message* Message::without_body(const Message& original) {
   return message;
 }
 
+Message* Message::without_content(std::uint64_t body_size, bool persistent) {
+  Message* message = create({}, {}, 0, {.persistent = persistent});
+  message->body_size_ = body_size;
+  message->body_released_ = true;
+  return message;
+}
+
 void Message::destroy(Message* message) {
   const std::size_t size = message->allocated();
   message->~Message();

@@ -60,6 +60,8 @@ class Message {
   // Stands in for a message that is on the disk: it has the traits and body_size() of the original,
   // its properties if they are short, and nothing else. It must not leave its queue.
   static Message* without_body(const Message& original);
+  // The same without properties, so that all messages of one size and persistence can share it.
+  static Message* without_content(std::uint64_t body_size, bool persistent);
   bool body_released() const { return body_released_; }
 
   // Building: copies the next `part` of the body. At most body_size() in all.

@@ -30,6 +30,7 @@ struct QueueStats {
   // Dead letters that not all targets have yet. They count as neither ready nor unacknowledged.
   std::uint64_t messages_dlx = 0;
   std::uint64_t message_bytes_dlx = 0;
+  FeatureStats features = {};
 };
 
 inline void put_stats(const QueueStats& stats, Inspected& reply) {
@@ -48,6 +49,7 @@ inline void put_stats(const QueueStats& stats, Inspected& reply) {
   reply.head_timestamp = stats.head_timestamp;
   reply.messages_dlx = stats.messages_dlx;
   reply.message_bytes_dlx = stats.message_bytes_dlx;
+  reply.features = stats.features;
 }
 
 }  // namespace ringtail::queue

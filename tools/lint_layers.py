@@ -60,7 +60,7 @@ QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.
                     "queue/recovery.h", "queue/store/store_shard.h", "queue/store/queue_store.h",
                     "queue/store/deleted/deleted_queues.h", "queue/store/backup_page.h",
                     "queue/flow_facts.h", "queue/stream_batch.h", "queue/stream_codec.h",
-                    "queue/stream_types.h"]
+                    "queue/stream_types.h", "queue/features.h"]
 MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],

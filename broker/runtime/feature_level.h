@@ -26,7 +26,9 @@ inline constexpr FeatureLevel kLossProtectionLevel = 6;
 inline constexpr FeatureLevel kMajorityConfirmLevel = 7;
 // Streams.
 inline constexpr FeatureLevel kStreamLevel = 8;
+// Retry back-off, message groups, deduplication, paused queues, and cancelling delayed messages.
+inline constexpr FeatureLevel kQueueFeaturesLevel = 9;
 // The highest level that this build supports.
-inline constexpr FeatureLevel kSupportedLevel = kStreamLevel;
+inline constexpr FeatureLevel kSupportedLevel = kQueueFeaturesLevel;
 
 }  // namespace ringtail::runtime

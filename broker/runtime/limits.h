@@ -68,6 +68,16 @@ inline constexpr std::size_t kQueueAnnotationBytes = 16 * 1024 * 1024;
 inline constexpr std::size_t kStoredDeliveryCountBytes = std::size_t{16} * 1024 * 1024;
 // The memory of an annotation or a count beside its value.
 inline constexpr std::size_t kSideRowOverheadBytes = 128;
+// The longest delay before a retry: one year.
+inline constexpr std::uint64_t kRetryDelayMaxMs = std::uint64_t{365} * 24 * 3600 * 1000;
+// The messages that a queue sets aside behind earlier ones of their groups: by default, and at
+// most.
+inline constexpr std::uint64_t kGroupLookAhead = 10'000;
+inline constexpr std::uint64_t kGroupLookAheadMax = 1'000'000;
+// The messages that wait for a retry or for their group stay in memory up to this size.
+inline constexpr std::size_t kParkedMessageBytes = std::size_t{32} * 1024 * 1024;
+// The deduplication keys of a queue. Each is a digest of a fixed size.
+inline constexpr std::uint64_t kDeduplicationKeysMax = 2'000'000;
 // Deliveries a queue may have sent to one consumer that its connection has not yet written.
 inline constexpr std::uint64_t kDeliverWindowMessages = 16 * 1024;
 inline constexpr std::uint64_t kDeliverWindowBytes = 1024 * 1024;

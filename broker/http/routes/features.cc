@@ -45,6 +45,8 @@ constexpr std::array kFlags = {
     FeatureFlag{"majority_confirms", "A slow replica does not delay a queue's confirms",
                 runtime::kMajorityConfirmLevel},
     FeatureFlag{"stream_queue", "Support queues of type `stream`", runtime::kStreamLevel},
+    FeatureFlag{"queue_features", "Retry back-off, message groups, deduplication and paused queues",
+                runtime::kQueueFeaturesLevel},
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {
