@@ -1,7 +1,5 @@
 #include "broker/message/amqp10_values.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <cmath>
 #include <type_traits>
@@ -128,12 +126,20 @@ bool is_ascii(std::string_view text) {
 }
 
 std::string urn_of_uuid(std::string_view bytes) {
-  std::string text(kUuidUrn);
-  for (std::size_t at = 0; at < bytes.size(); ++at) {
-    const bool dash = at == 4 || at == 6 || at == 8 || at == 10;
-    text += fmt::format("{}{:02x}", dash ? "-" : "", static_cast<std::uint8_t>(bytes[at]));
-  }
+  std::string text;
+  append_urn_of_uuid(text, bytes);
   return text;
+}
+
+void append_urn_of_uuid(std::string& out, std::string_view bytes) {
+  constexpr std::string_view kDigits = "0123456789abcdef";
+  out += kUuidUrn;
+  for (std::size_t at = 0; at < bytes.size(); ++at) {
+    if (at == 4 || at == 6 || at == 8 || at == 10) out += '-';
+    const auto byte = static_cast<std::uint8_t>(bytes[at]);
+    out += kDigits[byte >> 4];
+    out += kDigits[byte & 15];
+  }
 }
 
 std::optional<std::string> uuid_of_urn(std::string_view text) {

@@ -20,6 +20,7 @@ void put_field(amqp10::Encoder& out, const amqp::FieldValue& value);
 bool is_ascii(std::string_view text);
 // "urn:uuid:..." of 16 bytes, and back.
 std::string urn_of_uuid(std::string_view bytes);
+void append_urn_of_uuid(std::string& out, std::string_view bytes);
 std::optional<std::string> uuid_of_urn(std::string_view text);
 
 // RabbitMQ's version 2: /queues/NAME, /exchanges/NAME or /exchanges/NAME/KEY, percent-encoded.

@@ -43,6 +43,19 @@ Annotations Annotations::of(const queue::Message& message) {
   return found;
 }
 
+std::optional<amqp::ValueView> Annotations::edited_header(const queue::Message& message,
+                                                          std::string_view name) {
+  std::optional<amqp::ValueView> found;
+  amqp::TableWalk walk(message.blind_keys());
+  std::string_view key;
+  for (amqp::ValueView value; walk.next(key, value);) {
+    if (key == "removed" && value.as_text() == name) found.emplace();
+    if (key != "headers" || value.type != amqp::FieldType::kTable) continue;
+    if (const auto set = amqp::find_in_table(value.data, name)) return set;
+  }
+  return found;
+}
+
 std::string Annotations::encode() const {
   amqp::FieldTable table;
   for (const auto& [key, field] : kNumberAnnotations) {

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "broker/codec/amqp091/field_table.h"
@@ -15,6 +17,10 @@ namespace ringtail::broker {
 struct Annotations {
   // Empty for an AMQP 0-9-1 message.
   static Annotations of(const queue::Message& message);
+  // One of `headers` of an MQTT or AMQP 1.0 message, in place. It is void if the header is one of
+  // `removed_headers`.
+  static std::optional<amqp::ValueView> edited_header(const queue::Message& message,
+                                                      std::string_view name);
   std::string encode() const;
   // Sets `out` to the encoding of annotations that have only these encoded `headers`.
   static void encode_headers(std::span<const std::uint8_t> headers, std::string& out);

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <set>
 #include <string_view>
 
@@ -18,6 +19,17 @@
 namespace ringtail::broker {
 
 namespace {
+
+constexpr std::string_view kDeliveryTimeAnnotation = "x-opt-delivery-time";
+
+// None: the value is neither a timestamp nor an integer.
+std::optional<std::uint64_t> delivery_time_of(const amqp10::Value& value) {
+  using amqp10::Type;
+  if (value.is_unsigned()) return std::max<std::uint64_t>(value.as_unsigned(), 1);
+  const bool is_signed = value.type >= Type::kByte && value.type <= Type::kLong;
+  if (!is_signed && value.type != Type::kTimestamp) return std::nullopt;
+  return static_cast<std::uint64_t>(std::max<std::int64_t>(value.as_signed(), 1));
+}
 
 // The broker sets these on delivery, or routes dead letters by them.
 bool is_brokers_annotation(std::string_view key) {
@@ -116,6 +128,11 @@ runtime::Result<std::string> read_consumer_annotations(const amqp10::Value& fiel
                       "ASCII characters, unlike '{}'",
                       runtime::kShortStringMax, name.substr(0, runtime::kShortStringMax)));
     }
+    if (name == kDeliveryTimeAnnotation && !value.is_null() && !delivery_time_of(value)) {
+      return runtime::Status(
+          runtime::Code::kInvalid,
+          fmt::format("the annotation {} must be a timestamp or an integer", name));
+    }
     if (!is_brokers_annotation(name)) map.key(amqp10::Symbol{name}).put(value);
   }
   if (map.empty()) return std::string();
@@ -126,6 +143,11 @@ runtime::Result<std::string> read_consumer_annotations(const amqp10::Value& fiel
 const queue::MessageAnnotator& consumer_annotator() {
   static const Amqp10Annotator annotator;
   return annotator;
+}
+
+std::uint64_t delivery_time_in(std::string_view annotations) {
+  const amqp10::Value map = amqp10::value_of(annotations);
+  return delivery_time_of(amqp10::find_in_map(map, kDeliveryTimeAnnotation)).value_or(0);
 }
 
 }  // namespace ringtail::broker
