@@ -105,6 +105,7 @@ void QueueCalls::publish(const cluster::metadata::QueueRecord& queue,
   }
   auto letter = std::make_unique<queue::Publish>(queue.qid);
   letter->first_number = waiting.number;
+  letter->moved = waiting.question.what == QueueQuestion::What::kPublish;
   letter->messages = std::move(messages);
   post(queue, std::move(letter));
 }
@@ -165,7 +166,8 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
                         .messages_paged_out = inspected.messages_paged_out,
                         .head_timestamp = inspected.head_timestamp,
                         .messages_dlx = inspected.messages_dlx,
-                        .message_bytes_dlx = inspected.message_bytes_dlx},
+                        .message_bytes_dlx = inspected.message_bytes_dlx,
+                        .features = inspected.features},
               .source_mark = inspected.source_mark});
   }
 }
