@@ -27,20 +27,28 @@ constexpr std::array<Prefix, 6> kPrefixes = {{{"/temp-queue", "temp_queue"},
                                               {"/amq/queue", "amqqueue"},
                                               {"/reply-queue", "reply_queue"}}};
 
-constexpr std::array<std::string_view, 8> kNumberArguments = {"x-expires",
-                                                              "x-max-length",
-                                                              "x-max-length-bytes",
-                                                              "x-max-priority",
-                                                              "x-message-ttl",
-                                                              "x-delivery-limit",
-                                                              "x-stream-max-segment-size-bytes",
-                                                              "x-stream-filter-size-bytes"};
-constexpr std::array<std::string_view, 6> kTextArguments = {"x-dead-letter-exchange",
+constexpr std::array<std::string_view, 12> kNumberArguments = {"x-expires",
+                                                               "x-max-length",
+                                                               "x-max-length-bytes",
+                                                               "x-max-priority",
+                                                               "x-message-ttl",
+                                                               "x-delivery-limit",
+                                                               "x-stream-max-segment-size-bytes",
+                                                               "x-stream-filter-size-bytes",
+                                                               "x-delayed-retry-min",
+                                                               "x-delayed-retry-max",
+                                                               "x-message-group-look-ahead",
+                                                               "x-cache-size"};
+constexpr std::array<std::string_view, 8> kTextArguments = {"x-dead-letter-exchange",
                                                             "x-dead-letter-routing-key",
                                                             "x-max-age",
                                                             "x-queue-type",
                                                             "x-overflow",
-                                                            "x-ha-policy"};
+                                                            "x-ha-policy",
+                                                            "x-delayed-retry-type",
+                                                            "x-message-group-header"};
+constexpr std::array<std::string_view, 2> kFractionArguments = {"x-delayed-retry-multiplier",
+                                                                "x-delayed-retry-jitter"};
 
 std::string_view without_spaces(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
@@ -69,6 +77,40 @@ void append_erlang_string(std::string& out, std::string_view text) {
   if (text.empty()) return out.push_back(106);
   out += {107, static_cast<char>(text.size() >> 8), static_cast<char>(text.size())};
   out += text;
+}
+
+StompRefusal read_fraction_headers(const stomp::Frame& frame, amqp::FieldTable& arguments) {
+  for (const std::string_view name : kFractionArguments) {
+    const std::optional<std::string_view> given = frame.find(name);
+    if (!given) continue;
+    const std::string_view text = without_spaces(*given);
+    double value = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+    if (error != std::errc() || end != text.data() + text.size()) {
+      return StompError{"Invalid header",
+                        fmt::format("'{}' must be a number, not '{}'\n", name, *given)};
+    }
+    arguments.set(name, value);
+  }
+  return std::nullopt;
+}
+
+// On SEND, x-deduplication-header is the message's key, so it is never an argument. x-cache-ttl is
+// one only beside x-message-deduplication.
+StompRefusal read_deduplication_headers(const stomp::Frame& frame, amqp::FieldTable& arguments) {
+  constexpr std::string_view kName = "x-message-deduplication";
+  const std::optional<std::string_view> given = frame.find(kName);
+  if (!given) return std::nullopt;
+  const std::optional<bool> enabled = frame.flag(kName);
+  if (!enabled) {
+    return StompError{"Invalid header",
+                      fmt::format("'{}' must be true or false, not '{}'\n", kName, *given)};
+  }
+  arguments.set(kName, *enabled);
+  std::optional<std::int64_t> ttl_ms;
+  StompRefusal refusal = read_number_header(frame, "x-cache-ttl", 0, INT64_MAX, ttl_ms);
+  if (ttl_ms) arguments.set("x-cache-ttl", *ttl_ms);
+  return refusal;
 }
 
 }  // namespace
@@ -162,6 +204,8 @@ StompRefusal read_queue_headers(const StompDestination& destination, const stomp
   for (const std::string_view name : kTextArguments) {
     if (const auto text = frame.find(name)) arguments.set(name, without_spaces(*text));
   }
+  if (StompRefusal refusal = read_fraction_headers(frame, arguments)) return refusal;
+  if (StompRefusal refusal = read_deduplication_headers(frame, arguments)) return refusal;
   queue.arguments = arguments.encode();
   const bool own = destination.has_own_queue();
   queue.durable = own ? is_durable_subscription(frame) : frame.flag("durable").value_or(true);
