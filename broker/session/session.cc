@@ -220,20 +220,23 @@ bool Session::enable_transactions() {
 
 void Session::commit(Done done) {
   if (transaction_ == nullptr) return queues_.fail(amqp::channel_not_transactional());
-  const Transaction taken = std::exchange(*transaction_, {{}, {}, std::move(done)});
+  transaction_->on_committed = std::move(done);
   publisher_.take_rejected();  // earlier rejections are not this commit's
-  for (const DeferredSettlement& one : taken.settlements) subscriptions_.commit(one);
-  for (const DeferredPublish& one : taken.publishes) publisher_.publish(one);
+  for (const DeferredPublish& one : std::exchange(transaction_->publishes, {})) {
+    publisher_.publish(one);
+  }
   finish_commit_if_settled();
 }
 
 void Session::finish_commit_if_settled() {
   if (!committing() || queues_.has_unsettled_publishes()) return;
-  const Done done = std::exchange(transaction_->on_committed, nullptr);
+  const Transaction taken = std::exchange(*transaction_, {});
   if (publisher_.take_rejected()) {
+    for (const DeferredSettlement& one : taken.settlements) subscriptions_.roll_back(one);
     return queues_.fail(amqp::precondition_failed("partial tx completion"));
   }
-  done();
+  for (const DeferredSettlement& one : taken.settlements) subscriptions_.commit(one);
+  taken.on_committed();
   on_reply_handled();
 }
 

@@ -122,7 +122,8 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   // --- transactions ---
   // Publishes and settlements wait for commit() from now on. False: it confirms publishes.
   bool enable_transactions();
-  // Completes when every queue has settled its publishes. It is atomic for one queue only.
+  // Completes when every queue has settled its publishes. It is atomic for one queue only. The
+  // settlements take effect then, and only if no publish was rejected.
   void commit(Done done);
   void roll_back(const Done& done);
 

@@ -81,7 +81,7 @@ bool StompConnection::handle(stomp::Frame& frame) {
   } else if (command == "BEGIN" || command == "COMMIT" || command == "ABORT") {
     control_transaction(frame);
   } else if (command == "DISCONNECT") {
-    disconnecting_ = true;
+    draining_receipts_ = true;
     steps().add([this] {
       disconnected_ = true;
       log(runtime::LogLevel::kInfo, "closed by the client");
@@ -243,7 +243,7 @@ bool StompConnection::send(stomp::Frame& frame) {
 }
 
 void StompConnection::on_confirm(PublishId id, bool multiple, bool accepted) {
-  const bool waited = disconnecting_ || has_receipt_backlog();
+  const bool waited = draining_receipts_ || has_receipt_backlog();
   confirm_receipts(id, multiple, accepted);
   if (waited) resume();
 }
@@ -310,16 +310,27 @@ void StompConnection::control_transaction(const stomp::Frame& frame) {
   steps().add([this] { add_receipt(receipt_); });
 }
 
-// The receipt of COMMIT waits for all its messages.
+// The acknowledgements and the receipt of COMMIT wait for all its messages. A refused message ends
+// the connection before that, which requeues what the transaction would have acknowledged.
 void StompConnection::commit(std::vector<Action> actions) {
+  std::vector<StompAcknowledgement> acknowledgements;
   for (Action& one : actions) {
+    if (!one.message) {
+      acknowledgements.push_back(std::move(one.acknowledgement));
+      continue;
+    }
     steps().add([this, action = std::move(one)] {
-      if (!action.message) return subscriptions_.settle(action.acknowledgement);
       session_->publisher().set_confirming(true);
       session_->republish(action.message, false);
       if (!session_->awaits_permission()) add_receipt(action.receipt, true);
     });
   }
+  if (acknowledgements.empty()) return;
+  if (acknowledgements.size() < actions.size()) steps().add([this] { draining_receipts_ = true; });
+  steps().add([this, all = std::move(acknowledgements)] {
+    draining_receipts_ = false;
+    for (const StompAcknowledgement& one : all) subscriptions_.settle(one);
+  });
 }
 
 // --- ending -------------------------------------------------------------------------------------

@@ -58,7 +58,7 @@ class StompConnection final : public StompClient, private SessionEvents {
   // --- StreamConnection ---
   bool is_busy() const override {
     return session_ &&
-           (session_->busy() || has_receipt_backlog() || (disconnecting_ && owes_receipts()));
+           (session_->busy() || has_receipt_backlog() || (draining_receipts_ && owes_receipts()));
   }
   bool awaits_permission() const override { return session_ && session_->awaits_permission(); }
   void on_logged_in() override { admit_to(wanted_vhost_); }
@@ -102,7 +102,7 @@ class StompConnection final : public StompClient, private SessionEvents {
   std::uint32_t receive_interval_ms_ = 0;
   bool implicit_ = false;
   bool probing_ = false;
-  bool disconnecting_ = false;
+  bool draining_receipts_ = false;  // no step or frame is handled until all receipts are sent
   bool disconnected_ = false;
 };
 
