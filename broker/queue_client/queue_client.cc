@@ -171,7 +171,6 @@ void QueueClient::send_batches(QueueLink& link) {
   send(link.acks);
   send(link.rejects);
   send(link.requeues);
-  send(link.releases);
   if (!link.publishes) return;
   link.mark_batch();
   if (link.mirrored() || link.waiting()) link.kept.add(*link.publishes);
@@ -572,7 +571,6 @@ void QueueClient::retire(std::unique_ptr<QueueLink> link) {
   link->acks.reset();
   link->rejects.reset();
   link->requeues.reset();
-  link->releases.reset();
   link->bounces.reset();
   retired().links.push_back(std::move(link));
 }

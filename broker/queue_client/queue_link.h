@@ -82,7 +82,6 @@ struct QueueLink {
   std::unique_ptr<queue::Ack> acks;
   std::unique_ptr<queue::Ack> rejects;
   std::unique_ptr<queue::Requeue> requeues;
-  std::unique_ptr<queue::Requeue> releases;
   std::unique_ptr<queue::Requeue> bounces;
 
   std::uint32_t consumers = 0;  // of this channel on this queue

@@ -1,6 +1,7 @@
 #include "broker/session/ack_timeout.h"
 
 #include <algorithm>
+#include <unordered_set>
 #include <utility>
 
 #include "broker/queue_client/queue_link.h"
@@ -12,14 +13,15 @@ namespace {
 
 // With this unit, 32 bits wrap around after two years.
 constexpr std::uint64_t kStampUnitMs = 16;
+// A short timeout beside many old deliveries of other consumers must not keep the shard busy.
+constexpr std::uint64_t kVisitsPerPauseMs = 1024;
 
 }  // namespace
 
-AckTimeout::AckTimeout(runtime::Env& env, Unacked& unacked,
-                       std::function<void(std::uint64_t)> on_expired)
+AckTimeout::AckTimeout(runtime::Env& env, Unacked& unacked, OnOverdue on_overdue)
     : clock_(env.clock()),
       unacked_(unacked),
-      on_expired_(std::move(on_expired)),
+      on_overdue_(std::move(on_overdue)),
       timer_(env.timers().make([this] { check(); })) {
   unacked_.stamp(stamp());  // the time of earlier deliveries begins now
 }
@@ -35,25 +37,54 @@ void AckTimeout::add_timeout(std::uint64_t timeout_ms) {
   watch();
 }
 
-void AckTimeout::watch() {
+void AckTimeout::add_consumer(queue::ConsumerId consumer, std::uint64_t timeout_ms) {
+  own_timeouts_ms_[consumer] = timeout_ms;
+  add_timeout(timeout_ms);
+}
+
+// Removed consumers without deliveries are forgotten in batches, so that each costs constant time.
+void AckTimeout::remove_consumer(queue::ConsumerId consumer) {
+  removed_.push_back(consumer);
+  if (removed_.size() < 2 * unacked_.count() + 16) return;
+  std::unordered_set<queue::ConsumerId> holders;
+  unacked_.look([&holders](const Unacked::Entry& entry) {
+    holders.insert(entry.consumer);
+    return true;
+  });
+  std::erase_if(removed_, [&](queue::ConsumerId id) {
+    return !holders.contains(id) && own_timeouts_ms_.erase(id) != 0;
+  });
+}
+
+void AckTimeout::watch(std::uint64_t pause_ms) {
   if (running_ || unacked_.count() == 0) return;
   running_ = true;
-  timer_->start(std::clamp<std::uint64_t>(shortest_ms_ / runtime::kAckTimeoutChecks, 1,
-                                          runtime::kAckTimeoutCheckMs));
+  timer_->start(
+      std::clamp<std::uint64_t>(std::max(pause_ms, shortest_ms_ / runtime::kAckTimeoutChecks), 1,
+                                runtime::kAckTimeoutCheckMs));
 }
 
 void AckTimeout::check() {
   running_ = false;
   const std::uint32_t now = stamp();
-  std::uint64_t passed_ms = 0;
+  std::vector<Overdue> overdue;
+  std::uint64_t visits = 0;
   unacked_.look([&](const Unacked::Entry& entry) {
-    const std::uint64_t age_ms = static_cast<std::uint32_t>(now - entry.stamp) * kStampUnitMs;
-    if (age_ms <= shortest_ms_) return false;  // all later ones are younger
-    const std::uint64_t timeout_ms = entry.link->ack_timeout_ms;
-    if (timeout_ms != 0 && age_ms > timeout_ms) passed_ms = timeout_ms;
-    return passed_ms == 0;
+    // The first unit may have had no length, and no delivery may time out early.
+    const std::uint64_t age_ms = (std::max(now - entry.stamp, 1U) - 1) * kStampUnitMs;
+    if (age_ms < shortest_ms_) return false;  // all later ones are younger
+    ++visits;
+    if (entry.link->lost) return true;  // its queue has taken it back
+    const auto found = own_timeouts_ms_.find(entry.consumer);
+    const bool own = found != own_timeouts_ms_.end();
+    const std::uint64_t timeout_ms = own ? found->second : entry.link->ack_timeout_ms;
+    if (timeout_ms != 0 && age_ms >= timeout_ms) overdue.push_back({entry, timeout_ms, own});
+    return true;
   });
-  passed_ms == 0 ? watch() : on_expired_(passed_ms);
+  watch((visits - overdue.size()) / kVisitsPerPauseMs);
+  if (overdue.empty()) return;
+  last_overdue_ = std::max(last_overdue_, overdue.back().entry.tag);
+  on_overdue_(overdue);
 }
 
 }  // namespace ringtail::broker

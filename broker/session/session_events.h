@@ -14,6 +14,13 @@ namespace ringtail::broker {
 using PublishId = std::uint64_t;
 using DeliveryId = std::uint64_t;
 
+// What a client can be told when deliveries have returned to their queue after a timeout.
+enum class TimeoutNotice : std::uint8_t {
+  kError,     // on_error()
+  kCancel,    // on_consumer_cancelled()
+  kReleased,  // on_deliveries_overdue()
+};
+
 // Called on the session's shard. Only on_error(), on_reply_handled() and on_permission_known() may
 // call the session.
 class SessionEvents {
@@ -27,6 +34,9 @@ class SessionEvents {
   virtual void on_unroutable(const queue::Message& message) = 0;
   // Its queue was deleted or lost, or failed over and the consumer asked to be cancelled.
   virtual void on_consumer_cancelled(std::string_view consumer_tag) = 0;
+  virtual TimeoutNotice timeout_notice() const { return TimeoutNotice::kError; }
+  // The consumer's unsettled deliveries up to `last` have returned to their queue. Its credit is 0.
+  virtual void on_deliveries_overdue(std::string_view /*consumer_tag*/, DeliveryId /*last*/) {}
   // The consumer has become the active member of its group on a stream, or has ceased to be. The
   // receiver answers with Subscriptions::answer_activity().
   virtual void on_consumer_activity(std::string_view /*consumer_tag*/, bool /*active*/) {}

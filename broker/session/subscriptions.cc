@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include "broker/codec/amqp091/field_table.h"
@@ -34,6 +35,30 @@ std::uint64_t advance(queue::StreamReading& reading, std::span<const queue::Deli
   std::uint64_t messages = 0;
   for (const queue::Delivery& one : run) messages += queue::chunk_records(*one.message);
   return messages;
+}
+
+[[gnu::noinline]] void trace_delivery(const SessionContext& context, const QueueLink& link,
+                                      const queue::Message& message, bool redelivered) {
+  Tracer& tracer = context.services.tracer;
+  if (!tracer.traces(context.connection.vhost())) return;
+  if (message.format() == queue::Format::kStream) return;  // a chunk
+  tracer.delivered(context.trace_place(), message, link.record->name, redelivered);
+}
+
+std::uint64_t deliverable_of(const queue::Inspected& reply,
+                             const cluster::metadata::QueueRecord* queue) {
+  if (queue != nullptr && queue->paused) return 0;
+  const std::uint64_t waiting = reply.features.retries_waiting + reply.features.messages_blocked;
+  const bool stuck = reply.features.look_ahead_exhausted || waiting > reply.messages_ready;
+  return stuck ? 0 : reply.messages_ready - waiting;
+}
+
+bool cancels_on_failover(const SubscribeOptions& consumer,
+                         const cluster::metadata::QueueRecord& queue) {
+  const bool declared_with_mirrors =
+      queue.options.mirrors &&
+      amqp::find_in_table(runtime::as_bytes(queue.arguments), "x-ha-policy");
+  return consumer.accepts_cancel && consumer.cancel_on_failover.value_or(declared_with_mirrors);
 }
 
 }  // namespace
@@ -82,6 +107,8 @@ void Subscriptions::subscribe(const ReadableQueue& readable, SubscribeOptions op
   consumer.link = &queues_.link_to(queue);
   consumer.prefetch = prefetch_.local();
   consumer.priority = arguments.priority;
+  consumer.timeout_ms = arguments.timeout_ms;
+  if (consumer.timeout_ms != 0) ack_timeout().add_consumer(consumer.id, consumer.timeout_ms);
   ++consumer.link->consumers;
   context_.connection.count_consumers(1);
   publish_event("consumer.created", consumer);
@@ -190,6 +217,7 @@ void Subscriptions::remove(Consumer& consumer) {
     consumer.link->paused_consumer = 0;
     share_prefetch_later();
   }
+  if (consumer.timeout_ms != 0) ack_timeout_->remove_consumer(consumer.id);
   context_.connection.count_consumers(-1);
   publish_event("consumer.deleted", consumer);
   by_id_.erase(consumer.id);
@@ -219,26 +247,71 @@ void Subscriptions::publish_event(std::string_view key, const Consumer& consumer
   context_.connection.publish_event(key, std::move(headers));
 }
 
+// --- timeouts -----------------------------------------------------------------------------------
+
+AckTimeout& Subscriptions::ack_timeout() {
+  if (ack_timeout_ == nullptr) {
+    ack_timeout_ = std::make_unique<AckTimeout>(context_.services.shard.env(), unacked_,
+                                                [this](const auto& overdue) { time_out(overdue); });
+  }
+  return *ack_timeout_;
+}
+
 // The queue's own timeout (0: none) comes before the configured one.
 void Subscriptions::set_ack_timeout(QueueLink& link, std::uint64_t queue_timeout_ms) {
   link.ack_timeout_ms =
       queue_timeout_ms != 0 ? queue_timeout_ms : context_.services.config.consumer_timeout_ms;
   if (link.record->internal()) link.ack_timeout_ms = 0;
-  if (link.ack_timeout_ms == 0) return;
-  if (ack_timeout_ == nullptr) {
-    ack_timeout_ = std::make_unique<AckTimeout>(
-        context_.services.shard.env(), unacked_, [this](std::uint64_t timeout_ms) {
-          queues_.fail(amqp::acknowledgement_timed_out(context_.number, timeout_ms),
-                       ErrorCause::kBackground);
-        });
-  }
-  ack_timeout_->add_timeout(link.ack_timeout_ms);
+  if (link.ack_timeout_ms != 0) ack_timeout().add_timeout(link.ack_timeout_ms);
 }
 
 void Subscriptions::follow_timeout(QueueLink& link, const cluster::metadata::QueueRecord& queue) {
   if (by_id_.empty() && unacked_.count() == 0) return;
   const auto options = cluster::metadata::merged(queue.options, queue.policy.get());
   set_ack_timeout(link, options.consumer_timeout_ms.value_or(0));
+}
+
+// The consumers lose their credit first, or the queue would send the messages straight back. They
+// are cancelled last, so that the next single active consumer gets the messages in order.
+void Subscriptions::time_out(const std::vector<AckTimeout::Overdue>& overdue) {
+  const TimeoutNotice notice = context_.events.timeout_notice();
+  std::uint64_t fatal_ms = 0;
+  std::map<queue::ConsumerId, DeliveryId> last_of;
+  for (const auto& [entry, timeout_ms, own] : overdue) {
+    last_of[entry.consumer] = entry.tag;
+    // A get has no consumer to notify, and a stream takes no message back.
+    const bool notifies = notice != TimeoutNotice::kError && entry.consumer != 0 &&
+                          !entry.link->record->type().is_log &&
+                          (own || context_.services.config.consumer_timeout_notifies);
+    if (!notifies && fatal_ms == 0) fatal_ms = timeout_ms;
+  }
+  const std::vector<Consumer*> stopped =
+      select([&](const Consumer& one) { return fatal_ms != 0 || last_of.contains(one.id); });
+  for (Consumer* consumer : stopped) {
+    consumer->credit = 0;
+    send_credit(*consumer);
+  }
+  for (const AckTimeout::Overdue& one : overdue) {
+    if (!one.entry.link->record->type().is_log)
+      settle(one.entry.tag, false, Settlement::kReturn, nullptr);
+  }
+  if (fatal_ms != 0) {
+    return queues_.fail(amqp::acknowledgement_timed_out(context_.number, fatal_ms),
+                        ErrorCause::kBackground);
+  }
+  queues_.send_batches();
+  for (Consumer* consumer : stopped) {
+    if (notice == TimeoutNotice::kReleased) {
+      context_.events.on_deliveries_overdue(consumer->tag, last_of[consumer->id]);
+    } else if (!consumer->cancelling) {
+      // Nothing waits for the reply. A link that waits for a master has no consumers there.
+      auto request = std::make_unique<queue::Cancel>(consumer->link->record->qid);
+      request->request = queues_.new_request_id();
+      request->consumer = consumer->id;
+      if (!consumer->link->waiting()) queues_.post(*consumer->link, std::move(request));
+      remove_and_notify(*consumer);
+    }
+  }
 }
 
 // --- deliveries ---------------------------------------------------------------------------------
@@ -262,14 +335,14 @@ std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::D
   if (consumer == nullptr) {
     if (head.token == 0 || head.consumer < link.first_consumer) return 1;
     ++link.received;
-    return_unseen(link, head.token);
+    return_unseen(queues_, link, head.token);
     return 1;
   }
   want_credit(*consumer);
   if (must_return(*consumer, link)) [[unlikely]] {
     ++link.received;
     pause(*consumer);
-    return_unseen(link, head.token);
+    return_unseen(queues_, link, head.token);
     prefetch_changed_ = true;  // a returned delivery counts as received, so the limit moves on
     ++consumer->written_messages;
     consumer->written_bytes += head.message->footprint();
@@ -305,27 +378,11 @@ std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::D
                  messages);
   if (redelivered != 0) context_.count(link, MessageEvent::kRedeliver, redelivered);
   if (context_.services.tracer.may_trace() && !link.record->internal()) [[unlikely]] {
-    for (const queue::Delivery& one : run) trace(link, *one.message, one.redelivered);
+    for (const queue::Delivery& one : run)
+      trace_delivery(context_, link, *one.message, one.redelivered);
   }
   context_.events.on_deliveries(consumer->tag, run, first);
   return count;
-}
-
-void Subscriptions::return_unseen(QueueLink& link, queue::DeliveryToken token) {
-  if (!link.bounces) {
-    link.bounces = std::make_unique<queue::Requeue>(link.record->qid);
-    link.bounces->redelivered = false;
-    queues_.mark_dirty(link);
-  }
-  link.bounces->tokens.push_back(token);
-}
-
-[[gnu::noinline]] void Subscriptions::trace(const QueueLink& link, const queue::Message& message,
-                                            bool redelivered) {
-  Tracer& tracer = context_.services.tracer;
-  if (!tracer.traces(context_.connection.vhost())) return;
-  if (message.format() == queue::Format::kStream) return;  // a chunk
-  tracer.delivered(context_.trace_place(), message, link.record->name, redelivered);
 }
 
 void Subscriptions::get(const ReadableQueue& readable, bool no_ack, GetDone done) {
@@ -353,7 +410,8 @@ void Subscriptions::finish_get(QueueLink& link, bool no_ack, const queue::GetRes
   }
   context_.count(link, no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet);
   if (result.redelivered) context_.count(link, MessageEvent::kRedeliver);
-  if (context_.services.tracer.may_trace()) trace(link, *result.message, result.redelivered);
+  if (context_.services.tracer.may_trace())
+    trace_delivery(context_, link, *result.message, result.redelivered);
   const DeliveryId id = new_delivery_id();
   if (!no_ack) {
     set_ack_timeout(link, result.consumer_timeout_ms);
@@ -374,11 +432,16 @@ void Subscriptions::settle(DeliveryId id, bool multiple, Settlement how,
   Unacked::Entry entry;
   if (!multiple && unacked_.take(id, entry)) {
     take(entry);
-  } else if (multiple && (id == 0 || unacked_.contains(id))) {
+  } else if (multiple && (id == 0 || may_settle(id))) {
     unacked_.take_up_to(id == 0 ? UINT64_MAX : id, take);
-  } else {
+  } else if (!may_settle(id)) {
     queues_.fail(amqp::unknown_delivery_tag(id));
   }
+}
+
+void Subscriptions::roll_back(const DeferredSettlement& deferred) {
+  unacked_.restore(deferred.entry);
+  if (ack_timeout_ != nullptr) ack_timeout_->watch();
 }
 
 void Subscriptions::annotate(DeliveryId id, std::string_view annotations) {
@@ -396,28 +459,7 @@ void Subscriptions::send_settlement(const Unacked::Entry& entry, Settlement how)
   // The queue has already taken back the deliveries of a lost link.
   if (link.lost) [[unlikely]]
     return queues_.release_retired(link);
-  queues_.mark_dirty(link);
-  const auto add = [&](auto& batch) {
-    using Batch = typename std::remove_reference_t<decltype(batch)>::element_type;
-    if (!batch) batch = std::make_unique<Batch>(link.record->qid);
-    batch->tokens.push_back(entry.token);
-  };
-  switch (how) {
-    case Settlement::kAccept:
-      add(link.acks);
-      break;
-    case Settlement::kReject:
-      add(link.rejects);
-      link.rejects->rejected = true;
-      break;
-    case Settlement::kRequeue:
-      add(link.requeues);
-      break;
-    case Settlement::kRelease:
-      add(link.releases);
-      link.releases->released = true;
-      break;
-  }
+  add_settlement(queues_, link, entry.token, how);
   if (entry.consumer == 0) return;
   --link.prefetched;
   prefetch_.released(1);
@@ -438,7 +480,7 @@ void Subscriptions::set_credit(const std::string& tag, std::optional<std::uint32
 }
 
 void Subscriptions::count_ready(const ReadableQueue& readable,
-                                std::function<void(std::uint64_t)> done) {
+                                std::function<void(std::uint64_t)> done, ReadyCount which) {
   const QueueRecordPtr& queue = readable.record();
   if (queue->type().is_log) {
     auto call = std::make_unique<queue::StreamCall>(queue->qid);
@@ -450,12 +492,16 @@ void Subscriptions::count_ready(const ReadableQueue& readable,
                              queues_.fail(unusable_queue(reply.answer, *queue));
                            });
   }
-  queues_.request(queues_.link_to(queue), std::make_unique<queue::Inspect>(queue->qid),
-                  [this, queue, done = std::move(done)](runtime::Letter& letter) {
-                    const auto& reply = runtime::letter_cast<queue::Inspected>(letter);
-                    if (reply.answer == queue::Answer::kOk) return done(reply.messages_ready);
-                    queues_.fail(unusable_queue(reply.answer, *queue));
-                  });
+  queues_.request(
+      queues_.link_to(queue), std::make_unique<queue::Inspect>(queue->qid),
+      [this, queue, which, done = std::move(done)](runtime::Letter& letter) {
+        const auto& reply = runtime::letter_cast<queue::Inspected>(letter);
+        if (reply.answer != queue::Answer::kOk) {
+          return queues_.fail(unusable_queue(reply.answer, *queue));
+        }
+        if (which == ReadyCount::kAll) return done(reply.messages_ready);
+        done(deliverable_of(reply, context_.services.view.queue(queue->vhost, queue->name).get()));
+      });
 }
 
 void Subscriptions::want_credit(Consumer& consumer) {
@@ -610,17 +656,9 @@ void Subscriptions::links_changed() {
   if (prefetch_.limits_channel()) share_prefetch_later();
 }
 
-bool Subscriptions::cancels_on_failover(const Consumer& consumer) {
-  const cluster::metadata::QueueRecord& queue = *consumer.link->record;
-  const bool declared_with_mirrors =
-      queue.options.mirrors &&
-      amqp::find_in_table(runtime::as_bytes(queue.arguments), "x-ha-policy");
-  return consumer.accepts_cancel && consumer.cancel_on_failover.value_or(declared_with_mirrors);
-}
-
 void Subscriptions::move_consumers() {
   for (Consumer* consumer : select([](const Consumer& one) { return one.link->lost; })) {
-    if (!consumer->starting && cancels_on_failover(*consumer)) {
+    if (!consumer->starting && cancels_on_failover(*consumer, *consumer->link->record)) {
       remove_and_notify(*consumer);
     } else {
       move_consumer(*consumer);
@@ -640,7 +678,11 @@ void Subscriptions::move_consumer(Consumer& consumer) {
   }
   queue::Consume* const pending = queues_.pending_consume(successor.record->qid, consumer.id);
   by_id_.erase(consumer.id);
-  consumer.id = queues_.new_consumer_id();
+  const queue::ConsumerId former = std::exchange(consumer.id, queues_.new_consumer_id());
+  if (consumer.timeout_ms != 0) {
+    ack_timeout_->remove_consumer(former);
+    ack_timeout_->add_consumer(consumer.id, consumer.timeout_ms);
+  }
   by_id_[consumer.id] = &consumer;
   consumer.written_messages = consumer.reported_messages = 0;
   consumer.written_bytes = consumer.reported_bytes = 0;
@@ -705,8 +747,10 @@ std::vector<ChannelInfo::Consumer> Subscriptions::consumer_infos() const {
   std::vector<ChannelInfo::Consumer> infos;
   infos.reserve(by_tag_.size());
   for (const auto& [tag, consumer] : by_tag_) {
-    infos.push_back({tag, consumer->link->record->name, !consumer->no_ack, consumer->exclusive,
-                     consumer->prefetch, consumer->arguments});
+    infos.push_back(
+        {tag, consumer->link->record->name, !consumer->no_ack, consumer->exclusive,
+         consumer->prefetch, consumer->arguments,
+         consumer->timeout_ms != 0 ? consumer->timeout_ms : consumer->link->ack_timeout_ms});
   }
   std::sort(infos.begin(), infos.end(), [](const auto& a, const auto& b) { return a.tag < b.tag; });
   return infos;

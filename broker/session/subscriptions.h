@@ -15,6 +15,7 @@
 #include "broker/session/held_bytes.h"
 #include "broker/session/prefetch.h"
 #include "broker/session/session_context.h"
+#include "broker/session/settlement.h"
 #include "broker/session/unacked.h"
 #include "broker/topology/readable_queue.h"
 
@@ -38,8 +39,9 @@ struct SubscribeOptions {
   cluster::metadata::Rare<queue::StreamReading> stream = {};
 };
 
-// kRelease requeues too, but not as a failed delivery. It needs runtime::kLossProtectionLevel.
-enum class Settlement : std::uint8_t { kAccept, kReject, kRequeue, kRelease };
+// Which ready messages to count. kDeliverable leaves out those that wait for a retry or for their
+// group, and all messages of a paused queue.
+enum class ReadyCount : std::uint8_t { kAll, kDeliverable };
 
 // A settlement whose transaction has not been committed.
 struct DeferredSettlement {
@@ -71,8 +73,13 @@ class Subscriptions {
   void answer_activity(const std::string& tag, std::optional<queue::StreamStart> start);
   // The number of ready messages, or of those in a stream that this session has yet to get.
   // Deliveries that the queue has sent until then come first.
-  void count_ready(const ReadableQueue& readable, std::function<void(std::uint64_t)> done);
+  void count_ready(const ReadableQueue& readable, std::function<void(std::uint64_t)> done,
+                   ReadyCount which = ReadyCount::kAll);
   bool is_unacked(DeliveryId id) const { return unacked_.contains(id); }
+  // It is unacknowledged, or may have timed out.
+  bool may_settle(DeliveryId id) const {
+    return is_unacked(id) || (ack_timeout_ != nullptr && ack_timeout_->may_be_late(id));
+  }
   DeliveryId new_delivery_id() { return next_id_++; }
 
   // See prefetch.h. 0 means no limit.
@@ -81,13 +88,13 @@ class Subscriptions {
   void declaration_seen() { prefetch_.declaration_seen(); }
 
   // With `multiple`, all deliveries up to `id`, or all if it is 0. If `deferred` is not null, the
-  // settlements are added there instead of being sent.
+  // settlements are added there instead of being sent. It may come after a delivery's timeout.
   void settle(DeliveryId id, bool multiple, Settlement how,
               std::vector<DeferredSettlement>* deferred);
   // Adds annotations to the message of a delivery, which is settled next.
   void annotate(DeliveryId id, std::string_view annotations);
   void commit(const DeferredSettlement& deferred) { send_settlement(deferred.entry, deferred.how); }
-  void roll_back(const DeferredSettlement& deferred) { unacked_.restore(deferred.entry); }
+  void roll_back(const DeferredSettlement& deferred);
 
   // Gives consumers credit for what has been written.
   void output_written();
@@ -127,6 +134,7 @@ class Subscriptions {
     QueueLink* link = nullptr;
     std::uint32_t prefetch = 0;
     std::int32_t priority = 0;
+    std::uint64_t timeout_ms = 0;  // its own, which comes before the link's; 0: none
     // Totals since the subscription: written, and as last told to the queue.
     std::uint64_t written_messages = 0;
     std::uint64_t written_bytes = 0;
@@ -149,7 +157,9 @@ class Subscriptions {
   void remove_and_notify(Consumer& consumer);
   std::unique_ptr<queue::Consume> subscription(Consumer& consumer);
   void start(const queue::ConsumeOk& reply, const Done& done);
+  AckTimeout& ack_timeout();
   void set_ack_timeout(QueueLink& link, std::uint64_t queue_timeout_ms);
+  void time_out(const std::vector<AckTimeout::Overdue>& overdue);
   void finish_get(QueueLink& link, bool no_ack, const queue::GetResult& result,
                   const GetDone& done);
 
@@ -159,8 +169,6 @@ class Subscriptions {
     return !consumer.no_ack && (link.paused_consumer != 0 || prefetch_.is_full()) &&
            !consumer.stream;
   }
-  void return_unseen(QueueLink& link, queue::DeliveryToken token);
-  void trace(const QueueLink& link, const queue::Message& message, bool redelivered);
   void send_settlement(const Unacked::Entry& entry, Settlement how);
 
   void want_credit(Consumer& consumer);
@@ -172,7 +180,6 @@ class Subscriptions {
   void share_prefetch_later();
   void share_prefetch();
 
-  static bool cancels_on_failover(const Consumer& consumer);
   void move_consumer(Consumer& consumer);
   void resubscribed(Consumer& consumer, const queue::ConsumeOk& reply);
 
@@ -186,7 +193,7 @@ class Subscriptions {
   bool prefetch_changed_ = false;
   Unacked unacked_;
   DeliveryId next_id_ = 1;
-  std::unique_ptr<AckTimeout> ack_timeout_;  // null: no link has a timeout
+  std::unique_ptr<AckTimeout> ack_timeout_;  // null: no link or consumer has a timeout
 };
 
 }  // namespace ringtail::broker

@@ -30,6 +30,14 @@ struct ConsumerDecoder {
     return {};
   }
 
+  Fault timeout(const amqp::ValueView& value) {
+    const auto number = value.as_int();
+    if (!number) return wrong_type(value);
+    if (*number < 1) return fmt::format("a timeout is at least 1 ms, not {}", *number);
+    out.timeout_ms = static_cast<std::uint64_t>(*number);
+    return {};
+  }
+
   // The protocol reads it.
   Fault cancel_on_failover(const amqp::ValueView& value) {
     return value.as_bool() ? Fault() : wrong_type(value);
@@ -105,6 +113,7 @@ constexpr auto kConsumerArguments = [] {
   return std::to_array<ConsumerArgument>({
       {"x-priority", &ConsumerDecoder::priority, kRefused, kDecoded},
       {"x-cancel-on-ha-failover", &ConsumerDecoder::cancel_on_failover, kDecoded, kDecoded},
+      {"x-consumer-timeout", &ConsumerDecoder::timeout, kDecoded, kDecoded},
       {"x-stream-offset", &ConsumerDecoder::offset, kDecoded, kRefused},
       {"x-stream-offset-name", &ConsumerDecoder::offset_name, kDecoded, kRefused},
       {"x-stream-filter", &ConsumerDecoder::filter, kDecoded, kIgnored},

@@ -16,6 +16,7 @@ namespace ringtail::broker {
 struct ConsumerArguments {
   queue::StreamReading stream = {};  // of a stream's consumer
   std::int32_t priority = 0;         // x-priority, held to 32 bits
+  std::uint64_t timeout_ms = 0;      // x-consumer-timeout; 0: none
 };
 
 // False: `error` says what a client is told (406). The table is well formed, and unknown arguments

@@ -491,6 +491,10 @@ void Channel::on_consumer_cancelled(std::string_view consumer_tag) {
   reply(amqp::BasicCancel{.consumer_tag = consumer_tag, .nowait = true});
 }
 
+TimeoutNotice Channel::timeout_notice() const {
+  return connection_.client_can_hear_cancel() ? TimeoutNotice::kCancel : TimeoutNotice::kError;
+}
+
 void Channel::on_deliveries(std::string_view consumer_tag,
                             std::span<const queue::Delivery> deliveries, DeliveryId first) {
   for (const queue::Delivery& delivery : deliveries) {
@@ -539,7 +543,7 @@ void Channel::handle(const amqp::BasicAck& method) {
 
 void Channel::handle(const amqp::BasicNack& method) {
   session_.settle(method.delivery_tag, method.multiple,
-                  method.requeue ? Settlement::kRequeue : Settlement::kReject);
+                  method.requeue ? Settlement::kReturn : Settlement::kReject);
 }
 
 void Channel::handle(const amqp::BasicReject& method) {

@@ -118,6 +118,7 @@ class Channel final : private SessionEvents {
   void on_confirm(PublishId id, bool multiple, bool accepted) override;
   void on_unroutable(const queue::Message& message) override;
   void on_consumer_cancelled(std::string_view consumer_tag) override;
+  TimeoutNotice timeout_notice() const override;
   void on_error(amqp::AmqpError error, ErrorCause cause) override;
   void on_reply_handled() override;
   void on_permission_pending() override { repeat_ = true; }

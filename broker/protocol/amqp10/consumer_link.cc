@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <utility>
 
 #include "broker/message/amqp10_delivery.h"
 #include "broker/message/amqp10_values.h"
@@ -22,6 +23,17 @@ constexpr std::size_t kAttachRestMax = 160;
 
 Amqp10Error stream_needed_for(std::string_view what) {
   return {"amqp:not-implemented", fmt::format("{} needs a source that is a stream", what)};
+}
+
+std::string consumer_arguments_of(const amqp10::Value& properties) {
+  amqp::FieldTable arguments;
+  for (const auto& [property, argument] :
+       {std::pair("rabbitmq:priority", "x-priority"),
+        std::pair("rabbitmq:consumer-timeout", "x-consumer-timeout")}) {
+    const auto value = field_of(amqp10::find_in_map(properties, property));
+    if (value && value->type() != amqp::FieldType::kVoid) arguments.set(argument, *value);
+  }
+  return arguments.encode();
 }
 
 }  // namespace
@@ -79,10 +91,7 @@ void Amqp10ConsumerLink::attach(const amqp10::Attach& attach) {
   if (request.needs_stream != nullptr && !terminus.is_queue)
     return detach(stream_needed_for(request.needs_stream));
   if (!open_session()) return;
-  if (const auto priority = field_of(amqp10::find_in_map(attach.properties, "rabbitmq:priority"));
-      priority && priority->type() != amqp::FieldType::kVoid) {
-    request.options.arguments = amqp::FieldTable().set("x-priority", *priority).encode();
-  }
+  request.options.arguments = consumer_arguments_of(attach.properties);
   request.durable = source.durable;
   request.dynamic = source.dynamic.value_or(false);
   if (request.dynamic) request.capabilities = source.capabilities.encoded;
@@ -184,6 +193,31 @@ void Amqp10ConsumerLink::on_consumer_cancelled(std::string_view /*tag*/) {
   client().schedule(*this);
 }
 
+void Amqp10ConsumerLink::on_deliveries_overdue(std::string_view /*tag*/, DeliveryId last) {
+  last_overdue_ = last;
+  paused_ = true;
+  client().schedule(*this);
+}
+
+// They stay unsettled, so that the client's settlement shows when it is ready for more.
+void Amqp10ConsumerLink::report_overdue() {
+  release_held(last_overdue_);
+  const std::string released = amqp10::encoded(amqp10::Released{});
+  flow().unsettled().look(*this, [&](std::uint32_t delivery_id, DeliveryId id) {
+    if (id <= last_reported_ || id > last_overdue_) return id <= last_overdue_;
+    ++overdue_unsettled_;
+    client().send(flow().channel(), amqp10::Disposition{false, delivery_id, std::nullopt, false,
+                                                        amqp10::value_of(released)});
+    return true;
+  });
+  last_reported_ = last_overdue_;
+}
+
+void Amqp10ConsumerLink::settle(DeliveryId id, Settlement how, std::string_view annotations) {
+  Amqp10Link::settle(id, how, annotations);
+  if (id <= last_reported_ && --overdue_unsettled_ == 0) client().schedule(*this);
+}
+
 // A newer flow starts the drain anew.
 void Amqp10ConsumerLink::on_credit_changed() {
   credit_due_ = true;
@@ -194,13 +228,14 @@ void Amqp10ConsumerLink::on_credit_changed() {
 }
 
 void Amqp10ConsumerLink::do_work() {
+  if (last_overdue_ > last_reported_) report_overdue();
   Amqp10OutgoingLink::do_work();
   if (closed()) return;
   if (cancelled_)
     return detach({"amqp:resource-deleted",
                    fmt::format("the queue behind '{}' was deleted or is down", address_)});
   // The queue sends nothing while messages wait here.
-  const bool pause = held() > 0 || drain_ >= Drain::kStopping;
+  const bool pause = held() > 0 || overdue_unsettled_ > 0 || drain_ >= Drain::kStopping;
   const bool changed = std::exchange(paused_, pause) != pause;
   if (std::exchange(credit_due_, false) || changed)
     session().subscriptions().set_credit(name(), pause ? 0 : credit());
@@ -216,9 +251,12 @@ void Amqp10ConsumerLink::continue_drain() {
   }
   if (drain_ != Drain::kNone) return;
   drain_ = Drain::kAsking;
-  session().subscriptions().count_ready(queue_, [this, round = drain_round_](std::uint64_t ready) {
-    if (round == drain_round_) on_ready_counted(ready);
-  });
+  session().subscriptions().count_ready(
+      queue_,
+      [this, round = drain_round_](std::uint64_t ready) {
+        if (round == drain_round_) on_ready_counted(overdue_unsettled_ > 0 ? 0 : ready);
+      },
+      ReadyCount::kDeliverable);
 }
 
 void Amqp10ConsumerLink::on_ready_counted(std::uint64_t ready) {

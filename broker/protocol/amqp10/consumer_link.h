@@ -18,6 +18,7 @@ class Amqp10ConsumerLink final : public Amqp10OutgoingLink {
       : Amqp10OutgoingLink(flow, attach) {}
 
   void attach(const amqp10::Attach& attach) override;
+  void settle(DeliveryId id, Settlement how, std::string_view annotations) override;
   void do_work() override;
 
  private:
@@ -44,10 +45,13 @@ class Amqp10ConsumerLink final : public Amqp10OutgoingLink {
   bool reads_stream() const { return queue_ && queue_.record()->type().is_log; }
   void continue_drain();
   void on_ready_counted(std::uint64_t ready);
+  void report_overdue();
   void on_credit_changed() override;
   void on_deliveries(std::string_view tag, std::span<const queue::Delivery> deliveries,
                      DeliveryId first) override;
   void on_consumer_cancelled(std::string_view tag) override;
+  TimeoutNotice timeout_notice() const override { return TimeoutNotice::kReleased; }
+  void on_deliveries_overdue(std::string_view tag, DeliveryId last) override;
 
   ReadableQueue queue_;  // none: it consumes direct replies
   std::unique_ptr<runtime::Timer> drain_timer_;
@@ -55,6 +59,10 @@ class Amqp10ConsumerLink final : public Amqp10OutgoingLink {
   std::uint32_t drain_round_ = 0;
   std::uint32_t idle_rounds_ = 0;
   std::uint64_t lowest_backlog_ = UINT64_MAX;  // of a stream, since the last delivery or flow
+  // Deliveries up to these ids have timed out, and have been reported to the client.
+  DeliveryId last_overdue_ = 0;
+  DeliveryId last_reported_ = 0;
+  std::size_t overdue_unsettled_ = 0;  // of those reported
   bool credit_due_ = false;
   bool paused_ = false;
   bool cancelled_ = false;

@@ -35,7 +35,7 @@ class Amqp10Link : protected SessionEvents {
   virtual void on_transfer(const amqp10::Transfer& /*transfer*/, std::string_view /*payload*/) {
     detach({"amqp:illegal-state", "a transfer on a link on which the client receives"});
   }
-  void settle(DeliveryId id, Settlement how, std::string_view annotations) {
+  virtual void settle(DeliveryId id, Settlement how, std::string_view annotations) {
     if (!annotations.empty()) session_->subscriptions().annotate(id, annotations);
     session_->settle(id, false, how);
   }

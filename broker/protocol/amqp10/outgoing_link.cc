@@ -86,6 +86,17 @@ bool Amqp10OutgoingLink::send_reply(std::string_view head, const queue::MessageR
   return true;
 }
 
+void Amqp10OutgoingLink::release_held(DeliveryId last) {
+  bool partly_sent = sent_bytes_ != 0;
+  for (Outgoing& one : std::exchange(held_, {})) {
+    if (std::exchange(partly_sent, false) || one.id > last) {
+      held_.push_back(std::move(one));
+    } else {
+      session().settle(one.id, false, Settlement::kReturn);
+    }
+  }
+}
+
 void Amqp10OutgoingLink::on_close() {
   std::string().swap(target_);
   held_.clear();

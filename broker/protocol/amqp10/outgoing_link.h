@@ -38,6 +38,8 @@ class Amqp10OutgoingLink : public Amqp10Link {
   // The same for a message whose sender cannot be slowed down. False: too much is held already, and
   // the message is dropped.
   bool send_reply(std::string_view head, const queue::MessageRef& body);
+  // Drops the held messages up to this id, except one that is partly sent, and releases them.
+  void release_held(DeliveryId last);
   // Uses up the credit and tells the client.
   void finish_drain();
   virtual void on_credit_changed() {}

@@ -22,7 +22,7 @@ constexpr std::size_t kLinkNameMax = 1024;
 // None: the state is no outcome.
 std::optional<Settlement> settlement_of(const amqp10::Value& state, runtime::FeatureLevel level) {
   const Settlement release =
-      level >= runtime::kLossProtectionLevel ? Settlement::kRelease : Settlement::kRequeue;
+      level >= runtime::kLossProtectionLevel ? Settlement::kRelease : Settlement::kReturn;
   amqp10::Modified modified;
   switch (state.descriptor.value_or(0)) {
     case amqp10::Accepted::kDescriptor:

@@ -40,6 +40,15 @@ class UnsettledDeliveries {
     }
     shrink();
   }
+  // Calls visit(delivery id, tag) for each delivery of `owner`, in order, while it returns true.
+  template <typename Visit>
+  void look(const Owner& owner, const Visit& visit) const {
+    for (std::size_t at = 0; at < entries_.size(); ++at) {
+      const Entry& entry = entries_[at];
+      if (entry.owner == &owner && !visit(static_cast<std::uint32_t>(entry.number), entry.tag))
+        return;
+    }
+  }
   void forget(const Owner& owner) {
     for (Entry& entry : entries_) {
       if (entry.owner != &owner) continue;

@@ -71,12 +71,17 @@ StompRefusal StompSubscriptions::read_options(const stomp::Frame& frame, Subscri
   options.cancel_on_failover = false;
   std::optional<std::int64_t> priority;
   std::optional<std::int64_t> prefetch;
+  std::optional<std::int64_t> timeout_ms;
   if (StompRefusal refusal =
           read_number_header(frame, "x-priority", INT32_MIN, INT32_MAX, priority))
     return refusal;
   if (StompRefusal refusal = read_number_header(frame, "prefetch-count", 0, UINT16_MAX, prefetch))
     return refusal;
+  if (StompRefusal refusal =
+          read_number_header(frame, "x-consumer-timeout", 1, INT64_MAX, timeout_ms))
+    return refusal;
   if (priority) arguments.set("x-priority", *priority);
+  if (timeout_ms) arguments.set("x-consumer-timeout", *timeout_ms);
   options.arguments = arguments.encode();
   if (prefetch)
     client_.session().subscriptions().set_consumer_prefetch(static_cast<std::uint16_t>(*prefetch),
@@ -296,7 +301,7 @@ std::optional<StompAcknowledgement> StompSubscriptions::read_acknowledgement(
     client_.session().require(amqp::unknown_delivery_tag(read.id));
   }
   if (frame.command == "NACK")
-    read.how = frame.flag("requeue").value_or(client_.config().nack_requeues) ? Settlement::kRequeue
+    read.how = frame.flag("requeue").value_or(client_.config().nack_requeues) ? Settlement::kReturn
                                                                               : Settlement::kReject;
   return client_.ending() ? std::nullopt : std::optional(std::move(read));
 }

@@ -278,6 +278,8 @@ struct Config {
   std::uint64_t connection_max = 0;                                               // 0: no limit
   std::uint64_t vhost_max = 0;                                                    // 0: no limit
   std::uint64_t cluster_queue_limit = 0;                                          // 0: no limit
+  // A timeout that is not a consumer's own cancels that consumer instead of closing its channel.
+  bool consumer_timeout_notifies = false;
   // What a declaration with x-queue-type = quorum gets: a durable queue mirrored on a majority, or
   // a refusal (queue_types.quorum.accept = false).
   bool accept_quorum_queues = true;

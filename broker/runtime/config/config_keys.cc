@@ -117,6 +117,14 @@ std::string apply_count_limit(ConfigDraft& draft, std::string_view value) {
   return rule;
 }
 
+std::string apply_timeout_response(ConfigDraft& draft, std::string_view value) {
+  if (value != "close_channel" && value != "notify_consumer") {
+    return "is not close_channel or notify_consumer";
+  }
+  draft.config.consumer_timeout_notifies = value == "notify_consumer";
+  return {};
+}
+
 std::string apply_scrub_interval(ConfigDraft& draft, std::string_view value) {
   std::uint64_t seconds = 0;
   if (!parse_whole_number(value, seconds) || seconds > 31'536'000) {
@@ -200,6 +208,10 @@ constexpr std::array kNodeKeys = {
     applied("max_channels_per_connection", apply_channel_max, "same as `--channel-max`"),
     applied("consumer_max_per_channel", apply_count_limit<&Config::consumer_max_per_channel>,
             "maximum number of consumers per channel (default: no limit)"),
+    applied(
+        "consumer_timeout_response", apply_timeout_response,
+        "effect of a queue's or the node's [consumer timeout](CONFIGURATION.md#consumer-timeout): "
+        "`close_channel` or `notify_consumer` (default: `close_channel`)"),
     applied("vhost_max", apply_count_limit<&Config::vhost_max>,
             "maximum number of virtual hosts (default: no limit)"),
     applied("cluster_queue_limit", apply_count_limit<&Config::cluster_queue_limit>,

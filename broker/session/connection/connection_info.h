@@ -76,7 +76,8 @@ struct ChannelInfo : ChannelFigures {
     bool ack_required = true;
     bool exclusive = false;
     std::uint32_t prefetch_count = 0;
-    std::string arguments;  // the entries of a field table
+    std::string arguments;         // the entries of a field table
+    std::uint64_t timeout_ms = 0;  // for its acknowledgements; 0: none
   };
   std::vector<Consumer> consumers;  // by tag
 };
