@@ -23,6 +23,7 @@ class BasicView {
  public:
   explicit BasicView(const queue::Message& message) : message_(message) {}
 
+  const queue::Message& message() const { return message_; }
   std::span<const std::uint8_t> properties() const {
     if (message_.format() == queue::Format::kAmqp091) return message_.properties();
     if (converted_.empty()) convert();

@@ -69,6 +69,11 @@ void QueueCalls::send(const cluster::metadata::QueueRecord& queue, queue::Reques
     letter->request = request;
     letter->question = question.stream;
     post(queue, std::move(letter));
+  } else if (question.what == QueueQuestion::What::kWithdraw) {
+    auto letter = std::make_unique<queue::Withdraw>(queue.qid);
+    letter->request = request;
+    letter->positions = question.positions;
+    post(queue, std::move(letter));
   } else {
     auto letter = std::make_unique<queue::Delete>(queue.qid);
     letter->request = request;
@@ -144,6 +149,9 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
   } else if (letter->kind == queue::kStreamReply) {
     auto& reply = runtime::letter_cast<queue::StreamReply>(*letter);
     answered(reply.request, {.answer = reply.answer, .stream = std::move(reply.found)});
+  } else if (letter->kind == queue::kWithdrawn) {
+    auto& reply = runtime::letter_cast<queue::Withdrawn>(*letter);
+    answered(reply.request, {.answer = reply.answer, .positions = std::move(reply.positions)});
   } else if (letter->kind == queue::kGetResult) {
     const auto& got = runtime::letter_cast<queue::GetResult>(*letter);
     if (got.answer == queue::Answer::kNotFound) published_.erase(got.qid);
@@ -198,6 +206,9 @@ void QueueCalls::queue_changed(const cluster::metadata::QueueRecord& queue) {
 
 // Under another number: what the former master answers is of no interest.
 void QueueCalls::ask_again(queue::RequestId former, const cluster::metadata::QueueRecord& queue) {
+  if (waiting_.at(former).question.what == QueueQuestion::What::kWithdraw) {
+    return answered(former, {.node_down = true});
+  }
   auto waiting = waiting_.extract(former);
   of_mirrored_.erase({queue.qid, former});
   waiting.key() = next_request_++;

@@ -23,7 +23,18 @@ struct QueueQuestion {
   // kInspect: how much it holds.
   // kPublish: answered when `messages` are settled, with the number that the queue has taken.
   // kStream: only for a stream.
-  enum class What : std::uint8_t { kPurge, kDelete, kTry, kInspect, kPublish, kBrowse, kStream };
+  // kWithdraw: only for a delay queue. It is not repeated to a new master, which could not tell
+  // whether the former one removed a message.
+  enum class What : std::uint8_t {
+    kPurge,
+    kDelete,
+    kTry,
+    kInspect,
+    kPublish,
+    kBrowse,
+    kStream,
+    kWithdraw
+  };
   What what = What::kPurge;
   bool if_unused = false;  // of kDelete
   bool if_empty = false;
@@ -33,7 +44,8 @@ struct QueueQuestion {
   // numbered: the queue takes each number once, in order, and only while it has room.
   runtime::Qid source = {};
   std::uint64_t first_number = 0;
-  queue::StreamQuestion stream = {};  // of kStream
+  queue::StreamQuestion stream = {};          // of kStream
+  std::vector<std::uint64_t> positions = {};  // of kWithdraw; ascending
 };
 
 struct QueueAnswer {
@@ -46,7 +58,8 @@ struct QueueAnswer {
   queue::BrowsePage page = {};             // of kBrowse
   // The highest number of QueueQuestion::source that the queue has taken.
   std::uint64_t source_mark = 0;
-  queue::StreamAnswer stream = {};  // of kStream
+  queue::StreamAnswer stream = {};            // of kStream
+  std::vector<std::uint64_t> positions = {};  // of kWithdraw: the messages that were removed
 };
 
 // Owned by the BrokerShard, on its shard; an actor, which queues of any shard answer.
