@@ -267,6 +267,20 @@ TEST_CASE("deletion protection is imported from beside a vhost's metadata too") 
             "vhost 'a': protected_from_deletion differs from the one in metadata, which applies"});
 }
 
+TEST_CASE("an unknown default queue type and a policy key without effect are reported") {
+  const auto vhost = import_text(R"({"vhosts": [{"name": "a", "default_queue_type": "nope"}]})");
+  CHECK(only<PutVhost>(vhost).record.default_queue_type.empty());
+  CHECK(vhost.problems ==
+        std::vector<std::string>{
+            "vhost 'a': created without its default_queue_type 'nope', which is not known"});
+  const auto policy = import_text(R"({"policies": [{"vhost": "/", "name": "p", "pattern": "",
+      "definition": {"max-in-memory-length": 5, "message-group-header": "key"}}]})");
+  CHECK(only<PutPolicy>(policy).record.definition.size() == 2);
+  CHECK(policy.problems ==
+        std::vector<std::string>{
+            "policy 'p' in vhost '/': kept, but nothing here acts on max-in-memory-length"});
+}
+
 TEST_CASE("a file of RabbitMQ 4.1") {
   const auto imported = import_text(file_text("definitions-4.1.json"));
   CHECK(imported.problems.empty());
