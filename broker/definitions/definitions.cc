@@ -13,6 +13,7 @@
 #include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/definitions_item.h"
 #include "broker/federation/upstream.h"
+#include "broker/routing/queue_features.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/text/base64.h"
 #include "broker/topology/argument_warnings.h"
@@ -591,6 +592,7 @@ void Import::read_policy(DefinitionItem& item, PolicyRecord record) {
   if (const auto fault = fault_of_policy(record)) item.fail(*fault);
   std::vector<std::string_view> idle;
   for (const auto& [key, value] : record.definition) {
+    if (is_feature_argument("x-" + key)) continue;
     if (std::find(kActing.begin(), kActing.end(), key) == kActing.end()) idle.push_back(key);
   }
   if (item.fault().empty() && !idle.empty()) {

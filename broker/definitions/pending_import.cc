@@ -11,6 +11,7 @@
 #include "broker/definitions/bridge_parameters.h"
 #include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/vhost_defaults.h"
+#include "broker/routing/queue_features.h"
 #include "broker/runtime/log/log.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/definition_budget.h"
@@ -208,6 +209,12 @@ bool PendingImport::admit_queue(BrokerShard& shard, Command& command) {
   Refusal refusal =
       record.name.starts_with("amq.gen-") ? Refusal() : refuse_queue_name(record.name);
   if (!refusal) refusal = refuse_new_queue(importer_in(shard, record.vhost), record);
+  if (!refusal) {
+    for (const std::string& fault : feature_argument_faults(
+             runtime::as_bytes(record.arguments), shard.view().effective_policy(record).get())) {
+      definitions_.problems.push_back(subject_of(command) + ": created, but " + fault);
+    }
+  }
   declare.fewest_queues = true;  // there is no client to be near
   return !refusal || reject(command, refusal->text);
 }

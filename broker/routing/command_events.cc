@@ -104,6 +104,9 @@ class EventWriter {
         .set("exclusive", queue.exclusive())
         .set("arguments", table(queue.arguments));
   }
+  void operator()(const cluster::metadata::PauseQueue& pause) {
+    add(pause.paused ? "queue.paused" : "queue.resumed", pause.name, pause.vhost);
+  }
   void operator()(const cluster::metadata::Bind& bind) {
     add_binding("binding.created", bind.record);
   }

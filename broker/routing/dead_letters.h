@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/routing/queue_features.h"
 #include "broker/routing/recent_history.h"
 #include "broker/routing/route_table.h"
 #include "broker/runtime/shard.h"
@@ -42,6 +43,7 @@ class DeadLetters final : public queue::DeadLetterRouter, public cluster::metada
   bool is_at_least_once(const cluster::metadata::QueueRecord& queue) const override;
   std::uint64_t timestamp_of(const queue::Message& message) const override;
   const queue::MessageAnnotator* annotator() const override;
+  const queue::FeatureSource* feature_source() const override { return &features_; }
 
   void queue_removed(const cluster::metadata::QueueRecord& record) override;
 
@@ -77,6 +79,7 @@ class DeadLetters final : public queue::DeadLetterRouter, public cluster::metada
   const RouteTable& routes_;
   RecentHistory& history_;
   Traffic& traffic_;
+  const QueueFeatureSource features_{view_};
   // Queues of which the log has said it once.
   std::unordered_set<runtime::Qid> told_no_exchange_;
   std::unordered_set<runtime::Qid> told_circle_;

@@ -18,7 +18,6 @@ using cluster::metadata::kDelayingType;
 
 namespace {
 
-constexpr std::string_view kDelay = "x-delay";
 constexpr std::string_view kDelayedType = "x-delayed-type";
 
 constexpr std::string_view kNoNumber = "the header x-delay is a text that holds no number";
@@ -61,7 +60,7 @@ std::optional<std::int64_t> milliseconds(const Value& value) {
 
 Delay delay_of(std::span<const std::uint8_t> properties) {
   const auto headers = amqp::PropertiesView(properties).headers();
-  const auto value = headers ? amqp::find_in_table(*headers, kDelay) : std::nullopt;
+  const auto value = headers ? amqp::find_in_table(*headers, kDelayHeader) : std::nullopt;
   if (!value) return {};
   const auto ms = milliseconds(*value);
   if (!ms) return {.fault = kNoNumber};
@@ -70,14 +69,22 @@ Delay delay_of(std::span<const std::uint8_t> properties) {
   return {.ms = static_cast<std::uint32_t>(*ms)};
 }
 
+std::optional<std::int64_t> milliseconds_in(const amqp::ValueView& value) {
+  return milliseconds(value);
+}
+
 // The plug-in writes 32 bits, too few for the longest ones: those become a long.
 void turn_delay(amqp::BasicProperties& properties) {
-  const auto* value = properties.headers ? properties.headers->find(kDelay) : nullptr;
-  const std::int64_t ms = value == nullptr ? 0 : milliseconds(*value).value_or(0);
-  if (ms <= 0) return;
-  const bool fits = -ms >= std::numeric_limits<std::int32_t>::min();
-  properties.headers->set(
-      kDelay, fits ? amqp::FieldValue(static_cast<std::int32_t>(-ms)) : amqp::FieldValue(-ms));
+  if (!properties.headers) return;
+  for (const std::string_view name : {kDelayHeader, kDeliveryDelayHeader}) {
+    const auto* value = properties.headers->find(name);
+    const std::int64_t ms = value == nullptr ? 0 : milliseconds(*value).value_or(0);
+    if (ms <= 0) continue;
+    // JMS clients expect the annotation to be a long.
+    const bool fits = name == kDelayHeader && -ms >= std::numeric_limits<std::int32_t>::min();
+    properties.headers->set(
+        name, fits ? amqp::FieldValue(static_cast<std::int32_t>(-ms)) : amqp::FieldValue(-ms));
+  }
 }
 
 const ExchangeType* routing_type(const ExchangeRecord& record) {

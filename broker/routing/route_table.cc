@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/routing/delayed_messages.h"
 #include "broker/routing/exchange.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/check.h"
@@ -50,6 +51,7 @@ std::string_view name_of(const Target& target) {
 
 struct RouteTable::State {
   runtime::NodeId node;
+  const runtime::Clock* clock = nullptr;
   std::unordered_map<std::string, VhostRoutes, TextHash, std::equal_to<>> vhosts;
 
   // Of the call that is running.
@@ -69,9 +71,11 @@ struct RouteTable::State {
   static void match(const Exchange& exchange, const Routable& message, Matches& matches);
 };
 
-RouteTable::RouteTable(cluster::metadata::View& view, runtime::NodeId node)
+RouteTable::RouteTable(cluster::metadata::View& view, runtime::NodeId node,
+                       const runtime::Clock* clock)
     : state_(std::make_unique<State>()) {
   state_->node = node;
+  state_->clock = clock;
   view.add_observer(*this);
 }
 
@@ -139,7 +143,8 @@ void RouteTable::route(const Exchange& exchange, const Routable& message,
     const auto& current = static_cast<const Exchange&>(*exchanges[next]);
     const QueueTarget* const delay_queue = delay == nullptr ? nullptr : current.delay_queue();
     if (delay_queue != nullptr) [[unlikely]] {
-      *delay = delay_of(message.basic_properties());
+      // Once, so that all exchanges on the way agree although the clock advances.
+      if (delay->ms == 0) *delay = delay_of_published(message, state_->clock);
       if (delay->ms != 0) {
         matches.reach(*delay_queue);
         continue;

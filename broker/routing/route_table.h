@@ -14,6 +14,7 @@
 #include "broker/message/container.h"
 #include "broker/queue_client/traffic.h"
 #include "broker/routing/delay.h"
+#include "broker/runtime/clock.h"
 #include "cluster/metadata/view.h"
 
 namespace ringtail::broker {
@@ -49,8 +50,9 @@ class Exchange;
 // Lives as long as its shard, on its thread.
 class RouteTable : public cluster::metadata::Observer {
  public:
-  // `node` is the one that the shard belongs to.
-  explicit RouteTable(cluster::metadata::View& view, runtime::NodeId node = {});
+  // `node` is the one that the shard belongs to. Without `clock`, only x-delay delays a message.
+  explicit RouteTable(cluster::metadata::View& view, runtime::NodeId node = {},
+                      const runtime::Clock* clock = nullptr);
   ~RouteTable() override;
 
   // Null when there is none. Valid until the view's version changes.

@@ -103,7 +103,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       shards_(shards),
       lease_(lease),
       metadata_(shard, ShardId{shards}),
-      routes_(metadata_.store(), shard.node()),
+      routes_(metadata_.store(), shard.node(), &shard.env().clock()),
       access_(metadata_.store()),
       recent_history_(shard, metadata_.store(), routes_, shards),
       alarms_(shard, shards, peers_, config.memory_high_watermark, [this] { alarm_changed(); }),
@@ -268,7 +268,7 @@ bool BrokerShard::is_here(const QueueRecord& record) const {
 // Here and not in the answer to the channel: the channel may be gone before its answer comes.
 void BrokerShard::queue_added(const std::shared_ptr<const QueueRecord>& record) {
   if (is_here(*record) && !stores_.starting()) ++traffic_.queues_created;
-  if (is_here(*record)) warn_of_queue(*record);
+  if (is_here(*record)) warn_of_queue(*record, view().feature_level());
   if (!record->exclusive() || record->home != shard_.node() ||
       !connections_.is_local_id(record->exclusive_owner)) {
     return;
@@ -282,7 +282,7 @@ void BrokerShard::queue_added(const std::shared_ptr<const QueueRecord>& record) 
 
 void BrokerShard::queue_changed(const std::shared_ptr<const QueueRecord>& record) {
   links_.for_each(record->qid, [&](QueueClient& client) { client.queue_changed(record->qid); });
-  if (is_here(*record)) warn_of_queue(*record);
+  if (is_here(*record)) warn_of_queue(*record, view().feature_level());
   departures_.queue_changed(*record);
   queue_calls_.queue_changed(*record);
 }

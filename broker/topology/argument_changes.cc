@@ -9,12 +9,15 @@
 #include <span>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "broker/routing/queue_features.h"
 #include "broker/topology/channel_names.h"
 #include "broker/topology/definition_budget.h"
 #include "broker/topology/mirror_arguments.h"
 #include "broker/topology/queue_arguments.h"
 #include "broker/topology/services.h"
+#include "cluster/metadata/policy_rules.h"
 
 namespace ringtail::broker {
 
@@ -40,7 +43,13 @@ constexpr std::array<std::string_view, 3> kChangeableOfStream = {"x-max-age", "x
 
 std::span<const std::string_view> changeable_arguments(const QueueRecord& queue) {
   if (queue.type().is_log) return kChangeableOfStream;
-  return kChangeableArguments;
+  static const std::vector<std::string_view> kWithFeatures = [] {
+    std::vector<std::string_view> names(kChangeableArguments.begin(), kChangeableArguments.end());
+    for (const auto& known : cluster::metadata::feature_keys()) names.push_back(known.argument);
+    names.push_back(kCachePersistenceArgument);  // it can only be removed
+    return names;
+  }();
+  return kWithFeatures;
 }
 
 Refusal refuse_argument_name(const Declarer& who, const QueueRecord& queue, std::string_view name) {
@@ -52,6 +61,10 @@ Refusal refuse_argument_name(const Declarer& who, const QueueRecord& queue, std:
   if (std::count(changeable.begin(), changeable.end(), name) == 0) {
     return refusal(fmt::format("only {} can", fmt::join(changeable, ", ")));
   }
+  if (is_feature_argument(name) &&
+      who.services.view.feature_level() < runtime::kQueueFeaturesLevel) {
+    return refusal("it needs the feature flag queue_features: run enable_feature_flag all");
+  }
   if (name != kHaPolicyArgument && name != kHaPolicyParams) return std::nullopt;
   if (queue.type().replicates_by_default) {
     return refusal("a quorum queue's replicas are changed with add_member and delete_member");
@@ -62,6 +75,11 @@ Refusal refuse_argument_name(const Declarer& who, const QueueRecord& queue, std:
 
 bool sets_either(const ArgumentChange& change, std::string_view one, std::string_view other) {
   return change.set.find(one) != nullptr || change.set.find(other) != nullptr;
+}
+
+bool changes_features(const ArgumentChange& change) {
+  return std::ranges::any_of(change.set.entries(), is_feature_argument, &amqp::FieldEntry::name) ||
+         std::ranges::any_of(change.unset, is_feature_argument);
 }
 
 // As in a declaration.
@@ -142,6 +160,9 @@ Refusal change_queue_arguments(const Declarer& who, const ArgumentChange& change
   }
   if (!same_changeable_arguments(queue, arguments, queue.arguments)) {
     remember_arguments(std::exchange(queue.arguments, arguments), queue);
+  }
+  if (changes_features(change)) {
+    if (auto refusal = refuse_feature_arguments(who.services.view, queue)) return refusal;
   }
   if (change.forget_former) queue.former_arguments.reset();
   return who.may_all ? Refusal() : who.services.definitions.admit_arguments(queue);

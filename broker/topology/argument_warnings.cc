@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/routing/queue_features.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/log/log.h"
 
@@ -59,13 +60,20 @@ Warning strategy_key{
 Warning locator_key{
     "of a policy with queue-leader-locator, classic queues use only that key; give them the others "
     "in a policy with queue-master-locator"};
+Warning features_below_level{
+    "the arguments for retry back-off, message groups and deduplication have no effect until the "
+    "feature flag queue_features is enabled"};
+Warning ineffective_feature{"an argument has no effect: "};
+Warning redeclared_feature{
+    "a declaration does not change an existing queue; use set_queue_arguments or a policy for "};
 
+// `detail` continues the text.
 void log_once(Warning& warning, std::string_view kind, std::string_view vhost,
-              std::string_view name) {
+              std::string_view name, std::string_view detail = {}) {
   if (warning.logged.exchange(true, std::memory_order_relaxed)) return;
   runtime::log(runtime::LogLevel::kWarning, "arguments",
-               "{} '{}' in vhost '{}': {} (further cases are not logged)", kind, name, vhost,
-               warning.text);
+               "{} '{}' in vhost '{}': {}{} (further cases are not logged)", kind, name, vhost,
+               warning.text, detail);
 }
 
 bool is_for_streams(const PolicyRecord& policy) {
@@ -114,10 +122,39 @@ std::vector<Warning*> warnings_of(const PolicyRecord& policy) {
   return found;
 }
 
+void warn_of_features(const QueueRecord& queue, runtime::FeatureLevel level) {
+  const auto arguments = runtime::as_bytes(queue.arguments);
+  if (!first_feature_argument(arguments)) return;
+  if (level < runtime::kQueueFeaturesLevel) {
+    log_once(features_below_level, "queue", queue.vhost, queue.name);
+  }
+  const auto faults = feature_argument_faults(arguments, queue.policy.get());
+  if (faults.empty()) return;
+  log_once(ineffective_feature, "queue", queue.vhost, queue.name,
+           fmt::format("{}", fmt::join(faults, "; ")));
+}
+
 }  // namespace
 
-void warn_of_queue(const QueueRecord& queue) {
+void warn_of_redeclaration(const QueueRecord& queue, std::string_view arguments) {
+  // After an operator's change, clients are expected to declare other arguments.
+  if (arguments == queue.arguments || queue.former_arguments) return;
+  amqp::TableWalk walk(runtime::as_bytes(arguments));
+  std::string_view name;
+  for (amqp::ValueView value; walk.next(name, value);) {
+    if (!is_feature_argument(name) ||
+        std::ranges::count(queue.type().compared_arguments, name) != 0) {
+      continue;
+    }
+    const auto own = amqp::find_in_table(runtime::as_bytes(queue.arguments), name);
+    if (own && feature_value_of(*own) == feature_value_of(value)) continue;
+    return log_once(redeclared_feature, "queue", queue.vhost, queue.name, name);
+  }
+}
+
+void warn_of_queue(const QueueRecord& queue, runtime::FeatureLevel level) {
   if (queue.arguments.empty()) return;
+  warn_of_features(queue, level);
   const auto argument = [&queue](std::string_view name) {
     return amqp::find_in_table(runtime::as_bytes(queue.arguments), name);
   };

@@ -13,7 +13,9 @@
 namespace ringtail::broker {
 
 // For a queue that is new, or whose arguments or policy may have changed.
-void warn_of_queue(const cluster::metadata::QueueRecord& queue);
+void warn_of_queue(const cluster::metadata::QueueRecord& queue, runtime::FeatureLevel level);
+// For a declaration of a queue that exists. `arguments` is its field table.
+void warn_of_redeclaration(const cluster::metadata::QueueRecord& queue, std::string_view arguments);
 // `arguments` is the field table of basic.consume.
 void warn_of_consumer(const cluster::metadata::QueueRecord& queue, std::string_view arguments);
 // For a valid policy. Returns all warnings about it, also those that are not logged again, as one

@@ -8,6 +8,8 @@
 #include "broker/auth/external_permissions.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/routing/federation_exchange.h"
+#include "broker/routing/queue_features.h"
+#include "broker/topology/argument_warnings.h"
 #include "broker/topology/channel_names.h"
 #include "broker/topology/definition_budget.h"
 #include "broker/topology/generated_name.h"
@@ -205,8 +207,26 @@ Refusal refuse_queue(const Declarer& who, QueueRecord& wanted) {
   const auto current = view.queue(who.vhost, wanted.name);
   settle_queue_type(view.vhost(who.vhost).get(), current.get(), wanted,
                     who.services.config.default_queue_type);
-  return current != nullptr ? refuse_other_queue(who.services.config, *current, wanted)
-                            : refuse_new_queue(who, wanted);
+  if (current != nullptr) return refuse_other_queue(who.services.config, *current, wanted);
+  if (auto refusal = refuse_new_queue(who, wanted)) return refusal;
+  // Below the level, nodes of earlier releases accept any value, so this one does too.
+  if (view.feature_level() < runtime::kQueueFeaturesLevel) return std::nullopt;
+  return refuse_feature_arguments(view, wanted);
+}
+
+Refusal refuse_feature_arguments(const cluster::metadata::View& view, const QueueRecord& queue) {
+  const auto arguments = runtime::as_bytes(queue.arguments);
+  const auto first = first_feature_argument(arguments);
+  if (!first) return std::nullopt;
+  if (is_mqtt_session_queue(queue)) {
+    return amqp::invalid_argument(*first, amqp::queue_text(queue.vhost, queue.name),
+                                  "it does not apply to the queue of an MQTT session");
+  }
+  const auto faults = feature_argument_faults(arguments, view.effective_policy(queue).get());
+  if (faults.empty()) return std::nullopt;
+  // The fault comes first, because a long name would push it out of the reply text.
+  return amqp::precondition_failed(fmt::format("invalid arguments: {}, for {}", faults.front(),
+                                               amqp::queue_text(queue.vhost, queue.name)));
 }
 
 namespace {
@@ -304,6 +324,7 @@ Refusal refuse_other_queue(const runtime::Config& config, const QueueRecord& cur
     return amqp::inequivalent_argument(received, compared(arguments),
                                        compared_queue_arguments(current.options.type), resource);
   };
+  warn_of_redeclaration(current, wanted.arguments);
   const auto difference = difference_from(current.arguments);
   if (!difference) return std::nullopt;
   // Clients may still declare what an operator has replaced (argument_changes.h).

@@ -11,6 +11,7 @@
 #include "broker/codec/amqp091/errors.h"
 #include "broker/runtime/config/config.h"
 #include "cluster/metadata/records.h"
+#include "cluster/metadata/view.h"
 
 namespace ringtail::broker {
 
@@ -54,6 +55,10 @@ Refusal refuse_queue_name(const std::string& name);
 Refusal refuse_queue(const Declarer& who, cluster::metadata::QueueRecord& wanted);
 // The part of it that is for a queue which is not there yet.
 Refusal refuse_new_queue(const Declarer& who, cluster::metadata::QueueRecord& wanted);
+// The arguments of retry back-off, message groups and deduplication. refuse_new_queue() omits this,
+// so that queues of earlier releases can be imported and restored.
+Refusal refuse_feature_arguments(const cluster::metadata::View& view,
+                                 const cluster::metadata::QueueRecord& queue);
 // What a client is told whose queue's master is to be on a node (the first that x-ha-policy-params
 // names) which is not there; none: its arguments name none.
 Refusal refuse_missing_master(const cluster::metadata::QueueRecord& wanted);

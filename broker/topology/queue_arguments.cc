@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/routing/queue_features.h"
 #include "broker/runtime/bytes.h"
 #include "broker/topology/channel_names.h"
 #include "broker/topology/generated_name.h"
@@ -362,6 +363,10 @@ bool decode_queue_arguments(std::span<const std::uint8_t> arguments,
       continue;
     }
     error = not_for_type(argument.name, resource, options.type);
+    return false;
+  }
+  if (const auto feature = first_feature_argument(arguments); feature && options.stream) {
+    error = not_for_type(*feature, resource, options.type);
     return false;
   }
   return true;

@@ -139,6 +139,15 @@ struct SetQueueArguments {
   std::string expected_arguments;
 };
 
+// Stops or resumes the deliveries of a queue. kNoDestination: there is no such queue. kUnchanged:
+// it is so already, it is a stream or internal, or the level is below runtime::kQueueFeaturesLevel.
+struct PauseQueue {
+  std::string vhost;
+  std::string name;
+  Qid qid;
+  bool paused = true;
+};
+
 // Identifies the master that made a decision about its queue.
 struct Fence {
   NodeId node;
@@ -325,14 +334,13 @@ struct SetNodeZone {
   std::string zone;
 };
 
-using Command =
-    std::variant<PutVhost, DeleteVhost, SetVhostLimits, PutUser, DeleteUser, SetUserLimits,
-                 PutPermission, DeletePermission, PutTopicPermission, DeleteTopicPermission,
-                 PutPolicy, DeletePolicy, PutParameter, DeleteParameter, DeclareExchange,
-                 DeleteExchange, DeclareQueue, DeleteQueue, Bind, Unbind, NodeUp, NodeDown,
-                 ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
-                 PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments,
-                 MoveReplicas, DecommissionNode, SetNodeZone, AcknowledgeLoss, ProtectVhost>;
+using Command = std::variant<
+    PutVhost, DeleteVhost, SetVhostLimits, PutUser, DeleteUser, SetUserLimits, PutPermission,
+    DeletePermission, PutTopicPermission, DeleteTopicPermission, PutPolicy, DeletePolicy,
+    PutParameter, DeleteParameter, DeclareExchange, DeleteExchange, DeclareQueue, DeleteQueue, Bind,
+    Unbind, NodeUp, NodeDown, ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
+    PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments, MoveReplicas,
+    DecommissionNode, SetNodeZone, AcknowledgeLoss, ProtectVhost, PauseQueue>;
 
 // Whether this is a verdict of a leader in an entry of another leader's term.
 inline bool is_void(const Command& command, std::uint64_t term) {

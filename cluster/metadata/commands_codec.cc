@@ -192,6 +192,13 @@ struct CommandEncoder {
     change.set_next_run(c.next_run);
     change.set_remove(c.remove);
   }
+  void operator()(const PauseQueue& c) const {
+    wire::PauseQueue& pause = *to.mutable_pause_queue();
+    pause.set_vhost(c.vhost);
+    pause.set_name(c.name);
+    pause.set_qid(c.qid.value);
+    pause.set_paused(c.paused);
+  }
   void operator()(const SetQueueArguments& c) const {
     encode(c.record, *to.mutable_set_queue_arguments()->mutable_record());
     to.mutable_set_queue_arguments()->set_expected_arguments(c.expected_arguments);
@@ -392,6 +399,9 @@ std::optional<Command> decode_command(const wire::Command& from) {
     case wire::Command::kSetQueueArguments:
       return SetQueueArguments{decode(from.set_queue_arguments().record()),
                                from.set_queue_arguments().expected_arguments()};
+    case wire::Command::kPauseQueue:
+      return PauseQueue{from.pause_queue().vhost(), from.pause_queue().name(),
+                        Qid{from.pause_queue().qid()}, from.pause_queue().paused()};
     case wire::Command::kBind:
       return Bind{decode(from.bind())};
     case wire::Command::kUnbind:

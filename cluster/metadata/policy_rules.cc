@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/runtime/limits.h"
 #include "broker/runtime/text/pattern.h"
 
 namespace ringtail::cluster::metadata {
@@ -93,6 +94,37 @@ constexpr std::string_view kHaKeys[] = {"ha-mode",
 constexpr std::string_view kOperatorHaKeys[] = {"ha-mode", "ha-params", "ha-sync-mode"};
 constexpr std::string_view kShardingKeys[] = {"routing-key", "shards-per-node"};
 
+using Feature = FeatureKey::Feature;
+using Kind = FeatureKey::Kind;
+
+constexpr std::string_view kRetryTypes[] = {"disabled", "all", "failed", "returned"};
+constexpr FeatureKey kFeatureKeys[] = {
+    {"x-delayed-retry-type", Feature::kRetry, Kind::kRetryType},
+    {"x-delayed-retry-min", Feature::kRetry, Kind::kInteger, 1, runtime::kRetryDelayMaxMs},
+    {"x-delayed-retry-max", Feature::kRetry, Kind::kInteger, 1, runtime::kRetryDelayMaxMs},
+    {"x-delayed-retry-multiplier", Feature::kRetry, Kind::kNumber, 1, 100},
+    {"x-delayed-retry-jitter", Feature::kRetry, Kind::kNumber, 0, 1},
+    {"x-message-group-header", Feature::kGroups, Kind::kHeaderName},
+    {"x-message-group-look-ahead", Feature::kGroups, Kind::kInteger, 1,
+     runtime::kGroupLookAheadMax},
+    {"x-message-deduplication", Feature::kDeduplication, Kind::kBoolean},
+    {"x-cache-ttl", Feature::kDeduplication, Kind::kInteger, 1, runtime::kRetryDelayMaxMs},
+    {"x-cache-size", Feature::kDeduplication, Kind::kInteger, 1, runtime::kDeduplicationKeysMax},
+    {"x-deduplication-header", Feature::kDeduplication, Kind::kHeaderName},
+};
+
+const FeatureKey* feature_key(std::string_view key) {
+  const auto* found = std::ranges::find(kFeatureKeys, key, &FeatureKey::key);
+  return found == std::end(kFeatureKeys) ? nullptr : found;
+}
+
+// Null: it has none.
+const FeatureKey* first_feature_key(const PolicyDefinition& definition) {
+  const auto* found = std::ranges::find_if(
+      kFeatureKeys, [&](const FeatureKey& known) { return definition.contains(known.key()); });
+  return found == std::end(kFeatureKeys) ? nullptr : found;
+}
+
 template <typename List>
 bool holds(const List& list, std::string_view key) {
   return std::find(std::begin(list), std::end(list), key) != std::end(list);
@@ -111,7 +143,7 @@ bool is_ha_key(std::string_view key, bool of_operator) {
 
 bool is_known(std::string_view key, bool of_operator) {
   return rule_of(key, of_operator) != nullptr || is_ha_key(key, of_operator) ||
-         (!of_operator && holds(kShardingKeys, key));
+         feature_key(key) != nullptr || (!of_operator && holds(kShardingKeys, key));
 }
 
 // As osiris reads it: digits and a unit.
@@ -239,6 +271,54 @@ std::string ha_confirm_target_fault(const PolicyRecord& policy) {
                           name_of(target)));
 }
 
+// --- retry back-off, message groups and deduplication --------------------------------------------
+
+std::string feature_value_fault(const FeatureKey& known, std::string_view term) {
+  return line(fmt::format("{} must be {}, got {}", known.key(), known.rule(), term));
+}
+
+// A policy must be complete in itself, because the arguments of its queues are not known here.
+std::string features_fault(const PolicyDefinition& definition) {
+  for (const FeatureKey& known : kFeatureKeys) {
+    const PolicyValue* value = find(definition, known.key());
+    if (value != nullptr && !known.accepts(*value)) {
+      return feature_value_fault(known, erlang_term(*value));
+    }
+  }
+  for (const Feature feature : {Feature::kRetry, Feature::kGroups, Feature::kDeduplication}) {
+    const std::string fault = feature_combination_fault(definition, feature, "");
+    if (!fault.empty()) return line(fault);
+  }
+  return "";
+}
+
+std::string features_target_fault(const PolicyRecord& policy) {
+  const PolicyTarget target = policy.apply_to;
+  const FeatureKey* known = first_feature_key(policy.definition);
+  if (known == nullptr ||
+      (target != PolicyTarget::kExchanges && target != PolicyTarget::kStreams)) {
+    return "";
+  }
+  return line(fmt::format(R"({} applies only to classic and quorum queues, but apply-to is "{}")",
+                          known->key(), name_of(target)));
+}
+
+std::string retry_combination_fault(const PolicyDefinition& settings, std::string_view prefix) {
+  if (*text_at(settings, "delayed-retry-type") == "disabled") return "";
+  const PolicyValue* min = find(settings, "delayed-retry-min");
+  const PolicyValue* max = find(settings, "delayed-retry-max");
+  if (min == nullptr) {
+    return fmt::format("{0}delayed-retry-type has no effect without {0}delayed-retry-min", prefix);
+  }
+  if (max == nullptr && settings.contains("delayed-retry-multiplier")) {
+    return fmt::format("{0}delayed-retry-multiplier has no effect without {0}delayed-retry-max",
+                       prefix);
+  }
+  if (max == nullptr || std::get<std::int64_t>(*max) >= std::get<std::int64_t>(*min)) return "";
+  return fmt::format("{0}delayed-retry-max ({1}) must be at least {0}delayed-retry-min ({2})",
+                     prefix, erlang_term(*max), erlang_term(*min));
+}
+
 // --- sharding ------------------------------------------------------------------------------------
 
 std::string sharding_fault(const PolicyDefinition& definition) {
@@ -363,6 +443,60 @@ std::string_view old_text(std::string_view text) {
 
 std::string erlang_term(const PolicyValue& value) { return std::visit(TermPrinter{}, value); }
 
+bool FeatureKey::accepts(const PolicyValue& value) const {
+  const auto* text = std::get_if<std::string>(&value);
+  const auto* real = std::get_if<double>(&value);
+  const auto* integer = std::get_if<std::int64_t>(&value);
+  const bool in_range = integer != nullptr && std::cmp_greater_equal(*integer, min) &&
+                        std::cmp_less_equal(*integer, max);
+  switch (kind) {
+    case Kind::kRetryType:
+      return text != nullptr && holds(kRetryTypes, *text);
+    case Kind::kInteger:
+      return in_range;
+    case Kind::kNumber:
+      return in_range || (real != nullptr && *real >= static_cast<double>(min) &&
+                          *real <= static_cast<double>(max));
+    case Kind::kHeaderName:
+      return text != nullptr && !text->empty() && text->size() <= runtime::kShortStringMax;
+    case Kind::kBoolean:
+      return std::holds_alternative<bool>(value);
+  }
+  return false;
+}
+
+std::string FeatureKey::rule() const {
+  switch (kind) {
+    case Kind::kRetryType:
+      return "disabled, all, failed or returned";
+    case Kind::kInteger:
+      return fmt::format("an integer from {} to {}", min, max);
+    case Kind::kNumber:
+      return fmt::format("a number from {} to {}", min, max);
+    case Kind::kHeaderName:
+      return fmt::format("a header name of 1 to {} bytes", runtime::kShortStringMax);
+    case Kind::kBoolean:
+      return "true or false";
+  }
+  return "";
+}
+
+std::span<const FeatureKey> feature_keys() { return kFeatureKeys; }
+
+std::string feature_combination_fault(const PolicyDefinition& settings, FeatureKey::Feature feature,
+                                      std::string_view prefix) {
+  // The first key of a feature is the one that enables it.
+  const FeatureKey& enabling = *std::ranges::find(kFeatureKeys, feature, &FeatureKey::feature);
+  if (settings.contains(enabling.key())) {
+    return feature == Feature::kRetry ? retry_combination_fault(settings, prefix) : "";
+  }
+  for (const FeatureKey& known : kFeatureKeys) {
+    if (known.feature != feature || !settings.contains(known.key())) continue;
+    return fmt::format("{0}{1} has no effect without {0}{2}", prefix, known.key(), enabling.key());
+  }
+  return "";
+}
+
 std::string definition_fault(const PolicyDefinition& definition, bool of_operator) {
   if (definition.empty()) return line("no policy provided");
   for (const auto& [key, value] : definition) {
@@ -378,6 +512,7 @@ std::string definition_fault(const PolicyDefinition& definition, bool of_operato
   }
   std::string fault = ha_fault(definition, of_operator);
   if (fault.empty()) fault = ha_confirm_fault(definition, of_operator);
+  if (fault.empty()) fault = features_fault(definition);
   if (fault.empty() && !of_operator) fault = sharding_fault(definition);
   if (fault.empty()) fault = unknown_fault(definition, of_operator);
   return fault;
@@ -387,6 +522,7 @@ std::string unusable_value_fault(std::string_view key, std::string_view term, bo
   if (const Rule* rule = rule_of(key, of_operator)) {
     return line(fmt::format("{} {}", term, rule->fault));
   }
+  if (const FeatureKey* known = feature_key(key)) return feature_value_fault(*known, term);
   if (!is_known(key, of_operator)) {
     return line(
         fmt::format("[{{{},{}}}] are not recognised policy settings", binary_term(key), term));
@@ -445,7 +581,8 @@ std::string_view name_of(PolicyTarget target) {
 
 std::string policy_fault(const PolicyRecord& policy) {
   const std::string faults = definition_fault(policy.definition, policy.of_operator) +
-                             ha_confirm_target_fault(policy) + pattern_fault(policy.pattern);
+                             ha_confirm_target_fault(policy) + features_target_fault(policy) +
+                             pattern_fault(policy.pattern);
   return faults.empty() ? "" : std::string(kValidationFailed) + faults;
 }
 
@@ -453,6 +590,11 @@ std::optional<std::string> policy_level_fault(const PolicyRecord& policy,
                                               runtime::FeatureLevel level) {
   if (level < runtime::kMajorityConfirmLevel && policy.definition.contains("ha-confirm")) {
     return "ha-confirm needs the feature flag majority_confirms: run enable_feature_flag all";
+  }
+  if (const FeatureKey* known = first_feature_key(policy.definition);
+      known != nullptr && level < runtime::kQueueFeaturesLevel) {
+    return fmt::format("{} needs the feature flag queue_features: run enable_feature_flag all",
+                       known->key());
   }
   const std::string part = level < runtime::kLossProtectionLevel ? newer_part(policy) : "";
   if (part.empty()) return std::nullopt;

@@ -25,13 +25,28 @@ constexpr auto kComparedOfClassic = std::to_array<std::string_view>(
     {"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key",
      "x-max-length", "x-max-length-bytes", "x-max-priority", "x-overflow", "x-queue-mode",
      "x-queue-version", "x-single-active-consumer", "x-queue-type", "x-ha-policy",
-     "x-ha-policy-params", "x-ha-min-in-sync", "x-queue-master-locator"});
-constexpr auto kComparedOfQuorum = std::to_array<std::string_view>(
-    {"x-expires", "x-message-ttl", "x-dead-letter-exchange", "x-dead-letter-routing-key",
-     "x-dead-letter-strategy", "x-max-length", "x-max-length-bytes", "x-max-in-memory-length",
-     "x-max-in-memory-bytes", "x-overflow", "x-single-active-consumer", "x-queue-type",
-     "x-quorum-initial-group-size", "x-delivery-limit", "x-ha-policy", "x-ha-policy-params",
-     "x-ha-min-in-sync", "x-queue-leader-locator"});
+     "x-ha-policy-params", "x-ha-min-in-sync", "x-queue-master-locator", "x-message-group-header",
+     "x-message-group-look-ahead"});
+constexpr auto kComparedOfQuorum = std::to_array<std::string_view>({"x-expires",
+                                                                    "x-message-ttl",
+                                                                    "x-dead-letter-exchange",
+                                                                    "x-dead-letter-routing-key",
+                                                                    "x-dead-letter-strategy",
+                                                                    "x-max-length",
+                                                                    "x-max-length-bytes",
+                                                                    "x-max-in-memory-length",
+                                                                    "x-max-in-memory-bytes",
+                                                                    "x-overflow",
+                                                                    "x-single-active-consumer",
+                                                                    "x-queue-type",
+                                                                    "x-quorum-initial-group-size",
+                                                                    "x-delivery-limit",
+                                                                    "x-ha-policy",
+                                                                    "x-ha-policy-params",
+                                                                    "x-ha-min-in-sync",
+                                                                    "x-queue-leader-locator",
+                                                                    "x-message-group-header",
+                                                                    "x-message-group-look-ahead"});
 constexpr auto kComparedOfStream = std::to_array<std::string_view>(
     {"x-max-length-bytes", "x-queue-type", "x-max-age", "x-stream-max-segment-size-bytes",
      "x-initial-cluster-size", "x-queue-leader-locator"});
@@ -44,12 +59,28 @@ constexpr auto kUnknownToQuorum = std::to_array<std::string_view>(
     {"max-priority", "queue-mode", "single-active-consumer", "ha-mode", "ha-params", "ha-sync-mode",
      "ha-promote-on-shutdown", "ha-promote-on-failure", "queue-master-locator",
      "initial-cluster-size", "max-age", "stream-max-segment-size-bytes"});
-constexpr auto kUnknownToStream = std::to_array<std::string_view>(
-    {"expires", "message-ttl", "dead-letter-exchange", "dead-letter-routing-key", "max-length",
-     "max-in-memory-length", "max-in-memory-bytes", "max-priority", "overflow", "queue-mode",
-     "single-active-consumer", "delivery-limit", "ha-mode", "ha-params", "ha-sync-mode",
-     "ha-promote-on-shutdown", "ha-promote-on-failure", "queue-master-locator",
-     "dead-letter-strategy"});
+constexpr auto kUnknownToStream = std::to_array<std::string_view>({"expires",
+                                                                   "message-ttl",
+                                                                   "dead-letter-exchange",
+                                                                   "dead-letter-routing-key",
+                                                                   "max-length",
+                                                                   "max-in-memory-length",
+                                                                   "max-in-memory-bytes",
+                                                                   "max-priority",
+                                                                   "overflow",
+                                                                   "queue-mode",
+                                                                   "single-active-consumer",
+                                                                   "delivery-limit",
+                                                                   "ha-mode",
+                                                                   "ha-params",
+                                                                   "ha-sync-mode",
+                                                                   "ha-promote-on-shutdown",
+                                                                   "ha-promote-on-failure",
+                                                                   "queue-master-locator",
+                                                                   "dead-letter-strategy",
+                                                                   "delayed-retry-type",
+                                                                   "message-group-header",
+                                                                   "message-deduplication"});
 
 // In the order of QueueType.
 constexpr std::array<QueueTypeInfo, kQueueTypeCount> kQueueTypes = {{

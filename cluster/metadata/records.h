@@ -346,6 +346,7 @@ struct QueueRecord {
   // It keeps what is published to a delaying exchange until it is due, comes and goes with that,
   // and has no consumers.
   bool delays = false;
+  bool paused = false;  // see PauseQueue
   ConnectionId exclusive_owner = 0;
   std::string arguments = {};
   QueueOptions options = {};  // the arguments decoded, by whoever declares the queue

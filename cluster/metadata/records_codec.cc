@@ -184,6 +184,7 @@ void encode(const QueueRecord& from, wire::Queue& to) {
   to.set_last_epoch(from.last_epoch);
   to.set_last_revision(from.last_revision);
   to.set_delays(from.delays);
+  to.set_paused(from.paused);
   to.set_group_size(options.group_size);
   if (options.stream) {
     wire::StreamOptions& stream = *to.mutable_stream();
@@ -423,6 +424,7 @@ QueueRecord decode(const wire::Queue& from) {
   to.last_epoch = from.last_epoch();
   to.last_revision = from.last_revision();
   to.delays = from.delays();
+  to.paused = from.paused();
   options.group_size = from.group_size();
   if (from.has_stream()) {
     const wire::StreamOptions& stream = from.stream();

@@ -55,9 +55,14 @@ NodeEntry* Store::State::node_named(std::string_view name) {
   return found == nodes.end() ? nullptr : &found->second;
 }
 
-NodeEntry* Store::State::up_node(NodeEntry* entry) const {
+namespace {
+
+// Null where it is not up, or a witness.
+NodeEntry* up_node(NodeEntry* entry) {
   return entry != nullptr && entry->record->up && !entry->record->witness ? entry : nullptr;
 }
+
+}  // namespace
 
 NodeEntry* Store::State::home_of(const QueueRecord& record, bool fewest_queues) {
   NodeEntry* best = up_node(node(record.home));

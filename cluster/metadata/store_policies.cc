@@ -106,7 +106,7 @@ void Store::State::set_policy(Vhost& where, QueueEntry& entry, EffectivePolicyPt
 }
 
 CommandResult Store::State::apply(const SetQueueArguments& command) {
-  const QueueRecord& wanted = command.record;
+  QueueRecord wanted = command.record;
   Vhost* where = vhost(wanted.vhost);
   QueueEntry* entry = where == nullptr ? nullptr : where->queues.find(wanted.name);
   if (entry == nullptr || entry->record->qid != wanted.qid) {
@@ -115,10 +115,29 @@ CommandResult Store::State::apply(const SetQueueArguments& command) {
   if (entry->record->arguments != command.expected_arguments) {
     return {Outcome::kInUse, entry->record, nullptr};
   }
+  wanted.paused = entry->record->paused;  // it may have changed since the command was proposed
   set_arguments(*where, *entry, wanted);
   return {Outcome::kReplaced, entry->record, nullptr};
 }
 
+CommandResult Store::State::apply(const PauseQueue& command) {
+  Vhost* where = vhost(command.vhost);
+  QueueEntry* entry = where == nullptr ? nullptr : where->queues.find(command.name);
+  if (entry == nullptr || entry->record->qid != command.qid) {
+    return {Outcome::kNoDestination, nullptr, nullptr};
+  }
+  const QueueRecord& record = *entry->record;
+  if (feature_level < runtime::kQueueFeaturesLevel || record.paused == command.paused ||
+      record.internal() || record.type().is_log) {
+    return {Outcome::kUnchanged, entry->record, nullptr};
+  }
+  QueueRecord wanted = record;
+  wanted.paused = command.paused;
+  set_arguments(*where, *entry, wanted);
+  return {Outcome::kReplaced, entry->record, nullptr};
+}
+
+// Takes `paused` from `wanted` as well.
 void Store::State::set_arguments(Vhost& where, QueueEntry& entry, const QueueRecord& wanted) {
   auto record = std::make_shared<QueueRecord>(*entry.record);
   record->arguments = wanted.arguments;
@@ -128,6 +147,7 @@ void Store::State::set_arguments(Vhost& where, QueueEntry& entry, const QueueRec
     record->options.max_priority = entry.record->options.max_priority;
   }
   record->former_arguments = wanted.former_arguments;
+  record->paused = wanted.paused;
   replace_record(where.queues, entry, std::shared_ptr<const QueueRecord>(std::move(record)));
   // Notifies the observers and places the replicas, as for a new policy.
   set_policy(where, entry, entry.record->policy);

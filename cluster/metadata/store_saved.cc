@@ -289,7 +289,7 @@ void Store::State::restore_queue(const std::shared_ptr<const QueueRecord>& from)
   // The nodes have been counted from nothing, as of what is saved.
   entry->age = next_age++;
   tally(saved, true);
-  if (entry->record->arguments != saved.arguments ||
+  if (entry->record->arguments != saved.arguments || entry->record->paused != saved.paused ||
       !(entry->record->former_arguments == saved.former_arguments)) {
     set_arguments(*where, *entry, saved);
   }

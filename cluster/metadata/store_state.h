@@ -247,6 +247,7 @@ struct Store::State {
   CommandResult apply(const ResizeQuorum& command);
   CommandResult apply(const EnableFeatureLevel& command);
   CommandResult apply(const SetQueueArguments& command);
+  CommandResult apply(const PauseQueue& command);
   CommandResult apply(const MoveReplicas& command);
   CommandResult apply(const DecommissionNode& command);
   CommandResult apply(const SetNodeZone& command);
@@ -299,7 +300,6 @@ struct Store::State {
 
   NodeEntry* node(NodeId id);
   NodeEntry* node_named(std::string_view name);
-  NodeEntry* up_node(NodeEntry* entry) const;  // null where it is not up, or a witness
   // Where a queue that is declared is to live; null: nowhere. `record` has its policy.
   NodeEntry* home_of(const QueueRecord& record, bool fewest_queues);
   // Queues by age.

@@ -488,6 +488,9 @@ RESOURCES = [
     row('POST queues/<%2F>/<private.new>/arguments', {'set': {'x-max-length': 9}},
         rule=like('PUT queues/%2F/private.new'), undo=[('DELETE', 'queues/%2F/private.new'),
                                                        ('PUT', 'queues/%2F/private.new', DURABLE)]),
+    *rows('''PUT queues/<%2F>/<private.q>/pause
+             PUT queues/<%2F>/<private.q>/resume''', rule=like('PUT queues/%2F/private.new'),
+          undo=[('PUT', 'queues/%2F/private.q/resume')]),
     row('POST queues/<%2F>/<app.new>/arguments', {'set': DEAD_LETTERS},
         rule=like('PUT queues/%2F/app.new with dead letters'),
         undo=[('DELETE', 'queues/%2F/app.new'), ('PUT', 'queues/%2F/app.new', DURABLE)]),

@@ -1,9 +1,11 @@
 // Metrics of queues, channels and connections.
 #include <algorithm>
+#include <iterator>
 #include <span>
 
 #include "broker/http/metrics/families.h"
 #include "broker/http/views/connection_rows.h"
+#include "broker/routing/queue_features.h"
 
 namespace ringtail::broker::http {
 
@@ -138,6 +140,45 @@ const std::vector<Column<Queue>> kStampedColumns = {
     {kQueue, "rabbitmq_queue_head_message_timestamp",
      "The timestamp property of the next ready message", kGauge,
      figure<&queue::QueueStats::head_timestamp>},
+};
+
+template <auto Figure>
+double feature_figure(const Queue& queue) {
+  return static_cast<double>(queue->row.stats.features.*Figure);
+}
+
+bool uses_queue_features(const Queue& queue) {
+  return queue->row.stats.features != queue::FeatureStats() ||
+         features_in_force(*queue->row.record, runtime::kSupportedLevel) != queue::QueueFeatures();
+}
+
+// Of the queues for which uses_queue_features(). The totals start again with each master, and
+// their sums fall when a queue leaves the node, so they are gauges.
+const std::vector<Column<Queue>> kFeatureColumns = {
+    {kQueue, "ringtail_queue_paused", "1: an operator has paused the queue", kGauge,
+     [](const Queue& queue) { return queue->row.record->paused ? 1.0 : 0.0; }},
+    {kQueue, "ringtail_queue_messages_delayed", "Ready messages that wait for a retry", kGauge,
+     feature_figure<&queue::FeatureStats::retries_waiting>},
+    {kQueue, "ringtail_queue_groups_active", "Groups with an unacknowledged or requeued message",
+     kGauge, feature_figure<&queue::FeatureStats::groups_active>},
+    {kQueue, "ringtail_queue_groups_blocked", "Active groups with further messages waiting", kGauge,
+     feature_figure<&queue::FeatureStats::groups_blocked>},
+    {kQueue, "ringtail_queue_messages_blocked",
+     "Ready messages that wait behind an earlier one of their group", kGauge,
+     feature_figure<&queue::FeatureStats::messages_blocked>},
+    {kQueue, "ringtail_queue_look_ahead_exhausted",
+     "1: a consumer is idle because the look-ahead past blocked groups is used up", kGauge,
+     feature_figure<&queue::FeatureStats::look_ahead_exhausted>},
+    {kQueue, "ringtail_queue_deduplication_keys", "Deduplication keys that are remembered", kGauge,
+     feature_figure<&queue::FeatureStats::deduplication_keys>},
+    {kQueue, "ringtail_queue_duplicates_dropped", "Duplicates that the current master has dropped",
+     kGauge, feature_figure<&queue::FeatureStats::duplicates>},
+    {kQueue, "ringtail_queue_deduplication_keys_evicted",
+     "Keys that the current master has evicted from a full window", kGauge,
+     feature_figure<&queue::FeatureStats::keys_evicted>},
+    {kQueue, "ringtail_queue_deduplication_keys_refused",
+     "Publishes that the current master has rejected at the limit of keys", kGauge,
+     feature_figure<&queue::FeatureStats::keys_refused>},
 };
 
 // Of mirrored queues.
@@ -309,6 +350,9 @@ void write_queues(MetricsText& text, const Traffic& traffic,
     if (queue.copies > 0) mirrored.push_back(&queue);
   }
   write_columns<Queue>(text, traffic, used, kQueueColumns, labels_of_queue);
+  std::vector<Queue> with_features;
+  std::ranges::copy_if(used, std::back_inserter(with_features), uses_queue_features);
+  write_columns<Queue>(text, traffic, with_features, kFeatureColumns, labels_of_queue);
   if (text.per_object()) {
     std::erase_if(used, [](const Queue& queue) { return queue->row.stats.head_timestamp == 0; });
     write_columns<Queue>(text, traffic, used, kStampedColumns, labels_of_queue);

@@ -5,7 +5,6 @@
 #include "broker/http/views/cluster_listing.h"
 #include "broker/http/views/connection_rows.h"
 #include "broker/http/views/consumer_holdings.h"
-#include "broker/http/views/consumer_timeouts.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/http/views/shapes.h"
 #include "broker/session/connection/client_connection.h"
@@ -141,7 +140,6 @@ Json consumers_json(Call& call, const std::vector<ChannelRow>& channels) {
       consumers.push_back(consumer_json(call, row.connection->info, *row.channel, consumer));
     }
   }
-  put_consumer_timeouts(call, consumers);
   return consumers;
 }
 

@@ -198,8 +198,10 @@ void add_routes(Router& router) {
   add_queue_explanation_routes(router);
   add_message_routes(router);
   add_browse_routes(router);
+  add_delayed_message_routes(router);
   add_move_routes(router);
   add_queue_argument_routes(router);
+  add_pause_routes(router);
   add_rebalance_routes(router);
   add_exchange_routes(router);
   add_binding_routes(router);

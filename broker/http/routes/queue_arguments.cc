@@ -15,6 +15,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/queue_rows.h"
+#include "broker/routing/queue_features.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/argument_changes.h"
 #include "broker/topology/channel_names.h"
@@ -45,6 +46,7 @@ void warn_of_lower_policy(const cluster::metadata::QueueRecord& queue, const Arg
     }
     const auto theirs = queue.policy->number(key);
     const auto ours = entry.value.as_int();
+    if (is_feature_argument(entry.name)) continue;  // the argument wins
     if (key == "ha-min-in-sync" || !theirs || !ours || std::cmp_less_equal(*ours, *theirs))
       continue;
     warnings.push_back(

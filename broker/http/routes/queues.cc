@@ -16,12 +16,12 @@
 #include "broker/http/views/cluster_nodes.h"
 #include "broker/http/views/connection_rows.h"
 #include "broker/http/views/consumer_holdings.h"
-#include "broker/http/views/consumer_timeouts.h"
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/http/views/replica_lag.h"
 #include "broker/http/views/shapes.h"
 #include "broker/http/views/stream_rows.h"
+#include "broker/routing/queue_features.h"
 #include "broker/session/connection/client_connection.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
@@ -69,6 +69,26 @@ void put_bytes(Json& json, const queue::QueueStats& stats) {
   json["messages_paged_out"] = stats.messages_paged_out;
   json["messages_dlx"] = stats.messages_dlx;
   json["message_bytes_dlx"] = stats.message_bytes_dlx;
+}
+
+// Most queues have neither groups nor deduplication, and their rows stay short.
+void put_feature_figures(Json& json, const QueueRecord& queue, const queue::FeatureStats& stats) {
+  if (queue.type().is_log || queue.internal()) return;
+  json["messages_delayed"] = stats.retries_waiting;
+  if (stats.retries_waiting > 0) json["next_retry_ms"] = stats.next_retry_ms;
+  const queue::QueueFeatures features = features_in_force(queue, runtime::kSupportedLevel);
+  if (features.groups) {
+    json["groups_active"] = stats.groups_active;
+    json["groups_blocked"] = stats.groups_blocked;
+    json["messages_blocked"] = stats.messages_blocked;
+    json["look_ahead_exhausted"] = stats.look_ahead_exhausted;
+  }
+  if (features.deduplication) {
+    json["deduplication_keys"] = stats.deduplication_keys;
+    json["deduplication_keys_evicted"] = stats.keys_evicted;
+    json["deduplication_keys_refused"] = stats.keys_refused;
+    json["duplicates_dropped"] = stats.duplicates;
+  }
 }
 
 // "majority" also while so few replicas are in sync that a majority is all of them.
@@ -147,7 +167,9 @@ Json declared_json(const QueueRecord& queue, const ClusterNodes& nodes) {
                {"node", node},
                {"state", !running            ? "down"
                          : is_syncing(queue) ? "syncing"
-                                             : "running"}};
+                         : queue.paused      ? "paused"
+                                             : "running"},
+               {"paused", queue.paused}};
   if (queue.former_arguments) json["former_arguments"] = former_arguments_json(queue);
   json["internal"] = queue.internal();
   json["internal_owner"] = false;
@@ -205,6 +227,7 @@ Json queue_json(Call& call, const ClusterNodes& nodes, const QueueRow& row, bool
   if (is_syncing(queue)) json["sync_messages"] = stats.messages_synced;
   if (depth_only) return json;
   put_bytes(json, stats);
+  put_feature_figures(json, queue, stats.features);
   put_count(json, "reductions", 0);
   json["consumers"] = stats.consumers;
   if (stats.idle_ms > 0) json["idle_since"] = time_before(stats.idle_ms);
@@ -335,14 +358,12 @@ void put_owner(Call& call, const QueueRecord& queue, Json& json) {
 // The consumers that are connected here.
 Json consumers_here(Call& call, const QueueRecord& queue) {
   Json consumers = Json::array();
-  const std::uint64_t timeout_ms = consumer_timeout_ms(call, &queue);
   const auto in_vhost = [&](const ConnectionInfo& info) { return info.vhost == queue.vhost; };
   for (const ConnectionRow& row : all_connection_rows(call, true, in_vhost)) {
     for (const ChannelInfo& channel : row.channels) {
       for (const ChannelInfo::Consumer& consumer : channel.consumers) {
         if (consumer.queue != queue.name) continue;
         consumers.push_back(consumer_json(call, row.info, channel, consumer));
-        consumers.back()["consumer_timeout"] = timeout_ms;
       }
     }
   }

@@ -188,6 +188,7 @@ Json consumer_json(Call& call, const ConnectionInfo& connection, const ChannelIn
           {"ack_required", consumer.ack_required},
           {"exclusive", consumer.exclusive},
           {"prefetch_count", consumer.prefetch_count},
+          {"consumer_timeout", consumer.timeout_ms},
           {"active", true},
           {"activity_status", "up"},
           {"arguments", json_of_arguments(consumer.arguments)}};

@@ -15,12 +15,35 @@ using queue::BlockedTarget;
 using queue::ConsumerStats;
 using queue::HolderState;
 
-constexpr std::array<std::string_view, 21> kCauseNames = {
-    "needs_promotion",  "down",           "no_majority", "damaged",      "below_minimum",
-    "confirms_waiting", "alarm",          "rejecting",   "dropping",     "dead_letter_target",
-    "requeued",         "held",           "not_reading", "no_credit",    "single_active",
-    "no_consumer",      "not_delivering", "ok",          "replica_down", "replica_lag",
-    "incomplete"};
+constexpr std::array<std::string_view, 29> kCauseNames = {"needs_promotion",
+                                                          "down",
+                                                          "no_majority",
+                                                          "damaged",
+                                                          "below_minimum",
+                                                          "confirms_waiting",
+                                                          "alarm",
+                                                          "paused",
+                                                          "keys_full",
+                                                          "rejecting",
+                                                          "dropping",
+                                                          "dead_letter_target",
+                                                          "requeued",
+                                                          "held",
+                                                          "not_reading",
+                                                          "no_credit",
+                                                          "single_active",
+                                                          "no_consumer",
+                                                          "not_delivering",
+                                                          "look_ahead",
+                                                          "retrying",
+                                                          "groups_blocked",
+                                                          "ok",
+                                                          "auto_ack",
+                                                          "duplicates",
+                                                          "arguments",
+                                                          "replica_down",
+                                                          "replica_lag",
+                                                          "incomplete"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kIncomplete) + 1);
 
 // Rejections and drops that ended longer ago are only noted.
@@ -125,7 +148,13 @@ class Explainer {
       explain_limits();
       explain_dead_letters();
       if (!facts_.internal) explain_consumption();
-      if (!has_problem() && !has(Cause::kNoConsumer)) explain_health();
+      explain_waiting();
+      explain_groups();
+      explain_deduplication();
+      if (!has_problem() && !has(Cause::kNoConsumer) && !has(Cause::kPaused)) explain_health();
+    }
+    for (const std::string& fault : facts_.feature_faults) {
+      add(Cause::kArguments, false, fmt::format("An argument has no effect: {}.", fault));
     }
     if (!facts_.flow && !facts_.replicas.down) explain_missing_facts();
     std::stable_sort(findings_.begin(), findings_.end(), [](const Finding& a, const Finding& b) {
@@ -342,20 +371,99 @@ class Explainer {
            (flow_.expiring && facts_.options.dead_letter_exchange && !flow_.had_consumer);
   }
 
+  // Redeliveries are expected while messages wait for retries.
+  bool is_retrying() const {
+    const auto& retry = facts_.features.retry;
+    return stats_.features.retries_waiting > 0 ||
+           (retry && retry->type == queue::RetrySettings::Type::kAll &&
+            rate(queue::MessageEvent::kRedeliver) > 0);
+  }
+
+  // Whether a ready message waits for a consumer, and not for a retry or for its group.
+  bool has_deliverable() const {
+    const queue::FeatureStats& held = stats_.features;
+    return !held.look_ahead_exhausted &&
+           stats_.messages_ready > held.retries_waiting + held.messages_blocked;
+  }
+
   // Consumers that each work on one long job keep no other message waiting.
   bool is_stalled() const {
-    const bool backlog = stats_.messages_ready > 0 ||
+    const bool blocks_group = stats_.features.messages_blocked > 0 &&
+                              stats_.messages_unacknowledged > 0 && !is_retrying();
+    const bool backlog = has_deliverable() || blocks_group ||
                          stats_.messages_unacknowledged > std::max(stats_.consumers, 1U);
-    const bool circles =
-        stats_.messages_unacknowledged > 0 && rate(queue::MessageEvent::kRedeliver) > 0;
-    return (backlog || circles) && flow_.stalled_ms >= stalled_after_ms_ && !waits_by_design();
+    const bool circles = stats_.messages_unacknowledged > 0 &&
+                         rate(queue::MessageEvent::kRedeliver) > 0 && !is_retrying();
+    return (backlog || circles) && flow_.stalled_ms >= stalled_after_ms_ && !waits_by_design() &&
+           !facts_.features.paused;
+  }
+
+  void explain_waiting() {
+    if (facts_.features.paused) {
+      add(Cause::kPaused, false,
+          fmt::format("The queue is paused, with {} ready and {} unacknowledged.",
+                      quantity(stats_.messages_ready, "message"),
+                      fmt::group_digits(stats_.messages_unacknowledged)),
+          "Run `ringtailctl resume_queue` to deliver again.");
+    }
+    const std::uint64_t retries = stats_.features.retries_waiting;
+    if (retries == 0) return;
+    add(Cause::kRetrying, false,
+        fmt::format("{} {} for a retry; the next is due in {}.", quantity(retries, "message"),
+                    by_number(retries, "waits", "wait"), time_span(stats_.features.next_retry_ms)));
+  }
+
+  void explain_groups() {
+    if (!facts_.features.groups) return;
+    const queue::FeatureStats& held = stats_.features;
+    const std::string blocked = fmt::format(
+        "{} in {} {} behind an earlier message with the same key",
+        quantity(held.messages_blocked, "message"), quantity(held.groups_blocked, "group"),
+        by_number(held.messages_blocked, "waits", "wait"));
+    if (held.look_ahead_exhausted && !facts_.features.paused) {
+      add(Cause::kLookAhead, flow_.stalled_ms >= stalled_after_ms_,
+          fmt::format("The look-ahead is exhausted, so a consumer stays idle: {}.", blocked),
+          "Raise message-group-look-ahead, or spread the messages over more keys.");
+    } else if (held.messages_blocked > 0) {
+      add(Cause::kGroupsBlocked, false, blocked + ".");
+    }
+    const auto automatic = std::ranges::find_if(facts_.holders, [](const ConsumerStats& one) {
+      return one.is_consumer() && !one.ack_required;
+    });
+    if (automatic == facts_.holders.end()) return;
+    findings_.push_back({Cause::kAutoAck, false,
+                         "consumes without acknowledgements, so two consumers can work on "
+                         "messages of one group at once.",
+                         "Use manual acknowledgements.", automatic->channel});
+  }
+
+  void explain_deduplication() {
+    const queue::FeatureStats& keys = stats_.features;
+    if (is_out_of_keys(facts_.features, keys)) {
+      add(Cause::kKeysFull, true,
+          fmt::format(
+              "The queue holds {}, which is the limit, and rejects publishes with new keys.",
+              quantity(keys.deduplication_keys, "deduplication key")),
+          "Consume faster, or set cache-size so that the oldest keys are evicted.");
+    }
+    if (keys.duplicates > 0) {
+      add(Cause::kDuplicates, false,
+          fmt::format("The queue's current master has dropped {}.",
+                      quantity(keys.duplicates, "duplicate")));
+    }
+    if (keys.keys_evicted == 0) return;
+    add(Cause::kDuplicates, false,
+        fmt::format("The deduplication window has evicted {} for room, so a late duplicate can "
+                    "be accepted.",
+                    quantity(keys.keys_evicted, "key")),
+        "Raise cache-size if publishers resend that late.");
   }
 
   void explain_consumption() {
     const bool stalled = is_stalled();
     const std::size_t before = findings_.size();
     const float redeliveries = rate(queue::MessageEvent::kRedeliver);
-    if (stalled && redeliveries > 0) {
+    if (stalled && redeliveries > 0 && !is_retrying()) {
       add(Cause::kRequeued, true,
           fmt::format("Messages are requeued and delivered again {:.1f} times a second, but none "
                       "has been acknowledged for {}.",
@@ -405,7 +513,7 @@ class Explainer {
   }
 
   std::optional<Finding> finding_of(const ConsumerStats& holder, bool stalled) const {
-    const bool starves = stalled && stats_.messages_ready > 0;
+    const bool starves = stalled && has_deliverable();
     if (starves && holder.state == HolderState::kNotReading) {
       return Finding{Cause::kNotReading, true,
                      "does not read from its connection, so it is sent no more messages.",
@@ -539,6 +647,11 @@ std::optional<Cause> cause_named(std::string_view name) {
 
 std::vector<Finding> explain(const QueueFacts& facts, std::uint64_t stalled_after_ms) {
   return Explainer(facts, stalled_after_ms).run();
+}
+
+bool is_out_of_keys(const queue::QueueFeatures& features, const queue::FeatureStats& stats) {
+  return features.deduplication && stats.keys_refused > 0 &&
+         stats.deduplication_keys >= runtime::kDeduplicationKeysMax;
 }
 
 bool may_have_problem(const queue::FlowFacts& flow, std::uint64_t stalled_after_ms) {

@@ -24,6 +24,8 @@ enum class Cause : std::uint8_t {
   kBelowMinimum,
   kConfirmsWaiting,
   kAlarm,
+  kPaused,
+  kKeysFull,
   kRejecting,
   kDropping,
   kDeadLetterTarget,
@@ -34,7 +36,13 @@ enum class Cause : std::uint8_t {
   kSingleActive,
   kNoConsumer,
   kNotDelivering,
+  kLookAhead,
+  kRetrying,
+  kGroupsBlocked,
   kOk,
+  kAutoAck,
+  kDuplicates,
+  kArguments,
   kReplicaDown,
   kReplicaLag,
   kIncomplete,
@@ -67,6 +75,8 @@ struct QueueFacts {
   bool internal = false;                    // no client consumes from it
   bool mqtt_session = false;                // it exists to keep messages for an absent client
   bool dead_letter_exchange_missing = false;
+  queue::QueueFeatures features = {};            // those in force
+  std::vector<std::string> feature_faults = {};  // why an argument for them has no effect
   ReplicaFacts replicas;
   std::string cut_off_node;  // the node that reports, if it reaches no majority
   std::vector<AlarmFacts> alarms;
@@ -89,7 +99,11 @@ struct Finding {
 // `stalled_after_ms` and none was consumed.
 std::vector<Finding> explain(const QueueFacts& facts, std::uint64_t stalled_after_ms);
 
-// A quick test for surveys. False: explain() finds no problem but those of replicas and alarms.
+// Whether the queue rejects publishes with new deduplication keys.
+bool is_out_of_keys(const queue::QueueFeatures& features, const queue::FeatureStats& stats);
+
+// A quick test for surveys. False: explain() finds no problem but those of replicas, alarms and
+// is_out_of_keys().
 bool may_have_problem(const queue::FlowFacts& flow, std::uint64_t stalled_after_ms);
 
 struct UnroutableFacts {

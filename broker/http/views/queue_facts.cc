@@ -4,6 +4,7 @@
 
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/replica_lag.h"
+#include "broker/routing/queue_features.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
@@ -15,6 +16,7 @@ FactReader::FactReader(Call& call) : call_(call), nodes_(call) {
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     own = {shard.alarms().memory(), shard.alarms().disk()};
     cut_off_ = shard.peers().is_cut_off();
+    level_ = shard.view().feature_level();
   });
   for (const ClusterNode& node : nodes_.all()) {
     const Shortage& shortage = node.own ? own : node.shortage;
@@ -25,6 +27,11 @@ FactReader::FactReader(Call& call) : call_(call), nodes_(call) {
 
 bool FactReader::may_lack_replicas(const QueueRecord& queue) const {
   return (cut_off_ && queue.view != nullptr) || trouble_of(queue, nodes_) != QueueTrouble::kNone;
+}
+
+bool FactReader::lacks_keys(const queue::ServedQueue& queue) const {
+  const queue::QueueFeatures features = features_in_force(queue.record(), level_);
+  return features.deduplication && is_out_of_keys(features, queue.stats().features);
 }
 
 ReplicaFacts FactReader::replicas_of(const QueueRecord& queue) const {
@@ -61,6 +68,14 @@ QueueFacts FactReader::declared(const QueueRecord& queue) const {
   facts.options = cluster::metadata::merged(queue.options, queue.policy.get());
   facts.internal = queue.internal();
   facts.mqtt_session = queue.name.starts_with(cluster::metadata::kMqttSubscriptionPrefix);
+  facts.features = features_in_force(queue, level_);
+  const auto arguments = runtime::as_bytes(queue.arguments);
+  if (const auto name = first_feature_argument(arguments)) {
+    facts.feature_faults = feature_argument_faults(arguments, queue.policy.get());
+    if (level_ < runtime::kQueueFeaturesLevel) {
+      facts.feature_faults.push_back(std::string(*name) + " needs the feature flag queue_features");
+    }
+  }
   facts.replicas = replicas_of(queue);
   if (cut_off_) facts.cut_off_node = nodes_.own().name;
   return facts;

@@ -58,6 +58,64 @@ struct Facts : QueueFacts {
   }
 };
 
+TEST_CASE_FIXTURE(Facts, "explanation: a paused or retrying queue is not stalled") {
+  stall(5);
+  hold(HolderState::kReady, 0);
+  REQUIRE(text().starts_with("!The queue has 5 messages ready"));
+  features.paused = true;
+  CHECK(text() == "The queue is paused, with 5 messages ready and 0 unacknowledged.");
+  features.paused = false;
+  stats->features.retries_waiting = 5;
+  stats->features.next_retry_ms = 9000;
+  CHECK(text() ==
+        "5 messages wait for a retry; the next is due in 9 seconds.\n"
+        "The queue has 5 messages ready and 0 unacknowledged.");
+  stats->features.retries_waiting = 4;
+  CHECK(text().starts_with("!The queue has 5 messages ready"));
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: a blocked group is a problem if a client holds it up") {
+  features.groups.emplace();
+  stall(4);
+  hold(HolderState::kReady, 0).ack_required = false;
+  stats->features = {.retries_waiting = 1, .groups_blocked = 1, .messages_blocked = 3};
+  CHECK(text() ==
+        "1 message waits for a retry; the next is due in less than a second.\n"
+        "3 messages in 1 group wait behind an earlier message with the same key.\n"
+        "The queue has 4 messages ready and 0 unacknowledged.\n"
+        "X consumes without acknowledgements, so two consumers can work on messages of one group "
+        "at once.");
+  stall(3);
+  stats->features.retries_waiting = 0;
+  hold(HolderState::kReady, 1);
+  CHECK(text().starts_with("!X has held 1 message for 3 minutes.\n3 messages in 1 group wait"));
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: an exhausted look-ahead is a problem once it lasts") {
+  features.groups.emplace();
+  hold(HolderState::kReady, 0);
+  stats->features = {.groups_blocked = 2, .messages_blocked = 10, .look_ahead_exhausted = true};
+  const std::string finding =
+      "The look-ahead is exhausted, so a consumer stays idle: 10 messages in 2 groups wait behind "
+      "an earlier message with the same key.";
+  stall(50, 1000);
+  CHECK(text().starts_with(finding));
+  stall(50);
+  CHECK(text() == "!" + finding);
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: duplicates, evicted keys and the limit of keys") {
+  features.deduplication.emplace();
+  stats->features = {.deduplication_keys = 5, .duplicates = 2, .keys_refused = 1};
+  CHECK(text() == "The queue is empty.\nThe queue's current master has dropped 2 duplicates.");
+  stats->features = {.keys_evicted = 1};
+  CHECK(text().ends_with("has evicted 1 key for room, so a late duplicate can be accepted."));
+  stats->features = {.deduplication_keys = runtime::kDeduplicationKeysMax, .keys_refused = 1};
+  CHECK(text() ==
+        "!The queue holds 2,000,000 deduplication keys, which is the limit, and rejects publishes "
+        "with new keys.");
+}
+
 TEST_CASE_FIXTURE(Facts, "explanation: a lagging replica is noted with its cause and effect") {
   using Lag = queue::ReplicaLag::Cause;
   replicas.mirrored = true;

@@ -1,4 +1,4 @@
-// SetQueueArguments in the store, in the log's encoding and in snapshots.
+// SetQueueArguments and PauseQueue in the store, in the log's encoding and in snapshots.
 #include <doctest/doctest.h>
 
 #include <memory>
@@ -87,6 +87,42 @@ TEST_CASE("a snapshot brings changed and forgotten arguments to a store that has
   cluster.store.apply(forget);
   restore_from(cluster.store, lagging);
   CHECK(!lagging.queue("/", "q")->former_arguments);
+}
+
+TEST_CASE("a pause needs its level, and outlasts argument changes, failovers and snapshots") {
+  LastChange observer;
+  Cluster cluster(3);
+  cluster.declare("q", mirrors_all());
+  const auto pause = [&cluster](Qid qid, bool paused) {
+    const auto proposal =
+        decode_proposal(encode(Proposal{NodeId{1}, 1, 1, 1, {PauseQueue{"/", "q", qid, paused}}}));
+    REQUIRE(proposal.ok());
+    return cluster.store.apply(proposal.value().commands.at(0)).outcome;
+  };
+  const Qid qid = cluster.queue()->qid;
+  CHECK(pause(qid, true) == Outcome::kUnchanged);
+  cluster.store.apply(EnableFeatureLevel{runtime::kQueueFeaturesLevel});
+  Store lagging;
+  restore_from(cluster.store, lagging);
+  lagging.add_observer(observer);
+  const SetQueueArguments proposed_before = limit_and_mirror(*cluster.queue());
+  CHECK(pause(Qid{qid.value + 1}, true) == Outcome::kNoDestination);
+  CHECK(pause(qid, true) == Outcome::kReplaced);
+  CHECK(pause(qid, true) == Outcome::kUnchanged);
+  restore_from(cluster.store, lagging);
+  REQUIRE(observer.last == lagging.queue("/", "q"));
+  CHECK(observer.last->paused);
+
+  CHECK(cluster.store.apply(proposed_before).outcome == Outcome::kReplaced);
+  const NodeId master = cluster.queue()->home;
+  cluster.store.apply(NodeDown{master, 1});
+  CHECK(cluster.queue()->home != master);
+  CHECK(cluster.queue()->paused);
+
+  CHECK(pause(qid, false) == Outcome::kReplaced);
+  restore_from(cluster.store, lagging);
+  CHECK_FALSE(lagging.queue("/", "q")->paused);
+  CHECK(text_of(lagging) == text_of(cluster.store));
 }
 
 }  // namespace ringtail::cluster::metadata::store_arguments_test

@@ -25,6 +25,20 @@ int purge_queue(Context& context) {
   return reply.good() ? context.done() : context.refused(reply);
 }
 
+template <bool Pause>
+int set_queue_paused(Context& context) {
+  const std::string& queue = context.argument(0);
+  const std::string vhost = context.line.vhost();
+  context.banner(
+      fmt::format("{} queue '{}' in vhost '{}' ...", Pause ? "Pausing" : "Resuming", queue, vhost));
+  int code = kExitOk;
+  Reply reply;
+  const std::string path = path_of({"queues", vhost, queue, Pause ? "pause" : "resume"});
+  if (!context.send({"PUT", path}, reply, code)) return code;
+  if (reply.status == 404) return context.no_queue(kExitUnavailable, queue);
+  return reply.good() ? context.done() : context.refused(reply);
+}
+
 int delete_queue(Context& context) {
   const std::string& queue = context.argument(0);
   const std::string vhost = context.line.vhost();
@@ -106,6 +120,14 @@ std::span<const Command> queue_commands() {
               "Deletes a queue", 1, 1, "vhost if-empty if-unused", delete_queue},
       Command{kGroup, "purge_queue", "[--vhost <vhost>] <queue>",
               "Removes all ready messages from a queue", 1, 1, "vhost", purge_queue},
+      Command{kGroup, "pause_queue", "[--vhost <vhost>] <queue>", "Stops the deliveries of a queue",
+              1, 1, "vhost", set_queue_paused<true>,
+              "Consumers stay subscribed and can settle what they hold. Publishing, expiry, "
+              "limits, purging, browsing and moves continue. The pause lasts until resume_queue, "
+              "also across restarts.",
+              "orders"},
+      Command{kGroup, "resume_queue", "[--vhost <vhost>] <queue>",
+              "Resumes the deliveries of a paused queue", 1, 1, "vhost", set_queue_paused<false>},
       Command{
           kGroup, "browse_queue",
           "[--vhost <vhost>] <queue> [--limit <n>] [--skip <n>] [--truncate <bytes>] [<column> "
@@ -138,8 +160,9 @@ std::span<const Command> queue_commands() {
               "[--vhost <vhost>] <queue> [<json>] [--unset <name>,...] [--forget-former]",
               "Changes the arguments of a queue", 1, 2, "vhost unset forget-former",
               set_queue_arguments,
-              "Changes TTL, length, overflow, dead-letter and mirroring arguments and keeps the "
-              "others. Clients may still declare the queue with its former arguments, until "
+              "Changes TTL, length, overflow, dead-letter, mirroring, retry, group and "
+              "deduplication arguments and keeps the others. Clients may still declare the queue "
+              "with its former arguments, until "
               "--forget-former is given.",
               R"(orders '{"x-max-length": 10000}' --unset x-message-ttl)"},
       Command{kGroup, "queue_directory", "[--vhost <vhost>] <queue> | --find <directory>",

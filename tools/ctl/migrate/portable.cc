@@ -28,10 +28,21 @@ constexpr std::array kNewerKeys = {
     NewerKey{"ha-sync-mode", {}, {3, 12, 0}},
 };
 
+// The policy keys of retry back-off, message groups and deduplication.
+bool is_queue_feature_key(std::string_view key) {
+  return key.starts_with("delayed-retry-") || key.starts_with("message-group-") ||
+         key.starts_with("cache-") || key == "message-deduplication" ||
+         key == "deduplication-header";
+}
+
 bool accepts_key(const std::string& key, const Json& value, bool operator_policy,
                  const BrokerSnapshot& rabbitmq) {
   const Version version = *rabbitmq.rabbitmq;
   if (key == "ha-min-in-sync" || key == "ha-confirm") return false;
+  if (key == "delayed-retry-type" || key == "delayed-retry-min" || key == "delayed-retry-max") {
+    return !operator_policy && version >= Version{4, 3, 0};
+  }
+  if (is_queue_feature_key(key)) return false;
   if (key.starts_with("ha-") && version >= kRabbitMq4) return false;
   // RabbitMQ 3 has no limit by default, and no value that says so.
   if (key == "delivery-limit") return version >= kRabbitMq4 || value >= 0;
@@ -70,7 +81,8 @@ std::vector<std::string> remove_unsupported_arguments(Json& queue_arguments,
     // RabbitMQ 3 accepts these on a stream, and ignores them.
     return keep_members(queue_arguments, [](const std::string& key, const Json&) {
       return !key.starts_with("x-dead-letter-") && !key.starts_with("x-ha-") &&
-             key != "x-max-length" && key != "x-single-active-consumer";
+             key != "x-max-length" && key != "x-single-active-consumer" &&
+             !(key.starts_with("x-") && is_queue_feature_key(std::string_view(key).substr(2)));
     });
   }
   if (!destination.rabbitmq) return {};

@@ -243,6 +243,36 @@ void review_quorum_queue(const Json& queue, const std::string& subject, const Sn
   }
 }
 
+bool has_retry_delay(const Json& queue) {
+  const Json& type = queue_setting(queue, "delayed-retry-type");
+  return !type.is_null() && type != "disabled";
+}
+
+bool is_deduplicated(const Json& queue) {
+  return queue_setting(queue, "message-deduplication") == true;
+}
+
+void review_queue_features(const Json& queue, const std::string& subject, const Snapshot& snapshot,
+                           Plan& plan) {
+  const auto note = [&](bool applies, const char* text) {
+    if (applies) plan.add(Kind::kNote, text, subject);
+  };
+  const auto& rabbitmq = snapshot.destination.rabbitmq;
+  if (!rabbitmq) {
+    return note(snapshot.source.rabbitmq && has_retry_delay(queue),
+                "These delay retries. Unlike RabbitMQ 4.3, Ringtail also counts a nack towards the "
+                "delay and the delivery limit");
+  }
+  note(has_retry_delay(queue) &&
+           (*rabbitmq < Version{4, 3, 0} || text_at(queue, "type") != "quorum"),
+       "RabbitMQ redelivers these queues' messages at once: only the quorum queues of 4.3 delay "
+       "retries");
+  note(!queue_setting(queue, "message-group-header").is_null(),
+       "RabbitMQ has no message groups, so several consumers can receive one key at once");
+  note(is_deduplicated(queue),
+       "RabbitMQ deduplicates only with a plug-in, and its queues have no window");
+}
+
 }  // namespace
 
 bool has_delivery_limit(const Json& queue, const BrokerSnapshot& broker) {
@@ -312,6 +342,7 @@ void review_queue(const Json& queue, const std::string& subject, const Snapshot&
       plan.add(Kind::kNote, "These are mirrored here, and have one replica in RabbitMQ", subject);
     }
   }
+  review_queue_features(queue, subject, snapshot, plan);
   if (field(queue, "arguments").contains("x-ha-policy") && snapshot.source.rabbitmq) {
     plan.add(Kind::kNote, "RabbitMQ ignores x-ha-policy; Ringtail mirrors these queues", subject);
   }
@@ -342,6 +373,12 @@ void review_move(const Json& queue, const std::string& subject, const Snapshot& 
   note(consumed && settings.compete &&
            flag_at(field(queue, "arguments"), "x-single-active-consumer"),
        "These have a single active consumer, so nothing moves before it disconnects");
+  note(flag_at(queue, "paused"), "These are paused, so nothing moves before resume_queue");
+  note(count_at(queue, "messages_delayed").value_or(0) > 0,
+       "Messages that wait for a retry move only when they are due");
+  note(is_deduplicated(queue),
+       "These deduplicate moved messages too: of two with one key, the later is dropped or "
+       "refused. The keys of consumed messages are not copied");
   note(has("message-ttl"), "A moved message's time to live starts again");
   note(has_delivery_limit(queue, snapshot.source),
        "A moved message's delivery count starts again. A failed connection or --cancel counts as "
