@@ -84,6 +84,8 @@ function(ringtail_unity_groups target)
       set(group runtime)
     elseif(path MATCHES "^cluster/metadata/")
       set(group metadata)
+    elseif(path MATCHES "^queue/classic/features/")
+      set(group queue_features)
     elseif(path MATCHES "^queue/(classic|delivery)/")
       set(group queue)  # the compiler inlines along the path of a message
     elseif(path MATCHES "^queue/replica/")
@@ -167,9 +169,9 @@ ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
 ringtail_layer(rt_cluster DIRS cluster cluster/link cluster/metadata cluster/metadata/placement
                     cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
-ringtail_layer(rt_queue DIRS queue queue/classic queue/delivery queue/mirror queue/replica
-                    queue/store queue/store/deleted queue/store/journal queue/stream
-                    queue/stream/log
+ringtail_layer(rt_queue DIRS queue queue/classic queue/classic/features queue/delivery
+                    queue/mirror queue/replica queue/store queue/store/deleted
+                    queue/store/journal queue/stream queue/stream/log
                USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
 ringtail_layer(rt_message DIRS broker/codec/amqp10 broker/codec/mqtt broker/codec/stomp
                     broker/codec/stream broker/message

@@ -17,7 +17,7 @@ constexpr std::size_t kAnnotatedPropertiesBytes = std::size_t{64} * 1024;
 MessageRef with_annotations(const SideTables& tables, const MessageRef& message, Position position,
                             const MessageAnnotator* annotator) {
   const SideRow* const row = tables.find(SideTable::kAnnotations, position);
-  if (row == nullptr || annotator == nullptr) return message;
+  if (row == nullptr || annotator == nullptr || message->body_released()) return message;
   return annotator->apply(*message, row->value);
 }
 

@@ -269,6 +269,8 @@ struct Take : QueueLetter {
   std::uint64_t up_to = 0;
 };
 
+inline constexpr std::size_t kWithdrawPositionsMax = 1000;
+
 // Removes messages from a delay queue before they are due. Answered by Withdrawn.
 struct Withdraw : QueueLetter {
   explicit Withdraw(Qid queue) : QueueLetter(kWithdraw, queue) {}
@@ -408,6 +410,8 @@ struct Taken : QueueLetter {
   bool finished = false;  // no message up to `up_to` is ready any more
 };
 
+// With kOk the removal survives a crash and a failover. kInUse: too many requests are waiting.
+// After any other answer the messages may or may not have been removed.
 struct Withdrawn : QueueLetter {
   explicit Withdrawn(Qid queue) : QueueLetter(kWithdrawn, queue) {}
   RequestId request = 0;

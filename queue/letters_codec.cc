@@ -163,6 +163,29 @@ Fault take(const wire::Annotate& header, Annotate& letter) {
   return nullptr;
 }
 
+// Withdraw, Withdrawn.
+template <typename LetterType>
+void put(const LetterType& letter, wire::Positions& header) {
+  header.set_request(letter.request);
+  if constexpr (requires { letter.answer; }) put_answer(letter.answer, header);
+  header.mutable_positions()->Add(letter.positions.begin(), letter.positions.end());
+}
+template <typename LetterType>
+Fault take(const wire::Positions& header, LetterType& letter) {
+  const auto& positions = header.positions();
+  if (static_cast<std::size_t>(positions.size()) > kWithdrawPositionsMax) {
+    return "too many positions";
+  }
+  if (std::adjacent_find(positions.begin(), positions.end(), std::greater_equal<>()) !=
+      positions.end()) {
+    return "positions that are not ascending";
+  }
+  letter.request = header.request();
+  letter.positions.assign(positions.begin(), positions.end());
+  if constexpr (requires { letter.answer; }) return take_answer(header, letter.answer);
+  return nullptr;
+}
+
 void put(const Credit& letter, wire::Credit& header) {
   header.set_consumer(letter.consumer);
   header.set_written_messages(letter.written_messages);
@@ -667,6 +690,8 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kStreamReply, kCodec<StreamReply, wire::StreamReply>);
   codecs.add(kStreamSeek, kCodec<StreamSeek, wire::StreamSeek>);
   codecs.add(kStreamNotice, kCodec<StreamNotice, wire::StreamNotice>);
+  codecs.add(kWithdraw, kCodec<Withdraw, wire::Positions>);
+  codecs.add(kWithdrawn, kCodec<Withdrawn, wire::Positions>);
   add_mirror_codecs(codecs);
   stream::add_codecs(codecs);
   gm::add_codecs(codecs);

@@ -40,6 +40,9 @@ class ServedQueue {
   // It is empty while a consumer of priority 0 or more waits for a message.
   virtual bool is_starved() = 0;
 
+  // Settings that had to wait for the level may take effect.
+  virtual void feature_level_changed() {}
+
   // --- files ---
   // Null: it has nothing on disk.
   virtual store::QueueStore* store() = 0;

@@ -150,6 +150,10 @@ void QueueRegistry::peer_up(runtime::NodeId peer) {
 }
 
 void QueueRegistry::feature_level_changed(runtime::FeatureLevel level) {
+  for (auto& [qid, queue] : queues_) {
+    ServedQueue* const served = level >= runtime::kQueueFeaturesLevel ? queue->served() : nullptr;
+    if (served != nullptr) served->feature_level_changed();
+  }
   if (stores_ == nullptr) return;
   if (level >= runtime::kDiskFaultLevel) stores_->journal().use_checkpoints();
   if (level >= kTaggedRowsLevel) stores_->journal().use_tagged_rows();

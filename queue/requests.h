@@ -31,7 +31,8 @@ bool with_request_kind(runtime::LetterKind kind, const Visit& visit) {
          is(kDelete, RequestKind<Delete, DeleteResult>()) ||
          is(kChannelGone, RequestKind<ChannelGone>()) ||
          is(kStreamCall, RequestKind<StreamCall, StreamReply>()) ||
-         is(kStreamSeek, RequestKind<StreamSeek>());
+         is(kStreamSeek, RequestKind<StreamSeek>()) ||
+         is(kWithdraw, RequestKind<Withdraw, Withdrawn>());
 }
 
 inline bool is_for_queue(runtime::LetterKind kind) {

@@ -8,17 +8,36 @@
 
 namespace ringtail::queue {
 
-SideRow count_row(Position position, ReturnCount count) {
+namespace {
+
+std::string varint_text(std::uint64_t number) {
   std::array<std::uint8_t, store::ByteBuffer::kVarintMax> bytes{};
-  std::uint8_t* const end = store::write_varint(bytes.data(), count.encoded());
+  return {bytes.data(), store::write_varint(bytes.data(), number)};
+}
+
+}  // namespace
+
+SideRow count_row(Position position, ReturnCount count) {
   return {.table = SideTable::kDeliveryCounts,
           .position = position,
           .revision = count.times,
-          .value = std::string(bytes.data(), end)};
+          .value = varint_text(count.encoded())};
 }
 
 ReturnCount count_in(const SideRow& row) {
   return ReturnCount::decode(store::ByteReader(runtime::as_bytes(row.value)).get_varint());
+}
+
+RetryTime retry_time_in(const SideRow& row) {
+  store::ByteReader in(runtime::as_bytes(row.value));
+  in.get_varint();
+  const std::uint64_t retry = in.at_end() ? 0 : in.get_varint();
+  return {retry >> 1, (retry & 1) != 0};
+}
+
+void set_retry_time(SideRow& row, RetryTime retry) {
+  row.value = varint_text(count_in(row).encoded()) +
+              varint_text(retry.wall_ms << 1 | (retry.requested ? 1U : 0U));
 }
 
 ReturnCount return_count(const SideTables& tables, Position position, Terms terms) {
@@ -29,15 +48,16 @@ ReturnCount return_count(const SideTables& tables, Position position, Terms term
 }
 
 SideRow requeue_row(const SideTables& tables, const Entry& entry, Terms terms, bool released,
-                    runtime::FeatureLevel level) {
+                    runtime::FeatureLevel level, RetryTime retry) {
   const SideRow* const known = tables.find(SideTable::kDeliveryCounts, entry.position());
   ReturnCount count = known == nullptr ? ReturnCount() : count_in(*known);
   // Both counts stop together, so that their difference stays.
   if (released && count.times < terms.returns()) ++count.released;
   count.times = terms.returns();
   SideRow row = count_row(entry.position(), count);
+  if (retry.wall_ms != 0) set_retry_time(row, retry);
   const bool has_room =
-      (known != nullptr && known->persistent) ||
+      retry.wall_ms != 0 || (known != nullptr && known->persistent) ||
       tables.bytes_of(SideTable::kDeliveryCounts) < runtime::kStoredDeliveryCountBytes;
   row.persistent = entry.message()->traits().persistent && level >= kTaggedRowsLevel && has_room;
   return row;

@@ -1,6 +1,8 @@
 // How often the messages of a queue were requeued. The count of a message is in its Terms. If the
 // queue reports counts, it is also a row of the side tables, which outlives the master and the
-// node.
+// node. The time of its retry is in the same row.
+//
+//   value = count:varint [retry:varint]     ; ReturnCount::encoded(); 2 * wall_ms + requested
 #pragma once
 
 #include <cstdint>
@@ -22,15 +24,23 @@ struct ReturnCount {
   }
 };
 
+// When a requeued message may be delivered again. From runtime::kQueueFeaturesLevel on.
+struct RetryTime {
+  std::uint64_t wall_ms = 0;  // since 1970; 0: at once
+  bool requested = false;     // by the consumer, so the queue's longest delay does not apply
+};
+
 // The row is not persistent, and its revision is the number of requeues.
 SideRow count_row(Position position, ReturnCount count);
 ReturnCount count_in(const SideRow& row);
+RetryTime retry_time_in(const SideRow& row);
+void set_retry_time(SideRow& row, RetryTime retry);
 
 // The higher of what the row and the terms say.
 ReturnCount return_count(const SideTables& tables, Position position, Terms terms);
 
 // The row of a message after a requeue, which `terms` include. `released`: it was no failure.
 SideRow requeue_row(const SideTables& tables, const Entry& entry, Terms terms, bool released,
-                    runtime::FeatureLevel level);
+                    runtime::FeatureLevel level, RetryTime retry = {});
 
 }  // namespace ringtail::queue

@@ -4,7 +4,6 @@
 #include <iterator>
 
 #include "broker/runtime/limits.h"
-#include "broker/runtime/memory_gauge.h"
 #include "queue/store/message_codec.h"
 
 namespace ringtail::queue {
@@ -42,16 +41,6 @@ bool take_untagged_row(store::ByteReader& in, SideRow& row) {
   return true;
 }
 
-void SideTables::Size::add(std::size_t bytes) {
-  bytes_ += bytes;
-  if (bytes != 0) runtime::MemoryGauge::add(static_cast<std::int64_t>(bytes));
-}
-
-void SideTables::Size::subtract(std::size_t bytes) {
-  bytes_ -= bytes;
-  if (bytes != 0) runtime::MemoryGauge::add(-static_cast<std::int64_t>(bytes));
-}
-
 std::size_t SideTables::bytes_of(const SideRow& row) {
   return runtime::kSideRowOverheadBytes + row.value.size();
 }
@@ -61,12 +50,22 @@ const SideRow* SideTables::find(SideTable table, Position position) const {
   return found == rows_.end() ? nullptr : &found->second;
 }
 
+std::uint64_t SideTables::first_window_number() const {
+  const auto first = window_.lower_bound({1, SideTable::kWindowKeys});
+  return first == window_.end() ? 0 : first->first.first;
+}
+
 const SideRow& SideTables::apply(SideRow row) {
-  const auto [at, added] = rows_.try_emplace({store::number_of(row.position), row.table});
-  SideRow& known = at->second;
-  Size& size = sizes_[index_of(row.table)];
-  if (!added) {
-    row.revision = std::max(row.revision, known.revision + 1);
+  const bool of_window = row.table == SideTable::kWindowKeys;
+  if (of_window) trim_window(row.revision);
+  Rows& rows = of_window ? window_ : rows_;
+  const std::size_t before = rows.size();
+  // Most new rows are those of the newest message.
+  SideRow& known =
+      rows.try_emplace(rows.end(), {store::number_of(row.position), row.table})->second;
+  GaugedSize& size = sizes_[index_of(row.table)];
+  if (rows.size() == before) {
+    if (!of_window) row.revision = std::max(row.revision, known.revision + 1);
     size.subtract(bytes_of(known));
   }
   size.add(bytes_of(row));
@@ -81,22 +80,36 @@ void SideTables::restore(SideRow row) {
 
 void SideTables::snapshot(const std::function<void(const SideRow&)>& visit) const {
   for (const auto& [key, row] : rows_) visit(row);
+  for (const auto& [key, row] : window_) {
+    if (row.position != 0) visit(row);
+  }
 }
 
 void SideTables::messages_removed(std::uint64_t first, std::uint64_t last) {
   auto at = rows_.lower_bound({first, SideTable::kAnnotations});
-  while (at != rows_.end() && at->first.first <= last) at = erase(at);
+  while (at != rows_.end() && at->first.first <= last) at = erase(rows_, at);
 }
 
 void SideTables::messages_removed(const std::function<bool(Position)>& is_gone) {
   for (auto at = rows_.lower_bound({1, SideTable::kAnnotations}); at != rows_.end();) {
-    at = is_gone(at->second.position) ? erase(at) : std::next(at);
+    at = is_gone(at->second.position) ? erase(rows_, at) : std::next(at);
   }
 }
 
-SideTables::Rows::iterator SideTables::erase(Rows::iterator at) {
+void SideTables::truncate(std::uint64_t first) {
+  messages_removed(first, store::kNumberMask);
+  auto at = window_.lower_bound({first, SideTable::kWindowKeys});
+  while (at != window_.end()) at = erase(window_, at);
+}
+
+void SideTables::trim_window(std::uint64_t below) {
+  auto at = window_.begin();
+  while (at != window_.end() && at->first.first < below) at = erase(window_, at);
+}
+
+SideTables::Rows::iterator SideTables::erase(Rows& rows, Rows::iterator at) {
   sizes_[index_of(at->second.table)].subtract(bytes_of(at->second));
-  return rows_.erase(at);
+  return rows.erase(at);
 }
 
 }  // namespace ringtail::queue

@@ -13,6 +13,7 @@
 
 #include "broker/runtime/feature_level.h"
 #include "queue/entry.h"
+#include "queue/gauged_size.h"
 #include "queue/store/byte_buffer.h"
 
 namespace ringtail::queue {
@@ -21,8 +22,19 @@ namespace ringtail::queue {
 enum class SideTable : std::uint8_t {
   kAnnotations = 1,     // annotations.h
   kDeliveryCounts = 2,  // return_counts.h
+  // From runtime::kQueueFeaturesLevel on (queue/classic/features/deduplicator.h).
+  kQueuedKeys = 3,  // the digest of the message's key
+  // The keys of some messages, up to that of the row's position. Such a row outlives its messages.
+  // Instead, it removes the table's rows with numbers below its revision. One with position 0 does
+  // only that.
+  kWindowKeys = 4,
 };
-inline constexpr SideTable kLastSideTable = SideTable::kDeliveryCounts;
+inline constexpr SideTable kLastSideTable = SideTable::kWindowKeys;
+
+// Whether a publisher's confirm depends on the table's rows, as it does on the message.
+inline bool holds_keys(SideTable table) {
+  return table == SideTable::kQueuedKeys || table == SideTable::kWindowKeys;
+}
 
 // From this level on, rows are sent and stored with their table's number. Below it, the first two
 // tables have encodings of their own.
@@ -48,7 +60,11 @@ bool take_untagged_row(store::ByteReader& in, SideRow& row);
 // memory alarm.
 class SideTables {
  public:
-  bool empty() const { return rows_.empty(); }
+  bool empty() const { return rows_.empty() && first_window_number() == 0; }
+  // Rows of any table but kWindowKeys.
+  bool has_message_rows() const { return !rows_.empty(); }
+  // Of the first row of kWindowKeys; 0: there is none.
+  std::uint64_t first_window_number() const;
   // Null: there is no such row.
   const SideRow* find(SideTable table, Position position) const;
   // The memory that a row, or a table, takes.
@@ -61,41 +77,26 @@ class SideTables {
   // A row of a journal or of another replica's snapshot. These come in any order and repeatedly, so
   // it is taken only if its revision is the highest known.
   void restore(SideRow row);
-  // Every row, in the order of the messages' numbers.
+  // Every row, those of each table in the order of the messages' numbers.
   void snapshot(const std::function<void(const SideRow&)>& visit) const;
   // By message number, both ends included.
   void messages_removed(std::uint64_t first, std::uint64_t last);
   void messages_removed(const std::function<bool(Position)>& is_gone);
+  // The messages from this number on were never part of the queue here, so not even their keys
+  // stay.
+  void truncate(std::uint64_t first);
 
  private:
   using Key = std::pair<std::uint64_t, SideTable>;
   using Rows = std::map<Key, SideRow>;
 
-  // A number of bytes that the memory gauge knows of, also when it is copied or moved.
-  class Size {
-   public:
-    Size() = default;
-    Size(const Size& other) { add(other.bytes_); }
-    Size(Size&& other) noexcept : bytes_(std::exchange(other.bytes_, 0)) {}
-    Size& operator=(Size other) noexcept {
-      std::swap(bytes_, other.bytes_);
-      return *this;
-    }
-    ~Size() { subtract(bytes_); }
-
-    std::size_t bytes() const { return bytes_; }
-    void add(std::size_t bytes);
-    void subtract(std::size_t bytes);
-
-   private:
-    std::size_t bytes_ = 0;
-  };
-
   static std::size_t index_of(SideTable table) { return static_cast<std::size_t>(table) - 1; }
-  Rows::iterator erase(Rows::iterator at);
+  Rows::iterator erase(Rows& rows, Rows::iterator at);
+  void trim_window(std::uint64_t below);
 
   Rows rows_;
-  std::array<Size, static_cast<std::size_t>(kLastSideTable)> sizes_;
+  Rows window_;
+  std::array<GaugedSize, static_cast<std::size_t>(kLastSideTable)> sizes_;
 };
 
 }  // namespace ringtail::queue

@@ -80,8 +80,8 @@ bool Admission::exceeds_limit(Qid source, InFlight added) const {
     added.messages += outbox->messages();
     added.bytes += outbox->body_bytes();
   }
-  return core_.state.ready() + added.messages > core_.rules->max_length ||
-         core_.state.ready_bytes() + added.bytes > core_.rules->max_bytes;
+  return core_.ready() + added.messages > core_.rules->max_length ||
+         core_.ready_bytes() + added.bytes > core_.rules->max_bytes;
 }
 
 bool Admission::is_full() const {
@@ -96,6 +96,41 @@ void Admission::refuse(ChannelLink& link, std::uint64_t number, const Message* m
   if (rules->options.overflow == cluster::metadata::Overflow::kRejectPublishDlx) {
     dead_letters_.send_refused(*message);
   }
+}
+
+// --- deduplication ------------------------------------------------------------------------------
+
+void Admission::set_deduplication(const std::optional<DeduplicationSettings>& settings) {
+  if (deduplicator_ == nullptr) {
+    if (!settings) return;
+    deduplicator_ = std::make_unique<Deduplicator>(core_, backing_);
+  }
+  deduplicator_->configure(settings);
+}
+
+// A window that is no longer wanted needs a deduplicator to remove it.
+void Admission::tables_replaced() {
+  if (deduplicator_ == nullptr && core_.tables.first_window_number() != 0) {
+    deduplicator_ = std::make_unique<Deduplicator>(core_, backing_);
+  }
+  if (deduplicator_ != nullptr) deduplicator_->reload();
+}
+
+Admission::Duplicate Admission::screen_key(const Publish& letter, const Message& message,
+                                           ChannelLink& link, std::uint64_t number) {
+  switch (deduplicator_->check(letter, message)) {
+    case Deduplicator::Verdict::kNew:
+      return Duplicate::kNo;
+    case Deduplicator::Verdict::kInWindow:
+      return Duplicate::kConfirmed;
+    case Deduplicator::Verdict::kInQueue:
+      if (core_.rules->options.dead_letter_exchange) dead_letters_.send_refused(message);
+      break;
+    case Deduplicator::Verdict::kOverLimit:
+      break;
+  }
+  refuse(link, number, nullptr);
+  return Duplicate::kRejected;
 }
 
 // --- other queues that send their dead letters here ---------------------------------------------

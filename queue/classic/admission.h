@@ -6,8 +6,11 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
+#include <optional>
 
 #include "queue/classic/dead_letter_source.h"
+#include "queue/classic/features/deduplicator.h"
 #include "queue/classic/queue_backing.h"
 #include "queue/classic/queue_core.h"
 #include "queue/delivery/consumers.h"
@@ -59,6 +62,17 @@ class Admission {
   // A length limit would refuse the next publish.
   bool is_full() const;
 
+  // --- deduplication ---
+  enum class Duplicate : std::uint8_t { kNo, kConfirmed, kRejected };
+  void set_deduplication(const std::optional<DeduplicationSettings>& settings);
+  void tables_replaced();
+  // Null: the queue has never deduplicated.
+  Deduplicator* deduplicator() const { return deduplicator_.get(); }
+  // Before the other checks of a message, and only with a deduplicator(). A message that is kNo and
+  // is then accepted goes to Deduplicator::accept(). One that is kRejected was refused here.
+  Duplicate screen_key(const Publish& letter, const Message& message, ChannelLink& link,
+                       std::uint64_t number);
+
   // --- other queues that send their dead letters here ---
   // For each, up to which number this queue has them.
   const std::map<Qid, std::uint64_t>& sources() const { return sources_; }
@@ -81,6 +95,7 @@ class Admission {
   DeadLetterSource& dead_letters_;
   const Consumers& consumers_;
   Filter filter_;
+  std::unique_ptr<Deduplicator> deduplicator_;
   std::map<Qid, std::uint64_t> sources_;
   std::size_t sources_max_ = 1024;  // with more, it looks for those that were deleted
 };

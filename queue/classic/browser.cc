@@ -1,6 +1,7 @@
 #include "queue/classic/browser.h"
 
 #include <algorithm>
+#include <limits>
 #include <map>
 #include <span>
 
@@ -68,27 +69,44 @@ void Browser::finish_first(Answer answer) {
   Request request = std::move(requests_.front());
   requests_.pop_front();
   request.reply->answer = answer;
-  request.reply->page.messages_ready = state_.ready();
+  const ParkedMessages* const parked = owner_.parked();
+  request.reply->page.messages_ready = state_.ready() + (parked == nullptr ? 0 : parked->size());
   if (request.range.everything) request.reply->page.forwarded_up_to = owner_.forwarded_up_to();
   if (answer != Answer::kOk) request.reply->page = {};
   owner_.reply(request.from, std::move(request.reply));
 }
 
-// A lane consists of requeued messages, the head, what is paged out, and the tail.
+// A lane consists of requeued and parked messages, the head, what is paged out, and the tail.
 bool Browser::list(Request& request) {
   BrowsePage& page = request.reply->page;
   const auto visit = [&](const Entry& entry, Terms terms) { return add(request, entry, terms); };
-  const std::size_t wanted = std::min(request.range.skip, kBrowseSkipMax) + request.range.count + 1;
   for (std::size_t at = store::lane_of(page.last); at < state_.lanes() && !request.listed; ++at) {
     const auto lane = static_cast<std::uint8_t>(at);
     page.last = std::max(page.last, store::position_at(lane, 0));
-    state_.visit_head(page.last, wanted, visit);
+    list_head(request);
     if (!page.more && !list_paged(request, lane)) return false;
     if (!page.more) state_.visit_tail(page.last, visit);
     if (page.more) break;
   }
   request.listed = true;
   return true;
+}
+
+void Browser::list_head(Request& request) const {
+  const BrowsePage& page = request.reply->page;
+  const ParkedMessages* const parked = owner_.parked();
+  const auto list_parked_before = [&](Position end) {
+    if (parked == nullptr || page.more) return;
+    parked->visit_behind(page.last, [&](const Entry& entry, Terms terms) {
+      return entry.position() < end && add(request, entry, terms);
+    });
+  };
+  const std::size_t wanted = std::min(request.range.skip, kBrowseSkipMax) + request.range.count + 1;
+  state_.visit_head(page.last, wanted, [&](const Entry& entry, Terms terms) {
+    list_parked_before(entry.position());
+    return !page.more && add(request, entry, terms);
+  });
+  list_parked_before(std::numeric_limits<Position>::max());
 }
 
 bool Browser::list_paged(Request& request, std::uint8_t lane) {

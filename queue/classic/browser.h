@@ -17,6 +17,7 @@
 
 #include "broker/runtime/letter.h"
 #include "broker/runtime/status.h"
+#include "queue/classic/features/parked_messages.h"
 #include "queue/classic/queue_state.h"
 #include "queue/letters.h"
 #include "queue/store/range_reader.h"
@@ -29,6 +30,7 @@ class Browser {
  public:
   struct Owner {
     std::function<store::QueueStore*()> store;
+    std::function<const ParkedMessages*()> parked;  // null: there are none
     // Sets the flags and the expiry as a delivery would. False: the message is not ready, but a
     // dead letter on its way out.
     std::function<bool(BrowsedMessage&, Terms)> describe;
@@ -59,6 +61,8 @@ class Browser {
   };
 
   void resume();
+  // Lists what lies before the paged messages of the lane.
+  void list_head(Request& request) const;
   // Each returns false if it waits for the disk.
   bool list(Request& request);
   bool list_paged(Request& request, std::uint8_t lane);

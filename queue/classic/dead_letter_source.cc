@@ -27,6 +27,7 @@ void DeadLetterSource::choose_strategy() {
 // --- dying --------------------------------------------------------------------------------------
 
 void DeadLetterSource::die(DeathReason reason, Entry entry, Terms terms) {
+  core_.end_turn_of(entry.position());
   ReleasedBodies* const released = backing_.released();
   const bool waits = released != nullptr && has_exchange() &&
                      (entry.message()->body_released() || !released->dying().empty());

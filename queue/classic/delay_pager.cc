@@ -51,12 +51,12 @@ void DelayPager::end_survey() {
 void DelayPager::page(HeadLimit keep) {
   QueueState& state = core_.state;
   if (!state.knows_all()) return;
-  if (state.ready() == 0) return state.end_tail();
+  if (state.ready() == 0) return state.schedule().end_tail();
   const bool long_head = state.is_long(keep);
   // Publishes may wait for this write, and estimate their size by the mean of all messages.
   if (long_head || state.has_tail()) {
-    store_.write_tail(std::max(mean_ready_size(state), state.mean_above(store_.written())),
-                      keep.bytes);
+    const std::uint64_t newest = state.schedule().mean_above(store_.written());
+    store_.write_tail(std::max(mean_ready_size(state), newest), keep.bytes);
   }
   if (long_head) {
     EntryFifo out = state.page_out_late(keep, store_.written(),
@@ -65,7 +65,7 @@ void DelayPager::page(HeadLimit keep) {
     core_.services.discard.add(std::move(out));
   }
   if (state.paged() == 0) {
-    if (!long_head) state.end_tail();
+    if (!long_head) state.schedule().end_tail();
     return;
   }
   if (reader_.is_busy()) return;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "queue/classic/features/retry_delay.h"
 #include "queue/requests.h"
 
 namespace ringtail::queue {
@@ -24,10 +25,63 @@ Answer Dispatcher::availability() const {
   return backing_.is_unreadable() ? Answer::kDamaged : Answer::kOk;
 }
 
+// --- retries, groups and pauses -----------------------------------------------------------------
+
+DeliveryGate& Dispatcher::make_gate() {
+  if (gate_ == nullptr) gate_ = std::make_unique<DeliveryGate>(core_, dropper_);
+  return *gate_;
+}
+
+void Dispatcher::configure(const QueueFeatures& features) {
+  if (gate_ == nullptr && !features.retry && !features.groups && !features.paused) return;
+  make_gate().configure(features, unacked_);
+}
+
+// On any queue, a consumer may have asked for the time of a retry.
+void Dispatcher::tables_replaced() {
+  if (gate_ != nullptr || core_.tables.bytes_of(SideTable::kAnnotations) == 0) return;
+  core_.tables.snapshot([this](const SideRow& row) {
+    if (row.table == SideTable::kDeliveryCounts && retry_time_in(row).requested) make_gate();
+  });
+}
+
+void Dispatcher::dispatch_through_gate() {
+  for (;;) {
+    Consumer* const consumer = consumers_.next();
+    if (gate_->advance(consumer != nullptr) != DeliveryGate::Next::kReady) return;
+    if (consumer == nullptr || !backing_.may_deliver_next()) return;
+    Terms terms;
+    Entry entry = take_next(terms);
+    gate_->taken(entry.position());
+    deliver(*consumer, std::move(entry), terms, true);
+  }
+}
+
+RetryTime Dispatcher::retry_time_of(const Unacked::Held& held, Return how,
+                                    std::uint64_t wall_ms) const {
+  const Position position = held.entry.position();
+  const SideRow* const annotations = core_.tables.find(SideTable::kAnnotations, position);
+  if (annotations != nullptr && core_.feature_source() != nullptr &&
+      core_.services.outboxes.view().feature_level() >= runtime::kQueueFeaturesLevel) {
+    const std::uint64_t asked_ms = core_.feature_source()->delivery_time_in(annotations->value);
+    if (asked_ms > wall_ms) return {std::min(asked_ms, wall_ms + runtime::kRetryDelayMaxMs), true};
+  }
+  if (core_.rules == nullptr) return {};
+  const std::optional<RetrySettings>& retry = core_.rules->retry;
+  if (!retry || !delays_requeue(*retry, how.failed)) return {};
+  const ReturnCount count = return_count(core_.tables, position, held.terms);
+  const int failures = count.times - count.released - (how.released ? 1 : 0);
+  const std::uint64_t delay_ms = retry_delay_ms(
+      *retry, static_cast<std::uint32_t>(std::max(failures, 0)), core_.shard.env().rng().next());
+  return {delay_ms == 0 ? 0 : wall_ms + delay_ms, false};
+}
+
 // --- delivering ---------------------------------------------------------------------------------
 
 void Dispatcher::dispatch() {
   if (core_.going || core_.held || !dropper_.drop_due()) return;
+  if (gate_ != nullptr) [[unlikely]]
+    return dispatch_through_gate();
   const QueueState& state = core_.state;
   while (state.can_take()) {
     Consumer* consumer = consumers_.next();
@@ -42,7 +96,7 @@ void Dispatcher::dispatch() {
 Entry Dispatcher::take_next(Terms& terms) {
   Entry entry = core_.state.take(terms);
   if (was_delivered_elsewhere(entry.position())) entry.mark_redelivered();
-  if (!core_.tables.empty()) [[unlikely]]
+  if (core_.tables.has_message_rows()) [[unlikely]]
     terms.set_returns(return_count(core_.tables, entry.position(), terms).times);
   return entry;
 }
@@ -51,7 +105,7 @@ void Dispatcher::deliver(Consumer& consumer, Entry entry, Terms terms, bool kept
   QueueCore& core = core_;
   ChannelLink& link = consumer.link();
   MessageRef changed;
-  if (!core.tables.empty()) [[unlikely]]
+  if (core.tables.has_message_rows()) [[unlikely]]
     changed = core.annotated(entry.message(), entry.position());
   consumers_.sent(consumer, (changed ? changed : entry.message())->footprint());
   count_delivery(consumer.no_ack() ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver, entry);
@@ -67,6 +121,7 @@ void Dispatcher::deliver(Consumer& consumer, Entry entry, Terms terms, bool kept
   }
   if (consumer.no_ack()) {
     progress_ms_ = link.sent_ms;
+    core.end_turn_of(entry.position());
     if (kept) {
       backing_.removed(entry, terms);
     } else if (core.ring != nullptr) [[unlikely]] {
@@ -186,23 +241,29 @@ void Dispatcher::handle(const Get& letter) {
 }
 
 void Dispatcher::handle(const Take& letter) {
+  if (gate_ != nullptr) gate_->begin_move(letter.from);
   answer_or_wait({letter.from, letter.request, false, std::max(letter.count, 1U),
                   letter.up_to == 0 ? core_.last_number() : letter.up_to});
 }
 
-bool Dispatcher::may_answer_get() {
-  return (dropper_.drop_due() && backing_.may_deliver_next()) || dead_letters_.stops_deliveries();
+bool Dispatcher::may_answer(const WaitingGet& get) {
+  using Next = DeliveryGate::Next;
+  Next next = dropper_.drop_due() ? Next::kReady : Next::kLater;
+  if (next == Next::kReady && gate_ != nullptr && get.batch == 0) next = gate_->advance(true);
+  return next == Next::kNone || (next == Next::kReady && backing_.may_deliver_next()) ||
+         dead_letters_.stops_deliveries();
 }
 
 void Dispatcher::answer_or_wait(const WaitingGet& get) {
-  if (availability() != Answer::kOk || may_answer_get()) return answer(get);
+  if (availability() != Answer::kOk || may_answer(get)) return answer(get);
   waiting_gets_.push_back(get);
   core_.ask_turn();  // to read the message
 }
 
 void Dispatcher::serve_gets() {
   std::size_t served = 0;
-  while (served < waiting_gets_.size() && !core_.going && !core_.held && may_answer_get()) {
+  while (served < waiting_gets_.size() && !core_.going && !core_.held &&
+         may_answer(waiting_gets_[served])) {
     answer(WaitingGet(waiting_gets_[served++]));
   }
   waiting_gets_.erase(waiting_gets_.begin(),
@@ -215,6 +276,7 @@ void Dispatcher::refuse_gets() {
 
 void Dispatcher::drop_gets(const std::function<bool(const runtime::Address&)>& is_gone) {
   std::erase_if(waiting_gets_, [&is_gone](const WaitingGet& get) { return is_gone(get.from); });
+  if (gate_ != nullptr) gate_->end_moves(is_gone);
 }
 
 void Dispatcher::answer(const WaitingGet& get) {
@@ -231,22 +293,25 @@ void Dispatcher::answer(const WaitingGet& get) {
 
 void Dispatcher::fill(const WaitingGet& get, GetResult& result) {
   if (result.answer != Answer::kOk) return;
-  if (core_.state.ready() == 0 || dead_letters_.stops_deliveries()) {
+  if (core_.state.ready() == 0 || dead_letters_.stops_deliveries() ||
+      (gate_ != nullptr && !gate_->has_next())) {
     ++core_.counts[MessageEvent::kGetEmpty];
     return;
   }
   Terms terms;
   Entry entry = take_next(terms);
+  if (gate_ != nullptr) gate_->taken(entry.position());
   dropper_.drop_expired();  // so that the reply does not count expired messages
   count_delivery(get.no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet, entry);
   order_.sent_to_get(entry.position());
   result.redelivered = entry.redelivered();
   result.delivery_count = reported_count(entry.position(), terms).times;
   result.message = core_.annotated(entry.message(), entry.position());
-  result.messages_ready = core_.state.ready();
+  result.messages_ready = core_.ready();
   result.consumer_timeout_ms = consumer_timeout();
   if (get.no_ack) {
     progress_ms_ = core_.now_ms();
+    core_.end_turn_of(entry.position());
     backing_.removed(entry, terms);
   } else {
     ChannelLink& link = core_.links.find_or_add(get.from);
@@ -320,6 +385,7 @@ void Dispatcher::handle(const Ack& letter) {
     if (letter.rejected) {
       dead_letters_.die(DeathReason::kRejected, std::move(held.entry), held.terms);
     } else {
+      core_.end_turn_of(held.entry.position());
       backing_.removed(held.entry, held.terms);
       ++core_.counts[MessageEvent::kAck];
     }
@@ -335,7 +401,7 @@ void Dispatcher::handle(const Requeue& letter) {
     Unacked::Held held = unacked_.release(token, *link);
     if (!held.entry) continue;
     if (letter.redelivered) {
-      take_back(held, letter.released);
+      take_back(held, {letter.released, !letter.released && !letter.returned});
     } else {
       // It never reached the client, so it was no delivery.
       --core_.counts[MessageEvent::kDeliver];
@@ -366,14 +432,20 @@ void Dispatcher::handle(const Annotate& letter) {
   settled();
 }
 
-void Dispatcher::take_back(Unacked::Held& held, bool released) {
+void Dispatcher::take_back(Unacked::Held& held, Return how) {
   held.terms.count_return();
   if (core_.rules != nullptr && held.terms.returns() > core_.rules->delivery_limit) {
     return dead_letters_.die(DeathReason::kDeliveryLimit, std::move(held.entry), held.terms);
   }
-  if (counts_returns()) {
-    backing_.write_row(requeue_row(core_.tables, held.entry, held.terms, released,
-                                   core_.services.outboxes.view().feature_level()));
+  const bool may_wait = gate_ != nullptr || core_.tables.has_message_rows();
+  const std::uint64_t wall_ms = may_wait ? core_.shard.env().clock().wall_ms() : 0;
+  const RetryTime retry = may_wait ? retry_time_of(held, how, wall_ms) : RetryTime();
+  if (counts_returns() || retry.wall_ms != 0) {
+    backing_.write_row(requeue_row(core_.tables, held.entry, held.terms, how.released,
+                                   core_.services.outboxes.view().feature_level(), retry));
+  }
+  if (retry.wall_ms != 0) {
+    return make_gate().delay(std::move(held.entry), held.terms, retry.wall_ms - wall_ms);
   }
   core_.state.put_back(std::move(held.entry), held.terms, true);
 }
@@ -409,7 +481,7 @@ bool Dispatcher::forget(std::span<ChannelLink* const> channels) {
       if (link->moves) {
         core_.state.put_back(std::move(held.entry), held.terms, false);
       } else {
-        take_back(held, false);
+        take_back(held, {});
       }
     }
     core_.links.erase(*link);

@@ -7,10 +7,12 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <span>
 #include <vector>
 
 #include "queue/classic/dead_letter_source.h"
+#include "queue/classic/features/delivery_gate.h"
 #include "queue/classic/head_dropper.h"
 #include "queue/classic/queue_backing.h"
 #include "queue/classic/queue_core.h"
@@ -34,6 +36,16 @@ class Dispatcher {
   bool has_demand() const { return consumers_.count() > 0 || !waiting_gets_.empty(); }
   // kOk, or why the queue refuses every request.
   Answer availability() const;
+
+  // --- retries, groups and pauses ---
+  void configure(const QueueFeatures& features);
+  void tables_replaced();
+  // Null: the queue has never used any of them.
+  const DeliveryGate* gate() const { return gate_.get(); }
+  // Whether the next new message may go straight to a consumer. If so, it must.
+  bool lets_pass(const Message& message) {
+    return gate_ == nullptr || gate_->lets_pass(message, core_.next_position(message));
+  }
 
   // --- delivering ---
   // Delivers what is ready while a consumer can take it.
@@ -94,19 +106,27 @@ class Dispatcher {
     std::uint64_t up_to = 0;  // of a Take
   };
 
+  // Why a delivery has ended with a requeue.
+  struct Return {
+    bool released = false;  // the consumer does not count it as a failed delivery
+    bool failed = true;     // for the retry type
+  };
+
+  DeliveryGate& make_gate();
+  void dispatch_through_gate();
   // Only when the next message is in memory.
   Entry take_next(Terms& terms);
   void count_delivery(MessageEvent event, const Entry& entry);
   bool counts_returns() const;
   std::uint64_t consumer_timeout() const;
-  bool may_answer_get();
+  bool may_answer(const WaitingGet& get);
   void answer_or_wait(const WaitingGet& get);
   void answer(const WaitingGet& get);
   void fill(const WaitingGet& get, GetResult& result);
   void fill(const WaitingGet& take, Taken& batch);
-  // Requeues a delivery that has ended, or drops it if it came back too often. `released`: the
-  // consumer does not count it as a failure.
-  void take_back(Unacked::Held& held, bool released);
+  // Requeues a delivery that has ended, or drops it if it came back too often.
+  void take_back(Unacked::Held& held, Return how);
+  RetryTime retry_time_of(const Unacked::Held& held, Return how, std::uint64_t wall_ms) const;
   void delivery_ended(Consumer* consumer);
 
   QueueCore& core_;
@@ -116,6 +136,7 @@ class Dispatcher {
   Unacked unacked_;
   Consumers consumers_;
   DeliveryOrder order_;
+  std::unique_ptr<DeliveryGate> gate_;
   std::vector<WaitingGet> waiting_gets_;
   std::uint64_t delivered_before_ = 0;
   std::uint64_t redelivered_up_to_ = 0;

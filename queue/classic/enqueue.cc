@@ -47,9 +47,12 @@ void enqueue(QueueParts& queue, MessageRef message, Terms terms, bool may_pass) 
   if (may_pass && core.state.ready() == 0 && !queue.dead_letters.is_full() && !core.going) {
     Consumer* const consumer = queue.dispatcher.consumers().next();
     if (consumer != nullptr &&
-        (core.ring == nullptr || core.ring->may_deliver(core.state.next_number()))) {
-      const bool kept = core.is_kept(*message) && !consumer->no_ack();
-      if (kept) queue.backing.keep(*message, priority, terms, true);
+        (core.ring == nullptr || core.ring->may_deliver(core.state.next_number())) &&
+        queue.dispatcher.lets_pass(*message)) {
+      // A restart drops the key of a message whose number the disk does not know.
+      const bool kept = queue.admission.deduplicator() != nullptr ||
+                        (core.is_kept(*message) && !consumer->no_ack());
+      if (kept && core.is_kept(*message)) queue.backing.keep(*message, priority, terms, true);
       return queue.dispatcher.deliver(*consumer, core.state.pass(std::move(message), priority),
                                       terms, kept);
     }
@@ -75,6 +78,22 @@ void end_batch(QueueParts& queue) {
   queue.dispatcher.dispatch();
 }
 
+bool admits(QueueParts& queue, const Publish& letter, ChannelLink& link, std::size_t at) {
+  Admission& admission = queue.admission;
+  const Message& message = *letter.messages[at];
+  const std::uint64_t number = letter.first_number + at;
+  const auto duplicate = admission.deduplicator() == nullptr
+                             ? Admission::Duplicate::kNo
+                             : admission.screen_key(letter, message, link, number);
+  if (duplicate == Admission::Duplicate::kConfirmed && queue.backing.store() != nullptr) {
+    queue.backing.store()->published_again();
+  }
+  if (duplicate != Admission::Duplicate::kNo) return false;
+  if (!admission.refuses(letter, message, {})) return true;
+  admission.refuse(link, number, &message);
+  return false;
+}
+
 void admit_each(QueueParts& queue, Publish& letter, ChannelLink& link, std::size_t from) {
   QueueCore& core = queue.core;
   core.make_rules();
@@ -82,16 +101,22 @@ void admit_each(QueueParts& queue, Publish& letter, ChannelLink& link, std::size
   // Another queue sends its dead letter again if this one's disk lacks it after a crash, so no
   // consumer may get it before it is written.
   const bool may_pass = !core.keeps || letter.source == Qid{};
+  Deduplicator* const keys = queue.admission.deduplicator();
+  const store::Journal::Atomic atomic(keys == nullptr ? nullptr : core.journal());
   for (std::size_t at = from; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
-    if (queue.admission.refuses(letter, *message, {})) {
+    if (!admits(queue, letter, link, at)) {
       --core.counts[MessageEvent::kPublish];
-      queue.admission.refuse(link, letter.first_number + at, &*message);
-    } else {
-      const Terms terms = terms_of_new(core, *message);
-      enqueue(queue, std::move(message), terms, may_pass);
+      continue;
     }
+    if (keys != nullptr) {
+      keys->accept(*message, core.next_position(*message));
+      if (keys->has_message_rows()) keys->store(keys->take_rows());
+    }
+    const Terms terms = terms_of_new(core, *message);
+    enqueue(queue, std::move(message), terms, may_pass);
   }
+  if (keys != nullptr) keys->store(keys->take_rows());
   end_batch(queue);
 }
 
@@ -124,8 +149,11 @@ void publish(QueueParts& queue, Publish& letter) {
 }
 
 void publish_committed(QueueParts& queue, std::vector<MessageRef>& messages,
-                       std::span<const Terms> terms) {
+                       std::span<const Terms> terms, std::vector<SideRow> keys) {
   queue.meter.sample();
+  const store::Journal::Atomic atomic(keys.empty() ? nullptr : queue.core.journal());
+  // First, because a message may leave at once, and takes its rows along.
+  if (!keys.empty()) queue.admission.deduplicator()->store(std::move(keys));
   queue.core.counts[MessageEvent::kPublish] += messages.size();
   if (!terms.empty()) queue.core.make_rules();
   begin_batch(queue, messages.size());

@@ -14,9 +14,9 @@ namespace ringtail::queue {
 void publish(QueueParts& queue, Publish& letter);
 
 // Messages that a master has admitted and the ring has committed. The master settles them. `terms`
-// is empty if none of them expires.
+// is empty if none of them expires. `keys`: their rows from Deduplicator::take_rows().
 void publish_committed(QueueParts& queue, std::vector<MessageRef>& messages,
-                       std::span<const Terms> terms);
+                       std::span<const Terms> terms, std::vector<SideRow> keys);
 
 // When the message expires, or is due, if it is published now.
 Terms terms_of_new(QueueCore& core, const Message& message);

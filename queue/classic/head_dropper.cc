@@ -10,8 +10,8 @@ bool HeadDropper::drop_by_rules() {
 
 bool HeadDropper::drop_over_limit() {
   while (is_over_limit()) {
-    if (dead_letters_.is_busy()) return true;   // the message may as well be delivered
-    if (!core_.state.can_take()) return false;  // until it is paged in
+    if (dead_letters_.is_busy()) return true;  // the message may as well be delivered
+    if (!core_.state.can_take() && !head_is_parked()) return false;  // until it is paged in
     if (!drop_head(DeathReason::kMaxLength)) return false;
   }
   return true;
@@ -41,6 +41,13 @@ void HeadDropper::drop_all() {
   }
 }
 
+bool HeadDropper::head_is_parked() const {
+  if (core_.parked == nullptr || core_.parked->empty()) return false;
+  const QueueState& state = core_.state;
+  return state.ready() == 0 ||
+         (state.can_take() && core_.parked->first_position() < state.front().position());
+}
+
 bool HeadDropper::drop_head(DeathReason reason) {
   if (dead_letters_.is_busy()) return false;
   core_.ask_turn();  // for the next round's portion
@@ -50,6 +57,11 @@ bool HeadDropper::drop_head(DeathReason reason) {
   }
   --drops_left_;
   if (reason == DeathReason::kMaxLength) core_.rules->dropped.add(core_.now_ms());
+  if (reason == DeathReason::kMaxLength && head_is_parked()) {
+    ParkedMessages::Parked one = core_.parked->take_first();
+    dead_letters_.die(reason, std::move(one.entry), one.terms);
+    return true;
+  }
   Terms terms;
   Entry entry = core_.state.take(terms);
   dead_letters_.die(reason, std::move(entry), terms);

@@ -22,8 +22,7 @@ class HeadDropper {
   bool is_over_limit() const {
     const Rules* const rules = core_.rules.get();
     return rules != nullptr && rules->drops_head &&
-           (core_.state.ready() > rules->max_length ||
-            core_.state.ready_bytes() > rules->max_bytes);
+           (core_.ready() > rules->max_length || core_.ready_bytes() > rules->max_bytes);
   }
   // Each drops what has to go now. False: some is left, so nothing may be delivered before
   // QueueEvents::resume().
@@ -42,6 +41,8 @@ class HeadDropper {
  private:
   bool drop_by_rules();
   bool expire_head();
+  // Whether the oldest ready message is a parked one.
+  bool head_is_parked() const;
   // False: this round has dropped enough, or the outbox is busy.
   bool drop_head(DeathReason reason);
   void look_again_at(std::uint64_t time_ms, std::uint64_t now_ms);

@@ -38,7 +38,12 @@ bool MasterPort::has_older(std::uint64_t number) const {
   const auto is_older = [number](const store::CountedMessage& one) {
     return number == 0 || store::number_of(one.position) < number;
   };
-  return has_older_ready(queue_.core.state, store(), number) ||
+  bool parked = false;
+  queue_.visit_parked(0, [&](const Entry& entry, Terms) {
+    parked = parked || is_older({entry.position(), {}});
+    return false;
+  });
+  return parked || has_older_ready(queue_.core.state, store(), number) ||
          std::ranges::any_of(queue_.busy_messages(), is_older);
 }
 

@@ -6,6 +6,7 @@
 #include <functional>
 #include <memory>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "queue/classic/enqueue.h"
@@ -22,8 +23,13 @@ class MasterPort {
   // --- publishes ---
   Admission& admission() { return queue_.admission; }
   Terms terms_of_new(const Message& message) { return queue::terms_of_new(queue_.core, message); }
-  void enqueue(std::vector<MessageRef>& committed, std::span<const Terms> terms) {
-    publish_committed(queue_, committed, terms);
+  // The position that the message gets if `ahead` others are enqueued before it.
+  Position position_of(const Message& message, std::uint64_t ahead) const {
+    return queue_.core.next_position(message) + ahead;
+  }
+  void enqueue(std::vector<MessageRef>& committed, std::span<const Terms> terms,
+               std::vector<SideRow> keys) {
+    publish_committed(queue_, committed, terms, std::move(keys));
   }
   std::uint64_t next_number() const { return queue_.core.state.next_number(); }
   // To settle and reject publishes.

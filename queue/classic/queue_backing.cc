@@ -89,13 +89,21 @@ void QueueBacking::note_damage(const runtime::Status& why) {
 // --- changes ------------------------------------------------------------------------------------
 
 void QueueBacking::write_row(SideRow row) {
-  const SideRow& current = core_.tables.apply(std::move(row));
-  if (core_.keeps && current.persistent) make_store().side_row(current);
+  const SideRow& current = keep_row(std::move(row));
   if (core_.ring != nullptr) core_.ring->row_written(current);
 }
 
+const SideRow& QueueBacking::keep_row(SideRow row) {
+  const SideRow& current = core_.tables.apply(std::move(row));
+  if (core_.keeps && current.persistent) make_store().side_row(current);
+  return current;
+}
+
 void QueueBacking::removed(const store::CountedMessage& message) {
-  if (!core_.tables.empty()) [[unlikely]] {
+  if (core_.tables.has_message_rows()) [[unlikely]] {
+    if (core_.queued_keys != nullptr) {
+      core_.queued_keys->message_removed(core_.tables, message.position);
+    }
     const std::uint64_t number = store::number_of(message.position);
     core_.tables.messages_removed(number, number);
   }
@@ -108,11 +116,16 @@ void QueueBacking::removed(const store::CountedMessage& message) {
 
 void QueueBacking::purged(std::vector<store::CountedMessage> spared) {
   delay_pager_.reset();
-  if (!core_.tables.empty()) {
+  if (core_.tables.has_message_rows() || core_.turns != nullptr) {
     std::set<std::uint64_t> numbers;
     for (const auto& one : spared) numbers.insert(store::number_of(one.position));
-    core_.tables.messages_removed(
-        [&numbers](Position position) { return !numbers.contains(store::number_of(position)); });
+    const auto stays = [&](Position position) {
+      const std::uint64_t number = store::number_of(position);
+      return number > core_.last_number() || numbers.contains(number);
+    };
+    core_.tables.messages_removed([&stays](Position position) { return !stays(position); });
+    if (core_.turns != nullptr) core_.turns->keep_if(stays);
+    if (core_.queued_keys != nullptr) core_.queued_keys->keep_if(stays);
   }
   if (core_.ring != nullptr) core_.ring->purged(core_.last_number(), spared);
   if (store_ == nullptr) return;
@@ -200,10 +213,14 @@ void QueueBacking::page(Unacked& unacked, bool needs_next, const Outbox* outbox)
     return release().reset();  // most queues that a restart finds have nothing
   }
   store::MemoryBudget& memory = core_.services.stores->memory();
-  const auto bytes = [&] { return budgeted_bytes(core_.state, unacked, store_.get()); };
+  const auto bytes = [&] {
+    return budgeted_bytes(core_.state, unacked, store_.get()) + parked_bytes();
+  };
   memory.report(*this, bytes(), store_ != nullptr);
   if (store_ == nullptr) {
-    if (!memory.memory_is_short() || core_.going || bytes() <= memory.allowance(*this)) return;
+    const bool too_much = (memory.memory_is_short() && bytes() > memory.allowance(*this)) ||
+                          parked_bytes() > runtime::kParkedMessageBytes;
+    if (!too_much || core_.going) return;
     make_store();
   }
   if (store_->failure().ok()) {
@@ -228,12 +245,19 @@ void QueueBacking::page_stored(Unacked& unacked, Pager::Demand demand) {
   const Position about_to_leave =
       demand.needs_next && released_ != nullptr ? released_->read_up_to() : 0;
   if (pager->release_bodies(demand.allowance, about_to_leave)) make_released_bodies();
+  if (core_.parked != nullptr) release_parked(demand.allowance);
   if (released_ != nullptr) {
     released_->read_next(std::min<std::uint64_t>(keep.bytes, options.write_bytes),
                          demand.needs_next);
   }
   demand.awaited_write = stored_->confirms.last_written();
   if (pager->page(demand)) core_.ask_turn();
+}
+
+void QueueBacking::release_parked(std::uint64_t allowance) {
+  const std::uint64_t keep = std::min<std::uint64_t>(allowance / 2, runtime::kParkedMessageBytes);
+  if (core_.parked->release_bodies(store_->written(), keep)) make_released_bodies();
+  if (parked_bytes() > keep) store_->write_some();
 }
 
 void QueueBacking::survey(DelayPager::Survey survey) {

@@ -62,9 +62,11 @@ class QueueBacking final : private store::MemoryHolder {
   }
   // Applies, stores and replicates a row of the side tables.
   void write_row(SideRow row);
+  // The same for one that the mirrors already have.
+  const SideRow& keep_row(SideRow row);
   // A message has left the queue for good.
   void removed(const Entry& entry, Terms terms) {
-    if (store_ != nullptr || core_.ring != nullptr || !core_.tables.empty()) [[unlikely]]
+    if (store_ != nullptr || core_.ring != nullptr || core_.tables.has_message_rows()) [[unlikely]]
       removed({entry.position(), store::facts_of(*entry.message(), terms)});
   }
   void removed(const store::CountedMessage& message);
@@ -123,6 +125,10 @@ class QueueBacking final : private store::MemoryHolder {
   void note_damage(const runtime::Status& why);
   std::uint64_t awaited_write() const;
   void page_stored(Unacked& unacked, Pager::Demand demand);
+  std::uint64_t parked_bytes() const {
+    return core_.parked == nullptr ? 0 : core_.parked->resident_bytes();
+  }
+  void release_parked(std::uint64_t allowance);
   void make_released_bodies();
   void stop_reading();
   void memory_wanted() noexcept override { core_.ask_turn(); }

@@ -7,6 +7,8 @@
 
 #include "broker/runtime/shard.h"
 #include "queue/annotations.h"
+#include "queue/classic/features/parked_messages.h"
+#include "queue/classic/features/queued_keys.h"
 #include "queue/classic/master_ring.h"
 #include "queue/classic/outbox.h"
 #include "queue/classic/priorities.h"
@@ -75,6 +77,31 @@ struct QueueCore {
   MessageRef annotated(const MessageRef& message, Position position) const {
     return with_annotations(tables, message, position, services.outboxes.router().annotator());
   }
+  // Null: the queue cannot have retries, groups or deduplication.
+  const FeatureSource* feature_source() const {
+    return services.outboxes.router().feature_source();
+  }
+  // Null: nothing is kept on a disk.
+  store::Journal* journal() const {
+    return services.stores == nullptr ? nullptr : &services.stores->journal();
+  }
+  Position next_position(const Message& message) const {
+    return state.next_position(priority_level(record->options, message));
+  }
+
+  // --- the ready messages, with those that are parked ---
+  std::uint64_t ready() const { return state.ready() + (parked == nullptr ? 0 : parked->size()); }
+  std::uint64_t ready_bytes() const {
+    return state.ready_bytes() + (parked == nullptr ? 0 : parked->body_bytes());
+  }
+  void unpark(ParkedMessages::Parked one) {
+    state.put_back(std::move(one.entry), one.terms, false);
+  }
+  // The message will not be delivered again, so the next one of its group may be.
+  void end_turn_of(Position position) {
+    if (turns != nullptr) [[unlikely]]
+      pass_turn(position);
+  }
 
   const QueueServices& services;
   runtime::Shard& shard;
@@ -89,10 +116,23 @@ struct QueueCore {
   bool going = false;  // its deletion has been requested: nothing is delivered any more
   // Null: it has no options, and has had no message that expires.
   std::unique_ptr<Rules> rules;
-  QueueState state;   // the ready messages
+  QueueState state;   // the ready messages, but for those that are parked
   SideTables tables;  // changed through QueueBacking::write_row()
   QueueCounts counts;
   ChannelLinks links;
+  // Each is null unless the queue uses it.
+  std::unique_ptr<ParkedMessages> parked;
+  std::unique_ptr<GroupTurns> turns;
+  std::unique_ptr<QueuedKeys> queued_keys;
+
+ private:
+  [[gnu::noinline]] void pass_turn(Position position) {
+    const GroupKey group = turns->end(position);
+    auto next = group == 0 ? std::nullopt : parked->take_first_of(group);
+    if (!next) return;
+    turns->begin(group, next->entry.position());
+    unpark(std::move(*next));
+  }
 };
 
 }  // namespace ringtail::queue

@@ -7,7 +7,7 @@ namespace ringtail::queue {
 QueueMeter::Rates::Totals QueueMeter::totals() const {
   Rates::Totals totals;
   auto* const depth = std::copy(core_.counts.all.begin(), core_.counts.all.end(), totals.begin());
-  depth[0] = core_.state.ready();
+  depth[0] = core_.ready();
   depth[1] = dispatcher_.unacked().count();
   return totals;
 }
@@ -20,12 +20,12 @@ QueueStats QueueMeter::stats() const {
   // The store also has the dead letters in transit, which no longer count as messages.
   const store::PersistentAmount stored =
       backing_.store() == nullptr ? store::PersistentAmount() : backing_.store()->persistent();
-  return {.messages_ready = state.ready(),
+  return {.messages_ready = core_.ready(),
           .messages_unacknowledged = unacked.count(),
-          .message_bytes_ready = state.ready_bytes(),
+          .message_bytes_ready = core_.ready_bytes(),
           .message_bytes_unacknowledged = unacked.bytes(),
           .messages_persistent = std::min(stored.messages, messages()),
-          .message_bytes_persistent = std::min(stored.bytes, state.ready_bytes() + unacked.bytes()),
+          .message_bytes_persistent = std::min(stored.bytes, core_.ready_bytes() + unacked.bytes()),
           .counts = core_.counts,
           .rates = rates_.per_second(core_.now_ms(), totals()),
           .consumers = dispatcher_.consumers().count(),
@@ -35,7 +35,15 @@ QueueStats QueueMeter::stats() const {
           .messages_paged_out = state.paged(),
           .head_timestamp = head_timestamp(),
           .messages_dlx = outbox == nullptr ? 0 : outbox->messages(),
-          .message_bytes_dlx = outbox == nullptr ? 0 : outbox->body_bytes()};
+          .message_bytes_dlx = outbox == nullptr ? 0 : outbox->body_bytes(),
+          .features = feature_stats()};
+}
+
+FeatureStats QueueMeter::feature_stats() const {
+  FeatureStats stats;
+  if (const DeliveryGate* const gate = dispatcher_.gate()) gate->describe(stats);
+  if (const Deduplicator* const keys = admission_.deduplicator()) keys->describe(stats);
+  return stats;
 }
 
 std::uint64_t QueueMeter::head_timestamp() const {
@@ -59,6 +67,7 @@ FlowFacts QueueMeter::flow_facts() const {
   if (messages() > 0) facts.stalled_ms = now - dispatcher_.progress_ms();
   facts.confirm_wait_ms = now - backing_.unsettled_since_ms(now);
   if (core_.ring != nullptr) core_.ring->describe(facts, now);
+  facts.full = admission_.is_full();
   facts.expiring = core_.state.ready_expiring() != 0;
   facts.had_consumer = dispatcher_.consumers().had_any();
   facts.damaged = !backing_.damage().ok();

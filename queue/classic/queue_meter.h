@@ -4,6 +4,7 @@
 #include <cstdint>
 
 #include "broker/runtime/rates.h"
+#include "queue/classic/admission.h"
 #include "queue/classic/dispatcher.h"
 #include "queue/classic/queue_core.h"
 #include "queue/queue_stats.h"
@@ -13,15 +14,17 @@ namespace ringtail::queue {
 class QueueMeter {
  public:
   QueueMeter(const QueueCore& core, const QueueBacking& backing,
-             const DeadLetterSource& dead_letters, Dispatcher& dispatcher)
+             const DeadLetterSource& dead_letters, Dispatcher& dispatcher,
+             const Admission& admission)
       : core_(core),
         backing_(backing),
         dead_letters_(dead_letters),
         dispatcher_(dispatcher),
+        admission_(admission),
         rates_(core.now_ms()) {}
 
   // Ready and unacknowledged.
-  std::uint64_t messages() const { return core_.state.ready() + dispatcher_.unacked().count(); }
+  std::uint64_t messages() const { return core_.ready() + dispatcher_.unacked().count(); }
   // Before the queue changes; once for a whole request.
   void sample() {
     const std::uint64_t now = core_.now_ms();
@@ -30,7 +33,6 @@ class QueueMeter {
       rates_.note(now, totals());
   }
   QueueStats stats() const;
-  // All but FlowFacts::full, which Admission knows.
   FlowFacts flow_facts() const;
 
  private:
@@ -39,11 +41,13 @@ class QueueMeter {
   // What there are rates of (QueueRates).
   Rates::Totals totals() const;
   std::uint64_t head_timestamp() const;
+  FeatureStats feature_stats() const;
 
   const QueueCore& core_;
   const QueueBacking& backing_;
   const DeadLetterSource& dead_letters_;
   Dispatcher& dispatcher_;
+  const Admission& admission_;
   Rates rates_;
 };
 

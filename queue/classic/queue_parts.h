@@ -25,8 +25,18 @@ struct QueueParts {
     dispatcher.unacked().for_each(visit);
     dead_letters.visit(visit);
   }
+  // Those with a number above `above`, of each lane in order until `visit` returns false.
+  void visit_parked(std::uint64_t above, const QueueState::VisitReady& visit) const {
+    for (std::size_t lane = 0; core.parked != nullptr && lane < core.state.lanes(); ++lane) {
+      core.parked->visit_behind(store::position_at(static_cast<std::uint8_t>(lane), above), visit);
+    }
+  }
   // All messages in memory with a number above `above`, as StoreOwner describes it.
   void visit_above(std::uint64_t above, const QueueState::Visit& visit) const {
+    // In its lane, a parked message lies before all that were never taken.
+    visit_parked(above, [&visit](const Entry& entry, Terms terms) {
+      return visit(entry, terms, Whereabouts::kWaiting);
+    });
     core.state.visit_above(above, visit);
     visit_busy([&](const Entry& entry, Terms terms) {
       if (store::number_of(entry.position()) > above) visit(entry, terms, Whereabouts::kHandedOut);
@@ -41,6 +51,20 @@ struct QueueParts {
     dead_letters.visit_paged([&all](const store::CountedMessage& one) { all.push_back(one); });
     return all;
   }
+  // Removes the ready messages. Their rows and files are the caller's to remove.
+  void discard_ready() {
+    EntryFifo parked;
+    while (core.parked != nullptr && !core.parked->empty()) {
+      parked.push(core.parked->take_first().entry);
+    }
+    core.services.discard.add(std::move(parked));
+    for (EntryFifo& entries : core.state.take_all()) core.services.discard.add(std::move(entries));
+  }
+  // A restart or a promotion has brought the side tables.
+  void tables_replaced() {
+    dispatcher.tables_replaced();
+    admission.tables_replaced();
+  }
 
   QueueCore core;
   QueueBacking backing;
@@ -48,7 +72,7 @@ struct QueueParts {
   HeadDropper dropper{core, dead_letters};
   Dispatcher dispatcher{core, backing, dead_letters, dropper};
   Admission admission{core, backing, dead_letters, dispatcher.consumers()};
-  QueueMeter meter{core, backing, dead_letters, dispatcher};
+  QueueMeter meter{core, backing, dead_letters, dispatcher, admission};
 };
 
 }  // namespace ringtail::queue

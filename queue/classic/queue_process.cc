@@ -9,6 +9,7 @@
 #include "broker/runtime/stray_letter.h"
 #include "queue/classic/browser.h"
 #include "queue/classic/enqueue.h"
+#include "queue/classic/features/withdrawals.h"
 #include "queue/classic/unused_timer.h"
 #include "queue/delivery/holders.h"
 #include "queue/requests.h"
@@ -130,6 +131,7 @@ void QueueProcess::make_browser() {
   QueueParts& queue = parts_;
   Browser::Owner owner;
   owner.store = [&queue] { return queue.backing.store(); };
+  owner.parked = [&queue] { return queue.core.parked.get(); };
   owner.describe = [&queue](BrowsedMessage& one, Terms terms) {
     return describe_browsed(queue, one, terms);
   };
@@ -147,15 +149,25 @@ void QueueProcess::make_browser() {
   browser_ = std::make_unique<Browser>(queue.core.state, std::move(owner));
 }
 
-void QueueProcess::stop_browsing() { browser_.reset(); }
+void QueueProcess::stop_browsing() {
+  browser_.reset();
+  withdrawals_.reset();
+}
+
+void QueueProcess::handle(const Withdraw& letter) {
+  if (withdrawals_ == nullptr) {
+    withdrawals_ = std::make_unique<Withdrawals>(parts_.core, parts_.backing);
+  }
+  withdrawals_->add(letter);
+}
 
 void QueueProcess::handle(const Purge& letter) {
   QueueCore& core = parts_.core;
   auto reply = reply_to<Purged>(letter);
   reply->answer = parts_.dispatcher.availability();
   if (reply->answer == Answer::kOk) {
-    reply->messages = core.state.ready();
-    for (EntryFifo& entries : core.state.take_all()) core.services.discard.add(std::move(entries));
+    reply->messages = core.ready();
+    parts_.discard_ready();
     parts_.backing.purged(parts_.busy_messages());
     if (store() != nullptr) page();
   }
@@ -177,14 +189,13 @@ void QueueProcess::handle(const Delete& letter) {
   if (core.going) {
     // Somebody was first; but this one too hears of it when the queue is gone.
     reply->answer = Answer::kNotFound;
-  } else if (letter.if_empty &&
-             (core.state.ready() > 0 ||
-              (parts_.dead_letters.is_at_least_once() && stats().messages_dlx > 0))) {
+  } else if (letter.if_empty && (core.ready() > 0 || (parts_.dead_letters.is_at_least_once() &&
+                                                      stats().messages_dlx > 0))) {
     reply->answer = Answer::kNotEmpty;
   } else if (letter.if_unused && parts_.dispatcher.consumers().count() > 0) {
     reply->answer = Answer::kInUse;
   } else {
-    reply->messages = core.state.ready();
+    reply->messages = core.ready();
     remove_self(letter.by_operator ? DeletionCause::kOperator : DeletionCause::kClient);
   }
   if (core.going) {
@@ -222,14 +233,10 @@ std::vector<ConsumerStats> QueueProcess::holders() const {
   return list_holders(parts_.core.links, parts_.dispatcher.consumers(), parts_.core.now_ms());
 }
 
-FlowFacts QueueProcess::flow_facts() const {
-  FlowFacts facts = parts_.meter.flow_facts();
-  facts.full = parts_.admission.is_full();
-  return facts;
-}
-
 bool QueueProcess::is_starved() {
-  return parts_.core.state.ready() == 0 && parts_.dispatcher.consumers().has_ready(0);
+  const Rules* const rules = parts_.core.rules.get();
+  return (rules == nullptr || !rules->paused) && parts_.core.state.ready() == 0 &&
+         parts_.dispatcher.consumers().has_ready(0);
 }
 
 // --- unacknowledged messages as a store ---------------------------------------------------------
@@ -329,6 +336,7 @@ void QueueProcess::take_restored(store::QueueStore::Restored& restored) {
       parts_.backing.mark_idle();
     }
   }
+  parts_.tables_replaced();
   parts_.dispatcher.dispatch();
   core.ask_turn();
 }
@@ -351,15 +359,23 @@ void QueueProcess::changed(QueueRecordPtr record) {
   core.record = std::move(record);
   if (core.going) return;
   apply_options();
-  parts_.dispatcher.dispatch();
+  resume();
   if (store() != nullptr) core.ask_turn();  // a limit may need the head
 }
 
 void QueueProcess::apply_options() {
   QueueCore& core = parts_.core;
   cluster::metadata::QueueOptions options = options_in_force(*core.record);
-  if (core.rules == nullptr && options == cluster::metadata::QueueOptions()) return;
-  core.make_rules().set(std::move(options));
+  const FeatureSource* const source = core.feature_source();
+  const QueueFeatures features =
+      source == nullptr ? QueueFeatures() : source->features_of(*core.record);
+  if (core.rules == nullptr && options == cluster::metadata::QueueOptions() &&
+      features == QueueFeatures()) {
+    return;
+  }
+  core.make_rules().set(std::move(options), features);
+  parts_.dispatcher.configure(features);
+  parts_.admission.set_deduplication(features.deduplication);
   parts_.dead_letters.choose_strategy();
   if (unused_ != nullptr) {
     unused_->stop();
@@ -376,6 +392,7 @@ void QueueProcess::set_ring(MasterRing* ring) {
   core.ring = ring;
   if (ring == nullptr) {
     core.shard.add(core.address.actor, *this);
+    if (withdrawals_ != nullptr) core.ask_turn();
   } else {
     core.shard.remove(core.address.actor);
   }
@@ -432,6 +449,7 @@ void QueueProcess::remove_self(DeletionCause cause) {
 void QueueProcess::refuse_waiting() {
   parts_.dispatcher.refuse_gets();
   if (browser_ != nullptr) browser_->refuse_all(parts_.dispatcher.availability());
+  if (withdrawals_ != nullptr) withdrawals_->refuse_all(parts_.dispatcher.availability());
 }
 
 void QueueProcess::removed() {
@@ -452,7 +470,7 @@ void QueueProcess::removed() {
     if (core.services.removals.owe_notice(core.qid, channel, notice)) return;
     core.shard.post(core.address, channel, std::move(notice));
   });
-  for (EntryFifo& entries : core.state.take_all()) core.services.discard.add(std::move(entries));
+  parts_.discard_ready();
   core.services.discard.add(parts_.dispatcher.take_unacked());
 }
 
@@ -460,6 +478,7 @@ void QueueProcess::removed() {
 
 void QueueProcess::turn_end() noexcept {
   parts_.dropper.end_turn();
+  if (withdrawals_ != nullptr) withdrawals_->resume();
   if (store() != nullptr) store()->end_turn();
   if (parts_.core.services.stores != nullptr) page();
   parts_.core.links.flush_all();
@@ -480,6 +499,7 @@ void QueueProcess::resume() {
 void QueueProcess::store_kept() noexcept {
   parts_.backing.settle_kept();
   parts_.dead_letters.journal_moved(false);
+  if (withdrawals_ != nullptr) parts_.core.ask_turn();
   if (parts_.core.ring != nullptr) parts_.core.ring->disk_kept();
   resume();
 }
@@ -501,6 +521,7 @@ void QueueProcess::store_failed(const Status& why) noexcept {
   if (why.code() == runtime::Code::kCorrupt) return files_unreadable(why);
   parts_.backing.write_failed(why);
   parts_.dead_letters.journal_moved(true);
+  if (withdrawals_ != nullptr) parts_.core.ask_turn();
   if (parts_.core.ring != nullptr) parts_.core.ring->disk_kept();
   parts_.dispatcher.dispatch();
 }

@@ -19,6 +19,7 @@ namespace ringtail::queue {
 
 class Browser;
 class UnusedTimer;
+class Withdrawals;
 
 class QueueProcess final : public QueueActor,
                            public ServedQueue,
@@ -45,8 +46,9 @@ class QueueProcess final : public QueueActor,
   const QueueRecordPtr& shared_record() const override { return parts_.core.record; }
   QueueStats stats() const override { return parts_.meter.stats(); }
   std::vector<ConsumerStats> holders() const override;
-  FlowFacts flow_facts() const override;
+  FlowFacts flow_facts() const override { return parts_.meter.flow_facts(); }
   bool is_starved() override;
+  void feature_level_changed() override { changed(parts_.core.record); }
   store::QueueStore* store() override { return parts_.backing.store(); }
   runtime::Status damage() const override { return parts_.backing.damage(); }
   Qid stored_qid() const override { return parts_.backing.stored_qid(); }
@@ -68,6 +70,8 @@ class QueueProcess final : public QueueActor,
   QueueParts& parts() { return parts_; }
   // The queue is mirrored from here on, or no longer (null).
   void set_ring(MasterRing* ring);
+  // Null: no delayed message was ever to be cancelled.
+  Withdrawals* withdrawals() const { return withdrawals_.get(); }
   // Before its store is taken away.
   void stop_browsing();
   // Which of the node's copies of the queue the restart has found (QueueMember::joined).
@@ -85,6 +89,7 @@ class QueueProcess final : public QueueActor,
   }
   void handle(const Cancel& letter);
   void handle(const Browse& letter);
+  void handle(const Withdraw& letter);
   void handle(const Purge& letter);
   void handle(const Inspect& letter);
   void handle(const Delete& letter);
@@ -137,6 +142,7 @@ class QueueProcess final : public QueueActor,
   std::vector<runtime::LetterPtr> deferred_;
   std::unique_ptr<UnusedTimer> unused_;  // null: it never had an expiry
   std::unique_ptr<Browser> browser_;     // null: it was never browsed
+  std::unique_ptr<Withdrawals> withdrawals_;
   std::uint64_t found_copy_ = 0;
   bool awaits_consumers_ = false;
 };

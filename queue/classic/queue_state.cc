@@ -437,6 +437,13 @@ void QueueState::add_to_schedule(Entry entry, Terms terms) {
   schedule_->push(std::move(entry), terms);
 }
 
+void QueueState::withdraw(Due due, std::uint64_t body_size, bool expires) {
+  if (!schedule_->remove(due)) --paged_;
+  --ready_;
+  if (expires) --ready_expiring_;
+  ready_bytes_ = ready_ == 0 ? 0 : ready_bytes_ - body_size;
+}
+
 EntryFifo QueueState::page_out_late(HeadLimit keep, std::uint64_t up_to, std::size_t limit) {
   if (!knows_all_) return {};
   EntryFifo out = schedule_->page_out(keep, up_to, limit);

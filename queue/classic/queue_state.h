@@ -147,14 +147,15 @@ class QueueState {
   // Messages in memory; the head is what is due before all that is not.
   std::size_t here() const { return schedule_->here(); }
   bool is_long(HeadLimit keep) const { return schedule_->is_long(keep); }
-  std::uint64_t mean_above(std::uint64_t number) const { return schedule_->mean_above(number); }
+  // Messages must be added and removed through this class, which counts them.
+  Schedule& schedule() { return *schedule_; }
+  // Removes a message that is in the schedule, whether it is in memory or paged out.
+  void withdraw(Due due, std::uint64_t body_size, bool expires);
   EntryFifo page_out_late(HeadLimit keep, std::uint64_t up_to, std::size_t limit);
   // As Schedule has it.
   std::vector<std::uint64_t> wanted(HeadLimit keep) {
     return knows_all_ ? schedule_->wanted(keep) : std::vector<std::uint64_t>();
   }
-  // All are in memory, and may stay there.
-  void end_tail() { schedule_->end_tail(); }
   void page_in_head(std::vector<Entry>& entries);
   // What restore_paged() counted has to be found before anything is ready.
   bool knows_all() const { return knows_all_; }

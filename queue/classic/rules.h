@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <limits>
+#include <optional>
 
 #include "broker/runtime/burst.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/queue_options.h"
+#include "queue/features.h"
 
 namespace ringtail::queue {
 
@@ -20,9 +22,10 @@ struct Rules {
   static constexpr std::uint64_t kNone = std::numeric_limits<std::uint64_t>::max();
 
   // Takes over what is asked for now.
-  void set(cluster::metadata::QueueOptions asked);
+  void set(cluster::metadata::QueueOptions asked, const QueueFeatures& features);
 
   cluster::metadata::QueueOptions options;
+  std::optional<RetrySettings> retry;
   // The same, ready for use; kNone: no limit.
   std::uint64_t ttl_ms = kNone;
   std::uint64_t max_length = kNone;
@@ -32,9 +35,12 @@ struct Rules {
   bool drops_head = false;      // above a limit
   bool refuses = false;         // what would go above a limit
   bool counts_returns = false;  // consumers are told, so the counts are replicated and stored
+  bool reads_keys = false;      // of groups or for deduplication
+  bool paused = false;
   // Every message is looked at when it comes.
   bool looks_at_publishes() const {
-    return ttl_ms != kNone || drops_head || refuses || options.max_priority != 0;
+    return ttl_ms != kNone || drops_head || refuses || options.max_priority != 0 || reads_keys ||
+           paused;
   }
 
   // See FlowFacts.

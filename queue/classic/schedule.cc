@@ -12,6 +12,8 @@ namespace {
 
 // A turn waits some twenty milliseconds for so many.
 constexpr std::size_t kAddedAtOnce = 128 * 1024;
+// Of a conversion to the wall clock and back (runtime::WallTime).
+constexpr std::uint64_t kStoredTimeErrorMs = 4;
 
 }  // namespace
 
@@ -75,6 +77,34 @@ EntryFifo Schedule::take_all() {
   pushed_ = {};
   head_end_ = kDueNever;
   return all;
+}
+
+const Schedule::Kept* Schedule::find_here(std::uint64_t number) const {
+  const auto at = here_.find(number);
+  return at == here_.end() ? nullptr : &at->second;
+}
+
+std::optional<Due> Schedule::find_near(Due stored) const {
+  if (const Kept* const kept = find_here(stored.number)) return due_of(*kept);
+  std::optional<Due> found;
+  Due wanted = stored;
+  wanted.time_ms -= std::min(stored.time_ms, kStoredTimeErrorMs);
+  for (; !found && wanted.time_ms <= stored.time_ms + kStoredTimeErrorMs; ++wanted.time_ms) {
+    index_.visit_from(wanted, [&](Due due) {
+      if (due == wanted) found = due;
+      return false;
+    });
+  }
+  return found;
+}
+
+bool Schedule::remove(Due due) {
+  const bool removed = index_.remove(due);
+  RT_CHECK(removed, "the removal of a message that is not in the schedule");
+  asked_.erase(due.number);
+  if (here_.erase(due.number) == 0) return false;
+  here_bytes_ -= due.weight();
+  return true;
 }
 
 EntryFifo Schedule::page_out(HeadLimit keep, std::uint64_t up_to, std::size_t limit) {

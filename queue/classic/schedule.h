@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "queue/classic/due_index.h"
@@ -21,6 +22,12 @@ namespace ringtail::queue {
 
 class Schedule {
  public:
+  struct Kept {
+    Entry entry;
+    Terms terms;
+  };
+  static Due due_of(const Kept& one);
+
   // A message with the terms on which it came; one that does not expire is due at once.
   void push(Entry entry, Terms terms);
   // One that is on the disk alone; it counts behind end_push_paged().
@@ -46,6 +53,18 @@ class Schedule {
   // All that are in memory; nothing is left.
   EntryFifo take_all();
 
+  // --- removing a message before it is due ---
+  // Null: it is paged out, or not in the schedule.
+  const Kept* find_here(std::uint64_t number) const;
+  // The place of a message whose time is known only as exactly as it was stored.
+  std::optional<Due> find_near(Due stored) const;
+  // In the order in which they are due, until `visit` returns false.
+  void visit_from(Due from, const std::function<bool(Due)>& visit) const {
+    index_.visit_from(from, visit);
+  }
+  // `due` must be in the schedule. Returns whether the message was in memory.
+  bool remove(Due due);
+
   // --- paging ---
   // Not everything is in memory, or will not be soon.
   bool has_tail() const { return head_end_ != kDueNever; }
@@ -66,12 +85,6 @@ class Schedule {
   void visit_above(std::uint64_t above, const Visit& visit) const;
 
  private:
-  struct Kept {
-    Entry entry;
-    Terms terms;
-  };
-  static Due due_of(const Kept& one);
-
   DueIndex index_;
   std::map<std::uint64_t, Kept> here_;  // by number
   std::uint64_t here_bytes_ = 0;

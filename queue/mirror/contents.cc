@@ -106,6 +106,7 @@ void Contents::roll_back() {
   const NumberRange unstored{stored_up_to_ + 1, store::kNumberMask};
   remove_from_memory(unstored);
   forget(unstored);
+  tables_.truncate(unstored.first);
   next_ = unstored.first;
   sure_up_to_ = std::min(sure_up_to_, stored_up_to_);
   new_from_ = forgotten_up_to_ = 0;
@@ -152,7 +153,7 @@ void Contents::forget(NumberRange numbers) {
   };
   erase_from(absent_);
   erase_from(purged_.kept);
-  if (!tables_.empty()) tables_.messages_removed(numbers.first, numbers.last);
+  if (tables_.has_message_rows()) tables_.messages_removed(numbers.first, numbers.last);
 }
 
 void Contents::remove_from_memory(NumberRange numbers) {
@@ -194,7 +195,9 @@ void Contents::apply_row(SideRow row, bool stored) {
 }
 
 void Contents::restore_row(const SideRow& row) {
-  if (!gone_.contains(store::number_of(row.position))) tables_.restore(row);
+  if (row.table == SideTable::kWindowKeys || !gone_.contains(store::number_of(row.position))) {
+    tables_.restore(row);
+  }
 }
 
 void Contents::store_rows() {

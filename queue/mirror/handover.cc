@@ -17,8 +17,9 @@ Contents::OnDisk paged_messages(const QueueParts& queue) {
   const QueueState& state = queue.core.state;
   Contents::OnDisk on_disk;
   on_disk.up_to = queue.backing.written();
-  on_disk.bytes = state.ready_bytes();
+  on_disk.bytes = queue.core.ready_bytes();
   on_disk.expiring = state.ready_expiring();
+  if (queue.core.parked != nullptr) on_disk.expiring += queue.core.parked->expiring();
   for (std::size_t at = 0; at < state.lanes(); ++at) {
     const auto lane = static_cast<std::uint8_t>(at);
     on_disk.lanes[lane] = state.paged(lane);
@@ -41,6 +42,10 @@ void move_memory(const QueueParts& queue, Contents& contents, Contents::OnDisk& 
     } else {
       on_disk.bytes -= size;
       if (terms.expires()) --on_disk.expiring;
+      // A later promotion reads the count, and the time of a retry, from the message's row.
+      if (contents.tables().find(SideTable::kDeliveryCounts, entry.position()) != nullptr) {
+        terms.set_returns(0);
+      }
       all.push_back({entry.message(), entry.position(), terms});
     }
     return true;
@@ -72,6 +77,7 @@ void move_to_master(Contents& contents, QueueProcess& process, std::uint64_t del
   QueueParts& queue = process.parts();
   QueueState& state = queue.core.state;
   queue.core.tables = std::exchange(contents.tables(), {});
+  queue.core.tables.truncate(contents.next());
   state.restore_next(contents.next());
   queue.dead_letters.restore(runs);
   queue.dispatcher.set_delivered_before(delivered);
@@ -97,6 +103,7 @@ void move_to_master(Contents& contents, QueueProcess& process, std::uint64_t del
   for (const KeptMessage& one : dead)
     queue.dead_letters.resume(one.message, one.position, one.terms);
   queue.dead_letters.end_restore(on_disk.up_to);
+  queue.tables_replaced();
 }
 
 bool move_to_mirror(QueueProcess& process, Contents& contents, std::uint64_t purged_up_to) {

@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "queue/classic/features/row_times.h"
+#include "queue/mirror/withdrawal_gate.h"
 
 namespace ringtail::queue {
 
@@ -162,6 +164,7 @@ bool Joining::store_all(Contents& contents) {
   contents.note_delivered(copy_.mark);
   store_letters(contents);
   contents.store_rows();
+  if (copy_.record->delays) await_removals(contents.store());
   at_.position = std::max(at_.position, contents.take_published());
   return true;
 }
@@ -178,6 +181,11 @@ bool Joining::make_do(Contents& contents) {
   if (copy_.member->complete()) return true;
   end_resumption();
   if (contents.next() == 0) contents.set_next(at_.above + 1);
+  // It may know the keys of messages that it lacks. Their publishers must be able to resend them.
+  if (at_.step < Step::kFetched && contents.tables().first_window_number() != 0) {
+    contents.apply_row(
+        {.table = SideTable::kWindowKeys, .revision = contents.next(), .persistent = true}, true);
+  }
   const bool all = store_all(contents);
   copy_.applied.await(at_.position);
   if (!all) return false;
@@ -236,6 +244,9 @@ void Joining::take_answer(std::unique_ptr<Older> letter, const Contents& content
   clock.observe(letter->epoch, letter->clock_ms, copy_.wall_of(copy_.now_ms()));
   for (auto& one : letter->messages) one.expires_at_ms = clock.to_local(one.expires_at_ms);
   for (auto& one : letter->expiries) one.expires_at_ms = clock.to_local(one.expires_at_ms);
+  for (SideRow& row : letter->side_rows) {
+    translate_times(row, [&clock](std::uint64_t at_ms) { return clock.to_local(at_ms); });
+  }
   at_.answer = std::move(letter);
 }
 

@@ -4,8 +4,10 @@
 #include <limits>
 #include <utility>
 
+#include "queue/classic/features/row_times.h"
 #include "queue/mirror/handover.h"
 #include "queue/mirror/resumption.h"
+#include "queue/mirror/withdrawal_gate.h"
 
 namespace ringtail::queue {
 
@@ -213,6 +215,10 @@ void Master::end_turn() {
   gate_.lower_slack(queue_.store());
   settle();
   let_letters_go();
+  if (Withdrawals* const withdrawals = process_->withdrawals(); withdrawals != nullptr && serves_) {
+    WithdrawalGate{copy_, gate_, lease_, queue_.store(), too_few_, !writer_.empty()}.release(
+        *withdrawals);
+  }
   give_older();
   copy_.set_former_aside();
 }
@@ -222,6 +228,8 @@ std::uint64_t Master::tick_ms() const {
   const gm::Member& member = *copy_.member;
   const std::uint64_t at_rest = consumers_due_ms_ == 0 ? 0 : kMirrorAskAgainMs;
   if (lease_.is_lost() || gate_.has_excess_slack()) return kMirrorTickMs;
+  Withdrawals* const withdrawals = process_->withdrawals();
+  if (withdrawals != nullptr && withdrawals->awaited_entry() != nullptr) return kMirrorTickMs;
   if (view.members.size() == 1 && settling_.empty() && noting_.empty()) return at_rest;
   const bool soon = member.committed() < member.log().last().number || !settling_.empty() ||
                     !noting_.empty() || brings_older(view) || slaves_hold_burst();
@@ -265,6 +273,7 @@ void Master::purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept
 
 void Master::row_written(const SideRow& row) {
   if (copy_.view().members.size() == 1) return;
+  writes_expiries_ |= may_hold_times(row);
   writer_.side_row(row, copy_.services.view.feature_level());
   copy_.ask_turn();
 }

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "queue/mirror/master.h"
+#include "queue/requests.h"
 
 namespace ringtail::queue {
 
@@ -54,6 +55,11 @@ PublishesUnderWay::Batch* Master::ahead_of(const runtime::Letter& letter) {
 }
 
 void Master::act_on(LetterPtr letter) {
+  if (letter->kind == kWithdraw && (too_few_ || !lease_.holds())) {
+    auto reply = reply_to<Withdrawn>(letter_cast<Withdraw>(*letter));
+    reply->answer = Answer::kUnavailable;
+    return queue_.links().reply(letter->from, std::move(reply));
+  }
   if (letter->kind == kChannelGone && !letter_cast<ChannelGone>(*letter).may_repeat) {
     const Producer producer = producer_of(letter_cast<ChannelGone>(*letter));
     if (copy_.producers.find(producer) != nullptr) {
@@ -140,14 +146,27 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
   batch.messages.reserve(letter.messages.size() - skip);
   const store::StoreShard* const stores = copy_.services.stores;
   const bool refuses_all = too_few_ || admission.is_fenced(letter);
+  Deduplicator* const keys = refuses_all ? nullptr : admission.deduplicator();
   for (std::size_t at = skip; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
     const std::uint64_t number = letter.first_number + at;
+    const auto duplicate = keys == nullptr ? Admission::Duplicate::kNo
+                                           : admission.screen_key(letter, *message, link, number);
+    if (duplicate == Admission::Duplicate::kConfirmed) {
+      batch.has_duplicates = true;
+      continue;
+    }
+    if (duplicate == Admission::Duplicate::kRejected) {
+      change.refused.push_back(number);
+      continue;
+    }
     if (refuses_all || admission.refuses_ahead(letter, *message, in_flight())) {
       change.refused.push_back(number);
       admission.refuse(link, number, refuses_all ? nullptr : &*message);
       continue;
     }
+    if (keys != nullptr)
+      keys->accept(*message, queue_.position_of(*message, under_way_.messages()));
     const Terms terms = queue_.terms_of_new(*message);
     const bool expires = terms.expires() && stores != nullptr;
     writes_expiries_ |= expires;
@@ -156,6 +175,9 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
     under_way_.add(batch, std::move(message), terms);
   }
   writer_.publish(change);
+  if (keys != nullptr) batch.keys = keys->take_rows();
+  writes_expiries_ |= !batch.keys.empty();
+  for (const SideRow& row : batch.keys) writer_.side_row(row, copy_.services.view.feature_level());
   copy_.producers.took(producer, change.up_to, change.refused);
   if (writer_.size() > kBatchOctets) flush_batch();
 }
@@ -199,16 +221,18 @@ void Master::apply(gm::Number entry) {
   const std::uint64_t before = std::exchange(copy_.mark, marks_.committed(entry, copy_.mark));
   while (under_way_.has_committed(entry)) {
     PublishesUnderWay::Batch one = under_way_.take_first();
-    const std::uint64_t first = one.messages.empty() ? 0 : one.first;
+    const std::uint64_t first = one.messages.empty() && !one.has_duplicates ? 0 : one.first;
     if (one.producer.is_queue()) queue_.admission().begin_source(one.producer.queue(), one.up_to);
     count_unannounced(one);
-    queue_.enqueue(one.messages, one.terms);
+    queue_.enqueue(one.messages, one.terms, std::move(one.keys));
     // It may have gone meanwhile.
     if (copy_.producers.find(one.producer) != nullptr) {
       copy_.producers.applied(one.producer, one.up_to);
     }
-    settling_.push_back({entry, one.persistent && copy_.record->durable, one.channel, one.up_to,
-                         first, one.producer.is_queue(), one.since_ms});
+    // The original of a duplicate is in this entry or an earlier one, and may be persistent.
+    const bool kept = (one.persistent || one.has_duplicates) && copy_.record->durable;
+    settling_.push_back(
+        {entry, kept, one.channel, one.up_to, first, one.producer.is_queue(), one.since_ms});
     for (LetterPtr& letter : one.behind) act_on(std::move(letter));
   }
   for (Noting& one : noting_) {

@@ -26,7 +26,9 @@ class PublishesUnderWay {
     std::uint64_t first = 0;
     std::uint64_t up_to = 0;
     std::vector<MessageRef> messages;
-    std::vector<Terms> terms;  // empty: none expires
+    std::vector<Terms> terms;     // empty: none expires
+    std::vector<SideRow> keys;    // of the messages, for deduplication
+    bool has_duplicates = false;  // they are confirmed, but not among the messages
     std::uint64_t bytes = 0;
     std::uint64_t since_ms = 0;
     bool persistent = false;

@@ -3,6 +3,8 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "queue/mirror/withdrawal_gate.h"
+#include "queue/classic/features/row_times.h"
 
 namespace ringtail::queue {
 
@@ -30,7 +32,13 @@ void Slave::apply(const gm::Entry& entry) {
   if (entry.begins_epoch || holds_entries()) return;
   const std::uint64_t arrived_ms = entry.origin_clock_ms == 0 ? 0 : copy_.wall_of(entry.arrived_ms);
   copy_.master_clock.observe(entry.at.epoch, entry.origin_clock_ms, arrived_ms);
-  if (read_changes(entry, *this)) return copy_.applied.await(contents_->take_published());
+  // Messages and their deduplication keys reach the disk together.
+  store::StoreShard* const stores = copy_.services.stores;
+  const store::Journal::Atomic atomic(stores == nullptr ? nullptr : &stores->journal());
+  if (read_changes(entry, *this)) {
+    if (std::exchange(may_have_withdrawn_, false)) await_removals(contents_->store());
+    return copy_.applied.await(contents_->take_published());
+  }
   runtime::log(runtime::LogLevel::kError, "mirror",
                "queue '{}' in vhost '{}': entry {} of the replication log is invalid; this mirror "
                "is resynchronising",
@@ -73,7 +81,11 @@ void Slave::published(Published& published) {
 
 void Slave::removed(const MessageRun& run) {
   joining_.messages_left();
+  const std::size_t in_transit = copy_.outbox.size();
   copy_.outbox.remove(run.numbers);
+  // A delayed message that leaves without having been in transit was cancelled, or unroutable.
+  may_have_withdrawn_ |= copy_.record->delays &&
+                         in_transit - copy_.outbox.size() <= run.numbers.last - run.numbers.first;
   Resumption* const resumption = joining_.resumption();
   if (resumption == nullptr) return contents_->remove(run, joining_.expects_older());
   const MessageRun rest = resumption->postpone(run);
@@ -94,6 +106,12 @@ void Slave::purged(std::uint64_t up_to, const std::vector<MessageRun>& kept) {
 void Slave::producer_gone(const Producer& producer) {
   copy_.producers.forget(producer);
   if (producer.is_queue()) contents_->forget_source(producer.queue());
+}
+
+void Slave::side_row(SideRow& row) {
+  if (holds_keys(row.table) && holds_entries()) return;  // as published() does with their messages
+  translate_times(row, [this](std::uint64_t at_ms) { return copy_.master_clock.to_local(at_ms); });
+  contents_->apply_row(std::move(row), joining_.is_stored());
 }
 
 void Slave::outbox(const OutboxRun& run) {

@@ -47,14 +47,13 @@ class Slave final : private ChangesReader {
   void purged(std::uint64_t up_to, const std::vector<MessageRun>& kept) override;
   void producer_gone(const Producer& producer) override;
   void consumed() override { copy_.had_consumers = true; }
-  void side_row(SideRow& row) override {
-    contents_->apply_row(std::move(row), joining_.is_stored());
-  }
+  void side_row(SideRow& row) override;
   void outbox(const OutboxRun& run) override;
 
   Copy& copy_;
   std::unique_ptr<Contents> contents_;
   Joining joining_;
+  bool may_have_withdrawn_ = false;  // in the entry that is being applied
 };
 
 }  // namespace ringtail::queue

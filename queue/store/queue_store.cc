@@ -126,7 +126,9 @@ JournalPosition QueueStore::outbox(const OutboxRun& run) {
 void QueueStore::side_row(const SideRow& row) {
   if (!durable_ || !row.persistent) return;
   end_publish();
-  shared_.journal().side_row(*this, qid_, row, false);
+  const JournalPosition position = shared_.journal().side_row(*this, qid_, row, false);
+  // No index may cover the message before its key is kept, and no confirm may leave.
+  if (holds_keys(row.table)) sources_noted_ = published_ = position;
 }
 
 // What stands nowhere but in the journal, for as long as the queue needs it.
@@ -394,8 +396,9 @@ void QueueStore::keep_deleted(DeletionRecord record) {
   contents.index.next_segment = segments_.next_number();
   owner_->visit_above(written_, [&](const Entry& entry, Terms terms, Whereabouts where) {
     if (!entry.message()->traits().persistent) return true;
-    contents.unwritten.push_back(
-        {entry.position(), expires_wall(terms), where != Whereabouts::kWaiting, entry.message()});
+    contents.unwritten.push_back({entry.position(), expires_wall(terms),
+                                  where != Whereabouts::kWaiting || entry.redelivered(),
+                                  entry.message()});
     // The write that is under way, if any, does not count.
     segments_.removed(entry.position(), facts_of(*entry.message(), terms));
     return true;

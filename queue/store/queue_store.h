@@ -125,7 +125,8 @@ class QueueStore final : public JournalUser, public ReplicaStore {
   // Messages of this queue that are on their way to others; removed() when they have arrived. When
   // that will be kept; store_kept() tells.
   JournalPosition outbox(const OutboxRun& run);
-  // Like a removal, it is not waited for. Only persistent rows are written.
+  // Only persistent rows are written. A key counts for take_published(); other rows are not waited
+  // for, like removals.
   void side_row(const SideRow& row);
   // When what was published since the last call will be kept; 0: nothing was.
   JournalPosition take_published() { return std::exchange(published_, 0); }

@@ -301,7 +301,7 @@ void QueueStore::end_restore(const Status& damage) {
     restored.outbox = std::move(restoring->journaled.outbox);
     restored.tables = std::move(restoring->journaled.tables);
     // These numbers will be assigned again.
-    restored.tables.messages_removed(restored.next, kNumberMask);
+    restored.tables.truncate(restored.next);
     sources_ = std::move(restoring->journaled.sources);
   } else {
     failure_ = damage_ = damage;

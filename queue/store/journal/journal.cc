@@ -89,10 +89,16 @@ JournalPosition Journal::record_appended() {
   if (ended_) return std::numeric_limits<JournalPosition>::max();
   if (batch_.empty()) return appended_;
   appended_ = begun_ + batch_.size();
-  if (batch_.size() >= kBatchBytes && failure_.ok()) finish_batch();
+  if (atomic_depth_ == 0) finish_full_batch();
   // Behind what the actors flush in this round.
   if (!writing_) shard_.write_output_at_turn_end(*this);
   return appended_;
+}
+
+// An open publish record stays open until its own end.
+void Journal::finish_full_batch() {
+  const bool whole = appended_ == begun_ + batch_.size();
+  if (whole && batch_.size() >= kBatchBytes && failure_.ok() && !ended_) finish_batch();
 }
 
 void Journal::begin_publish(JournalUser& user, Qid qid) {

@@ -138,6 +138,21 @@ class Journal : private runtime::TurnTask {
   JournalPosition source(JournalUser& user, Qid qid, Qid source, std::uint64_t up_to);
   // `carried`: it is repeated from a file that is being given up.
   JournalPosition side_row(JournalUser& user, Qid qid, const SideRow& row, bool carried);
+  // The records that are appended during its life are in one batch, so a disk has all or none.
+  class Atomic {
+   public:
+    explicit Atomic(Journal* journal) : journal_(journal) {
+      if (journal_ != nullptr) ++journal_->atomic_depth_;
+    }
+    Atomic(const Atomic&) = delete;
+    Atomic& operator=(const Atomic&) = delete;
+    ~Atomic() {
+      if (journal_ != nullptr && --journal_->atomic_depth_ == 0) journal_->finish_full_batch();
+    }
+
+   private:
+    Journal* const journal_;  // null: nothing is kept on a disk
+  };
   // The cluster has reached kTaggedRowsLevel.
   void use_tagged_rows() { tags_rows_ = true; }
 
@@ -194,6 +209,7 @@ class Journal : private runtime::TurnTask {
   bool is_full_at(std::uint64_t offset) const;
   void begin_batch();
   void finish_batch();
+  void finish_full_batch();
   std::uint64_t backpressure_ms() const;
   bool batch_rests();
   void note_rest();
@@ -264,6 +280,7 @@ class Journal : private runtime::TurnTask {
 
   bool checkpointed_ = false;
   bool tags_rows_ = false;
+  int atomic_depth_ = 0;
   Checkpoints checkpoints_;
   std::uint64_t previous_end_ = 0;  // of the file before the current one; 0: there is none
 };

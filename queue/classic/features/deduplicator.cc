@@ -1,0 +1,174 @@
+#include "queue/classic/features/deduplicator.h"
+
+#include <algorithm>
+#include <charconv>
+#include <string_view>
+#include <utility>
+
+namespace ringtail::queue {
+
+namespace {
+
+// A row is dropped only as a whole, so a small window keeps at most this much beyond its size.
+constexpr std::size_t kWindowRowBytes = 8 * 1024;
+// Expired keys are never matched. Their memory is freed at most this often.
+constexpr std::uint64_t kWindowTrimMs = 1000;
+constexpr std::uint64_t kKeyLifeMaxMs = std::uint64_t{100} * 365 * 24 * 3600 * 1000;
+
+}  // namespace
+
+Deduplicator::Deduplicator(QueueCore& core, QueueBacking& backing)
+    : core_(core),
+      backing_(backing),
+      timer_(core.shard.env().timers().make([this] { drop_unneeded_rows(); })) {}
+
+void Deduplicator::configure(const std::optional<DeduplicationSettings>& settings) {
+  const auto before = std::exchange(settings_, settings);
+  if (!before || !settings || before->window != settings->window) return reload();
+  if (window_) window_->trim(settings->size, core_.now_ms());
+  watch();
+}
+
+void Deduplicator::reload() {
+  window_.reset();
+  core_.queued_keys.reset();
+  const std::uint64_t seed = core_.shard.env().rng().next();
+  if (settings_ && settings_->window) {
+    KeyWindow& window = window_.emplace(seed);
+    core_.tables.snapshot([&](const SideRow& row) {
+      if (row.table == SideTable::kWindowKeys) load_row(row, window);
+    });
+    window.trim(settings_->size, core_.now_ms());
+  } else if (settings_) {
+    core_.queued_keys = std::make_unique<QueuedKeys>(seed);
+    core_.tables.snapshot([this](const SideRow& row) {
+      if (row.table != SideTable::kQueuedKeys) return;
+      core_.queued_keys->add(KeyDigest::from_bytes(row.value), row.position);
+    });
+  }
+  watch();
+}
+
+void Deduplicator::load_row(const SideRow& row, KeyWindow& window) const {
+  const std::uint64_t now_ms = core_.now_ms();
+  const std::uint64_t now_wall_ms = wall_ms();
+  visit_window_row(row, [&](const KeyDigest& digest, std::uint64_t expires_at_ms) {
+    if (expires_at_ms != 0 && expires_at_ms <= now_wall_ms) return;
+    window.add({digest, expires_at_ms == 0 ? 0 : now_ms + (expires_at_ms - now_wall_ms),
+                store::number_of(row.position)});
+  });
+}
+
+// --- publishes ----------------------------------------------------------------------------------
+
+// A message from another queue is the only one left, and may well have been here before.
+Deduplicator::Verdict Deduplicator::check(const Publish& letter, const Message& message) {
+  checked_.reset();
+  if (!settings_ || letter.source != Qid{} || letter.moved || backing_.refuses_writes()) {
+    return Verdict::kNew;
+  }
+  const std::string_view key =
+      core_.feature_source()->header_of(message, settings_->header, header_buffer_);
+  if (key.empty()) return Verdict::kNew;
+  const KeyDigest digest = KeyDigest::of(key);
+  if (window_ ? window_->contains(digest, core_.now_ms()) : core_.queued_keys->contains(digest)) {
+    ++totals_.duplicates;
+    return window_ ? Verdict::kInWindow : Verdict::kInQueue;
+  }
+  if (!window_ && core_.queued_keys->size() >= runtime::kDeduplicationKeysMax) {
+    ++totals_.keys_refused;
+    return Verdict::kOverLimit;
+  }
+  checked_ = digest;
+  return Verdict::kNew;
+}
+
+void Deduplicator::accept(const Message& message, Position position) {
+  if (!checked_ || !settings_) return;
+  const KeyDigest digest = *checked_;
+  const bool persistent = message.traits().persistent;
+  if (!window_) {
+    core_.queued_keys->add(digest, position);
+    rows_.push_back({SideTable::kQueuedKeys, position, 0, persistent, std::string(digest.text())});
+    return;
+  }
+  const std::uint64_t now_ms = core_.now_ms();
+  const std::uint64_t ttl_ms = std::min(time_to_live_of(message, settings_->ttl_ms), kKeyLifeMaxMs);
+  const KeyWindow::Key key{digest, ttl_ms == 0 ? 0 : now_ms + ttl_ms, store::number_of(position)};
+  window_->add(key);
+  totals_.keys_evicted += window_->trim(settings_->size, now_ms);
+  if (rows_.empty() || rows_.back().persistent != persistent ||
+      rows_.back().value.size() >= kWindowRowBytes) {
+    rows_.push_back({.table = SideTable::kWindowKeys, .persistent = persistent});
+  }
+  rows_.back().position = key.number;
+  append_to_window_row(rows_.back().value, digest, ttl_ms == 0 ? 0 : wall_ms() + ttl_ms);
+}
+
+std::uint64_t Deduplicator::time_to_live_of(const Message& message, std::uint64_t default_ms) {
+  const std::string_view text =
+      core_.feature_source()->header_of(message, "x-cache-ttl", header_buffer_);
+  if (text.empty()) return default_ms;
+  std::uint64_t own_ms = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), own_ms);
+  const bool valid = error == std::errc() && end == text.data() + text.size() && own_ms > 0;
+  return valid ? own_ms : default_ms;
+}
+
+std::vector<SideRow> Deduplicator::take_rows() {
+  for (SideRow& row : rows_) {
+    if (row.table != SideTable::kWindowKeys) continue;
+    row.revision = std::min(row.position, first_needed_number());
+    row.value.shrink_to_fit();
+  }
+  return std::exchange(rows_, {});
+}
+
+void Deduplicator::store(std::vector<SideRow> rows) {
+  for (SideRow& row : rows) backing_.keep_row(std::move(row));
+  watch();
+}
+
+// --- the end of keys ----------------------------------------------------------------------------
+
+std::uint64_t Deduplicator::first_needed_number() const {
+  return window_ && !window_->empty() ? window_->oldest().number : core_.state.next_number();
+}
+
+void Deduplicator::watch() {
+  const std::uint64_t first_row = core_.tables.first_window_number();
+  if (first_row == 0) return;
+  std::uint64_t wait_ms = kWindowTrimMs;
+  if (window_ && !window_->empty() && first_row >= first_needed_number()) {
+    const std::uint64_t expires_at_ms = window_->oldest().expires_at_ms;
+    if (expires_at_ms == 0) return;
+    wait_ms = std::max(wait_ms, expires_at_ms - std::min(expires_at_ms, core_.now_ms()));
+  }
+  const std::uint64_t due_ms = core_.now_ms() + wait_ms;
+  if (timer_due_ms_ <= due_ms) return;
+  timer_due_ms_ = due_ms;
+  timer_->start(wait_ms);
+}
+
+void Deduplicator::drop_unneeded_rows() {
+  timer_due_ms_ = Rules::kNone;
+  if (!core_.held && !core_.going) {
+    if (window_ && settings_) window_->trim(settings_->size, core_.now_ms());
+    const std::uint64_t first_row = core_.tables.first_window_number();
+    const std::uint64_t needed = std::min(first_needed_number(), core_.state.next_number());
+    if (first_row != 0 && first_row < needed) {
+      backing_.write_row({.table = SideTable::kWindowKeys, .revision = needed, .persistent = true});
+    }
+  }
+  watch();
+}
+
+void Deduplicator::describe(FeatureStats& stats) const {
+  if (window_) stats.deduplication_keys = window_->size();
+  if (core_.queued_keys != nullptr) stats.deduplication_keys = core_.queued_keys->size();
+  stats.duplicates = totals_.duplicates;
+  stats.keys_evicted = totals_.keys_evicted;
+  stats.keys_refused = totals_.keys_refused;
+}
+
+}  // namespace ringtail::queue

@@ -1,0 +1,194 @@
+#include "queue/classic/features/delivery_gate.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+namespace ringtail::queue {
+
+namespace {
+
+// Due retries return to the queue in portions, because a parked message takes less memory than a
+// requeued one, and some work on the requeued ones is proportional to their number.
+constexpr std::size_t kDueRetriesAhead = 4096;
+
+ParkedMessages& make_parked(QueueCore& core) {
+  core.parked = std::make_unique<ParkedMessages>();
+  return *core.parked;
+}
+
+}  // namespace
+
+DeliveryGate::DeliveryGate(QueueCore& core, HeadDropper& dropper)
+    : core_(core),
+      dropper_(dropper),
+      parked_(make_parked(core)),
+      seed_(core.shard.env().rng().next()),
+      timer_(core.shard.env().timers().make([this] {
+        timer_due_ms_ = Rules::kNone;
+        core_.events.resume();
+      })) {}
+
+// --- settings -----------------------------------------------------------------------------------
+
+void DeliveryGate::configure(const QueueFeatures& features, const Unacked& unacked) {
+  const QueueFeatures before = std::exchange(settings_, features);
+  const auto header = [](const QueueFeatures& of) { return of.groups ? of.groups->header : ""; };
+  const bool regrouped = header(before) != header(settings_);
+  if (regrouped || before.retry != settings_.retry) return_all();
+  if (!regrouped) return;
+  core_.turns = settings_.groups ? std::make_unique<GroupTurns>(seed_) : nullptr;
+  if (settings_.groups) adopt_unacknowledged(unacked);
+}
+
+// Several messages of a group may be out already. The group waits for the last of them.
+void DeliveryGate::adopt_unacknowledged(const Unacked& unacked) {
+  unacked.for_each([this](const Entry& entry, Terms) {
+    const Message& message = *entry.message();
+    if (message.body_released() && message.properties().empty()) return;  // released with the body
+    const GroupKey group = group_of(message);
+    if (group == 0) return;
+    const Position holder = core_.turns->holder(group);
+    if (holder > entry.position()) return;
+    core_.turns->end(holder);
+    core_.turns->begin(group, entry.position());
+  });
+}
+
+// advance() parks them again as far as the settings then require.
+void DeliveryGate::return_all() {
+  while (!parked_.empty()) {
+    ParkedMessages::Parked one = parked_.take_first();
+    if (one.is_retry()) one.terms.set_returns(0);  // so that its row is read again
+    core_.state.put_back(std::move(one.entry), one.terms, false);
+  }
+}
+
+// --- the next message ---------------------------------------------------------------------------
+
+DeliveryGate::Next DeliveryGate::find_next(bool wanted) {
+  QueueState& state = core_.state;
+  look_ahead_exhausted_ = false;
+  for (;;) {
+    if (!dropper_.drop_expired()) return Next::kLater;
+    if (return_due()) continue;
+    if (state.ready() == 0 || !movers_.empty()) return Next::kNone;
+    if (!state.can_take()) return settings_.paused ? Next::kNone : Next::kLater;
+    const Position position = state.front().position();
+    next_group_ = group_of(*state.front().message());
+    const Position holder = next_group_ == 0 ? 0 : core_.turns->holder(next_group_);
+    const bool blocked = holder != 0 && holder != position;
+    if (!blocked && park_if_not_due()) continue;
+    if (settings_.paused) return Next::kNone;
+    if (!blocked) return Next::kReady;
+    look_ahead_exhausted_ = wanted && !may_look_ahead();
+    if (!wanted || look_ahead_exhausted_) return Next::kNone;
+    Terms terms;
+    Entry entry = state.take(terms);
+    parked_.add_blocked(std::move(entry), terms, next_group_);
+    core_.ask_turn();  // to read ahead, or release bodies
+  }
+}
+
+// A requeued message may have its group's turn, and lie behind blocked ones of a higher priority.
+bool DeliveryGate::may_look_ahead() const {
+  return !settings_.groups || parked_.blocked() < settings_.groups->look_ahead ||
+         !core_.state.returned().empty();
+}
+
+bool DeliveryGate::lets_pass(const Message& message, Position position) {
+  if (settings_.paused || !movers_.empty()) return false;
+  const GroupKey group = group_of(message);
+  if (group != 0 && core_.turns->holder(group) != 0) return false;
+  begin_turn(group, position);
+  return true;
+}
+
+GroupKey DeliveryGate::group_of(const Message& message) {
+  if (!settings_.groups) return 0;
+  const std::string_view name =
+      core_.feature_source()->header_of(message, settings_.groups->header, header_buffer_);
+  if (name.empty()) return 0;
+  return std::max<GroupKey>(std::hash<std::string_view>()(name) >> 1, 1);
+}
+
+void DeliveryGate::begin_turn(GroupKey group, Position position) {
+  if (group != 0 && core_.turns->holder(group) == 0) core_.turns->begin(group, position);
+}
+
+// --- retries ------------------------------------------------------------------------------------
+
+// Terms have a message's count once this master has dealt with its last requeue. So a due time is
+// read once, and a later step of the wall clock has no effect.
+bool DeliveryGate::park_if_not_due() {
+  if (!core_.tables.has_message_rows()) return false;
+  const Position position = core_.state.front().position();
+  const SideRow* const row = core_.tables.find(SideTable::kDeliveryCounts, position);
+  if (row == nullptr || core_.state.front_terms().returns() != 0) return false;
+  const RetryTime due = retry_time_in(*row);
+  const std::uint64_t longest_ms = due.requested     ? runtime::kRetryDelayMaxMs
+                                   : settings_.retry ? settings_.retry->max_ms
+                                                     : 0;
+  const std::uint64_t wall_ms = core_.shard.env().clock().wall_ms();
+  if (due.wall_ms <= wall_ms || longest_ms == 0) return false;
+  Terms terms;
+  Entry entry = core_.state.take(terms);
+  terms.set_returns(count_in(*row).times);
+  begin_turn(next_group_, position);
+  delay(std::move(entry), terms, std::min(due.wall_ms - wall_ms, longest_ms));
+  return true;
+}
+
+void DeliveryGate::delay(Entry entry, Terms terms, std::uint64_t wait_ms) {
+  // Rounded up, and not from now_ms(), which may be one turn old: a retry is never early.
+  std::uint64_t due_ms = core_.shard.env().clock().monotonic_ns() / 1'000'000 + 1 + wait_ms;
+  if (terms.expires()) due_ms = std::min(due_ms, terms.expires_at_ms());
+  entry.mark_redelivered();
+  parked_.add_retry(std::move(entry), terms, due_ms);
+  core_.ask_turn();  // to read ahead, or release bodies
+}
+
+bool DeliveryGate::return_due() {
+  bool any = false;
+  while (parked_.retries() > 0) {
+    if (parked_.first_due_ms() > core_.now_ms()) {
+      wake_at(parked_.first_due_ms());
+      break;
+    }
+    if (core_.state.returned().all().size() >= kDueRetriesAhead) break;
+    core_.unpark(parked_.take_first_due());
+    any = true;
+  }
+  return any;
+}
+
+void DeliveryGate::wake_at(std::uint64_t time_ms) {
+  if (timer_due_ms_ <= time_ms) return;
+  timer_due_ms_ = time_ms;
+  timer_->start(time_ms - core_.now_ms());
+}
+
+// --- moves and figures --------------------------------------------------------------------------
+
+void DeliveryGate::begin_move(const runtime::Address& channel) {
+  if (!settings_.groups && parked_.empty()) return;
+  movers_.insert(channel);
+  return_all();
+}
+
+void DeliveryGate::end_moves(const std::function<bool(const runtime::Address&)>& is_gone) {
+  std::erase_if(movers_, is_gone);
+}
+
+void DeliveryGate::describe(FeatureStats& stats) const {
+  stats.retries_waiting = parked_.retries();
+  if (parked_.retries() > 0) {
+    stats.next_retry_ms = parked_.first_due_ms() - std::min(parked_.first_due_ms(), core_.now_ms());
+  }
+  stats.groups_active = core_.turns == nullptr ? 0 : core_.turns->size();
+  stats.groups_blocked = parked_.blocked_groups();
+  stats.messages_blocked = parked_.blocked();
+  stats.look_ahead_exhausted = look_ahead_exhausted_;
+}
+
+}  // namespace ringtail::queue

@@ -1,0 +1,26 @@
+#include "queue/mirror/withdrawal_gate.h"
+
+namespace ringtail::queue {
+
+void WithdrawalGate::release(Withdrawals& withdrawals) {
+  Withdrawals::AwaitedEntry* const awaited = withdrawals.awaited_entry();
+  if (awaited == nullptr) return;
+  if (too_few_in_sync) return withdrawals.finish_first(Answer::kUnavailable);  // MR18
+  const gm::Number entry =
+      awaited->value_or(own.member->log().last().number + (has_unlogged_changes ? 1 : 0));
+  *awaited = entry;
+  if (!lease.holds() || !confirms.admits(true, store)) return;  // MR10, MR16
+  // A majority would not do: an election compares lengths, which a removal does not change.
+  const bool is_only_replica = own.view().members.size() == 1 && own.view().led();
+  if (!is_only_replica && entry > own.member->kept_by_all()) return;
+  withdrawals.finish_first(Answer::kOk);
+}
+
+void await_removals(store::QueueStore* store) {
+  if (store == nullptr) return;
+  store->end_publish();
+  store->end_turn();
+  store->published_again();
+}
+
+}  // namespace ringtail::queue
