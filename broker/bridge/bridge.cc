@@ -152,7 +152,10 @@ void Bridge::source_failed(const std::string& reason) {
   } else if (relay_->pending() == 0) {
     reduced_prefetch_ = 0;
   }
-  if (request_.no_ack || !(was_unread || is_consumer_timeout(reason))) return fail(reason);
+  // A remote source may report a timeout by cancelling the consumer, which gives no reason.
+  const bool may_be_timeout = is_consumer_timeout(reason) ||
+                              (mentions(reason, kRemoteConsumerCancelled) && relay_->pending() > 0);
+  if (request_.no_ack || !(was_unread || may_be_timeout)) return fail(reason);
   timeouts_ = relay_->has_redelivered() ? timeouts_ + 1 : 1;
   if (timeouts_ < kSourceTimeoutsMax) return fail(reason);
   stop_reason_ = fmt::format(

@@ -29,6 +29,11 @@ struct BridgeServices {
   std::function<bool()> holds_lease;
 };
 
+// The reason with which a remote endpoint fails on basic.cancel.
+inline constexpr const char* kRemoteConsumerCancelled =
+    "the broker cancelled the consumer: the queue was deleted or failed over, or a delivery timed "
+    "out";
+
 // Why one message cannot be carried.
 struct MessageFault {
   enum class Kind : std::uint8_t {

@@ -356,7 +356,7 @@ class RemoteEndpoint final : public Endpoint, private amqp::ClientUser, private 
           handle_confirm(method.delivery_tag, method.multiple, false);
         });
       case amqp::kMethodKey<amqp::BasicCancel>:
-        fail("the broker cancelled the consumer: the queue was deleted or failed over");
+        fail(kRemoteConsumerCancelled);
         return true;
       default:
         return false;

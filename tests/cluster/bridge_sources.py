@@ -222,6 +222,20 @@ def a_shovel_stops_after_ten_consumer_timeouts(arguments):
                    'the deliveries')
 
 
+def a_shovel_stops_after_ten_cancellations_for_a_timeout(arguments):
+    with Ringtail(arguments, 1, 'consumer_timeout = 100\n'
+                  'consumer_timeout_response = notify_consumer\n') as node:
+        declare(node, 'to', {'x-max-length': 0, 'x-overflow': 'reject-publish'})
+        declare(node, 'from', limited(20))
+        send(node, 'from', range(30))
+        put_shovel(node, 's', src_uri=node.uri(), src_queue='from', dest_queue='to',
+                   reconnect_delay=0.01)
+        await_stop(node, 's', 'the broker cancelled the consumer')
+        await_depth(node, 'from', 30)
+        expect([one.headers['x-delivery-count'] for one in take_all(node, 'from')], [10] * 30,
+               'the deliveries')
+
+
 def a_source_that_was_not_read_is_asked_for_less(arguments):
     with Ringtail(arguments) as node, Ringtail(arguments) as far:
         large = range(0, 97 * 60, 97)
@@ -265,6 +279,7 @@ CASES = [a_shovel_stops_at_a_message_that_is_too_large,
          a_source_that_cannot_keep_the_message_loses_only_that_one,
          the_source_is_kept_while_the_destination_reconnects, a_message_waits_for_its_exchange,
          nothing_is_taken_during_an_alarm, a_shovel_stops_after_ten_consumer_timeouts,
+         a_shovel_stops_after_ten_cancellations_for_a_timeout,
          a_source_that_was_not_read_is_asked_for_less,
          a_graceful_stop_leaves_no_forwarded_message_behind]
 
