@@ -79,6 +79,8 @@ std::optional<std::string> Amqp091Client::receive(Ms limit) {
   const auto headers = amqp::PropertiesView(runtime::as_bytes(frame->properties)).headers();
   const auto offset = headers ? amqp::find_in_table(*headers, "x-stream-offset") : std::nullopt;
   stream_offset_ = offset ? offset->as_int() : std::nullopt;
+  const auto count = headers ? amqp::find_in_table(*headers, "x-delivery-count") : std::nullopt;
+  delivery_count_ = count ? static_cast<std::uint64_t>(count->as_int().value_or(0)) : 0;
   return std::move(frame->body);
 }
 

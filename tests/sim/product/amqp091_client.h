@@ -30,6 +30,8 @@ class Amqp091Client final : public Client {
                  const amqp::FieldTable& arguments);
   // Of the message that was received last.
   std::optional<std::uint64_t> stream_offset() const { return stream_offset_; }
+  std::uint64_t delivery_tag() const { return delivery_tag_; }
+  std::uint64_t delivery_count() const { return delivery_count_; }
   std::optional<std::string> get(const std::string& queue);
   // The broker has cancelled the consumer.
   bool cancelled() const { return cancelled_; }
@@ -65,6 +67,7 @@ class Amqp091Client final : public Client {
   bool confirms_ = false;
   bool cancelled_ = false;
   std::uint64_t delivery_tag_ = 0;
+  std::uint64_t delivery_count_ = 0;
   std::optional<std::uint64_t> stream_offset_;
 };
 

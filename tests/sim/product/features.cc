@@ -12,6 +12,7 @@
 #include "broker/mqtt_cluster/will_record.h"
 #include "broker/runtime/migration_names.h"
 #include "tests/sim/product/backups.h"
+#include "tests/sim/product/queue_features.h"
 #include "tests/sim/product/workload.h"
 
 namespace ringtail::sim::product {
@@ -21,10 +22,6 @@ namespace {
 constexpr Ms kHour = 3'600'000;
 // A queue may take this long to learn that a consumer has gone.
 constexpr Ms kLongestFault = 15'000;
-
-// Clocks run at different rates, and a change of master may bring a deadline forward by 250 ms.
-Ms at_least(Ms duration) { return duration * 99 / 100 - std::min<Ms>(duration * 99 / 100, 500); }
-std::int64_t as_argument(std::uint64_t value) { return static_cast<std::int64_t>(value); }
 
 // --- deletion of queues ---
 
@@ -214,18 +211,7 @@ void delays(Workload& w, Queue& q) {
   if (!allow_late_publishes(q)) return;
   Scenario& s = w.scenario;
   const std::string exchange = q.key + "delayed";
-  Queue& waiting = w.add_implicit_queue("amq.delayed." + exchange, [&s, exchange] {
-    const std::string arguments = amqp::FieldTable().set("x-delayed-type", "topic").encode();
-    Amqp091Client client(s.endpoint());
-    client.call<amqp::ExchangeDeclareOk>(
-        amqp::ExchangeDeclare{.exchange = exchange,
-                              .type = "x-delayed-message",
-                              .durable = true,
-                              .arguments = runtime::as_bytes(arguments)});
-    client.call<amqp::ExchangeBindOk>(amqp::ExchangeBind{
-        .destination = "amq.topic", .source = exchange, .routing_key = "#", .arguments = {}});
-  });
-  waiting.history.forwards_to.push_back(&q.history);
+  Queue& waiting = w.add_delayed_exchange(exchange, q);
   s.repeat(10, 800, [&s, &q, &waiting, exchange] {
     Amqp091Client client(s.endpoint());
     Message& message = s.ledger.sent(waiting.history, 0);
@@ -538,7 +524,8 @@ void add_features(Workload& workload) {
     if (scenario.chance(share)) chosen.insert(chosen.begin() + place, feature);
   }
   if (scenario.has_streams) add_streams(workload);
-  for (auto left = scenario.has_streams ? 1 : scenario.between(2, 3); left > 0; --left) {
+  const bool has_extras = scenario.has_streams || scenario.has_queue_features;
+  for (auto left = has_extras ? 1 : scenario.between(2, 3); left > 0; --left) {
     Queue& queue = workload.add_queue("work");
     workload.add_publisher(queue);
     for (const Feature& feature : chosen) {
@@ -546,6 +533,7 @@ void add_features(Workload& workload) {
       scenario.ledger.note(fmt::format("feature: {}", feature.name), queue.key);
       feature.apply(workload, queue);
     }
+    if (scenario.has_queue_features) add_queue_features(workload, queue);
   }
 }
 

@@ -71,9 +71,12 @@ bool QueueHistory::is_waived(const Message& message) const {
   return std::ranges::any_of(waivers, [&](Ms until) { return message.sent <= until; });
 }
 
+bool QueueHistory::may_have_lost(const Message& message) const {
+  return is_waived(message) || (!deletions.empty() && message.sent <= available);
+}
+
 bool QueueHistory::may_have_left(const Message& message) const {
-  return message.consumed || may_drop(message) || is_waived(message) || !forwards_to.empty() ||
-         (!deletions.empty() && message.sent <= available);
+  return message.consumed || may_drop(message) || !forwards_to.empty() || may_have_lost(message);
 }
 
 QueueHistory& Ledger::add_queue(const std::string& name) {
@@ -117,6 +120,7 @@ Message* Ledger::delivered(QueueHistory& queue, std::string_view payload, Ms req
     fail(fmt::format("no rule let a message leave {}: {}", message.first_queue->name, what));
   }
   if (&queue != message.first_queue) note("delivered from another queue");
+  for (const auto& check : queue.delivery_checks) check(message, requested);
   ++message.deliveries;
   queue.last_use = std::max({queue.last_use, message.sent, requested});
   return &message;
@@ -143,22 +147,28 @@ void Ledger::fail(const std::string& violation) {
   violations_.push_back(fmt::format("at {} ms: {}", clock_.now(), violation));
 }
 
-std::set<std::uint32_t> Ledger::disturbed_around(Ms time) const {
+std::set<std::uint32_t> Ledger::disturbed_between(Ms from, Ms to) const {
   std::set<std::uint32_t> nodes;
   for (const Disturbance& one : disturbances_) {
-    if (one.from > time || (one.until != kNever && one.until + kConsumerAftermath < time)) continue;
+    if (one.from > to || (one.until != kNever && one.until + kConsumerAftermath < from)) continue;
     nodes.insert(one.nodes.begin(), one.nodes.end());
   }
   return nodes;
 }
 
 bool Ledger::had_consumer(const QueueHistory& queue, const Deletion& deletion) const {
-  const std::set<std::uint32_t> disturbed = disturbed_around(deletion.time);
+  const std::set<std::uint32_t> disturbed = disturbed_between(deletion.time, deletion.time);
   if (2 * disturbed.size() >= nodes_ || disturbed.contains(deletion.master)) return false;
   return std::ranges::any_of(queue.subscriptions, [&](const Subscription& one) {
     return one.requested > deletion.available && one.confirmed < deletion.time &&
            one.ended > deletion.time && !disturbed.contains(one.node);
   });
+}
+
+bool Ledger::were_healthy(const std::set<std::uint32_t>& nodes, Ms since) const {
+  const std::set<std::uint32_t> disturbed = disturbed_between(since, clock_.now());
+  return 2 * disturbed.size() < nodes_ &&
+         std::ranges::none_of(nodes, [&](std::uint32_t node) { return disturbed.contains(node); });
 }
 
 std::size_t Ledger::disturbances_since(Ms time) const {

@@ -59,6 +59,8 @@ struct QueueHistory {
   std::string name;
   // Whether the queue may drop or dead-letter the message by now.
   std::vector<std::function<bool(const Message&)>> drop_rules;
+  // Each is called with a delivery, and the time at which its client asked for deliveries.
+  std::vector<std::function<void(const Message&, Ms requested)>> delivery_checks;
   // Whether the queue could be deleted.
   std::vector<std::function<bool(const Deletion&)>> deletion_rules;
   // A deletion takes only the messages that the queue had not confirmed by then.
@@ -78,6 +80,8 @@ struct QueueHistory {
 
   bool may_drop(const Message& message) const;
   bool is_waived(const Message& message) const;
+  // By a purge, an accepted loss or a deletion.
+  bool may_have_lost(const Message& message) const;
   // Whether a message that was published to the queue may be elsewhere or gone by now.
   bool may_have_left(const Message& message) const;
 };
@@ -105,6 +109,8 @@ class Ledger {
   // --- for rules ---
   // A client on a healthy node was subscribed, and the master was healthy too.
   bool had_consumer(const QueueHistory& queue, const Deletion& deletion) const;
+  // No fault or procedure has affected these nodes, or half of the cluster, since then.
+  bool were_healthy(const std::set<std::uint32_t>& nodes, Ms since) const;
   // How many faults and procedures have been under way since then.
   std::size_t disturbances_since(Ms time) const;
 
@@ -121,7 +127,7 @@ class Ledger {
     Ms until = kNever;
   };
 
-  std::set<std::uint32_t> disturbed_around(Ms time) const;
+  std::set<std::uint32_t> disturbed_between(Ms from, Ms to) const;
 
   const Fibers& clock_;
   const std::uint32_t nodes_;

@@ -17,6 +17,7 @@ class Management {
 
   // Must be called for each node that starts, which then answers the requests of other nodes.
   void node_started(std::uint32_t number);
+  std::uint64_t starts_of(std::uint32_t number) const { return starts_.at(number); }
   // `target` is below /api. A status from 500 on means that the outcome is unknown.
   broker::http::Response request(std::uint32_t number, const std::string& method,
                                  const std::string& target, const broker::Json& body = {});

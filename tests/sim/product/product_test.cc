@@ -31,6 +31,12 @@ void report_unavailable_queues(Scenario& s) {
   }
 }
 
+void trace_queues(Scenario& s) {
+  for (const QueueHistory& queue : s.ledger.queues()) {
+    s.ledger.note("queue", s.management.request(1, "GET", "/queues/%2F/" + queue.name).body);
+  }
+}
+
 void play(Scenario& s, Workload& workload) {
   using Phase = Scenario::Phase;
   start_faults(s);
@@ -55,7 +61,10 @@ void play(Scenario& s, Workload& workload) {
 
   s.phase = Phase::kDraining;
   s.fibers.pass(500);  // for the last confirms
-  s.fibers.wait([&s] { return s.ledger.all_accounted_for(); }, kRecoveryLimit);
+  workload.await_goals(kRecoveryLimit);
+  if (!s.fibers.wait([&s] { return s.ledger.all_accounted_for(); }, kRecoveryLimit)) {
+    trace_queues(s);
+  }
   workload.check_streams(kRecoveryLimit);
   s.ledger.close();
   workload.check_topology();
@@ -79,13 +88,16 @@ Result run_seed(std::uint64_t seed, const Extras& extras = {}) {
   return {scenario.ledger.violations(), scenario.ledger.counts(), scenario.cluster.world.digest()};
 }
 
-enum class Seeds : std::uint8_t { kAll, kWithStreams, kWithoutExtras };
+enum class Seeds : std::uint8_t { kAll, kWithStreams, kWithQueueFeatures, kWithoutExtras };
 
 Counts run_seeds(std::uint64_t count, Seeds which) {
   Counts counts;
   for (std::uint64_t seed = first_seed(); seed < first_seed() + count; ++seed) {
-    const Extras extras{.streams = seed % 3 == 0, .short_of_memory = seed % 7 == 0};
+    const Extras extras{.streams = seed % 3 == 0,
+                        .short_of_memory = seed % 7 == 0,
+                        .queue_features = seed % 3 == 1};
     if (which == Seeds::kWithStreams && !extras.streams) continue;
+    if (which == Seeds::kWithQueueFeatures && !extras.queue_features) continue;
     CAPTURE(seed);
     Result result = run_seed(seed, which == Seeds::kWithoutExtras ? Extras() : extras);
     result.violations.resize(std::min<std::size_t>(result.violations.size(), 5));
@@ -109,12 +121,21 @@ void expect_queue_events(const Counts& counts) {
                          "backup page restored", "forwarding defined", "majority confirms"});
 }
 
+void expect_queue_feature_events(const Counts& counts) {
+  expect_events(counts, {"retry came", "retry came from another master", "group advanced",
+                         "key repeated", "key repeated to another master", "key refused",
+                         "key accepted again", "forwarded in a transaction", "commit refused",
+                         "timed-out delivery came back", "paused", "delayed message cancelled",
+                         "too late to cancel", "features switched by policy"});
+}
+
 }  // namespace
 
 TEST_CASE("the whole product loses nothing without a true reason") {
   const Counts counts = run_seeds(seeds(100), Seeds::kAll);
   if (seeds(100) == 1) return;
   expect_queue_events(counts);
+  expect_queue_feature_events(counts);
   expect_events(counts, {"read from a chunk", "removed by retention", "stored offset",
                          "resumed at a stored offset", "stored message sent again",
                          "stream replica damaged"});
@@ -122,6 +143,11 @@ TEST_CASE("the whole product loses nothing without a true reason") {
 
 TEST_CASE("only the seeds with streams" * doctest::skip()) {
   run_seeds(seeds(100), Seeds::kWithStreams);
+}
+
+TEST_CASE("only the seeds with queue features" * doctest::skip()) {
+  const Counts counts = run_seeds(seeds(300), Seeds::kWithQueueFeatures);
+  if (seeds(300) > 1) expect_queue_feature_events(counts);
 }
 
 // The mutants are faults of queues, which the extras would take seeds away from.
@@ -133,7 +159,7 @@ TEST_CASE("a seed of the product simulation repeats exactly") {
   const std::uint64_t digest = run_seed(4).digest;
   CHECK(run_seed(4).digest == digest);
   CHECK(run_seed(5).digest != digest);
-  const Extras all{.streams = true, .short_of_memory = true};
+  const Extras all{.streams = true, .short_of_memory = true, .queue_features = true};
   CHECK(run_seed(4, all).digest == run_seed(4, all).digest);
 }
 

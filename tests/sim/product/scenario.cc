@@ -22,7 +22,10 @@ bool is_meant_to_be_mirrored(const cluster::metadata::QueueRecord& record) {
 }
 
 Scenario::Scenario(std::uint64_t seed, const Extras& extras)
-    : has_streams(extras.streams), cluster(seed, cluster_size(seed), 1, false), rng_(~seed) {
+    : has_streams(extras.streams),
+      has_queue_features(extras.queue_features),
+      cluster(seed, cluster_size(seed), 1, false),
+      rng_(~seed) {
   cluster.world.set_buggify(chance(0.3));
   // Small files are reused and retired within a run, and are quick to allocate.
   cluster.sizes.journal.file_size = cluster.sizes.journal.file_size_max = 64 * 1024;
@@ -137,6 +140,15 @@ void Scenario::repeat(Ms least, Ms most, std::function<void()> action) {
     while (phase != Phase::kDraining) {
       pause(least, most);
       if (is_active()) attempt(action);
+    }
+  });
+}
+
+void Scenario::repeat_to_the_end(Ms least, Ms most, std::function<void()> action) {
+  fibers.spawn([this, least, most, action = std::move(action)] {
+    for (;;) {
+      pause(least, most);
+      if (is_active() || phase == Phase::kDraining) attempt(action);
     }
   });
 }

@@ -24,6 +24,7 @@ using QueueRecordPtr = std::shared_ptr<const cluster::metadata::QueueRecord>;
 struct Extras {
   bool streams = false;
   bool short_of_memory = false;  // queues without files page their messages out too
+  bool queue_features = false;
 };
 
 class Scenario : private cluster::metadata::Observer {
@@ -55,6 +56,10 @@ class Scenario : private cluster::metadata::Observer {
   bool is_active() const { return !applications_stopped && phase_is_active(); }
   // While applications are active, runs `action` after each pause. A ClientError ends only one run.
   void repeat(Ms least, Ms most, std::function<void()> action);
+  // The same, and also while the queues are drained.
+  void repeat_to_the_end(Ms least, Ms most, std::function<void()> action);
+  // For an object that rules of the ledger refer to.
+  void keep(std::shared_ptr<void> object) { kept_.push_back(std::move(object)); }
   // Returns false if `action` threw a ClientError.
   static bool attempt(const std::function<void()>& action);
   // Asks a random node.
@@ -73,6 +78,7 @@ class Scenario : private cluster::metadata::Observer {
   bool await_whole_cluster(Ms limit);
 
   const bool has_streams;
+  const bool has_queue_features;
   BrokerCluster cluster;
   Fibers fibers{cluster.world};
   Ledger ledger{fibers, cluster.size()};
@@ -97,6 +103,7 @@ class Scenario : private cluster::metadata::Observer {
   void queue_removed(const cluster::metadata::QueueRecord& record) override;
 
   runtime::SimRng rng_;
+  std::vector<std::shared_ptr<void>> kept_;
   std::map<runtime::NodeId, std::uint32_t> numbers_;
   std::map<runtime::Qid, std::uint64_t> revisions_;
   std::map<runtime::Qid, QueueRecordPtr> listed_;  // the ledger's queues

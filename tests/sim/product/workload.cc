@@ -46,6 +46,22 @@ Queue& Workload::add_implicit_queue(const std::string& name, std::function<void(
   return queue;
 }
 
+Queue& Workload::add_delayed_exchange(const std::string& exchange, Queue& target) {
+  Queue& waiting = add_implicit_queue("amq.delayed." + exchange, [this, exchange] {
+    const std::string arguments = amqp::FieldTable().set("x-delayed-type", "topic").encode();
+    Amqp091Client client(scenario.endpoint());
+    client.call<amqp::ExchangeDeclareOk>(
+        amqp::ExchangeDeclare{.exchange = exchange,
+                              .type = "x-delayed-message",
+                              .durable = true,
+                              .arguments = runtime::as_bytes(arguments)});
+    client.call<amqp::ExchangeBindOk>(amqp::ExchangeBind{
+        .destination = "amq.topic", .source = exchange, .routing_key = "#", .arguments = {}});
+  });
+  waiting.history.forwards_to.push_back(&target.history);
+  return waiting;
+}
+
 Queue& Workload::add_stream() {
   Queue& queue = add_implicit_queue(fmt::format("stream{}", queues_.size()), {});
   queue.declare = [this, &queue] { declare(queue); };
@@ -56,6 +72,16 @@ Queue& Workload::add_stream() {
 
 void Workload::add_publisher(Queue& queue) {
   scenario.repeat(10, 400, [this, &queue] { publish(queue); });
+}
+
+void Workload::add_goal(std::string violation, std::function<bool()> is_reached) {
+  goals_.emplace_back(std::move(violation), std::move(is_reached));
+}
+
+void Workload::await_goals(Ms limit) {
+  for (const auto& [violation, is_reached] : goals_) {
+    if (!scenario.fibers.wait(is_reached, limit)) scenario.ledger.fail(violation);
+  }
 }
 
 void Workload::start() {

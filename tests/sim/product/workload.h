@@ -2,11 +2,13 @@
 // change how a queue is declared and used, and tell the ledger what that permits.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/product/scenario.h"
@@ -14,6 +16,12 @@
 namespace ringtail::sim::product {
 
 using Connect = std::function<std::unique_ptr<Client>(const Endpoint&)>;
+
+// Clocks run at different rates, and a change of master may bring a deadline forward by 250 ms.
+inline Ms at_least(Ms duration) {
+  return duration * 99 / 100 - std::min<Ms>(duration * 99 / 100, 500);
+}
+inline std::int64_t as_argument(std::uint64_t value) { return static_cast<std::int64_t>(value); }
 
 struct Queue {
   explicit Queue(QueueHistory& its_history) : history(its_history), key(history.name) {}
@@ -56,13 +64,18 @@ class Workload {
   Queue& add_queue(const std::string& role);
   // One that the broker declares itself, when `declare` runs.
   Queue& add_implicit_queue(const std::string& name, std::function<void()> declare);
+  // An exchange that passes its messages on to amq.topic. Returns the queue where they wait.
+  Queue& add_delayed_exchange(const std::string& exchange, Queue& target);
   // It has its own readers, and ignores `consumers`.
   Queue& add_stream();
   void add_publisher(Queue& queue);
+  // A condition that must become true while the queues are drained.
+  void add_goal(std::string violation, std::function<bool()> is_reached);
 
   // Starts the consumers, and declares each queue now and whenever it has been deleted.
   void start();
   bool is_declared() const;
+  void await_goals(Ms limit);
   // Reports the queues and bindings that are missing.
   void check_topology();
   // Waits until the streams have been read and their replicas are equal, and judges them.
@@ -78,6 +91,7 @@ class Workload {
   void consume(Queue& queue, Subscription& subscription, Client& client);
 
   std::deque<Queue> queues_;
+  std::vector<std::pair<std::string, std::function<bool()>>> goals_;
   std::vector<std::unique_ptr<StreamWorkload>> streams_;
 };
 

@@ -1,0 +1,35 @@
+// Follows the master of one queue, for rules that hold only while it does not change.
+#pragma once
+
+#include <cstdint>
+#include <initializer_list>
+#include <string>
+#include <tuple>
+
+#include "tests/sim/product/scenario.h"
+
+namespace ringtail::sim::product {
+
+// Lives as long as the scenario's fibers.
+class MasterWatch {
+ public:
+  MasterWatch(Scenario& scenario, std::string queue);
+
+  // Whether one process has answered everything that clients have asked of the queue since then.
+  bool is_same_since(Ms time);
+  // Also, nothing has disturbed the master's node or these nodes.
+  bool is_healthy_since(Ms time, std::initializer_list<std::uint32_t> nodes);
+
+ private:
+  // The queue's id, its epoch, the master's node, and how often that node has started.
+  using Term = std::tuple<std::uint64_t, std::uint64_t, std::uint32_t, std::uint64_t>;
+
+  void update();
+
+  Scenario& s_;
+  const std::string queue_;
+  Term term_;
+  Ms since_ = kNever;  // when no node with a lease knew of an earlier term any more
+};
+
+}  // namespace ringtail::sim::product
