@@ -134,10 +134,12 @@ void Consumer::on_message() {
 }
 
 void Consumer::acknowledge() {
-  amqp::BasicAck ack;
-  ack.delivery_tag = last_tag_;
-  ack.multiple = unacked_ > 1;
-  amqp::write_method(client_.out(), kChannel, ack);
+  const bool multiple = unacked_ > 1;
+  if (options_.requeue) {
+    amqp::write_method(client_.out(), kChannel, amqp::BasicNack{last_tag_, multiple, true});
+  } else {
+    amqp::write_method(client_.out(), kChannel, amqp::BasicAck{last_tag_, multiple});
+  }
   unacked_ = 0;
 }
 

@@ -104,10 +104,13 @@ void add_load(cxxopts::Options& parser) {
                               "producer (default: 0, disabled)",
                               of<std::uint32_t>(), "N")(
       "r,rate", "total messages per second across all producers; 0 for no limit", of<double>(),
-      "R");
+      "R")("key-header", "give each message a key in this header, for groups or deduplication",
+           of<Text>(), "NAME")("keys", "use N keys in turn (default: 0, every key is unique)",
+                               of<std::uint64_t>(), "N");
   parser.add_options(kGroups[3])("y,consumers",
                                  "number of consumers, one connection each (default: 1)", of<int>(),
                                  "N")("a,auto-ack", "use automatic acknowledgement mode")(
+      "requeue", "requeue each delivery with basic.nack instead of acknowledging it")(
       "ack-batch", "acknowledge N deliveries at a time (default: 1)", of<std::uint32_t>(), "N")(
       "p,prefetch", "prefetch count (default: 0, no limit)", of<std::uint16_t>(), "N")(
       "consumer-arg", "consumer argument, in the format of --queue-arg", of<Texts>(), "K=V")(
@@ -296,8 +299,11 @@ Status take_values(const cxxopts::ParseResult& parsed, Options& options) {
   take_flag(parsed, "mandatory", options.mandatory);
   take(parsed, "confirm", options.confirm_window);
   take(parsed, "rate", options.rate);
+  take(parsed, "key-header", options.key_header);
+  take(parsed, "keys", options.keys);
   take(parsed, "consumers", options.consumers);
   take_flag(parsed, "auto-ack", options.auto_ack);
+  take_flag(parsed, "requeue", options.requeue);
   take(parsed, "ack-batch", options.ack_batch);
   take(parsed, "prefetch", options.prefetch);
   take_flag(parsed, "resubscribe", options.resubscribe);
@@ -338,6 +344,11 @@ Status check(const cxxopts::ParseResult& parsed, Options& options) {
   }
   if (options.consumers < 0 || options.consumers > 100000) return bad("--consumers: 0 to 100000");
   if (options.ack_batch == 0) return bad("--ack-batch: at least 1");
+  if (options.requeue && options.auto_ack) return bad("--requeue excludes --auto-ack");
+  if (options.keys != 0 && options.key_header.empty()) return bad("--keys needs --key-header");
+  if (options.key_header.size() > 255 || options.key_header == "x-delay") {
+    return bad("--key-header: a name of at most 255 bytes, other than x-delay");
+  }
   if (options.pipeline == 0) return bad("--pipeline: at least 1");
   const double times[] = {options.rate, options.duration_s, options.warmup_s, options.drain_s,
                           options.interval_s};

@@ -74,7 +74,11 @@ struct Options {
   double duration_s = 0;
   double warmup_s = 0;
 
+  std::string key_header;  // empty: messages have no key
+  std::uint64_t keys = 0;  // each producer uses so many in turn; 0: every key is unique
+
   bool auto_ack = false;
+  bool requeue = false;  // instead of acknowledging
   std::uint32_t ack_batch = 1;
   std::uint16_t prefetch = 0;
   bool resubscribe = false;

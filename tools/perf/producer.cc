@@ -12,6 +12,12 @@ namespace {
 constexpr std::size_t kBatchBytes = runtime::kOutBlockSize;
 // Bodies whose unchanging part is larger go out as slices.
 constexpr std::size_t kCopyMax = runtime::kCopyOutMax;
+// A key is the run, the producer and a number, in hexadecimal digits.
+constexpr std::size_t kKeySize = 4 + 4 + 16;
+
+void write_hex(std::uint8_t* at, std::size_t digits, std::uint64_t value) {
+  for (; digits > 0; value >>= 4) at[--digits] = "0123456789abcdef"[value & 15];
+}
 
 std::vector<std::uint8_t> flatten(runtime::OutChain& chain) {
   std::vector<std::uint8_t> bytes;
@@ -77,9 +83,11 @@ Producer::Template Producer::make_template(const std::string& key) const {
   amqp::write_method(out, kChannel, publish);
   amqp::BasicProperties properties;
   properties.delivery_mode = options_.persistent ? 2 : 1;
-  if (options_.delay_max_ms != 0) {
-    properties.headers.emplace().set("x-delay", amqp::FieldValue(std::int64_t{0}));
-  }
+  amqp::FieldTable headers;
+  if (!options_.key_header.empty()) headers.set(options_.key_header, std::string(kKeySize, '0'));
+  const std::size_t key_end = headers.encode().size();
+  if (options_.delay_max_ms != 0) headers.set("x-delay", amqp::FieldValue(std::int64_t{0}));
+  if (!headers.empty()) properties.headers = std::move(headers);
   const std::string encoded = properties.encode();
   std::vector<std::uint8_t> body(options_.body_size);
   for (std::size_t i = 0; i < body.size(); ++i) body[i] = static_cast<std::uint8_t>('a' + i % 26);
@@ -93,8 +101,13 @@ Producer::Template Producer::make_template(const std::string& key) const {
       amqp::kFrameEnvelope + amqp::ContentHeader::kFixedSize + encoded.size();
   Template result;
   result.stamp_at = method_size + header_size + amqp::kFrameHeaderSize;
+  // The first of the headers, which follow the property flags and the size of their table.
+  if (!options_.key_header.empty()) {
+    result.key_at = method_size + amqp::kFrameHeaderSize + amqp::ContentHeader::kFixedSize + 2 + 4 +
+                    key_end - kKeySize;
+  }
   // The last of the headers, and behind it only the delivery mode.
-  if (properties.headers) {
+  if (options_.delay_max_ms != 0) {
     result.delay_at = method_size + header_size - 1 - 1 - sizeof(std::uint64_t);
   }
   result.head = flatten(out);
@@ -162,6 +175,7 @@ std::uint64_t Producer::write_batch(std::uint64_t wanted, std::uint64_t now_ns) 
 
 void Producer::write_message(std::uint8_t* at, const Template& message, std::uint64_t due) {
   std::memcpy(at, message.head.data(), message.head.size());
+  if (message.key_at != 0) write_key(at + message.key_at);
   if (message.delay_at != 0) {
     const std::uint64_t delay = delay_ms(published_);
     amqp::store_u64(at + message.delay_at, delay);
@@ -169,6 +183,13 @@ void Producer::write_message(std::uint8_t* at, const Template& message, std::uin
   }
   const Identity identity{run_, static_cast<std::uint16_t>(index_), published_};
   write_stamp(at + message.stamp_at, identity, due);
+}
+
+void Producer::write_key(std::uint8_t* at) const {
+  if (options_.keys != 0) return write_hex(at + 8, 16, published_ % options_.keys);
+  write_hex(at, 4, run_);
+  write_hex(at + 4, 4, static_cast<std::uint64_t>(index_));
+  write_hex(at + 8, 16, published_);
 }
 
 void Producer::sync() {

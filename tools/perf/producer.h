@@ -67,6 +67,7 @@ class Producer final : private ClientUser {
     std::vector<std::uint8_t> head;
     runtime::Bytes rest;
     std::size_t stamp_at = 0;
+    std::size_t key_at = 0;    // of the key's digits; 0: there is no key
     std::size_t delay_at = 0;  // eight octets in the headers; 0: there are none
   };
 
@@ -85,6 +86,7 @@ class Producer final : private ClientUser {
   std::uint32_t delay_ms(std::uint64_t number) const;
   std::uint64_t write_batch(std::uint64_t wanted, std::uint64_t now_ns);
   void write_message(std::uint8_t* at, const Template& message, std::uint64_t due);
+  void write_key(std::uint8_t* at) const;
   void on_answer(std::span<const std::uint8_t> arguments, bool ack);
 
   const Options& options_;

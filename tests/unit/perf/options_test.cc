@@ -126,6 +126,9 @@ TEST_CASE("mistakes are named") {
   CHECK(refused({"--ack-batch", "0"}, "--ack-batch"));
   CHECK(refused({"queues", "--pipeline", "0"}, "--pipeline"));
   CHECK(refused({"--routing-key", "k"}, "--exchange"));
+  CHECK(refused({"--keys", "3"}, "--key-header"));
+  CHECK(refused({"--key-header", "x-delay"}, "--key-header"));
+  CHECK(refused({"--requeue", "--auto-ack"}, "--requeue"));
   CHECK(refused({"--duration", "5", "--warmup", "5"}, "--warmup"));
   CHECK(refused({"--rate", "-1"}, "rates"));
   CHECK(refused({"--bogus"}, "bogus"));

@@ -128,6 +128,33 @@ TEST_CASE_FIXTURE(ProducerFixture, "a quota is published in batches, numbered an
   }
 }
 
+TEST_CASE_FIXTURE(ProducerFixture, "keys are unique or used in turn, also beside a delay") {
+  options.key_header = "key";
+  std::vector<std::string> expected = {"000900000000000000000000", "000900000000000000000001",
+                                       "000900000000000000000002"};
+  SUBCASE("unique") {}
+  SUBCASE("in turn") {
+    options.keys = 2;
+    options.delay_min_ms = options.delay_max_ms = 7;
+    expected = {std::string(24, '0'), std::string(23, '0') + "1", std::string(24, '0')};
+  }
+  make(3);
+  producer->publish(env.now_ns);
+  std::vector<std::string> keys;
+  std::span<const std::uint8_t> left = env.written;
+  amqp::FrameReader reader;
+  for (amqp::Frame frame; reader.next(left, frame) == amqp::FrameReader::Outcome::kFrame;) {
+    if (frame.type != amqp::FrameType::kHeader) continue;
+    const auto headers =
+        amqp::PropertiesView(frame.payload.subspan(amqp::ContentHeader::kFixedSize))
+            .headers()
+            .value();
+    keys.emplace_back(amqp::find_in_table(headers, "key").value().as_text().value());
+    if (options.keys != 0) CHECK(amqp::find_in_table(headers, "x-delay").value().as_int() == 7);
+  }
+  CHECK(keys == expected);
+}
+
 TEST_CASE_FIXTURE(ProducerFixture, "large bodies go out whole, over several frames") {
   for (const std::size_t size : {std::size_t{4200}, std::size_t{131056}, std::size_t{300000}}) {
     options.body_size = size;
@@ -260,6 +287,15 @@ TEST_CASE_FIXTURE(ConsumerFixture, "a batch is acknowledged with one multiple, t
   const std::uint8_t* second = first + 21;
   CHECK(amqp::load_u64(second) == 6);
   CHECK(second[8] == 1);
+}
+
+TEST_CASE_FIXTURE(ConsumerFixture, "with --requeue a delivery is nacked") {
+  options.requeue = true;
+  make();
+  env.feed(delivery(5, {9, 0, 0}, 1));
+  runtime::OutChain nack;
+  amqp::write_method(nack, 1, amqp::BasicNack{.delivery_tag = 5, .requeue = true});
+  CHECK(env.written == FakeEnv::bytes_of(nack));
 }
 
 TEST_CASE_FIXTURE(ConsumerFixture, "auto-ack sends nothing") {
