@@ -78,6 +78,8 @@ class Formats(unittest.TestCase):
             self.check_same(files, found)
             records = sum(len(lines) for lines in found.values())
             self.assertGreater(records, 100)
+            fields = {name for lines in found.values() for line in lines for name in line}
+            self.assertLessEqual({"requeues", "retry-at", "digest", "keys"}, fields)
 
     def test_damaged_files(self):
         chance = random.Random(7)

@@ -8,6 +8,8 @@
 #include <string>
 #include <vector>
 
+#include "queue/classic/features/key_window.h"
+#include "queue/return_counts.h"
 #include "queue/store/index_format.h"
 #include "queue/store/journal/journal_format.h"
 #include "queue/store/segment_format.h"
@@ -131,6 +133,36 @@ class Maker {
     save("stream/queue", identity("/", "events"));
   }
 
+  SideRow side_row(SideTable table) {
+    SideRow row{table, position_at(lane(), random_.any_size() & kNumberMask), random_.any_size(),
+                true};
+    const auto time = [this] {
+      return random_.chance(3) ? 0 : 1'700'000'000'000 + random_.below(1'000'000);
+    };
+    switch (table) {
+      case SideTable::kAnnotations:
+        row.value = random_.text(random_.below(300));
+        break;
+      case SideTable::kDeliveryCounts:
+        row.value = count_row(row.position, ReturnCount::decode(random_.below(200) + 3 +
+                                                                (random_.below(3) << 16)))
+                        .value;
+        if (const std::uint64_t at_ms = time()) set_retry_time(row, {at_ms, random_.chance(2)});
+        break;
+      case SideTable::kQueuedKeys:
+        row.value = KeyDigest::of(random_.text(20)).text();
+        break;
+      case SideTable::kWindowKeys:
+        if (random_.chance(4)) row.position = 0;
+        for (std::uint64_t left = row.position == 0 ? 0 : 1 + random_.below(4); left > 0; --left) {
+          const KeyDigest digest = KeyDigest::of(random_.text(20));
+          append_to_window_row(row.value, digest, time());
+        }
+        break;
+    }
+    return row;
+  }
+
   void add_record(BatchWriter& batch, const std::vector<MessageRef>& shared) {
     switch (random_.below(8)) {
       case 0: {
@@ -163,13 +195,12 @@ class Maker {
         batch.outbox(qid(), run);
         break;
       }
-      case 5: {
-        const SideRow row{static_cast<SideTable>(1 + random_.below(2)),
-                          position_at(lane(), random_.any_size() & kNumberMask), random_.any_size(),
-                          true, random_.text(random_.below(300))};
-        batch.side_row(qid(), row, random_.chance(2));
+      case 5:
+        for (int table = 1; table <= static_cast<int>(kLastSideTable); ++table) {
+          batch.side_row(qid(), side_row(static_cast<SideTable>(table)),
+                         table > 2 || random_.chance(2));
+        }
         break;
-      }
       default: {
         batch.begin_publish(qid());
         std::uint64_t number = random_.any_size() & (kNumberMask >> 1);

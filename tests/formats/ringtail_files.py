@@ -13,6 +13,7 @@ import sys
 import zlib
 
 NUMBER_MAX = 2 ** 55 - 1
+DIGEST_SIZE = 15
 
 
 class Wrong(Exception):
@@ -114,6 +115,25 @@ def placed(number, lane, expires, head):
 
 
 # --- journal ---
+
+def row_fields(table, reader):
+    found = {}
+    if table == 2:
+        count = reader.varint()
+        found = {"requeues": count & 0xFFFF, "releases": count >> 16}
+        if not reader.done():
+            retry = reader.varint()
+            found.update({"retry-at": retry >> 1, "requested": bool(retry & 1)})
+    elif table == 3:
+        found["digest"] = reader.take(DIGEST_SIZE).hex()
+    elif table == 4:
+        found["keys"] = []
+        while not reader.done():
+            found["keys"].append({"digest": reader.take(DIGEST_SIZE).hex()})
+            if expires := reader.varint():
+                found["keys"][-1]["expires-at"] = expires
+    return found
+
 
 class Journal:
     HEADER, BATCH, RECORD = 36, 20, 21
@@ -243,11 +263,13 @@ class Journal:
         elif kind in (8, 9):
             if kind == 9:
                 found["table"] = reader.octet()
-                if found["table"] not in (1, 2):
+                if found["table"] not in (1, 2, 3, 4):
                     raise Wrong("an unknown table")
             found["lane"], found["number"] = reader.octet(), reader.varint()
             found["revision"], persistent = reader.varint(), reader.octet()
-            found["value" if kind == 9 else "annotations"] = printable(reader.take(reader.varint()))
+            value = reader.take(reader.varint())
+            found["value" if kind == 9 else "annotations"] = printable(value)
+            found.update(row_fields(found.get("table"), Reader(value)))
             if found["number"] > NUMBER_MAX or persistent > 1 or not reader.done():
                 raise Wrong("not a message and its annotations")
         return found

@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "broker/runtime/bytes.h"
+#include "queue/classic/features/key_window.h"
 #include "queue/mirror/cut_tails.h"
+#include "queue/return_counts.h"
 #include "queue/store/directory_name.h"
 #include "queue/store/index_format.h"
 #include "queue/store/journal/journal_format.h"
@@ -105,6 +107,32 @@ Status dump_checkpoints(const JournalRecord& record, const Sink& out) {
   return {};
 }
 
+void add_row_fields(Line& line, const queue::SideRow& row) {
+  switch (row.table) {
+    case queue::SideTable::kAnnotations:
+      return;
+    case queue::SideTable::kDeliveryCounts:
+      line["requeues"] = queue::count_in(row).times;
+      line["releases"] = queue::count_in(row).released;
+      if (const queue::RetryTime retry = queue::retry_time_in(row); retry.wall_ms != 0) {
+        line["retry-at"] = retry.wall_ms;
+        line["requested"] = retry.requested;
+      }
+      return;
+    case queue::SideTable::kQueuedKeys:
+      line["digest"] = hex(runtime::as_bytes(row.value));
+      return;
+    case queue::SideTable::kWindowKeys:
+      line["keys"] = Line::array();
+      queue::visit_window_row(row, [&line](const queue::KeyDigest& digest, std::uint64_t at_ms) {
+        Line key = {{"digest", hex(runtime::as_bytes(digest.text()))}};
+        if (at_ms != 0) key["expires-at"] = at_ms;
+        line["keys"].push_back(std::move(key));
+      });
+      return;
+  }
+}
+
 Status dump_side_row(const JournalRecord& record, const Sink& out) {
   queue::SideRow row;
   RT_TRY(read_side_row(record, row));
@@ -115,6 +143,7 @@ Status dump_side_row(const JournalRecord& record, const Sink& out) {
   line["number"] = queue::store::number_of(row.position);
   line["revision"] = row.revision;
   line[tagged ? "value" : "annotations"] = printable(row.value);
+  add_row_fields(line, row);
   out(line);
   return {};
 }
