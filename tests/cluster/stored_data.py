@@ -7,8 +7,10 @@ import json
 import struct
 import sys
 import tarfile
+import time
 import zlib
 
+import pika
 from damage import make_snapshots
 
 from support import stream_wire
@@ -21,10 +23,11 @@ from support.mqtt_wire import PUBCOMP, PUBREC, Mqtt, number_property, packet
 from support.replicated import MIRRORED, QUORUM, body_of
 from support.stream_replicas import STREAM, append, deliveries, number_of, read_stream
 
-NEWEST = 8  # feature level
+NEWEST = 9  # feature level
 LEVELS = {**{'level-%d' % level: level for level in range(NEWEST + 1)}, 'release-0.2.0': 5}
-WITH_FORWARDING = ('release-0.2.0', 'level-6', 'level-7', 'level-8')
+WITH_FORWARDING = ('release-0.2.0', 'level-6', 'level-7', 'level-8', 'level-9')
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
+RETRY_S = 300 * 24 * 3600
 
 BARE_MESSAGE = encode(described(0x73, 'id')) + data_section(b'one') * 2
 
@@ -193,6 +196,49 @@ def check_streams(node):
     expect(offset > 0 and number_of(body), offset + 1 + (offset >= 96), 'the oldest message')
 
 
+def publish_key(node, name, number, key):
+    node.publish(1, name, [number], headers={'x-deduplication-header': key})
+
+
+def write_queue_features(node):
+    node.ctl(1, 'set_policy', 'retry', '^retrying$', json.dumps(
+        {'delayed-retry-type': 'all', 'delayed-retry-min': RETRY_S * 1000,
+         'delayed-retry-max': RETRY_S * 1100, 'delayed-retry-multiplier': 1.5}))
+    node.declare(1, 'retrying')
+    node.publish(1, 'retrying', [0, 1], timestamp=int(time.time()))
+    with node.connect(1) as connection:
+        channel = connection.channel()
+        channel.basic_reject(channel.basic_get('retrying')[0].delivery_tag)
+    node.declare(1, 'unique', {'x-message-deduplication': True})
+    node.declare(1, 'window', {**QUORUM, 'x-message-deduplication': True, 'x-cache-size': 2})
+    publish_key(node, 'unique', 0, 'a')
+    for number, key in enumerate('abc'):
+        publish_key(node, 'window', number, key)
+    node.drain(1, 'window')
+    node.declare(1, 'paused')
+    node.publish(1, 'paused', [0])
+    node.ctl(1, 'pause_queue', 'paused')
+
+
+def check_queue_features(node):
+    with node.connect(1) as connection:
+        channel = connection.channel()
+        _, properties, body = channel.basic_get('retrying')
+        waits = time.time() < properties.timestamp + RETRY_S
+        expect(body, body_of(1 if waits else 0), 'the first message beside a stored retry')
+    try:
+        publish_key(node, 'unique', 1, 'a')
+    except pika.exceptions.ChannelClosedByBroker:
+        pass  # the transaction's publish was rejected
+    expect(node.drain(1, 'unique'), [0], 'the messages with a key that is in the queue')
+    for number, key in enumerate('cba'):
+        publish_key(node, 'window', number, key)
+    expect(node.drain(1, 'window'), [2], 'the messages with keys outside the window')
+    expect(node.drain(1, 'paused'), [], 'what a paused queue delivers')
+    node.ctl(1, 'resume_queue', 'paused')
+    expect(node.drain(1, 'paused'), [0], 'what it delivers when it is resumed')
+
+
 def write_fixture(arguments):
     with Single(arguments) as node:
         with open(node.path('cluster.conf'), 'a', encoding='ascii') as settings:
@@ -224,6 +270,8 @@ def write_fixture(arguments):
             write_rabbitmq4_objects(node)
         if LEVELS[arguments.write] >= 8:
             write_streams(node)
+        if LEVELS[arguments.write] >= 9:
+            write_queue_features(node)
         node.stop(1)
         with tarfile.open(FIXTURES / (arguments.write + '.tar.xz'), 'w:xz') as archive:
             archive.add(node.data(1), '.')
@@ -259,6 +307,8 @@ def every_fixture_opens_whole(arguments):
                 check_rabbitmq4_objects(node)
             if level >= 8:
                 check_streams(node)
+            if level >= 9:
+                check_queue_features(node)
 
 
 def later_versions_are_refused_and_left_alone(arguments):
