@@ -11,6 +11,7 @@
 #include "broker/message/amqp10_message.h"
 #include "broker/message/consumer_annotations.h"
 #include "broker/message/container.h"
+#include "broker/message/header_text.h"
 #include "broker/message/mqtt_message.h"
 #include "broker/runtime/check.h"
 
@@ -32,6 +33,7 @@ void decode_as(const amqp10::Value& value) {
 void annotate_with(const amqp10::Value& field, const queue::MessageRef& message) {
   const runtime::Result<std::string> read = broker::read_consumer_annotations(field);
   if (!read.ok() || read.value().empty()) return;
+  broker::delivery_time_in(read.value());
   const queue::MessageAnnotator& annotator = broker::consumer_annotator();
   RT_CHECK(annotator.merge(read.value(), read.value()) == read.value(), "a key is there twice");
   for (const queue::MessageRef& plain : {message, broker::to_basic(*message)}) {
@@ -44,6 +46,28 @@ void annotate_with(const amqp10::Value& field, const queue::MessageRef& message)
     amqp10::Sections sections;
     RT_CHECK(plain.get() != message.get() || amqp10::read_message(bytes, sections) == nullptr,
              "an invalid delivery");
+  }
+}
+
+// A header has the same text before and after the conversion to AMQP 0-9-1, unless that leaves it
+// out or sets it.
+void read_headers(const amqp10::Sections& sections, const queue::Message& message) {
+  const queue::MessageRef basic = broker::to_basic(message);
+  std::string buffer;
+  std::string basic_buffer;
+  for (const char* name : {"message-id", "group-id"}) broker::header_text(message, name, buffer);
+  for (const amqp10::Value& map : {sections.application_properties, sections.message_annotations}) {
+    amqp10::Items items(map);
+    for (amqp10::Value key, value; items.next(key) && items.next(value);) {
+      const std::string_view text = broker::header_text(message, key.data, buffer);
+      const std::string_view converted = broker::header_text(*basic, key.data, basic_buffer);
+      const amqp10::Value first = amqp10::find_in_map(sections.application_properties, key.data);
+      if (!first.is_text() || first.descriptor) continue;
+      RT_CHECK(text == first.data, "the text of a header has changed");
+      RT_CHECK(converted.empty() || key.data.starts_with("x-") || key.data == "message-id" ||
+                   converted == text,
+               "two keys");
+    }
   }
 }
 
@@ -61,6 +85,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       runtime::as_bytes(broker::encode_route("x", "k")), input, sections);
   RT_CHECK(amqp::BasicProperties::decode(broker::to_basic(*message)->properties()).has_value(),
            "invalid properties");
+  read_headers(sections, *message);
   annotate_with(sections.delivery_annotations, message);
   annotate_with(sections.message_annotations, message);
   std::string bytes;

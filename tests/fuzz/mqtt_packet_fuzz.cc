@@ -6,9 +6,11 @@
 
 #include "broker/codec/amqp10/sections.h"
 #include "broker/codec/mqtt/packets.h"
+#include "broker/codec/mqtt/properties.h"
 #include "broker/codec/mqtt/topics.h"
 #include "broker/message/amqp10_delivery.h"
 #include "broker/message/container.h"
+#include "broker/message/header_text.h"
 #include "broker/message/mqtt_message.h"
 #include "broker/protocol/mqtt/exactly_once.h"
 #include "broker/runtime/check.h"
@@ -23,6 +25,12 @@ void convert(const mqtt::Publish& packet) {
   RT_CHECK(amqp::BasicProperties::decode(broker::to_basic(*message)->properties()).has_value(),
            "invalid properties");
   std::string bytes;
+  mqtt::PropertyWalk walk(packet.properties);
+  for (mqtt::Property property; walk.next(property);) {
+    if (property.id != mqtt::PropertyId::kUserProperty) continue;
+    RT_CHECK(broker::header_text(*message, property.name, bytes) == property.text, "another key");
+    break;
+  }
   broker::append_amqp10_head(bytes, {.message = message}, "amq.topic");
   amqp10::Sections sections;
   RT_CHECK(amqp10::read_message(bytes.append(packet.payload), sections) == nullptr,

@@ -274,6 +274,48 @@ TEST_CASE("session: a commit completes on the new master") {
   });
 }
 
+TEST_CASE("session: a commit that waits through a failover settles its input on the former link") {
+  for_seeds(Mirrors::kByPolicy, [](Failover& test) {
+    test.publish(1, 2);
+    test.with_session([](Session& session) {
+      session.subscriptions().set_session_prefetch(2);
+      session.enable_transactions();
+    });
+    test.subscribe({.tag = "c"});
+    test.await([&] { return test.seen.delivered.size() == 2; });
+    test.settle_down();
+    test.freeze_master();
+    test.publish(3, 3);
+    bool committed = false;
+    test.with_session([&](Session& session) {
+      session.settle(2, true, Settlement::kAccept);
+      session.commit([&] { committed = true; });
+    });
+    test.kill_master();
+    test.await([&] { return committed; });
+    test.settle_down();
+    CHECK(test.seen.redelivered == numbers(1, 2));
+    CHECK(test.ready() == 1);
+  });
+}
+
+TEST_CASE("session: a consumer keeps its own timeout across a failover") {
+  for_seeds(Mirrors::kByPolicy, [](Failover& test) {
+    test.publish_confirmed(1, 1);
+    test.subscribe(
+        {.tag = "c", .arguments = amqp::FieldTable().set("x-consumer-timeout", 15'000).encode()});
+    test.await([&] { return test.seen.delivered.size() == 1; });
+    test.settle_down();
+    test.kill_master();
+    test.settle_down();
+    CHECK(test.seen.redelivered == numbers(1, 1));
+    CHECK_FALSE(test.seen.finished);  // the former master's delivery no longer counts
+    test.await([&] { return test.seen.finished; });
+    REQUIRE(test.seen.error.has_value());
+    CHECK(test.seen.error->text.find("15000 ms") != std::string::npos);
+  });
+}
+
 TEST_CASE("session: closing during a failover loses no publish") {
   for_seeds(Mirrors::kByPolicy, [](Failover& test) {
     test.freeze_master();

@@ -47,6 +47,16 @@ TEST_CASE("consumer arguments: those of a classic queue") {
   CHECK(classic("x-stream-filter", true).error.text == "");
 }
 
+TEST_CASE("consumer arguments: a timeout is a positive integer") {
+  for (const QueueType type : {QueueType::kClassic, QueueType::kStream}) {
+    CHECK(Decoded("x-consumer-timeout", std::int16_t{250}, type).timeout_ms == 250);
+    CHECK(Decoded("x-consumer-timeout", std::int32_t{0}, type)
+              .error.text.ends_with("at least 1 ms, not 0"));
+    CHECK(Decoded("x-consumer-timeout", "250", type)
+              .error.text.ends_with("{unacceptable_type,longstr}"));
+  }
+}
+
 TEST_CASE("consumer arguments: where a stream's consumer starts") {
   const std::vector<std::pair<FieldValue, queue::StreamStart>> cases = {
       {"first", {Kind::kFirst}},

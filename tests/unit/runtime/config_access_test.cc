@@ -112,6 +112,10 @@ TEST_CASE("a file: limits") {
     CHECK(file_error(key + " = 4294967296").find("is not a limit") != std::string::npos);
   }
   CHECK(file_error("consumer_timeout = soon").find("'soon' is not a time") != std::string::npos);
+  CHECK_FALSE(config.consumer_timeout_notifies);
+  CHECK(file_config("consumer_timeout_response = notify_consumer").consumer_timeout_notifies);
+  CHECK(file_error("consumer_timeout_response = cancel").find("is not close_channel or") !=
+        std::string::npos);
   CHECK(file_error("queue_types.quorum.accept = 1").find("true or false") != std::string::npos);
   CHECK(file_error("tcp_listen_options.backlog = 0").find("backlog") != std::string::npos);
 }
