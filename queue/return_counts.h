@@ -39,6 +39,13 @@ void set_retry_time(SideRow& row, RetryTime retry);
 // The higher of what the row and the terms say.
 ReturnCount return_count(const SideTables& tables, Position position, Terms terms);
 
+// For a message that goes back among the ready ones without a requeue. If it has a row, that is
+// read again for its count and the time of its retry.
+inline Terms without_stored_count(const SideTables& tables, Position position, Terms terms) {
+  if (tables.find(SideTable::kDeliveryCounts, position) != nullptr) terms.set_returns(0);
+  return terms;
+}
+
 // The row of a message after a requeue, which `terms` include. `released`: it was no failure.
 SideRow requeue_row(const SideTables& tables, const Entry& entry, Terms terms, bool released,
                     runtime::FeatureLevel level, RetryTime retry = {});

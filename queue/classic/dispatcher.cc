@@ -479,7 +479,8 @@ bool Dispatcher::forget(std::span<ChannelLink* const> channels) {
       Unacked::Held held = unacked_.release_first(*link);
       if (!held.entry) break;
       if (link->moves) {
-        core_.state.put_back(std::move(held.entry), held.terms, false);
+        const Terms terms = without_stored_count(core_.tables, held.entry.position(), held.terms);
+        core_.state.put_back(std::move(held.entry), terms, false);
       } else {
         take_back(held, {});
       }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "queue/return_counts.h"
+
 namespace ringtail::queue {
 
 namespace {
@@ -42,11 +44,8 @@ void move_memory(const QueueParts& queue, Contents& contents, Contents::OnDisk& 
     } else {
       on_disk.bytes -= size;
       if (terms.expires()) --on_disk.expiring;
-      // A later promotion reads the count, and the time of a retry, from the message's row.
-      if (contents.tables().find(SideTable::kDeliveryCounts, entry.position()) != nullptr) {
-        terms.set_returns(0);
-      }
-      all.push_back({entry.message(), entry.position(), terms});
+      all.push_back({entry.message(), entry.position(),
+                     without_stored_count(contents.tables(), entry.position(), terms)});
     }
     return true;
   });

@@ -59,8 +59,8 @@ void DeliveryGate::adopt_unacknowledged(const Unacked& unacked) {
 void DeliveryGate::return_all() {
   while (!parked_.empty()) {
     ParkedMessages::Parked one = parked_.take_first();
-    if (one.is_retry()) one.terms.set_returns(0);  // so that its row is read again
-    core_.state.put_back(std::move(one.entry), one.terms, false);
+    one.terms = without_stored_count(core_.tables, one.entry.position(), one.terms);
+    core_.unpark(std::move(one));
   }
 }
 
@@ -73,7 +73,10 @@ DeliveryGate::Next DeliveryGate::find_next(bool wanted) {
     if (!dropper_.drop_expired()) return Next::kLater;
     if (return_due()) continue;
     if (state.ready() == 0 || !movers_.empty()) return Next::kNone;
-    if (!state.can_take()) return settings_.paused ? Next::kNone : Next::kLater;
+    if (!state.can_take()) {
+      core_.ask_turn();  // to read it
+      return settings_.paused ? Next::kNone : Next::kLater;
+    }
     const Position position = state.front().position();
     next_group_ = group_of(*state.front().message());
     const Position holder = next_group_ == 0 ? 0 : core_.turns->holder(next_group_);
