@@ -102,6 +102,9 @@ bool Joining::is_to_wait() const {
 // MR7
 void Joining::go_on(Contents& contents) {
   if (!is_incomplete() || (resumption_ != nullptr && !catch_up_in_place(contents))) return;
+  // Deduplication keys come with the last portion, and reach the disk with its messages.
+  store::StoreShard* const stores = copy_.services.stores;
+  const store::Journal::Atomic atomic(stores == nullptr ? nullptr : &stores->journal());
   // What had happened to the queue when the master answered has happened here, too: what has left
   // it is known, and what leaves from here on is here.
   if (at_.answer != nullptr && copy_.applied.last() >= at_.answer->entry) {

@@ -67,6 +67,7 @@ class MirrorWorld {
     // When its life has begun: before, the metadata speaks of a former one.
     void make_registry() {
       dead_letters.view = &replica;
+      dead_letters.keys = &world.keys;
       dead_letters.targets = world.dead_letters_to;
       dead_letters.at_least_once = world.at_least_once;
       dead_letters.counting_only = !dead_letters.targets.empty();
@@ -426,6 +427,7 @@ class MirrorWorld {
   std::vector<std::string> dead_letters_to;  // queues; the same
   bool at_least_once = false;                // set it before send_dead_letters_to()
   bool auto_delete = false;                  // queues to come are
+  BodyKeys keys;
   // What they ask for.
   metadata::Mirrors mirrors = {.mode = metadata::MirrorMode::kNodes, .nodes = {"a", "b", "c"}};
   runtime::SimWorld sim;
@@ -494,6 +496,14 @@ class MirrorChannel final : public runtime::Actor {
     look();
     auto letter = std::make_unique<Ack>(record_->qid);
     letter->rejected = true;
+    for (; count-- > 0 && !held.empty(); held.pop_front()) {
+      letter->tokens.push_back(held.front().first);
+    }
+    post(std::move(letter));
+  }
+  void requeue(std::size_t count) {
+    look();
+    auto letter = std::make_unique<Requeue>(record_->qid);
     for (; count-- > 0 && !held.empty(); held.pop_front()) {
       letter->tokens.push_back(held.front().first);
     }

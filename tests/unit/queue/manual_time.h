@@ -11,6 +11,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/env.h"
+#include "broker/runtime/sim/sim_world.h"
 
 namespace ringtail::queue::test {
 
@@ -18,7 +19,7 @@ class ManualTime final : public runtime::Env, runtime::Clock, runtime::Timers {
  public:
   runtime::Clock& clock() override { return *this; }
   runtime::Timers& timers() override { return *this; }
-  runtime::Rng& rng() override { return refuse<runtime::Rng>(); }
+  runtime::Rng& rng() override { return rng_; }
   runtime::Disk& disk() override { return refuse<runtime::Disk>(); }
   runtime::Net& net() override { return refuse<runtime::Net>(); }
 
@@ -96,6 +97,7 @@ class ManualTime final : public runtime::Env, runtime::Clock, runtime::Timers {
   }
 
   std::uint64_t now_ms_ = 5000;
+  runtime::SimRng rng_{1};
   std::vector<ManualTimer*> timers_;
 };
 

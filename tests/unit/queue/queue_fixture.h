@@ -52,6 +52,28 @@ inline Message::Traits of_expiration(std::uint64_t ms) {
   return traits;
 }
 
+// Gives all queues that are not targets of dead letters the same features. The value of every
+// header but x-cache-ttl is the part of the body before its colon.
+class BodyKeys final : public FeatureSource {
+ public:
+  QueueFeatures features_of(const cluster::metadata::QueueRecord& queue) const override {
+    return queue.name.starts_with("dead") ? QueueFeatures() : features;
+  }
+  std::string_view header_of(const Message& message, std::string_view name,
+                             std::string& buffer) const override {
+    if (name == "x-cache-ttl") return own_ttl;
+    if (message.body_released()) return {};
+    buffer = text_of(message);
+    const std::size_t colon = buffer.find(':');
+    return colon == std::string::npos ? std::string_view()
+                                      : std::string_view(buffer).substr(0, colon);
+  }
+  std::uint64_t delivery_time_in(std::string_view) const override { return 0; }
+
+  QueueFeatures features;
+  std::string own_ttl;
+};
+
 // Writes down what is dead-lettered, and sends it, as it was, to the queues in `targets`.
 class DeadLetterLog final : public DeadLetterRouter {
  public:
@@ -83,9 +105,11 @@ class DeadLetterLog final : public DeadLetterRouter {
   bool is_at_least_once(const cluster::metadata::QueueRecord&) const override {
     return at_least_once;
   }
+  const FeatureSource* feature_source() const override { return keys; }
   std::string take() { return std::exchange(text, {}); }
 
   const cluster::metadata::View* view = nullptr;  // only where there are targets
+  const BodyKeys* keys = nullptr;
   std::vector<std::string> targets;
   std::string text;  // "body:reason body:reason"
   std::string last_queue;
