@@ -44,7 +44,7 @@ CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -na
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
   soak dist compare degraded catchup configure node-programs programs everything soak-build \
-  many-streams rabbitmq4 $(SOAK_PARTS)
+  many-streams queue-features rabbitmq4 $(SOAK_PARTS)
 
 # Warnings are errors in development builds, but not for those who only want the programs
 # (tools/compile.sh). `make test WERROR=0` and `make WERROR=1` choose otherwise.
@@ -104,6 +104,7 @@ soak-faults: soak-build
 	@$(PYTHON) tests/cluster/chaos.py --broker-binary $(BUILD)/ringtail --rounds 40
 	@$(PYTHON) tests/protocols/failover.py --broker-binary $(BUILD)/ringtail --rounds 20
 	@$(PYTHON) tests/cluster/stream_faults.py --broker-binary $(BUILD)/ringtail --rounds 20
+	@$(PYTHON) tests/cluster/queue_feature_faults.py --broker-binary $(BUILD)/ringtail --rounds 20
 	@$(PYTHON) tests/cluster/witness_cuts.py --broker-binary $(BUILD)/ringtail --partitions 63
 	@$(PYTHON) tests/cluster/move.py --broker-binary $(BUILD)/ringtail --million
 	@$(PYTHON) tests/cluster/backup_million.py --broker-binary $(BUILD)/ringtail
@@ -185,6 +186,11 @@ many-streams: ## benchmark the memory and the restart of a node with 1,000 strea
 	@tools/deps.sh --check build >&2
 	@$(MAKE) programs >&2
 	@exec $(PYTHON) tests/bench/many_streams.py --broker-binary $(BUILD)/ringtail $(ARGS)
+
+queue-features: ## benchmark retries, message groups and deduplication (ARGS="--help")
+	@tools/deps.sh --check build >&2
+	@$(MAKE) programs >&2
+	@exec $(PYTHON) tests/bench/queue_features.py --broker-binary $(BUILD)/ringtail $(ARGS)
 
 conformance: ## test real clients against a node, or AGAINST=rabbitmq [URL=] [MANAGEMENT=]
 	@tools/deps.sh test
