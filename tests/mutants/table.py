@@ -19,6 +19,7 @@ MASTER, PUBLISH = 'queue/mirror/master.cc', 'queue/mirror/master_publish.cc'
 JOIN, HEIRS = 'queue/mirror/joining.cc', 'queue/replica/candidacy.cc'
 CLIENT = 'broker/queue_client/queue_client.cc'
 VIEWS = 'cluster/metadata/view_rules.cc'
+GATE, KEYS = 'queue/classic/features/delivery_gate.cc', 'queue/classic/features/deduplicator.cc'
 ENGINE, SENDER = 'cluster/raft/raft_engine.cc', 'cluster/raft/entry_sender.cc'
 
 
@@ -31,6 +32,7 @@ def fault(number):
 
 
 PRODUCT = ('sim_product', ('-tc=500 seeds*', '--no-skip', '--abort-after=1'))
+FEATURES = ('sim_product', ('-tc=*with queue features', '--no-skip', '--abort-after=1'))
 ABSENT = ('sim_product', ('-sf=*absent_node_test*',))
 RING = ('-tc=a ring keeps*',)
 
@@ -481,4 +483,28 @@ MUTANTS = [
            '«has_later_write(bytes.subspan(size), end)»', 'false', SIM, of('st5_')),
     Mutant('stream-forgets-missing-files', 'ST5', 'queue/stream/stream_queue.cc',
            'log_.open(«!was_in_sync» ||', 'true', SIM, of('st5_')),
+    # --- retries, groups and deduplication ---
+    Mutant('retry-comes-early', 'retries', 'queue/classic/dispatcher.cc',
+           'held.terms, «retry.wall_ms - wall_ms»)', '(retry.wall_ms - wall_ms) / 2', *FEATURES),
+    Mutant('retry-ends-with-master', 'retries', GATE,
+           'if («due.wall_ms <= wall_ms» ||', 'true', *FEATURES),
+    Mutant('rows-by-foreign-clock', 'decision 0046', 'queue/mirror/slave.cc',
+           'return «copy_.master_clock.to_local(at_ms)»; });', 'at_ms', *FEATURES),
+    Mutant('group-has-two-out', 'groups', GATE,
+           'blocked = «holder != 0 && holder != position»;', 'false', *FEATURES),
+    Mutant('window-ends-with-master', 'deduplication', KEYS,
+           '«load_row(row, window);»', None, *FEATURES),
+    Mutant('keys-end-with-master', 'deduplication', KEYS,
+           'if («row.table != SideTable::kQueuedKeys») return;', 'true', *FEATURES),
+    Mutant('key-outlives-message', 'deduplication', 'queue/classic/features/queued_keys.h',
+           'if («positions_.find(prefix) == position»)', 'false', *FEATURES),
+    Mutant('failed-commit-acknowledges', 'transactions', 'broker/session/session.cc',
+           '«subscriptions_.roll_back(one)»;\n    return queues_.fail(',
+           'subscriptions_.commit(one)', *FEATURES),
+    Mutant('time-out-drops-message', 'time-outs', 'broker/session/subscriptions.cc',
+           'one.entry.tag, false, «Settlement::kReturn»,', 'Settlement::kAccept', *FEATURES),
+    Mutant('pause-lets-new-pass', 'pauses', GATE,
+           'if («settings_.paused» || !movers_.empty())', 'false', *FEATURES),
+    Mutant('cancel-only-in-memory', 'delays', 'queue/classic/features/withdrawals.cc',
+           '«backing_.removed({due.number, facts});»', None, *FEATURES),
 ]
