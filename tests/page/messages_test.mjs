@@ -166,6 +166,60 @@ async function testArguments() {
   });
 }
 
+async function testFeatures() {
+  const state = () => read(pathOf('keyed'));
+  const openFeatures = () => dialog().getByText('Retries, groups and deduplication').click();
+  await test('a queue is declared with groups and deduplication, and shows them', async () => {
+    await go(page, 'queues');
+    await button('Add a queue').click();
+    await dialog().getByLabel('Virtual host').selectOption('moves');
+    await openFeatures();
+    await dialog().getByLabel('Drop duplicates').selectOption('yes');
+    await checkLayout('feature fields', dialog());
+    await submit('Add', { Name: 'keyed', 'Group header': '123', 'Keys to remember': '5' });
+    await dialog().waitFor({ state: 'hidden' });
+    assert.deepEqual((await state()).arguments, {
+      'x-cache-size': 5,
+      'x-message-deduplication': true,
+      'x-message-group-header': '123',
+    });
+    await visit('keyed');
+    await section('Details').getByText('0 active, 0 blocked with 0 messages').waitFor();
+    await section('Details').getByText('Duplicates dropped').waitFor();
+  });
+  await test('the argument form adds retries and keeps the other features', async () => {
+    const before = (await state()).arguments;
+    await button('Edit arguments').click();
+    await dialog().getByLabel('Delay retries of').selectOption('all');
+    await submit('Save', { 'First delay (ms)': '100', Jitter: '0.5' });
+    await dialog().waitFor({ state: 'hidden' });
+    assert.deepEqual((await state()).arguments, {
+      ...before,
+      'x-delayed-retry-type': 'all',
+      'x-delayed-retry-min': 100,
+      'x-delayed-retry-jitter': 0.5,
+    });
+  });
+  await test('a queue is paused and resumed', async () => {
+    await button('Pause').click();
+    await page.getByText('The queue is paused').waitFor();
+    assert.equal((await state()).state, 'paused');
+    await button('Resume').click();
+    await button('Pause').waitFor();
+    assert.equal((await state()).state, 'running');
+  });
+  await test('the policy form has the keys of the features', async () => {
+    await go(page, 'policies');
+    await button('Add a policy').click();
+    await dialog().getByLabel('Virtual host').selectOption('moves');
+    await openFeatures();
+    await submit('Save', { Name: 'keyed', Pattern: '^keyed', 'Group header': 'tenant' });
+    await dialog().waitFor({ state: 'hidden' });
+    const { definition } = await read('policies/moves/keyed');
+    assert.deepEqual(definition, { 'message-group-header': 'tenant' });
+  });
+}
+
 async function main() {
   const browser = await launch();
   page = await browser.newPage();
@@ -189,6 +243,7 @@ async function main() {
   await testMoving();
   await testStopping();
   await testArguments();
+  await testFeatures();
 
   await ask('DELETE', 'vhosts/moves');
   await finish(browser);

@@ -12,6 +12,9 @@ const ARGUMENTS = new Map([
   ['x-dead-letter-routing-key', 'DLK'],
   ['x-max-priority', 'Pri'],
   ['x-single-active-consumer', 'SAC'],
+  ['x-delayed-retry-type', 'Retry'],
+  ['x-message-group-header', 'Groups'],
+  ['x-message-deduplication', 'Dedup'],
 ]);
 
 // [[abbreviation, meaning], ...]
@@ -21,6 +24,7 @@ function featuresOf(queue) {
   const isKnown = ([name, value]) => ARGUMENTS.has(name) && value !== false;
   const others = given.filter((one) => !isKnown(one));
   return [
+    queue.paused && ['Paused', 'An operator has stopped its deliveries'],
     queue.durable && ['D', 'Durable'],
     queue.auto_delete && ['AD', 'Auto-delete'],
     queue.exclusive && ['Excl', 'Exclusive'],

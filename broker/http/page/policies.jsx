@@ -5,6 +5,7 @@ import {
   api, ask, isAdministrator, isPolicymaker, readExactly, useNodes, usePoll,
 } from './lib/api.js';
 import { argumentsOf, linesOf, refuseExisting, withEdits } from './lib/forms.js';
+import { FEATURE_KEYS, FeatureFields, featuresIn } from './queue_features.jsx';
 import { VhostSelect } from './queues.jsx';
 import {
   Area,
@@ -60,7 +61,11 @@ function definitionOf(form) {
     definition[key] = key === 'ha-min-in-sync' && value ? Number(value) : value;
   }
   const given = Object.entries(definition).filter(([, value]) => value !== '');
-  return { ...Object.fromEntries(given), ...argumentsOf(form.get('others')) };
+  return {
+    ...Object.fromEntries(given),
+    ...featuresIn(form, ''),
+    ...argumentsOf(form.get('others')),
+  };
 }
 
 const settingsOf = (form) => ({
@@ -181,7 +186,7 @@ function Edit({ me, kind, policy, label, done }) {
   const { data: nodes } = useNodes(me, 60);
   const definition = policy?.definition ?? {};
   const others = Object.fromEntries(
-    Object.entries(definition).filter(([key]) => !FORM_KEYS.includes(key)),
+    Object.entries(definition).filter(([key]) => ![...FORM_KEYS, ...FEATURE_KEYS].includes(key)),
   );
   const submit = async (form, initial) => {
     await (policy ? update(kind, policy, form, initial) : add(kind, form));
@@ -221,6 +226,7 @@ function Edit({ me, kind, policy, label, done }) {
         hint="Only the matching policy with the highest priority applies."
       />
       <Mirrors definition={definition} nodes={(nodes ?? []).map(({ name }) => name)} />
+      <FeatureFields prefix="" current={definition} />
       <Area
         label="Definition (other keys)"
         name="others"

@@ -11,6 +11,7 @@ import { Get } from './messages.jsx';
 import { Moves } from './moves.jsx';
 import { Publish } from './publish.jsx';
 import { EditArguments, FormerArguments } from './queue_arguments.jsx';
+import { featureFacts, PauseButton } from './queue_features.jsx';
 import { Replicas } from './replicas.jsx';
 import { go, href } from './lib/route.js';
 import { isStream, Offsets, Tracking } from './stream.jsx';
@@ -47,6 +48,7 @@ function Details({ vhost, queue, at, actions }) {
           ['Messages', count(queue.messages)],
           ['Message bytes', !isStream(queue) && bytes(queue.message_bytes)],
           ['Waiting dead letters', queue.messages_dlx > 0 && count(queue.messages_dlx)],
+          ...featureFacts(queue),
           ['Consumers', count(queue.consumers)],
           ['Consumer capacity', measured && <ConsumerCapacity queue={queue} at={at} />],
           ['Type', queue.type],
@@ -88,6 +90,9 @@ function Remove({ queue, path, reload }) {
   };
   return (
     <div class="buttons">
+      {!isStream(queue) && !queue.internal && !queue.exclusive && (
+        <PauseButton queue={queue} path={path} reload={reload} />
+      )}
       {!isStream(queue) && (
         <DialogButton label="Purge" danger title={`Purge ${queue.name}?`} onSubmit={purge}>
           <p>{purged} will be deleted permanently.</p>

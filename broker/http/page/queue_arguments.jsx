@@ -2,6 +2,7 @@
 import { useState } from 'preact/hooks';
 
 import { parseExactly, send } from './lib/api.js';
+import { FEATURE_KEYS, FeatureFields, featureValue } from './queue_features.jsx';
 import { isStream, RetentionFields } from './stream.jsx';
 import { Arguments, Check, DialogButton, Field, notify, Select } from './ui.jsx';
 
@@ -25,6 +26,7 @@ const NODES = 'x-ha-policy-params';
 const DEFAULT_EXCHANGE = 'amq.default';
 
 function valueOfField(name, text) {
+  if (FEATURE_KEYS.includes(name.slice(2))) return featureValue(name.slice(2), text);
   if (name in NUMBERS || name === 'x-stream-max-segment-size-bytes') {
     return /^-?\d+$/.test(text) ? parseExactly(String(BigInt(text))) : text;
   }
@@ -69,6 +71,7 @@ function QueueFields({ queue, current }) {
         </>
       )}
       <Select label="Overflow" options={OVERFLOWS} {...bound('x-overflow')} />
+      <FeatureFields prefix="x-" current={current} />
       <p>A lower length limit or TTL also removes messages that are already in the queue.</p>
     </>
   );

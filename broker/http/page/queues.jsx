@@ -7,6 +7,7 @@ import { argumentsOf, TYPES_HINT } from './lib/forms.js';
 import { Listing } from './listing.jsx';
 import { href } from './lib/route.js';
 import { RetentionFields } from './stream.jsx';
+import { FeatureFields, featuresIn } from './queue_features.jsx';
 import { Area, Check, DialogButton, Field, notify, Select, Status } from './ui.jsx';
 import { count, nodeName, rate } from './lib/words.js';
 import './styles/queues.css';
@@ -21,6 +22,7 @@ const FIELDS = [
   'durable',
   'auto_delete',
   'exclusive',
+  'paused',
   'policy',
   'operator_policy',
 ].join(',');
@@ -64,6 +66,7 @@ function TypeFields() {
         <>
           <Check label="Durable (survives a restart)" name="durable" defaultChecked />
           <Check label="Auto-delete (when its last consumer is cancelled)" name="auto_delete" />
+          <FeatureFields prefix="x-" />
         </>
       )}
     </>
@@ -73,13 +76,17 @@ function TypeFields() {
 function Add({ vhost, done }) {
   const submit = async (form) => {
     const type = form.get('type');
-    const fields = [...form].filter(([name, text]) => name.startsWith('x-') && text !== '');
+    const features = featuresIn(form, 'x-');
+    const fields = [...form].filter(
+      ([name, text]) => name.startsWith('x-') && text !== '' && !(name in features),
+    );
     await ask('PUT', api`queues/${form.get('vhost')}/${form.get('name')}`, {
       durable: type === 'stream' || form.has('durable'),
       auto_delete: form.has('auto_delete'),
       arguments: {
         ...argumentsOf(form.get('arguments')),
         ...argumentsOf(fields.map((field) => field.join(': ')).join('\n')),
+        ...features,
         ...(type !== 'classic' && { 'x-queue-type': type }),
       },
     });
