@@ -95,22 +95,23 @@ constexpr std::string_view kOperatorHaKeys[] = {"ha-mode", "ha-params", "ha-sync
 constexpr std::string_view kShardingKeys[] = {"routing-key", "shards-per-node"};
 
 using Feature = FeatureKey::Feature;
-using Kind = FeatureKey::Kind;
+using ValueKind = FeatureKey::Kind;
 
 constexpr std::string_view kRetryTypes[] = {"disabled", "all", "failed", "returned"};
 constexpr FeatureKey kFeatureKeys[] = {
-    {"x-delayed-retry-type", Feature::kRetry, Kind::kRetryType},
-    {"x-delayed-retry-min", Feature::kRetry, Kind::kInteger, 1, runtime::kRetryDelayMaxMs},
-    {"x-delayed-retry-max", Feature::kRetry, Kind::kInteger, 1, runtime::kRetryDelayMaxMs},
-    {"x-delayed-retry-multiplier", Feature::kRetry, Kind::kNumber, 1, 100},
-    {"x-delayed-retry-jitter", Feature::kRetry, Kind::kNumber, 0, 1},
-    {"x-message-group-header", Feature::kGroups, Kind::kHeaderName},
-    {"x-message-group-look-ahead", Feature::kGroups, Kind::kInteger, 1,
+    {"x-delayed-retry-type", Feature::kRetry, ValueKind::kRetryType},
+    {"x-delayed-retry-min", Feature::kRetry, ValueKind::kInteger, 1, runtime::kRetryDelayMaxMs},
+    {"x-delayed-retry-max", Feature::kRetry, ValueKind::kInteger, 1, runtime::kRetryDelayMaxMs},
+    {"x-delayed-retry-multiplier", Feature::kRetry, ValueKind::kNumber, 1, 100},
+    {"x-delayed-retry-jitter", Feature::kRetry, ValueKind::kNumber, 0, 1},
+    {"x-message-group-header", Feature::kGroups, ValueKind::kHeaderName},
+    {"x-message-group-look-ahead", Feature::kGroups, ValueKind::kInteger, 1,
      runtime::kGroupLookAheadMax},
-    {"x-message-deduplication", Feature::kDeduplication, Kind::kBoolean},
-    {"x-cache-ttl", Feature::kDeduplication, Kind::kInteger, 1, runtime::kRetryDelayMaxMs},
-    {"x-cache-size", Feature::kDeduplication, Kind::kInteger, 1, runtime::kDeduplicationKeysMax},
-    {"x-deduplication-header", Feature::kDeduplication, Kind::kHeaderName},
+    {"x-message-deduplication", Feature::kDeduplication, ValueKind::kBoolean},
+    {"x-cache-ttl", Feature::kDeduplication, ValueKind::kInteger, 1, runtime::kRetryDelayMaxMs},
+    {"x-cache-size", Feature::kDeduplication, ValueKind::kInteger, 1,
+     runtime::kDeduplicationKeysMax},
+    {"x-deduplication-header", Feature::kDeduplication, ValueKind::kHeaderName},
 };
 
 const FeatureKey* feature_key(std::string_view key) {
@@ -450,16 +451,16 @@ bool FeatureKey::accepts(const PolicyValue& value) const {
   const bool in_range = integer != nullptr && std::cmp_greater_equal(*integer, min) &&
                         std::cmp_less_equal(*integer, max);
   switch (kind) {
-    case Kind::kRetryType:
+    case ValueKind::kRetryType:
       return text != nullptr && holds(kRetryTypes, *text);
-    case Kind::kInteger:
+    case ValueKind::kInteger:
       return in_range;
-    case Kind::kNumber:
+    case ValueKind::kNumber:
       return in_range || (real != nullptr && *real >= static_cast<double>(min) &&
                           *real <= static_cast<double>(max));
-    case Kind::kHeaderName:
+    case ValueKind::kHeaderName:
       return text != nullptr && !text->empty() && text->size() <= runtime::kShortStringMax;
-    case Kind::kBoolean:
+    case ValueKind::kBoolean:
       return std::holds_alternative<bool>(value);
   }
   return false;
@@ -467,15 +468,15 @@ bool FeatureKey::accepts(const PolicyValue& value) const {
 
 std::string FeatureKey::rule() const {
   switch (kind) {
-    case Kind::kRetryType:
+    case ValueKind::kRetryType:
       return "disabled, all, failed or returned";
-    case Kind::kInteger:
+    case ValueKind::kInteger:
       return fmt::format("an integer from {} to {}", min, max);
-    case Kind::kNumber:
+    case ValueKind::kNumber:
       return fmt::format("a number from {} to {}", min, max);
-    case Kind::kHeaderName:
+    case ValueKind::kHeaderName:
       return fmt::format("a header name of 1 to {} bytes", runtime::kShortStringMax);
-    case Kind::kBoolean:
+    case ValueKind::kBoolean:
       return "true or false";
   }
   return "";

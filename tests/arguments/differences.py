@@ -65,6 +65,10 @@ DIFFERENCES = {
          'argument=balanced,policy=client-local argument=balanced,operator=client-local',
          'spread')],
     '`x-max-priority` of 0': [('effect classic max-priority', 'argument=0', 'order:0129')],
+    'Effect of a consumer timeout': [
+        (f'consume {kind} x-consumer-timeout',
+         f"0 -1 b:-1 {-2**63} D:(0,2) T:2 f:2.0 2.0 '2' True None [] {{}}", '406')
+        for kind in ('classic', 'quorum')],
     'Consumer timeout of 0': [('effect classic consumer-timeout', 'argument=0 policy=0', 'open')],
     '`x-priority` beyond 32 bits': [
         (f'effect {kind} x-priority', f'{2**31},{2**31 + 1}', 'to:hhll') for kind in TYPES],

@@ -217,9 +217,11 @@ std::uint64_t memory_of(const QueueStats& stats) {
 }
 
 int consumer_capacity(const QueueRow& row) {
-  const std::uint64_t waiting =
-      row.stream ? row.stream->max_consumer_lag : row.stats.messages_ready;
-  return row.stats.consumers > 0 && waiting == 0 ? 1 : 0;
+  const queue::FeatureStats& held = row.stats.features;
+  const bool waiting =
+      row.stream ? row.stream->max_consumer_lag > 0
+                 : row.stats.messages_ready > held.retries_waiting + held.messages_blocked;
+  return row.stats.consumers > 0 && !waiting ? 1 : 0;
 }
 
 void put_depth(Json& object, const QueueTotals& totals) {

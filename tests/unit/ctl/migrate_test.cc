@@ -596,6 +596,21 @@ TEST_CASE("migrate: --to leaves out what that release of RabbitMQ refuses") {
   }
 }
 
+TEST_CASE("migrate: --to keeps the retry keys for RabbitMQ 4.3, and says what it ignores") {
+  World world;
+  world.leave_for_rabbitmq("4.3.0");
+  world.define("policies", R"({"vhost":"/","name":"p","definition":{"delayed-retry-type":"all",
+      "delayed-retry-min":5,"delayed-retry-jitter":1,"message-deduplication":true}})");
+  world.add_queue("q", 1, R"({"paused":true,"arguments":{"x-message-group-header":"key"}})");
+  CHECK(world.run({"--definitions-only"}).code == kExitOk);
+  CHECK(world.sent("POST definitions")["policies"][0]["definition"].dump() ==
+        R"({"delayed-retry-type":"all","delayed-retry-min":5})");
+  const Ran ran = world.run({"--dry-run"});
+  for (const char* part : {"RabbitMQ has no message groups", "These are paused"}) {
+    CHECK_MESSAGE(has(ran.out, part), part);
+  }
+}
+
 TEST_CASE("migrate: --to names each object that RabbitMQ refuses") {
   World world;
   world.leave_for_rabbitmq("3.10.8");
