@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Runs the examples of README.md and compares what they print with the output shown there.
+"""Runs the examples of README.md and docs/QUEUE-FEATURES.md, and compares what they print with the
+output shown there.
 
   tests/cluster/readme.py --broker-binary build/ringtail [--only NAME] [--slow X]
 
@@ -38,9 +39,9 @@ class Step(NamedTuple):
     output: str = ''
 
 
-def steps_of(heading: str) -> list[Step]:
-    readme = (ROOT / 'README.md').read_text(encoding='utf-8')
-    section = readme.partition(f'\n## {heading}\n')[2].partition('\n## ')[0]
+def steps_of(heading: str, page: str = 'README.md') -> list[Step]:
+    content = (ROOT / page).read_text(encoding='utf-8')
+    section = content.partition(f'\n## {heading}\n')[2].partition('\n## ')[0]
     steps: list[Step] = []
     for language, text in re.findall(r'^```(\w*)\n(.*?)^```$', section, re.MULTILINE | re.DOTALL):
         if language in INTERPRETERS:
@@ -50,7 +51,7 @@ def steps_of(heading: str) -> list[Step]:
         else:
             raise Wrong(f'"{heading}" has a block that is neither a step nor its output: {text}')
     if not any(step.output for step in steps):
-        raise Wrong(f'README.md has no section "{heading}" that shows an output')
+        raise Wrong(f'{page} has no section "{heading}" that shows an output')
     return steps
 
 
@@ -80,7 +81,8 @@ class Checkout:
         self._environment = {name: value for name, value in os.environ.items()
                              if not name.startswith(('RINGTAILCTL_', 'RABBITMQ_'))}
         # The examples' python3 must be the one that has pika.
-        self._environment['PATH'] = f'{Path(sys.executable).parent}:{os.environ["PATH"]}'
+        self._environment['PATH'] = (
+            f'{Path(sys.executable).parent}:{self._path / "build"}:{os.environ["PATH"]}')
 
     def start(self, make: str) -> None:
         command = final_command(make)
@@ -111,7 +113,7 @@ class Checkout:
                 raise Wrong(f'this step did not finish:\n{step.code}') from None
         if process.returncode != 0 or words_by_line(printed) != words_by_line(step.output):
             raise Wrong(f'this step:\n{step.code}\nexited with {process.returncode} and printed:\n'
-                        f'{printed}but the README shows:\n{step.output}')
+                        f'{printed}but the page shows:\n{step.output}')
 
     @contextlib.contextmanager
     def _running(self, command: list[str]) -> Iterator['subprocess.Popen[str]']:
@@ -150,7 +152,16 @@ def messages_survive_a_failover(arguments: argparse.Namespace) -> None:
     run_steps(arguments, [*steps_of('Try a failover'), master_has_changed])
 
 
-CASES = [a_message_is_published_and_consumed, messages_survive_a_failover]
+def the_queue_features_work_as_their_guide_shows(arguments: argparse.Namespace) -> None:
+    headings = ['Retry back-off', 'Message groups', 'Deduplication',
+                'Consume and publish in a transaction', 'Consumer timeouts', 'Pause a queue',
+                'Cancel delayed messages']
+    steps = [step for heading in headings for step in steps_of(heading, 'docs/QUEUE-FEATURES.md')]
+    run_steps(arguments, [Step('sh', 'make run'), *steps])
+
+
+CASES = [a_message_is_published_and_consumed, messages_survive_a_failover,
+         the_queue_features_work_as_their_guide_shows]
 LOOPBACK_UP = ['ip', 'link', 'set', 'lo', 'up']
 
 
