@@ -8,6 +8,7 @@
 #include "broker/message/mqtt_message.h"
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/memory_gauge.h"
+#include "queue/classic/features/delivered_messages.h"
 #include "queue/classic/queue_process.h"
 #include "queue/queue_registry.h"
 
@@ -196,7 +197,7 @@ void RetainedIndex::read_next() {
     const auto& request = runtime::letter_cast<FetchRetained>(*unread_.front());
     const auto asked = std::exchange(reading_, answer(request, true));
     if (!reading_.empty() && reading_ != asked)
-      return process()->read_delivered(address_, reading_);
+      return queue::DeliveredMessages(process()->parts(), address_).read(reading_);
     unanswered_.erase({request.from, request.request});
     reading_.clear();
     pinned_.clear();
@@ -211,7 +212,8 @@ std::vector<queue::DeliveryToken> RetainedIndex::answer(const FetchRetained& req
   for (const queue::DeliveryToken token : selected.tokens) {
     const auto pinned = pinned_.find(token);
     queue::MessageRef message =
-        pinned != pinned_.end() ? pinned->second : master.delivered(address_, token);
+        pinned != pinned_.end() ? pinned->second
+                                : queue::DeliveredMessages(master.parts(), address_).find(token);
     if (!message) {
       missing.push_back(token);
       continue;

@@ -60,7 +60,7 @@ QueueProcess::QueueProcess(const QueueServices& services, QueueRecordPtr record,
 QueueProcess::~QueueProcess() {
   QueueCore& core = parts_.core;
   if (core.going) core.services.removals.process_ended(core.qid);
-  stop_browsing();
+  stop_reading();
   parts_.dead_letters.stop_reading();
   parts_.backing.close();
   if (core.ring == nullptr) core.shard.remove(core.address.actor);
@@ -149,7 +149,7 @@ void QueueProcess::make_browser() {
   browser_ = std::make_unique<Browser>(queue.core.state, std::move(owner));
 }
 
-void QueueProcess::stop_browsing() {
+void QueueProcess::stop_reading() {
   browser_.reset();
   withdrawals_.reset();
 }
@@ -237,55 +237,6 @@ bool QueueProcess::is_starved() {
   const Rules* const rules = parts_.core.rules.get();
   return (rules == nullptr || !rules->paused) && parts_.core.state.ready() == 0 &&
          parts_.dispatcher.consumers().has_ready(0);
-}
-
-// --- unacknowledged messages as a store ---------------------------------------------------------
-
-UnackedSlot* QueueProcess::find_delivery(const runtime::Address& channel, DeliveryToken token) {
-  const ChannelLink* const link = parts_.core.links.find(channel);
-  return link == nullptr ? nullptr : parts_.dispatcher.unacked().find(token, *link);
-}
-
-MessageRef QueueProcess::delivered(const runtime::Address& channel, DeliveryToken token) {
-  const UnackedSlot* const slot = find_delivery(channel, token);
-  return slot == nullptr || slot->entry.message()->body_released() ? MessageRef()
-                                                                   : slot->entry.message();
-}
-
-void QueueProcess::read_delivered(const runtime::Address& channel,
-                                  std::vector<DeliveryToken> tokens) {
-  std::vector<Position> positions;
-  for (const DeliveryToken token : tokens) {
-    const UnackedSlot* const slot = find_delivery(channel, token);
-    if (slot != nullptr && slot->entry.message()->body_released())
-      positions.push_back(slot->entry.position());
-  }
-  std::sort(positions.begin(), positions.end());
-  auto answer = [this, channel,
-                 tokens = std::move(tokens)](std::vector<store::StoredMessage>& read) {
-    auto reply = std::make_unique<Taken>(parts_.core.qid);
-    for (const DeliveryToken token : tokens) {
-      UnackedSlot* const slot = find_delivery(channel, token);
-      if (slot == nullptr) continue;
-      const Position position = slot->entry.position();
-      const auto found =
-          std::partition_point(read.begin(), read.end(),
-                               [position](const auto& one) { return one.position < position; });
-      if (found != read.end() && found->position == position)
-        parts_.dispatcher.unacked().restore_body(*slot, found->message);
-      if (slot->entry.message()->body_released()) {
-        return files_unreadable(
-            {runtime::Code::kCorrupt, "the segments lack a message that was delivered"});
-      }
-      reply->deliveries.push_back({.token = token, .message = slot->entry.message()});
-    }
-    parts_.core.ask_turn();  // the budget must know of them
-    parts_.core.links.reply(channel, std::move(reply));
-  };
-  if (!positions.empty())
-    return parts_.backing.released()->read_unacknowledged(std::move(positions), std::move(answer));
-  std::vector<store::StoredMessage> none;
-  answer(none);
 }
 
 // --- the start ----------------------------------------------------------------------------------

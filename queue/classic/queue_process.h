@@ -56,24 +56,18 @@ class QueueProcess final : public QueueActor,
   void restore(Qid stored, store::JournaledQueue journaled,
                std::function<void(const runtime::Status&)> done) override;
 
-  // --- for a consumer on this shard that uses its unacknowledged messages as a store ---
+  // For a consumer on this shard that uses the queue as a store (features/delivered_messages.h).
   void set_admission(Admission::Filter admits) { parts_.admission.set_filter(std::move(admits)); }
-  // The message of a delivery. Null: its body is not in memory, or the delivery has ended.
-  MessageRef delivered(const runtime::Address& channel, DeliveryToken token);
-  // For deliveries for which delivered() is null: reads their bodies back into memory, where they
-  // stay as long as the budget allows. The channel gets Taken with those that have not ended,
-  // unless the queue is damaged or this is called again before.
-  void read_delivered(const runtime::Address& channel, std::vector<DeliveryToken> tokens);
 
   // --- for the master of a mirrored queue ---
-  // For its MasterPort, and for handing the contents over.
+  // For its MasterPort, for handing the contents over, and for DeliveredMessages.
   QueueParts& parts() { return parts_; }
   // The queue is mirrored from here on, or no longer (null).
   void set_ring(MasterRing* ring);
   // Null: no delayed message was ever to be cancelled.
   Withdrawals* withdrawals() const { return withdrawals_.get(); }
   // Before its store is taken away.
-  void stop_browsing();
+  void stop_reading();
   // Which of the node's copies of the queue the restart has found (QueueMember::joined).
   std::uint64_t found_copy() const { return found_copy_; }
   // Of an auto-delete queue that had consumers under another master: while they may come back it
@@ -96,7 +90,6 @@ class QueueProcess final : public QueueActor,
   void handle(const ChannelGone& letter);
   void receive_deferred();
   void make_browser();
-  UnackedSlot* find_delivery(const runtime::Address& channel, DeliveryToken token);
 
   // --- the queue as a whole ---
   void apply_options();

@@ -108,7 +108,7 @@ void move_to_master(Contents& contents, QueueProcess& process, std::uint64_t del
 bool move_to_mirror(QueueProcess& process, Contents& contents, std::uint64_t purged_up_to) {
   QueueParts& queue = process.parts();
   queue.dead_letters.end(false);
-  process.stop_browsing();
+  process.stop_reading();
   const bool readable = !queue.backing.is_unreadable();
   Contents::OnDisk on_disk = paged_messages(queue);
   contents.tables() = std::exchange(queue.core.tables, {});

@@ -3,8 +3,8 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
-#include "queue/mirror/withdrawal_gate.h"
 #include "queue/classic/features/row_times.h"
+#include "queue/mirror/withdrawal_gate.h"
 
 namespace ringtail::queue {
 
