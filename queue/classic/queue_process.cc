@@ -324,7 +324,8 @@ void QueueProcess::apply_options() {
       features == QueueFeatures()) {
     return;
   }
-  core.make_rules().set(std::move(options), features);
+  if (core.make_rules().paused && !features.paused) parts_.dispatcher.note_progress(core.now_ms());
+  core.rules->set(std::move(options), features);
   parts_.dispatcher.configure(features);
   parts_.admission.set_deduplication(features.deduplication);
   parts_.dead_letters.choose_strategy();

@@ -341,6 +341,7 @@ TEST_CASE("a paused queue accepts and expires messages, and delivers none") {
   CHECK_FALSE(stage.fixture.registry->find(stage.qid)->is_starved());
   stage.change({});
   CHECK(stage.arrived() == "a");
+  CHECK(stage.fixture.registry->find(stage.qid)->flow_facts().stalled_ms == 0);
 }
 
 // --- deduplication ------------------------------------------------------------------------------
