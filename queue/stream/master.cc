@@ -108,7 +108,7 @@ void Master::handle(runtime::LetterPtr letter) {
     using Reply = typename decltype(kind)::Reply;
     auto& request = runtime::letter_cast<Request>(*letter);
     if constexpr (std::is_same_v<Request, Get> || std::is_same_v<Request, Take> ||
-                  std::is_same_v<Request, Purge>) {
+                  std::is_same_v<Request, Purge> || std::is_same_v<Request, Withdraw>) {
       auto reply = reply_to<Reply>(request);
       reply->answer = Answer::kNotFound;
       links_.reply(request.from, std::move(reply));

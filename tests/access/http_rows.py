@@ -480,6 +480,11 @@ RESOURCES = [
     *binding('amq.topic', 'q', 'app.q', 'secret.c'),
     row('POST bindings/<%2F>/e/<amq.topic>/e/<app.x>', {'routing_key': 'secret.c'}),
     row('GET queues/<%2F>/<private.q>/messages', rule=READER),
+    # The exchange delays nothing, which only a user with the permission is told.
+    row('GET exchanges/<%2F>/<private.x>/delayed', also=[400],
+        rule=lambda user, _: user.manager and user.may('read', 'private.x')),
+    row('POST exchanges/<%2F>/<private.x>/delayed/cancel', {'message_id': 'a'}, also=[400],
+        rule=like('PUT exchanges/%2F/private.new')),
     row('GET queues/<%2F>/<private.q>/moves', rule=READER),
     moving('POST queues/<%2F>/<private.q>/move', {'destination': 'app.q'}, rule=MOVER),
     moving('POST queues/<%2F>/<private.q>/redrive', {}, rule=MOVER),

@@ -1,6 +1,7 @@
 // Letters of queues from another node: what is taken can be sent on, and is the same when it comes
 // back. An input is the kind (an octet), the size of the header (an octet), the header, the rest.
 #include <algorithm>
+#include <array>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -49,9 +50,12 @@ Wire wire_of(const runtime::LetterCodec& codec, const runtime::Letter& letter) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size < 2) return 0;
   constexpr unsigned kKinds = queue::kStreamNotice - queue::kPublish + 1;
-  const unsigned choice = data[0] % (kKinds + 2);
-  const auto kind = static_cast<runtime::LetterKind>(
-      choice < kKinds ? queue::kPublish + choice : queue::stream::kFetch + choice - kKinds);
+  // New kinds go at the end, so that the corpus keeps its meaning.
+  constexpr std::array<runtime::LetterKind, 4> kFurther = {
+      queue::stream::kFetch, queue::stream::kPortion, queue::kWithdraw, queue::kWithdrawn};
+  const std::size_t choice = data[0] % (kKinds + kFurther.size());
+  const auto kind = choice < kKinds ? static_cast<runtime::LetterKind>(queue::kPublish + choice)
+                                    : kFurther[choice - kKinds];
   const runtime::LetterCodec* const codec = codecs().find(kind);
   RT_CHECK(codec != nullptr, "a kind without a codec");
   const std::size_t header_size = std::min<std::size_t>(data[1], size - 2);

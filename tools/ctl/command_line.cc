@@ -121,6 +121,7 @@ constexpr std::array kOptions = {
     Option{"http", 0, false, false},
     Option{"to", 0, true, false},
     Option{"id", 0, true, false},
+    Option{"message-id", 0, true, false},
     Option{"unset", 0, true, false},
     Option{"skip-unavailable", 0, false, false},
     Option{"list", 0, false, false},

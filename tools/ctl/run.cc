@@ -78,6 +78,7 @@ std::vector<const Command*> all_commands(std::string_view program) {
   add(stream_client_commands());
   add(backup_commands());
   add(deleted_queue_commands());
+  add(delayed_message_commands());
   add(bridge_commands());
   return all;
 }

@@ -2,6 +2,7 @@ import { useRef } from 'preact/hooks';
 
 import { api, ask, usePoll } from './lib/api.js';
 import { Bind, BindingTable } from './bindings.jsx';
+import { DelayedMessages } from './delayed_messages.jsx';
 import { argumentsOf } from './lib/forms.js';
 import { Listing } from './listing.jsx';
 import { Publish } from './publish.jsx';
@@ -171,6 +172,7 @@ export function Exchange({ names: [vhost, key] }) {
           empty="No bindings."
         />
       )}
+      {exchange.type === 'x-delayed-message' && <DelayedMessages key={path} path={path} />}
       <Publish vhost={vhost} exchange={exchange.name} />
     </>
   );
