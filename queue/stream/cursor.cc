@@ -4,6 +4,7 @@
 #include <array>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "queue/store/format_parts.h"
 #include "queue/store/message_codec.h"
@@ -17,6 +18,7 @@ using runtime::Bytes;
 // The work for a record or a message beside its bytes, as a part of Source::budget.
 constexpr std::int64_t kItemCost = 128;
 constexpr std::uint8_t kChunkMagic = 0x50;
+constexpr std::size_t kBatchPieceBytes = std::size_t{256} * 1024;
 
 bool may_go_on(const Source& source, const Sink& sink) {
   return source.budget > 0 && sink.wants_more();
@@ -45,9 +47,7 @@ Bytes converted(Source& source, const Record& chunk) {
 }
 
 // Empty: the batch is not what it claims to be.
-Bytes decompressed(Source& source, std::uint64_t position, const StreamEntry& batch) {
-  const BlockCache::Key key = source.log.key(BlockCache::Kind::kDecompressed, position);
-  if (Bytes known = source.cache.find(key); !known.empty()) return known;
+Bytes decompress(Source& source, const StreamEntry& batch) {
   if (fault_of(batch) != nullptr || batch.raw_size == 0) return {};
   source.budget -= batch.raw_size;
   store::ByteBuffer out;
@@ -58,9 +58,40 @@ Bytes decompressed(Source& source, std::uint64_t position, const StreamEntry& ba
   plain.data = raw;
   if (fault_of(plain) != nullptr) return {};
   out.advance(raw.size());
-  Bytes messages = out.share();
-  source.cache.add(key, messages);
-  return messages;
+  return out.share();
+}
+
+// Where the pieces of a valid batch begin, from the one at `first` on. Each has whole messages.
+std::vector<std::size_t> piece_starts(Octets messages, std::size_t first) {
+  std::vector<std::size_t> starts{first};
+  for (std::size_t at = first; at < messages.size();) {
+    if (at - starts.back() >= kBatchPieceBytes) starts.push_back(at);
+    at += sizeof(std::uint32_t) + store::number_at<std::uint32_t>(messages, at);
+  }
+  return starts;
+}
+
+// The piece that begins at `piece_at` in the batch's messages; empty as for decompress(). A batch
+// may be larger than the cache, so it is cached in pieces, of which the farthest is evicted first.
+Bytes decompressed(Source& source, std::uint64_t position, const StreamEntry& batch,
+                   std::size_t piece_at) {
+  BlockCache::Key key = source.log.key(BlockCache::Kind::kDecompressed, position);
+  key.piece = piece_at;
+  if (Bytes known = source.cache.find(key); !known.empty()) return known;
+  const Bytes messages = decompress(source, batch);
+  if (messages.empty()) return {};
+  const std::vector<std::size_t> starts = piece_starts(messages.span(), piece_at);
+  Bytes piece;
+  std::size_t end = messages.size();
+  for (auto start = starts.rbegin(); start != starts.rend(); end = *start++) {
+    // A slice would keep the whole batch in memory.
+    piece = end - *start == messages.size()
+                ? messages
+                : Bytes::copy(messages.span().subspan(*start, end - *start));
+    key.piece = *start;
+    source.cache.add(key, piece);
+  }
+  return piece;
 }
 
 }  // namespace
@@ -160,28 +191,35 @@ bool Cursor::read_entries(Source& source, const Record& chunk, Sink& sink) {
       ++inside_.records;
     }
     inside_.entry_at += entry.encoded.size();
-    inside_.batch_at = 0;
+    inside_.batch_at = inside_.piece_at = 0;
   }
   return true;
 }
 
 // A batch that cannot be decompressed is delivered as it is, as one message.
 bool Cursor::read_batch(Source& source, const Record& chunk, const StreamEntry& batch, Sink& sink) {
-  Bytes held;
-  if (batch.compression != 0) {
-    held = decompressed(source, chunk.position + inside_.entry_at, batch);
-    if (held.empty()) {
+  if (batch.compression == 0) return read_piece(source, chunk, batch.data, 0, sink);
+  do {
+    const Bytes piece =
+        decompressed(source, chunk.position + inside_.entry_at, batch, inside_.piece_at);
+    if (piece.empty()) {
       source.undecodable = chunk.offset + inside_.records;
       if (!is_skipped(chunk))
         give(source, chunk, source.codec.decode(batch.data, source.name), sink);
       inside_.records += batch.records;
       return true;
     }
-  }
-  const Octets messages = batch.compression != 0 ? held.span() : batch.data;
-  // The budget ends no batch, which might have to be decompressed again.
-  for (; inside_.batch_at < messages.size(); ++inside_.records) {
-    store::ByteReader in(messages.subspan(inside_.batch_at));
+    if (!read_piece(source, chunk, piece.span(), inside_.piece_at, sink)) return false;
+    inside_.piece_at += piece.size();
+  } while (inside_.piece_at < batch.raw_size);
+  return true;
+}
+
+// The budget ends no batch, which might have to be decompressed again.
+bool Cursor::read_piece(Source& source, const Record& chunk, Octets messages, std::size_t begin,
+                        Sink& sink) {
+  for (; inside_.batch_at - begin < messages.size(); ++inside_.records) {
+    store::ByteReader in(messages.subspan(inside_.batch_at - begin));
     const Octets message = in.take(in.get<std::uint32_t>());
     if (!in.ok()) return true;
     if (!is_skipped(chunk)) {

@@ -60,12 +60,16 @@ class Cursor {
     std::size_t entry_at = 0;
     std::uint32_t records = 0;  // before the next message
     std::size_t batch_at = 0;   // in the messages of the sub-entry batch at entry_at
+    std::size_t piece_at = 0;   // if that is compressed: where the piece with batch_at begins
   };
 
   bool read_chunk(Source& source, const Record& chunk, const runtime::Bytes& data, Sink& sink);
   bool read_messages(Source& source, const Record& chunk, Sink& sink);
   bool read_entries(Source& source, const Record& chunk, Sink& sink);
   bool read_batch(Source& source, const Record& chunk, const StreamEntry& batch, Sink& sink);
+  // `messages` begin at `begin` in their batch.
+  bool read_piece(Source& source, const Record& chunk, Octets messages, std::size_t begin,
+                  Sink& sink);
   bool is_skipped(const Record& chunk) const { return chunk.offset + inside_.records < offset_; }
   void give(Source& source, const Record& chunk, MessageRef message, Sink& sink);
 

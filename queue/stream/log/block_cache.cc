@@ -32,7 +32,8 @@ runtime::Bytes BlockCache::find(const Key& key) {
   const auto behind = index_.upper_bound(key);
   if (behind == index_.begin()) return {};
   const Blocks::iterator block = std::prev(behind)->second;
-  if (block->key.log != key.log || block->key.kind != key.kind) return {};
+  if (block->key.log != key.log || block->key.kind != key.kind || block->key.piece != key.piece)
+    return {};
   const std::uint64_t skip = key.position - block->key.position;
   if (skip >= (key.kind == Kind::kRecords ? block->bytes.size() : 1)) return {};
   block->round = round_;

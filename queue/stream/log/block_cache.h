@@ -23,13 +23,14 @@ class BlockCache final : private store::MemoryHolder {
 
   enum class Kind : std::uint8_t {
     kRecords,
-    kDecompressed,  // a sub-entry batch
+    kDecompressed,  // a piece of a sub-entry batch
     kConverted,     // a chunk of messages, as entries of the stream protocol
   };
   struct Key {
     std::uint64_t log = 0;
     Kind kind = Kind::kRecords;
     std::uint64_t position = 0;
+    std::uint64_t piece = 0;  // of kDecompressed: where it begins in the batch's messages
     // NOLINTNEXTLINE(modernize-use-nullptr): a false finding of clang-tidy 14
     friend auto operator<=>(const Key&, const Key&) = default;
   };
