@@ -15,6 +15,7 @@ namespace {
 // As for queues: a node that restarts more often than the interval is scrubbed too.
 constexpr std::uint64_t kFirstStreamScrubMs = 600'000;
 constexpr std::uint64_t kStreamScrubPauseMs = 5;
+constexpr std::uint64_t kRevisitHeldMs = 1000;
 
 }  // namespace
 
@@ -76,11 +77,14 @@ void StreamShard::remove_unused() {
   const runtime::NodeId node = replicas_.shard.node();
   view.for_each_queue([&](const QueueRecordPtr& record) {
     const auto& placed = record->view;
-    // Without a master, any replica's files may be all that is left.
-    if (placed != nullptr && (placed->vacant() || placed->member_on(node) != nullptr ||
-                              placed->former_on(node) != nullptr)) {
-      unused.erase(record->qid);
+    if (placed == nullptr) return;
+    if (placed->member_on(node) == nullptr && placed->former_on(node) == nullptr) {
+      if (!placed->vacant()) return;
+      // Without a master, any replica's files may be all that is left.
+      const auto [first, end] = unused.equal_range(record->qid);
+      for (auto at = first; at != end; ++at) hold(*record, at->second);
     }
+    unused.erase(record->qid);
   });
   for (const auto& [qid, path] : unused) {
     if (qid < view.next_qid()) {
@@ -95,6 +99,38 @@ void StreamShard::remove_unused() {
                  "directory {} is set aside as {}: the metadata does not know its stream{}", path,
                  aside, moved.ok() ? "" : "; that failed: " + moved.text());
   }
+}
+
+// Another shard may get a replica of the stream before this one hears of it. The changed owner
+// lets the removal see that the directory was claimed.
+void StreamShard::hold(const cluster::metadata::QueueRecord& stream, const std::string& path) {
+  const runtime::Status marked = logs_.env().disk().replace(
+      path + "/" + kOwnerFile, encode_owner({stream.qid, kNoOwnerShard}));
+  if (!marked.ok()) {
+    runtime::log(runtime::LogLevel::kWarning, "storage",
+                 "directory {} has no replica, and is kept until the next start: {}", path,
+                 marked.text());
+    return;
+  }
+  held_.push_back({path, {stream.qid, stream.vhost, stream.name}, kNoOwnerShard});
+  if (held_timer_ == nullptr) held_timer_ = logs_.env().timers().make([this] { revisit_held(); });
+  held_timer_->start(kRevisitHeldMs);
+}
+
+void StreamShard::revisit_held() {
+  if (logs_.stores.closing()) return;
+  const runtime::NodeId node = replicas_.shard.node();
+  std::erase_if(held_, [&](const Directory& directory) {
+    const store::QueueIdentity& stream = directory.identity;
+    const QueueRecordPtr record = replicas_.view.queue(stream.vhost, stream.name);
+    const bool exists = record != nullptr && record->qid == stream.qid;
+    if (exists && record->view->vacant()) return false;
+    const bool is_used = exists && (record->view->member_on(node) != nullptr ||
+                                    record->view->former_on(node) != nullptr);
+    if (!is_used) logs_.erase(directory, true, exists && record->view->has_unacknowledged_loss());
+    return true;
+  });
+  if (!held_.empty()) held_timer_->start(kRevisitHeldMs);
 }
 
 }  // namespace ringtail::queue::stream

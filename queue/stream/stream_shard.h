@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "queue/removals.h"
 #include "queue/replica/membership.h"
@@ -27,11 +29,13 @@ class StreamShard {
   LogShard& logs() { return logs_; }
 
   // While the node starts: removes the directories of streams that were deleted, or moved away,
-  // while it was down. Blocks.
+  // while it was down. Blocks. Those of streams without a master are decided on later.
   void remove_unused();
 
  private:
   void scrub();
+  void hold(const cluster::metadata::QueueRecord& stream, const std::string& path);
+  void revisit_held();
 
   const ReplicaServices& replicas_;
   Removals& removals_;
@@ -40,6 +44,9 @@ class StreamShard {
   std::unique_ptr<runtime::Timer> scrub_timer_;
   std::uint64_t scrubbed_log_ = 0;  // the one that is being checked, or was last
   std::uint64_t scrubbed_up_to_ = 0;
+  // Directories without a replica, which are kept as long as their streams have no master.
+  std::vector<Directory> held_;
+  std::unique_ptr<runtime::Timer> held_timer_;
 };
 
 }  // namespace ringtail::queue::stream

@@ -96,27 +96,7 @@ void ChunkLog::take_loaded(Loaded loaded) {
   if (opened) opened(loaded.failure);
 }
 
-// Another shard may have claimed the directory for a newer stream, or for a newer replica.
-void ChunkLog::erase(bool keep) {
-  const std::string to = keep ? shard_.aside_for(directory_) : shard_.trash_for(directory_);
-  auto move = [directory = directory_, is_claimed = is_claimed_, to, keep,
-               aside = shard_.stores.set_aside()](runtime::Disk& disk) -> Status {
-    if (!directory.is_own(disk, is_claimed)) return {runtime::Code::kNotFound, {}};
-    if (keep) RT_TRY(disk.make_directory(aside));
-    return disk.rename(directory.path, to);
-  };
-  auto moved = [&stores = shard_.stores, stream = directory_.identity, to,
-                keep](const Status& status) {
-    if (!status.ok() || stores.closing()) return;
-    if (!keep) return stores.remove_directory(to);
-    runtime::log(runtime::LogLevel::kWarning, "storage",
-                 "stream '{}' in vhost '{}' may lack messages of this node's replica, which is set "
-                 "aside in {}",
-                 stream.name, stream.vhost, to);
-  };
-  shard_.stores.calls().run(shard_.env().disk(), store::directory_lane(directory_.path),
-                            shard_.alive, std::move(move), std::move(moved));
-}
+void ChunkLog::erase(bool keep) { shard_.erase(directory_, is_claimed_, keep); }
 
 void ChunkLog::close() {
   if (appender_ != nullptr) appender_->write_mark();

@@ -45,6 +45,8 @@ struct Owner {
   runtime::ShardId shard;
   bool operator==(const Owner&) const = default;
 };
+// As Owner::shard: no replica uses the directory, so any claim changes the file.
+inline constexpr runtime::ShardId kNoOwnerShard{0xFFFF};
 std::string encode_owner(const Owner& owner);
 runtime::Result<Owner> decode_owner(Octets content, const std::string& file);
 

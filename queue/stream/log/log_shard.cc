@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/runtime/log/log.h"
 #include "queue/store/queue_files.h"
 
 namespace ringtail::queue::stream {
@@ -53,6 +54,27 @@ void LogShard::read(const Directory& directory, const Landmark& segment, std::ui
   if (kept != nullptr && *kept != nullptr) return read_opened({}, runtime::FileRef(*kept));
   stores.calls().open(env().disk(), store::directory_lane(directory.path), asker,
                       directory.path_of(segment), runtime::OpenMode::kRead, std::move(read_opened));
+}
+
+// Another shard may have claimed the directory for a newer stream, or for a newer replica.
+void LogShard::erase(const Directory& directory, bool by_shard, bool keep) {
+  const std::string to = keep ? aside_for(directory) : trash_for(directory);
+  auto move = [directory, by_shard, to, keep,
+               aside = stores.set_aside()](runtime::Disk& disk) -> runtime::Status {
+    if (!directory.is_own(disk, by_shard)) return {runtime::Code::kNotFound, {}};
+    if (keep) RT_TRY(disk.make_directory(aside));
+    return disk.rename(directory.path, to);
+  };
+  auto moved = [this, stream = directory.identity, to, keep](const runtime::Status& status) {
+    if (!status.ok() || stores.closing()) return;
+    if (!keep) return stores.remove_directory(to);
+    runtime::log(runtime::LogLevel::kWarning, "storage",
+                 "stream '{}' in vhost '{}' may lack messages of this node's replica, which is set "
+                 "aside in {}",
+                 stream.name, stream.vhost, to);
+  };
+  stores.calls().run(env().disk(), store::directory_lane(directory.path), alive, std::move(move),
+                     std::move(moved));
 }
 
 std::string LogShard::trash_for(const Directory& directory) {

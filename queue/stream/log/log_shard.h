@@ -37,6 +37,8 @@ struct LogShard {
   void read(const Directory& directory, const Landmark& segment, std::uint64_t position,
             std::uint64_t size, const runtime::Alive& asker, ReadDone done,
             runtime::FileRef* kept = nullptr);
+  // Removes the directory, or with `keep` sets it aside, if Directory::is_own(by_shard).
+  void erase(const Directory& directory, bool by_shard, bool keep);
   // Unused names: under which the directory is removed, and under which it is kept.
   std::string trash_for(const Directory& directory);
   std::string aside_for(const Directory& directory);
