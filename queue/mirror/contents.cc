@@ -202,6 +202,10 @@ void Contents::restore_row(const SideRow& row) {
 
 void Contents::store_rows() {
   if (tables_.empty() || !is_kept()) return;
+  // A start drops keys whose numbers it does not know, and their messages may have left long ago.
+  if (tables_.first_window_number() != 0) {
+    stores_->journal().checkpoint(make_store().qid(), {.next = next_});
+  }
   tables_.snapshot([this](const SideRow& row) {
     if (row.persistent) make_store().side_row(row);
   });
