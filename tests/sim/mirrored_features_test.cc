@@ -136,10 +136,35 @@ TEST_CASE("the keys of transient messages end with them") {
   stage.publish({"a:lost"});
   stage.persistent = true;
   stage.publish({"b:kept"});
-  stage.lose_power({1, 2, 3});
-  stage.publish({"a:again", "b:again"});
+  SUBCASE("so a persistent message is no duplicate of a transient one") {
+    stage.publish({"a:kept"});
+    stage.lose_power({1, 2, 3});
+  }
+  SUBCASE("so they can be sent again") {
+    stage.lose_power({1, 2, 3});
+    stage.publish({"a:again"});
+  }
   CHECK(stage.world.process().stats().messages_ready == 2);
-  CHECK(stage.world.process().stats().features.duplicates == 1);
+  stage.publish({"a:duplicate", "b:duplicate"});
+  CHECK(stage.world.process().stats().messages_ready == 2);
+}
+
+TEST_CASE("a mirror that has joined an empty queue still has its window after a restart") {
+  Stage stage(keys(true));
+  stage.world.lose(2);
+  stage.world.settle_for(1000);
+  stage.publish(keyed(20, "first"));
+  stage.consumer->purge();
+  stage.world.come_back(2, 2);
+  stage.world.settle_for(3000);
+  stage.lead(2);
+  for (const std::uint32_t node : {1U, 3U}) stage.world.lose(node);
+  stage.world.settle_for(1000);
+  stage.world.lose(2, 2);
+  stage.world.come_back(2, 3);
+  stage.world.settle_for(3000);
+  CHECK(stage.publish(keyed(20, "second")).confirmed.size() == 20);
+  CHECK(stage.world.process().stats().messages_ready == 0);
 }
 
 TEST_CASE("a mirror that has missed keys gets them when it rejoins") {

@@ -54,33 +54,45 @@ void Deduplicator::load_row(const SideRow& row, KeyWindow& window) const {
   const std::uint64_t now_wall_ms = wall_ms();
   visit_window_row(row, [&](const KeyDigest& digest, std::uint64_t expires_at_ms) {
     if (expires_at_ms != 0 && expires_at_ms <= now_wall_ms) return;
-    window.add({digest, expires_at_ms == 0 ? 0 : now_ms + (expires_at_ms - now_wall_ms),
+    window.add({digest, row.persistent,
+                expires_at_ms == 0 ? 0 : now_ms + (expires_at_ms - now_wall_ms),
                 store::number_of(row.position)});
   });
 }
 
 // --- publishes ----------------------------------------------------------------------------------
 
-// A message from another queue is the only one left, and may well have been here before.
+// A message that comes from another queue, or is moved, has no other copy and may well have been
+// here before. It is never a duplicate.
 Deduplicator::Verdict Deduplicator::check(const Publish& letter, const Message& message) {
   checked_.reset();
-  if (!settings_ || letter.source != Qid{} || letter.moved || backing_.refuses_writes()) {
+  if (!settings_ || letter.source != Qid{} || backing_.refuses_writes()) {
     return Verdict::kNew;
   }
   const std::string_view key =
       core_.feature_source()->header_of(message, settings_->header, header_buffer_);
   if (key.empty()) return Verdict::kNew;
   const KeyDigest digest = KeyDigest::of(key);
-  if (window_ ? window_->contains(digest, core_.now_ms()) : core_.queued_keys->contains(digest)) {
+  const bool known = knows(digest, message);
+  const bool is_full = !window_ && core_.queued_keys->size() >= runtime::kDeduplicationKeysMax;
+  if (letter.moved && (known || is_full)) return Verdict::kNew;
+  if (known) {
     ++totals_.duplicates;
     return window_ ? Verdict::kInWindow : Verdict::kInQueue;
   }
-  if (!window_ && core_.queued_keys->size() >= runtime::kDeduplicationKeysMax) {
+  if (is_full) {
     ++totals_.keys_refused;
     return Verdict::kOverLimit;
   }
   checked_ = digest;
   return Verdict::kNew;
+}
+
+// A transient message cannot stand in for a persistent one, whose confirm promises more.
+bool Deduplicator::knows(const KeyDigest& digest, const Message& message) const {
+  if (!window_) return core_.queued_keys->contains(digest);
+  const KeyWindow::Key* const key = window_->find(digest, core_.now_ms());
+  return key != nullptr && (key->persistent || !core_.is_kept(message));
 }
 
 void Deduplicator::accept(const Message& message, Position position) {
@@ -94,7 +106,8 @@ void Deduplicator::accept(const Message& message, Position position) {
   }
   const std::uint64_t now_ms = core_.now_ms();
   const std::uint64_t ttl_ms = std::min(time_to_live_of(message, settings_->ttl_ms), kKeyLifeMaxMs);
-  const KeyWindow::Key key{digest, ttl_ms == 0 ? 0 : now_ms + ttl_ms, store::number_of(position)};
+  const KeyWindow::Key key{digest, persistent, ttl_ms == 0 ? 0 : now_ms + ttl_ms,
+                           store::number_of(position)};
   window_->add(key);
   totals_.keys_evicted += window_->trim(settings_->size, now_ms);
   if (rows_.empty() || rows_.back().persistent != persistent ||

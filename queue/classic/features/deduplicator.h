@@ -49,6 +49,7 @@ class Deduplicator {
 
  private:
   std::uint64_t wall_ms() const { return core_.shard.env().clock().wall_ms(); }
+  bool knows(const KeyDigest& digest, const Message& message) const;
   void load_row(const SideRow& row, KeyWindow& window) const;
   std::uint64_t time_to_live_of(const Message& message, std::uint64_t default_ms);
   // Rows of the window with lower numbers hold no key that is still known.

@@ -144,8 +144,7 @@ bool DeliveryGate::park_if_not_due() {
 
 void DeliveryGate::delay(Entry entry, Terms terms, std::uint64_t wait_ms) {
   // Rounded up, and not from now_ms(), which may be one turn old: a retry is never early.
-  std::uint64_t due_ms = core_.shard.env().clock().monotonic_ns() / 1'000'000 + 1 + wait_ms;
-  if (terms.expires()) due_ms = std::min(due_ms, terms.expires_at_ms());
+  const std::uint64_t due_ms = core_.shard.env().clock().monotonic_ns() / 1'000'000 + 1 + wait_ms;
   entry.mark_redelivered();
   parked_.add_retry(std::move(entry), terms, due_ms);
   core_.ask_turn();  // to read ahead, or release bodies
@@ -153,13 +152,13 @@ void DeliveryGate::delay(Entry entry, Terms terms, std::uint64_t wait_ms) {
 
 bool DeliveryGate::return_due() {
   bool any = false;
-  while (parked_.retries() > 0) {
-    if (parked_.first_due_ms() > core_.now_ms()) {
-      wake_at(parked_.first_due_ms());
+  while (const auto time_ms = parked_.first_time_ms()) {
+    if (*time_ms > core_.now_ms()) {
+      wake_at(*time_ms);
       break;
     }
     if (core_.state.returned().all().size() >= kDueRetriesAhead) break;
-    core_.unpark(parked_.take_first_due());
+    core_.unpark(parked_.take_first_by_time());
     any = true;
   }
   return any;

@@ -60,7 +60,7 @@ class DeliveryGate {
   // False: the first message is not a retry that has to wait.
   bool park_if_not_due();
   bool may_look_ahead() const;
-  // Returns whether there were any.
+  // Also those that have expired, which the queue then drops. Returns whether there were any.
   bool return_due();
   void return_all();
   void wake_at(std::uint64_t time_ms);

@@ -25,11 +25,11 @@ void visit_window_row(const SideRow& row,
   }
 }
 
-bool KeyWindow::contains(const KeyDigest& digest, std::uint64_t now_ms) const {
+const KeyWindow::Key* KeyWindow::find(const KeyDigest& digest, std::uint64_t now_ms) const {
   const std::uint64_t serial = serials_.find(digest.prefix());
-  if (serial == 0) return false;
+  if (serial == 0) return nullptr;
   const Key& key = keys_[serial - first_serial_];
-  return key.digest == digest && !key.expired(now_ms);
+  return key.digest == digest && !key.expired(now_ms) ? &key : nullptr;
 }
 
 void KeyWindow::add(const Key& key) {

@@ -25,6 +25,7 @@ class KeyWindow {
  public:
   struct Key {
     KeyDigest digest;
+    bool persistent = false;          // its message is
     std::uint64_t expires_at_ms = 0;  // 0: never
     std::uint64_t number = 0;         // of its message, or of a later one in the same row
 
@@ -40,7 +41,8 @@ class KeyWindow {
   // Only when not empty.
   const Key& oldest() const { return keys_.front(); }
 
-  bool contains(const KeyDigest& digest, std::uint64_t now_ms) const;
+  // Null: the key is unknown or has expired.
+  const Key* find(const KeyDigest& digest, std::uint64_t now_ms) const;
   // In the order of their numbers.
   void add(const Key& key);
   // Forgets the oldest keys while they have expired, or there are more than `size_max`. Returns how

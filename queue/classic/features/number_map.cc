@@ -13,23 +13,23 @@ constexpr std::size_t kNumberMapSlotsMin = 16;
 
 }  // namespace
 
-// The finaliser of SplitMix64.
+// The finaliser of SplitMix64, scaled to the number of slots.
 std::size_t NumberMap::home_of(std::uint64_t key) const {
   key ^= seed_;
   key = (key ^ key >> 30) * 0xbf58476d1ce4e5b9;
   key = (key ^ key >> 27) * 0x94d049bb133111eb;
-  return (key ^ key >> 31) & (slots_.size() - 1);
+  return (key >> 32) * slots_.size() >> 32;
 }
 
 std::size_t NumberMap::slot_of(std::uint64_t key) const {
   std::size_t at = home_of(key);
-  while (slots_[at].value != 0 && slots_[at].key != key) at = (at + 1) & (slots_.size() - 1);
+  while (slots_[at].value != 0 && slots_[at].key != key) at = behind(at);
   return at;
 }
 
 void NumberMap::set(std::uint64_t key, std::uint64_t value) {
   RT_DCHECK(value != 0, "a value that means a free slot");
-  if (4 * size_ >= 3 * slots_.size()) resize(std::max(kNumberMapSlotsMin, 2 * slots_.size()));
+  if (5 * size_ >= 4 * slots_.size()) resize(std::max(kNumberMapSlotsMin, slots_.size() * 3 / 2));
   Slot& slot = slots_[slot_of(key)];
   if (slot.value == 0) ++size_;
   slot = {key, value};
@@ -42,9 +42,10 @@ std::uint64_t NumberMap::erase(std::uint64_t key) {
   std::size_t gap = slot_of(key);
   const std::uint64_t value = slots_[gap].value;
   if (value == 0) return 0;
-  const std::size_t mask = slots_.size() - 1;
-  for (std::size_t at = (gap + 1) & mask; slots_[at].value != 0; at = (at + 1) & mask) {
-    if (((at - home_of(slots_[at].key)) & mask) < ((at - gap) & mask)) continue;
+  for (std::size_t at = behind(gap); slots_[at].value != 0; at = behind(at)) {
+    const std::size_t home = home_of(slots_[at].key);
+    const bool is_reached = gap < at ? gap < home && home <= at : gap < home || home <= at;
+    if (is_reached) continue;
     slots_[gap] = slots_[at];
     gap = at;
   }

@@ -1,5 +1,5 @@
 // A hash map from numbers to numbers, in one array: 16 bytes for each slot, of which at least a
-// quarter are free. Its memory counts towards the memory alarm.
+// fifth are free. Its memory counts towards the memory alarm.
 #pragma once
 
 #include <cstddef>
@@ -43,12 +43,13 @@ class NumberMap {
   };
 
   std::size_t home_of(std::uint64_t key) const;
+  std::size_t behind(std::size_t at) const { return at + 1 == slots_.size() ? 0 : at + 1; }
   // The key's slot, or the free one that it would get.
   std::size_t slot_of(std::uint64_t key) const;
   void resize(std::size_t slots);
 
   std::uint64_t seed_;
-  std::vector<Slot> slots_;  // none, or a power of two
+  std::vector<Slot> slots_;
   std::size_t size_ = 0;
   GaugedSize memory_;
 };

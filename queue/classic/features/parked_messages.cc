@@ -18,7 +18,7 @@ void ParkedMessages::add_blocked(Entry entry, Terms terms, GroupKey group) {
 void ParkedMessages::add(Parked parked) {
   const Message& message = *parked.entry.message();
   body_bytes_ += message.body_size();
-  if (parked.terms.expires()) ++expiring_;
+  if (parked.terms.expires()) by_expiry_.insert({parked.terms.expires_at_ms(), parked.key()});
   if (!message.body_released()) {
     resident_bytes_ += message.budgeted_size();
     resident_.insert({store::number_of(parked.key()), parked.key()});
@@ -30,7 +30,7 @@ ParkedMessages::Parked ParkedMessages::take(Position position) {
   Parked parked = messages_.take(position);
   const Message& message = *parked.entry.message();
   body_bytes_ -= message.body_size();
-  if (parked.terms.expires()) --expiring_;
+  if (parked.terms.expires()) by_expiry_.take({parked.terms.expires_at_ms(), position});
   if (!message.body_released()) {
     resident_bytes_ -= message.budgeted_size();
     resident_.take({store::number_of(position), position});
@@ -43,6 +43,17 @@ ParkedMessages::Parked ParkedMessages::take(Position position) {
   }
   if (empty()) stand_ins_.clear();
   return parked;
+}
+
+const ParkedMessages::Reference* ParkedMessages::first_by_time() const {
+  const Reference* const due = by_time_.empty() ? nullptr : &by_time_.front();
+  if (by_expiry_.empty()) return due;
+  return due != nullptr && due->order < by_expiry_.front().order ? due : &by_expiry_.front();
+}
+
+std::optional<std::uint64_t> ParkedMessages::first_time_ms() const {
+  const Reference* const first = first_by_time();
+  return first == nullptr ? std::nullopt : std::optional(first->order);
 }
 
 const ParkedMessages::Reference* ParkedMessages::first_of(GroupKey group) const {

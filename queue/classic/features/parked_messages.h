@@ -31,14 +31,19 @@ class ParkedMessages {
   bool empty() const { return messages_.empty(); }
   std::size_t size() const { return messages_.size(); }
   std::uint64_t body_bytes() const { return body_bytes_; }
-  std::size_t expiring() const { return expiring_; }
+  std::size_t expiring() const { return by_expiry_.size(); }
 
-  // --- retries; times are those of the shard's monotonic clock ---
+  // --- times, which are those of the shard's monotonic clock ---
+  // When the first message is due or expires; none: no message waits for a time.
+  std::optional<std::uint64_t> first_time_ms() const;
+  // That message.
+  Parked take_first_by_time() { return take(first_by_time()->position); }
+
+  // --- retries ---
   void add_retry(Entry entry, Terms terms, std::uint64_t due_ms);
   std::size_t retries() const { return by_time_.size(); }
-  // Both only when there are retries.
+  // Only when there are retries.
   std::uint64_t first_due_ms() const { return by_time_.front().order; }
-  Parked take_first_due() { return take(by_time_.front().position); }
 
   // --- groups ---
   void add_blocked(Entry entry, Terms terms, GroupKey group);
@@ -70,18 +75,19 @@ class ParkedMessages {
 
   void add(Parked parked);
   Parked take(Position position);
+  const Reference* first_by_time() const;
   const Reference* first_of(GroupKey group) const;
   MessageRef stand_in_for(const Message& message);
 
   SortedList<Parked> messages_;
   SortedList<Reference> by_time_;
+  SortedList<Reference> by_expiry_;
   SortedList<Reference> by_group_;
   SortedList<Reference> resident_;  // by number
   // By body size and persistence. Sharing them more than halves the memory of a waiting message.
   std::map<std::pair<std::uint64_t, bool>, MessageRef> stand_ins_;
   std::uint64_t body_bytes_ = 0;
   std::uint64_t resident_bytes_ = 0;
-  std::size_t expiring_ = 0;
   std::size_t blocked_groups_ = 0;
 };
 

@@ -120,15 +120,15 @@ TEST_CASE("a key that returns to a window outlives its expired predecessor") {
   KeyWindow window(1);
   const KeyDigest first = KeyDigest::of("first");
   const KeyDigest again = KeyDigest::of("again");
-  window.add({first, 500, 1});
-  window.add({again, 100, 2});
-  CHECK(window.contains(again, 99));
-  CHECK_FALSE(window.contains(again, 100));
-  window.add({again, 900, 3});
+  window.add({first, true, 500, 1});
+  window.add({again, true, 100, 2});
+  CHECK(window.find(again, 99) != nullptr);
+  CHECK(window.find(again, 100) == nullptr);
+  window.add({again, true, 900, 3});
   CHECK(window.trim(2, 200) == 1);
   CHECK(window.size() == 1);
-  CHECK(window.contains(again, 200));
-  CHECK_FALSE(window.contains(first, 200));
+  CHECK(window.find(again, 200) != nullptr);
+  CHECK(window.find(first, 200) == nullptr);
 }
 
 TEST_CASE("rows of a window outlive their messages, but not a trim or a truncation") {

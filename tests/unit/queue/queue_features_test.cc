@@ -224,6 +224,18 @@ TEST_CASE("groups: a message that waits for a retry holds up only its group") {
   CHECK(stage.ack("a:1") == "a:2");
 }
 
+TEST_CASE("groups: a message expires while it waits for its group") {
+  Stage stage(with_groups());
+  stage.publish({"a:1"});
+  stage.publish({"a:2"}, of_expiration(500));
+  stage.publish({"a:3"});
+  stage.consume();
+  CHECK(stage.after(500).empty());
+  CHECK(stage.fixture.dead_letters.take() == "a:2:expired");
+  CHECK(stage.stats().messages_ready == 1);
+  CHECK(stage.ack("a:1") == "a:3");
+}
+
 TEST_CASE("groups: the look-ahead is bounded, and says so") {
   Stage stage(with_groups(2));
   stage.publish({"a:1", "a:2", "a:3", "a:4", "b:1"});
@@ -428,10 +440,12 @@ TEST_CASE("deduplication: dead letters and moved messages are never dropped") {
       letter.moved = moved;
       if (!moved) letter.source = Qid{99};
       letter.messages.push_back(make_message(moved ? "a:moved" : "a:dead"));
+      if (moved) letter.messages.push_back(make_message("b:moved"));
     });
     stage.fixture.run();
   }
-  CHECK(stage.consume() == "a:1 a:moved a:dead");
+  stage.publish({"b:published"});
+  CHECK(stage.consume() == "a:1 a:moved b:moved a:dead");
 }
 
 TEST_CASE("deduplication: a window that is switched off is forgotten") {
