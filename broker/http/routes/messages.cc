@@ -197,7 +197,8 @@ class Getting final : public LocalClient {
 
   void settle() {
     const Settlement taken = wish_.reject ? Settlement::kReject : Settlement::kAccept;
-    session().settle(0, true, wish_.requeue ? Settlement::kRequeue : taken);
+    const Settlement requeued = wish_.reject ? Settlement::kRequeue : Settlement::kReturn;
+    session().settle(0, true, wish_.requeue ? requeued : taken);
     finish();
   }
 
