@@ -36,6 +36,13 @@ class Admission {
   void set_filter(Filter admits) { filter_ = std::move(admits); }
   bool has_filter() const { return static_cast<bool>(filter_); }
 
+  // Whether any rule or fault can make it reject a publish.
+  bool may_refuse() const {
+    return (core_.rules != nullptr && core_.rules->refuses) || has_filter() ||
+           core_.queued_keys != nullptr || core_.record->single_writer() ||
+           backing_.refuses_writes();
+  }
+
   // --- a whole request ---
   // The queue has a single writer, and this is not its channel.
   bool is_fenced(const Publish& letter) const;

@@ -282,7 +282,8 @@ void Joining::take_older(Older& letter, Contents& contents) {
 // With the last portion comes what the queue knows beside its messages.
 void Joining::take_last(const Older& letter, Contents& contents) {
   for (const SideRow& row : letter.side_rows) contents.restore_row(row);
-  for (const auto& [producer, applied] : letter.producers) {
+  for (const auto& [producer, applied, refused] : letter.producers) {
+    copy_.producers.add_refused(producer, refused);
     copy_.producers.applied(producer, applied);
   }
   for (const OutboxRun& run : letter.outbox) copy_.outbox.add(run);

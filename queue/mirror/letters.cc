@@ -168,6 +168,10 @@ void put_older(const Older& letter, mirror::wire::Older& header, runtime::OutCha
   for (const Older::Known& one : letter.producers) {
     put_producer(known, one.producer);
     known.put_varint(one.applied);
+    if (one.refused.empty()) continue;
+    mirror::wire::Refusals& refusals = *header.add_refusals();
+    refusals.set_producer(static_cast<std::uint32_t>(&one - letter.producers.data()));
+    refusals.mutable_numbers()->Add(one.refused.begin(), one.refused.end());
   }
   header.set_producers(std::string(runtime::as_text(known.span())));
   known.clear();
@@ -215,6 +219,10 @@ Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) 
     if (!take_producer(producers, one.producer)) return "an invalid producer";
     one.applied = producers.get_varint();
     if (!producers.ok()) return "a producer that is cut off";
+  }
+  for (const mirror::wire::Refusals& one : header.refusals()) {
+    if (one.producer() >= letter.producers.size()) return "refusals of an unknown producer";
+    letter.producers[one.producer()].refused.assign(one.numbers().begin(), one.numbers().end());
   }
   ByteReader outboxes(runtime::as_bytes(header.outboxes()));
   while (!outboxes.at_end()) {

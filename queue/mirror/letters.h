@@ -57,6 +57,7 @@ struct Older : MirrorLetter {
   struct Known {
     Producer producer;
     std::uint64_t applied = 0;
+    std::vector<std::uint64_t> refused = {};  // as in Producers::State, up to `applied`
   };
   struct Expiry {
     std::uint64_t number = 0;

@@ -349,7 +349,8 @@ void Master::send_older(const Missing& question, std::unique_ptr<Older> older) {
     older->mark = std::max(copy_.mark, marks_.wanted());
     older->had_consumers = copy_.had_consumers;
     for (const auto& [producer, state] : copy_.producers.all()) {
-      older->producers.push_back({producer, state.applied});
+      const auto end = std::ranges::upper_bound(state.refused, state.applied);
+      older->producers.push_back({producer, state.applied, {state.refused.begin(), end}});
     }
     older->outbox = copy_.outbox.runs();
     queue_.side_tables().snapshot([&](const SideRow& row) { older->side_rows.push_back(row); });

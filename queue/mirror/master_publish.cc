@@ -96,7 +96,9 @@ void Master::take_publish(LetterPtr letter) {
   if (queue_.admission().hold_back(publish, known.taken, in_flight())) return;
   const std::size_t skip = take_repeats(publish, known);
   if (skip == publish.messages.size()) return copy_.ask_turn();
-  if (!is_alone() || too_few_ || !gate_.is_open() || !deferred_.empty()) {
+  // Only take_new() records what is refused, for the channel that sends it again.
+  if (!is_alone() || too_few_ || !gate_.is_open() || !deferred_.empty() ||
+      queue_.admission().may_refuse()) {
     take_new(publish, producer, skip);
     return copy_.ask_turn();
   }

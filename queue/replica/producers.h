@@ -36,6 +36,7 @@ class Producers {
     std::uint64_t taken = 0;    // is in the log, or applied
     std::uint64_t applied = 0;  // is committed
     // Those among the last ones that were refused: who sends them again hears that again.
+    // Ascending.
     std::vector<std::uint64_t> refused;
   };
 
@@ -52,6 +53,14 @@ class Producers {
     std::erase_if(state.refused, [&state](std::uint64_t number) {
       return number + 2 * runtime::kPublishWindowMessages < state.taken;
     });
+  }
+  // From another replica, in any order and perhaps known already.
+  void add_refused(const Producer& producer, std::span<const std::uint64_t> refused) {
+    if (refused.empty()) return;
+    std::vector<std::uint64_t>& all = at(producer).refused;
+    all.insert(all.end(), refused.begin(), refused.end());
+    std::sort(all.begin(), all.end());
+    all.erase(std::unique(all.begin(), all.end()), all.end());
   }
   void applied(const Producer& producer, std::uint64_t up_to) {
     State& state = at(producer);

@@ -605,7 +605,7 @@ TEST_CASE("a copy that joins is told of producers, and of dead letters on their 
   Older older(7);
   const runtime::Address channel{runtime::NodeId{UINT32_MAX}, runtime::ShardId{UINT16_MAX},
                                  runtime::ActorId{UINT64_MAX}};
-  older.producers = {{{channel, 4}, 5}, {Producer::of_queue(Qid{6}), UINT64_MAX}};
+  older.producers = {{{channel, 4}, 5}, {Producer::of_queue(Qid{6}), UINT64_MAX, {2, 9}}};
   older.outbox = {{.first = 5,
                    .reason = DeathReason::kExpired,
                    .targets = {{Qid{8}, "dead"}, {Qid{9}, ""}},
@@ -617,6 +617,7 @@ TEST_CASE("a copy that joins is told of producers, and of dead letters on their 
   for (std::size_t at = 0; at < 2; ++at) {
     CHECK((got->producers[at].producer == older.producers[at].producer));
     CHECK(got->producers[at].applied == older.producers[at].applied);
+    CHECK(got->producers[at].refused == older.producers[at].refused);
     CHECK(got->outbox[at].first == older.outbox[at].first);
     CHECK(got->outbox[at].reason == older.outbox[at].reason);
     CHECK(got->outbox[at].targets == older.outbox[at].targets);
