@@ -146,8 +146,8 @@ TEST_CASE("only the seeds with streams" * doctest::skip()) {
 }
 
 TEST_CASE("only the seeds with queue features" * doctest::skip()) {
-  const Counts counts = run_seeds(seeds(300), Seeds::kWithQueueFeatures);
-  if (seeds(300) > 1) expect_queue_feature_events(counts);
+  const Counts counts = run_seeds(seeds(1200), Seeds::kWithQueueFeatures);
+  if (seeds(1200) > 1) expect_queue_feature_events(counts);
 }
 
 // The mutants are faults of queues, which the extras would take seeds away from.
