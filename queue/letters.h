@@ -210,6 +210,9 @@ struct Inspect : QueueLetter {
   explicit Inspect(Qid queue) : QueueLetter(kInspect, queue) {}
   RequestId request = 0;
   bool counts_as_use = true;
+  // The reply waits until the channel's earlier acknowledgements are on the master's disk, and
+  // committed if the queue is mirrored. It has no figures.
+  bool awaits_acks = false;
   Qid source{};  // asks for Inspected::source_mark
 };
 

@@ -217,11 +217,13 @@ Fault take(const wire::Request& header, LetterType& letter) {
 void put(const Inspect& letter, wire::Inspect& header) {
   header.set_request(letter.request);
   header.set_counts_as_use(letter.counts_as_use);
+  header.set_awaits_acks(letter.awaits_acks);
   header.set_source(letter.source.value);
 }
 Fault take(const wire::Inspect& header, Inspect& letter) {
   letter.request = header.request();
   letter.counts_as_use = header.counts_as_use();
+  letter.awaits_acks = header.awaits_acks();
   letter.source = Qid{header.source()};
   return nullptr;
 }

@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <string_view>
+#include <type_traits>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -256,6 +257,10 @@ void QueueClient::request(QueueLink& link, std::unique_ptr<Letter> letter, OnRep
   pending.queue = link.record;
   if (letter->kind == queue::kCancel) {
     pending.fallback = std::make_unique<queue::CancelOk>(link.record->qid);
+  }
+  if constexpr (std::is_same_v<Letter, queue::Inspect>) {
+    if (letter->awaits_acks)
+      pending.fallback = std::make_unique<queue::Inspected>(link.record->qid);
   }
   if (link.mirrored()) {
     pending.again = std::make_unique<Letter>(*letter);

@@ -1,5 +1,6 @@
 #include "broker/session/session.h"
 
+#include <map>
 #include <utility>
 
 #include "broker/auth/external_permissions.h"
@@ -9,6 +10,24 @@
 #include "broker/session/direct_reply.h"
 
 namespace ringtail::broker {
+
+namespace {
+
+// The queues that store the effect of these settlements. A lost link's deliveries were requeued.
+std::map<runtime::Qid, QueueLink*> storing_links(const std::vector<DeferredSettlement>& all) {
+  std::map<runtime::Qid, QueueLink*> links;
+  for (const DeferredSettlement& one : all) {
+    QueueLink& link = *one.entry.link;
+    const bool removes = one.how == Settlement::kAccept || one.how == Settlement::kReject;
+    const bool stores = (link.record->durable || link.mirrored()) && !link.record->type().is_log;
+    if (removes && stores && !link.lost && !link.down && !link.waiting()) {
+      links.emplace(link.record->qid, &link);
+    }
+  }
+  return links;
+}
+
+}  // namespace
 
 Session::Session(ClientConnection& connection, SessionEvents& events, std::uint16_t number)
     : context_{connection.services(), connection, events, number},
@@ -221,6 +240,7 @@ bool Session::enable_transactions() {
 void Session::commit(Done done) {
   if (transaction_ == nullptr) return queues_.fail(amqp::channel_not_transactional());
   transaction_->on_committed = std::move(done);
+  transaction_->has_published = !transaction_->publishes.empty();
   publisher_.take_rejected();  // earlier rejections are not this commit's
   for (const DeferredPublish& one : std::exchange(transaction_->publishes, {})) {
     publisher_.publish(one);
@@ -235,8 +255,17 @@ void Session::finish_commit_if_settled() {
     for (const DeferredSettlement& one : taken.settlements) subscriptions_.roll_back(one);
     return queues_.fail(amqp::precondition_failed("partial tx completion"));
   }
+  // The output is stored, so a crash must not bring the input back once the commit is reported.
+  const auto inputs =
+      taken.has_published ? storing_links(taken.settlements) : std::map<runtime::Qid, QueueLink*>();
   for (const DeferredSettlement& one : taken.settlements) subscriptions_.commit(one);
-  taken.on_committed();
+  for (const auto& [qid, link] : inputs) {
+    auto request = std::make_unique<queue::Inspect>(qid);
+    request->counts_as_use = false;
+    request->awaits_acks = true;
+    queues_.request(*link, std::move(request), [](runtime::Letter&) {});
+  }
+  queues_.after_pending(taken.on_committed);
   on_reply_handled();
 }
 

@@ -123,7 +123,8 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   // Publishes and settlements wait for commit() from now on. False: it confirms publishes.
   bool enable_transactions();
   // Completes when every queue has settled its publishes. It is atomic for one queue only. The
-  // settlements take effect then, and only if no publish was rejected.
+  // settlements take effect then, and only if no publish was rejected. If there were publishes, it
+  // also waits until the queues have recorded the settlements.
   void commit(Done done);
   void roll_back(const Done& done);
 
@@ -146,7 +147,8 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   struct Transaction {
     std::vector<DeferredPublish> publishes;
     std::vector<DeferredSettlement> settlements;
-    Done on_committed;  // null: no commit is in progress
+    Done on_committed;           // null: no commit is in progress
+    bool has_published = false;  // that commit
   };
   struct ReplyConsumer {
     std::string name;

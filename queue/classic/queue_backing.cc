@@ -46,6 +46,7 @@ void QueueBacking::erase() {
   if (store_ != nullptr) {
     store_->erase();
     stored_->confirms.settle_all(core_.links);
+    send_replies(UINT64_MAX);
   } else if (core_.keeps) {
     stores->remove_directory(stores->directory_of(core_.record->vhost, core_.record->name, true));
   }
@@ -71,6 +72,7 @@ Terms QueueBacking::terms_of(const store::StoredMessage& message) const {
 void QueueBacking::write_failed(const runtime::Status& why) {
   note_damage(why);
   stored_->confirms.reject_all(core_.links);
+  send_replies(UINT64_MAX);
 }
 
 void QueueBacking::read_failed(const runtime::Status& why) {
@@ -200,16 +202,39 @@ void QueueBacking::settle_kept() {
   // A backlog that consumers have taken meanwhile is never written, and nobody waits for that.
   const std::uint64_t written = core_.state.has_tail() ? store_->written() : core_.last_number();
   if (stored_->confirms.settle(core_.links, store_->kept(), written)) store_->await();
+  if (!stored_->replies.empty()) send_replies(store_->kept());
+}
+
+void QueueBacking::reply_when_kept(const runtime::Address& channel, runtime::LetterPtr reply) {
+  if (store_ == nullptr || !core_.keeps || !store_->failure().ok()) {
+    return core_.links.reply(channel, std::move(reply));
+  }
+  store_->end_turn();
+  stored_->replies.push_back({store_->appended(), channel, std::move(reply)});
+  send_replies(store_->kept());
+}
+
+void QueueBacking::send_replies(store::JournalPosition up_to) {
+  std::vector<WaitingReply>& replies = stored_->replies;
+  auto end = replies.begin();
+  for (; end != replies.end() && end->position <= up_to; ++end) {
+    core_.links.reply(end->channel, std::move(end->reply));
+  }
+  replies.erase(replies.begin(), end);
+  if (!replies.empty()) store_->await();
 }
 
 void QueueBacking::peer_down(runtime::NodeId peer) {
-  if (stored_ != nullptr) stored_->confirms.drop_node(peer);
+  if (stored_ == nullptr) return;
+  stored_->confirms.drop_node(peer);
+  std::erase_if(stored_->replies, [peer](const auto& one) { return one.channel.node == peer; });
 }
 
 // --- memory -------------------------------------------------------------------------------------
 
 void QueueBacking::page(Unacked& unacked, bool needs_next, const Outbox* outbox) {
   if (stored_ != nullptr && std::exchange(stored_->idle, false) && core_.state.ready() == 0) {
+    send_replies(UINT64_MAX);
     return release().reset();  // most queues that a restart finds have nothing
   }
   store::MemoryBudget& memory = core_.services.stores->memory();

@@ -91,6 +91,8 @@ class QueueBacking final : private store::MemoryHolder {
   // Settles them up to `up_to` when the journal has reached that position.
   void settle_when_kept(const runtime::Address& channel, std::uint64_t up_to,
                         store::JournalPosition position);
+  // Sends the reply when the removals so far are on the disk, or never will be.
+  void reply_when_kept(const runtime::Address& channel, runtime::LetterPtr reply);
   // For a replicated queue: memory is short, and too much of the backlog is not paged out yet. A
   // turn follows when that may have changed.
   bool delays_confirms() const;
@@ -111,9 +113,15 @@ class QueueBacking final : private store::MemoryHolder {
   ReleasedBodies* released() const { return released_.get(); }
 
  private:
+  struct WaitingReply {
+    store::JournalPosition position = 0;
+    runtime::Address channel;
+    runtime::LetterPtr reply;
+  };
   // What exists only together with a store.
   struct Stored {
     PendingConfirms confirms;
+    std::vector<WaitingReply> replies;  // one for each channel at most
     std::optional<Pager> pager;
     runtime::Status damage;
     bool has_backlog = false;  // that is not in memory
@@ -122,6 +130,7 @@ class QueueBacking final : private store::MemoryHolder {
   };
 
   bool may_deliver_first();
+  void send_replies(store::JournalPosition up_to);
   void note_damage(const runtime::Status& why);
   std::uint64_t awaited_write() const;
   void page_stored(Unacked& unacked, Pager::Demand demand);

@@ -179,7 +179,8 @@ void QueueProcess::handle(const Inspect& letter) {
   auto reply = reply_to<Inspected>(letter);
   reply->source_mark = parts_.admission.mark_of(letter.source);
   reply->answer = parts_.dispatcher.availability();
-  if (reply->answer == Answer::kOk) put_stats(stats(), *reply);
+  if (reply->answer == Answer::kOk && !letter.awaits_acks) put_stats(stats(), *reply);
+  if (letter.awaits_acks) return parts_.backing.reply_when_kept(letter.from, std::move(reply));
   parts_.core.links.reply(letter.from, std::move(reply));
 }
 

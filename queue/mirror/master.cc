@@ -144,7 +144,7 @@ std::vector<LetterPtr> Master::removed() {
   std::vector<LetterPtr> behind;
   for (const Settling& one : settling_) queue_.links().settle(one.channel, one.up_to);
   for (PublishesUnderWay::Batch& one : under_way_.batches()) {
-    queue_.links().settle(one.channel, one.up_to);
+    if (one.up_to != 0) queue_.links().settle(one.channel, one.up_to);
     std::move(one.behind.begin(), one.behind.end(), std::back_inserter(behind));
   }
   process_->removed();

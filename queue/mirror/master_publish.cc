@@ -36,6 +36,14 @@ bool Master::is_alone() const {
 
 void Master::handle(LetterPtr letter) {
   if (letter->kind == kPublish) return take_publish(std::move(letter));
+  if (letter->kind == kInspect && letter_cast<Inspect>(*letter).awaits_acks && !is_alone()) {
+    // The acknowledgements are committed when the next entry is.
+    auto& barrier = under_way_.begin(letter->from, Producer(), 0);
+    barrier.since_ms = copy_.now_ms();
+    barrier.behind.push_back(std::move(letter));
+    announcement_due_ = true;
+    return copy_.ask_turn();
+  }
   if (auto* ahead = ahead_of(*letter)) return ahead->behind.push_back(std::move(letter));
   act_on(std::move(letter));
 }
@@ -223,6 +231,10 @@ void Master::apply(gm::Number entry) {
   const std::uint64_t before = std::exchange(copy_.mark, marks_.committed(entry, copy_.mark));
   while (under_way_.has_committed(entry)) {
     PublishesUnderWay::Batch one = under_way_.take_first();
+    if (one.up_to == 0) {
+      for (LetterPtr& letter : one.behind) act_on(std::move(letter));
+      continue;
+    }
     const std::uint64_t first = one.messages.empty() && !one.has_duplicates ? 0 : one.first;
     if (one.producer.is_queue()) queue_.admission().begin_source(one.producer.queue(), one.up_to);
     count_unannounced(one);

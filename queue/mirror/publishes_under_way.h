@@ -24,7 +24,7 @@ class PublishesUnderWay {
     runtime::Address channel;
     Producer producer;
     std::uint64_t first = 0;
-    std::uint64_t up_to = 0;
+    std::uint64_t up_to = 0;  // 0: it has no publishes, and only holds back `behind`
     std::vector<MessageRef> messages;
     std::vector<Terms> terms;     // empty: none expires
     std::vector<SideRow> keys;    // of the messages, for deduplication

@@ -515,6 +515,11 @@ class MirrorChannel final : public runtime::Actor {
     look();
     post(std::make_unique<Request>(record_->qid));
   }
+  void await_acks() {
+    auto letter = std::make_unique<Inspect>(record_->qid);
+    letter->awaits_acks = true;
+    post(std::move(letter));
+  }
   void purge() {
     ask<Purge>();
     purging = true;
