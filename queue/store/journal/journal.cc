@@ -21,6 +21,11 @@ using runtime::Status;
 // A batch that has grown to this while the disk was busy is finished and waits as a whole: a file
 // is not much longer than it should be, and is read in one piece.
 constexpr std::size_t kBatchBytes = 16 * 1024 * 1024;
+// Side rows are repeated when a file is given up. A file that has many of them takes more other
+// records, so that the cost for each message does not grow with their number. A start reads it
+// whole.
+constexpr std::uint64_t kBytesPerCarriedByte = 4;
+constexpr std::uint64_t kLongFileBytes = std::uint64_t{256} * 1024 * 1024;
 // Leaving a file makes work: so many users are told at once, the next ones a little later.
 constexpr int kTellAtOnce = 256;
 constexpr std::uint64_t kTellAgainMs = 1;
@@ -205,6 +210,7 @@ void Journal::turn_end() noexcept {
 
 bool Journal::is_full_at(std::uint64_t offset) const {
   offset -= std::min(offset, file_carried_bytes_);
+  if (offset < std::min(kBytesPerCarriedByte * file_carried_bytes_, kLongFileBytes)) return false;
   return offset >= options_.file_size_max ||
          (offset >= options_.file_size && file_messages_ >= options_.file_messages);
 }
