@@ -48,13 +48,14 @@ def connect_proton(node):
     return proton.utils.BlockingConnection('amqp://guest:guest@%s:%d' % node.at('amqp'), TIMEOUT_S)
 
 
-# Each publishes its name as the body, with a real client, and waits for the confirm.
+# Each publishes its name as the body of a persistent message, with a real client,
+# and waits for the confirm.
 def by_pika(node, topic, name, value):
     with node.connect(1) as connection:
         channel = connection.channel()
         channel.confirm_delivery()
         channel.basic_publish('amq.topic', topic, b'pika',
-                              pika.BasicProperties(headers={name: value}))
+                              pika.BasicProperties(delivery_mode=2, headers={name: value}))
 
 
 def by_proton(node, topic, name, value):
@@ -62,14 +63,15 @@ def by_proton(node, topic, name, value):
     place = ({'annotations': {proton.symbol(name): proton.ulong(value)}} if name.startswith('x-')
              else {'properties': {name: value}})
     connection.create_sender('/exchanges/amq.topic/' + topic).send(
-        proton.Message(b'proton', inferred=True, **place))
+        proton.Message(b'proton', inferred=True, durable=True, **place))
     connection.close()
 
 
 def by_stomp(node, topic, name, value):
     sender = clients.Stomp(node.at)
     client = sender.connect()
-    client.send('/topic/' + topic, b'stomp', headers={name: value, 'receipt': 'r'})
+    client.send('/topic/' + topic, b'stomp',
+                headers={name: value, 'persistent': 'true', 'receipt': 'r'})
     sender.finish(client, 1)
 
 

@@ -182,8 +182,8 @@ TEST_CASE("retry: a new policy shortens or ends the waits that have begun") {
 
 TEST_CASE("retry: more due messages than return at once all come, in order") {
   Stage stage(with_retry());
-  std::vector<std::string> bodies;
-  for (int at = 0; at < 10'000; ++at) bodies.push_back(std::to_string(at));
+  std::vector<std::string> bodies(10'000);
+  for (std::size_t at = 0; at < bodies.size(); ++at) bodies[at] = std::to_string(at);
   stage.publish(bodies);
   FakeChannel first(stage.fixture);
   first.consume(stage.qid, 1);
