@@ -91,7 +91,10 @@ void pauses(Workload& w, Queue& q) {
   Scenario& s = w.scenario;
   const auto pause = std::make_shared<Pause>();
   q.history.delivery_checks.emplace_back([&s, &q, pause](const Message& message, Ms requested) {
-    if (std::max(message.sent, requested) > pause->since &&
+    // A node that resumes may still serve an earlier, deleted queue of this name for a moment.
+    const bool of_deleted =
+        !q.history.deletions.empty() && message.sent <= q.history.deletions.back().time;
+    if (std::max(message.sent, requested) > pause->since && !of_deleted &&
         q.history.deletions.size() == pause->deletions) {
       s.ledger.fail(fmt::format("{} delivered {} while it was paused", q.key, message.id));
     }
