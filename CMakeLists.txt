@@ -172,7 +172,7 @@ ringtail_layer(rt_cluster DIRS cluster cluster/link cluster/metadata cluster/met
 ringtail_layer(rt_queue DIRS queue queue/classic queue/classic/features queue/delivery
                     queue/mirror queue/replica queue/store queue/store/deleted
                     queue/store/journal queue/stream queue/stream/log
-               USES rt_gm rt_runtime rt_cluster OpenSSL::Crypto)
+               USES rt_gm rt_runtime rt_cluster)
 ringtail_layer(rt_message DIRS broker/codec/amqp10 broker/codec/mqtt broker/codec/stomp
                     broker/codec/stream broker/message
                USES rt_amqp rt_queue nlohmann_json::nlohmann_json PkgConfig::LZ4 PkgConfig::SNAPPY

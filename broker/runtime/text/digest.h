@@ -1,6 +1,7 @@
 // Cryptographic digests. Any thread. The process aborts if OpenSSL lacks the algorithm.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -14,6 +15,9 @@ inline constexpr std::size_t kPasswordSaltSize = 4;
 
 // Returns the raw bytes of the digest.
 std::string digest(DigestAlgorithm algorithm, std::string_view bytes);
+
+// For a digest of every message: it reuses the thread's context, and does not allocate.
+std::array<unsigned char, 32> sha256(std::string_view bytes);
 
 // A password hash in RabbitMQ's format: the salt, then the digest of salt and password.
 std::string salted_hash(DigestAlgorithm algorithm, std::string_view password,
