@@ -87,6 +87,8 @@ class Context {
   bool get(const std::vector<std::string>& path, Json& answer, int& code);
   // The same for any request.
   bool ask(const Request& request, Json& answer, int& code);
+  // The same for an object in the command's virtual host. A 404 says which of the two is missing.
+  bool ask_in_vhost(const Request& request, Json& answer, int& code);
   // A request that is all that a command does: done(), or the error.
   int change(const Request& request);
   // The reply whatever its status; false when nobody answered.

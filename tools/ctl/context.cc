@@ -189,6 +189,24 @@ bool Context::ask(const Request& request, Json& answer, int& code) {
   return false;
 }
 
+bool Context::ask_in_vhost(const Request& request, Json& answer, int& code) {
+  Reply reply;
+  if (!send(request, reply, code)) return false;
+  if (!reply.warning.empty()) err << "Warning: " << reply.warning << '\n';
+  if (reply.good()) {
+    answer = reply.json();
+    return true;
+  }
+  if (reply.status == 404 && reply.reason().starts_with("no ")) {
+    code = fail(kExitUnavailable, reply.reason());
+  } else if (reply.status == 400) {
+    code = fail(kExitData, reply.reason());
+  } else if (reply.status != 404 || vhost_exists(line.vhost(), code)) {
+    code = refused(reply);
+  }
+  return false;
+}
+
 int Context::change(const Request& request) {
   int code = kExitOk;
   Reply reply;

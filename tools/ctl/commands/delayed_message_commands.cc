@@ -19,24 +19,6 @@ std::string delayed_path(const Context& context) {
   return path_of({"exchanges", context.line.vhost(), context.argument(0), "delayed"});
 }
 
-// As Context::ask(), but it says which of the exchange and the vhost is missing.
-bool ask_about_delayed(Context& context, const Request& request, Json& answer, int& code) {
-  Reply reply;
-  if (!context.send(request, reply, code)) return false;
-  if (reply.good()) {
-    answer = reply.json();
-    return true;
-  }
-  if (reply.status == 404 && reply.reason().starts_with("no ")) {
-    code = context.fail(kExitUnavailable, reply.reason());
-  } else if (reply.status == 400) {
-    code = context.fail(kExitData, reply.reason());
-  } else if (reply.status != 404 || context.vhost_exists(context.line.vhost(), code)) {
-    code = context.refused(reply);
-  }
-  return false;
-}
-
 std::string due_time(const Json& since_1970_ms) {
   const auto seconds = since_1970_ms.get<std::int64_t>() / 1000;
   return fmt::format("{:%Y-%m-%dT%H:%M:%SZ}", fmt::gmtime(seconds));
@@ -59,7 +41,7 @@ int list_delayed_messages(Context& context) {
         fmt::format("{}?after={}&count={}{}", delayed_path(context), cell_text(after),
                     std::min(left, kDelayedPerRequest), filter);
     Json page;
-    if (!ask_about_delayed(context, {"GET", path}, page, code)) return code;
+    if (!context.ask_in_vhost({"GET", path}, page, code)) return code;
     after = page.at("next");
     left -= static_cast<std::uint32_t>(page.at("messages").size());
     for (const Json& one : page.at("messages")) {
@@ -84,7 +66,7 @@ bool cancel_delayed(Context& context, Json body, DelayedCancellation& all, int& 
   do {
     const Request request{"POST", delayed_path(context) + "/cancel", json_line(body)};
     Json result;
-    if (!ask_about_delayed(context, request, result, code)) {
+    if (!context.ask_in_vhost(request, result, code)) {
       if (!all.cancelled.empty() && !context.json()) {
         context.err << fmt::format("Messages cancelled before that: {}\n", all.cancelled.size());
       }

@@ -26,25 +26,6 @@ std::string path_below_queue(const Context& context, const std::string& rest) {
   return path_of({"queues", context.line.vhost(), context.argument(0)}) + "/" + rest;
 }
 
-// As Context::ask(), but a 404 that names what is missing is reported as such.
-bool ask_about_queue(Context& context, const Request& request, Json& answer, int& code) {
-  Reply reply;
-  if (!context.send(request, reply, code)) return false;
-  if (!reply.warning.empty()) context.err << "Warning: " << reply.warning << '\n';
-  if (reply.good()) {
-    answer = reply.json();
-    return true;
-  }
-  if (reply.status == 404 && reply.reason().starts_with("no ")) {
-    code = context.fail(kExitUnavailable, reply.reason());
-  } else if (reply.status == 400) {
-    code = context.fail(kExitData, reply.reason());
-  } else if (reply.status != 404 || context.vhost_exists(context.line.vhost(), code)) {
-    code = context.refused(reply);
-  }
-  return false;
-}
-
 bool read_message_limit(Context& context, std::uint32_t& limit, int& code) {
   if (!context.number("limit", limit, code)) return false;
   if (limit > 0 || !context.line.has("limit")) return true;
@@ -109,7 +90,7 @@ int await_move(Context& context, Json move) {
                   id, cell_text(move.at("node"))));
   for (unsigned polls = 1;; ++polls) {
     int code = kExitOk;
-    if (!ask_about_queue(context, poll, move, code)) {
+    if (!context.ask_in_vhost(poll, move, code)) {
       if (!context.json()) {
         context.err << "No message is lost. Check list_moves, and run the command again if the "
                        "move has ended.\n";
@@ -132,7 +113,7 @@ int run_move(Context& context, const std::string& route, Json body, std::string_
   context.banner(banner);
   Json move;
   const Request start{"POST", path_below_queue(context, route), json_line(body)};
-  if (!ask_about_queue(context, start, move, code)) return code;
+  if (!context.ask_in_vhost(start, move, code)) return code;
   if (!context.line.has("no-wait")) return await_move(context, std::move(move));
   return context.print_value(cell_text(move.at("id")));
 }
@@ -162,8 +143,7 @@ int browse_queue(Context& context) {
         fmt::format("messages?after={}&skip={}&count={}&truncate={}", cell_text(after), skip,
                     std::min(left, kPageMax), truncate);
     Json page;
-    if (!ask_about_queue(context, {"GET", path_below_queue(context, query)}, page, code))
-      return code;
+    if (!context.ask_in_vhost({"GET", path_below_queue(context, query)}, page, code)) return code;
     after = page.at("next");
     skip -= page.at("skipped").get<std::uint32_t>();
     left -= static_cast<std::uint32_t>(page.at("messages").size());
@@ -202,7 +182,7 @@ int list_moves(Context& context) {
                              context.line.vhost()));
   int code = kExitOk;
   Json moves;
-  if (!ask_about_queue(context, {"GET", path_below_queue(context, "moves")}, moves, code)) {
+  if (!context.ask_in_vhost({"GET", path_below_queue(context, "moves")}, moves, code)) {
     return code;
   }
   Table table{
@@ -217,7 +197,7 @@ int cancel_move(Context& context) {
                              context.argument(0), context.line.vhost()));
   int code = kExitOk;
   Json moves;
-  if (!ask_about_queue(context, {"GET", path_below_queue(context, "moves")}, moves, code)) {
+  if (!context.ask_in_vhost({"GET", path_below_queue(context, "moves")}, moves, code)) {
     return code;
   }
   bool found = false;
@@ -226,7 +206,7 @@ int cancel_move(Context& context) {
     found = true;
     const std::string path =
         path_below_queue(context, "moves/" + encoded(cell_text(move.at("id"))));
-    if (Json none; !ask_about_queue(context, {"DELETE", path}, none, code)) return code;
+    if (Json none; !context.ask_in_vhost({"DELETE", path}, none, code)) return code;
   }
   return found ? context.done()
                : context.fail(kExitUnavailable, "No move from this queue is running.");
@@ -249,7 +229,7 @@ int set_queue_arguments(Context& context) {
   int code = kExitOk;
   Json result;
   const Request request{"POST", path_below_queue(context, "arguments"), json_line(body)};
-  if (!ask_about_queue(context, request, result, code)) return code;
+  if (!context.ask_in_vhost(request, result, code)) return code;
   if (context.json()) return context.print_result(result);
   context.out << "Arguments: " << json_line(result.at("arguments")) << '\n';
   for (const Json& former : result.at("former_arguments")) {
