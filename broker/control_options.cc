@@ -143,7 +143,6 @@ cluster::ControlPlaneOptions control_options(const runtime::Config& config,
   options.identity = directory.identity;
   options.cookie = directory.cookie;
   options.force_boot = directory.force_boot;
-  options.disk_timeout_ms = config.cluster.disk_timeout_ms;
   options.name = config.node_name;
   options.host = host_of_node(config);
   const auto zone = config.cluster.node_tags.find(runtime::kZoneTag);
@@ -154,7 +153,7 @@ cluster::ControlPlaneOptions control_options(const runtime::Config& config,
   options.port = config.cluster.port;
   options.data_shards = static_cast<std::uint16_t>(config.shards);
   options.times = {config.cluster.heartbeat_ms, config.cluster.lease_ms,
-                   config.cluster.node_down_ms};
+                   config.cluster.node_down_ms, config.cluster.disk_timeout_ms};
   for (const runtime::PeerAddress& peer : config.cluster.join) {
     options.formation.join.push_back({peer.host, peer.port});
   }

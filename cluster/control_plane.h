@@ -61,7 +61,6 @@ struct ControlPlaneOptions {
   Lease* lease = nullptr;
   // On the control shard: the node serves and is cut off, or has one again.
   std::function<void(bool cut_off)> cut_off;
-  std::uint64_t disk_timeout_ms = 4000;
   // On the control shard: the disk hangs or fails, or works again.
   std::function<void(bool failed)> disk_changed;
   // On the control shard, regularly: the largest difference to another node's clock.
@@ -279,7 +278,7 @@ class ControlPlane final : private ControlReceiver,
   std::map<runtime::NodeId, metadata::Life> declaring_;  // NodeDown is proposed for these
 
   // Disks.
-  DiskWatchdog watchdog_{shard_.env(), options_.data_dir, options_.disk_timeout_ms};
+  DiskWatchdog watchdog_{shard_.env(), options_.data_dir, options_.times.stall_ms};
   runtime::DiskCalls disk_calls_;
   const runtime::Alive alive_;
   PeerStatuses statuses_;

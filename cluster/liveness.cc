@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <limits>
+#include <utility>
 
 namespace ringtail::cluster {
 
@@ -29,6 +30,7 @@ void LeaderWatch::begin(NodeId self, NodeId former, std::uint64_t applied, std::
     node.condemned = false;
     node.granted_ms = now_ms;  // by the leader before: nobody knows
     node.applied = 0;
+    node.progress_ms = now_ms;
   }
 }
 
@@ -53,6 +55,7 @@ void LeaderWatch::set_nodes(const std::map<NodeId, Life>& up, std::uint64_t now_
     node.life = life;
     node.known_ms = now_ms;
     node.heard_ms = now_ms;
+    node.progress_ms = now_ms;
     nodes_.emplace(id, node);
   }
 }
@@ -102,11 +105,23 @@ LeaderWatch::Grant LeaderWatch::heard(NodeId node, Life life, std::uint64_t appl
   known->heard = true;
   known->gone = false;  // what was refused was a process before this one
   known->applied = std::max(known->applied, applied);
+  if (is_stalled(*known, now_ms)) return {};
   const auto majority = majority_ms(now_ms);
   if (!majority || now_ms - *majority >= times_.lease_ms) return {};
   if (applied < told_ || known->condemned) return {};
   known->granted_ms = now_ms;
   return {true, now_ms - *majority};
+}
+
+// A node whose disk hangs still asks for its lease, and every change would wait for it.
+bool LeaderWatch::is_stalled(Node& node, std::uint64_t now_ms) {
+  const auto leader = nodes_.find(self_);
+  const bool behind = leader != nodes_.end() && node.applied < leader->second.applied;
+  if (std::exchange(node.applied_when_heard, node.applied) != node.applied || !behind) {
+    node.progress_ms = now_ms;
+  }
+  return now_ms - node.progress_ms + times_.lease_ms >
+         std::max(times_.stall_ms, 2 * times_.lease_ms);
 }
 
 void LeaderWatch::applied(NodeId node, Life life, std::uint64_t applied) {

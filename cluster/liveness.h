@@ -14,7 +14,8 @@
 //        who vote now has not heard of it since. (Configurations change by one server at a time,
 //        and who is added hears of it: whoever its voters were, that majority has one of each of
 //        their majorities in it.)
-//   CL13  A change is in force everywhere when every node that may hold a lease has applied it.
+//   CL13  A change is in force everywhere when every node that may hold a lease has applied it. The
+//        lease of a node that is behind and applies nothing ends within `stall_ms`.
 //
 // Source: Gray and Cheriton, "Leases" (1989); Raft, section 6.4.1.
 #pragma once
@@ -37,6 +38,7 @@ struct LivenessTimes {
   std::uint64_t heartbeat_ms = 250;
   std::uint64_t lease_ms = 1500;
   std::uint64_t down_ms = 2000;
+  std::uint64_t stall_ms = 4000;  // disk_timeout_ms
   // Clocks may run at rates that differ by a hundredth or so: what others hold is thought to last a
   // little longer.
   std::uint64_t longest_lease_ms() const { return lease_ms + lease_ms / 50; }
@@ -114,11 +116,14 @@ class LeaderWatch {
     std::uint64_t heard_ms = 0;    // or when this leader began to watch it
     std::uint64_t granted_ms = 0;  // when it was last granted a lease, at the latest
     std::uint64_t applied = 0;
+    std::uint64_t applied_when_heard = 0;
+    std::uint64_t progress_ms = 0;  // when it was last heard to be up to date, or to have advanced
     bool gone = false;
     bool heard = false;      // by this leader
     bool condemned = false;  // by this leader
   };
   Node* find(NodeId node, Life life);
+  bool is_stalled(Node& node, std::uint64_t now_ms);
   std::uint64_t silent_since_ms(NodeId id, const Node& node) const;
 
   const LivenessTimes times_;

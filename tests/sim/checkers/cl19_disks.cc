@@ -22,6 +22,22 @@ TEST_CASE("CL19: confirms and declarations resume within 10 s, whatever the node
   }
 }
 
+TEST_CASE("CL13: a follower whose disk hangs makes no declaration fail") {
+  for (std::uint32_t run = 0; run < 8; ++run) {
+    DiskWorld world(1 + run);
+    world.declare("first");
+    std::uint32_t victim = 2;
+    if (world.brokers.node(victim)->control().raft().leads()) victim = 3;
+    world.pass(130 * run);  // between two probes of the disk
+    world.brokers.host(victim).drive().set_hanging(true);
+    const std::uint64_t began_ns = world.brokers.world.now_ns();
+    world.declare("new", 1);
+    CHECK(world.brokers.world.now_ns() - began_ns < 4500 * runtime::kMillisecondNs);
+    world.brokers.host(victim).drive().set_hanging(false);
+    world.converge();
+  }
+}
+
 TEST_CASE("CL19: disks that stall together move nothing") {
   DiskWorld world(4);
   world.declare("q");

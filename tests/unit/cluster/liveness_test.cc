@@ -65,6 +65,25 @@ TEST_CASE_FIXTURE(Leading, "without a majority that acknowledges, nobody is gran
   CHECK_FALSE(watch.heard(kB, 1, 0, 1060).granted);
 }
 
+TEST_CASE_FIXTURE(Leading, "a node that applies nothing holds a change up for a limited time") {
+  std::uint64_t now = 1000;
+  std::uint64_t slow = 0;
+  const auto beat = [&](std::uint64_t applied_by_b) {
+    round(now += times.heartbeat_ms);
+    CHECK(watch.heard(kC, 1, slow, now).granted);
+    return watch.heard(kB, 1, applied_by_b, now).granted;
+  };
+  while (now < 10'000) CHECK(beat(0));  // nothing is to be applied
+  watch.applied(kA, 1, 100);
+  for (; watch.applied_everywhere(now) == 0; ++slow) {
+    REQUIRE(now <= 10'000 + times.stall_ms);
+    const bool granted = beat(0);
+    CHECK(granted == (now <= 10'000 + times.stall_ms - times.lease_ms));
+  }
+  CHECK(watch.dead(now).empty());
+  CHECK(beat(100));
+}
+
 TEST_CASE_FIXTURE(Leading,
                   "who is silent is down when no lease of his can last; who is gone at once") {
   round(4100);
