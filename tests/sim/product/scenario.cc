@@ -115,11 +115,19 @@ void Scenario::queue_removed(const cluster::metadata::QueueRecord& record) {
   if (queue == nullptr || !deleted_.insert(record.qid).second) return;
   const std::uint32_t home = number_of(record.home);
   ledger.deleted(*queue, home, is_meant_to_be_mirrored(record));
-  // A node that is cut off serves its unmirrored queues until it learns that they were deleted.
+  // Until it learns of the deletion, a node that is cut off serves the queues that no other node
+  // can take over: unmirrored ones, and those that are down because it has the only in-sync
+  // replica.
   const auto is_cut_off = [this, home] {
     return cluster.node(home) != nullptr && !cluster.node(home)->control().holds_lease();
   };
-  if (!is_cut_off() || record.view != nullptr || queue->restored_after_deletion) return;
+  const auto could_take_over = [&record](const auto& one) {
+    return one.in_sync && one.node != record.home;
+  };
+  const bool needs_lease =
+      record.view != nullptr &&
+      (record.view->quorum > 1 || std::ranges::any_of(record.view->members, could_take_over));
+  if (!is_cut_off() || needs_lease || queue->restored_after_deletion) return;
   fibers.spawn([this, is_cut_off, &until = queue->waivers.emplace_back(kNever)] {
     fibers.wait([&is_cut_off] { return !is_cut_off(); }, kNever);
     until = now();
