@@ -27,7 +27,7 @@ EVERYTHING = {'configure': '.*', 'write': '.*', 'read': '.*'}
 
 
 class Explained(Nodes):
-    old_node = 0  # the one that runs --old-binary
+    old_nodes: tuple[int, ...] = ()  # those that run --old-binary
 
     def __init__(self, arguments: Any) -> None:
         super().__init__(arguments, 3)
@@ -35,7 +35,16 @@ class Explained(Nodes):
         self.clients: list[Any] = []
 
     def command(self, number: int) -> list[str]:
-        return [self.old_binary if number == self.old_node else self.binary]
+        return [self.old_binary if number in self.old_nodes else self.binary]
+
+    def upgrade_all_but_the_last(self) -> None:
+        """New nodes would found a cluster at a feature level that the old release cannot join."""
+        self.old_nodes = (1, 2, 3)
+        self.start_stopped()
+        self.old_nodes = (3,)
+        for number in (1, 2):
+            self.stop(number)
+            self.start_stopped()
 
     def api(self, method: str, path: str, body: Any = None, node: int = 1,
             user: str = 'guest') -> Any:
@@ -361,7 +370,8 @@ def main() -> int:
         run.__name__ = case.__name__
         return run
     with Explained(arguments) as cluster:
-        cluster.old_node = 3 if arguments.old_binary else 0
+        if arguments.old_binary:
+            cluster.upgrade_all_but_the_last()
         cases = [an_older_master_gives_fewer_facts] if arguments.old_binary else CASES
         return run_cases([bound(case) for case in cases], arguments)
 
