@@ -3,6 +3,8 @@
 
 namespace mirrored_commit_test {
 
+using namespace ringtail;
+using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
 TEST_CASE("acknowledgements that were awaited survive their master") {
@@ -27,6 +29,38 @@ TEST_CASE("acknowledgements that were awaited survive their master") {
   world.lose(1);
   world.settle_for(1000);
   CHECK(world.process().stats().messages_ready == 0);
+}
+
+TEST_CASE("a commit that waits for the disk is answered however the wait ends") {
+  MirrorWorld world(MirrorWorld::Disks::kKept);
+  world.declare_plain("q");
+  MirrorChannel channel(world, "q");
+  channel.persistent = true;
+  channel.publish("input");
+  channel.consume();
+  world.settle_for(100);
+  runtime::SimDrive& drive = world.hosts[0]->drive();
+  drive.set_hanging(true);
+  channel.ack(1);
+  channel.await_acks();
+  world.settle_for(1000);
+  CHECK(channel.answers.empty());
+  std::size_t answers = 1;
+  SUBCASE("the disk continues") { drive.set_hanging(false); }
+  SUBCASE("the write fails") {
+    drive.fail_call(runtime::SimDiskCall::kSync, 1, runtime::Code::kIo, 1000);
+    drive.set_hanging(false);
+  }
+  SUBCASE("the queue is deleted") { channel.ask<Delete>(); }
+  SUBCASE("the channel's node is lost, and nothing is sent to its next incarnation") {
+    world.cut_off(4, 1);
+    world.go_on(4, 2);
+    drive.set_hanging(false);
+    answers = 0;
+  }
+  world.settle_for(1000);
+  CHECK(channel.answers.size() == answers);
+  drive.set_hanging(false);
 }
 
 }  // namespace mirrored_commit_test
