@@ -59,7 +59,10 @@ Bridge::Bridge(const BridgeServices& services, BridgeOptions options)
 
 Bridge::~Bridge() = default;
 
-void Bridge::start(std::uint64_t delay_ms) { timer_->start(delay_ms); }
+void Bridge::start(std::uint64_t delay_ms, bool resumed) {
+  resumed_ = resumed;
+  timer_->start(delay_ms);
+}
 
 // The endpoints are opened, closed and destroyed only here, never inside their own callbacks.
 void Bridge::on_timer() {
@@ -392,6 +395,7 @@ BridgeStatus Bridge::status() const {
                       .reason = reason_,
                       .since_ms = since_ms_,
                       .instance = instance_,
+                      .resumed = resumed_,
                       .counts = counts_,
                       .pending = relay_ ? relay_->pending() : 0,
                       .source_uri = source_uri().shown,

@@ -42,6 +42,7 @@ struct BridgeStatus {
   bool blocked = false;  // it runs, but the destination refuses messages
   std::uint64_t since_ms = 0;
   std::uint64_t instance = 0;  // the counts start at 0 with each instance
+  bool resumed = false;        // an earlier instance may have moved messages
   RelayCounts counts;
   std::uint64_t pending = 0;
   std::string source_uri;
@@ -56,7 +57,7 @@ class Bridge : private RelayOwner {
   Bridge(const Bridge&) = delete;
   Bridge& operator=(const Bridge&) = delete;
 
-  void start(std::uint64_t delay_ms);
+  void start(std::uint64_t delay_ms, bool resumed);
   // Finishes the messages in flight first, for a bounded time. With `removed`, the bridge will not
   // run anywhere again. `done` never runs inside the call, and may destroy the bridge. Only the
   // first call counts.
@@ -158,6 +159,7 @@ class Bridge : private RelayOwner {
   const BridgeServices& services_;
   const BridgeOptions options_;
   const std::uint64_t instance_;
+  bool resumed_ = false;
   State state_ = State::kWaiting;
   std::unique_ptr<runtime::Timer> timer_;
   std::size_t source_index_ = 0;

@@ -56,6 +56,7 @@ bool BridgeRunner::restart(const std::string& key) {
 
 void BridgeRunner::serve() {
   serving_ = true;
+  remember_versions(wanted_bridges());
   schedule();
 }
 
@@ -171,6 +172,14 @@ void BridgeRunner::reconcile() {
     may_start ? start(key, one) : schedule();
   }
   elsewhere_ = std::move(elsewhere);
+  remember_versions(wanted);
+}
+
+void BridgeRunner::remember_versions(const std::map<std::string, Wanted>& wanted) {
+  versions_.clear();
+  for (const auto& [key, one] : wanted) {
+    if (one.on_this_shard) versions_.emplace(key, one.version);
+  }
 }
 
 // --- starting and stopping ----------------------------------------------------------------------
@@ -230,7 +239,8 @@ void BridgeRunner::start(const std::string& key, const Wanted& wanted) {
     const auto node = shard_.view().node(previous->second);
     delay_ms = node != nullptr && node->up ? Bridge::kStopMs : kTakeOverDelayMs;
   }
-  running.bridge->start(delay_ms);
+  const auto known = versions_.find(key);
+  running.bridge->start(delay_ms, known != versions_.end() && known->second == wanted.version);
   lease_timer_->start(kLeaseCheckMs, kLeaseCheckMs);
 }
 

@@ -79,6 +79,7 @@ class BridgeRunner final : public cluster::metadata::Observer {
   std::unique_ptr<Bridge> make_shovel(const cluster::metadata::ParameterRecord& parameter);
   std::unique_ptr<Bridge> make_static_shovel(const runtime::StaticShovelConfig& shovel);
   std::unique_ptr<Bridge> make_link(const FederationLink& link);
+  void remember_versions(const std::map<std::string, Wanted>& wanted);
   void start(const std::string& key, const Wanted& wanted);
   void stop(const std::string& key, bool removed);
   void stopped(const std::string& key);
@@ -96,6 +97,8 @@ class BridgeRunner final : public cluster::metadata::Observer {
   std::multimap<ExchangeName, Bridge*> by_exchange_;
   // The other nodes that ran bridges at the last comparison.
   std::map<std::string, runtime::NodeId> elsewhere_;
+  // The versions of the bridges that may have run before, on any node.
+  std::map<std::string, std::string> versions_;
   bool serving_ = false;
   std::function<void()> on_shut_down_;
 };

@@ -6,6 +6,7 @@
 migrate_rabbitmq.py has RabbitMQ as the other broker. The last line is `N passed, N failed`.
 """
 import contextlib
+import signal
 import sys
 
 from support.bridging import Ringtail
@@ -158,6 +159,33 @@ def it_follows_and_resumes(arguments):
         expect_no_traces(new)
 
 
+def a_failover_between_two_surveys_is_no_mismatch(arguments):
+    """The counts of a shovel end with its node, before the command has read them."""
+    with brokers(arguments, 3) as (old, new, source):
+        old.api('PUT', 'policies/%2F/ha', {'pattern': '', 'definition': {'ha-mode': 'all'}})
+        names = [f'q{number}' for number in range(9)]
+        for name in names:
+            declare(old, name)
+            publish(old, numbered(name, range(10)))
+
+        def owners():
+            return [row['node'] for row in new.api('GET', 'shovels') if row['state'] == 'running']
+
+        with Migrate(new, 1, *source, *JSON) as run:
+            new.await_that('the shovels exist',
+                           lambda: len(new.api('GET', 'parameters/shovel')) == len(names))
+            run.process.send_signal(signal.SIGSTOP)
+            old.await_that('the source is empty', lambda: not any(lengths(old).values()))
+            for name in names:
+                new.await_replicas(name)
+            new.kill(3)
+            new.await_that('the shovels have failed over', lambda: len(owners()) == len(
+                new.api('GET', 'parameters/shovel')) and new.name(3) not in owners())
+            run.process.send_signal(signal.SIGCONT)
+            total = run.report()['total']
+        expect((total['found'], total['at_destination']), (90, 90), 'the totals')
+
+
 def cancel_undoes_an_interrupted_run(arguments):
     with brokers(arguments) as (old, new, source):
         declare(old, 'q', {'x-max-length': 100})
@@ -249,6 +277,6 @@ def it_moves_to_another_broker(arguments):
 if __name__ == '__main__':
     sys.exit(run_cases(
         [messages_arrive_unchanged, retries_dead_letter_after_the_move, a_full_queue_drops_nothing,
-         it_follows_and_resumes, cancel_undoes_an_interrupted_run,
-         queues_take_turns_within_a_connection_limit, a_stalled_shovel_spends_no_delivery,
-         it_moves_to_another_broker], arguments_of(__doc__)))
+         it_follows_and_resumes, a_failover_between_two_surveys_is_no_mismatch,
+         cancel_undoes_an_interrupted_run, queues_take_turns_within_a_connection_limit,
+         a_stalled_shovel_spends_no_delivery, it_moves_to_another_broker], arguments_of(__doc__)))

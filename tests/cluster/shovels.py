@@ -145,13 +145,14 @@ def a_shovel_has_one_owner_and_fails_over(arguments):
                    src_prefetch_count=20)
         feeder = Feeder(far, 1, '', 'from')
         feeder.start()
+        expect(await_shovel(near, 's', state='running')['resumed'], False, 'the first instance')
         for end in near.kill, near.stop:
             owner = near.number_of(await_shovel(near, 's', state='running')['node'])
             near.await_replicas('to')
             feeder.await_progress()
             end(owner)
-            expect(await_shovel(near, 's', state='running')['node'] == near.name(owner), False,
-                   'the same owner')
+            row = await_shovel(near, 's', state='running')
+            expect((row['node'] == near.name(owner), row['resumed']), (False, True), row)
             near.restart(owner)
         wire.cut = True
         await_shovel(near, 's', state='terminated', reason='heartbeat')

@@ -90,7 +90,7 @@ class Downstream {
     std::unique_ptr<Bridge> bridge;
     node_.run_on_shard(0, [&] {
       bridge = make_bridge(kind);
-      bridge->start(0);
+      bridge->start(0, false);
     });
     RT_CHECK(world_.run_until([&] { return remote.has_accepted(); }), "the bridge does not dial");
     while (!input.empty() && !remote.has_ended()) {

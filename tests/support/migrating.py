@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import signal
 import socket
 import struct
@@ -187,4 +188,7 @@ class Migrate:
 
     def report(self, code: int = 0, seconds: float = 60) -> Any:
         """The reconciliation, under --formatter json."""
+        self.cluster.await_that('migrate ends', lambda: self.process.poll() is not None, seconds)
+        if self.process.returncode != code:
+            print(*re.findall(r'\{[^{}]*"outcome":"(?!complete)[^{}]*\}', self.text(0)), sep='\n')
         return json.loads(self.output(code, seconds))['reconciliation']

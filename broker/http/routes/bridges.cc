@@ -42,6 +42,7 @@ void add_counts(const BridgeStatus& status, Json& row) {
   row["timestamp"] = fmt::format("{:%Y-%m-%d %H:%M:%S}",
                                  fmt::gmtime(static_cast<std::time_t>(status.since_ms / 1000)));
   row["instance"] = fmt::format("{:016x}", status.instance);
+  row["resumed"] = status.resumed;
   row["forwarded"] = status.counts.forwarded;
   row["redelivered"] = status.counts.redelivered;
   row["pending"] = status.pending;

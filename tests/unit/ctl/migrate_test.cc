@@ -624,6 +624,14 @@ TEST_CASE("migrate: --to names each object that RabbitMQ refuses") {
   CHECK(world.run({"--from-amqp", "amqp://a"}).code == kExitUsage);
 }
 
+TEST_CASE("migrate: a shovel that failed over before it was seen gives only a lower bound") {
+  for (const bool resumed : {false, true}) {
+    QueueLedger ledger;
+    ledger.observe({{"instance", "a"}, {"forwarded", 5}, {"resumed", resumed}});
+    CHECK(ledger.exact == !resumed);
+  }
+}
+
 TEST_CASE("migrate: a ledger adds up the instances of a shovel, each once") {
   QueueLedger ledger;
   const auto observe = [&](const std::string& instance, int forwarded) {

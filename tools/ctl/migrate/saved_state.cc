@@ -52,7 +52,8 @@ void QueueLedger::observe(const Json& shovel) {
   auto instance = std::find_if(instances.begin(), instances.end(),
                                [&](const Instance& one) { return one.id == id; });
   if (instance == instances.end()) {
-    if (!instances.empty() && !closed) exact = false;
+    // A shovel can fail over before its first instance was ever seen.
+    if (flag_at(shovel, "resumed") || (!instances.empty() && !closed)) exact = false;
     closed = false;
     if (instances.size() == kInstancesMax) {
       instances[1].moved += instances[0].moved;
