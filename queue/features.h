@@ -64,11 +64,19 @@ struct FeatureStats {
   std::uint64_t messages_blocked = 0;  // set aside behind an earlier message of their group
   // A consumer is idle, but no further message may be set aside to find one for it.
   bool look_ahead_exhausted = false;
+  // A consumer is idle, but so many retries wait that no new message may be delivered.
+  bool retry_limit_reached = false;
   std::uint64_t deduplication_keys = 0;
   // Totals since this master began.
   std::uint64_t duplicates = 0;
   std::uint64_t keys_evicted = 0;  // from a full window, before their time to live had passed
   std::uint64_t keys_refused = 0;  // publishes rejected at runtime::kDeduplicationKeysMax
+
+  // How many of the `ready` messages wait for nothing but a consumer.
+  std::uint64_t deliverable(std::uint64_t ready) const {
+    const std::uint64_t waiting = retries_waiting + messages_blocked;
+    return look_ahead_exhausted || retry_limit_reached || waiting > ready ? 0 : ready - waiting;
+  }
   bool operator==(const FeatureStats&) const = default;
 };
 

@@ -354,6 +354,7 @@ void put(const FeatureStats& stats, wire::FeatureStats& header) {
   header.set_groups_blocked(stats.groups_blocked);
   header.set_messages_blocked(stats.messages_blocked);
   header.set_look_ahead_exhausted(stats.look_ahead_exhausted);
+  header.set_retry_limit_reached(stats.retry_limit_reached);
   header.set_deduplication_keys(stats.deduplication_keys);
   header.set_duplicates(stats.duplicates);
   header.set_keys_evicted(stats.keys_evicted);
@@ -366,6 +367,7 @@ FeatureStats feature_stats_in(const wire::FeatureStats& header) {
           .groups_blocked = header.groups_blocked(),
           .messages_blocked = header.messages_blocked(),
           .look_ahead_exhausted = header.look_ahead_exhausted(),
+          .retry_limit_reached = header.retry_limit_reached(),
           .deduplication_keys = header.deduplication_keys(),
           .duplicates = header.duplicates(),
           .keys_evicted = header.keys_evicted(),

@@ -70,6 +70,10 @@ inline constexpr std::size_t kStoredDeliveryCountBytes = std::size_t{16} * 1024 
 inline constexpr std::size_t kSideRowOverheadBytes = 128;
 // The longest delay before a retry: one year.
 inline constexpr std::uint64_t kRetryDelayMaxMs = std::uint64_t{365} * 24 * 3600 * 1000;
+// The waiting retries at which a queue stops delivering new messages, and the same while the node
+// is above its paging ratio. Each takes about 190 bytes that cannot be paged out.
+inline constexpr std::uint64_t kWaitingRetriesMax = 2'000'000;
+inline constexpr std::uint64_t kWaitingRetriesWhenMemoryIsShort = 10'000;
 // The messages that a queue sets aside behind earlier ones of their groups: by default, and at
 // most.
 inline constexpr std::uint64_t kGroupLookAhead = 10'000;

@@ -48,9 +48,7 @@ std::uint64_t advance(queue::StreamReading& reading, std::span<const queue::Deli
 std::uint64_t deliverable_of(const queue::Inspected& reply,
                              const cluster::metadata::QueueRecord* queue) {
   if (queue != nullptr && queue->paused) return 0;
-  const std::uint64_t waiting = reply.features.retries_waiting + reply.features.messages_blocked;
-  const bool stuck = reply.features.look_ahead_exhausted || waiting > reply.messages_ready;
-  return stuck ? 0 : reply.messages_ready - waiting;
+  return reply.features.deliverable(reply.messages_ready);
 }
 
 bool cancels_on_failover(const SubscribeOptions& consumer,

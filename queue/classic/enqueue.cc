@@ -11,7 +11,7 @@ bool is_plain(const QueueParts& queue) {
   const QueueCore& core = queue.core;
   return (core.rules == nullptr || !core.rules->looks_at_publishes()) &&
          !queue.admission.has_filter() && !queue.dead_letters.is_full() && !core.going &&
-         !core.state.by_time();
+         !core.state.by_time() && queue.dispatcher.gate() == nullptr;
 }
 
 // Enqueues up to the first message that expires, and returns how many those were.

@@ -31,6 +31,9 @@ class ReturnedMessages {
   Returned take_first();
   void add(Returned returned);
   EntryFifo take_all();
+  // Whether they go before all other messages, even those of higher priorities.
+  bool preferred() const { return preferred_; }
+  void set_preferred(bool preferred) { preferred_ = preferred; }
   // In no order.
   const std::vector<Returned>& all() const { return heap_; }
   // Up to `limit` of those behind `after` in its lane, in order.
@@ -52,6 +55,7 @@ class ReturnedMessages {
   std::vector<Returned> heap_;
   std::uint64_t released_ = 0;
   std::uint64_t releasable_bytes_ = 0;
+  bool preferred_ = false;
 };
 
 }  // namespace ringtail::queue

@@ -34,8 +34,12 @@ void MemoryBudget::set_limits(std::uint64_t bytes, std::uint64_t short_above) {
 
 void MemoryBudget::look_at_gauge() {
   looked_at_bytes_ = without_store_.bytes;
+  memory_is_short_ = memory_is_short_now();
+}
+
+bool MemoryBudget::memory_is_short_now() const {
   const std::int64_t used = runtime::MemoryGauge::total();
-  memory_is_short_ = used > 0 && static_cast<std::uint64_t>(used) > short_above_;
+  return used > 0 && static_cast<std::uint64_t>(used) > short_above_;
 }
 
 MemoryBudget::Usage MemoryBudget::of_shard() const {

@@ -53,6 +53,8 @@ class MemoryBudget {
   std::uint64_t bytes() const { return budget_; }
   // The node is near its high watermark. Only then do holders without a store count, and make one.
   bool memory_is_short() const { return memory_is_short_; }
+  // The same, from a fresh reading of the gauge.
+  bool memory_is_short_now() const;
 
   void report(MemoryHolder& holder, std::uint64_t bytes, bool has_store) {
     if (bytes != holder.bytes_ || has_store != holder.has_store_) update(holder, bytes, has_store);

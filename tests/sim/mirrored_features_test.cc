@@ -224,6 +224,56 @@ TEST_CASE("retries keep their times and their groups under every new master") {
   CHECK(stage.world.process().stats().features == FeatureStats());
 }
 
+TEST_CASE("while memory is short, a queue with many waiting retries delivers no new message") {
+  constexpr std::size_t kRetries = runtime::kWaitingRetriesWhenMemoryIsShort * 3 / 2;
+  MirrorWorld world(MirrorWorld::Disks::kKept, 1, store::StoreOptions());
+  world.enable_all_features();
+  world.keys.features.retry = {.min_ms = 20'000, .max_ms = 20'000};
+  metadata::QueueOptions options;
+  options.max_priority = 1;
+  world.declare("q", options);
+  const auto set_short_above = [&world](std::uint64_t bytes) {
+    for (std::uint32_t node = 1; node <= 3; ++node) {
+      store::MemoryBudget& memory = world.node(node).stores->memory();
+      memory.set_limits(memory.bytes(), bytes);
+    }
+  };
+  MirrorChannel channel(world, "q");
+  channel.consume();
+  for (std::size_t count = 0; count < kRetries; ++count) channel.publish("old");
+  world.settle();
+  channel.consume();  // the first consumer's window is full
+  world.settle();
+  REQUIRE(std::exchange(channel.delivered, {}).size() == kRetries);
+  channel.requeue(kRetries);
+  world.settle();
+  SUBCASE("the same master") {}
+  SUBCASE("another master") {
+    world.log.push_back(metadata::TransferQueue{"/", "q", world.record()->qid, NodeId{2}});
+    world.settle();
+    channel.look();
+    world.settle_for(1000);
+  }
+  set_short_above(0);
+  channel.priority = 1;
+  channel.publish("new");
+  world.settle_for(1000);
+  CHECK(channel.delivered.empty());
+  CHECK(world.process().stats().features.retry_limit_reached);
+
+  set_short_above(UINT64_MAX);
+  world.settle_for(1000);
+  CHECK(joined(std::exchange(channel.delivered, {})) == "new");
+  CHECK_FALSE(world.process().stats().features.retry_limit_reached);
+
+  // Due retries pass the new message that is held back, although its priority is higher.
+  set_short_above(0);
+  channel.publish("newer");
+  world.settle_for(20'000);
+  REQUIRE_FALSE(channel.delivered.empty());
+  CHECK(channel.delivered.front() == "old*");
+}
+
 TEST_CASE("parked messages leave memory beyond their limit") {
   constexpr std::size_t kMessages = 100;
   store::StoreOptions ample;

@@ -83,6 +83,7 @@ export function featureFacts(queue) {
   const deduplicates = queue.deduplication_keys !== undefined;
   return [
     ['Waiting for a retry', positive(queue.messages_delayed)],
+    ['Limit of waiting retries', queue.retry_limit_reached && 'reached'],
     ['Message groups', groups],
     ['Look-ahead', queue.look_ahead_exhausted && 'exhausted'],
     ['Deduplication keys', deduplicates && count(queue.deduplication_keys)],

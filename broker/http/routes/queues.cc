@@ -75,7 +75,10 @@ void put_bytes(Json& json, const queue::QueueStats& stats) {
 void put_feature_figures(Json& json, const QueueRecord& queue, const queue::FeatureStats& stats) {
   if (queue.type().is_log || queue.internal()) return;
   json["messages_delayed"] = stats.retries_waiting;
-  if (stats.retries_waiting > 0) json["next_retry_ms"] = stats.next_retry_ms;
+  if (stats.retries_waiting > 0) {
+    json["next_retry_ms"] = stats.next_retry_ms;
+    json["retry_limit_reached"] = stats.retry_limit_reached;
+  }
   const queue::QueueFeatures features = features_in_force(queue, runtime::kSupportedLevel);
   if (features.groups) {
     json["groups_active"] = stats.groups_active;

@@ -15,35 +15,17 @@ using queue::BlockedTarget;
 using queue::ConsumerStats;
 using queue::HolderState;
 
-constexpr std::array<std::string_view, 29> kCauseNames = {"needs_promotion",
-                                                          "down",
-                                                          "no_majority",
-                                                          "damaged",
-                                                          "below_minimum",
-                                                          "confirms_waiting",
-                                                          "alarm",
-                                                          "paused",
-                                                          "keys_full",
-                                                          "rejecting",
-                                                          "dropping",
-                                                          "dead_letter_target",
-                                                          "requeued",
-                                                          "held",
-                                                          "not_reading",
-                                                          "no_credit",
-                                                          "single_active",
-                                                          "no_consumer",
-                                                          "not_delivering",
-                                                          "look_ahead",
-                                                          "retrying",
-                                                          "groups_blocked",
-                                                          "ok",
-                                                          "auto_ack",
-                                                          "duplicates",
-                                                          "arguments",
-                                                          "replica_down",
-                                                          "replica_lag",
-                                                          "incomplete"};
+constexpr std::array<std::string_view, 30> kCauseNames = {
+    "needs_promotion", "down",           "no_majority",
+    "damaged",         "below_minimum",  "confirms_waiting",
+    "alarm",           "paused",         "keys_full",
+    "rejecting",       "dropping",       "dead_letter_target",
+    "requeued",        "held",           "not_reading",
+    "no_credit",       "single_active",  "no_consumer",
+    "not_delivering",  "retry_limit",    "look_ahead",
+    "retrying",        "groups_blocked", "ok",
+    "auto_ack",        "duplicates",     "arguments",
+    "replica_down",    "replica_lag",    "incomplete"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kIncomplete) + 1);
 
 // Rejections and drops that ended longer ago are only noted.
@@ -379,12 +361,7 @@ class Explainer {
             rate(queue::MessageEvent::kRedeliver) > 0);
   }
 
-  // Whether a ready message waits for a consumer, and not for a retry or for its group.
-  bool has_deliverable() const {
-    const queue::FeatureStats& held = stats_.features;
-    return !held.look_ahead_exhausted &&
-           stats_.messages_ready > held.retries_waiting + held.messages_blocked;
-  }
+  bool has_deliverable() const { return stats_.features.deliverable(stats_.messages_ready) > 0; }
 
   // Consumers that each work on one long job keep no other message waiting.
   bool is_stalled() const {
@@ -408,9 +385,15 @@ class Explainer {
     }
     const std::uint64_t retries = stats_.features.retries_waiting;
     if (retries == 0) return;
-    add(Cause::kRetrying, false,
+    const std::string waiting =
         fmt::format("{} {} for a retry; the next is due in {}.", quantity(retries, "message"),
-                    by_number(retries, "waits", "wait"), time_span(stats_.features.next_retry_ms)));
+                    by_number(retries, "waits", "wait"), time_span(stats_.features.next_retry_ms));
+    if (!stats_.features.retry_limit_reached) return add(Cause::kRetrying, false, waiting);
+    add(Cause::kRetryLimit, true,
+        "The limit of waiting retries is reached, so no new message is delivered: " + waiting,
+        retries < runtime::kWaitingRetriesMax
+            ? "Find out why the consumers requeue, or raise the node's memory watermark."
+            : "Find out why the consumers requeue, or shorten the delays.");
   }
 
   void explain_groups() {

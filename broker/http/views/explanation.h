@@ -36,6 +36,7 @@ enum class Cause : std::uint8_t {
   kSingleActive,
   kNoConsumer,
   kNotDelivering,
+  kRetryLimit,
   kLookAhead,
   kRetrying,
   kGroupsBlocked,

@@ -217,10 +217,8 @@ std::uint64_t memory_of(const QueueStats& stats) {
 }
 
 int consumer_capacity(const QueueRow& row) {
-  const queue::FeatureStats& held = row.stats.features;
-  const bool waiting =
-      row.stream ? row.stream->max_consumer_lag > 0
-                 : row.stats.messages_ready > held.retries_waiting + held.messages_blocked;
+  const bool waiting = row.stream ? row.stream->max_consumer_lag > 0
+                                  : row.stats.features.deliverable(row.stats.messages_ready) > 0;
   return row.stats.consumers > 0 && !waiting ? 1 : 0;
 }
 

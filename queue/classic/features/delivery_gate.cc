@@ -11,6 +11,8 @@ namespace {
 // Due retries return to the queue in portions, because a parked message takes less memory than a
 // requeued one, and some work on the requeued ones is proportional to their number.
 constexpr std::size_t kDueRetriesAhead = 4096;
+// No event tells a queue that the node has memory for more retries again.
+constexpr std::uint64_t kMemoryCheckMs = 500;
 
 ParkedMessages& make_parked(QueueCore& core) {
   core.parked = std::make_unique<ParkedMessages>();
@@ -57,6 +59,7 @@ void DeliveryGate::adopt_unacknowledged(const Unacked& unacked) {
 
 // advance() parks them again as far as the settings then require.
 void DeliveryGate::return_all() {
+  core_.state.returned().set_preferred(false);
   while (!parked_.empty()) {
     ParkedMessages::Parked one = parked_.take_first();
     one.terms = without_stored_count(core_.tables, one.entry.position(), one.terms);
@@ -68,7 +71,8 @@ void DeliveryGate::return_all() {
 
 DeliveryGate::Next DeliveryGate::find_next(bool wanted) {
   QueueState& state = core_.state;
-  look_ahead_exhausted_ = false;
+  reached_ = Limit::kNone;
+  state.returned().set_preferred(false);
   for (;;) {
     if (!dropper_.drop_expired()) return Next::kLater;
     if (return_due()) continue;
@@ -83,24 +87,54 @@ DeliveryGate::Next DeliveryGate::find_next(bool wanted) {
     const bool blocked = holder != 0 && holder != position;
     if (!blocked && park_if_not_due()) continue;
     if (settings_.paused) return Next::kNone;
-    if (!blocked) return Next::kReady;
-    look_ahead_exhausted_ = wanted && !may_look_ahead();
-    if (!wanted || look_ahead_exhausted_) return Next::kNone;
-    Terms terms;
-    Entry entry = state.take(terms);
-    parked_.add_blocked(std::move(entry), terms, next_group_);
-    core_.ask_turn();  // to read ahead, or release bodies
+    const Limit limit = limit_on_first(position, blocked);
+    if (!blocked && limit == Limit::kNone) return Next::kReady;
+    if (!wanted) return Next::kNone;
+    if (limit == Limit::kNone) {
+      park_blocked();
+    } else if (state.returned().empty()) {
+      return stop_at(limit);
+    } else {
+      state.returned().set_preferred(true);  // they lie behind higher priorities
+    }
   }
 }
 
-// A requeued message may have its group's turn, and lie behind blocked ones of a higher priority.
-bool DeliveryGate::may_look_ahead() const {
-  return !settings_.groups || parked_.blocked() < settings_.groups->look_ahead ||
-         !core_.state.returned().empty();
+// A message that came back is in memory already, and only its delivery can make room.
+DeliveryGate::Limit DeliveryGate::limit_on_first(Position position, bool blocked) const {
+  const ReturnedMessages& returned = core_.state.returned();
+  if (!returned.empty() && returned.first().entry.position() == position) return Limit::kNone;
+  if (blocked) {
+    const bool exhausted = settings_.groups && parked_.blocked() >= settings_.groups->look_ahead;
+    return exhausted ? Limit::kLookAhead : Limit::kNone;
+  }
+  if (has_room_for_retries()) return Limit::kNone;
+  const bool was_requeued = core_.tables.find(SideTable::kDeliveryCounts, position) != nullptr;
+  return was_requeued ? Limit::kNone : Limit::kRetries;
+}
+
+bool DeliveryGate::has_room_for_retries() const {
+  if (parked_.retries() < runtime::kWaitingRetriesWhenMemoryIsShort) return true;
+  store::StoreShard* const stores = core_.services.stores;
+  return parked_.retries() < runtime::kWaitingRetriesMax &&
+         (stores == nullptr || !stores->memory().memory_is_short_now());
+}
+
+DeliveryGate::Next DeliveryGate::stop_at(Limit limit) {
+  reached_ = limit;
+  if (limit == Limit::kRetries) wake_at(core_.now_ms() + kMemoryCheckMs);
+  return Next::kNone;
+}
+
+void DeliveryGate::park_blocked() {
+  Terms terms;
+  Entry entry = core_.state.take(terms);
+  parked_.add_blocked(std::move(entry), terms, next_group_);
+  core_.ask_turn();  // to read ahead, or release bodies
 }
 
 bool DeliveryGate::lets_pass(const Message& message, Position position) {
-  if (settings_.paused || !movers_.empty()) return false;
+  if (settings_.paused || !movers_.empty() || !has_room_for_retries()) return false;
   const GroupKey group = group_of(message);
   if (group != 0 && core_.turns->holder(group) != 0) return false;
   begin_turn(group, position);
@@ -190,7 +224,8 @@ void DeliveryGate::describe(FeatureStats& stats) const {
   stats.groups_active = core_.turns == nullptr ? 0 : core_.turns->size();
   stats.groups_blocked = parked_.blocked_groups();
   stats.messages_blocked = parked_.blocked();
-  stats.look_ahead_exhausted = look_ahead_exhausted_;
+  stats.look_ahead_exhausted = reached_ == Limit::kLookAhead;
+  stats.retry_limit_reached = reached_ == Limit::kRetries;
 }
 
 }  // namespace ringtail::queue

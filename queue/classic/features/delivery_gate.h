@@ -53,13 +53,20 @@ class DeliveryGate {
   void describe(FeatureStats& stats) const;
 
  private:
+  enum class Limit : std::uint8_t { kNone, kLookAhead, kRetries };
+
   Next find_next(bool wanted);
+  // The limit that keeps the first ready message from being parked or, unless it is `blocked` by
+  // its group, from being delivered.
+  Limit limit_on_first(Position position, bool blocked) const;
+  bool has_room_for_retries() const;
+  Next stop_at(Limit limit);
+  void park_blocked();
   GroupKey group_of(const Message& message);
   void begin_turn(GroupKey group, Position position);
   void adopt_unacknowledged(const Unacked& unacked);
   // False: the first message is not a retry that has to wait.
   bool park_if_not_due();
-  bool may_look_ahead() const;
   // Also those that have expired, which the queue then drops. Returns whether there were any.
   bool return_due();
   void return_all();
@@ -71,8 +78,8 @@ class DeliveryGate {
   QueueFeatures settings_;
   const std::uint64_t seed_;
   Next last_answer_ = Next::kNone;
-  GroupKey next_group_ = 0;  // of the first ready message
-  bool look_ahead_exhausted_ = false;
+  GroupKey next_group_ = 0;       // of the first ready message
+  Limit reached_ = Limit::kNone;  // which leaves a consumer idle
   std::set<runtime::Address> movers_;
   std::string header_buffer_;
   std::unique_ptr<runtime::Timer> timer_;

@@ -104,6 +104,16 @@ TEST_CASE_FIXTURE(Facts, "explanation: an exhausted look-ahead is a problem once
   CHECK(text() == "!" + finding);
 }
 
+TEST_CASE_FIXTURE(Facts, "explanation: the limit of waiting retries is the only problem") {
+  features.retry.emplace();
+  hold(HolderState::kReady, 0);
+  stats->features = {.retries_waiting = 10'000, .next_retry_ms = 5000, .retry_limit_reached = true};
+  stall(50'000);
+  CHECK(text() ==
+        "!The limit of waiting retries is reached, so no new message is delivered: 10,000 "
+        "messages wait for a retry; the next is due in 5 seconds.");
+}
+
 TEST_CASE_FIXTURE(Facts, "explanation: duplicates, evicted keys and the limit of keys") {
   features.deduplication.emplace();
   stats->features = {.deduplication_keys = 5, .duplicates = 2, .keys_refused = 1};

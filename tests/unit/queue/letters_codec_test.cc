@@ -497,6 +497,9 @@ void fill(Chance& chance, Inspected& letter) {
   letter.messages_synced = chance.number();
   letter.idle_ms = chance.number();
   letter.messages_paged_out = chance.number();
+  letter.features = {.retries_waiting = chance.number(),
+                     .look_ahead_exhausted = chance.number() % 2 == 0,
+                     .retry_limit_reached = chance.number() % 2 == 0};
   letter.head_timestamp = chance.number();
   letter.messages_dlx = chance.number();
   letter.message_bytes_dlx = chance.number();
@@ -517,6 +520,7 @@ void check(const Inspected& got, const Inspected& sent) {
   CHECK(got.messages_synced == sent.messages_synced);
   CHECK(got.idle_ms == sent.idle_ms);
   CHECK(got.messages_paged_out == sent.messages_paged_out);
+  CHECK(got.features == sent.features);
   CHECK(got.messages_dlx == sent.messages_dlx);
   CHECK(got.message_bytes_dlx == sent.message_bytes_dlx);
   CHECK(got.source_mark == sent.source_mark);

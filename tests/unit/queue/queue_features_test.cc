@@ -69,6 +69,18 @@ class Stage {
     });
     return arrived();
   }
+  // Returns how many there were. The consumer gets its credit back.
+  std::size_t requeue_arrived() {
+    std::vector<DeliveryToken> tokens;
+    for (const Delivery& one : channel.deliveries()) {
+      tokens.push_back(one.token);
+      written_bytes_ += one.message->footprint();
+    }
+    channel.send<Requeue>(qid, [&](Requeue& letter) { letter.tokens = tokens; });
+    channel.credit(qid, 1, written_messages_ += tokens.size(), written_bytes_);
+    fixture.run();
+    return tokens.size();
+  }
   std::string after(std::uint64_t ms) {
     fixture.run();
     fixture.pass(ms);
@@ -114,6 +126,8 @@ class Stage {
 
  private:
   std::map<std::string, DeliveryToken> tokens_;
+  std::uint64_t written_messages_ = 0;
+  std::uint64_t written_bytes_ = 0;
 };
 
 using Numbers = std::vector<std::uint64_t>;
@@ -236,6 +250,20 @@ TEST_CASE("groups: a message expires while it waits for its group") {
   CHECK(stage.ack("a:1") == "a:3");
 }
 
+TEST_CASE("retries: the number that wait is limited") {
+  Stage stage(with_retry());
+  stage.consume();
+  const std::vector<std::string> bodies(1000, "failing");
+  for (std::uint64_t sent = 0; sent < ringtail::runtime::kWaitingRetriesMax; sent += 1000) {
+    stage.publish(bodies);
+    REQUIRE(stage.requeue_arrived() == bodies.size());
+  }
+  stage.publish({"new"});
+  CHECK(stage.arrived().empty());
+  CHECK(stage.get() == "none");
+  CHECK(stage.stats().features.retry_limit_reached);
+}
+
 TEST_CASE("groups: the look-ahead is bounded, and says so") {
   Stage stage(with_groups(2));
   stage.publish({"a:1", "a:2", "a:3", "a:4", "b:1"});
@@ -253,6 +281,7 @@ TEST_CASE("groups: blocked messages of a higher priority do not hide the one wit
   stage.consume();
   stage.publish({"a:1", "a:2", "a:3"}, of_priority(1));
   CHECK(stage.requeue("a:low") == "a:low*");
+  CHECK(stage.stats().features.messages_blocked == 1);
   CHECK(stage.ack("a:low") == "a:1");
 }
 

@@ -88,6 +88,7 @@ constexpr std::array kQueueColumns = {
     Column{"messages_dlx", "messages_dlx"},
     Column{"message_bytes_dlx", "message_bytes_dlx"},
     Column{"messages_delayed", "messages_delayed"},
+    Column{"retry_limit_reached", "retry_limit_reached"},
     Column{"messages_blocked", "messages_blocked"},
     Column{"groups_active", "groups_active"},
     Column{"groups_blocked", "groups_blocked"},
