@@ -101,7 +101,7 @@ bool QueueState::yields_to_lowest(const Line& upper) const {
 
 bool QueueState::returned_comes_first(const Line& line) const {
   if (returned_.empty()) return false;
-  if (upper_ != nullptr && (upper_->weighted || returned_.preferred())) return true;
+  if (returned_.preferred() || (upper_ != nullptr && upper_->weighted)) return true;
   const Position returned = returned_.first().entry.position();
   if (!line.head.entries.empty()) return returned < line.head.entries.front().position();
   if (line.empty()) return true;

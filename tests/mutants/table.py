@@ -495,7 +495,7 @@ MUTANTS = [
     Mutant('retries-without-limit', 'retries', GATE,
            'if («has_room_for_retries()») return', 'true', SIM, of('mirrored_features_test')),
     Mutant('priority-hides-returned', 'retries', 'queue/classic/queue_state.cc',
-           'upper_->weighted || «returned_.preferred()»', 'false',
+           'if («returned_.preferred()» ||', 'false',
            SIM, of('mirrored_features_test')),
     Mutant('group-has-two-out', 'groups', GATE,
            'blocked = «holder != 0 && holder != position»;', 'false', *FEATURES),
