@@ -100,13 +100,13 @@ void purges(Workload& w, Queue& q) {
   s.repeat(3000, 20'000, [&s, &q] {
     std::optional<Amqp091Client> client;
     if (s.chance(0.7)) client.emplace(s.endpoint());
-    Ms& waiver = q.history.waivers.emplace_back(kNever);  // stays open if no answer comes
+    Waiver& waiver = q.history.waivers.emplace_back();  // stays open if no answer comes
     if (client) {
       client->call<amqp::QueuePurgeOk>(amqp::QueuePurge{q.history.name});
     } else if (s.request("DELETE", "/queues/%2F/" + q.history.name + "/contents").status != 204) {
       return;
     }
-    waiver = s.now();
+    waiver.until = s.now();
     s.ledger.note("purged", q.history.name);
   });
 }

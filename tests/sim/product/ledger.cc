@@ -68,7 +68,10 @@ bool QueueHistory::may_drop(const Message& message) const {
 }
 
 bool QueueHistory::is_waived(const Message& message) const {
-  return std::ranges::any_of(waivers, [&](Ms until) { return message.sent <= until; });
+  const bool reached_successor = message.sent_with_lease && message.first_queue == this;
+  return std::ranges::any_of(waivers, [&](const Waiver& one) {
+    return message.sent <= one.until && !(one.only_without_lease && reached_successor);
+  });
 }
 
 bool QueueHistory::may_have_lost(const Message& message) const {

@@ -28,6 +28,7 @@ struct Message {
   Ms expiration = 0;  // its own TTL; 0: none
   bool rolled_back = false;
   bool staged = false;  // in its publisher's session, so it may reach its queue after the confirm
+  bool sent_with_lease = false;  // its publisher's node is known to have held one
   // A consumer has sent an acknowledgement, or a rejection without requeue.
   bool consumed = false;
   bool rejected = false;
@@ -55,6 +56,13 @@ struct Deletion {
   Ms last_use = 0;        // the latest time at which deliveries prove that it was in use
 };
 
+// Messages sent up to this time may be gone by request: a purge, a deletion or an accepted loss.
+struct Waiver {
+  Ms until = kNever;
+  // A node that is cut off still serves the deleted queue. Nodes with a lease use its successor.
+  bool only_without_lease = false;
+};
+
 struct QueueHistory {
   std::string name;
   // Whether the queue may drop or dead-letter the message by now.
@@ -73,8 +81,7 @@ struct QueueHistory {
   std::vector<const Message*> messages;  // published with this as their first queue
   std::deque<Subscription> subscriptions;
   std::vector<Deletion> deletions;
-  // Messages sent up to these times may be gone by request: a purge, or a loss that was accepted.
-  std::deque<Ms> waivers;
+  std::deque<Waiver> waivers;
   Ms available = kNever;  // since when it is declared and bound; kNever: it may be missing
   Ms last_use = 0;
 

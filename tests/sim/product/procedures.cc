@@ -45,7 +45,7 @@ void erase_disk(Scenario& s, std::uint32_t node) {
   s.cluster.erase_disk(node);
   for (QueueHistory& queue : s.ledger.queues()) {
     if (!queue.restored_after_deletion || queue.deletions.empty()) continue;
-    queue.waivers.push_back(queue.deletions.back().time);
+    queue.waivers.push_back({queue.deletions.back().time});
   }
 }
 
@@ -191,7 +191,7 @@ void accept_loss(Scenario& s, const std::string& name) {
   QueueHistory* const known = s.ledger.find_queue(name);
   for (QueueHistory& queue : s.ledger.queues()) {
     // An MQTT session's own queue holds messages for any other.
-    if (known == nullptr || known == &queue) queue.waivers.push_back(s.now());
+    if (known == nullptr || known == &queue) queue.waivers.push_back({s.now()});
   }
 }
 

@@ -119,7 +119,7 @@ void Scenario::queue_removed(const cluster::metadata::QueueRecord& record) {
   // can take over: unmirrored ones, and those that are down because it has the only in-sync
   // replica.
   const auto is_cut_off = [this, home] {
-    return cluster.node(home) != nullptr && !cluster.node(home)->control().holds_lease();
+    return cluster.node(home) != nullptr && !holds_lease(home);
   };
   const auto could_take_over = [&record](const auto& one) {
     return one.in_sync && one.node != record.home;
@@ -128,9 +128,10 @@ void Scenario::queue_removed(const cluster::metadata::QueueRecord& record) {
       record.view != nullptr &&
       (record.view->quorum > 1 || std::ranges::any_of(record.view->members, could_take_over));
   if (!is_cut_off() || needs_lease || queue->restored_after_deletion) return;
-  fibers.spawn([this, is_cut_off, &until = queue->waivers.emplace_back(kNever)] {
+  Waiver& waiver = queue->waivers.emplace_back(Waiver{.only_without_lease = true});
+  fibers.spawn([this, is_cut_off, &waiver] {
     fibers.wait([&is_cut_off] { return !is_cut_off(); }, kNever);
-    until = now();
+    waiver.until = now();
   });
 }
 
@@ -184,6 +185,10 @@ std::vector<QueueRecordPtr> Scenario::list_queues() {
 bool Scenario::was_down(const std::string& queue, Ms since) const {
   const auto found = down_until_.find(queue);
   return found != down_until_.end() && found->second > since;
+}
+
+bool Scenario::holds_lease(std::uint32_t number) {
+  return cluster.node(number) != nullptr && cluster.node(number)->control().holds_lease();
 }
 
 std::uint32_t Scenario::number_of(runtime::NodeId id) const { return numbers_.at(id); }

@@ -71,6 +71,7 @@ class Scenario : private cluster::metadata::Observer {
   std::vector<QueueRecordPtr> list_queues();
   // Whether the queue has had no master at any time since then.
   bool was_down(const std::string& queue, Ms since) const;
+  bool holds_lease(std::uint32_t number);
   std::uint32_t number_of(runtime::NodeId id) const;
   std::set<std::uint32_t> all_nodes() const;
   // As on SIGTERM. Returns when the process has ended.

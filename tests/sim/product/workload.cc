@@ -152,12 +152,15 @@ void Workload::keep_declared(Queue& queue) {
 }
 
 void Workload::publish(Queue& queue) {
-  const std::unique_ptr<Client> client = scenario.pick(queue.publishers)(scenario.endpoint());
+  const auto& connect = scenario.pick(queue.publishers);
+  const Endpoint endpoint = scenario.endpoint();
+  const std::unique_ptr<Client> client = connect(endpoint);
   auto* const amqp091 = dynamic_cast<Amqp091Client*>(client.get());
   for (std::uint64_t left = scenario.between(1, 30); left > 0 && scenario.is_active(); --left) {
     const bool large = amqp091 != nullptr && scenario.chance(0.03);
     Message& message = scenario.ledger.sent(queue.history, large ? queue.large_size : 0);
     message.staged = client->stages_publishes();
+    message.sent_with_lease = scenario.holds_lease(endpoint.node);
     amqp::BasicProperties properties;
     for (const auto& decorate : queue.decorators) decorate(message, properties);
     const bool confirmed =
