@@ -3,6 +3,7 @@
 declarations, policies, figures, moves and the feature flag."""
 
 import argparse
+import functools
 import sys
 import urllib.request
 from collections.abc import Callable
@@ -14,9 +15,10 @@ from support.checks import Wrong, expect, expect_in
 from support.cluster import arguments_of
 from support.fixtures import Single, unpack
 from support.http_api import Refused, call_api
+from support.migrating import BulkClient, Message, encode
 from support.moving import Json, Moving, dead_letters_to, expect_move, run_on_one_cluster
 from support.ports import free_ports
-from support.replicated import MIRRORED, QUORUM
+from support.replicated import MIRRORED, QUORUM, body_of
 
 RETRY = {'x-delayed-retry-type': 'all', 'x-delayed-retry-min': 600_000}
 GROUPS = {'x-message-group-header': 'key'}
@@ -135,6 +137,40 @@ def groups_and_an_exhausted_look_ahead_are_shown(cluster: Featured) -> None:
         channel.basic_consume('grouped', lambda *_: None, auto_ack=True)
         expect(cluster.findings('grouped'),
                {'groups_blocked': False, 'ok': False, 'auto_ack': False}, 'the findings')
+
+
+def the_limit_of_waiting_retries_holds_only_new_messages(cluster: Featured) -> None:
+    """Three queues on the shards of a node that is always above its paging ratio."""
+    total, prefetch, limit = 10_600, 200, 10_000
+    names = ['full-plain', 'full-quorum', 'full-mirrored']
+    with Featured(cluster.arguments) as short:
+        with open(short.path('cluster.conf'), 'a', encoding='ascii') as config:
+            config.write('vm_memory_high_watermark_paging_ratio = 0.000001\n')
+        short.start_stopped()
+        for name, kind in zip(names, [{}, QUORUM, MIRRORED]):
+            short.declare(2, name, {**kind, **RETRY})
+            with BulkClient(short, 1) as client:
+                client.publish(Message('', name, encode(), body_of(n)) for n in range(total))
+            with short.channel() as channel:
+                channel.basic_qos(prefetch_count=prefetch)
+                channel.basic_consume(name, lambda on, one, *_: on.basic_nack(one.delivery_tag))
+                short.await_that(f'{name} is held back', functools.partial(
+                    is_held_back, short, name, channel))
+                waiting = short.queue(name)['messages_delayed']
+                expect(limit <= waiting <= limit + prefetch, True, f'{waiting} retries')
+                short.await_figures(name, retry_limit_reached=True)
+                expect(short.findings(name)['retry_limit'], True, 'the finding')
+        for name in names:
+            short.on(name, 'POST', 'arguments', {'unset': list(RETRY)})
+            with BulkClient(short, 3) as client:
+                bodies = [message.body for message in client.take_all(name)]
+            expect(bodies == [body_of(n) for n in range(total)], True, f'the messages of {name}')
+
+
+def is_held_back(cluster: Featured, queue: str, channel: Any) -> bool:
+    channel.connection.process_data_events(0.2)
+    state = cluster.queue(queue)
+    return bool(state.get('retry_limit_reached')) and state['messages_unacknowledged'] == 0
 
 
 def duplicates_and_evicted_keys_are_shown(cluster: Featured) -> None:
@@ -262,7 +298,9 @@ def an_upgraded_node_needs_the_feature_flag(cluster: Featured) -> None:
 CASES = [arguments_that_would_do_nothing_are_refused, a_redeclaration_changes_nothing_and_says_so,
          an_import_keeps_a_queue_with_an_invalid_argument,
          a_policy_reaches_a_running_consumer_and_skips_streams,
-         groups_and_an_exhausted_look_ahead_are_shown, duplicates_and_evicted_keys_are_shown,
+         groups_and_an_exhausted_look_ahead_are_shown,
+         the_limit_of_waiting_retries_holds_only_new_messages,
+         duplicates_and_evicted_keys_are_shown,
          a_window_takes_what_an_operator_moves_redrives_and_restores,
          only_ordinary_queues_are_paused, a_paused_queue_keeps_its_consumers_and_reports_events,
          a_pause_outlasts_a_failover_and_a_restart, an_upgraded_node_needs_the_feature_flag]

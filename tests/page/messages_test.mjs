@@ -200,6 +200,19 @@ async function testFeatures() {
       'x-delayed-retry-jitter': 0.5,
     });
   });
+  await test('waiting retries and the limits that hold messages back are shown', async () => {
+    const rows = ['Waiting for a retry', 'Limit of waiting retries', 'Look-ahead'];
+    const row = (name) => section('Details').getByText(name, { exact: true });
+    for (const name of rows) assert.equal(await row(name).count(), 0, name);
+    const held = { messages_delayed: 12, retry_limit_reached: true, look_ahead_exhausted: true };
+    const json = { ...(await state()), ...held };
+    const path = /\/api\/queues\/moves\/keyed(\?|$)/;
+    await page.route(path, (route) => route.fulfill({ json }));
+    await visit('keyed');
+    for (const name of rows) await row(name).waitFor();
+    await page.unroute(path);
+    await visit('keyed');
+  });
   await test('a queue is paused and resumed', async () => {
     await button('Pause').click();
     await page.getByText('The queue is paused').waitFor();
