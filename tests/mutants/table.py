@@ -508,6 +508,8 @@ MUTANTS = [
     Mutant('failed-commit-acknowledges', 'transactions', 'broker/session/session.cc',
            '«subscriptions_.roll_back(one)»;\n    return queues_.fail(',
            'subscriptions_.commit(one)', *FEATURES),
+    Mutant('commit-answers-lost-node', 'transactions', 'queue/classic/queue_backing.cc',
+           '{ return «one.channel.node == peer»; }', 'false', SIM, of('mirrored_commit_test')),
     Mutant('time-out-drops-message', 'time-outs', 'broker/session/subscriptions.cc',
            'one.entry.tag, false, «Settlement::kReturn»,', 'Settlement::kAccept', *FEATURES),
     Mutant('pause-lets-new-pass', 'pauses', GATE,
