@@ -160,6 +160,9 @@ def the_limit_of_waiting_retries_holds_only_new_messages(cluster: Featured) -> N
                 expect(limit <= waiting <= limit + prefetch, True, f'{waiting} retries')
                 short.await_figures(name, retry_limit_reached=True)
                 expect(short.findings(name)['retry_limit'], True, 'the finding')
+                listed = {one['name']: one['cause']
+                          for one in short.api('GET', 'flow-problems')['queues']}
+                expect(listed.get(name), 'retry_limit', 'the cause in the list of problems')
         for name in names:
             short.on(name, 'POST', 'arguments', {'unset': list(RETRY)})
             with BulkClient(short, 3) as client:

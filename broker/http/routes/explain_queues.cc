@@ -198,9 +198,10 @@ void add_served_queues(Call& call, FactReader& reader, const std::set<std::strin
   visit_served_queues(call, [&](const queue::ServedQueue& process) {
     if (!vhosts.contains(process.record().vhost)) return;
     queue::FlowFacts flow = process.flow_facts();
-    if (may_have_problem(flow, stalled_after_ms) || reader.may_lack_replicas(process.record()) ||
-        reader.lacks_keys(process)) {
-      surveyed.emplace_back(process.shared_record(), process.stats(), std::move(flow));
+    const queue::QueueStats stats = process.stats();
+    if (may_have_problem(flow, stats.features, stalled_after_ms) ||
+        reader.may_lack_replicas(process.record())) {
+      surveyed.emplace_back(process.shared_record(), stats, std::move(flow));
     }
   });
   std::vector<Problem> problems;

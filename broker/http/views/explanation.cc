@@ -63,6 +63,11 @@ bool is_ongoing(const runtime::Burst::Summary& burst) {
   return burst.count > 0 && burst.last_ms_ago < kOngoingMs;
 }
 
+// Whether the queue rejects publishes with new deduplication keys.
+bool is_out_of_keys(const queue::FeatureStats& stats) {
+  return stats.keys_refused > 0 && stats.deduplication_keys >= runtime::kDeduplicationKeysMax;
+}
+
 // "a", "a and b", "a, b and c".
 std::string enumeration(const std::vector<std::string>& names, std::string_view last_joint) {
   std::string text;
@@ -389,11 +394,16 @@ class Explainer {
         fmt::format("{} {} for a retry; the next is due in {}.", quantity(retries, "message"),
                     by_number(retries, "waits", "wait"), time_span(stats_.features.next_retry_ms));
     if (!stats_.features.retry_limit_reached) return add(Cause::kRetrying, false, waiting);
+    std::string advice = kRequeueAdvice;
+    if (retries < runtime::kWaitingRetriesMax) {
+      advice += fmt::format(
+          " The limit is {} because the node is above its paging ratio; a higher memory watermark "
+          "raises it.",
+          fmt::group_digits(runtime::kWaitingRetriesWhenMemoryIsShort));
+    }
     add(Cause::kRetryLimit, true,
         "The limit of waiting retries is reached, so no new message is delivered: " + waiting,
-        retries < runtime::kWaitingRetriesMax
-            ? "Find out why the consumers requeue, or raise the node's memory watermark."
-            : "Find out why the consumers requeue, or shorten the delays.");
+        std::move(advice));
   }
 
   void explain_groups() {
@@ -422,7 +432,7 @@ class Explainer {
 
   void explain_deduplication() {
     const queue::FeatureStats& keys = stats_.features;
-    if (is_out_of_keys(facts_.features, keys)) {
+    if (facts_.features.deduplication && is_out_of_keys(keys)) {
       add(Cause::kKeysFull, true,
           fmt::format(
               "The queue holds {}, which is the limit, and rejects publishes with new keys.",
@@ -442,17 +452,29 @@ class Explainer {
         "Raise cache-size if publishers resend that late.");
   }
 
-  void explain_consumption() {
-    const bool stalled = is_stalled();
-    const std::size_t before = findings_.size();
-    const float redeliveries = rate(queue::MessageEvent::kRedeliver);
-    if (stalled && redeliveries > 0 && !is_retrying()) {
+  // Of a stalled queue.
+  void explain_requeues() {
+    using enum queue::MessageEvent;
+    const float redeliveries = rate(kRedeliver);
+    if (is_retrying() && rate(kDeliver) + rate(kGet) > 0) {
+      add(Cause::kRequeued, true,
+          fmt::format("Messages are delivered and requeued for a retry, but none has been "
+                      "acknowledged for {}.",
+                      time_span(flow_.stalled_ms)),
+          kRequeueAdvice);
+    } else if (!is_retrying() && redeliveries > 0) {
       add(Cause::kRequeued, true,
           fmt::format("Messages are requeued and delivered again {:.1f} times a second, but none "
                       "has been acknowledged for {}.",
                       redeliveries, time_span(flow_.stalled_ms)),
-          "Check the consumers' logs. A delivery limit removes messages that always fail.");
+          kRequeueAdvice);
     }
+  }
+
+  void explain_consumption() {
+    const bool stalled = is_stalled();
+    const std::size_t before = findings_.size();
+    if (stalled) explain_requeues();
     explain_holders(stalled);
     if (stats_.consumers == 0 && stats_.messages_ready > 0) explain_no_consumer(stalled);
     if (stalled && findings_.size() == before) {
@@ -608,6 +630,8 @@ class Explainer {
         fmt::format("Node {} reports only the queue's counts, so a cause may be missing.", node));
   }
 
+  static constexpr const char* kRequeueAdvice =
+      "Check the consumers' logs. A delivery limit removes messages that always fail.";
   static constexpr const char* kRouteAdvice =
       "Declare the dead-letter exchange and bind a queue to it.";
 
@@ -632,15 +656,12 @@ std::vector<Finding> explain(const QueueFacts& facts, std::uint64_t stalled_afte
   return Explainer(facts, stalled_after_ms).run();
 }
 
-bool is_out_of_keys(const queue::QueueFeatures& features, const queue::FeatureStats& stats) {
-  return features.deduplication && stats.keys_refused > 0 &&
-         stats.deduplication_keys >= runtime::kDeduplicationKeysMax;
-}
-
-bool may_have_problem(const queue::FlowFacts& flow, std::uint64_t stalled_after_ms) {
+bool may_have_problem(const queue::FlowFacts& flow, const queue::FeatureStats& features,
+                      std::uint64_t stalled_after_ms) {
   return flow.stalled_ms >= stalled_after_ms || flow.confirm_wait_ms >= kSlowConfirmMinMs ||
          flow.full || flow.damaged || !flow.blocked_targets.empty() || is_ongoing(flow.rejected) ||
-         is_ongoing(flow.dropped) || is_ongoing(flow.unrouted);
+         is_ongoing(flow.dropped) || is_ongoing(flow.unrouted) || features.retry_limit_reached ||
+         is_out_of_keys(features);
 }
 
 std::string explain(const UnroutableFacts& facts) {

@@ -100,12 +100,9 @@ struct Finding {
 // `stalled_after_ms` and none was consumed.
 std::vector<Finding> explain(const QueueFacts& facts, std::uint64_t stalled_after_ms);
 
-// Whether the queue rejects publishes with new deduplication keys.
-bool is_out_of_keys(const queue::QueueFeatures& features, const queue::FeatureStats& stats);
-
-// A quick test for surveys. False: explain() finds no problem but those of replicas, alarms and
-// is_out_of_keys().
-bool may_have_problem(const queue::FlowFacts& flow, std::uint64_t stalled_after_ms);
+// A quick test for surveys. False: explain() finds no problem but those of replicas and alarms.
+bool may_have_problem(const queue::FlowFacts& flow, const queue::FeatureStats& features,
+                      std::uint64_t stalled_after_ms);
 
 struct UnroutableFacts {
   std::string exchange;

@@ -29,11 +29,6 @@ bool FactReader::may_lack_replicas(const QueueRecord& queue) const {
   return (cut_off_ && queue.view != nullptr) || trouble_of(queue, nodes_) != QueueTrouble::kNone;
 }
 
-bool FactReader::lacks_keys(const queue::ServedQueue& queue) const {
-  const queue::QueueFeatures features = features_in_force(queue.record(), level_);
-  return features.deduplication && is_out_of_keys(features, queue.stats().features);
-}
-
 ReplicaFacts FactReader::replicas_of(const QueueRecord& queue) const {
   ReplicaFacts facts;
   const QueueTrouble trouble = trouble_of(queue, nodes_);

@@ -21,8 +21,6 @@ class FactReader {
   const std::vector<AlarmFacts>& alarms() const { return alarms_; }
   // Whether declared() may show a problem. It is quick, and may run on a shard.
   bool may_lack_replicas(const cluster::metadata::QueueRecord& queue) const;
-  // is_out_of_keys(), on the queue's shard.
-  bool lacks_keys(const queue::ServedQueue& queue) const;
   // What the metadata says. It needs no trip to a shard, and has no alarms.
   QueueFacts declared(const cluster::metadata::QueueRecord& queue) const;
   // All facts but the alarms. Empty if this node does not serve the queue.

@@ -45,8 +45,8 @@ struct Facts : QueueFacts {
     survey.holders.clear();
     CHECK(explain(survey, kMinuteMs).front().problem == findings.front().problem);
     const Finding& first = findings.front();
-    if (first.problem && flow && first.cause >= Cause::kRejecting) {
-      CHECK(may_have_problem(*flow, kMinuteMs));
+    if (first.problem && flow && first.cause >= Cause::kKeysFull) {
+      CHECK(may_have_problem(*flow, stats.value_or(queue::QueueStats()).features, kMinuteMs));
     }
     std::string all;
     for (const Finding& one : findings) {
@@ -108,10 +108,27 @@ TEST_CASE_FIXTURE(Facts, "explanation: the limit of waiting retries is the only 
   features.retry.emplace();
   hold(HolderState::kReady, 0);
   stats->features = {.retries_waiting = 10'000, .next_retry_ms = 5000, .retry_limit_reached = true};
+  for (const std::uint64_t stalled_ms : {std::uint64_t{0}, 3 * kMinuteMs}) {
+    stall(50'000, stalled_ms);
+    CHECK(text() ==
+          "!The limit of waiting retries is reached, so no new message is delivered: 10,000 "
+          "messages wait for a retry; the next is due in 5 seconds.");
+  }
+  CHECK(explain(*this, kMinuteMs).front().advice.find("paging ratio") != std::string::npos);
+  stats->features.retries_waiting = runtime::kWaitingRetriesMax;
+  CHECK(explain(*this, kMinuteMs).front().advice.find("paging ratio") == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: consumers that requeue a whole backlog for retries") {
+  features.retry.emplace();
+  hold(HolderState::kAtPrefetch, 8, 8, 5);
+  stats->features.retries_waiting = 100;
   stall(50'000);
-  CHECK(text() ==
-        "!The limit of waiting retries is reached, so no new message is delivered: 10,000 "
-        "messages wait for a retry; the next is due in 5 seconds.");
+  CHECK(text().starts_with("!X has held"));
+  rate(queue::MessageEvent::kDeliver) = 500;
+  CHECK(text().starts_with(
+      "!Messages are delivered and requeued for a retry, but none has been acknowledged for 3 "
+      "minutes."));
 }
 
 TEST_CASE_FIXTURE(Facts, "explanation: duplicates, evicted keys and the limit of keys") {
@@ -172,7 +189,7 @@ TEST_CASE_FIXTURE(Facts, "explanation: a busy queue with a backlog has no proble
   stall(1'000'000, 20);
   hold(HolderState::kAtPrefetch, 5, 5, 40);
   rate(queue::MessageEvent::kAck) = 120;
-  CHECK(!may_have_problem(*flow, kMinuteMs));
+  CHECK(!may_have_problem(*flow, stats->features, kMinuteMs));
   CHECK(text() ==
         "The queue has 1,000,000 messages ready and 5 unacknowledged, and 120.0 a second are "
         "consumed.");
