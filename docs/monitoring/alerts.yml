@@ -67,6 +67,14 @@ groups:
           summary: >-
             {{ $value }} messages are ready on {{ $labels.instance }} and the backlog is growing
           description: Consumers are missing or too slow.
+      - alert: RingtailRetryLimitReached
+        # The gauge drops whenever consumers are busy with retries that have become due.
+        expr: max_over_time(ringtail_queue_retry_limit_reached[5m]) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A queue on {{ $labels.instance }} has reached its limit of waiting retries"
+          description: It delivers no new messages. Run ringtailctl explain_queue to find it.
       - alert: RingtailUnroutable
         expr: rate(rabbitmq_global_messages_unroutable_dropped_total[5m]) > 0
         for: 10m

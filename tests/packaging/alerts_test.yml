@@ -226,6 +226,21 @@ tests:
               summary: Nodes are running different versions
               description: A rolling upgrade has not been completed.
 
+  - name: the limit of waiting retries alerts once it lasts, even with gaps
+    interval: 1m
+    input_series:
+      - {series: 'ringtail_queue_retry_limit_reached{instance="a"}', values: '1x6 0 0 1x20'}
+      - {series: 'ringtail_queue_retry_limit_reached{instance="b"}', values: '1 1 0x30'}
+    alert_rule_test:
+      - {alertname: RingtailRetryLimitReached, eval_time: 9m}
+      - alertname: RingtailRetryLimitReached
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a}
+            exp_annotations:
+              summary: A queue on a has reached its limit of waiting retries
+              description: It delivers no new messages. Run ringtailctl explain_queue to find it.
+
   - name: rates
     interval: 1m
     input_series:
