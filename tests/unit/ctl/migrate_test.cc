@@ -418,6 +418,64 @@ TEST_CASE("migrate: the counts decide the exit code") {
   }
 }
 
+TEST_CASE("migrate: counts that end with a shovel are a lower bound, and no mismatch") {
+  World world;
+  world.add_queue("q", 10);
+  world.script_move(6, 0, 10);
+  Json listed = Json::array({{{"vhost", "/"}, {"name", shovel_name("q")}, {"state", "starting"}}});
+  int listings_with_counts = 1;
+  bool deleted = false;
+  SUBCASE("its node fails") {}
+  SUBCASE("its node fails before it is listed") { listings_with_counts = 0; }
+  SUBCASE("it is deleted") { deleted = true; }
+  world.target.after_request = [&, move = world.target.after_request](const Request& request) {
+    move(request);
+    const Json rows = world.destination.replies.at("GET shovels").json();
+    if (rows.empty() || !rows[0].contains("instance")) return;
+    if (request.path.starts_with("shovels")) --listings_with_counts;
+    if (listings_with_counts > 0) return;
+    world.destination.answer("GET shovels", deleted ? "[]" : listed.dump());
+    if (deleted) world.destination.answer("GET parameters/shovel", "[]");
+  };
+  const Ran ran = world.run({"--formatter", "json"});
+  CHECK_MESSAGE(ran.code == kExitOk, ran.out);
+  CHECK(has(ran.out, R"("moved_is_exact":false)"));
+}
+
+TEST_CASE("migrate: a run that was killed after it removed a shovel leaves a lower bound") {
+  World world;
+  world.add_queue("q", 10);
+  world.script_move(10, 0, 10);
+  bool earlier_shovel = false;
+  SUBCASE("the queue's first shovel") {}
+  SUBCASE("a later one") { earlier_shovel = true; }
+  const auto resume_from = [&world](const Json& state) {
+    world.destination.answer("GET global-parameters/ringtail_migration", state.dump());
+    world.destination.changes.clear();
+  };
+  if (earlier_shovel) {
+    world.script_move(6, 4, 6);
+    REQUIRE(world.run({}).code == kExitTimeout);
+    const std::string last = world.destination.changes.back();
+    resume_from(Json::parse(last.substr(last.find(" {"))));
+    world.script_move(4, 0, 10);
+  }
+  // What a run has saved when it defines the shovel.
+  Json saved;
+  world.target.after_request = [&, move = world.target.after_request](const Request& request) {
+    const bool moved = world.count_sent("PUT parameters/shovel") > 0;
+    if (!moved && request.method == "PUT" && request.path.starts_with("global-parameters")) {
+      saved = Json::parse(*request.body);
+    }
+    move(request);
+  };
+  world.run({});
+  resume_from(saved);
+  const Ran ran = world.run({"--formatter", "json"});
+  CHECK_MESSAGE(ran.code == kExitOk, ran.out);
+  CHECK(has(ran.out, R"("moved_is_exact":false)"));
+}
+
 TEST_CASE("migrate: a quorum queue is consumed even if its count is zero") {
   World world;
   world.add_queue("q", 0, R"({"type":"quorum"})");
@@ -630,6 +688,18 @@ TEST_CASE("migrate: a shovel that failed over before it was seen gives only a lo
     ledger.observe({{"instance", "a"}, {"forwarded", 5}, {"resumed", resumed}});
     CHECK(ledger.exact == !resumed);
   }
+}
+
+TEST_CASE("migrate: shovels that take turns keep the count exact") {
+  QueueLedger ledger;
+  for (int turn = 0; turn < 10; ++turn) {
+    ledger.await_instance();
+    ledger.await_instance();  // the first definition was refused
+    ledger.observe({{"instance", std::to_string(turn)}, {"forwarded", 3}});
+    ledger.closed = true;
+  }
+  CHECK(ledger.exact);
+  CHECK(ledger.moved() == 30);
 }
 
 TEST_CASE("migrate: a ledger adds up the instances of a shovel, each once") {

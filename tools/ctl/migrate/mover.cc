@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "tools/ctl/migrate/overrides.h"
 #include "tools/ctl/migrate/shovels.h"
@@ -61,6 +62,10 @@ Status Mover::adopt_shovels() {
     queue.has_shovel = true;
     queue.outdated = !equivalent(shovel_definition(name, settings_, endpoints_), definition);
   }
+  // An earlier run may have been killed between removing a shovel and saving its counters.
+  for (auto& [name, ledger] : state_.ledgers) {
+    if (!ledger.closed && !stored.value().contains(name)) ledger.exact = false;
+  }
   RT_TRY(survey_destination());
   for (const auto& [name, queue] : queues_) {
     if (queue.stopped) RT_TRY(stop_shovel(name));
@@ -87,9 +92,11 @@ Status Mover::read_shovels(bool surveying) {
       continue;
     }
     queue.in_flight = 0;
+    queue.counted = false;
     // If someone has deleted it, it is defined again.
     if (surveying && queue.has_shovel && ++queue.unlisted_for >= kStalledSurveys) {
       queue.has_shovel = queue.stopped = false;
+      state_.ledgers.at(name).exact = false;
     }
   }
   return {};
@@ -138,9 +145,9 @@ void Mover::observe_shovel(const Name& name, const Json& row, bool surveying) {
   if (queue.at_source) *queue.at_source -= std::min(*queue.at_source, ledger.moved() - before);
   queue.in_flight = count_at(row, "pending").value_or(0);
   queue.instance = text_at(row, "instance");
-  if (!queue.has_shovel || (!queue.instance.empty() && queue.instance == queue.removed_instance)) {
-    return;
-  }
+  // A shovel whose node has failed is listed without an instance.
+  queue.counted = !queue.instance.empty() && queue.instance != queue.removed_instance;
+  if (!queue.has_shovel || (!queue.instance.empty() && !queue.counted)) return;
   queue.unlisted_for = 0;
   if (surveying) {
     ++queue.shovel_age;
@@ -292,7 +299,7 @@ Status Mover::start_shovel(const Name& name) {
   }
   // Without a response it may exist all the same.
   queue.has_shovel = attempted;
-  queue.running = queue.blocked = queue.outdated = false;
+  queue.running = queue.blocked = queue.outdated = queue.counted = false;
   queue.shovel_age = queue.stalled_for = queue.unlisted_for = 0;
   queue.setup_problem.clear();
   return status;
@@ -443,6 +450,7 @@ void Mover::open_ledger(const Name& name) {
     ledger.source_before = *queue.at_source;
     ledger.destination_before = *queue.at_destination;
   }
+  ledger.await_instance();
   ledger.source_drains = ledger.source_drains || queue.was_held || settings_.compete ||
                          removes_messages(queue.destination_row) ||
                          has_length_limit(queue.destination_row);
@@ -454,9 +462,8 @@ Status Mover::stop_shovel(const Name& name) {
   RT_TRY(delete_shovel(brokers_.home, name));
   // Its counters end with it. They are final if it was idle, or has moved just what it found.
   const bool finished = queue.is_done() && ledger.moved() <= ledger.source_before;
-  if (!queue.stopped && !finished && queue.stalled_for < (queue.is_done() ? 1U : 2U)) {
-    ledger.exact = false;
-  }
+  const bool idle = queue.stopped || queue.stalled_for >= (queue.is_done() ? 1U : 2U);
+  if (!queue.counted || !(finished || idle)) ledger.exact = false;
   ledger.closed = true;
   queue.has_shovel = queue.stopped = false;
   queue.removed_instance = queue.instance;
@@ -468,7 +475,7 @@ Status Mover::remove_shovels() {
   RT_TRY(stored.status());
   for (auto& [name, queue] : queues_) {
     if (!stored.value().contains(name)) {
-      queue.has_shovel = false;
+      if (std::exchange(queue.has_shovel, false)) state_.ledgers.at(name).exact = false;
     } else if (!queue.must_keep_shovel()) {
       RT_TRY(stop_shovel(name));
     }

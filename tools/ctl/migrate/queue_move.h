@@ -38,6 +38,7 @@ struct QueueMove {
   bool blocked = false;          // the destination refuses the shovel's messages
   bool stopped = false;          // at a message that it cannot carry; it has no connection
   bool outdated = false;         // an earlier run defined the shovel with other settings
+  bool counted = false;          // the last listing had the counters of the current shovel
   bool shovel_ran = false;       // a shovel of this run has been seen consuming
   std::uint64_t turn = 0;        // the number of its last shovel among all that were started
   std::size_t shovel_age = 0;    // in surveys

@@ -44,7 +44,22 @@ QueueLedger ledger_of(const Json& json) {
   return ledger;
 }
 
+bool awaits_instance(const QueueLedger& ledger) {
+  return !ledger.instances.empty() && ledger.instances.back().id.empty();
+}
+
 }  // namespace
+
+void QueueLedger::await_instance() {
+  closed = false;
+  if (awaits_instance(*this)) return;
+  if (instances.size() == kInstancesMax) {
+    instances[1].moved += instances[0].moved;
+    instances[1].redelivered += instances[0].redelivered;
+    instances.erase(instances.begin());
+  }
+  instances.emplace_back();
+}
 
 void QueueLedger::observe(const Json& shovel) {
   const std::string id = text_at(shovel, "instance");
@@ -53,14 +68,11 @@ void QueueLedger::observe(const Json& shovel) {
                                [&](const Instance& one) { return one.id == id; });
   if (instance == instances.end()) {
     // A shovel can fail over before its first instance was ever seen.
-    if (flag_at(shovel, "resumed") || (!instances.empty() && !closed)) exact = false;
-    closed = false;
-    if (instances.size() == kInstancesMax) {
-      instances[1].moved += instances[0].moved;
-      instances[1].redelivered += instances[0].redelivered;
-      instances.erase(instances.begin());
-    }
-    instance = instances.insert(instances.end(), {id});
+    const bool expected = instances.empty() || closed || awaits_instance(*this);
+    if (!expected || flag_at(shovel, "resumed")) exact = false;
+    await_instance();
+    instance = instances.end() - 1;
+    instance->id = id;
   }
   instance->moved = std::max(instance->moved, count_at(shovel, "forwarded").value_or(0));
   instance->redelivered =

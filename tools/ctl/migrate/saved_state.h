@@ -20,7 +20,7 @@ inline constexpr char kStateParameter[] = "ringtail_migration";
 struct QueueLedger {
   // The counters of one instance of the shovel. They restart with each instance.
   struct Instance {
-    std::string id;
+    std::string id;  // empty: the shovel is being defined, and has not been listed
     std::uint64_t moved = 0;
     std::uint64_t redelivered = 0;
   };
@@ -36,6 +36,8 @@ struct QueueLedger {
   bool source_drains = false;
   bool destination_drains = false;
 
+  // To be called, and saved, before a shovel is defined.
+  void await_instance();
   // Takes the counters from a row of /api/shovels.
   void observe(const Json& shovel);
   std::uint64_t moved() const;
