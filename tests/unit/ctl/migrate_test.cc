@@ -399,6 +399,10 @@ TEST_CASE("migrate: the counts decide the exit code") {
     world.script_move(6, 0, 6);
     ends(kExitData, "4 left the source without being moved");
   }
+  SUBCASE("some vanished from the source, while others were published here") {
+    world.script_move(6, 0, 10);
+    ends(kExitData, "4 left the source without being moved");
+  }
   SUBCASE("some remain") {
     world.script_move(6, 4, 6);
     ends(kExitTimeout, "Incomplete");
@@ -440,6 +444,29 @@ TEST_CASE("migrate: counts that end with a shovel are a lower bound, and no mism
   const Ran ran = world.run({"--formatter", "json"});
   CHECK_MESSAGE(ran.code == kExitOk, ran.out);
   CHECK(has(ran.out, R"("moved_is_exact":false)"));
+}
+
+TEST_CASE("migrate: a shovel that gives way with a backlog left leaves a lower bound") {
+  World world;
+  for (const char* name : {"a", "b"}) world.add_queue(name, 50);
+  std::string state = "running";
+  SUBCASE("the source is slow") {}
+  SUBCASE("it is slow to connect") { state = "starting"; }
+  world.script_shovels(Json{{"state", state}}.dump());
+  // Each shovel moves everything between its last listing and its removal.
+  Json arrived = world.destination.replies.at("GET queues").json();
+  world.target.after_request = [&, list = world.target.after_request](const Request& request) {
+    list(request);
+    if (request.method != "DELETE" || !request.path.starts_with("parameters/shovel/")) return;
+    const std::size_t index = request.path.ends_with(shovel_name("a")) ? 0 : 1;
+    world.queues[index]["messages"] = 0;
+    arrived[index]["messages"] = 50;
+    world.source.answer(std::string("GET ") + kCounts, world.queues.dump());
+    world.destination.answer("GET queues", arrived.dump());
+  };
+  const Ran ran = world.run({"--concurrency", "1", "--formatter", "json"});
+  CHECK_MESSAGE(ran.code == kExitOk, ran.out);
+  CHECK_FALSE(has(ran.out, R"("moved_is_exact":true)"));
 }
 
 TEST_CASE("migrate: a run that was killed after it removed a shovel leaves a lower bound") {

@@ -32,6 +32,16 @@ bool removes_messages(const Json& queue) {
          !queue_setting(queue, "dead-letter-exchange").is_null();
 }
 
+// A shovel's counters end with it, and it can move more between its last listing and its removal.
+bool counters_are_final(const QueueMove& queue, const QueueLedger& ledger) {
+  if (!queue.counted) return false;
+  if (queue.stopped) return true;
+  // An exact shortfall is reported as a mismatch, so only a source that was seen empty proves it.
+  if (ledger.moved() < ledger.source_before) return queue.is_done() && !queue.source_is_estimate;
+  if (!queue.is_done()) return queue.stalled_for >= 2;
+  return ledger.moved() == ledger.source_before || queue.stalled_for >= 1;
+}
+
 }  // namespace
 
 void Mover::track(const Plan& plan, const Snapshot& snapshot) {
@@ -143,6 +153,7 @@ void Mover::observe_shovel(const Name& name, const Json& row, bool surveying) {
   const std::uint64_t before = ledger.moved();
   ledger.observe(row);
   if (queue.at_source) *queue.at_source -= std::min(*queue.at_source, ledger.moved() - before);
+  if (ledger.moved() != before) queue.source_is_estimate = true;
   queue.in_flight = count_at(row, "pending").value_or(0);
   queue.instance = text_at(row, "instance");
   // A shovel whose node has failed is listed without an instance.
@@ -213,6 +224,7 @@ Status Mover::read_source() {
   Json declared;
   std::map<Name, const Json*> existing;
   for (auto& [name, queue] : queues_) {
+    queue.source_is_estimate = false;
     if (const auto row = rows.find(name); row != rows.end()) {
       queue.at_source = count_at(*row->second, "messages");
       queue.unacknowledged = count_at(*row->second, "messages_unacknowledged").value_or(0);
@@ -460,10 +472,7 @@ Status Mover::stop_shovel(const Name& name) {
   QueueMove& queue = queues_.at(name);
   QueueLedger& ledger = state_.ledgers.at(name);
   RT_TRY(delete_shovel(brokers_.home, name));
-  // Its counters end with it. They are final if it was idle, or has moved just what it found.
-  const bool finished = queue.is_done() && ledger.moved() <= ledger.source_before;
-  const bool idle = queue.stopped || queue.stalled_for >= (queue.is_done() ? 1U : 2U);
-  if (!queue.counted || !(finished || idle)) ledger.exact = false;
+  if (!counters_are_final(queue, ledger)) ledger.exact = false;
   ledger.closed = true;
   queue.has_shovel = queue.stopped = false;
   queue.removed_instance = queue.instance;

@@ -20,6 +20,7 @@ struct QueueMove {
   // None: the queue is unavailable in that broker. Unacknowledged messages are included.
   std::optional<std::uint64_t> at_source;
   std::optional<std::uint64_t> at_destination;
+  bool source_is_estimate = false;   // messages have moved since `at_source` was counted
   std::uint64_t unacknowledged = 0;  // at the source
   std::uint64_t in_flight = 0;
   // Known only under --to.
