@@ -90,6 +90,8 @@ def hang_one(arguments, leads_raft):
         if took > 10:
             raise Wrong('%.1f s' % took)
         cluster.await_log(victim, 'the disk has failed')
+        # The node sets its health checks between these two lines of its log.
+        cluster.await_log(victim, 'this node gives up its masters')
         expect('disk' in cluster.ctl(victim, 'check_local_alarms', code=69), True, 'the check')
         expect('ringtail' in cluster.ctl(victim, 'status').lower(), True, 'the status')
         cluster.resume()
