@@ -48,15 +48,18 @@ def nothing_confirmed_is_lost(arguments: Any) -> None:
             cluster.start(number, '--management-port', str(MANAGEMENT_PORT),
                           f'--witness={str(number == WITNESS).lower()}')
         cluster.await_ready()
-        url = f'http://guest:guest@{cluster.addresses[1]}:{MANAGEMENT_PORT}'
+        urls = [f'http://guest:guest@{address}:{MANAGEMENT_PORT}'
+                for address in cluster.addresses.values()]
+        url = urls[0]
         call_api(url, 'PUT', 'policies/%2F/all', {'pattern': '', 'definition': {'ha-mode': 'all'}})
         queues = [f'q{at}' for at in range(4)]
         for name in queues:
             call_api(url, 'PUT', 'queues/%2F/' + name, {'durable': True})
 
         def healed() -> bool:
+            """Asks every node: one that was cut off answers from its old metadata at first."""
             return all(row['state'] == 'running' and len(row['synchronised_slave_nodes']) == 1
-                       for row in call_api(url, 'GET', 'queues'))
+                       for each in urls for row in call_api(each, 'GET', 'queues'))
         load = OrderedLoad(cluster, [1, 2], queues, queues[:2], tolerant=True)
         load.publish_to_each_queue_separately()
         load.publishers[0].pause_s = load.publishers[1].pause_s = 0.1
