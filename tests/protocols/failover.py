@@ -23,6 +23,7 @@ class Client(threading.Thread):
         super().__init__(daemon=True)
         self.nodes, self.first = nodes, first
         self.numbers = []  # acknowledged to a publisher, or received by a consumer
+        self.pause_s = 0  # between a publisher's messages
         self.ending = False
         self.wrong = None
 
@@ -51,6 +52,8 @@ class Client(threading.Thread):
 
     def acknowledged(self):
         self.numbers.append(len(self.numbers))
+        if self.pause_s:
+            wait(self.pause_s)
 
 
 class Qos1Publisher(Client):
@@ -176,6 +179,17 @@ def await_progress(nodes, clients):
     nodes.await_that('all clients go on', all_go_on, 30)
 
 
+def await_replicas(nodes, clients):
+    """With little load, because a mirror that lags stays out of the in-sync set."""
+    for client in clients:
+        client.pause_s = 0.2
+    for queue in nodes.get(1, 'queues'):
+        if queue['durable']:
+            nodes.await_replicas(queue['name'].replace(' ', '%20'))
+    for client in clients:
+        client.pause_s = 0
+
+
 def acknowledged_messages_survive_kills(arguments):
     with Nodes(arguments, 3) as nodes:
         nodes.start_stopped()
@@ -191,9 +205,8 @@ def acknowledged_messages_survive_kills(arguments):
             with Mqtt(nodes.at('mqtt', turn % 3 + 1)) as client:
                 client.publish('kept/%03d' % turn, b'retained', retain=True)
             await_progress(nodes, clients)
-            for queue in nodes.get(1, 'queues'):
-                if queue['durable']:
-                    nodes.await_replicas(queue['name'].replace(' ', '%20'))
+            await_replicas(nodes, clients)
+            await_progress(nodes, clients)
             victim = int(nodes.queue('amqp10')['node'].rsplit('.', 1)[1])
             nodes.kill(victim)
             await_progress(nodes, clients)
