@@ -551,6 +551,7 @@ class Explainer {
 
   void explain_holders(bool stalled) {
     std::vector<const ConsumerStats*> holders;
+    holders.reserve(facts_.holders.size());
     for (const ConsumerStats& holder : facts_.holders) holders.push_back(&holder);
     std::stable_sort(holders.begin(), holders.end(), [](const auto* a, const auto* b) {
       return a->oldest_ms.value_or(0) > b->oldest_ms.value_or(0);

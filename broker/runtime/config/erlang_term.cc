@@ -17,6 +17,7 @@ constexpr std::string_view kAtomCharacters =
 template <typename Number, typename... Base>
 bool read_term_digits(std::string_view text, Number& number, Base... base) {
   const char* const end = text.data() + text.size();
+  // NOLINTNEXTLINE(bugprone-suspicious-stringview-data-usage): `end` bounds the text
   const auto [at, error] = std::from_chars(text.data(), end, number, base...);
   return error == std::errc() && at == end;
 }

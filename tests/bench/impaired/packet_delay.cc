@@ -87,7 +87,7 @@ class Switch {
       return false;
     }
     ports_[number - 1].delay = std::chrono::microseconds(microseconds);
-    std::cout << "ok" << std::endl;
+    std::cout << "ok\n" << std::flush;
     return true;
   }
 
@@ -142,6 +142,6 @@ int main(int argc, char** argv) {
     std::perror("packet_delay: cannot create a TUN device");
     return 1;
   }
-  std::cout << "ok" << std::endl;
+  std::cout << "ok\n" << std::flush;
   return network.run();
 }
