@@ -100,8 +100,9 @@ def scripts(group, build, root=ROOT):
 
 
 def linters(build):
-    for tool in ("lint_layers", "lint_style", "lint_new_code"):
-        yield Test(tool, [sys.executable, f"tools/{tool}.py"], 900 * build.slow)
+    """Debian 13's clang-tidy takes more than three times as long as Debian 12's."""
+    for tool, seconds in (("lint_layers", 900), ("lint_style", 900), ("lint_new_code", 2400)):
+        yield Test(tool, [sys.executable, f"tools/{tool}.py"], seconds * build.slow)
     yield Test("gen_amqp10", [sys.executable, "tools/gen_amqp10.py", "--check"], 60 * build.slow)
 
 
