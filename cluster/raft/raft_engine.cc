@@ -131,6 +131,16 @@ void RaftEngine::drop(NodeId from, const char* why) {
   runtime::log(LogLevel::kDebug, "raft", "a message of node {} is dropped: {}", from.value, why);
 }
 
+// Raft rules this out unless a voter has forgotten its log or its vote.
+void RaftEngine::diverged(NodeId from, const char* why) {
+  drop(from, why);
+  if (std::exchange(diverged_term_, progress_.term) == progress_.term) return;
+  runtime::log(LogLevel::kError, "raft",
+               "the cluster is split: the log of node {} is refused, because {}. A data directory "
+               "has reverted to an earlier state; stop one side and reset its nodes",
+               from.value, why);
+}
+
 bool RaftEngine::is_outdated_leader(Term term) const {
   return term < progress_.term || (term == progress_.term && state() == RaftState::kLeader);
 }
@@ -151,14 +161,14 @@ void RaftEngine::handle(NodeId from, AppendEntries append) {
   if (append.term < progress_.term) {
     return send_message(transport_, from, AppendResult{progress_.term, 1, 0});
   }
-  if (is_outdated_leader(append.term)) return drop(from, "this node leads in that term");
+  if (is_outdated_leader(append.term)) return diverged(from, "this node leads in that term");
   // Fault 5. What the snapshot covers is committed, so the leader has the same entries.
   if (const LogEnd covered = log_.snapshot_end(); append.previous_index < covered.index) {
     take_front(append, std::min(append.entries.size(), covered.index - append.previous_index));
     append.previous_index = covered.index;
     append.previous_term = covered.term;
   }
-  if (contradicts_commit(append)) return drop(from, "it contradicts a committed entry");
+  if (contradicts_commit(append)) return diverged(from, "it contradicts a committed entry");
   // Fault 6: libraft records the right index only for a configuration that begins a message.
   while (deliver(from, take_front(append, entries_before_next_change(append))) &&
          !append.entries.empty()) {

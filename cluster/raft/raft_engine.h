@@ -109,6 +109,7 @@ class RaftEngine {
   bool contradicts_commit(const AppendEntries& append) const;
   bool votes_as_non_voter(const VoteRequest& request) const;
   void drop(runtime::NodeId from, const char* why);
+  void diverged(runtime::NodeId from, const char* why);
 
   void submit_entries(std::vector<StoredEntry> entries, bool stored_at_once);
 
@@ -150,6 +151,7 @@ class RaftEngine {
 
   bool stopped_ = false;
   std::uint64_t dropped_ = 0;
+  Term diverged_term_ = 0;       // the last one in which diverged() has logged
   std::uint64_t jumped_ms_ = 0;  // how far libraft's clock is ahead
   LogEnd floor_;
   runtime::NodeId followed_;

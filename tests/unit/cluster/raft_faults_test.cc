@@ -4,7 +4,9 @@
 
 #include <set>
 
+#include "broker/runtime/log/log.h"
 #include "tests/unit/cluster/raft_puppet.h"
+#include "tests/unit/runtime/captured_stderr.h"
 
 namespace raft_faults_test {
 
@@ -535,7 +537,15 @@ TEST_CASE(
   leave(host, 1, {conf(1, 3), text(1, "a")});
   Puppet puppet(host);
   puppet.lead();
-  puppet.say_append(3, 2, 1, 1, 3, {text(2, "x")});
+  {
+    runtime::set_log_level(runtime::LogLevel::kInfo);
+    ringtail::test::Captured log;
+    for (int round = 0; round < 2; ++round) puppet.say_append(3, 2, 1, 1, 3, {text(2, "x")});
+    runtime::set_log_level(runtime::LogLevel::kNone);
+    const std::string lines = log.text();
+    CHECK(lines.find("the cluster is split") != std::string::npos);
+    CHECK(lines.find("the cluster is split") == lines.rfind("the cluster is split"));
+  }
   CHECK(puppet.node->leads());
   puppet.say_append(3, 3, 1, 1, 3, {text(3, "x")});
   REQUIRE(puppet.settle());

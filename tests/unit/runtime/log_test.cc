@@ -10,39 +10,13 @@
 #include <string>
 
 #include "broker/runtime/log/log_output.h"
+#include "tests/unit/runtime/captured_stderr.h"
 
 namespace log_test {
 
 using namespace ringtail::runtime;
 
-namespace {
-
-// What stderr gets while it lives.
-class Captured {
- public:
-  Captured() : file_(std::tmpfile()), saved_(dup(STDERR_FILENO)) {
-    dup2(fileno(file_), STDERR_FILENO);
-  }
-  ~Captured() {
-    dup2(saved_, STDERR_FILENO);
-    close(saved_);
-    std::fclose(file_);
-  }
-  std::string text() {
-    std::string result;
-    std::rewind(file_);
-    for (int c = std::fgetc(file_); c != EOF; c = std::fgetc(file_)) {
-      result += static_cast<char>(c);
-    }
-    return result;
-  }
-
- private:
-  std::FILE* file_;
-  int saved_;
-};
-
-}  // namespace
+using ringtail::test::Captured;
 
 TEST_CASE("log: levels by name") {
   CHECK(parse_log_level("debug").value() == LogLevel::kDebug);
