@@ -75,6 +75,7 @@ void record_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel lev
   view.earlier_lossy_epoch = pending ? view.lossy_epoch : 0;
   view.lossy_epoch = epoch;
   view.loss_acknowledged = false;
+  for (FormerReplica& replica : view.former) replica.refutes_loss_at = 0;
 }
 
 void withdraw_loss(QueueView& view) {
@@ -101,8 +102,10 @@ void record_election(QueueView& view, const QueueMember& winner) {
     if (advances || replica.shared_below == 0 || winner.length < replica.shared_below) {
       replica.shared_below = winner.length;
     }
-    if (witnesses < 2 + std::int64_t{view.rule.slack} && replica.fault <= ReplicaFault::kOutdated)
+    if (witnesses < 2 + std::int64_t{view.rule.slack} && replica.fault <= ReplicaFault::kOutdated) {
+      if (!replica.unchecked && view.rule.direct) replica.unchecked_since = view.revision + 1;
       replica.unchecked = true;
+    }
   }
   view.delivered_below = std::min(view.delivered_below, winner.length);
 }
@@ -117,6 +120,90 @@ const FormerReplica* best_former(const QueueView& view, const std::function<bool
     if (best == nullptr || rank(replica) > rank(*best)) best = &replica;
   }
   return best;
+}
+
+// --- comparison with a master that was elected alone (MR17) --------------------------------------
+
+namespace {
+
+// From here on the replicas that `complete` covers are compared with it, not with the master: it
+// has each confirmed message below its length, or knows of its removal.
+void vouch(QueueView& view, FormerReplica& complete) {
+  for (FormerReplica& other : view.former) {
+    if (complete.covers(other)) other.shared_below = std::max(other.shared_below, complete.length);
+  }
+  const std::uint64_t needed = std::exchange(complete.refutes_loss_at, 0);
+  if (needed == 0 || complete.length < needed) return;
+  view.lossy_epoch = std::exchange(view.earlier_lossy_epoch, 0);
+  view.loss_acknowledged = false;
+  for (FormerReplica& other : view.former) other.refutes_loss_at = 0;
+}
+
+// A complete replica that is still away may yet show that nothing is lost.
+void report_loss(QueueView& view, const FormerReplica& outdated, runtime::FeatureLevel level) {
+  const bool repeats = view.has_unacknowledged_loss() &&
+                       std::any_of(view.former.begin(), view.former.end(), [&](const auto& one) {
+                         return one.refutes_loss_at != 0 && one.covers(outdated);
+                       });
+  if (!repeats) record_loss(view, view.epoch, level);
+  for (FormerReplica& other : view.former) {
+    const bool refutes = other.covers(outdated) && (!repeats || other.refutes_loss_at != 0);
+    other.refutes_loss_at = refutes ? std::max(other.refutes_loss_at, outdated.settled_length) : 0;
+  }
+}
+
+void replace_master(QueueView& view, const FormerReplica complete) {
+  // It is ahead of enough electors to have every confirmed message. Other ones may lag.
+  if (std::exchange(view.rule.slack, 0) > 0) {
+    outdate_formers(view);
+    former_on(view, complete.node)->fault = ReplicaFault::kNone;
+  }
+  const auto distrust = [&complete](FormerReplica& stale) {
+    stale.fault = std::max(stale.fault, ReplicaFault::kDamaged);
+    stale.shared_below = complete.shared_below;
+  };
+  for (FormerReplica& other : view.former) {
+    // It was in sync with the stale master.
+    if (complete.unchecked_since == 0 || other.left <= complete.unchecked_since) continue;
+    distrust(other);
+    other.unchecked = false;
+  }
+  for (QueueMember& member : view.members) {
+    if (!member.in_sync || member.node == complete.node) continue;
+    member.ended = true;
+    distrust(remember_former(view, member));
+  }
+}
+
+}  // namespace
+
+bool compare_with_master(QueueView& view, FormerReplica& replica, bool ahead,
+                         runtime::FeatureLevel level) {
+  if (view.rule.direct && replica.settled_length == 0) replica.settled_length = replica.length;
+  if (!replica.unchecked) return false;
+  const bool complete = replica.fault == ReplicaFault::kNone;
+  if (view.rule.direct) {
+    // A master that crashes may have sent more than it had written, and has confirmed none of that.
+    const std::uint64_t length =
+        complete ? replica.length : std::min(replica.length, replica.settled_length);
+    ahead = ahead && length > replica.shared_below;
+  }
+  if (complete) {
+    vouch(view, replica);
+  } else if (ahead) {
+    report_loss(view, replica, level);
+    replica.fault = ReplicaFault::kSuperseded;
+  }
+  replica.unchecked = false;
+  if (!complete || !ahead) return false;
+  replace_master(view, replica);
+  return true;
+}
+
+void settle_formers(QueueView& view) {
+  for (FormerReplica& replica : view.former) {
+    if (std::exchange(replica.settled_length, 0) != 0) replica.reported = false;
+  }
 }
 
 }  // namespace ringtail::cluster::metadata

@@ -37,6 +37,15 @@ void withdraw_loss(QueueView& view);
 // Records the outcome of an election. The members' offers must still be in the view.
 void record_election(QueueView& view, const QueueMember& winner);
 
+// MR17. `replica` has just reported its length; `ahead`: it is not empty, and is longer than its
+// `shared_below`. True: it replaces the master, and the other in-sync members have ended.
+bool compare_with_master(QueueView& view, FormerReplica& replica, bool ahead,
+                         runtime::FeatureLevel level);
+
+// The last in-sync member has stopped in order, so its disk has all that it sent to the former
+// replicas. They report again.
+void settle_formers(QueueView& view);
+
 // The readable former replica that was in sync last; null: there is none. Of equals, one whose node
 // is up.
 const FormerReplica* best_former(const QueueView& view, const std::function<bool(NodeId)>& is_up);

@@ -228,6 +228,21 @@ struct FormerReplica {
   // Its messages below that are those of the master's history.
   std::uint64_t common_below = 0;
 
+  // --- in direct views, for the comparison of MR17 ---
+  // While it is unchecked: the revision in which it became so; 0: the view was not direct.
+  std::uint64_t unchecked_since = 0;
+  // Its first report since it left, or since the last in-sync replica stopped in order; 0: none.
+  // Messages that it has received since may never have reached the master's disk.
+  std::uint64_t settled_length = 0;
+  // The view's last loss is withdrawn if this replica reports at least this length; 0: it is not.
+  std::uint64_t refutes_loss_at = 0;
+
+  // It has every confirmed message that `other` could show to be missing, and is still unchecked.
+  bool covers(const FormerReplica& other) const {
+    return fault == ReplicaFault::kNone && unchecked && other.unchecked && node != other.node &&
+           unchecked_since != 0 && unchecked_since <= other.unchecked_since;
+  }
+
   friend bool operator==(const FormerReplica&, const FormerReplica&) = default;
 };
 

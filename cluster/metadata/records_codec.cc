@@ -144,6 +144,9 @@ void encode(const QueueView& from, wire::QueueView& to) {
     one.set_shared_below(replica.shared_below);
     one.set_unchecked(replica.unchecked);
     one.set_common_below(replica.common_below);
+    one.set_unchecked_since(replica.unchecked_since);
+    one.set_settled_length(replica.settled_length);
+    one.set_refutes_loss_at(replica.refutes_loss_at);
   }
   to.set_delivered_below(from.delivered_below);
   to.set_group_size(from.group_size);
@@ -379,7 +382,8 @@ std::shared_ptr<const QueueView> view_of(const wire::QueueView& from) {
     to->former.push_back({NodeId{one.node()}, ShardId{static_cast<std::uint16_t>(one.shard())},
                           one.joined(), one.left(), enum_of(one.fault(), ReplicaFault::kSuperseded),
                           one.length(), one.reported(), one.shared_below(), one.unchecked(),
-                          one.common_below()});
+                          one.common_below(), one.unchecked_since(), one.settled_length(),
+                          one.refutes_loss_at()});
   }
   to->delivered_below = from.delivered_below();
   to->group_size = from.group_size();

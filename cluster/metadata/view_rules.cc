@@ -355,6 +355,7 @@ bool ViewRules::end_membership(QueueView& view, NodeId id) const {
   if (member->in_sync && !nothing_lost) {
     member->ended = true;
     if (tracks_formers()) remember_former(view, *member);
+    if (node(id).stopped != 0 && view.in_sync_count() == 0) settle_formers(view);
     mark(view);
   } else {
     view.members.erase(member);
@@ -497,28 +498,8 @@ bool ViewRules::take_report(QueueView& view, const ChangeView& report) const {
   if (replica->fault == ReplicaFault::kDamaged && view.needs_promotion() && report.length > 1) {
     replica->fault = ReplicaFault::kOutdated;
   }
-  const bool unchecked = std::exchange(replica->unchecked, false);
-  if (!unchecked || report.kind != ViewChangeKind::kAhead) return true;
-  // MR17: the master restarted from a disk that had lost its end.
-  if (replica->fault != ReplicaFault::kNone) {
-    replica->fault = ReplicaFault::kSuperseded;
-    record_loss(view, view.epoch, level_);
-    return true;
-  }
-  const std::uint64_t shared_below = replica->shared_below;
-  // It is ahead of enough electors to have every confirmed message. Other ones may lag.
-  if (std::exchange(view.rule.slack, 0) > 0) {
-    outdate_formers(view);
-    replica->fault = ReplicaFault::kNone;
-  }
-  for (QueueMember& member : view.members) {
-    if (!member.in_sync || member.node == report.node) continue;
-    member.ended = true;
-    FormerReplica& stale = remember_former(view, member);
-    stale.fault = std::max(stale.fault, ReplicaFault::kDamaged);
-    stale.shared_below = shared_below;
-  }
-  mark(view);
+  const bool ahead = report.kind == ViewChangeKind::kAhead;
+  if (compare_with_master(view, *replica, ahead, level_)) mark(view);
   return true;
 }
 

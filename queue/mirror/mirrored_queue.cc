@@ -131,7 +131,17 @@ bool MirroredQueue::take_former_files(const gm::MemberId& self) {
   return false;
 }
 
+// MR16, MR17. The view makes an elector of the former replica that this mirror is resuming. It
+// stands with its files, not with what the unfinished join has made of them. An operator's
+// promotion keeps the latter, which has newer messages.
+bool MirroredQueue::is_reinstated_by(const cluster::metadata::QueueView& next) const {
+  const QueueMember* const own = next.member_on(copy_.self.node);
+  return copy_.member != nullptr && !copy_.member->complete() && copy_.resumes() && next.elects &&
+         own != nullptr && own->in_sync && next.lossy_epoch != next.epoch;
+}
+
 void MirroredQueue::changed(RecordPtr record) {
+  if (is_reinstated_by(*record->view)) return renew(std::move(record), gm::MemberId(copy_.self));
   log_in_sync_change(*copy_.record, *record, copy_.self.node);
   set_record(std::move(record));
   if (copy_.state == Copy::State::kDormant) return;
@@ -417,11 +427,17 @@ std::uint64_t MirroredQueue::length() const {
   return master_ != nullptr ? master_->queue().next_number() : slave_->length();
 }
 
+bool MirroredQueue::has_window_keys() const {
+  const SideTables& tables =
+      master_ != nullptr ? master_->queue().side_tables() : slave_->contents().tables();
+  return tables.first_window_number() != 0;
+}
+
 std::optional<ReplicaCondition> MirroredQueue::retained_condition() {
   if (copy_.retained == nullptr) return std::nullopt;
   Contents& kept = *copy_.retained->contents;
   return ReplicaCondition{copy_.retained->joined, !kept.store()->damage().ok(), kept.next(),
-                          kept.store()};
+                          kept.store(), kept.tables().first_window_number() != 0};
 }
 
 }  // namespace ringtail::queue

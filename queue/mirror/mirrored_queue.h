@@ -68,6 +68,7 @@ class MirroredQueue final : public ReplicatedQueue,
   void set_record(RecordPtr record);
   // `superseded`: the replacement may have confirmed messages.
   void reinstate_retained(bool superseded);
+  bool is_reinstated_by(const cluster::metadata::QueueView& next) const;
   void stop_resuming();
   bool take_former_files(const gm::MemberId& self);
   void wake_as_slave();
@@ -96,6 +97,7 @@ class MirroredQueue final : public ReplicatedQueue,
   void tick() override;
   store::ReplicaStore* store() override;
   std::uint64_t length() const override;
+  bool has_window_keys() const override;
   std::optional<ReplicaCondition> retained_condition() override;
 
   Copy copy_;

@@ -42,4 +42,9 @@ bool Candidacy::take_part_in_election(std::uint64_t length) {
   return true;
 }
 
+bool is_awaited(const Membership& own, runtime::NodeId node, std::uint64_t since_ms) {
+  const auto record = own.services.view.node(node);
+  return record != nullptr && (record->up || own.now_ms() < since_ms + Candidacy::kElectionMs);
+}
+
 }  // namespace ringtail::queue

@@ -31,4 +31,8 @@ class Candidacy {
   std::uint64_t election_ends_ms_ = 0;
 };
 
+// MR17. Whether to wait for the report of the former replica on that node. One that is down gets as
+// long to return as in an election, from `since_ms` on.
+bool is_awaited(const Membership& own, runtime::NodeId node, std::uint64_t since_ms);
+
 }  // namespace ringtail::queue

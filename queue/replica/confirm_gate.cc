@@ -62,14 +62,11 @@ bool ConfirmGate::is_provisional() const {
   });
 }
 
-// MR17. Nodes that are down get as long to return as in an election.
 bool ConfirmGate::awaits_comparison() const {
-  const bool early = own_.now_ms() < led_since_ms_ + Candidacy::kElectionMs;
   const auto& former = own_.view().former;
   return std::any_of(former.begin(), former.end(), [&](const auto& replica) {
-    const auto node = own_.services.view.node(replica.node);
-    return has_all_confirmed(replica) && replica.unchecked && node != nullptr &&
-           (early || node->up);
+    return has_all_confirmed(replica) && replica.unchecked &&
+           is_awaited(own_, replica.node, led_since_ms_);
   });
 }
 

@@ -200,9 +200,9 @@ void Replica::check_replica() {
     own_.join_anew(Membership::State::kBroken);
   }
   const std::optional<ReplicaCondition> retained = state_.retained_condition();
-  reporter_.update(
-      retained ? *retained
-               : ReplicaCondition{own_.self.joined, damaged, state_.length(), state_.store()});
+  reporter_.update(retained ? *retained
+                            : ReplicaCondition{own_.self.joined, damaged, state_.length(),
+                                               state_.store(), state_.has_window_keys()});
 }
 
 // The journal notifies once, so it is asked again while applied entries are not on the disk.

@@ -1,6 +1,9 @@
 #include "queue/replica/replica_reporter.h"
 
 #include <algorithm>
+#include <utility>
+
+#include "queue/replica/candidacy.h"
 
 namespace ringtail::queue {
 
@@ -25,9 +28,39 @@ void ReplicaReporter::update(const ReplicaCondition& replica) {
   // The report would make it promotable again.
   const bool doubted = known_damaged && view.needs_promotion();
   if (doubted && replica.store != nullptr && !replica.store->verify()) return;
-  const bool ahead = former->unchecked && replica.length > former->shared_below &&
-                     replica.store != nullptr && replica.store->persistent().messages > 0;
+  const bool complete = former->fault == ReplicaFault::kNone;
+  const bool ahead =
+      former->unchecked && replica.length > former->shared_below && replica.store != nullptr &&
+      (replica.store->persistent().messages > 0 || (complete && replica.has_window_keys));
+  if (ahead && !complete && awaits_complete_replica(*former)) return;
   send(ahead ? Kind::kAhead : Kind::kReport, replica);
+}
+
+// MR17. Its report would record a loss and set its files aside, although a complete replica is
+// about to replace the master.
+bool ReplicaReporter::awaits_complete_replica(const cluster::metadata::FormerReplica& outdated) {
+  if (std::exchange(deferred_for_, outdated.unchecked_since) != outdated.unchecked_since) {
+    deferred_since_ms_ = own_.now_ms();
+  }
+  const auto& former = own_.view().former;
+  const bool awaits = std::any_of(former.begin(), former.end(), [&](const auto& one) {
+    return one.covers(outdated) && is_awaited(own_, one.node, deferred_since_ms_);
+  });
+  if (awaits) {
+    sent_epoch_ = 0;
+    look_again_in(kMirrorTickMs);
+  }
+  return awaits;
+}
+
+void ReplicaReporter::look_again_in(std::uint64_t ms) {
+  if (retry_ == nullptr) {
+    retry_ = own_.services.shard.env().timers().make([this] {
+      sent_epoch_ = 0;
+      own_.ask_turn();
+    });
+  }
+  retry_->start(ms);
 }
 
 void ReplicaReporter::send(gm::ViewChange::Kind kind, const ReplicaCondition& replica) {
@@ -36,11 +69,7 @@ void ReplicaReporter::send(gm::ViewChange::Kind kind, const ReplicaCondition& re
   if (node == nullptr || !node->up) return;  // the next life brings another turn
   sent_kind_ = kind;
   sent_epoch_ = own_.view().epoch;
-  retry_ = own_.services.shard.env().timers().make([this] {
-    sent_epoch_ = 0;
-    own_.ask_turn();
-  });
-  retry_->start(kMirrorAskAgainMs);
+  look_again_in(kMirrorAskAgainMs);
   own_.propose(kind, {node->id, node->life, replica.joined},
                std::max<std::uint64_t>(1, replica.length));
 }

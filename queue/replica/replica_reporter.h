@@ -16,6 +16,7 @@ struct ReplicaCondition {
   bool damaged = false;
   std::uint64_t length = 0;              // the number of its next message
   store::ReplicaStore* store = nullptr;  // null: it has nothing on disk
+  bool has_window_keys = false;
 };
 
 // Lives with its copy, which calls update() in every turn.
@@ -26,11 +27,15 @@ class ReplicaReporter {
   void update(const ReplicaCondition& replica);
 
  private:
+  bool awaits_complete_replica(const cluster::metadata::FormerReplica& outdated);
+  void look_again_in(std::uint64_t ms);
   void send(gm::ViewChange::Kind kind, const ReplicaCondition& replica);
 
   Membership& own_;
   gm::Epoch sent_epoch_ = 0;
   gm::ViewChange::Kind sent_kind_ = gm::ViewChange::Kind::kReport;
+  std::uint64_t deferred_for_ = 0;  // the FormerReplica::unchecked_since of deferred_since_ms_
+  std::uint64_t deferred_since_ms_ = 0;
   std::unique_ptr<runtime::Timer> retry_;  // null: no report is outstanding
 };
 

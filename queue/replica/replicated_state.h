@@ -57,6 +57,8 @@ class ReplicatedState {
   virtual store::ReplicaStore* store() = 0;
   // The number that its next message gets. Elections compare it.
   virtual std::uint64_t length() const = 0;
+  // Its deduplication window has keys, which outlive their messages.
+  virtual bool has_window_keys() const = 0;
   // Of the former replica that it keeps intact while it joins (MR15), if there is one.
   virtual std::optional<ReplicaCondition> retained_condition() = 0;
 

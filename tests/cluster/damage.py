@@ -30,9 +30,6 @@ MOMENTS = ('running', 'one-stopped', 'all-killed', 'all-stopped')
 THIRD_REPLICA = ('in-step', 'lagging')
 LAGGARD = 3
 QUEUES = {'classic': MIRRORED, 'quorum': QUORUM}
-# MR17. The node that stopped last leads alone with a log that looks whole, and the outdated third
-# replica is ahead of it. That counts as a possible loss, although the second one has everything.
-REPORTS_NEEDLESSLY = ('stream', 'stream-directory', 'stale', 'master', 'all-stopped', 'in-step')
 
 
 def files_of(cluster, victim, kind):
@@ -149,8 +146,7 @@ def run_cell(arguments, kind, how, role, moment, third):
                 expect(read_stream(cluster, 3, name), dict(enumerate(published)), name)
                 cluster.await_replicas(name)
                 stream_replicas.await_equal_logs(cluster, name)
-            if (name, kind, how, role, moment, third) != REPORTS_NEEDLESSLY:
-                expect(cluster.queue(name).get('lossy_epoch'), None, 'a reported loss')
+            expect(cluster.queue(name).get('lossy_epoch'), None, 'a reported loss')
 
 
 def run_single_cell(arguments, kind, how, _role, moment):

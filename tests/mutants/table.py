@@ -18,7 +18,8 @@ MIRRORED, REPLICA = 'queue/mirror/mirrored_queue.cc', 'queue/replica/replica.cc'
 MASTER, PUBLISH = 'queue/mirror/master.cc', 'queue/mirror/master_publish.cc'
 JOIN, HEIRS = 'queue/mirror/joining.cc', 'queue/replica/candidacy.cc'
 CLIENT = 'broker/queue_client/queue_client.cc'
-VIEWS = 'cluster/metadata/view_rules.cc'
+VIEWS, FORMERS = 'cluster/metadata/view_rules.cc', 'cluster/metadata/former_replicas.cc'
+REPORTER = 'queue/replica/replica_reporter.cc'
 GATE, KEYS = 'queue/classic/features/delivery_gate.cc', 'queue/classic/features/deduplicator.cc'
 ENGINE, SENDER = 'cluster/raft/raft_engine.cc', 'cluster/raft/entry_sender.cc'
 
@@ -118,13 +119,13 @@ MUTANTS = [
     Mutant('elects-with-too-few', 'MR19', VIEWS,
            'view.rule.slack > 0 && «offers <= view.rule.slack»', 'false', CLUSTER,
            of('commit_rules')),
-    Mutant('laggard-is-a-witness', 'MR19', 'cluster/metadata/former_replicas.cc',
+    Mutant('laggard-is-a-witness', 'MR19', FORMERS,
            '2 + «std::int64_t{view.rule.slack}»', 'std::int64_t{0}', SIM, of('mr19_')),
     Mutant('majority-stays-down', 'MR19', RULES,
            '&& «!formers_are_majority(view, nodes)»)', 'true', CLUSTER, of('commit_rules')),
     Mutant('start-not-recorded', 'MR20', VIEWS,
            '«limit_common(view, request.length);»', None, SIM, of('mr20_')),
-    Mutant('start-not-inherited', 'MR20', 'cluster/metadata/former_replicas.cc',
+    Mutant('start-not-inherited', 'MR20', FORMERS,
            '«limit_common(view, own->common_below);»', None, CLUSTER, of('commit_rules')),
     Mutant('resumes-with-a-gap', 'MR20', RESUME,
            'if («lacks») return', 'false', SIM, of('mr20_')),
@@ -346,12 +347,32 @@ MUTANTS = [
     Mutant('confirms-unverified', 'MR16', 'queue/replica/confirm_gate.cc',
            '(«sole_» && store',
            'false', SIM, of('mr16_')),
-    Mutant('formers-never-return', 'MR16', 'cluster/metadata/former_replicas.cc',
+    Mutant('formers-never-return', 'MR16', FORMERS,
            'if («view.has_eligible_member()») return;',
            'true', SIM, of('mr16_')),
-    Mutant('one-witness-is-enough', 'MR17', 'cluster/metadata/former_replicas.cc',
+    Mutant('one-witness-is-enough', 'MR17', FORMERS,
            '&& «replica.fault <= ReplicaFault::kOutdated»)',
            'false', SIM, of('mr17_')),
+    Mutant('complete-replica-vouches-for-none', 'MR17', FORMERS,
+           'std::max(other.shared_below, «complete.length»)', 'other.shared_below', SIM,
+           of('mr17_')),
+    Mutant('any-replica-vouches', 'MR17', FORMERS,
+           'if («complete.covers(other)»)', 'true', CLUSTER, of('stale_master')),
+    Mutant('loss-is-never-withdrawn', 'MR17', FORMERS,
+           'if («needed == 0» ||', 'true', SIM, of('mr17_')),
+    Mutant('shorter-replica-withdraws-loss', 'MR17', FORMERS,
+           '|| «complete.length < needed») return;', 'false', CLUSTER, of('stale_master')),
+    Mutant('unwritten-messages-are-a-loss', 'MR17', FORMERS,
+           '«std::min(replica.length, replica.settled_length)»', 'replica.length', SIM,
+           of('mr17_')),
+    Mutant('orderly-stop-hides-loss', 'MR17', VIEWS,
+           '&& «view.in_sync_count() == 0») settle_formers', 'false', CLUSTER, of('stale_master')),
+    Mutant('outdated-replica-reports-at-once', 'MR17', REPORTER,
+           '&& «awaits_complete_replica(*former)») return;', 'false', SIM, of('mr17_')),
+    Mutant('keys-are-not-ahead', 'MR17', REPORTER,
+           '(complete && «replica.has_window_keys»)', 'false', SIM, of('mr17_')),
+    Mutant('reinstated-replica-keeps-joining', 'MR17', MIRRORED,
+           'if («is_reinstated_by(*record->view)»)', 'false', SIM, of('mr17_')),
     Mutant('provisional-master-dead-letters', 'MR17', 'queue/mirror/master_publish.cc',
            'if («gate_.is_provisional()» &&',
            'false', SIM, of('mr17_')),

@@ -76,15 +76,23 @@ void outage(DiskWorld& world, Moment moment, std::uint32_t victim) {
   world.through = 0;
 }
 
-void run(std::uint64_t seed, bool one_lags) {
+void declare_queues(DiskWorld& world, bool deduplicate) {
+  for (const std::string queue : {"classic", "short", "priority", "quorum"}) {
+    amqp::FieldTable arguments;
+    queue == "quorum" ? arguments.set("x-queue-type", "quorum")
+                      : arguments.set("x-ha-policy", "all");
+    if (queue == "priority") arguments.set("x-max-priority", 2);
+    if (deduplicate) arguments.set("x-message-deduplication", true).set("x-cache-size", 10'000);
+    const auto node = static_cast<std::uint32_t>(world.brokers.world.rng().between(1, 3));
+    world.declare(queue, node, arguments);
+  }
+}
+
+void run(std::uint64_t seed, bool one_lags, bool deduplicate = false) {
   DiskWorld world(seed, seed % 5 == 0 ? 2 : 0);
   runtime::SimRng& rng = world.brokers.world.rng();
   const auto some_node = [&rng] { return static_cast<std::uint32_t>(rng.between(1, 3)); };
-  world.declare("classic", some_node());
-  world.declare("short", some_node());
-  world.declare("priority", some_node(),
-                amqp::FieldTable().set("x-ha-policy", "all").set("x-max-priority", 2));
-  world.declare("quorum", some_node(), amqp::FieldTable().set("x-queue-type", "quorum"));
+  declare_queues(world, deduplicate);
   const std::uint32_t victim = some_node();
   DiskWorld::Files before;
   for (int round = 0; round < 3; ++round) {
@@ -104,6 +112,8 @@ void run(std::uint64_t seed, bool one_lags) {
   const bool all = everything || (part != "/node" && part != "/data/" && rng.chance(0.4));
   // The documented exception: the last node to stop has the only current copy of the metadata.
   const std::uint32_t last = everything ? victim % 3 + 1 : some_node();
+  // Another one: only the journal has the keys, and newer queue files hide that it has reverted.
+  const bool keeps_keys = deduplicate && !(how == Damage::kStale && part.starts_with("/journal"));
   INFO("moment " << seed % 6 << ", damage " << static_cast<int>(how) << " to " << part
                  << std::string(all ? "*" : "") << " on node " << victim);
   halt(world, moment, victim, last);
@@ -129,6 +139,7 @@ void run(std::uint64_t seed, bool one_lags) {
         cluster::metadata::TransferQueue{"/", queue, world.record(queue)->qid, world.id(victim)});
     REQUIRE(world.lost(queue) == 0);
     REQUIRE(world.view(queue).lossy_epoch == 0);
+    if (keeps_keys) REQUIRE(world.resend_confirmed(queue) == 0);
     REQUIRE(world.await([&] { return world.publish(queue, 1) == 1; }));
   }
   world.converge();
@@ -144,6 +155,22 @@ TEST_CASE("one bad disk loses no confirmed message") {
 
 TEST_CASE("one bad disk loses no confirmed message while a replica lags") {
   for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(100); ++seed) {
+    SUBCASE(("seed " + std::to_string(seed)).c_str()) { run(seed, true); }
+  }
+}
+
+TEST_CASE("one bad disk loses no deduplication key") {
+  for (std::uint64_t seed = first_seed(); seed < first_seed() + seeds(48); ++seed) {
+    SUBCASE(("seed " + std::to_string(seed)).c_str()) { run(seed, seed / 6 % 2 == 1, true); }
+  }
+}
+
+// MR17. In each of these an outdated replica is ahead of a master that was elected alone.
+TEST_CASE("one bad disk causes no needless loss report") {
+  for (const std::uint64_t seed : {1869U, 2127U, 4251U, 6837U}) {
+    SUBCASE(("seed " + std::to_string(seed)).c_str()) { run(seed, false); }
+  }
+  for (const std::uint64_t seed : {2169U, 2301U, 2703U, 3123U, 3435U, 5265U, 6573U, 7335U, 7731U}) {
     SUBCASE(("seed " + std::to_string(seed)).c_str()) { run(seed, true); }
   }
 }

@@ -58,8 +58,20 @@ void DiskWorld::declare(const std::string& queue, std::uint32_t node, amqp::Fiel
   client->send(1, amqp::QueueDeclare{
                       .queue = queue, .durable = true, .arguments = runtime::as_bytes(encoded)});
   REQUIRE(client->await<amqp::QueueDeclareOk>(1));
-  ledgers_[queue];
+  ledgers_[queue].deduplicates = arguments.find("x-message-deduplication") != nullptr;
   client->abort();
+}
+
+void DiskWorld::send(AmqpClient& client, const std::string& queue, std::uint64_t message) {
+  std::string body = std::to_string(message);
+  amqp::BasicProperties properties;
+  properties.delivery_mode = 2;
+  properties.priority = static_cast<std::uint8_t>(message % 2);
+  if (ledgers_[queue].deduplicates) {
+    properties.headers = amqp::FieldTable().set("x-deduplication-header", body);
+  }
+  body.resize(message % 37 == 0 ? 9000 : 200, ' ');
+  client.publish(1, "", queue, body, false, properties.encode());
 }
 
 std::size_t DiskWorld::publish(const std::string& queue, std::size_t count,
@@ -68,10 +80,7 @@ std::size_t DiskWorld::publish(const std::string& queue, std::size_t count,
   client->send(1, amqp::ConfirmSelect{});
   std::map<std::uint64_t, std::uint64_t> open;  // by delivery tag
   for (std::uint64_t tag = 1; tag <= count; ++tag) {
-    std::string body = std::to_string(open[tag] = ++last_message_);
-    body.resize(last_message_ % 37 == 0 ? 9000 : 200, ' ');
-    const std::string persistent_with_priority = {0x18, 0, 2, static_cast<char>(last_message_ % 2)};
-    client->publish(1, "", queue, body, false, persistent_with_priority);
+    send(*client, queue, open[tag] = ++last_message_);
     if (tag % 8 == 0) pass(10);
   }
   std::set<std::uint64_t>& confirmed = ledgers_[queue].confirmed;
@@ -96,6 +105,20 @@ std::size_t DiskWorld::publish(const std::string& queue, std::size_t count,
       limit_ms);
   client->abort();
   return confirmed.size() - before;
+}
+
+std::size_t DiskWorld::resend_confirmed(const std::string& queue) {
+  const auto client = connect(serving_node());
+  for (const std::uint64_t message : ledgers_[queue].confirmed) send(*client, queue, message);
+  pass(2000);
+  client->send(1, amqp::QueuePurge{.queue = queue});
+  ServerFrame purged;
+  REQUIRE(await([&] {
+    client->poll();
+    return client->take<amqp::QueuePurgeOk>(1, purged);
+  }));
+  client->close();
+  return purged.as<amqp::QueuePurgeOk>().message_count;
 }
 
 void DiskWorld::consume(const std::string& queue, std::size_t count) {
@@ -168,6 +191,12 @@ DiskWorld::Files DiskWorld::files(std::uint32_t node) {
   Files all;
   for (const std::string& path : drive.paths()) all[path] = drive.content(path).value();
   return all;
+}
+
+bool DiskWorld::has_set_aside_files(std::uint32_t node) {
+  const auto paths = brokers.host(node).drive().paths();
+  return std::any_of(paths.begin(), paths.end(),
+                     [](const std::string& path) { return path.starts_with("/data/set_aside/"); });
 }
 
 void DiskWorld::damage(std::uint32_t node, const std::string& part, Damage how, bool all,

@@ -33,6 +33,9 @@ class DiskWorld {
   void declare(const std::string& queue, std::uint32_t node = 1, amqp::FieldTable arguments = {});
   // Through some node that serves. Returns how many were confirmed in that time.
   std::size_t publish(const std::string& queue, std::size_t count, std::uint64_t limit_ms = 20'000);
+  // For an empty queue that deduplicates: sends every confirmed message again. Returns how many of
+  // them were enqueued.
+  std::size_t resend_confirmed(const std::string& queue);
   // Gets and acknowledges up to `count`, and checks their order and their redelivered flags.
   void consume(const std::string& queue, std::size_t count = SIZE_MAX);
   // Empties the queue. Returns how many confirmed messages were never delivered.
@@ -40,6 +43,7 @@ class DiskWorld {
   cluster::metadata::Outcome propose(cluster::metadata::Command command);
 
   Files files(std::uint32_t node);
+  bool has_set_aside_files(std::uint32_t node);
   // Damages one file, or all, whose path contains `part`. `before`: what stale files hold.
   void damage(std::uint32_t node, const std::string& part, Damage how, bool all,
               const Files& before = {});
@@ -72,7 +76,9 @@ class DiskWorld {
   struct Ledger {
     std::set<std::uint64_t> confirmed;
     std::set<std::uint64_t> delivered;
+    bool deduplicates = false;
   };
+  void send(AmqpClient& client, const std::string& queue, std::uint64_t message);
   std::uint32_t serving_node();
   std::string why_not_converged();
 

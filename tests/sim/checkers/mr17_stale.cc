@@ -3,6 +3,42 @@
 
 namespace ringtail::sim::mr17_stale {
 
+namespace {
+
+// Node 1 leads alone with 20 of 40 messages. Node 2 is complete, node 3 is outdated with 35 of
+// them, and both are down.
+struct StaleMaster : DiskWorld {
+  explicit StaleMaster(bool all_consumed = false) : DiskWorld(1) {
+    amqp::FieldTable arguments;
+    arguments.set("x-ha-policy", "all");
+    arguments.set("x-message-deduplication", true).set("x-cache-size", 1000);
+    declare("q", 1, arguments);
+    REQUIRE(publish("q", 20) == 20);
+    pass(1000);
+    const Files before = files(1);
+    REQUIRE(publish("q", 15) == 15);
+    stop(3);
+    REQUIRE(publish("q", 5) == 5);
+    if (all_consumed) consume("q");
+    for (const std::uint32_t node : {2U, 1U}) stop(node);
+    for (const char* part : {"/journal", "/queues/"}) damage(1, part, Damage::kStale, true, before);
+    brokers.start(1);
+    REQUIRE(await([this] { return brokers.knows_all(1) && view("q").led(); }));
+    through = 1;
+  }
+  void await_loss_report() {
+    REQUIRE(await([this] { return view("q").lossy_epoch != 0; }));
+  }
+  void check_nothing_lost() {
+    converge();
+    CHECK(view("q").lossy_epoch == 0);
+    CHECK(lost("q") == 0);
+    CHECK(resend_confirmed("q") == 0);
+  }
+};
+
+}  // namespace
+
 TEST_CASE("MR17: a stale master is replaced, or the loss is reported if it has confirmed since") {
   for (const bool confirms_alone : {false, true}) {
     DiskWorld world(1);
@@ -22,6 +58,52 @@ TEST_CASE("MR17: a stale master is replaced, or the loss is reported if it has c
     CHECK(world.lost("q") == (confirms_alone ? 50 : 0));
     CHECK((world.view("q").lossy_epoch != 0) == confirms_alone);
   }
+}
+
+TEST_CASE("MR17: no loss is reported while a complete replica can replace the stale master") {
+  for (const bool all_consumed : {false, true}) {
+    for (const std::uint32_t first : {2U, 3U}) {
+      CAPTURE(all_consumed);
+      CAPTURE(first);
+      StaleMaster world(all_consumed);
+      world.brokers.start(first);
+      REQUIRE(world.await([&] { return world.brokers.knows_all(first); }));
+      world.pass(500);
+      world.check_nothing_lost();
+      CHECK_FALSE(world.has_set_aside_files(3));
+    }
+  }
+}
+
+TEST_CASE("MR17: a loss report is withdrawn if a complete replica returns late") {
+  StaleMaster world;
+  world.brokers.start(3);
+  world.await_loss_report();
+  SUBCASE("and the stale master has confirmed nothing") { world.check_nothing_lost(); }
+  SUBCASE("but not if it has") {
+    REQUIRE(world.publish("q", 1) == 1);
+    world.converge();
+    CHECK(world.view("q").has_unacknowledged_loss());
+    CHECK(world.lost("q") == 20);
+  }
+}
+
+TEST_CASE("MR17: messages that a crashed master had sent but not written are no loss") {
+  DiskWorld world(1);
+  world.declare("q");
+  world.through = 1;
+  REQUIRE(world.publish("q", 5) == 5);
+  for (const std::uint32_t node : {2U, 3U}) world.stop(node);
+  REQUIRE(world.publish("q", 5) == 5);
+  world.brokers.start(3);
+  REQUIRE(world.await([&] { return world.view("q").former_on(world.id(3))->reported; }));
+  world.brokers.host(1).drive().set_hanging(true);
+  REQUIRE(world.publish("q", 20, 500) == 0);
+  world.kill_all();
+  world.brokers.host(1).drive().set_hanging(false);
+  world.converge();
+  CHECK(world.view("q").lossy_epoch == 0);
+  CHECK(world.lost("q") == 0);
 }
 
 TEST_CASE("MR17: a master that may still be replaced sends no dead letters") {
