@@ -193,10 +193,10 @@ DiskWorld::Files DiskWorld::files(std::uint32_t node) {
   return all;
 }
 
-bool DiskWorld::has_set_aside_files(std::uint32_t node) {
+bool DiskWorld::has_files(std::uint32_t node, const std::string& directory) {
   const auto paths = brokers.host(node).drive().paths();
   return std::any_of(paths.begin(), paths.end(),
-                     [](const std::string& path) { return path.starts_with("/data/set_aside/"); });
+                     [&](const std::string& path) { return path.starts_with(directory); });
 }
 
 void DiskWorld::damage(std::uint32_t node, const std::string& part, Damage how, bool all,

@@ -43,7 +43,7 @@ class DiskWorld {
   cluster::metadata::Outcome propose(cluster::metadata::Command command);
 
   Files files(std::uint32_t node);
-  bool has_set_aside_files(std::uint32_t node);
+  bool has_files(std::uint32_t node, const std::string& directory);
   // Damages one file, or all, whose path contains `part`. `before`: what stale files hold.
   void damage(std::uint32_t node, const std::string& part, Damage how, bool all,
               const Files& before = {});

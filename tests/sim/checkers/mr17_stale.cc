@@ -70,7 +70,7 @@ TEST_CASE("MR17: no loss is reported while a complete replica can replace the st
       REQUIRE(world.await([&] { return world.brokers.knows_all(first); }));
       world.pass(500);
       world.check_nothing_lost();
-      CHECK_FALSE(world.has_set_aside_files(3));
+      CHECK_FALSE(world.has_files(3, "/data/set_aside/"));
     }
   }
 }
@@ -95,15 +95,21 @@ TEST_CASE("MR17: messages that a crashed master had sent but not written are no 
   REQUIRE(world.publish("q", 5) == 5);
   for (const std::uint32_t node : {2U, 3U}) world.stop(node);
   REQUIRE(world.publish("q", 5) == 5);
+  runtime::SimDiskOptions& slow = world.brokers.host(3).drive().options();
+  slow.sync_min_ns = slow.sync_max_ns = 50 * runtime::kMillisecondNs;
   world.brokers.start(3);
+  world.through = 3;
   REQUIRE(world.await([&] { return world.view("q").former_on(world.id(3))->reported; }));
-  world.brokers.host(1).drive().set_hanging(true);
+  // The mirror resumes, but cannot finish.
+  for (const std::uint32_t node : {1U, 3U}) world.brokers.host(node).drive().set_hanging(true);
+  world.through = 1;
   REQUIRE(world.publish("q", 20, 500) == 0);
-  world.kill_all();
-  world.brokers.host(1).drive().set_hanging(false);
+  world.brokers.crash(1);
+  for (const std::uint32_t node : {1U, 3U}) world.brokers.host(node).drive().set_hanging(false);
   world.converge();
   CHECK(world.view("q").lossy_epoch == 0);
   CHECK(world.lost("q") == 0);
+  CHECK(world.has_files(3, "/data/cut/"));
 }
 
 TEST_CASE("MR17: a master that may still be replaced sends no dead letters") {
