@@ -177,7 +177,9 @@ void App::start_node() {
     }
     first_start_ = false;
     set_state(State::kStopped, status.text());
-    return serve_stopped();
+    // A client that has just seen this state must find the listener still open.
+    if (stopped_server_ == nullptr) serve_stopped();
+    return;
   }
   first_start_ = false;
   set_reloadable(true);

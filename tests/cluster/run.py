@@ -10,6 +10,7 @@ queue) is there afterwards, on every node, and no node needs help. The last line
 # run_all: rounds=3
 import base64
 import contextlib
+import http.client
 import json
 import os
 import random
@@ -27,6 +28,7 @@ from support.ports import free_ports
 from support.waiting import wait
 
 SIZE = 3
+LOGIN = {'Authorization': 'Basic ' + base64.b64encode(b'guest:guest').decode()}
 
 
 def started(arguments, size=SIZE):
@@ -190,8 +192,7 @@ class Management:
         """(status, what it says)"""
         request = urllib.request.Request(
             'http://%s:%d/api%s' % (self._cluster.addresses[number], self.port, path),
-            method=method, headers={'Authorization': 'Basic ' + base64.b64encode(
-                b'guest:guest').decode()})
+            method=method, headers=LOGIN)
         try:
             with urllib.request.urlopen(request, timeout=30) as answer:
                 text = answer.read()
@@ -452,9 +453,17 @@ def a_start_of_the_app_that_waits_can_be_seen_and_stopped(arguments):
                 503, '{"error":"app","reason":"the node\'s app is starting"}'):
             raise Wrong('what it does not serve: %r' % (management.ask(1, '/overview'),))
         ctl(1, 'reset', code=70)
-        ctl(1, 'stop_app')
-        if management.ask(1, '/app')[1]['state'] != 'stopped':
-            raise Wrong('the start goes on')
+        # The listener stays open meanwhile, or the command after stop_app could be refused.
+        kept = http.client.HTTPConnection(cluster.addresses[1], management.port, timeout=30)
+        with contextlib.closing(kept):
+            def state():
+                kept.request('GET', '/api/app', headers=LOGIN)
+                return json.load(kept.getresponse())['state']
+            if state() != 'starting':
+                raise Wrong('the start has ended')
+            ctl(1, 'stop_app')
+            if state() != 'stopped':
+                raise Wrong('the start goes on')
         # With the others it starts as ever.
         ctl(1, 'start_app', '-t', '1', code=75)
         for number in (2, 3):
