@@ -21,7 +21,7 @@ class Captured {
   }
   std::string text() {
     std::string result;
-    std::rewind(file_);
+    if (std::fseek(file_, 0, SEEK_SET) != 0) return result;
     for (int c = std::fgetc(file_); c != EOF; c = std::fgetc(file_)) {
       result += static_cast<char>(c);
     }

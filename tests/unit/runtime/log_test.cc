@@ -2,9 +2,7 @@
 #include "broker/runtime/log/log.h"
 
 #include <doctest/doctest.h>
-#include <unistd.h>
 
-#include <cstdio>
 #include <ctime>
 #include <regex>
 #include <string>
