@@ -70,16 +70,37 @@ void reinstate_complete_formers(QueueView& view) {
   }
 }
 
+namespace {
+
+void keep_earlier_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel level) {
+  const bool kept = level >= (view.loss_acknowledged ? runtime::kMajorityConfirmLevel
+                                                     : runtime::kLossProtectionLevel);
+  view.earlier_lossy_epoch = kept ? epoch : 0;
+  view.earlier_loss_acknowledged = view.earlier_lossy_epoch != 0 && view.loss_acknowledged;
+}
+
+void restore_earlier_loss(QueueView& view) {
+  view.lossy_epoch = std::exchange(view.earlier_lossy_epoch, 0);
+  view.loss_acknowledged = std::exchange(view.earlier_loss_acknowledged, false);
+  for (FormerReplica& replica : view.former) replica.refutes_loss_at = 0;
+}
+
+}  // namespace
+
 void record_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel level) {
-  const bool pending = level >= runtime::kLossProtectionLevel && view.has_unacknowledged_loss();
-  view.earlier_lossy_epoch = pending ? view.lossy_epoch : 0;
+  keep_earlier_loss(view, view.lossy_epoch, level);
   view.lossy_epoch = epoch;
   view.loss_acknowledged = false;
   for (FormerReplica& replica : view.former) replica.refutes_loss_at = 0;
 }
 
+void record_acknowledgement(QueueView& view, runtime::FeatureLevel level) {
+  view.loss_acknowledged = true;
+  keep_earlier_loss(view, view.earlier_lossy_epoch, level);
+}
+
 void withdraw_loss(QueueView& view) {
-  view.lossy_epoch = std::exchange(view.earlier_lossy_epoch, 0);
+  restore_earlier_loss(view);
   view.lossy_revision = 0;
   view.lossy_joined = 0;
 }
@@ -134,9 +155,7 @@ void vouch(QueueView& view, FormerReplica& complete) {
   }
   const std::uint64_t needed = std::exchange(complete.refutes_loss_at, 0);
   if (needed == 0 || complete.length < needed) return;
-  view.lossy_epoch = std::exchange(view.earlier_lossy_epoch, 0);
-  view.loss_acknowledged = false;
-  for (FormerReplica& other : view.former) other.refutes_loss_at = 0;
+  restore_earlier_loss(view);
 }
 
 // A complete replica that is still away may yet show that nothing is lost.

@@ -31,6 +31,8 @@ void reinstate_complete_formers(QueueView& view);
 
 // The queue may lack confirmed messages from that epoch on.
 void record_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel level);
+// An operator has acknowledged the last loss, and with it the earlier ones.
+void record_acknowledgement(QueueView& view, runtime::FeatureLevel level);
 // The promotion that the last record_loss() was for did not take place.
 void withdraw_loss(QueueView& view);
 

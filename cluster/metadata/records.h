@@ -281,8 +281,8 @@ struct QueueView {
 
   // --- from runtime::kLossProtectionLevel on ---
   bool loss_acknowledged = false;  // an operator has acknowledged `lossy_epoch`
-  // The unacknowledged `lossy_epoch` that the present one replaced; 0: none. It returns if the
-  // promotion behind the present one is undone.
+  // The `lossy_epoch` that the present one replaced; 0: none. It returns if the present one is
+  // withdrawn. An acknowledged one is kept only from runtime::kMajorityConfirmLevel on.
   std::uint64_t earlier_lossy_epoch = 0;
 
   // --- from runtime::kMajorityConfirmLevel on ---
@@ -290,6 +290,7 @@ struct QueueView {
   gm::CommitRule rule = {};
   std::uint64_t elected_epoch = 0;  // the last epoch that belongs to an election
   std::uint64_t started_epoch = 0;  // the last one whose start the former replicas have noted
+  bool earlier_loss_acknowledged = false;
 
   // Null: there is none.
   const QueueMember* member_on(NodeId node) const {

@@ -121,6 +121,7 @@ void encode(const QueueView& from, wire::QueueView& to) {
   to.set_min_in_sync(from.rule.min_in_sync);
   to.set_elected_epoch(from.elected_epoch);
   to.set_started_epoch(from.started_epoch);
+  to.set_earlier_loss_acknowledged(from.earlier_loss_acknowledged);
   for (const QueueMember& member : from.members) {
     wire::QueueMember& one = *to.add_members();
     one.set_node(member.node.value);
@@ -372,6 +373,7 @@ std::shared_ptr<const QueueView> view_of(const wire::QueueView& from) {
   to->rule = {from.direct(), from.slack(), from.slack_limit(), from.min_in_sync()};
   to->elected_epoch = from.elected_epoch();
   to->started_epoch = from.started_epoch();
+  to->earlier_loss_acknowledged = from.earlier_loss_acknowledged();
   to->members.reserve(static_cast<std::size_t>(from.members_size()));
   for (const wire::QueueMember& one : from.members()) {
     to->members.push_back({NodeId{one.node()}, one.life(),

@@ -553,8 +553,7 @@ Outcome ViewRules::transfer(QueueView& view, NodeId to) const {
 
 bool ViewRules::acknowledge_loss(QueueView& view) const {
   if (!guards_losses() || !view.has_unacknowledged_loss()) return false;
-  view.loss_acknowledged = true;
-  view.earlier_lossy_epoch = 0;
+  record_acknowledgement(view, level_);
   return true;
 }
 

@@ -125,6 +125,38 @@ TEST_CASE_FIXTURE(SoleMaster, "stale master: only its own loss is withdrawn") {
   CHECK(view.has_unacknowledged_loss());
 }
 
+TEST_CASE_FIXTURE(SoleMaster, "stale master: a withdrawal leaves an acknowledged loss in place") {
+  restart_master(29);
+  record_loss(view, 1, runtime::kSupportedLevel);
+  SUBCASE("that was acknowledged before the report") {
+    REQUIRE(rules().acknowledge_loss(view));
+    report(kC, 78);
+    REQUIRE(view.has_unacknowledged_loss());
+  }
+  SUBCASE("or together with it") {
+    report(kC, 78);
+    REQUIRE(rules().acknowledge_loss(view));
+  }
+  REQUIRE(view.lossy_epoch > 1);
+  report(kB, 78);
+  CHECK(view.lossy_epoch == 1);
+  CHECK(view.loss_acknowledged);
+}
+
+TEST_CASE("an undone promotion restores an acknowledged loss only from the level that stores it") {
+  for (const auto level : {runtime::kLossProtectionLevel, runtime::kMajorityConfirmLevel}) {
+    const bool stores = level == runtime::kMajorityConfirmLevel;
+    QueueView view;
+    record_loss(view, 2, level);
+    record_acknowledgement(view, level);
+    record_loss(view, 3, level);
+    CHECK(view.earlier_loss_acknowledged == stores);
+    withdraw_loss(view);
+    CHECK(view.lossy_epoch == (stores ? 2 : 0));
+    CHECK(view.loss_acknowledged == stores);
+  }
+}
+
 TEST_CASE_FIXTURE(SoleMaster,
                   "stale master: what a replica received while it joined may be ahead") {
   REQUIRE(outdate_formers(view));
@@ -149,11 +181,31 @@ TEST_CASE_FIXTURE(SoleMaster,
 
 TEST_CASE_FIXTURE(SoleMaster, "stale master: a snapshot keeps the state of the comparison") {
   restart_master(29);
+  record_loss(view, 1, runtime::kSupportedLevel);
+  REQUIRE(rules().acknowledge_loss(view));
   report(kC, 78);
   queue.view = std::make_shared<QueueView>(view);
   wire::Queue stored;
   encode(queue, stored);
   CHECK(*decode(stored).view == view);
+}
+
+TEST_CASE("stale master: the stored form of the comparison's state does not change") {
+  // A FormerReplica with node 2 and the fields 10 to 13, then the view's fields 15 and 22.
+  const std::string bytes = "\x4a\x0a\x08\x02\x50\x05\x58\x06\x60\x07\x68\x08\x78\x03\xb0\x01\x01";
+  wire::Queue stored;
+  REQUIRE(stored.mutable_view()->ParseFromString(bytes));
+  stored.mutable_view()->add_members();
+  const QueueRecord queue = decode(stored);
+  REQUIRE(queue.view != nullptr);
+  const FormerReplica expected{.node = NodeId{2},
+                               .common_below = 5,
+                               .unchecked_since = 6,
+                               .settled_length = 7,
+                               .refutes_loss_at = 8};
+  CHECK(queue.view->former == std::vector{expected});
+  CHECK(queue.view->earlier_lossy_epoch == 3);
+  CHECK(queue.view->earlier_loss_acknowledged);
 }
 
 }  // namespace
