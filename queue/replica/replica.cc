@@ -200,9 +200,10 @@ void Replica::check_replica() {
     own_.join_anew(Membership::State::kBroken);
   }
   const std::optional<ReplicaCondition> retained = state_.retained_condition();
+  const bool has_keys = !own_.view().former.empty() && state_.has_window_keys();
   reporter_.update(retained ? *retained
                             : ReplicaCondition{own_.self.joined, damaged, state_.length(),
-                                               state_.store(), state_.has_window_keys()});
+                                               state_.store(), has_keys});
 }
 
 // The journal notifies once, so it is asked again while applied entries are not on the disk.
