@@ -71,12 +71,7 @@ MirroredQueue::~MirroredQueue() {
 
 void MirroredQueue::set_record(RecordPtr record) {
   replica_.apply_postponed();
-  if (record->view->lossy_epoch > copy_.view().lossy_epoch) {
-    runtime::log(runtime::LogLevel::kWarning, "mirror",
-                 "queue '{}' in vhost '{}' may lack confirmed messages since epoch {}",
-                 record->name, record->vhost, record->view->lossy_epoch);
-  }
-  copy_.record = std::move(record);
+  copy_.take_record(std::move(record));
   const auto* former = copy_.view().former_on(copy_.self.node);
   if (copy_.retained != nullptr) {
     const QueueMember* own = copy_.view().member_on(copy_.self.node);

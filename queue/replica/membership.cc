@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "broker/runtime/log/log.h"
 #include "queue/letters.h"
 
 namespace ringtail::queue {
@@ -66,6 +67,21 @@ gm::RingView Membership::ring_view() const {
                             one.in_sync ? gm::Standing::kInSync : gm::Standing::kJoining});
   }
   return ring;
+}
+
+void Membership::take_record(QueueRecordPtr next) {
+  const std::uint64_t before = view().lossy_epoch;
+  record = std::move(next);
+  if (view().lossy_epoch > before) {
+    runtime::log(runtime::LogLevel::kWarning, "mirror",
+                 "queue '{}' in vhost '{}' may lack confirmed messages since epoch {}",
+                 record->name, record->vhost, view().lossy_epoch);
+  } else if (view().lossy_epoch < before) {
+    runtime::log(runtime::LogLevel::kWarning, "mirror",
+                 "queue '{}' in vhost '{}' lost no confirmed messages in epoch {}; do not import "
+                 "the files that were set aside for that report",
+                 record->name, record->vhost, before);
+  }
 }
 
 void Membership::transition(State to) {

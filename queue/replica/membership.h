@@ -53,6 +53,8 @@ struct Membership {
              State begins_as, runtime::TurnTask& task);
 
   void transition(State to);
+  // Replaces `record`, and logs a possible loss that is new or withdrawn.
+  void take_record(QueueRecordPtr next);
   // The node is starting, and some of its queues are still being read.
   bool is_held() const { return services.stores != nullptr && services.stores->starting(); }
   bool takes_part() const {

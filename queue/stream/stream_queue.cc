@@ -81,7 +81,7 @@ void StreamQueue::take_latest() {
   if (!is_behind_ || own_.is_held() || !log_.is_ready() || !accept_loss()) return;
   is_behind_ = false;
   replica_.apply_postponed();
-  own_.record = latest_.record;
+  own_.take_record(latest_.record);
   // A replica that is elected while it catches up has not applied what its ring has.
   const bool continues =
       own_.member != nullptr && latest_.self == own_.self && (catch_up_ == nullptr || own_.joins());
