@@ -297,6 +297,7 @@ void Contents::store(std::uint64_t number, const Slot& slot) {
   if (!slot.message->traits().persistent || !is_kept()) return;
   make_store().publish(store::position_at(slot.lane, number), *slot.message, slot.terms,
                        number <= delivered_up_to_);
+  persistent_up_to_ = number;
 }
 
 QueueStore& Contents::make_store() {
@@ -437,7 +438,7 @@ void Contents::set_store(std::unique_ptr<QueueStore> store, OnDisk on_disk,
                          std::uint64_t stored_up_to) {
   store_ = std::move(store);
   on_disk_ = std::move(on_disk);
-  stored_up_to_ = stored_up_to;
+  stored_up_to_ = persistent_up_to_ = stored_up_to;
   store::StoreOwner& owner = *this;
   if (store_ != nullptr) store_->set_owner(owner);
 }
@@ -472,7 +473,7 @@ void Contents::erase() {
   tables_ = {};
   on_disk_ = {};
   next_ = 1;
-  stored_up_to_ = 0;
+  stored_up_to_ = persistent_up_to_ = 0;
 }
 
 }  // namespace ringtail::queue

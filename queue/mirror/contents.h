@@ -7,7 +7,7 @@
 // (queue/mirror/changes.h), so that nothing has to be read for that.
 //
 // A copy that joins gets older messages and, at the same time, those that are new. To the disk they
-// go in the order of their numbers: up to stored_up_to() all that is alive is in the store, and
+// go in the order of their numbers: up to stored().up_to all that is alive is in the store, and
 // what is above gets there when what lies before has come. New ones that find no room are forgotten
 // until then, and asked for like older ones.
 #pragma once
@@ -100,9 +100,13 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   std::uint64_t new_from() const {
     return forgotten_up_to_ == 0 ? new_from_ : forgotten_up_to_ + 1;
   }
-  // Puts some of what is above stored_up_to() into the store; false: there is no more.
+  // Puts some of what is above stored().up_to into the store; false: there is no more.
   bool store_some();
-  std::uint64_t stored_up_to() const { return stored_up_to_; }
+  struct Stored {
+    std::uint64_t up_to = 0;
+    std::uint64_t persistent_up_to = 0;  // later messages are transient or have left
+  };
+  Stored stored() const { return {stored_up_to_, persistent_up_to_}; }
   // MR20. Forgets all that is above, and what it knows of uncommitted removals.
   void roll_back();
   // Numbers that have left, of a copy that joins: to be remembered until completed().
@@ -241,6 +245,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   std::uint64_t last_block_at_ = 0;
   std::uint64_t next_ = 1;
   std::uint64_t stored_up_to_ = 0;
+  std::uint64_t persistent_up_to_ = 0;
   std::uint64_t sure_up_to_ = 0;
   std::uint64_t new_from_ = 0;
   std::uint64_t forgotten_up_to_ = 0;

@@ -69,7 +69,7 @@ void Slave::published(Published& published) {
   copy_.producers.took(published.producer, published.up_to, published.refused);
   copy_.producers.applied(published.producer, published.up_to);
   // Not yet of a copy that leads before it had everything.
-  const bool in_order = joining_.is_stored() && contents_->stored_up_to() + 1 >= contents_->next();
+  const bool in_order = joining_.is_stored() && contents_->stored().up_to + 1 >= contents_->next();
   if (in_order && published.producer.is_queue()) {
     contents_->begin_source(published.producer.queue(), published.up_to);
   }

@@ -21,8 +21,12 @@ class Slave final : private ChangesReader {
   Contents& contents() { return *contents_; }
   Joining& joining() { return joining_; }
   // The number behind its last message, or behind the last one before a gap that it is filling.
+  // MR17. If it is outdated, transient messages at the end do not count: they prove no loss.
   std::uint64_t length() const {
-    return joining_.resumption() == nullptr ? contents_->next() : contents_->stored_up_to() + 1;
+    if (joining_.resumption() == nullptr) return contents_->next();
+    const bool outdated = copy_.former_fault == cluster::metadata::ReplicaFault::kOutdated;
+    const Contents::Stored stored = contents_->stored();
+    return (outdated ? stored.persistent_up_to : stored.up_to) + 1;
   }
   bool holds_entries() const {
     return joining_.resumption() != nullptr && joining_.resumption()->holds_entries();

@@ -65,7 +65,7 @@ void DiskWorld::declare(const std::string& queue, std::uint32_t node, amqp::Fiel
 void DiskWorld::send(AmqpClient& client, const std::string& queue, std::uint64_t message) {
   std::string body = std::to_string(message);
   amqp::BasicProperties properties;
-  properties.delivery_mode = 2;
+  properties.delivery_mode = persistent ? 2 : 1;
   properties.priority = static_cast<std::uint8_t>(message % 2);
   if (ledgers_[queue].deduplicates) {
     properties.headers = amqp::FieldTable().set("x-deduplication-header", body);
@@ -83,7 +83,8 @@ std::size_t DiskWorld::publish(const std::string& queue, std::size_t count,
     send(*client, queue, open[tag] = ++last_message_);
     if (tag % 8 == 0) pass(10);
   }
-  std::set<std::uint64_t>& confirmed = ledgers_[queue].confirmed;
+  std::set<std::uint64_t> transient;
+  std::set<std::uint64_t>& confirmed = persistent ? ledgers_[queue].confirmed : transient;
   const std::size_t before = confirmed.size();
   const auto settle = [&](const auto& answer, bool taken) {
     std::erase_if(open, [&](const auto& one) {
@@ -109,8 +110,21 @@ std::size_t DiskWorld::publish(const std::string& queue, std::size_t count,
 
 std::size_t DiskWorld::resend_confirmed(const std::string& queue) {
   const auto client = connect(serving_node());
-  for (const std::uint64_t message : ledgers_[queue].confirmed) send(*client, queue, message);
-  pass(2000);
+  const std::set<std::uint64_t>& confirmed = ledgers_[queue].confirmed;
+  client->send(1, amqp::ConfirmSelect{});
+  for (const std::uint64_t message : confirmed) send(*client, queue, message);
+  std::set<std::uint64_t> open;  // delivery tags
+  while (open.size() < confirmed.size()) open.insert(open.size() + 1);
+  REQUIRE(await([&] {
+    client->poll();
+    for (const ServerFrame& frame : std::exchange(client->inbox, {})) {
+      if (!frame.is<amqp::BasicAck>()) continue;
+      const auto ack = frame.as<amqp::BasicAck>();
+      if (ack.multiple) open.erase(open.begin(), open.lower_bound(ack.delivery_tag));
+      open.erase(ack.delivery_tag);
+    }
+    return open.empty();
+  }));
   client->send(1, amqp::QueuePurge{.queue = queue});
   ServerFrame purged;
   REQUIRE(await([&] {

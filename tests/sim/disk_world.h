@@ -62,6 +62,7 @@ class DiskWorld {
 
   // The next client uses this node; 0: any.
   std::uint32_t through = 0;
+  bool persistent = true;   // of the next publishes; transient ones are not checked for loss
   std::size_t refused = 0;  // publishes
   Record record(const std::string& queue);
   const cluster::metadata::QueueView& view(const std::string& queue) {

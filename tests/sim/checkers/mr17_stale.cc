@@ -1,5 +1,7 @@
 // MR17: a master that was elected on the evidence of its own disk is compared with former replicas.
+#include "broker/runtime/log/log.h"
 #include "tests/sim/disk_world.h"
+#include "tests/unit/runtime/captured_stderr.h"
 
 namespace ringtail::sim::mr17_stale {
 
@@ -34,6 +36,24 @@ struct StaleMaster : DiskWorld {
     CHECK(view("q").lossy_epoch == 0);
     CHECK(lost("q") == 0);
     CHECK(resend_confirmed("q") == 0);
+  }
+};
+
+// Node 1 is the only in-sync replica. Node 3 resumes, but its disk hangs so that it cannot finish.
+struct ResumingMirror : DiskWorld {
+  ResumingMirror() : DiskWorld(1) {
+    declare("q");
+    through = 1;
+    REQUIRE(publish("q", 5) == 5);
+    for (const std::uint32_t node : {2U, 3U}) stop(node);
+    REQUIRE(publish("q", 5) == 5);
+    runtime::SimDiskOptions& slow = brokers.host(3).drive().options();
+    slow.sync_min_ns = slow.sync_max_ns = 50 * runtime::kMillisecondNs;
+    brokers.start(3);
+    through = 3;
+    REQUIRE(await([this] { return view("q").former_on(id(3))->reported; }));
+    brokers.host(3).drive().set_hanging(true);
+    through = 1;
   }
 };
 
@@ -79,7 +99,14 @@ TEST_CASE("MR17: a loss report is withdrawn if a complete replica returns late")
   StaleMaster world;
   world.brokers.start(3);
   world.await_loss_report();
-  SUBCASE("and the stale master has confirmed nothing") { world.check_nothing_lost(); }
+  SUBCASE("and the stale master has confirmed nothing") {
+    runtime::set_log_level(runtime::LogLevel::kWarning);
+    test::Captured log;
+    world.converge();
+    runtime::set_log_level(runtime::LogLevel::kNone);
+    CHECK(log.text().find("'q' in vhost '/' lost no confirmed messages") != std::string::npos);
+    world.check_nothing_lost();
+  }
   SUBCASE("but not if it has") {
     REQUIRE(world.publish("q", 1) == 1);
     world.converge();
@@ -88,21 +115,31 @@ TEST_CASE("MR17: a loss report is withdrawn if a complete replica returns late")
   }
 }
 
+TEST_CASE("MR17: what only a resuming mirror still has is a loss unless it is transient") {
+  for (const bool persistent : {false, true}) {
+    CAPTURE(persistent);
+    ResumingMirror world;
+    const DiskWorld::Files before = world.files(1);
+    world.persistent = persistent;
+    REQUIRE(world.publish("q", 20, 500) == 20);
+    REQUIRE(world.view("q").in_sync_count() == 1);
+    world.brokers.stop(1);
+    REQUIRE(world.await([&] { return !world.brokers.knows_all(1); }));
+    world.brokers.host(3).drive().set_hanging(false);
+    world.stop(1);
+    if (persistent) {
+      for (const char* part : {"/journal", "/queues/"})
+        world.damage(1, part, Damage::kStale, true, before);
+    }
+    world.converge();
+    CHECK(world.lost("q") == (persistent ? 20 : 0));
+    CHECK((world.view("q").lossy_epoch != 0) == persistent);
+  }
+}
+
 TEST_CASE("MR17: messages that a crashed master had sent but not written are no loss") {
-  DiskWorld world(1);
-  world.declare("q");
-  world.through = 1;
-  REQUIRE(world.publish("q", 5) == 5);
-  for (const std::uint32_t node : {2U, 3U}) world.stop(node);
-  REQUIRE(world.publish("q", 5) == 5);
-  runtime::SimDiskOptions& slow = world.brokers.host(3).drive().options();
-  slow.sync_min_ns = slow.sync_max_ns = 50 * runtime::kMillisecondNs;
-  world.brokers.start(3);
-  world.through = 3;
-  REQUIRE(world.await([&] { return world.view("q").former_on(world.id(3))->reported; }));
-  // The mirror resumes, but cannot finish.
-  for (const std::uint32_t node : {1U, 3U}) world.brokers.host(node).drive().set_hanging(true);
-  world.through = 1;
+  ResumingMirror world;
+  world.brokers.host(1).drive().set_hanging(true);
   REQUIRE(world.publish("q", 20, 500) == 0);
   world.brokers.crash(1);
   for (const std::uint32_t node : {1U, 3U}) world.brokers.host(node).drive().set_hanging(false);
