@@ -139,7 +139,8 @@ def check_waiting_messages(node):
 def write_rabbitmq4_objects(node):
     node.ctl(1, 'add_vhost', 'guarded')
     node.ctl(1, 'enable_vhost_deletion_protection', 'guarded')
-    node.ctl(1, 'set_policy', '--apply-to', 'streams', 'old', '.', '{"max-age":"1D"}')
+    # The fixture's streams are subject to it, and must not expire.
+    node.ctl(1, 'set_policy', '--apply-to', 'streams', 'old', '.', '{"max-age":"500Y"}')
     with node.connect(1) as connection:
         connection.channel().exchange_declare('near', 'x-local-random', durable=True)
     node.declare(1, 'urgent', QUORUM)
