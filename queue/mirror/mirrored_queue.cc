@@ -422,6 +422,10 @@ std::uint64_t MirroredQueue::length() const {
   return master_ != nullptr ? master_->queue().next_number() : slave_->length();
 }
 
+std::uint64_t MirroredQueue::transient_tail() const {
+  return master_ != nullptr ? 0 : slave_->transient_tail();
+}
+
 bool MirroredQueue::has_window_keys() const {
   const SideTables& tables =
       master_ != nullptr ? master_->queue().side_tables() : slave_->contents().tables();

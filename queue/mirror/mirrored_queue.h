@@ -98,6 +98,7 @@ class MirroredQueue final : public ReplicatedQueue,
   store::ReplicaStore* store() override;
   std::uint64_t length() const override;
   bool has_window_keys() const override;
+  std::uint64_t transient_tail() const override;
   std::optional<ReplicaCondition> retained_condition() override;
 
   Copy copy_;

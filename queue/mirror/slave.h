@@ -21,12 +21,12 @@ class Slave final : private ChangesReader {
   Contents& contents() { return *contents_; }
   Joining& joining() { return joining_; }
   // The number behind its last message, or behind the last one before a gap that it is filling.
-  // MR17. If it is outdated, transient messages at the end do not count: they prove no loss.
   std::uint64_t length() const {
-    if (joining_.resumption() == nullptr) return contents_->next();
-    const bool outdated = copy_.former_fault == cluster::metadata::ReplicaFault::kOutdated;
+    return joining_.resumption() == nullptr ? contents_->next() : contents_->stored().up_to + 1;
+  }
+  std::uint64_t transient_tail() const {
     const Contents::Stored stored = contents_->stored();
-    return (outdated ? stored.persistent_up_to : stored.up_to) + 1;
+    return joining_.resumption() == nullptr ? 0 : stored.up_to - stored.persistent_up_to;
   }
   bool holds_entries() const {
     return joining_.resumption() != nullptr && joining_.resumption()->holds_entries();

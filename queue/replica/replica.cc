@@ -200,10 +200,13 @@ void Replica::check_replica() {
     own_.join_anew(Membership::State::kBroken);
   }
   const std::optional<ReplicaCondition> retained = state_.retained_condition();
-  const bool has_keys = !own_.view().former.empty() && state_.has_window_keys();
-  reporter_.update(retained ? *retained
-                            : ReplicaCondition{own_.self.joined, damaged, state_.length(),
-                                               state_.store(), has_keys});
+  if (retained) return reporter_.update(*retained);
+  ReplicaCondition own{own_.self.joined, damaged, state_.length(), state_.store()};
+  if (!own_.view().former.empty()) {
+    own.has_window_keys = state_.has_window_keys();
+    own.transient_tail = state_.transient_tail();
+  }
+  reporter_.update(own);
 }
 
 // The journal notifies once, so it is asked again while applied entries are not on the disk.

@@ -29,8 +29,10 @@ void ReplicaReporter::update(const ReplicaCondition& replica) {
   const bool doubted = known_damaged && view.needs_promotion();
   if (doubted && replica.store != nullptr && !replica.store->verify()) return;
   const bool complete = former->fault == ReplicaFault::kNone;
+  // Transient messages prove no loss. The report still counts them, because MR20 may cut them.
+  const std::uint64_t length = replica.length - (complete ? 0 : replica.transient_tail);
   const bool ahead =
-      former->unchecked && replica.length > former->shared_below && replica.store != nullptr &&
+      former->unchecked && length > former->shared_below && replica.store != nullptr &&
       (replica.store->persistent().messages > 0 || (complete && replica.has_window_keys));
   if (ahead && !complete && awaits_complete_replica(*former)) return;
   send(ahead ? Kind::kAhead : Kind::kReport, replica);

@@ -16,7 +16,9 @@ struct ReplicaCondition {
   bool damaged = false;
   std::uint64_t length = 0;              // the number of its next message
   store::ReplicaStore* store = nullptr;  // null: it has nothing on disk
-  bool has_window_keys = false;          // matters only for a former replica
+  // These matter only for a former replica.
+  bool has_window_keys = false;
+  std::uint64_t transient_tail = 0;  // see ReplicatedState
 };
 
 // Lives with its copy, which calls update() in every turn.

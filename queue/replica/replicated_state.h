@@ -59,6 +59,8 @@ class ReplicatedState {
   virtual std::uint64_t length() const = 0;
   // Its deduplication window has keys, which outlive their messages.
   virtual bool has_window_keys() const = 0;
+  // Of a replica that resumes: how many numbers at the end of length() it has not written.
+  virtual std::uint64_t transient_tail() const = 0;
   // Of the former replica that it keeps intact while it joins (MR15), if there is one.
   virtual std::optional<ReplicaCondition> retained_condition() = 0;
 
