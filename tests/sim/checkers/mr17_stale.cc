@@ -137,6 +137,24 @@ TEST_CASE("MR17: what only a resuming mirror still has is a loss unless it is tr
   }
 }
 
+// With a shorter report it could keep messages that the next master does not have.
+TEST_CASE("MR20: the report of a resuming mirror counts its transient messages") {
+  ResumingMirror world;
+  world.persistent = false;
+  REQUIRE(world.publish("q", 20, 500) == 20);
+  world.brokers.stop(1);
+  REQUIRE(world.await([&] { return !world.brokers.knows_all(1); }));
+  world.brokers.host(3).drive().set_hanging(false);
+  world.stop(1);
+  world.through = 3;
+  world.brokers.start(1);
+  const auto mirror = [&] { return world.view("q").former_on(world.id(3)); };
+  REQUIRE(world.await([&] { return mirror() != nullptr && mirror()->unchecked; }));
+  REQUIRE(world.await([&] { return mirror() != nullptr && !mirror()->unchecked; }));
+  constexpr std::uint64_t kPublished = 30;
+  CHECK(mirror()->length == kPublished + 1);
+}
+
 TEST_CASE("MR17: messages that a crashed master had sent but not written are no loss") {
   ResumingMirror world;
   world.brokers.host(1).drive().set_hanging(true);
