@@ -64,12 +64,9 @@ MoveDestination::RecordPtr Move::source() const {
 Move::SourceLink Move::current_link() const {
   const auto queue = source();
   if (queue == nullptr) return {};
-  const auto life_of = [this](runtime::NodeId id) {
-    const auto member = services_.view.node(id);
-    return member == nullptr ? 0 : member->life;
-  };
+  const auto own = services_.view.node(address_.node);
   const bool vacant = queue->view != nullptr && queue->view->vacant();
-  return {queue->address(), queue->epoch(), life_of(queue->home), life_of(address_.node),
+  return {queue->address(), queue->epoch(), own == nullptr ? 0 : own->life,
           !vacant && services_.queues.peers.is_up(queue->home)};
 }
 

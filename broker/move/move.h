@@ -41,6 +41,10 @@ class Move final : public runtime::Actor,
   // It ends when the messages that it has sent are confirmed.
   void cancel() { stop(MoveState::kCancelled, ""); }
   bool may_be_destroyed() const;
+  // The link session with that node has ended or begun.
+  void peer_changed(runtime::NodeId peer) {
+    if (peer == link_.address.node) link_.interrupted = true;
+  }
 
   void receive(runtime::LetterPtr letter) noexcept override;
 
@@ -50,9 +54,10 @@ class Move final : public runtime::Actor,
   struct SourceLink {
     runtime::Address address;
     std::uint64_t epoch = 0;
-    std::uint64_t source_life = 0;
     std::uint64_t own_life = 0;
     bool reachable = false;
+    // Incarnations cannot tell this: the metadata may show a new one before the old session ends.
+    bool interrupted = false;
     bool operator==(const SourceLink&) const = default;
   };
 

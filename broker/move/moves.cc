@@ -57,4 +57,8 @@ void Moves::cancel_all() {
   for (Move& move : moves_) move.cancel();
 }
 
+void Moves::peer_changed(runtime::NodeId node) {
+  for (Move& move : moves_) move.peer_changed(node);
+}
+
 }  // namespace ringtail::broker

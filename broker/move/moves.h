@@ -25,6 +25,7 @@ class Moves {
   // False: that queue has no such move.
   bool cancel(std::string_view vhost, std::string_view source, std::string_view id);
   void cancel_all();
+  void peer_changed(runtime::NodeId node);
 
  private:
   const SessionServices& services_;

@@ -372,6 +372,7 @@ void BrokerShard::peer_changed(NodeId node, bool up) {
   events_.peer_changed(node, up);
   queue_calls_.peer_changed(node, up);
   departures_.peer_changed(node, up);
+  moves_->peer_changed(node);
   if (up) {
     queues_.peer_up(node);
   } else {

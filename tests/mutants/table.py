@@ -475,6 +475,8 @@ MUTANTS = [
            '  const auto own = view.node(«self»);', 'self = record.home', *ABSENT),
     Mutant('request-not-repeated', 'MR6', 'broker/queue_client/queue_calls.cc',
            'if («waiting.node == node») ask_again(', 'false', *ABSENT),
+    Mutant('move-misses-new-session', 'decision 0035', 'broker/shard/broker_shard.cc',
+           '«moves_->peer_changed(node);»', None, *ABSENT),
     Mutant('waits-for-former-master', 'MR6', 'broker/queue_client/queue_client.cc',
            '«is_superseded(*link, *current)») link', 'false', SIM, ('-tc=*deletion is reported*',)),
     Mutant('snapshot-hides-failover', 'MR6', 'broker/queue_client/queue_client.cc',

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/move/moves.h"
 #include "broker/runtime/log/log.h"
 #include "tests/sim/product/scenario.h"
 
@@ -168,6 +169,37 @@ TEST_CASE("a purge is not repeated after its node was declared down") {
     CHECK(s.await_whole_cluster(60'000));
     s.fibers.pass(1000);
     CHECK(Amqp091Client(at(s, kPresent)).get("q") == "later");
+  });
+}
+
+// The busy shard delays the end of the old link session, so the new incarnation is known before it.
+TEST_CASE("a move goes on after its node was declared down") {
+  on_three_nodes([](Scenario& s) {
+    s.stop_gracefully(kAbsent);
+    s.cluster.set_shards(kAbsent, 2);
+    s.cluster.start(kAbsent);
+    CHECK(s.await_whole_cluster(60'000));
+    declare(s, kPresent, "source");
+    declare(s, kPresent, "target");
+    Amqp091Client client(at(s, kPresent));
+    CHECK(client.publish("source", "m"));
+    s.fibers.pass(1000);
+    set_isolated(s, true);
+    s.fibers.pass(kLongAbsence);
+    const broker::Json body = {{"destination", "target"}};
+    CHECK(s.management.request(kAbsent, "POST", "/queues/%2F/source/move", body).status == 202);
+    BrokerNode& node = *s.cluster.node(kAbsent);
+    node.pause_shard(1);
+    set_isolated(s, false);
+    s.fibers.pass(2000);
+    node.resume();
+    const auto has_finished = [&node] {
+      return node.shard(0).moves().of_queue("/", "source").at(0).state ==
+             broker::MoveState::kFinished;
+    };
+    CHECK(s.fibers.wait(has_finished, 20'000));
+    CHECK(client.get("target") == "m");
+    CHECK_FALSE(client.get("source").has_value());
   });
 }
 
