@@ -62,7 +62,9 @@ class FinishOnRequest(bootsteps.StartStopStep):
             self.start(consumer)
             return
         consumer.task_consumer.cancel()
-        consumer.call_soon(os.kill, os.getpid(), signal.SIGTERM)
+        # The next turn sends the acknowledgements of tasks that ran meanwhile. The callbacks of a
+        # turn run in any order, so the shutdown waits for the turn after that.
+        consumer.call_soon(consumer.call_soon, os.kill, os.getpid(), signal.SIGTERM)
 
 
 def worker():
