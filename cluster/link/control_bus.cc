@@ -52,6 +52,8 @@ void ControlBus::set_own(const LinkIdentity& own) {
   }
   if (!other_cluster) return;
   while (!inbound_.empty()) end_inbound(inbound_.begin()->first);  // CL2
+  // The sender of an open request has the old identity from its handshake, and must ask again.
+  for (auto& [id, asked] : asked_) asked->end();
   std::vector<NodeId> nodes;
   for (auto& [node, peer] : peers_) nodes.push_back(node);
   for (const NodeId node : nodes) {

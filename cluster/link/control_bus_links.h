@@ -125,6 +125,7 @@ class ControlBus::Asked final : public InboundLinkOwner, private EnvelopeSink {
 
   void start(const std::string& welcome) { link_.start(welcome, bus_.security_); }
   void answer(std::string_view text);
+  void end() { link_.end(); }
   bool over(std::uint64_t now_ms) const {
     return link_.ended() || now_ms - since_ms_ >= kAnswerTimeoutMs;
   }

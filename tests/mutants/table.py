@@ -398,6 +398,8 @@ MUTANTS = [
     Mutant('newcomer-unanswered', 'CL15', 'cluster/control_members.cc',
            'if («hub_.control().is_heard(node)» && wanted',
            'false', SIM, ('-tc=a node that was frozen while others joined*',)),
+    Mutant('joins-stale-cluster', 'CL15', 'cluster/link/control_bus.cc',
+           '«asked->end();»', None, SIM, ('-tc=*joins a founder that starts*',)),
     Mutant('hung-node-stays', 'CL19', 'cluster/control_leases.cc',
            '«!watchdog_.recovers()»',
            'false', SIM, of('cl19_')),

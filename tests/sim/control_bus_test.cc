@@ -197,6 +197,42 @@ TEST_CASE("control: questions that have no answer") {
   CHECK(two.ask("no-such-host", "q")->status().code() == runtime::Code::kNotFound);
 }
 
+// The asker learns the identity from the handshake, one round trip before the answer.
+TEST_CASE("control: an answer never carries a cluster or generation that its node has left") {
+  constexpr std::uint64_t kDelayNs = 10 * runtime::kMillisecondNs;
+  for (const bool forced : {false, true}) {
+    std::uint64_t interrupted = 0;
+    for (std::uint64_t change_ns = 0; change_ns < 15 * kDelayNs; change_ns += kDelayNs / 2) {
+      CAPTURE(forced);
+      CAPTURE(change_ns);
+      TwoNodes two;
+      two.world.network().paths().set_delay(two.host_a, two.host_b, kDelayNs, kDelayNs);
+      cluster::LinkIdentity changed = two.b->identity(0);
+      if (forced) {
+        ++changed.force_generation;
+      } else {
+        ++changed.cluster.front();
+      }
+      std::optional<runtime::Result<cluster::ControlAnswer>> answer;
+      two.a->on_control([&] {
+        two.a->hub().control().ask({"10.0.0.2", LinkNode::kPort}, "q", 3000,
+                                   [&](auto got) { answer = std::move(got); });
+      });
+      two.world.run_for(change_ns);
+      if (!two.b->questions.empty()) break;
+      two.b->on_control([&] { two.b->hub().set_own(changed); });
+      REQUIRE(two.world.run_until([&] { return answer.has_value(); }, kSecondNs));
+      if (!answer->ok()) {
+        ++interrupted;
+        answer = two.ask("10.0.0.2", "q");
+      }
+      REQUIRE(answer->ok());
+      CHECK(answer->value().from == changed);
+    }
+    CHECK(interrupted > 0);
+  }
+}
+
 TEST_CASE("control: with resets and every size of read, what arrives is whole") {
   const std::uint64_t last = first_seed() + seeds(20);
   for (std::uint64_t seed = first_seed(); seed < last; ++seed) {

@@ -39,6 +39,23 @@ TEST_CASE("nodes join one after the other, and see what was before them") {
   }));
 }
 
+// The sweep puts the creation of the cluster between each two steps of the request to join.
+TEST_CASE("CL15: a node joins a founder that starts at the same time") {
+  constexpr std::uint64_t kDelayNs = 50 * kMillisecondNs;
+  for (std::uint64_t disk_ms = 0; disk_ms < 100; ++disk_ms) {
+    CAPTURE(disk_ms);
+    Cluster cluster(disk_ms + 1, 2);
+    cluster.world.network().paths().set_delay(cluster.host(2), cluster.host(1), kDelayNs, kDelayNs);
+    auto& disk = cluster.host(1).drive().options();
+    disk.latency_min_ns = disk.latency_max_ns = disk_ms * kMillisecondNs;
+    cluster.start(1, {});
+    SimClusterOptions join;
+    join.join = {{ClusterNode::host_of(1), kClusterPort}};
+    cluster.start(2, join);
+    CHECK(cluster.run_until([&] { return cluster.is_one(); }));
+  }
+}
+
 static void replace_a_disk(std::uint64_t seed) {
   Cluster cluster(seed, 4);
   cluster.start(1, {});
