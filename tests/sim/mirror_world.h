@@ -207,7 +207,7 @@ class MirrorWorld {
     command.record.durable = true;
     command.record.auto_delete = auto_delete;
     command.record.delays = name.starts_with(metadata::kDelayedPrefix);
-    options.mirrors = mirrors;
+    if (mirrored) options.mirrors = mirrors;
     command.record.options = options;
     log.push_back(command);
     settle();
@@ -429,6 +429,7 @@ class MirrorWorld {
   bool auto_delete = false;                  // queues to come are
   BodyKeys keys;
   // What they ask for.
+  bool mirrored = true;  // false: declare() ignores `mirrors`
   metadata::Mirrors mirrors = {.mode = metadata::MirrorMode::kNodes, .nodes = {"a", "b", "c"}};
   runtime::SimWorld sim;
   std::vector<std::unique_ptr<runtime::SimHost>> hosts;

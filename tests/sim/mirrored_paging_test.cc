@@ -132,8 +132,9 @@ TEST_CASE("near the watermark, confirms wait until a backlog is paged out") {
       CAPTURE(is_short);
       MirrorWorld world(MirrorWorld::Disks::kKept, 1, options);
       world.enable_all_features();
-      if (!mirrored) world.mirrors = {};
+      world.mirrored = mirrored;
       world.declare("q");
+      REQUIRE((world.record()->view != nullptr) == mirrored);
       MirrorChannel channel(world, "q");
       channel.persistent = true;
       const auto publish = [&] {

@@ -22,8 +22,9 @@ class CancellingStage final : public runtime::Actor {
     world.enable_all_features();
     world.send_dead_letters_to("due");
     world.declare("due");
-    if (!mirrored) world.mirrors = {};
+    world.mirrored = mirrored;
     world.declare(kQueue);
+    REQUIRE((world.record(kQueue)->view != nullptr) == mirrored);
     publisher.persistent = true;
   }
   ~CancellingStage() override { world.node(4).shard.remove(address_.actor); }
