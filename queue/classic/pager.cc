@@ -33,7 +33,7 @@ bool Pager::page(const Demand& demand) {
       if (!over_allowance && !is_long) continue;
       state_.begin_tail(lane, keep);
     }
-    more |= page_out_tail(lane, keep, over_allowance || demand.awaited_write > store_.written());
+    more |= page_out_tail(lane, keep, over_allowance);
     page_head(lane, keep, over_allowance, demand);
   }
   return more;

@@ -29,9 +29,8 @@ class Pager {
  public:
   struct Demand {
     std::uint64_t allowance = 0;
-    bool needs_next = false;          // a consumer, a get or a rule needs the next message
-    std::uint64_t awaited_write = 0;  // publishers wait until segments reach this number
-    const Outbox* outbox = nullptr;   // it may wait for dead letters that are paged out
+    bool needs_next = false;         // a consumer, a get or a rule needs the next message
+    const Outbox* outbox = nullptr;  // it may wait for dead letters that are paged out
   };
 
   Pager(const store::StoreOptions& options, store::QueueStore& store, QueueState& state,

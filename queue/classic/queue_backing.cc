@@ -182,6 +182,15 @@ std::uint64_t QueueBacking::awaited_write() const {
   return written > store_->written() ? written : 0;
 }
 
+// The pagers write only when a tail is large enough, and a publisher that waits adds nothing to it.
+void QueueBacking::write_for_confirms() {
+  const std::uint64_t awaited = stored_->confirms.last_written();
+  if (awaited == 0 || !core_.state.has_tail()) return;
+  if (awaited > store_->written()) store_->write_some();
+  // The store advances without a callback if all unwritten messages have left the queue.
+  if (awaited <= store_->written()) settle_kept();
+}
+
 bool QueueBacking::delays_confirms() const {
   return store_ != nullptr && core_.services.stores->memory().memory_is_short() &&
          store_->writing() && store_->failure().ok() && awaited_write() != 0;
@@ -251,6 +260,7 @@ void QueueBacking::page(Unacked& unacked, bool needs_next, const Outbox* outbox)
   if (store_->failure().ok()) {
     page_stored(unacked,
                 {.allowance = memory.allowance(*this), .needs_next = needs_next, .outbox = outbox});
+    write_for_confirms();
     memory.report(*this, bytes(), true);
   }
   if (std::exchange(stored_->has_backlog, core_.state.has_tail()) && !stored_->has_backlog) {
@@ -275,7 +285,6 @@ void QueueBacking::page_stored(Unacked& unacked, Pager::Demand demand) {
     released_->read_next(std::min<std::uint64_t>(keep.bytes, options.write_bytes),
                          demand.needs_next);
   }
-  demand.awaited_write = stored_->confirms.last_written();
   if (pager->page(demand)) core_.ask_turn();
 }
 

@@ -133,6 +133,7 @@ class QueueBacking final : private store::MemoryHolder {
   void send_replies(store::JournalPosition up_to);
   void note_damage(const runtime::Status& why);
   std::uint64_t awaited_write() const;
+  void write_for_confirms();
   void page_stored(Unacked& unacked, Pager::Demand demand);
   std::uint64_t parked_bytes() const {
     return core_.parked == nullptr ? 0 : core_.parked->resident_bytes();

@@ -2,6 +2,7 @@
 // synced them and, when a backlog grows faster than it is written, until segments have caught up.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <utility>
@@ -30,7 +31,11 @@ class PendingConfirms {
   std::uint64_t since_ms(std::uint64_t now_ms) const {
     return empty() ? now_ms : batches_.front().since_ms;
   }
-  void add(const Batch& batch) { batches_.push_back(batch); }
+  // A batch is settled after the earlier ones, so it also waits for their writes.
+  void add(Batch batch) {
+    batch.written = std::max(batch.written, last_written());
+    batches_.push_back(batch);
+  }
 
   // Settles the batches that wait no longer. Returns whether the next one waits for the journal.
   bool settle(ChannelLinks& links, store::JournalPosition synced, std::uint64_t written) {

@@ -1,9 +1,11 @@
 // Copies of a queue whose messages are on the disks alone, but for a few.
 #include <algorithm>
 #include <optional>
+#include <random>
 
 #include "broker/runtime/memory_gauge.h"
 #include "tests/sim/mirror_world.h"
+#include "tests/sim/seeds.h"
 
 namespace ringtail::queue::test {
 namespace {
@@ -187,6 +189,89 @@ TEST_CASE("a queue loses its mirrors while its confirms wait for paging") {
   only_slot.reset();
   world.settle_for(300);
   CHECK(channel.confirmed.size() == 100);
+}
+
+// One queue with a backlog, on a node whose memory and disk change between bursts of publishes.
+struct PagingStage {
+  static constexpr std::size_t kBodyBytes = 1000;
+  static constexpr std::uint64_t kAmpleBytes = 100 * kBodyBytes;
+
+  static store::StoreOptions options() {
+    store::StoreOptions sizes;
+    sizes.head_messages_max = 4;
+    sizes.memory_budget_bytes = kAmpleBytes;
+    sizes.write_bytes = 10 * kBodyBytes;
+    sizes.unwritten_bytes = 30 * kBodyBytes;
+    sizes.busy_files_max = 1;
+    return sizes;
+  }
+  PagingStage(const std::string& queue, bool mirrored, std::uint8_t max_priority = 0)
+      : channel(world, queue) {
+    world.enable_all_features();
+    world.mirrored = mirrored;
+    metadata::QueueOptions arguments;
+    if (max_priority != 0) arguments.max_priority = max_priority;
+    world.declare(queue, arguments);
+    REQUIRE((world.record(queue)->view != nullptr) == mirrored);
+    channel.persistent = true;
+    channel.expires_ms = 3'600'000;
+  }
+  void publish(std::uint64_t count) {
+    while (count-- > 0) channel.publish(std::string(kBodyBytes, '.'));
+    world.settle();
+  }
+  void set_memory_short(bool is_short) {
+    world.node(1).stores->memory().set_limits(is_short ? 0 : kAmpleBytes,
+                                              is_short ? 0 : UINT64_MAX);
+  }
+
+  MirrorWorld world{MirrorWorld::Disks::kKept, 1, options()};
+  MirrorChannel channel;
+};
+
+TEST_CASE("confirms that wait for paging arrive after a memory shortage, without more publishes") {
+  const std::uint64_t end = sim::first_seed() + sim::seeds(40);
+  for (const std::string queue : {"q", "amq.delayed.x"}) {
+    std::uint64_t waited = 0;
+    for (std::uint64_t seed = sim::first_seed(); seed < end; ++seed) {
+      CAPTURE(queue);
+      CAPTURE(seed);
+      std::mt19937_64 random(seed);
+      PagingStage stage(queue, seed % 4 == 0);
+      stage.publish(50);
+      stage.set_memory_short(true);
+      std::optional<store::Slots::Request> only_slot;  // no segment is written while it is held
+      REQUIRE(only_slot.emplace(stage.world.node(1).stores->file_slots(), [] {}).acquire());
+      for (int burst = 0; burst < 3; ++burst) stage.publish(1 + random() % 8);
+      waited += stage.channel.unsettled.size();
+      stage.set_memory_short(false);
+      stage.publish(random() % 3);
+      only_slot.reset();
+      stage.world.settle_for(300);
+      CHECK(stage.channel.unsettled.size() == 0);
+      CHECK(stage.channel.rejected.empty());
+    }
+    CHECK(waited > 0);
+  }
+}
+
+TEST_CASE("a backlog of low priority does not hold up the confirms of messages that pass it") {
+  PagingStage stage("q", false, 1);
+  stage.publish(50);
+  stage.set_memory_short(true);
+  stage.publish(1);
+  stage.set_memory_short(false);
+  stage.channel.priority = 1;
+  stage.channel.persistent = false;  // a sync of the journal would wake the queue
+  SUBCASE("they expire before a write begins") { stage.channel.expires_ms = 0; }
+  SUBCASE("they expire a little later") { stage.channel.expires_ms = 10; }
+  for (std::size_t passed = 1; passed <= 100; ++passed) {
+    CAPTURE(passed);
+    stage.publish(1);
+    stage.world.settle_for(100);
+    REQUIRE(stage.channel.unsettled.size() == 0);
+  }
+  CHECK(stage.world.process("q").stats().messages_ready == 51);
 }
 
 TEST_CASE("released bodies come back after a requeue, a transfer, a failover and a sync") {
