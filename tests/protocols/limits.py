@@ -73,6 +73,7 @@ def has_alarm(node):
 
 @contextlib.contextmanager
 def memory_alarm(node):
+    node.await_that("the end of an earlier case's alarm", lambda: not has_alarm(node))
     node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', '1')
     try:
         node.await_that('the alarm', lambda: has_alarm(node))
