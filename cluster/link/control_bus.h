@@ -96,7 +96,7 @@ class ControlBus {
   // Asks whoever listens there. `done` gets the answer, or why there is none; within the time.
   void ask(const PeerAddress& address, std::string question, std::uint64_t timeout_ms,
            std::function<void(runtime::Result<ControlAnswer>)> done);
-  // Once per question; one that is not answered in time (10 s) or whose asker is gone has ended.
+  // Once per question. It ends after 10 s, with its asker, or if the cluster or generation changes.
   void answer(QuestionId id, std::string_view text);
 
   // Refuses a control link while another process uses a link under the same identity.
