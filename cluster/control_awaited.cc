@@ -45,7 +45,16 @@ void ControlPlane::tell_what_is_awaited(std::uint64_t now) {
 void ControlPlane::look_for_members(std::uint64_t now) {
   if (state_ != State::kComing || raft_.leader().value != 0 || now < next_look_ms_) return;
   next_look_ms_ = now + kLookAgainMs;
-  for (const PeerAddress& where : options_.members_at) {
+  std::vector<PeerAddress> asked = options_.members_at;
+  // A connected member may know the address of a leader that does not know this node's.
+  for (const NodeId node : linked_) {
+    if (!hub_.control().is_connected(node)) continue;
+    const auto member = server_address(node);
+    if (member && std::ranges::find(asked, member->where) == asked.end()) {
+      asked.push_back(member->where);
+    }
+  }
+  for (const PeerAddress& where : asked) {
     hub_.control().ask(where, wire::Question().SerializeAsString(), kLookAgainMs,
                        [this, where](const Result<ControlAnswer>& found) {
                          if (!found.ok()) return;

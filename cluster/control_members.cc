@@ -165,7 +165,8 @@ void ControlPlane::node_changed(const std::shared_ptr<const NodeRecord>& record)
   hub_.control().add_peer(record->id, record->name, addresses);
   linked_.insert(record->id);
   if (record->up) {
-    moved_.erase(record->id);
+    // Until this node has its own incarnation, the record may be older than an address it found.
+    if (life_ != 0) moved_.erase(record->id);
     hub_.directory().peer_up({record->id, record->name, record->life, record->shards, addresses});
   } else {
     hub_.directory().peer_down(record->id);

@@ -20,6 +20,15 @@ bool has_joined(Cluster& cluster, std::uint32_t number) {
   return identity.ok() && identity.value().has_cluster();
 }
 
+// The node is given the new address of one member.
+void start_on_new_port(Cluster& cluster, std::uint32_t number, std::uint32_t member) {
+  SimClusterOptions options;
+  options.port = static_cast<std::uint16_t>(kClusterPort + number);
+  options.members_at = {
+      {ClusterNode::host_of(member), static_cast<std::uint16_t>(kClusterPort + member)}};
+  cluster.start(number, options);
+}
+
 // It has been told that it has joined, and knows nothing of the cluster but its number.
 void die_after_joining(std::uint64_t seed, std::uint64_t away_s, bool joins) {
   CAPTURE(seed);
@@ -125,21 +134,32 @@ TEST_CASE("nodes that have all moved find each other where they are told to look
     cluster.start_all();
     REQUIRE(cluster.run_until([&] { return cluster.is_one(); }));
     for (std::uint32_t i = 1; i <= 3; ++i) cluster.kill(i);
-    const auto place_of = [](std::uint32_t number) {
-      return cluster::PeerAddress{ClusterNode::host_of(number),
-                                  static_cast<std::uint16_t>(kClusterPort + number)};
-    };
     // All are told of one, whoever comes to lead.
     const auto one = static_cast<std::uint32_t>(1 + seed % 3);
-    for (std::uint32_t i = 1; i <= 3; ++i) {
-      SimClusterOptions options;
-      options.port = place_of(i).port;
-      options.members_at = {place_of(one)};
-      cluster.start(i, options);
-    }
+    for (std::uint32_t i = 1; i <= 3; ++i) start_on_new_port(cluster, i, one);
     REQUIRE(cluster.run_until([&] { return cluster.is_one(); }));
     CHECK(cluster.propose(one, queue("there", *cluster.node(one))).outcome == Outcome::kDone);
   }
+}
+
+TEST_CASE("after all ports have changed, a node finds the leader through a follower") {
+  std::uint64_t unknown_leaders = 0;
+  for (std::uint64_t seed = 1; seed <= seeds(20); ++seed) {
+    CAPTURE(seed);
+    Cluster cluster(seed, 3);
+    cluster.start_all();
+    REQUIRE(cluster.run_until([&] { return cluster.is_one(); }));
+    for (std::uint32_t i = 1; i <= 3; ++i) cluster.kill(i);
+    cluster.world.network().paths().cut_both(cluster.host(1), cluster.host(3));
+    start_on_new_port(cluster, 1, 1);
+    start_on_new_port(cluster, 2, 1);
+    start_on_new_port(cluster, 3, 2);
+    REQUIRE(cluster.run_until([&] { return cluster.node(2)->serves(); }));
+    if (cluster.node(3)->control().raft().leads()) ++unknown_leaders;
+    cluster.world.network().paths().heal_all();
+    CHECK(cluster.run_until([&] { return cluster.is_one(); }));
+  }
+  CHECK(unknown_leaders > 0);
 }
 
 TEST_CASE("a node that has joined and knows nobody says so") {
