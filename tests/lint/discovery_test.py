@@ -50,6 +50,18 @@ class Discovery(unittest.TestCase):
         self.assertTrue(tests)
         self.assertEqual([test.name for test in tests if test.command[1] not in makefile], [])
 
+    def test_unit_programs_have_time_for_the_slowdown_of_a_sanitizer(self):
+        def deadline(sanitizer):
+            with tempfile.TemporaryDirectory() as directory:
+                Path(directory, "CMakeCache.txt").write_text(
+                    f"RINGTAIL_SANITIZE:STRING={sanitizer}\n", encoding="utf-8")
+                Path(directory, "unit_new").touch(mode=0o755)
+                test, = discovery.unit_programs(discovery.Build(directory))
+            return test.seconds
+
+        for sanitizer in ("address", "thread"):
+            self.assertGreaterEqual(deadline(sanitizer), 25 * deadline(""), sanitizer)
+
 
 class Progress(unittest.TestCase):
     def test_a_long_test_is_reported_while_it_runs_and_ended_at_its_deadline(self):

@@ -107,9 +107,10 @@ def linters(build):
 
 
 def unit_programs(build):
+    """They compute rather than wait, so a sanitizer can slow them by a factor of 20 or more."""
     for program in build.programs("unit_*"):
-        yield Test(program.name, [str(program), "--no-colors=true"], 120 * build.slow,
-                   tally_of_doctest)
+        yield Test(program.name, [str(program), "--no-colors=true"],
+                   (600 if build.sanitizer else 120) * build.slow, tally_of_doctest)
 
 
 def simulations(build):
