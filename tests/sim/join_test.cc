@@ -1,6 +1,7 @@
 // Nodes that die while they begin or join a cluster, and nodes that leave one for good.
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <string>
@@ -144,7 +145,8 @@ TEST_CASE("nodes that have all moved find each other where they are told to look
 
 TEST_CASE("after all ports have changed, a node finds the leader through a follower") {
   std::uint64_t unknown_leaders = 0;
-  for (std::uint64_t seed = 1; seed <= seeds(20); ++seed) {
+  // Only some seeds make node 3 the leader, so a run with one seed needs these too.
+  for (std::uint64_t seed = 1; seed <= std::max<std::uint64_t>(20, seeds(20)); ++seed) {
     CAPTURE(seed);
     Cluster cluster(seed, 3);
     cluster.start_all();
