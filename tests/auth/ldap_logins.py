@@ -139,7 +139,8 @@ def dead_silent_and_garbled_servers_are_passed_over(arguments):
         # One thread: if the first handshake never ended, the second would not be tried.
         with raw_server(b'\x16\x03\x03\x10\x00') as port, Ringtail(arguments, settings=(
                 chain('ldap') + directory.settings(port) + 'auth_ldap.use_ssl = true\n'
-                'auth_ldap.timeout = 400\nauth_ldap.connection_pool_size = 1\n')) as node:
+                f'auth_ldap.timeout = {round(400 * arguments.slow)}\n'
+                'auth_ldap.connection_pool_size = 1\n')) as node:
             for _ in range(2):
                 node.await_that('the handshake times out',
                                 lambda: 'TLS' in explain(node, *ADMIN, code=65))
