@@ -13,7 +13,10 @@ from support.cluster import arguments_of, run_cases
 
 class SmallNodes(Backlogs):
     def start(self, number, *flags, together=True):
-        super().start(number, '--memory-high-watermark', '64MiB', *flags, together=together)
+        # Under a sanitizer, a shard that serves 900 queues can stall for seconds.
+        super().start(number, '--memory-high-watermark', '64MiB',
+                      '--node-down-ms', str(round(2000 * self.slow)),
+                      '--lease-ms', str(round(1500 * self.slow)), *flags, together=together)
 
     def command(self, number):
         return ['prlimit', '--nofile=800', *super().command(number)]
