@@ -31,7 +31,7 @@ def follow(cluster: Reshaped, words: list[str], path: str, limit: int,
                 raise Wrong(f'more than {limit} moves at once: {running}')
             for name, nodes in cluster.replicas().items():
                 if len(nodes) < wanted.get(name, 0):
-                    raise Wrong(f'{name} is in sync on {nodes} only')
+                    raise Wrong(f'{name} has replicas on {nodes} only')
             return command.poll() is not None
         try:
             cluster.await_that(words[0], finished, 60)

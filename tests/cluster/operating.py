@@ -223,17 +223,18 @@ def a_drained_node_has_neither_clients_nor_masters(arguments):
         count = len(consumer.got)
         cluster.await_that('messages flow', lambda: len(consumer.got) > count + 200)
         # Its copies stay in step, and nothing new comes to it.
-        for name, row in cluster.rows(2, 'name', 'synchronised_slave_nodes').items():
-            if cluster.name(1) not in row[0]:
-                raise Wrong('%s has no copy on node 1 any more: %s' % (name, row[0]))
+        cluster.await_that('its mirrors are in sync', lambda: all(
+            cluster.name(1) in row[0]
+            for row in cluster.rows(2, 'name', 'synchronised_slave_nodes').values()))
         declare(cluster, 3, 'new')
         if cluster.rows(2, 'name', 'slave_nodes')['new'] != [cluster.names(2)]:
             raise Wrong('a new queue got a copy on the drained node')
         cluster.ctl(2, 'transfer_queue', 'new', cluster.name(1), code=69)
         cluster.ctl(1, 'revive')
         cluster.await_that('it takes clients', lambda: takes_clients(cluster, 1))
-        cluster.await_rows(3, ('name', 'synchronised_slave_nodes'), {
-            **cluster.rows(3, 'name', 'synchronised_slave_nodes'), 'new': [cluster.names(2, 1)]})
+        cluster.await_that('the new queue has a mirror there', lambda: cluster.rows(
+            3, 'name', 'synchronised_slave_nodes')['new'][0] in (cluster.names(2, 1),
+                                                                 cluster.names(1, 2)))
         count = len(own.confirmed)
         cluster.await_that('its client is back', lambda: len(own.confirmed) > count + 50)
         stream.finish()

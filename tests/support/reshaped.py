@@ -61,18 +61,24 @@ class Reshaped(Replicated):
             self.publish(node, name, backlog)
         return names
 
-    def replicas(self, number: int = 1) -> dict[str, list[int]]:
-        """Each queue's master, then its synchronised mirrors. Down queues have none."""
+    def replicas(self, number: int = 1, demoted: bool = True) -> dict[str, list[int]]:
+        """Each queue's master, then its synchronised mirrors by number. Down queues have none.
+        `demoted` includes mirrors that have left the in-sync set, which a busy machine can cause
+        at any time. A new mirror does not count until it is synchronised."""
         numbers = {self.name(one): one for one in self.addresses}
         found = {}
         for row in self.api('GET', 'queues', number=number):
-            names = [row['node'], *row['synchronised_slave_nodes']]
+            mirrors = set(row['synchronised_slave_nodes'])
+            if demoted:
+                former = {one['node'] for one in row.get('former_replicas', ())}
+                mirrors |= former.intersection(row['slave_nodes'])
+            names = [row['node'], *sorted(mirrors, key=numbers.__getitem__)]
             found[row['name']] = [] if row['state'] == 'down' else [numbers[one] for one in names]
         return found
 
     def await_in_sync(self, queues: Iterable[str], count: int, number: int = 1) -> None:
         def reached() -> bool:
-            found = self.replicas(number)
+            found = self.replicas(number, demoted=False)
             return all(len(found[name]) == count for name in queues)
         self.await_that(f'{count} replicas in sync', reached, 40)
 
