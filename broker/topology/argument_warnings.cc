@@ -14,6 +14,7 @@
 #include "broker/routing/queue_features.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/policies.h"
 
 namespace ringtail::broker {
 
@@ -51,12 +52,14 @@ Warning zero_age_key{"a max-age of 0 has no effect"};
 Warning unmatched_policy{
     "the policy matches no queue: it is for streams, but its apply-to or one of its keys excludes "
     "them"};
+Warning skipped_policy{"the policy matches no queue: "};
 Warning several_upstreams{
     "only the first of federation-upstream, federation-upstream-set and "
     "federation-upstream-pattern has an effect"};
 Warning strategy_key{
     "a policy with dead-letter-strategy applies only to quorum queues; give classic queues the "
     "argument x-dead-letter-strategy"};
+Warning quorum_key{"classic queues skip the whole policy because of "};
 Warning locator_key{
     "of a policy with queue-leader-locator, classic queues use only that key; give them the others "
     "in a policy with queue-master-locator"};
@@ -85,10 +88,8 @@ bool is_for_streams(const PolicyRecord& policy) {
 std::vector<Warning*> warnings_for_streams(const PolicyRecord& policy) {
   using enum PolicyTarget;
   const auto& keys = policy.definition;
-  const auto in_policy = [&keys](std::string_view key) { return keys.contains(key); };
   if ((policy.apply_to != kAll && policy.apply_to != kQueues && policy.apply_to != kStreams) ||
-      std::ranges::any_of(type_info(QueueType::kStream).unknown_policy_keys, in_policy) ||
-      in_policy("target-group-size")) {
+      !excluding_key(policy, QueueType::kStream).empty()) {
     return {&unmatched_policy};
   }
   const auto age = keys.find("max-age");
@@ -120,6 +121,37 @@ std::vector<Warning*> warnings_of(const PolicyRecord& policy) {
     found.push_back(&locator_key);
   }
   return found;
+}
+
+struct SkipWarning {
+  Warning* warning = nullptr;
+  std::string detail;
+};
+
+// Quorum queues are expected to skip a policy for classic queues, so that alone gets no warning.
+SkipWarning skip_warning_of(const PolicyRecord& policy) {
+  if (is_for_streams(policy) || policy.apply_to == PolicyTarget::kExchanges) return {};
+  std::vector<std::string> reasons;
+  std::string_view classic_key;
+  bool matches = false;
+  for (const QueueType type : {QueueType::kClassic, QueueType::kQuorum}) {
+    if (policy.apply_to != PolicyTarget::kAll && policy.apply_to != PolicyTarget::kQueues &&
+        policy.apply_to != type_info(type).policy_target) {
+      continue;
+    }
+    // The locator still places a classic queue, and has a warning of its own.
+    const std::string_view key = excluding_key(policy, type, "queue-leader-locator");
+    if (type == QueueType::kClassic) classic_key = key;
+    if (key.empty()) {
+      matches = true;
+    } else {
+      reasons.push_back(fmt::format("{} queues skip it because of {}", type_info(type).name, key));
+    }
+  }
+  if (!matches) return {&skipped_policy, fmt::format("{}", fmt::join(reasons, ", and "))};
+  // strategy_key covers that key.
+  if (classic_key.empty() || classic_key == "dead-letter-strategy") return {};
+  return {&quorum_key, std::string(classic_key)};
 }
 
 void warn_of_features(const QueueRecord& queue, runtime::FeatureLevel level) {
@@ -199,12 +231,15 @@ void warn_of_consumer(const QueueRecord& queue, std::string_view arguments) {
 }
 
 std::string warn_of_policy(const PolicyRecord& policy) {
-  std::vector<std::string_view> texts;
-  for (Warning* warning : warnings_of(policy)) {
-    log_once(*warning, policy.of_operator ? "operator policy" : "policy", policy.vhost,
-             policy.name);
-    texts.push_back(warning->text);
-  }
+  std::vector<std::string> texts;
+  const auto warn = [&](Warning& warning, std::string_view detail) {
+    log_once(warning, policy.of_operator ? "operator policy" : "policy", policy.vhost, policy.name,
+             detail);
+    texts.push_back(fmt::format("{}{}", warning.text, detail));
+  };
+  const SkipWarning skip = skip_warning_of(policy);
+  if (skip.warning != nullptr) warn(*skip.warning, skip.detail);
+  for (Warning* warning : warnings_of(policy)) warn(*warning, {});
   return fmt::format("{}", fmt::join(texts, "; "));
 }
 

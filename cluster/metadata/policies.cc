@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <span>
 
 namespace ringtail::cluster::metadata {
 
@@ -65,22 +64,26 @@ bool applies_to(PolicyTarget target, const PolicySubject& subject) {
 
 // `despite`: a key that does not count.
 bool suits(const PolicyRecord& policy, const PolicySubject& subject, std::string_view despite) {
-  if (subject.exchange) return true;
+  return subject.exchange || excluding_key(policy, subject.type, despite).empty();
+}
+
+}  // namespace
+
+std::string_view excluding_key(const PolicyRecord& policy, QueueType queue_type,
+                               std::string_view despite) {
   const PolicyDefinition& definition = policy.definition;
-  const QueueTypeInfo& type = type_info(subject.type);
+  const QueueTypeInfo& type = type_info(queue_type);
   // The key is for quorum queues. RabbitMQ keeps users' policies with it from classic queues too,
   // but earlier releases have applied those.
   if ((type.is_log || (policy.of_operator && !type.replicates_by_default)) &&
       definition.contains("target-group-size")) {
-    return false;
+    return "target-group-size";
   }
-  const std::span<const std::string_view> unknown = type.unknown_policy_keys;
-  return std::none_of(unknown.begin(), unknown.end(), [&](std::string_view key) {
-    return key != despite && definition.contains(key);
-  });
+  for (const std::string_view key : type.unknown_policy_keys) {
+    if (key != despite && definition.contains(key)) return key;
+  }
+  return {};
 }
-
-}  // namespace
 
 PolicyDefinition merged_definition(const PolicyDefinition& user,
                                    const PolicyDefinition& by_operator) {

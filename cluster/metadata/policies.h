@@ -91,6 +91,10 @@ class Policies {
   runtime::Pattern::Dialect dialect_ = runtime::Pattern::Dialect::kStrict;
 };
 
+// The first key, other than `despite`, that makes queues of this type skip the policy; empty: none.
+std::string_view excluding_key(const PolicyRecord& policy, QueueType queue_type,
+                               std::string_view despite = {});
+
 // The definitions of both merged: of numbers that limit a queue the smaller, of mirrors the more
 // (all before exactly before nodes, the larger number, the longer list) and the larger
 // target-group-size, of anything else the operator's.

@@ -166,6 +166,40 @@ def what_has_no_effect_is_logged_once(cluster: Moving) -> None:
         expect(cluster.log(1).count(text), 1, text)
 
 
+def a_policy_that_queues_skip_gets_a_warning(cluster: Moving) -> None:
+    none = 'Warning: the policy matches no queue: '
+    classic = 'classic queues skip it because of '
+    quorum = 'quorum queues skip it because of '
+    only_quorum = 'Warning: classic queues skip the whole policy because of '
+    mirrors: Json = {'ha-mode': 'all'}
+    limit: Json = {'delivery-limit': 2}
+    both = f'{none}{classic}delivery-limit, and {quorum}ha-mode'
+    cluster.declare(1, 'skip-classic')
+    cluster.declare(1, 'skip-quorum', QUORUM)
+    for kind, target, definition, warning, matched in (
+            ('policy', 'all', mirrors | limit, both, []),
+            ('operator_policy', 'queues', mirrors | limit, both, []),
+            ('policy', 'classic_queues', limit, f'{none}{classic}delivery-limit', []),
+            ('policy', 'quorum_queues', {'queue-mode': 'lazy'}, f'{none}{quorum}queue-mode', []),
+            ('policy', 'queues', limit, only_quorum + 'delivery-limit', ['quorum']),
+            ('policy', 'all', {'max-in-memory-bytes': 1}, only_quorum + 'max-in-memory-bytes',
+             ['quorum']),
+            ('operator_policy', 'queues', {'target-group-size': 3},
+             only_quorum + 'target-group-size', ['quorum']),
+            ('policy', 'queues', {'target-group-size': 3}, '', ['classic', 'quorum']),
+            ('policy', 'classic_queues', {'queue-leader-locator': 'balanced'}, '', []),
+            ('policy', 'exchanges', {'alternate-exchange': 'other'}, '', []),
+            ('policy', 'quorum_queues', limit, '', ['quorum']),
+            ('policy', 'all', mirrors, '', ['classic'])):
+        what = f'{kind} for {target}: {definition}'
+        expect(cluster.ctl(1, 'set_' + kind, '--apply-to', target, 'skip', '^skip-',
+                           json.dumps(definition)).strip(), warning, what)
+        expect([name for name in ('classic', 'quorum') if cluster.queue('skip-' + name).get(kind)],
+               matched, what)
+        cluster.ctl(1, 'clear_' + kind, 'skip')
+    cluster.await_log(1, "policy 'skip' in vhost '/': " + both.removeprefix('Warning: '))
+
+
 def an_upgraded_node_needs_the_feature_flag(cluster: Moving) -> None:
     def policy(command: str, definition: Json, *flags: str) -> list[str]:
         return [command, *flags, 'new', '^none', json.dumps(definition)]
@@ -197,7 +231,8 @@ def an_upgraded_node_needs_the_feature_flag(cluster: Moving) -> None:
             node.ctl(1, *words)
 
 
-CASES = [what_has_no_effect_is_logged_once, each_node_publishes_to_its_own_queues,
+CASES = [what_has_no_effect_is_logged_once, a_policy_that_queues_skip_gets_a_warning,
+         each_node_publishes_to_its_own_queues,
          a_node_without_a_queue_uses_the_alternate_exchange,
          dead_letters_stay_on_the_node_of_their_queue, a_delaying_exchange_cannot_be_local,
          a_mirrored_queue_is_local_where_its_master_is, a_target_group_size_only_grows_a_group,
