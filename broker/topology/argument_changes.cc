@@ -59,7 +59,9 @@ Refusal refuse_argument_name(const Declarer& who, const QueueRecord& queue, std:
   };
   const auto changeable = changeable_arguments(queue);
   if (std::count(changeable.begin(), changeable.end(), name) == 0) {
-    return refusal(fmt::format("only {} can", fmt::join(changeable, ", ")));
+    std::vector<std::string_view> settable(changeable.begin(), changeable.end());
+    std::erase(settable, kCachePersistenceArgument);
+    return refusal(fmt::format("only {} can", fmt::join(settable, ", ")));
   }
   if (is_feature_argument(name) &&
       who.services.view.feature_level() < runtime::kQueueFeaturesLevel) {

@@ -216,6 +216,24 @@ def the_retry_type_tells_failures_from_returns(node):
             expect(len(bodies_of(node, name)), int(way not in delayed), 'deliverable in ' + name)
 
 
+def a_release_counts_towards_the_limit_but_does_not_lengthen_the_delay(node):
+    node.declare(1, 'given-up')
+    node.declare(1, 'released', retry('all', 20) | {
+        'x-delayed-retry-max': HOUR_MS, 'x-delayed-retry-multiplier': 100, 'x-delivery-limit': 7,
+        'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'given-up'})
+    node.publish(1, 'released', [1])
+    for way in ('released', 'modified') * 4:  # a growing delay would reach an hour
+        RETURNS[way](node, 'released')
+    node.await_messages('given-up', 1)
+    expect(bodies_of(node, 'released'), [], 'what is left')
+
+
+def a_refused_change_lists_only_arguments_that_can_be_set(node):
+    node.declare(1, 'unchanged')
+    error = node.ctl(1, 'set_queue_arguments', 'unchanged', '{"x-max-priority": 1}', code=65)
+    expect(('x-cache-ttl' in error, 'x-cache-persistence' in error), (True, False), error)
+
+
 def stomp_declares_a_queue_that_retries(node):
     headers = retry('all', 100) | {'x-delayed-retry-max': 1000, 'x-delayed-retry-multiplier': 2.5,
                                    'x-message-deduplication': 'true', 'x-cache-ttl': 60_000}
@@ -327,6 +345,8 @@ if __name__ == '__main__':
         a_key_of_one_protocol_is_a_duplicate_in_all_others, the_message_id_can_be_the_key,
         each_protocol_reports_a_rejected_duplicate, a_group_is_one_sequence_across_protocols,
         group_id_groups_only_amqp10_messages, the_retry_type_tells_failures_from_returns,
+        a_release_counts_towards_the_limit_but_does_not_lengthen_the_delay,
+        a_refused_change_lists_only_arguments_that_can_be_set,
         stomp_declares_a_queue_that_retries, modified_sets_the_time_of_the_next_delivery,
         a_drain_does_not_wait_for_messages_that_cannot_be_delivered,
         policies_leave_mqtt_sessions_alone_and_act_on_shared_subscriptions,
