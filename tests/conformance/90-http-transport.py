@@ -120,7 +120,7 @@ def health_checks_answer_beside_1000_slow_uploaders():
         equal(answer_on(slow[0])[0], 201, 'status of the slowest upload')
 
 
-@case(only=HAVE, lacks=FEW_FILES)
+@case(only=HAVE, lacks=FEW_FILES, slow=3)
 def health_checks_answer_beside_1000_slow_readers():
     with Server() as node:
         node.store(1, 60000)
