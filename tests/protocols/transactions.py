@@ -62,9 +62,25 @@ def a_failed_stomp_commit_returns_its_input(nodes):
                         + frame('ACK', id=client.receive().headers['ack'], transaction='t')
                         + frame('SEND', b'out', destination='/amq/queue/' + target, transaction='t')
                         + frame('COMMIT', transaction='t', receipt='r'))
-            expect(client.reply().command, answer, 'the answer to COMMIT')
+            reply = client.reply()
+            expect((reply.command, reply.headers.get('receipt-id')), (answer, 'r'),
+                   'the answer to COMMIT')
         await_counts(nodes, 'stomp-in', left, 0)
     await_counts(nodes, 'stomp-out', 1, 0)
+
+
+def the_error_of_a_stomp_commit_names_its_receipt(nodes):
+    nodes.declare(3, 'stomp-refusing', FULL)
+    for of_send, of_commit, named in (({}, {'receipt': 'commit'}, 'commit'), ({}, {}, None),
+                                      ({'receipt': 'send'}, {'receipt': 'commit'}, 'send')):
+        with Stomp(nodes.at('stomp')) as client:
+            client.send(frame('BEGIN', transaction='t')
+                        + frame('SEND', destination='/amq/queue/stomp-refusing', transaction='t',
+                                **of_send)
+                        + frame('COMMIT', transaction='t', **of_commit)
+                        + frame('BEGIN', transaction='u', receipt='later'))
+            reply = client.reply()
+            expect((reply.command, reply.headers.get('receipt-id')), ('ERROR', named), 'the reply')
 
 
 class WaitingCommit:
@@ -132,7 +148,7 @@ def main():
         return run_cases([
             a_failed_commit_returns_its_input_and_the_repeat_is_deduplicated,
             a_failed_stomp_commit_returns_its_input, the_prefetch_is_freed_when_the_commit_ends,
-            the_input_may_be_deleted_meanwhile,
+            the_error_of_a_stomp_commit_names_its_receipt, the_input_may_be_deleted_meanwhile,
             a_connection_that_is_lost_meanwhile_returns_the_input], nodes)
 
 

@@ -36,7 +36,11 @@ void StompClient::fail(const StompError& error, std::optional<stomp::Frame::Head
 
 void StompClient::add_receipt(const std::optional<std::string>& id, bool confirmed) {
   if (ending() || (!id && !confirmed)) return;
-  const Receipt& added = receipts_.push_back({session_->publisher().last_id(), id, !confirmed});
+  const Receipt& added = receipts_.push_back({.publish = session_->publisher().last_id(),
+                                              .id = id,
+                                              .of_send = confirmed,
+                                              .names_commit = !id && receipt_,
+                                              .settled = !confirmed});
   receipt_bytes_.set(receipt_bytes_.size() + added.size());
   write_receipts();
 }
@@ -51,11 +55,19 @@ void StompClient::confirm_receipts(PublishId id, bool multiple, bool accepted) {
   write_receipts();
 }
 
+// The receipt of a COMMIT follows those of its messages, unless the COMMIT is still in progress.
+std::optional<std::string> StompClient::first_commit_receipt() const {
+  for (std::size_t at = 0; at < receipts_.size(); ++at) {
+    if (!receipts_[at].of_send) return receipts_[at].id;
+  }
+  return receipt_;
+}
+
 void StompClient::write_receipts() {
   for (; !receipts_.empty() && receipts_.front().settled && !ending(); receipts_.pop_front()) {
     const Receipt& due = receipts_.front();
     if (!due.accepted) {
-      receipt_ = due.id;
+      receipt_ = due.names_commit ? first_commit_receipt() : due.id;
       return fail({"Message refused", "A queue has refused the message, or is down.\n"});
     }
     if (due.id) write_frame("RECEIPT", {{"receipt-id", *due.id}});

@@ -54,11 +54,14 @@ class StompClient : public StreamConnection {
 
     PublishId publish = 0;  // the latest one when it was added
     std::optional<std::string> id = {};
+    bool of_send = false;
+    bool names_commit = false;  // its SEND has no receipt, but its COMMIT has one
     bool settled = false;
     bool accepted = true;
   };
 
   void write_receipts();
+  std::optional<std::string> first_commit_receipt() const;
 
   runtime::Fifo<Receipt, 16> receipts_;
   CountedBytes receipt_bytes_;
