@@ -3,6 +3,7 @@ import base64
 
 from http_client import Vhost, User, admin, connect_to, run
 from support.raw import *
+from support.waiting import await_equal
 
 EVERYTHING = ('.*', '.*', '.*')
 
@@ -82,9 +83,10 @@ def each_ackmode_does_what_it_says():
         equal(texts(get(v, count=1)), [('0', True)], 'taken')
         equal(texts(get(v, ackmode='reject_requeue_false', count=2)), [('1', True), ('2', True)],
               'rejected')
-        equal([m['payload'] for m in get(v, 'dead')], ['1', '2'], 'dead letters')
         equal(texts(get(v)), [('3', False)], 'the rest')
         equal(get(v), [], 'an empty queue')
+        await_equal(lambda: [m['payload'] for m in get(v, 'dead', ackmode='ack_requeue_true')],
+                    ['1', '2'], DEADLINE, 'dead letters')
 
 
 @case
