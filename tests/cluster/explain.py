@@ -236,13 +236,20 @@ def limits_and_dead_letter_targets_are_explained(cluster: Explained) -> None:
 
 
 def unroutable_publishes_are_summed_over_nodes(cluster: Explained) -> None:
+    def summed():
+        row, = (one for one in cluster.api('GET', 'flow-problems')['unroutable']
+                if one['exchange'] == 'amq.topic')
+        return row
+
     for node in (1, 2, 3):
+        if node == 3:
+            # Each node measures ages when it answers, so they must differ by more than a request.
+            cluster.await_that('the others are older', lambda: summed()['last_ms_ago'] > 2000)
         channel = cluster.client(node)
         for _ in range(4):
             channel.basic_publish('amq.topic', f'typo.{node}', b'', mandatory=node == 2)
         channel.exchange_declare('amq.topic', passive=True)
-    row, = (one for one in cluster.api('GET', 'flow-problems')['unroutable']
-            if one['exchange'] == 'amq.topic')
+    row = summed()
     expect((row['dropped'], row['returned'], row['routing_key']), (8, 4, 'typo.3'), row)
     expect("were returned (4) or dropped (8). The latest had routing key 'typo.3'."
            in cluster.ctl(2, 'explain_queue'), True, 'the command')
