@@ -28,11 +28,11 @@ def wills_are_stored_once_the_feature_flag_is_enabled(arguments):
             node.kill(1)
         node.start_stopped()
         node.await_messages('amq.mqtt.wills', 0)
+        node.await_that('the will has reached its targets',
+                        lambda: node.queue('amq.mqtt.wills')['messages_dlx'] == 0)
         with Mqtt(node.at('mqtt')) as reader:
             reader.subscribe('state')
-            if (payload := reader.receive().payload) == b'closed':
-                payload = reader.receive().payload
-            expect(payload, b'killed', 'the will after the restart')
+            expect(reader.receive().payload, b'killed', 'the will after the restart')
 
 
 def publishers_outlast_a_frozen_subscriber(arguments):
