@@ -49,10 +49,12 @@ Warning zero_target_key{"a target-group-size of 0 has no effect"};
 Warning sharding_keys{"shards-per-node and routing-key have no effect: no queues are created"};
 Warning federated_stream{"the policy's federation keys have no effect on a stream"};
 Warning zero_age_key{"a max-age of 0 has no effect"};
-Warning unmatched_policy{
+Warning skipped_stream_policy{
     "the policy matches no queue: it is for streams, but its apply-to or one of its keys excludes "
     "them"};
 Warning skipped_policy{"the policy matches no queue: "};
+Warning queue_keys{"apply-to is exchanges, so the keys for queues have no effect: "};
+Warning exchange_key{"alternate-exchange has no effect unless apply-to is exchanges or all"};
 Warning several_upstreams{
     "only the first of federation-upstream, federation-upstream-set and "
     "federation-upstream-pattern has an effect"};
@@ -85,12 +87,16 @@ bool is_for_streams(const PolicyRecord& policy) {
          keys.contains("stream-max-segment-size-bytes") || keys.contains("initial-cluster-size");
 }
 
+bool applies_to_type(const PolicyRecord& policy, QueueType type) {
+  return policy.apply_to == PolicyTarget::kAll || policy.apply_to == PolicyTarget::kQueues ||
+         policy.apply_to == type_info(type).policy_target;
+}
+
 std::vector<Warning*> warnings_for_streams(const PolicyRecord& policy) {
-  using enum PolicyTarget;
   const auto& keys = policy.definition;
-  if ((policy.apply_to != kAll && policy.apply_to != kQueues && policy.apply_to != kStreams) ||
+  if (!applies_to_type(policy, QueueType::kStream) ||
       !excluding_key(policy, QueueType::kStream).empty()) {
-    return {&unmatched_policy};
+    return {&skipped_stream_policy};
   }
   const auto age = keys.find("max-age");
   if (age == keys.end() || cluster::metadata::parse_age_ms(std::get<std::string>(age->second))) {
@@ -114,10 +120,8 @@ std::vector<Warning*> warnings_of(const PolicyRecord& policy) {
                                     keys.count("federation-upstream-set") +
                                     keys.count("federation-upstream-pattern");
   if (upstream_keys > 1) found.push_back(&several_upstreams);
-  if (policy.apply_to == PolicyTarget::kQuorumQueues) return found;
-  if (keys.contains("dead-letter-strategy")) {
-    found.push_back(&strategy_key);
-  } else if (keys.contains("queue-leader-locator") && keys.size() > 1) {
+  if (applies_to_type(policy, QueueType::kClassic) && keys.contains("queue-leader-locator") &&
+      keys.size() > 1 && !keys.contains("dead-letter-strategy")) {
     found.push_back(&locator_key);
   }
   return found;
@@ -128,6 +132,25 @@ struct SkipWarning {
   std::string detail;
 };
 
+bool is_for_exchanges(std::string_view key) {
+  return key == "alternate-exchange" || key.starts_with("federation-upstream") ||
+         key == "shards-per-node" || key == "routing-key";
+}
+
+// Keys for queues in a policy for exchanges, and the reverse.
+SkipWarning target_warning_of(const PolicyRecord& policy) {
+  if (policy.apply_to == PolicyTarget::kAll) return {};
+  if (policy.apply_to != PolicyTarget::kExchanges) {
+    return {policy.definition.contains("alternate-exchange") ? &exchange_key : nullptr, {}};
+  }
+  std::vector<std::string_view> unused;
+  for (const auto& [key, value] : policy.definition) {
+    if (!is_for_exchanges(key)) unused.push_back(key);
+  }
+  if (unused.empty()) return {};
+  return {&queue_keys, fmt::format("{}", fmt::join(unused, ", "))};
+}
+
 // Quorum queues are expected to skip a policy for classic queues, so that alone gets no warning.
 SkipWarning skip_warning_of(const PolicyRecord& policy) {
   if (is_for_streams(policy) || policy.apply_to == PolicyTarget::kExchanges) return {};
@@ -135,10 +158,7 @@ SkipWarning skip_warning_of(const PolicyRecord& policy) {
   std::string_view classic_key;
   bool matches = false;
   for (const QueueType type : {QueueType::kClassic, QueueType::kQuorum}) {
-    if (policy.apply_to != PolicyTarget::kAll && policy.apply_to != PolicyTarget::kQueues &&
-        policy.apply_to != type_info(type).policy_target) {
-      continue;
-    }
+    if (!applies_to_type(policy, type)) continue;
     // The locator still places a classic queue, and has a warning of its own.
     const std::string_view key = excluding_key(policy, type, "queue-leader-locator");
     if (type == QueueType::kClassic) classic_key = key;
@@ -149,8 +169,8 @@ SkipWarning skip_warning_of(const PolicyRecord& policy) {
     }
   }
   if (!matches) return {&skipped_policy, fmt::format("{}", fmt::join(reasons, ", and "))};
-  // strategy_key covers that key.
-  if (classic_key.empty() || classic_key == "dead-letter-strategy") return {};
+  if (classic_key.empty()) return {};
+  if (classic_key == "dead-letter-strategy") return {&strategy_key, {}};
   return {&quorum_key, std::string(classic_key)};
 }
 
@@ -237,8 +257,9 @@ std::string warn_of_policy(const PolicyRecord& policy) {
              detail);
     texts.push_back(fmt::format("{}{}", warning.text, detail));
   };
-  const SkipWarning skip = skip_warning_of(policy);
-  if (skip.warning != nullptr) warn(*skip.warning, skip.detail);
+  for (const SkipWarning& skip : {skip_warning_of(policy), target_warning_of(policy)}) {
+    if (skip.warning != nullptr) warn(*skip.warning, skip.detail);
+  }
   for (Warning* warning : warnings_of(policy)) warn(*warning, {});
   return fmt::format("{}", fmt::join(texts, "; "));
 }

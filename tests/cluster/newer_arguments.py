@@ -171,6 +171,8 @@ def a_policy_that_queues_skip_gets_a_warning(cluster: Moving) -> None:
     classic = 'classic queues skip it because of '
     quorum = 'quorum queues skip it because of '
     only_quorum = 'Warning: classic queues skip the whole policy because of '
+    for_queues = 'Warning: apply-to is exchanges, so the keys for queues have no effect: '
+    strategy: Json = {'dead-letter-strategy': 'at-least-once'}
     mirrors: Json = {'ha-mode': 'all'}
     limit: Json = {'delivery-limit': 2}
     both = f'{none}{classic}delivery-limit, and {quorum}ha-mode'
@@ -189,6 +191,17 @@ def a_policy_that_queues_skip_gets_a_warning(cluster: Moving) -> None:
             ('policy', 'queues', {'target-group-size': 3}, '', ['classic', 'quorum']),
             ('policy', 'classic_queues', {'queue-leader-locator': 'balanced'}, '', []),
             ('policy', 'exchanges', {'alternate-exchange': 'other'}, '', []),
+            ('policy', 'exchanges', {'federation-upstream-set': 'all'}, '', []),
+            ('policy', 'exchanges', mirrors, for_queues + 'ha-mode', []),
+            ('policy', 'exchanges', strategy | {'alternate-exchange': 'other', 'max-length': 1},
+             for_queues + 'dead-letter-strategy, max-length', []),
+            ('policy', 'queues', {'alternate-exchange': 'other'},
+             'Warning: alternate-exchange has no effect unless apply-to is exchanges or all',
+             ['classic', 'quorum']),
+            ('policy', 'all', {'alternate-exchange': 'other'}, '', ['classic', 'quorum']),
+            ('policy', 'all', mirrors | strategy,
+             f'{none}{classic}dead-letter-strategy, and {quorum}ha-mode', []),
+            ('policy', 'classic_queues', strategy, f'{none}{classic}dead-letter-strategy', []),
             ('policy', 'quorum_queues', limit, '', ['quorum']),
             ('policy', 'all', mirrors, '', ['classic'])):
         what = f'{kind} for {target}: {definition}'
