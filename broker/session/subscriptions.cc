@@ -86,7 +86,7 @@ void Subscriptions::subscribe(const ReadableQueue& readable, SubscribeOptions op
     }
     options.stream->joined_ms = context_.services.shard.env().clock().wall_ms();
   }
-  // The tag is also the key of `by_tag_`.
+  // The protocol may keep one more copy of the tag.
   const std::size_t size = kConsumerOverheadBytes + 2 * options.tag.size() +
                            options.arguments.size() +
                            (options.stream ? memory_of(*options.stream) : 0);
@@ -746,7 +746,7 @@ std::vector<ChannelInfo::Consumer> Subscriptions::consumer_infos() const {
   infos.reserve(by_tag_.size());
   for (const auto& [tag, consumer] : by_tag_) {
     infos.push_back(
-        {tag, consumer->link->record->name, !consumer->no_ack, consumer->exclusive,
+        {consumer->tag, consumer->link->record->name, !consumer->no_ack, consumer->exclusive,
          consumer->prefetch, consumer->arguments,
          consumer->timeout_ms != 0 ? consumer->timeout_ms : consumer->link->ack_timeout_ms});
   }

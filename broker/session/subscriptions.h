@@ -8,6 +8,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <vector>
 
@@ -185,7 +186,8 @@ class Subscriptions {
 
   SessionContext& context_;
   QueueClient& queues_;
-  std::unordered_map<std::string, std::unique_ptr<Consumer>> by_tag_;
+  // Each key points into the tag of its consumer.
+  std::unordered_map<std::string_view, std::unique_ptr<Consumer>> by_tag_;
   std::unordered_map<queue::ConsumerId, Consumer*> by_id_;
   Consumer* last_found_ = nullptr;
   std::vector<Consumer*> credit_due_;

@@ -43,6 +43,8 @@ def row(growth_mib):
     def add(exceed):
         @functools.wraps(exceed)
         def case(node):
+            node.stop(1)  # memory that an earlier case has freed would hide growth
+            node.start_stopped()
             with Stomp(node.at('stomp')) as other:
                 other.ask('SUBSCRIBE', id=1, destination='/topic/other')
                 before = peak_mib(node, reset=True)
@@ -73,7 +75,6 @@ def has_alarm(node):
 
 @contextlib.contextmanager
 def memory_alarm(node):
-    node.await_that("the end of an earlier case's alarm", lambda: not has_alarm(node))
     node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', '1')
     try:
         node.await_that('the alarm', lambda: has_alarm(node))
@@ -520,12 +521,23 @@ def stomp_counts_of_subscriptions_and_frames_in_transactions(node):
                     'the error')
 
 
-@row(128)
-def stomp_subscription_ids(node):
+def exceed_stomp_consumers(node, command, destination, header, prefix=''):
+    """Allocators add little to names of this length, so the bounds detect an uncounted copy."""
+    def headers(number):
+        return {'destination': destination, header: '%s%08000d' % (prefix, number)}
     with Stomp(node.at('stomp')) as client:
+        for number in range(1, 4001):
+            if number % 100:
+                client.send(frame(command, **headers(number)))
+            else:
+                client.ask(command, **headers(number))
         expect_part('may take 67108864 bytes', stomp_error(client, (
-            frame('SUBSCRIBE', id='%060000d' % number, destination='/queue/ids')
-            for number in range(560))), 'the error')
+            frame(command, **headers(number)) for number in range(4001, 4100))), 'the error')
+
+
+@row(80)
+def stomp_subscription_ids(node):
+    exceed_stomp_consumers(node, 'SUBSCRIBE', '/queue/ids', 'id')
 
 
 @row(48)
@@ -568,6 +580,12 @@ def stomp_transactions_end_during_an_alarm(node):
             clients[2].socket.close()
             await_blocked(node, 1)
             node.await_messages('stomp', 2)
+
+
+@row(112)
+def stomp_temporary_queue_names(node):
+    node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', '1GB')  # an alarm would block SEND
+    exceed_stomp_consumers(node, 'SEND', '/topic/t', 'reply_to', '/temp-queue/')
 
 
 def main():

@@ -159,23 +159,23 @@ bool StompSubscriptions::is_declared(const stomp::Frame& frame,
 }
 
 const std::string* StompSubscriptions::reply_queue(const std::string& name) {
-  if (const auto found = reply_queues_.find(name); found != reply_queues_.end())
-    return &found->second;
+  const std::string tag = fmt::format("T_{}{}", kTemporaryQueuePrefix, name);
+  if (const auto found = by_tag_.find(tag); found != by_tag_.end() && !found->second.queue.empty())
+    return &found->second.queue;
   if (by_tag_.size() >= kStompSubscriptionsMax) {
     client_.fail(
         {"Too many subscriptions",
          fmt::format("A connection has at most {} subscriptions.\n", kStompSubscriptionsMax)});
     return nullptr;
   }
-  const std::string tag = fmt::format("T_{}{}", kTemporaryQueuePrefix, name);
   by_tag_.try_emplace(tag);
-  client_.steps().add([this, name] {
+  client_.steps().add([this, tag] {
     client_.session().topology().declare_queue(
         {.name = "", .exclusive = true, .auto_delete = true},
-        [this, name](const QueueStatus& queue) { reply_queues_[name] = queue.name; });
+        [this, tag](const QueueStatus& queue) { by_tag_.at(tag).queue = queue.name; });
   });
-  client_.steps().add([this, name, tag] {
-    client_.session().subscribe(reply_queues_[name], {tag, true}, [] {});
+  client_.steps().add([this, tag] {
+    client_.session().subscribe(by_tag_.at(tag).queue, {tag, true}, [] {});
   });
   return nullptr;
 }

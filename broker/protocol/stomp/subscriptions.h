@@ -62,7 +62,6 @@ class StompSubscriptions {
 
   StompClient& client_;
   std::map<std::string, Subscription, std::less<>> by_tag_;
-  std::map<std::string, std::string> reply_queues_;
   std::set<std::string> declared_;
 };
 
