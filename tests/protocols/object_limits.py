@@ -6,6 +6,7 @@ import base64
 import contextlib
 import functools
 import json
+import os
 import re
 import resource
 import socket
@@ -36,6 +37,8 @@ QUOTA_EXCEEDED = 0x97
 DIRECT = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 CASES = []
 raw.DEADLINE = TIMEOUT_S
+# mimalloc 3 keeps freed memory for 2.5 s, which would make the peak depend on the test's speed.
+os.environ['MIMALLOC_PURGE_DELAY'] = '0'
 
 
 def peak_mib(node):
