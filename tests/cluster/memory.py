@@ -21,6 +21,16 @@ class SmallNodes(Backlogs):
     def command(self, number):
         return ['prlimit', '--nofile=800', *super().command(number)]
 
+    def consume(self, number, consumers, prefetch):
+        """A slow master may hand over, which cancels its consumers and redelivers messages."""
+        report = self.perf(number, '--existing --resubscribe --producers 0 --consumers %d '
+                           '--prefetch %d --allow duplicated' % (consumers, prefetch))
+        repeats, cancels = report['duplicated'], report['cancels']
+        expect(report['consumed'] - repeats, self.total, 'distinct messages consumed')
+        expect(repeats <= cancels * self.total // self.queues, True,
+               '%d duplicates fit in the queues of %d cancelled consumers' % (repeats, cancels))
+        return report
+
 
 def restart(cluster, number):
     """Returns the log up to the end of the recovery. A start reads the journals into memory,
