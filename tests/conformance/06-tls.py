@@ -364,7 +364,7 @@ def a_handshake_has_a_deadline():
 
 @case(only=HAVE)
 def half_open_handshakes_leave_the_node_to_others():
-    with start(config='ssl_handshake_timeout = 60000\n') as node:
+    with start(config='ssl_handshake_timeout = 600000\nhandshake_timeout = 600000\n') as node:
         working = tls_connect(node)
         queue = working.queue(1, durable=False)
         working.consume(1, queue, no_ack=True)
