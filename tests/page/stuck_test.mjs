@@ -68,7 +68,9 @@ async function testOverview(page) {
     await go(page, '');
     const stuck = trouble(page, 'not draining or not accepting');
     await stuck.getByText(/^held in stuck – invoice-worker-7 has held/).waitFor();
-    await page.getByRole('heading', { name: /queues need attention$/, level: 1 }).waitFor();
+    // "At risk" takes precedence while a mirror of the busy queue `emails` is held back.
+    const headline = /\d+ of \d+ queues (need attention|(is|are) at risk)$/;
+    await page.getByRole('heading', { name: headline, level: 1 }).waitFor();
     const unroutable = trouble(page, 'unroutable messages');
     await unroutable.getByText(/^amq.direct in stuck .*<img src=y>/).waitFor();
     await checkLayout('overview-stuck', page.locator('main'));
