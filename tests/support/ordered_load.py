@@ -132,6 +132,30 @@ class OrderedLoad:
             return all(self.sent_to(queue) >= goal for queue, goal in goals.items())
         return float(self.cluster.await_that(what, reached, 30))
 
+    def await_deliveries(self, streams: list[tuple[str, list[int]]]) -> None:
+        """Awaits the last message of each stream."""
+        received = self.consumer.received
+
+        def complete() -> bool:
+            return all(numbers[-1] in received[queue] for queue, numbers in streams if numbers)
+        try:
+            self.cluster.await_that('all messages arrive', complete, 40)
+        except Wrong as error:
+            missing = collections.Counter(queue for queue, numbers in streams for number in numbers
+                                          if number not in received[queue])
+            raise Wrong(str(error) + ''.join(
+                f'; {queue}: {count} missing, {self.describe(queue)}'
+                for queue, count in missing.items())) from None
+
+    def describe(self, queue: str) -> str:
+        """The broker's counts, which help to tell a stalled consumer from lost messages."""
+        try:
+            with self.cluster.connect(self.node) as connection:
+                counts = connection.channel().queue_declare(queue, passive=True).method
+        except ERRORS as error:
+            return repr(error)
+        return f'{counts.message_count} ready, {counts.consumer_count} consumers'
+
     def check(self, backlog: Iterable[int] = ()) -> None:
         """Ends the load. Each queue had `backlog` before the load began."""
         for publisher in self.publishers:
@@ -142,12 +166,8 @@ class OrderedLoad:
         rest.start()
         streams = [(queue, list(backlog)) for queue in self.queues]
         streams += [stream for one in self.publishers for stream in one.sent.items()]
-
-        def missing() -> list[tuple[str, int]]:
-            return [(queue, number) for queue, numbers in streams for number in numbers[-1:]
-                    if number not in received[queue]]
         try:
-            self.cluster.await_that('all messages arrive', lambda: not missing(), 40)
+            self.await_deliveries(streams)
         finally:
             self.consumer.finish()
             rest.finish()
