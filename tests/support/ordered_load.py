@@ -133,13 +133,22 @@ class OrderedLoad:
         return float(self.cluster.await_that(what, reached, 30))
 
     def await_deliveries(self, streams: list[tuple[str, list[int]]]) -> None:
-        """Awaits the last message of each stream."""
+        """Awaits the last message of each stream. The backlog grows with the length of the test,
+        so every first delivery restarts the deadline."""
         received = self.consumer.received
 
         def complete() -> bool:
             return all(numbers[-1] in received[queue] for queue, numbers in streams if numbers)
+
+        def delivered() -> int:
+            return sum(len(received[queue]) for queue in self.queues)
+
+        def await_more_than(count: int) -> None:
+            self.cluster.await_that('the next message arrives',
+                                    lambda: delivered() > count or complete(), 40)
         try:
-            self.cluster.await_that('all messages arrive', complete, 40)
+            while not complete():
+                await_more_than(delivered())
         except Wrong as error:
             missing = collections.Counter(queue for queue, numbers in streams for number in numbers
                                           if number not in received[queue])
