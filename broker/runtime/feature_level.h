@@ -28,7 +28,9 @@ inline constexpr FeatureLevel kMajorityConfirmLevel = 7;
 inline constexpr FeatureLevel kStreamLevel = 8;
 // Retry back-off, message groups, deduplication, paused queues, and cancelling delayed messages.
 inline constexpr FeatureLevel kQueueFeaturesLevel = 9;
+// The formats and rules that 0.4.0 adds (docs/FORMATS.md).
+inline constexpr FeatureLevel kDeliverySafetyLevel = 10;
 // The highest level that this build supports.
-inline constexpr FeatureLevel kSupportedLevel = kQueueFeaturesLevel;
+inline constexpr FeatureLevel kSupportedLevel = kDeliverySafetyLevel;
 
 }  // namespace ringtail::runtime

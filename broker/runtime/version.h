@@ -7,9 +7,9 @@ namespace ringtail::runtime {
 
 inline constexpr std::string_view kProductName = "Ringtail";
 // The same as project(VERSION) in CMakeLists.txt.
-inline constexpr std::string_view kVersion = "0.3.0";
+inline constexpr std::string_view kVersion = "0.4.0";
 inline constexpr std::string_view kVersionLine =
-    "Ringtail 0.3.0 (AMQP 0-9-1, with RabbitMQ's extensions)";
+    "Ringtail 0.4.0 (AMQP 0-9-1, with RabbitMQ's extensions)";
 
 // The RabbitMQ release whose behaviour a protocol has. Clients test it for features.
 inline constexpr const char* kRabbitVersion = "3.10.8";

@@ -47,6 +47,9 @@ constexpr std::array kFlags = {
     FeatureFlag{"stream_queue", "Support queues of type `stream`", runtime::kStreamLevel},
     FeatureFlag{"queue_features", "Retry back-off, message groups, deduplication and paused queues",
                 runtime::kQueueFeaturesLevel},
+    FeatureFlag{"delivery_safety",
+                "Incremental catch-up of deduplication keys, and further protection of deliveries",
+                runtime::kDeliverySafetyLevel},
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {

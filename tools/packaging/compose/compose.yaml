@@ -2,7 +2,7 @@
 name: ringtail
 
 x-node: &node
-  image: ringtail:0.3.0
+  image: ringtail:0.4.0
   restart: unless-stopped
   # A node hands its queue masters over before it stops.
   stop_grace_period: 2m

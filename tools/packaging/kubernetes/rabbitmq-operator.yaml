@@ -4,7 +4,7 @@ kind: RabbitmqCluster
 metadata:
   name: ringtail
 spec:
-  image: ringtail:0.3.0
+  image: ringtail:0.4.0
   replicas: 3
   resources:
     requests: {cpu: "2", memory: 2Gi}

@@ -148,7 +148,7 @@ spec:
       containers:
         - name: ringtail
           # Pin the version: with "latest", any restart of a pod could be an upgrade.
-          image: ringtail:0.3.0
+          image: ringtail:0.4.0
           imagePullPolicy: IfNotPresent
           command:
             - bash
