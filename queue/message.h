@@ -36,7 +36,7 @@ class Message {
  public:
   // The decoded properties.
   struct Traits {
-    bool persistent = false;
+    bool persistent = false;  // a durable queue stores it; not always the delivery mode
     std::uint8_t priority = 0;
     bool has_priority = false;
     Format format = Format::kAmqp091;

@@ -155,6 +155,7 @@ void QueueRegistry::feature_level_changed(runtime::FeatureLevel level) {
     if (served != nullptr) served->feature_level_changed();
   }
   if (stores_ == nullptr) return;
+  stores_->set_feature_level(level);
   if (level >= runtime::kDiskFaultLevel) stores_->journal().use_checkpoints();
   if (level >= kTaggedRowsLevel) stores_->journal().use_tagged_rows();
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/codec/mqtt/properties.h"
 #include "broker/codec/mqtt/topics.h"
@@ -99,6 +100,12 @@ void append_converted(std::string& out, const queue::Message& message, std::stri
     mqtt::append_property(out, PropertyId::kMessageExpiry, seconds);
   }
   append_user_properties(out, headers);
+}
+
+// A quorum queue also sets the trait of a transient message.
+bool was_published_persistent(const queue::Message& message) {
+  return message.traits().persistent &&
+         amqp::PropertiesView(BasicView(message).properties()).delivery_mode() == 2;
 }
 
 }  // namespace
@@ -230,7 +237,7 @@ MqttView::MqttView(const queue::MessageRef& message, std::string_view exchange)
     // Dead-lettering or a shovel may have given it another routing key.
     if (mqtt::is_routing_key_of(message_.routing_key(), given_.topic)) return;
   } else {
-    given_.qos = message_.traits().persistent ? 1 : 0;
+    given_.qos = was_published_persistent(message_) ? 1 : 0;
     if (message_.format() == queue::Format::kAmqp10) joined_ = joined_data(message_);
     given_.topic = carried_topic(message_);
     if (!given_.topic.empty()) return;

@@ -99,6 +99,7 @@ constexpr std::array<QueueTypeInfo, kQueueTypeCount> kQueueTypes = {{
      .compared_arguments = kComparedOfQuorum,
      .unknown_policy_keys = kUnknownToQuorum,
      .replicates_by_default = true,
+     .persists_all = true,
      .counts_deliveries = true,
      .has_two_priorities = true,
      .preempts_active_consumer = true},

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "queue/persistence.h"
+
 namespace ringtail::queue {
 
 namespace {
@@ -129,6 +131,7 @@ void publish(QueueParts& queue, Publish& letter) {
       admission.hold_back(letter, admission.mark_of(letter.source), {})) {
     return;
   }
+  apply_persistence(*core.record, letter.messages);
   ChannelLink& link = core.links.find_or_add(letter.from);
   const std::uint64_t from = letter.first_number;
   const std::uint64_t up_to = from + letter.messages.size() - 1;

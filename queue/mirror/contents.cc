@@ -5,6 +5,7 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/log/log.h"
 #include "queue/classic/priorities.h"
+#include "queue/persistence.h"
 
 namespace ringtail::queue {
 
@@ -15,6 +16,17 @@ namespace {
 // What goes to the store in one turn, of a copy that joins.
 constexpr std::size_t kStoredAtOnce = 2048;
 
+// The run's messages as this replica has stored them.
+store::MessageFacts stored_facts(const MessageRun& run, bool persists_all) {
+  return {run.facts.body_size, run.facts.persistent || persists_all, run.facts.expires};
+}
+
+// Delivery counts have a rule of their own (queue/return_counts.h).
+SideRow as_stored(SideRow row, bool persists_all) {
+  row.persistent |= persists_all && row.table != SideTable::kDeliveryCounts;
+  return row;
+}
+
 }  // namespace
 
 Contents::Contents(runtime::Shard& shard, std::uint64_t joined, store::StoreShard* stores,
@@ -23,7 +35,8 @@ Contents::Contents(runtime::Shard& shard, std::uint64_t joined, store::StoreShar
       joined_(joined),
       stores_(stores),
       owner_(&owner),
-      keeps_(stores != nullptr && owner.queue().durable && !owner.queue().exclusive()) {}
+      keeps_(stores != nullptr && owner.queue().durable && !owner.queue().exclusive()),
+      persists_all_(owner.queue().type().persists_all) {}
 
 Contents::~Contents() {
   if (stores_ != nullptr) stores_->memory().report(*this, 0, false);
@@ -61,6 +74,7 @@ Contents::Slot& Contents::make(std::uint64_t number) {
 }
 
 void Contents::add(std::uint64_t number, MessageRef message, Terms terms, std::uint8_t lane) {
+  if (persists_all_) make_persistent(message);
   ++size_;
   bytes_ += message->budgeted_size();
   make(number) = {std::move(message), terms, lane};
@@ -181,7 +195,8 @@ void Contents::remove_from_disk(const MessageRun& run) {
   for (std::uint64_t number = run.numbers.first; number <= last; ++number) {
     // What had left before is in no segment, though perhaps between two that are.
     if (has_left(number)) continue;
-    if (!store_->removed(store::position_at(run.lane, number), run.facts)) continue;
+    const Position position = store::position_at(run.lane, number);
+    if (!store_->removed(position, stored_facts(run, persists_all_))) continue;
     --on_disk_.count;
     --on_disk_.lanes[run.lane];
     on_disk_.bytes -= run.facts.body_size;
@@ -190,13 +205,13 @@ void Contents::remove_from_disk(const MessageRun& run) {
 }
 
 void Contents::apply_row(SideRow row, bool stored) {
-  const SideRow& current = tables_.apply(std::move(row));
+  const SideRow& current = tables_.apply(as_stored(std::move(row), persists_all_));
   if (stored && current.persistent && is_kept()) make_store().side_row(current);
 }
 
 void Contents::restore_row(const SideRow& row) {
   if (row.table == SideTable::kWindowKeys || !gone_.contains(store::number_of(row.position))) {
-    tables_.restore(row);
+    tables_.restore(as_stored(row, persists_all_));
   }
 }
 
@@ -254,7 +269,7 @@ void Contents::purge_disk(const std::vector<MessageRun>& kept) {
     const std::uint64_t last = std::min(run.numbers.last, on_disk_.up_to);
     for (std::uint64_t number = run.numbers.first; number <= last; ++number) {
       if (has_left(number)) continue;
-      alive.push_back({store::position_at(run.lane, number), run.facts});
+      alive.push_back({store::position_at(run.lane, number), stored_facts(run, persists_all_)});
       ++on_disk_.count;
       ++on_disk_.lanes[run.lane];
       on_disk_.bytes += run.facts.body_size;

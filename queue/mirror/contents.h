@@ -239,7 +239,9 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   const std::uint64_t joined_;
   store::StoreShard* const stores_;
   ContentsOwner* owner_;
-  const bool keeps_;                                        // persistent messages go to the disk
+  const bool keeps_;  // persistent messages go to the disk
+  // A master of 0.3.0 or earlier sends transient messages even if the queue stores everything.
+  const bool persists_all_;
   std::map<std::uint64_t, std::unique_ptr<Block>> blocks_;  // by the first of their numbers
   Block* last_block_ = nullptr;
   std::uint64_t last_block_at_ = 0;

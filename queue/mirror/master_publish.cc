@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "queue/mirror/master.h"
+#include "queue/persistence.h"
 #include "queue/requests.h"
 
 namespace ringtail::queue {
@@ -145,6 +146,7 @@ std::size_t Master::take_repeats(const Publish& letter, const Producers::State& 
 void Master::take_new(Publish& letter, const Producer& producer, std::size_t skip) {
   ChannelLink& link = queue_.links().find_or_add(letter.from);
   Admission& admission = queue_.admission();
+  apply_persistence(*copy_.record, letter.messages);
   Published change;
   change.producer = producer;
   change.first = letter.first_number + skip;

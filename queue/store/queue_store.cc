@@ -50,6 +50,7 @@ QueueStore::QueueStore(StoreShard& shared, const QueueRecord& record, StoreOwner
       owner_(&owner),
       qid_(record.qid),
       durable_(record.durable && !record.exclusive()),
+      persists_all_(record.type().persists_all),
       mends_(record.delays),
       files_(shared.shard().env(), shared.calls(), shared.file_slots(),
              shared.directory_of(record.vhost, record.name, durable_),

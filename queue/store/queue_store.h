@@ -360,6 +360,7 @@ class QueueStore final : public JournalUser, public ReplicaStore {
   StoreOwner* owner_;
   Qid qid_;  // a restart may find another
   const bool durable_;
+  const bool persists_all_;
   const bool mends_;  // damage costs what it has hit, not the queue
   QueueFiles files_;
   SegmentTable segments_;

@@ -183,6 +183,31 @@ Status QueueStore::check_restored(const JournaledQueue& journaled) {
   return result;
 }
 
+namespace {
+
+// Returns how many of the journal's removals are new to the segment.
+std::uint64_t add_removals(SegmentState& segment, const JournaledQueue& journaled) {
+  const auto at = journaled.removed.find(segment.lane);
+  if (at == journaled.removed.end()) return 0;
+  std::uint64_t removed = 0;
+  const RangeSet& ranges = at->second;
+  for (auto range = ranges.at_or_behind(segment.first);
+       range != ranges.end() && range->first <= segment.last; ++range) {
+    removed += segment.removed.add(std::max(range->first, segment.first),
+                                   std::min(range->last, segment.last));
+  }
+  return removed;
+}
+
+// The segment has at most this many live messages.
+std::uint64_t unremoved_numbers(const SegmentState& segment) {
+  std::uint64_t count = segment.last - segment.first + 1;
+  for (const auto& [first, last] : segment.removed) count -= last - first + 1;
+  return count;
+}
+
+}  // namespace
+
 // A message that a journal removed is in a segment or was never in one; how much of a segment is
 // alive then, only the segment tells.
 void QueueStore::apply_removals() {
@@ -200,19 +225,15 @@ void QueueStore::apply_removals() {
       restoring_->next = std::max(restoring_->next, last + 1);
     }
   }
+  // A mirror of 0.3.0 or earlier miscounts a transient message that an upgraded master removes as a
+  // persistent one (docs/decisions/0069-quorum-queues-store-everything.md).
+  const bool doubts_counts =
+      persists_all_ && shared_.feature_level() < runtime::kDeliverySafetyLevel;
   segments_.for_each([&](Segment& segment) {
-    const auto at = journaled.removed.find(segment.state.lane);
-    if (at == journaled.removed.end()) return;
-    std::uint64_t removed = 0;
-    const RangeSet& ranges = at->second;
-    for (auto range = ranges.at_or_behind(segment.state.first);
-         range != ranges.end() && range->first <= segment.state.last; ++range) {
-      removed += segment.state.removed.add(std::max(range->first, segment.state.first),
-                                           std::min(range->last, segment.state.last));
-    }
-    if (removed == 0) return;
-    const auto first = segment.state.removed.at_or_behind(segment.state.first);
-    if (first->first <= segment.state.first && first->last >= segment.state.last) {
+    const bool doubted = doubts_counts && segment.state.live != unremoved_numbers(segment.state);
+    former_ |= doubted;  // the start then writes the index
+    if (add_removals(segment.state, journaled) == 0 && !doubted) return;
+    if (unremoved_numbers(segment.state) == 0) {
       segments_.recounted(segment, 0, 0, 0);
     } else {
       restoring_->to_count.push_back(segment.state.number);

@@ -13,6 +13,7 @@
 #include <utility>
 
 #include "broker/runtime/disk_calls.h"
+#include "broker/runtime/feature_level.h"
 #include "broker/runtime/shard.h"
 #include "broker/runtime/text/wall_time.h"
 #include "queue/store/index_format.h"
@@ -101,6 +102,8 @@ class StoreShard {
 
   runtime::Shard& shard() { return shard_; }
   const StoreOptions& options() const { return options_; }
+  runtime::FeatureLevel feature_level() const { return feature_level_; }
+  void set_feature_level(runtime::FeatureLevel level) { feature_level_ = level; }
   Journal& journal() { return journal_; }
   runtime::DiskCalls& calls() { return calls_; }
 
@@ -211,6 +214,7 @@ class StoreShard {
   Slots sync_slots_;
   Slots file_slots_;
   WriteWindow write_window_;
+  runtime::FeatureLevel feature_level_ = runtime::kBaseLevel;
   bool starting_ = false;
   std::size_t backlog_readers_ = 0;
   std::size_t light_ = 0;
