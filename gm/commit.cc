@@ -37,6 +37,11 @@ const Commit::Progress* Commit::find(const MemberId& member) const {
   return nullptr;
 }
 
+void Commit::note_progress(const MemberId& member, std::uint64_t at_ms) {
+  Progress& known = at(member);
+  known.moved_ms = std::max(known.moved_ms, at_ms);
+}
+
 void Commit::count_too(const MemberId& member) {
   if (!counts_too(member)) too_.push_back(member);
 }

@@ -31,6 +31,8 @@ class Commit {
   // One of a member that is in no view yet waits for its view.
   void report(const MemberId& member, const Progress& progress, std::uint64_t now_ms);
   const Progress* find(const MemberId& member) const;
+  // The member was making progress at that time, although it had nothing to report.
+  void note_progress(const MemberId& member, std::uint64_t at_ms);
 
   // From here on nothing is committed without this one, until settle().
   void count_too(const MemberId& member);

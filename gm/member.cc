@@ -53,6 +53,7 @@ void Member::set_view(const RingView& view, std::uint64_t now_ms) {
     asks_.reset();
     postponed_.clear();
     can_supply_ = true;
+    supplied_.reset();
     takeover_.reset();
     origin_.reset();
     kept_ = 0;
@@ -94,6 +95,7 @@ void Member::connected(const MemberId& other) {
   if (right_ != nullptr && right_->id() == other) meet_right();
   if (takeover_ != nullptr) takeover_->connected(other);
   if (origin_ != nullptr) origin_->connected(other);
+  supplied_.reset();
   report_due_ = true;
 }
 
@@ -150,7 +152,8 @@ void Member::supply(const Position& behind) {
   report_due_ = true;
   if (log_.last() <= behind) return;
   can_supply_ = log_.has(behind) && behind.number + 1 >= log_.first_kept();
-  if (!can_supply_) return;
+  // The master repeats its request after each report, which may precede the entries.
+  if (!can_supply_ || std::exchange(supplied_, behind) == behind) return;
   Feed feed(view_.members.front().id, 0);
   feed.begin_behind(behind.number);
   for (;;) {

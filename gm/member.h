@@ -46,6 +46,9 @@ class MemberOwner {
 
   virtual void send(const MemberId& to, HandOn frame) = 0;
   virtual void send(const MemberId& to, const Report& frame) = 0;
+  // When bulk data last moved on the links to that member; 0: never. Until then, the member was
+  // not silent: its frames may have been in transit.
+  virtual std::uint64_t link_busy_ms(const MemberId& /*other*/) const { return 0; }
 };
 
 struct MemberOptions {
@@ -172,7 +175,8 @@ class Member {
   bool report_due_ = false;
   bool waits_for_view_ = false;
   bool can_supply_ = true;
-  std::unique_ptr<Feed> right_;  // not in a direct view
+  std::optional<Position> supplied_;  // the new master was last sent the entries after this one
+  std::unique_ptr<Feed> right_;       // not in a direct view
   std::uint64_t last_session_ = 0;
   std::uint64_t left_session_ = 0;  // the left neighbour's; 0: none yet
   std::optional<Position> asks_;    // its left neighbour, whether that has this one

@@ -16,6 +16,7 @@ Origin::Origin(const MemberOptions& options, const RingView& view, const Log& lo
     : options_(options),
       view_(view),
       log_(log),
+      owner_(owner),
       directory_(directory),
       first_(log.last().number),
       fanout_(options, view, log, owner, sessions),
@@ -79,6 +80,11 @@ void Origin::act(std::uint64_t now_ms) {
 }
 
 void Origin::tick(std::uint64_t now_ms) {
+  // GM17. One entry can take longer than lag_ms on a slow link.
+  for (const RingMember& one : view_.members) {
+    if (commit_.find(one.id)->matched == log_.last().number) continue;
+    commit_.note_progress(one.id, owner_.link_busy_ms(one.id));
+  }
   if (view_.rule.direct) return relieve_stalled(now_ms);
   for (const MemberId& one : commit_.counted_too()) propose_now(ViewChange::Kind::kAdmit, one);
   // GM10

@@ -58,6 +58,7 @@ class Origin {
   const MemberOptions& options_;
   const RingView& view_;
   const Log& log_;
+  const MemberOwner& owner_;
   Directory& directory_;
   const Number first_;  // of the epoch
   Commit commit_{view_};

@@ -26,8 +26,13 @@ void Takeover::answered(const MemberId& from, const LogEnd& end) {
 
 void Takeover::connected(const MemberId& other) { peer(other).to_ask = true; }
 
+bool Takeover::has_stalled(const MemberId& awaited, std::uint64_t now_ms) const {
+  return now_ms >= std::max(grew_ms_, owner_.link_busy_ms(awaited)) + options_.lag_ms;
+}
+
 bool Takeover::advance(std::uint64_t now_ms) {
   using Kind = ViewChange::Kind;
+  if (std::exchange(end_, log_.last()) != log_.last()) grew_ms_ = now_ms;
   const MemberId* silent = nullptr;
   const Peer* longer = nullptr;
   for (std::size_t at = 1; at < view_.in_sync_count(); ++at) {
@@ -53,7 +58,7 @@ bool Takeover::advance(std::uint64_t now_ms) {
     }
   }
   if (longer != nullptr) {
-    const bool stuck = !longer->end.can_supply || now_ms >= began_ms_ + options_.lag_ms;
+    const bool stuck = !longer->end.can_supply || has_stalled(longer->id, now_ms);
     if (stuck) proposer_.propose(Kind::kStepDown, longer->id, now_ms);
     return false;
   }
@@ -74,7 +79,9 @@ void Takeover::give_up_waiting(std::size_t answers, const MemberId& silent, std:
   if (answers > view_.rule.slack) {
     // It may have applied entries that the new epoch will not have.
     if (now_ms >= began_ms_ + kAnswerWaitMs) proposer_.propose(Kind::kDemote, silent, now_ms);
-  } else if (now_ms >= began_ms_ + options_.lag_ms) {
+  } else if (std::all_of(peers_.begin(), peers_.end(), [&](const Peer& one) {
+               return one.has_answered || !view_.in_sync(one.id) || has_stalled(one.id, now_ms);
+             })) {
     const bool others_may_succeed =
         view_.in_sync_count() - answers > view_.rule.slack && !proposer_.has_proposed();
     proposer_.propose(others_may_succeed ? Kind::kHandOver : Kind::kElect,

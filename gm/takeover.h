@@ -21,7 +21,9 @@ class Takeover {
         log_(log),
         owner_(owner),
         proposer_(options.ring, view, directory),
-        began_ms_(now_ms) {}
+        began_ms_(now_ms),
+        end_(log.last()),
+        grew_ms_(now_ms) {}
 
   void answered(const MemberId& from, const LogEnd& end);
   void connected(const MemberId& other);
@@ -37,6 +39,7 @@ class Takeover {
   };
 
   Peer& peer(const MemberId& id);
+  bool has_stalled(const MemberId& awaited, std::uint64_t now_ms) const;
   void give_up_waiting(std::size_t answers, const MemberId& silent, std::uint64_t now_ms);
 
   const MemberOptions& options_;
@@ -45,6 +48,8 @@ class Takeover {
   MemberOwner& owner_;
   Proposer proposer_;
   const std::uint64_t began_ms_;
+  Position end_;           // of the log,
+  std::uint64_t grew_ms_;  // and when it last changed
   std::vector<Peer> peers_;
 };
 

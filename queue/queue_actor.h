@@ -77,6 +77,8 @@ class QueueActor : public runtime::Actor {
   virtual void peer_up(runtime::NodeId /*peer*/) {}
   // A node has restarted, changed its state or been forgotten.
   virtual void nodes_changed() {}
+  // A replica's catch-up has made no progress for a long time.
+  virtual bool is_sync_stalled() const { return false; }
   // The queue was deleted from the metadata: cancels the consumers and erases the messages.
   virtual void removed() = 0;
 };

@@ -135,6 +135,14 @@ void QueueRegistry::serve() {
   for (auto& [qid, queue] : queues_) queue->serve();
 }
 
+std::vector<Qid> QueueRegistry::stalled_syncs() const {
+  std::vector<Qid> stalled;
+  for (const auto& [qid, queue] : queues_) {
+    if (queue->is_sync_stalled()) stalled.push_back(qid);
+  }
+  return stalled;
+}
+
 void QueueRegistry::peer_down(runtime::NodeId peer) {
   for (auto& [qid, queue] : queues_) queue->peer_down(peer);
   for (auto& [qid, letters] : early_) {

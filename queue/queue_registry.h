@@ -61,6 +61,9 @@ class QueueRegistry : public runtime::Actor,
   // `after` in the order of their qids; the last one visited, or Qid{0} when there is no more.
   Qid visit_some(Qid after, std::size_t limit, const std::function<void(ServedQueue&)>& visit);
 
+  // The queues with a catch-up that makes no progress, as far as this shard knows.
+  std::vector<Qid> stalled_syncs() const;
+
   // --- for the metrics: totals since the node began ---
   const std::array<DeathCounts, cluster::metadata::kQueueTypeCount>& deaths() const {
     return outboxes_.deaths();

@@ -85,6 +85,24 @@ void SideTables::snapshot(const std::function<void(const SideRow&)>& visit) cons
   }
 }
 
+std::uint64_t SideTables::visit_range(std::uint64_t first, std::uint64_t end, std::size_t bytes,
+                                      const std::function<void(const SideRow&)>& visit) const {
+  auto row = rows_.lower_bound({first, SideTable::kAnnotations});
+  auto keys = window_.lower_bound({std::max<std::uint64_t>(first, 1), SideTable::kAnnotations});
+  std::size_t visited = 0;
+  for (std::uint64_t previous = first; row != rows_.end() || keys != window_.end();) {
+    const bool of_window =
+        row == rows_.end() || (keys != window_.end() && keys->first < row->first);
+    const auto& [key, next] = of_window ? *keys++ : *row++;
+    if (key.first >= end) break;
+    if (visited >= bytes && key.first != previous) return key.first;
+    previous = key.first;
+    visited += bytes_of(next);
+    visit(next);
+  }
+  return end;
+}
+
 void SideTables::messages_removed(std::uint64_t first, std::uint64_t last) {
   auto at = rows_.lower_bound({first, SideTable::kAnnotations});
   while (at != rows_.end() && at->first.first <= last) at = erase(rows_, at);

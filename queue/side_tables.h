@@ -79,6 +79,10 @@ class SideTables {
   void restore(SideRow row);
   // Every row, those of each table in the order of the messages' numbers.
   void snapshot(const std::function<void(const SideRow&)>& visit) const;
+  // The rows with message numbers in [first, end), in that order, until they have about `bytes`.
+  // Returns the number at which to continue, or `end`.
+  std::uint64_t visit_range(std::uint64_t first, std::uint64_t end, std::size_t bytes,
+                            const std::function<void(const SideRow&)>& visit) const;
   // By message number, both ends included.
   void messages_removed(std::uint64_t first, std::uint64_t last);
   void messages_removed(const std::function<bool(Position)>& is_gone);

@@ -12,6 +12,7 @@
 
 #include <boost/intrusive/list.hpp>
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <unordered_map>
 #include <vector>
@@ -25,6 +26,18 @@ namespace ringtail::runtime {
 
 class Mailboxes;
 
+// The state of the links between a shard and a shard of another node. Time-outs use it to tell a
+// slow link from a dead one.
+struct LinkProgress {
+  // Running totals of the outgoing link. Everything that was posted before has arrived once
+  // acknowledged_bytes reaches an earlier value of posted_bytes.
+  std::uint64_t posted_bytes = 0;
+  std::uint64_t acknowledged_bytes = 0;
+  // When bulk data last moved in either direction; 0: never. A request or its answer may have been
+  // queued behind that data.
+  std::uint64_t busy_ms = 0;
+};
+
 // Takes letters to actors of other nodes; keeps the order between two addresses, as a shard does.
 // Letters to a node that is gone are dropped: whoever awaits an answer hears of the node's end.
 class RemotePost {
@@ -32,6 +45,7 @@ class RemotePost {
   virtual ~RemotePost() = default;
   // `letter->from` is set.
   virtual void post(const Address& to, LetterPtr letter) noexcept = 0;
+  virtual LinkProgress progress(NodeId /*node*/, ShardId /*shard*/) const { return {}; }
 };
 
 // Something that wants to be called once at the end of the turn. Leaves the list by itself when it
@@ -66,6 +80,9 @@ class Shard {
   void set_fallback(Actor* actor) { fallback_ = actor; }
   // Who takes letters to other nodes; without one there are none.
   void set_remote(RemotePost* remote) { remote_ = remote; }
+  LinkProgress link_progress(NodeId node, ShardId shard) const {
+    return remote_ == nullptr ? LinkProgress() : remote_->progress(node, shard);
+  }
 
   // Sends a letter. Order is kept between any two addresses; the letter is received in a later
   // round, never inside this call. `from` is an actor of this shard, or of another node whose

@@ -65,6 +65,10 @@ class MasterPort {
 
   // --- what a joining replica fetches ---
   const SideTables& side_tables() const { return queue_.core.tables; }
+  // Of the ready messages; 0: there are none.
+  std::uint64_t mean_body_size() const {
+    return queue_.core.ready() == 0 ? 0 : queue_.core.ready_bytes() / queue_.core.ready();
+  }
   // Whether there may be a message with a lower number than this; 0: whether there is any.
   bool has_older(std::uint64_t number) const;
   // Up to this number every message is in a segment, and perhaps nowhere else.

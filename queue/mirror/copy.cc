@@ -42,6 +42,18 @@ Copy::Copy(const MirrorServices& shared, QueueRecordPtr of, const gm::MemberId& 
            runtime::TurnTask& task)
     : Membership(shared.replicas, std::move(of), id, begins_as, task), mirrors(shared) {}
 
+void Copy::ask_master(SyncRequest& request, MissingFields question) const {
+  const bool small = question.only_whether || question.purpose == Missing::Purpose::kMayResume;
+  request.send(small ? SyncRequest::Answer::kSmall : SyncRequest::Answer::kBulk,
+               [this, fields = std::move(question)](std::uint64_t number, bool repeated) {
+                 auto letter = std::make_unique<Missing>(record->qid.value, fields);
+                 letter->epoch = member->view().epoch;
+                 letter->question = number;
+                 letter->repeated = repeated;
+                 return letter;
+               });
+}
+
 // --- what it had when it began anew -------------------------------------------------------------
 
 void Copy::keep_former(std::unique_ptr<Contents> contents) {

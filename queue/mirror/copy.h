@@ -9,11 +9,13 @@
 
 #include "queue/mirror/contents.h"
 #include "queue/mirror/former.h"
+#include "queue/mirror/letters.h"
 #include "queue/mirror/master_clock.h"
 #include "queue/mirror/mirror_services.h"
 #include "queue/mirror/outbox_table.h"
 #include "queue/mirror/retained_replica.h"
 #include "queue/replica/membership.h"
+#include "queue/replica/sync_request.h"
 
 namespace ringtail::queue {
 
@@ -21,6 +23,9 @@ namespace ringtail::queue {
 struct Copy final : Membership, ContentsOwner, FormerOwner {
   Copy(const MirrorServices& shared, QueueRecordPtr of, const gm::MemberId& id, State begins_as,
        runtime::TurnTask& task);
+
+  // Sends a question of its catch-up to the master.
+  void ask_master(SyncRequest& request, MissingFields question) const;
 
   // --- what it had when it began anew (MR8) ---
   void keep_former(std::unique_ptr<Contents> contents);
@@ -46,7 +51,10 @@ struct Copy final : Membership, ContentsOwner, FormerOwner {
   void visit_outbox(const std::function<void(const OutboxRun&)>& visit) const override {
     for (const OutboxRun& run : (resumed == nullptr ? outbox : resumed->outbox).runs()) visit(run);
   }
-  void former_moved() noexcept override { ask_turn(); }
+  void former_moved() noexcept override {
+    note_sync_progress();
+    ask_turn();
+  }
 
   const MirrorServices& mirrors;
   MasterClock master_clock;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "queue/mirror/row_sync.h"
+
 namespace ringtail::queue {
 
 using store::number_of;
@@ -25,8 +27,8 @@ std::uint64_t end_of(const Missing& question, std::uint64_t up_to) {
 
 }  // namespace
 
-Donor::Donor(MasterPort& queue, store::StoreShard* stores, std::function<void()> moved)
-    : queue_(queue), stores_(stores), moved_(std::move(moved)) {}
+Donor::Donor(MasterPort& queue, Membership& own)
+    : queue_(queue), own_(own), stores_(own.services.stores), moved_([&own] { own.ask_turn(); }) {}
 
 std::size_t Donor::portion_octets() const {
   return stores_ == nullptr ? store::StoreOptions().portion_bytes
@@ -50,13 +52,18 @@ void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint
   if (guest == guests_.end()) {
     guest = guests_.emplace(guests_.end());
     guest->id = question->sender;
+    guest->reply = std::make_unique<SyncReply>(own_, guest->id.node);
   }
+  const SyncReply::Request request = guest->reply->receive(question->question, question->repeated);
+  if (request == SyncReply::Request::kAlreadySent) say_already_sent(*question);
+  if (request != SyncReply::Request::kNew) return;
   // It goes on reading behind the last answer.
-  const bool follows = guest->answer == nullptr && guest->above <= question->above;
+  const bool follows = guest->answer == nullptr && question->purpose == Missing::Purpose::kFetch &&
+                       guest->above <= question->above;
   if (!follows) guest->reader.reset();
   guest->scan.reset();
   guest->alive.clear();
-  if (question->above == 0) guest->messages = 0;
+  if (question->above == 0 && question->purpose != Missing::Purpose::kRows) guest->messages = 0;
   guest->above = question->above;
   guest->answer = std::make_unique<Older>(question->ring);
   guest->answer->up_to = question->above;
@@ -65,6 +72,15 @@ void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint
   guest->weight = 0;
   guest->weight_min = most == 0 ? 0 : (portion_octets() + most - 1) / most;
   guest->question = std::move(question);
+}
+
+void Donor::say_already_sent(const Missing& question) const {
+  auto notice = std::make_unique<Older>(question.ring);
+  notice->epoch = question.epoch;
+  notice->question = question.question;
+  notice->purpose = question.purpose;
+  notice->already_sent = true;
+  own_.post(question.sender, std::move(notice));
 }
 
 void Donor::keep(const std::function<bool(const gm::MemberId&)>& joins) {
@@ -81,21 +97,37 @@ std::uint64_t Donor::given(const gm::MemberId& id) const {
 
 void Donor::go_on(const Send& send) {
   for (Guest& guest : guests_) {
+    guest.reply->release_if_arrived();
     if (guest.answer == nullptr) continue;
-    const bool lists = guest.question->purpose == Missing::Purpose::kListAlive;
-    const Part part = lists ? list_alive(guest) : put_together(guest);
+    const Part part = prepare(guest);
     if (part == Part::kLater) continue;
     guest.scan.reset();
     const std::unique_ptr<Missing> question = std::move(guest.question);
     std::unique_ptr<Older> answer = std::move(guest.answer);
     if (part == Part::kNever) {
       guest.reader.reset();  // it will ask again
+      guest.reply->abandon();
       continue;
     }
     guest.above = answer->up_to;
     answer->digest = guest.digest.value();
     send(*question, std::move(answer));
+    guest.reply->sent(guest.weight);
   }
+}
+
+Donor::Part Donor::prepare(Guest& guest) {
+  const Missing::Purpose purpose = guest.question->purpose;
+  if (purpose == Missing::Purpose::kListAlive) return list_alive(guest);
+  const bool of_rows = purpose == Missing::Purpose::kRows;
+  // An answer has at least one whole message.
+  const std::size_t bytes =
+      std::max<std::size_t>(portion_octets(), of_rows ? 0 : queue_.mean_body_size());
+  const bool is_empty = of_rows && queue_.side_tables().empty();
+  if (!is_empty && !guest.reply->reserve(bytes)) return Part::kLater;
+  if (!of_rows) return put_together(guest);
+  guest.weight = answer_rows(*guest.question, queue_.side_tables(), bytes, *guest.answer);
+  return Part::kWhole;
 }
 
 Donor::Part Donor::put_together(Guest& guest) {

@@ -13,6 +13,7 @@
 #include "queue/classic/master_port.h"
 #include "queue/mirror/former.h"
 #include "queue/mirror/letters.h"
+#include "queue/replica/sync_reply.h"
 #include "queue/store/backlog_reader.h"
 #include "queue/store/live_scan.h"
 
@@ -21,11 +22,12 @@ namespace ringtail::queue {
 // Lives with its queue's master, on its shard; ends before the process.
 class Donor {
  public:
-  // `moved`: go_on() is to be called, later.
-  Donor(MasterPort& queue, store::StoreShard* stores, std::function<void()> moved);
+  // go_on() is to be called in each turn of `own`.
+  Donor(MasterPort& queue, Membership& own);
 
-  // Takes the place of what the same copy has asked before. `most`: messages in the answer; 0: as
-  // many as there is room for. `had_below`: it once had all persistent messages below this number.
+  // Takes the place of what the same copy has asked before, unless it repeats that. `most`:
+  // messages in the answer; 0: as many as there is room for. `had_below`: it once had all
+  // persistent messages below this number.
   void ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint64_t had_below);
   // Whoever is not among these asks no more.
   void keep(const std::function<bool(const gm::MemberId&)>& joins);
@@ -38,6 +40,7 @@ class Donor {
  private:
   struct Guest {
     gm::MemberId id;
+    std::unique_ptr<SyncReply> reply;
     std::unique_ptr<Missing> question;  // null: it is answered
     std::unique_ptr<Older> answer;
     Digest digest;
@@ -56,6 +59,8 @@ class Donor {
   enum class Part : std::uint8_t { kWhole, kLater, kNever };
 
   std::size_t portion_octets() const;
+  void say_already_sent(const Missing& question) const;
+  Part prepare(Guest& guest);
   Part put_together(Guest& guest);
   Part list_alive(Guest& guest);
   Part take_from_disk(Guest& guest, std::uint64_t up_to);
@@ -63,6 +68,7 @@ class Donor {
   void add(Guest& guest, Position position, const MessageRef& message, std::uint64_t expires_at_ms);
 
   MasterPort& queue_;
+  Membership& own_;
   store::StoreShard* const stores_;
   const std::function<void()> moved_;
   std::vector<Guest> guests_;

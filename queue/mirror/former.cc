@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "queue/classic/features/row_times.h"
 
 namespace ringtail::queue {
 
@@ -93,6 +94,20 @@ std::uint64_t digest_of(const Message& message) {
 
 void Digest::add(Position position, const Message& message) {
   sum_ = mixed(mixed(sum_, position), digest_of(message));
+}
+
+// Each replica has a row's times by its own clock.
+void Digest::add(const SideRow& row) {
+  SideRow timeless = row;
+  translate_times(timeless, [](std::uint64_t) { return 1; });
+  OctetDigest value;
+  value.add(runtime::as_bytes(timeless.value));
+  value.end_part();
+  for (const std::uint64_t word :
+       {static_cast<std::uint64_t>(row.table), row.position, row.revision,
+        static_cast<std::uint64_t>(row.persistent), value.value()}) {
+    sum_ = mixed(sum_, word);
+  }
 }
 
 void NumberRanges::add(std::uint64_t number) {

@@ -21,6 +21,7 @@ namespace ringtail::queue {
 class Digest {
  public:
   void add(Position position, const Message& message);
+  void add(const SideRow& row);
   std::uint64_t value() const { return sum_; }
 
  private:

@@ -42,8 +42,8 @@ bool is_among(const std::vector<Older::Message>& messages, const KeptMessage& on
 void Joining::resume(Contents& contents) {
   const gm::Epoch verified = resumption_ == nullptr ? 0 : resumption_->verified();
   stop_resuming();
-  resumption_ = std::make_unique<Resumption>(copy_, contents, question_, verified);
-  at_ = {};
+  resumption_ = std::make_unique<Resumption>(copy_, contents, verified);
+  begin_behind_gap();
   at_.above = resumption_->length() - 1;
 }
 
@@ -75,6 +75,7 @@ bool Joining::catch_up_in_place(Contents& contents) {
 void Joining::epoch_began() {
   if (resumption_ != nullptr) resumption_->epoch_began();
   if (at_.step == Step::kAsked) at_.step = Step::kToAsk;
+  request_.cancel();
   at_.answer.reset();
 }
 
@@ -85,10 +86,14 @@ std::uint64_t Joining::tick_ms() const {
 
 void Joining::tick() {
   if (resumption_ != nullptr) resumption_->tick();
-  const std::uint64_t patience_ms = at_.waits && !at_.moved ? kAskIdleMs : kMirrorAskAgainMs;
-  if (at_.step != Step::kAsked || copy_.now_ms() < at_.asked_ms + patience_ms) return;
-  at_.step = Step::kToAsk;
-  at_.answer.reset();
+  if (!is_incomplete()) return;
+  request_.tick();
+  if (slot_ && request_.may_be_in_transit()) slot_->renew();
+  if (!at_.waits) return;
+  copy_.note_sync_progress();
+  if (at_.step != Step::kAsked || request_.is_pending()) return;
+  const std::uint64_t pause_ms = at_.moved ? kMirrorAskAgainMs : kAskIdleMs;
+  if (copy_.now_ms() >= at_.asked_ms + pause_ms) at_.step = Step::kToAsk;
 }
 
 // Nobody has asked yet that it be brought what is older (ha-sync-mode: manual), and there is some.
@@ -102,7 +107,7 @@ bool Joining::is_to_wait() const {
 // MR7
 void Joining::go_on(Contents& contents) {
   if (!is_incomplete() || (resumption_ != nullptr && !catch_up_in_place(contents))) return;
-  // Deduplication keys come with the last portion, and reach the disk with its messages.
+  // Deduplication keys reach the disk with the messages of the last portion.
   store::StoreShard* const stores = copy_.services.stores;
   const store::Journal::Atomic atomic(stores == nullptr ? nullptr : &stores->journal());
   // What had happened to the queue when the master answered has happened here, too: what has left
@@ -113,6 +118,7 @@ void Joining::go_on(Contents& contents) {
   // A portion that is on its way is taken before it waits.
   if (is_to_wait() != at_.waits && (at_.waits || at_.step != Step::kAsked)) {
     at_.waits = !at_.waits;
+    request_.cancel();
     if (at_.step == Step::kAsked) at_.step = Step::kToAsk;
   }
   if (at_.waits) {
@@ -154,6 +160,7 @@ bool Joining::acquire_slot(Contents& contents) {
   if (copy_.services.stores == nullptr) return true;
   if (!slot_) slot_.emplace(copy_.services.stores->sync_slots(), [this] { copy_.ask_turn(); });
   if (slot_->acquire()) return true;
+  copy_.note_sync_progress();
   if (!contents.has_room()) contents.forget_new();
   return false;
 }
@@ -184,6 +191,9 @@ bool Joining::make_do(Contents& contents) {
   if (copy_.member->complete()) return true;
   end_resumption();
   if (contents.next() == 0) contents.set_next(at_.above + 1);
+  if (at_.step < Step::kFetched && contents.new_from() != 0) {
+    contents.tables().messages_removed(contents.stored().up_to + 1, contents.new_from() - 1);
+  }
   // It may know the keys of messages that it lacks. Their publishers must be able to resend them.
   if (at_.step < Step::kFetched && contents.tables().first_window_number() != 0) {
     contents.apply_row(
@@ -209,36 +219,47 @@ void Joining::ask(Contents& contents) {
   if (!contents.has_room()) contents.forget_new();
   // What is on its way to the disk leaves memory, and makes another turn.
   if (!contents.has_room() || contents.is_paging_out()) return;
-  auto question = std::make_unique<Missing>(copy_.record->qid.value);
-  question->epoch = copy_.member->view().epoch;
-  question->question = ++question_;
-  question->above = at_.above;
-  question->claimed_up_to = std::numeric_limits<std::uint64_t>::max();
-  // What is doubted is compared with all that the master has.
-  at_.from = doubts_ && !at_.waits ? 0 : contents.new_from();
-  question->from = at_.from;
-  question->only_whether = at_.waits;
-  if (copy_.former != nullptr && !at_.waits) {
-    Former::Claim claim = copy_.former->claim();
-    question->claimed = std::move(claim.numbers);
-    question->claimed_up_to = claim.up_to;
+  MissingFields question;
+  if (!at_.waits && !at_.rows.is_done() &&
+      copy_.services.view.feature_level() >= runtime::kDeliverySafetyLevel) {
+    at_.rows.ask(own_rows(contents), contents.new_from(), question);
+  } else {
+    question = question_for_messages(contents);
   }
   at_.step = Step::kAsked;
   at_.moved = false;
   at_.asked_ms = copy_.now_ms();
-  copy_.post(copy_.member->view().members.front().id, std::move(question));
+  copy_.ask_master(request_, std::move(question));
+}
+
+MissingFields Joining::question_for_messages(const Contents& contents) {
+  MissingFields question;
+  question.above = at_.above;
+  question.claimed_up_to = std::numeric_limits<std::uint64_t>::max();
+  // What is doubted is compared with all that the master has.
+  at_.from = doubts_ && !at_.waits ? 0 : contents.new_from();
+  question.from = at_.from;
+  question.only_whether = at_.waits;
+  question.has_rows = at_.rows.is_done();
+  if (copy_.former != nullptr && !at_.waits) {
+    Former::Claim claim = copy_.former->claim();
+    question.claimed = std::move(claim.numbers);
+    question.claimed_up_to = claim.up_to;
+  }
+  return question;
+}
+
+const SideTables& Joining::own_rows(Contents& contents) const {
+  return (copy_.retained == nullptr ? contents : *copy_.retained->contents).tables();
 }
 
 void Joining::take_answer(std::unique_ptr<Older> letter, const Contents& contents) {
-  if (letter->purpose != Missing::Purpose::kFetch) {
-    if (resumption_ == nullptr || letter->epoch != copy_.member->view().epoch) return;
+  if (!copy_.joins() || letter->epoch != copy_.member->view().epoch) return;
+  if (resumption_ != nullptr && !resumption_->is_done()) {
     if (slot_) slot_->renew();
     return resumption_->take_answer(std::move(letter));
   }
-  if (!copy_.joins() || letter->epoch != copy_.member->view().epoch || at_.step != Step::kAsked ||
-      letter->question != question_) {
-    return;
-  }
+  if (!request_.accept(letter->question, letter->already_sent)) return;
   if (at_.waits) {
     at_.alone = !letter->is_some_older && !lacks_new(contents);
     return;
@@ -263,6 +284,9 @@ bool Joining::lacks_new(const Contents& contents) const {
 void Joining::take_older(Older& letter, Contents& contents) {
   at_.step = Step::kToAsk;
   if (slot_) slot_->renew();
+  if (letter.purpose == Missing::Purpose::kRows) {
+    return at_.rows.take(letter, own_rows(contents), contents);
+  }
   if (!take_former(letter, contents)) return;
   if (copy_.former != nullptr) {
     copy_.set_aside(copy_.former->take_strangers(letter.up_to, [&letter](const KeptMessage& one) {

@@ -10,6 +10,7 @@
 #include "queue/mirror/copy.h"
 #include "queue/mirror/letters.h"
 #include "queue/mirror/resumption.h"
+#include "queue/mirror/row_sync.h"
 #include "queue/store/slots.h"
 
 namespace ringtail::queue {
@@ -20,7 +21,10 @@ class Joining {
   explicit Joining(Copy& copy) : copy_(copy) {}
 
   // The ring begins anew for this copy, behind a gap: so does everything but what was found out.
-  void begin_behind_gap() { at_ = {}; }
+  void begin_behind_gap() {
+    at_ = {};
+    request_.cancel();
+  }
   // MR20. The same, or a new membership, with the messages that are here.
   void resume(Contents& contents);
   // Before the contents are used in any other way.
@@ -37,7 +41,7 @@ class Joining {
   void take_answer(std::unique_ptr<Older> letter, const Contents& contents);
   // How often it wants to; 0: it need not.
   std::uint64_t tick_ms() const;
-  // Asks again when nobody has answered for long.
+  // Repeats a question that may have been lost. A mirror that waits asks a new one.
   void tick();
   // MR11. A copy that was joining leads: what it has is the queue from here on. False: its disk has
   // not been given all of it yet.
@@ -62,7 +66,8 @@ class Joining {
     std::unique_ptr<Older> answer;        // until the ring has brought what it speaks of
     std::uint64_t above = 0;              // it has everything up to there
     store::JournalPosition position = 0;  // on the disk when the journal has kept so much
-    std::uint64_t kept_messages = 0;      // were here, and are the master's
+    RowSync rows;
+    std::uint64_t kept_messages = 0;  // were here, and are the master's
     std::uint64_t sent_messages = 0;
     std::uint64_t sent_octets = 0;
     // --- with ha-sync-mode: manual ---
@@ -78,6 +83,8 @@ class Joining {
   bool is_to_wait() const;
   bool acquire_slot(Contents& contents);
   void ask(Contents& contents);
+  MissingFields question_for_messages(const Contents& contents);
+  const SideTables& own_rows(Contents& contents) const;
   bool lacks_new(const Contents& contents) const;
   void take_older(Older& letter, Contents& contents);
   bool take_former(const Older& letter, Contents& contents);
@@ -90,8 +97,8 @@ class Joining {
   Progress at_;
   std::optional<store::Slots::Request> slot_;
   std::unique_ptr<Resumption> resumption_;
-  std::uint64_t question_ = 0;  // the last one that it asked
-  bool doubts_ = false;         // some that were here are other ones than the master's
+  SyncRequest request_{copy_};
+  bool doubts_ = false;  // some that were here are other ones than the master's
 };
 
 }  // namespace ringtail::queue

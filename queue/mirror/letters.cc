@@ -1,5 +1,6 @@
 #include "queue/mirror/letters.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -122,6 +123,12 @@ void put_missing(const Missing& letter, mirror::wire::Missing& header, runtime::
   header.set_claimed_up_to(letter.claimed_up_to);
   header.set_from_number(letter.from);
   header.set_only_whether(letter.only_whether);
+  header.set_repeated(letter.repeated);
+  header.set_has_rows(letter.has_rows);
+  std::uint64_t before = 0;
+  for (const Missing::RowDigest& one : letter.row_digests) {
+    put_pair(*header.mutable_row_digests(), one.end - std::exchange(before, one.end), one.digest);
+  }
   header.set_purpose(static_cast<mirror::wire::Purpose>(letter.purpose));
 }
 Fault take_missing(const mirror::wire::Missing& header, Octets octets, Missing& letter) {
@@ -130,6 +137,15 @@ Fault take_missing(const mirror::wire::Missing& header, Octets octets, Missing& 
   letter.claimed_up_to = header.claimed_up_to();
   letter.from = header.from_number();
   letter.only_whether = header.only_whether();
+  letter.repeated = header.repeated();
+  letter.has_rows = header.has_rows();
+  std::uint64_t end = 0;
+  const bool ascend = take_pairs(header.row_digests(), [&](std::uint64_t gap, std::uint64_t sum) {
+    const std::uint64_t first = std::max(end, letter.above);
+    letter.row_digests.push_back({end += gap, sum});
+    return end > first;
+  });
+  if (!ascend) return "ranges of side rows that do not ascend";
   if (!mirror::wire::Purpose_IsValid(header.purpose())) return "an unknown purpose";
   letter.purpose = static_cast<Missing::Purpose>(header.purpose());
   if (const Fault fault = take(header.claimed(), letter.claimed)) return fault;
@@ -140,6 +156,7 @@ void put_older(const Older& letter, mirror::wire::Older& header, runtime::OutCha
   header.set_question(letter.question);
   header.set_purpose(static_cast<mirror::wire::Purpose>(letter.purpose));
   header.set_refused(letter.refused);
+  header.set_already_sent(letter.already_sent);
   header.set_is_some_older(letter.is_some_older);
   put(letter.kept, *header.mutable_kept());
   header.set_digest(letter.digest);
@@ -201,6 +218,7 @@ Fault take_older(const mirror::wire::Older& header, Octets body, Older& letter) 
   if (!mirror::wire::Purpose_IsValid(header.purpose())) return "an unknown purpose";
   letter.purpose = static_cast<Missing::Purpose>(header.purpose());
   letter.refused = header.refused();
+  letter.already_sent = header.already_sent();
   letter.is_some_older = header.is_some_older();
   letter.digest = header.digest();
   if (const Fault fault = take(header.kept(), letter.kept)) return fault;

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "broker/runtime/envelope.h"
@@ -26,9 +27,7 @@ struct MirrorLetter : gm::RingLetter {
 
 // Joining mirror -> donor: it has all messages up to `above`, and of those behind it had `claimed`
 // and no others up to `claimed_up_to`.
-struct Missing : MirrorLetter {
-  explicit Missing(std::uint64_t of_ring) : MirrorLetter(kMissing, of_ring) {}
-  std::uint64_t question = 0;  // which of its questions this is
+struct MissingFields {
   std::uint64_t above = 0;
   NumberRanges claimed;
   std::uint64_t claimed_up_to = 0;
@@ -40,8 +39,23 @@ struct Missing : MirrorLetter {
     kFetch,
     kMayResume,  // whether those are of the master's history
     kListAlive,  // which of them are alive, from behind `above` on: the answer's `kept`
+    kRows,       // the side rows from number `above` on that differ from `row_digests` (row_sync.h)
   };
   Purpose purpose = Purpose::kFetch;
+  // Of the mirror's rows in consecutive ranges of message numbers.
+  struct RowDigest {
+    std::uint64_t end = 0;  // the first number after the range
+    std::uint64_t digest = 0;
+  };
+  std::vector<RowDigest> row_digests;
+  bool has_rows = false;  // the last answer to kFetch need not carry the side tables
+};
+struct Missing : MirrorLetter, MissingFields {
+  explicit Missing(std::uint64_t of_ring, MissingFields fields = {})
+      : MirrorLetter(kMissing, of_ring), MissingFields(std::move(fields)) {}
+  using MissingFields::from;   // not the sender's address
+  std::uint64_t question = 0;  // which of its questions this is
+  bool repeated = false;       // it was sent before
 };
 
 // The answer: every message above the question's `above`, before its `from` and up to `up_to` that
@@ -66,6 +80,7 @@ struct Older : MirrorLetter {
   std::uint64_t question = 0;
   Missing::Purpose purpose = Missing::Purpose::kFetch;
   bool refused = false;        // to kMayResume
+  bool already_sent = false;   // to a repeated question; the answer has no content
   bool is_some_older = false;  // to a question whether there is
   std::uint64_t clock_ms = 0;  // the donor's wall clock, which the expiries refer to; 0: unknown
   std::uint64_t up_to = 0;

@@ -317,9 +317,7 @@ void Master::answer(std::unique_ptr<Missing> question) {
         !may_resume(copy_.view(), question->sender, question->from, queue_.next_number());
     return send_older(*question, std::move(answer));
   }
-  if (donor_ == nullptr) {
-    donor_ = std::make_unique<Donor>(queue_, copy_.services.stores, [this] { copy_.ask_turn(); });
-  }
+  if (donor_ == nullptr) donor_ = std::make_unique<Donor>(queue_, copy_);
   const auto wish =
       cluster::metadata::wanted_mirrors(copy_.record->options, copy_.record->policy.get());
   const bool intact =
@@ -353,9 +351,11 @@ void Master::send_older(const Missing& question, std::unique_ptr<Older> older) {
       older->producers.push_back({producer, state.applied, {state.refused.begin(), end}});
     }
     older->outbox = copy_.outbox.runs();
-    queue_.side_tables().snapshot([&](const SideRow& row) { older->side_rows.push_back(row); });
-    older->tags_rows = copy_.services.view.feature_level() >= kTaggedRowsLevel;
   }
+  if (older->last && !question.has_rows) {
+    queue_.side_tables().snapshot([&](const SideRow& row) { older->side_rows.push_back(row); });
+  }
+  older->tags_rows = copy_.services.view.feature_level() >= kTaggedRowsLevel;
   copy_.post(question.sender, std::move(older));
   copy_.ask_turn();
 }

@@ -40,8 +40,8 @@ bool may_resume(const cluster::metadata::QueueView& view, const gm::MemberId& me
          (former->common_below == 0 || length <= former->common_below) && length <= next;
 }
 
-Resumption::Resumption(Copy& copy, Contents& contents, std::uint64_t& questions, gm::Epoch verified)
-    : copy_(copy), contents_(contents), questions_(questions), verified_(verified) {
+Resumption::Resumption(Copy& copy, Contents& contents, gm::Epoch verified)
+    : copy_(copy), contents_(contents), verified_(verified) {
   contents_.roll_back();
   length_ = contents_.next();
   contents_.set_next(0);
@@ -62,6 +62,7 @@ void Resumption::roll_back() {
 
 void Resumption::fail(const char* why) {
   if (std::exchange(step_, Step::kFailed) == Step::kFailed) return;
+  request_.cancel();
   runtime::log(runtime::LogLevel::kInfo, "mirror",
                "the mirror of queue '{}' in vhost '{}' is rebuilt in new files: {}",
                copy_.record->name, copy_.record->vhost, why);
@@ -72,43 +73,35 @@ void Resumption::fail(const char* why) {
 
 // Once the mirror follows the ring, it is the ring that notices a change of history.
 void Resumption::epoch_began() {
-  asked_ms_ = 0;
+  request_.cancel();
   if (step_ != Step::kListing) return;
   answer_.reset();
   if (copy_.applied.last() == 0 && verified_ != copy_.view().epoch) step_ = Step::kVerifying;
 }
 
 void Resumption::tick() {
-  const std::uint64_t patience_ms = step_ == Step::kVerifying ? kMirrorTickMs : kMirrorAskAgainMs;
-  if (asked_ms_ != 0 && copy_.now_ms() >= asked_ms_ + patience_ms) asked_ms_ = 0;
+  request_.tick();
   if (step_ == Step::kFailed) copy_.join_anew(Copy::State::kStale);
 }
 
 void Resumption::ask(Missing::Purpose purpose) {
-  if (asked_ms_ != 0) return;
-  asked_ms_ = std::max<std::uint64_t>(1, copy_.now_ms());
-  auto question = std::make_unique<Missing>(copy_.record->qid.value);
-  question->epoch = copy_.member->view().epoch;
-  // Any answer to the first question will do, however late.
-  question->question = purpose == Missing::Purpose::kMayResume ? length_ : ++questions_;
-  question->purpose = purpose;
-  question->above = compared_up_to_;
-  question->from = length_;
-  copy_.post(copy_.member->view().members.front().id, std::move(question));
+  if (request_.is_pending()) return;
+  MissingFields question;
+  question.purpose = purpose;
+  question.above = compared_up_to_;
+  question.from = length_;
+  copy_.ask_master(request_, std::move(question));
 }
 
 void Resumption::take_answer(std::unique_ptr<Older> answer) {
-  if (answer->purpose == Missing::Purpose::kListAlive) {
-    if (step_ == Step::kListing && asked_ms_ != 0 && answer->question == questions_) {
-      answer_ = std::move(answer);
-    }
+  if (!request_.accept(answer->question, answer->already_sent)) return;
+  if (step_ == Step::kListing) {
+    answer_ = std::move(answer);
     return;
   }
-  if (step_ != Step::kVerifying || answer->question != length_) return;
   if (answer->refused) return fail("it may have messages that are not of the master's history");
   verified_ = answer->epoch;
   step_ = Step::kListing;
-  asked_ms_ = 0;
 }
 
 // The replica's position must be on record before it changes (MR17).
@@ -153,7 +146,7 @@ bool Resumption::scan_own() {
   const std::uint64_t written = files == nullptr ? 0 : std::min(files->written(), up_to);
   if (scan_ == nullptr && compared_up_to_ < written) {
     scan_ = std::make_unique<store::LiveScan>(*files, contents_.lanes(), compared_up_to_,
-                                              [this] { copy_.ask_turn(); });
+                                              [this] { copy_.former_moved(); });
   }
   while (scan_ != nullptr && scan_->reached() < written) {
     const store::LiveScan::Step step = scan_->step(written, own_);
@@ -192,7 +185,6 @@ void Resumption::compare() {
   compared_up_to_ = answer_->up_to;
   own_.clear();
   answer_.reset();
-  asked_ms_ = 0;
   step_ = Step::kDropping;
 }
 
@@ -209,7 +201,7 @@ bool Resumption::drop() {
     }
     if (reader_ == nullptr) {
       reader_ = std::make_unique<store::BacklogReader>(
-          *contents_.store(), contents_.lanes(), range.first - 1, [this] { copy_.ask_turn(); });
+          *contents_.store(), contents_.lanes(), range.first - 1, [this] { copy_.former_moved(); });
     }
     reader_->skip(range.first - 1);
     const Next next = reader_->look(paged_up_to);

@@ -22,9 +22,8 @@ bool may_resume(const cluster::metadata::QueueView& view, const gm::MemberId& me
 // Owned by Joining, until all messages are in the store again. Ends before the contents.
 class Resumption {
  public:
-  // `questions`: the count of those that the mirror has asked. `verified`: the epoch whose master
-  // has vouched for the contents, or 0.
-  Resumption(Copy& copy, Contents& contents, std::uint64_t& questions, gm::Epoch verified);
+  // `verified`: the epoch whose master has vouched for the contents, or 0.
+  Resumption(Copy& copy, Contents& contents, gm::Epoch verified);
   Resumption(const Resumption&) = delete;
   Resumption& operator=(const Resumption&) = delete;
 
@@ -64,11 +63,10 @@ class Resumption {
 
   Copy& copy_;
   Contents& contents_;
-  std::uint64_t& questions_;
   std::uint64_t length_ = 0;
   gm::Epoch verified_;
   Step step_ = Step::kVerifying;
-  std::uint64_t asked_ms_ = 0;  // 0: no question is outstanding
+  SyncRequest request_{copy_};
 
   std::uint64_t compared_up_to_ = 0;
   // --- of the portion above that ---

@@ -13,6 +13,11 @@ using cluster::metadata::QueueMember;
 
 namespace {
 
+// A catch-up is stalled after this time without progress. While the link carries bulk data, its
+// answer may be queued there, so the second limit applies.
+constexpr std::uint64_t kSyncStalledMs = 30'000;
+constexpr std::uint64_t kSyncStalledOnBusyLinkMs = 600'000;
+
 bool may_follow(Membership::State from, Membership::State to) {
   using State = Membership::State;
   switch (from) {
@@ -113,6 +118,26 @@ void Membership::post(const gm::MemberId& to, std::unique_ptr<gm::RingLetter> le
     letter->receiver = to;
     return services.shard.post(address, {one.node, one.shard, address.actor}, std::move(letter));
   }
+}
+
+runtime::LinkProgress Membership::link_progress(runtime::NodeId node) const {
+  const QueueMember* const other = view().member_on(node);
+  return other == nullptr ? runtime::LinkProgress()
+                          : services.shard.link_progress(node, other->shard);
+}
+
+bool Membership::is_sync_stalled() const {
+  if (!takes_part() || !view().led() || view().members.back().in_sync) return false;
+  const auto has_stalled = [this](runtime::NodeId peer, std::uint64_t idle_ms) {
+    const bool busy = now_ms() < link_progress(peer).busy_ms + kSyncStalledMs;
+    return idle_ms >= (busy ? kSyncStalledOnBusyLinkMs : kSyncStalledMs);
+  };
+  if (!member->complete())
+    return has_stalled(view().members.front().node, now_ms() - sync_progress_ms);
+  return std::ranges::any_of(member->lag(now_ms()), [&](const gm::MemberLag& one) {
+    return one.cause == gm::MemberLag::Cause::kUnresponsive &&
+           has_stalled(one.id.node, one.delay_ms);
+  });
 }
 
 void Membership::propose(gm::ViewChange::Kind kind, const gm::MemberId& whom,

@@ -77,6 +77,13 @@ struct Membership {
   void ask_turn() { services.shard.flush_batches_at_turn_end(turn); }
   // To another member; it is lost if the view has no such member.
   void post(const gm::MemberId& to, std::unique_ptr<gm::RingLetter> letter) const;
+  // Of the links to another member's node; all zero if the view has no member there.
+  runtime::LinkProgress link_progress(runtime::NodeId node) const;
+  // The replica's catch-up has advanced, or waits for a reason that is no fault.
+  void note_sync_progress() { sync_progress_ms = now_ms(); }
+  // Whether this replica's catch-up makes no progress. A master answers for the mirrors that catch
+  // up from its log, because they cannot know what they lack.
+  bool is_sync_stalled() const;
   void propose(gm::ViewChange::Kind kind, const gm::MemberId& whom, std::uint64_t length = 0) const;
   // `why` is kBroken or kStale. The request is repeated with every view until it has rejoined.
   void join_anew(State why);
@@ -91,7 +98,9 @@ struct Membership {
   State state;
   std::unique_ptr<gm::Member> member;  // null: kDormant, or its membership has ended
   AppliedEntries applied;
-  Producers producers;  // the same on all replicas
+  Producers producers;              // the same on all replicas
+  std::uint64_t sync_requests = 0;  // numbers the requests of its catch-ups
+  std::uint64_t sync_progress_ms = 0;
 };
 
 }  // namespace ringtail::queue

@@ -52,6 +52,7 @@ void Replica::apply_view() {
   if (own_.state == State::kBroken) return;
   const bool alone = ring.members.size() == 1 || member.view().members.size() == 1;
   member.set_view(ring, own_.now_ms());
+  if (new_epoch) own_.note_sync_progress();
   state_.view_changed(new_epoch, alone);
   update_hold();
   take_part_in_election();
@@ -310,6 +311,7 @@ void Replica::restarted(const gm::Position& base) {
   if (!state_.restart_behind_gap()) return own_.join_anew(Membership::State::kBroken);
   own_.producers.clear();
   own_.applied.begin_behind(base.number);
+  own_.note_sync_progress();
   update_hold();
   own_.ask_turn();
 }

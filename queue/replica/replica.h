@@ -75,6 +75,9 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
   void diverged(const gm::Position& at) override;
   void send(const gm::MemberId& to, gm::HandOn frame) override;
   void send(const gm::MemberId& to, const gm::Report& frame) override;
+  std::uint64_t link_busy_ms(const gm::MemberId& other) const override {
+    return own_.link_progress(other.node).busy_ms;
+  }
   // --- gm::Directory ---
   void propose(const gm::ViewChange& change) override {
     own_.services.propose(*own_.record, change);

@@ -75,6 +75,9 @@ void BacklogReader::read(std::size_t lane, std::uint64_t up_to) {
   Lane& one = lanes_[lane];
   if (one.cursor.loading) return;
   const Segment* segment = store_.segment_of(one.cursor);
+  if (segment != nullptr && one.cursor.offset == 0) {
+    one.cursor.offset = segment->block_of(number_of(one.cursor.next)).begin;
+  }
   // Up to written() everything is in segments, so that what is in none does not exist.
   if (segment == nullptr || one.cursor.offset >= segment->written || segment->state.first > up_to) {
     one.through = up_to;

@@ -53,6 +53,10 @@ bool StoreShard::take_light(std::size_t before, std::size_t octets) {
   return true;
 }
 
+WriteWindow& StoreShard::sync_window(runtime::NodeId node) {
+  return sync_windows_.try_emplace(node, shard_.env().timers(), options_.sync_bytes).first->second;
+}
+
 std::size_t StoreShard::sync_share(std::size_t wanted) const {
   constexpr std::size_t kLeast = 8 * 1024;
   const std::size_t share = options_.sync_bytes / std::max<std::size_t>(backlog_readers_, 1);

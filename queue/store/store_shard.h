@@ -151,6 +151,8 @@ class StoreShard {
   Slots& sync_slots() { return sync_slots_; }
   Slots& file_slots() { return file_slots_; }
   WriteWindow& write_window() { return write_window_; }
+  // Limits the catch-up data that is being read for that node, or is on its way there.
+  WriteWindow& sync_window(runtime::NodeId node);
   // Replicas that are being synchronised, on either side, share a part of the budget.
   void backlog_reader_began() { ++backlog_readers_; }
   void backlog_reader_ended() { --backlog_readers_; }
@@ -214,6 +216,7 @@ class StoreShard {
   Slots sync_slots_;
   Slots file_slots_;
   WriteWindow write_window_;
+  std::map<runtime::NodeId, WriteWindow> sync_windows_;
   runtime::FeatureLevel feature_level_ = runtime::kBaseLevel;
   bool starting_ = false;
   std::size_t backlog_readers_ = 0;

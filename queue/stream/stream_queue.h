@@ -40,6 +40,7 @@ class StreamQueue final : public ReplicatedQueue,
   void peer_down(runtime::NodeId peer) override;
   void peer_up(runtime::NodeId peer) override { replica_.peer_up(peer); }
   void nodes_changed() override;
+  bool is_sync_stalled() const override { return own_.is_sync_stalled(); }
   void removed() override;
 
  private:

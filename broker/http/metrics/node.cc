@@ -209,6 +209,8 @@ const std::vector<NodeFamily> kNodeFamilies = {
      troubled<QueueTrouble::kDown>},
     {kOwn, "ringtail_queues_damaged", "Queues whose only replica, on this node, is damaged",
      MetricType::Gauge, troubled<QueueTrouble::kDamaged>},
+    {kOwn, "ringtail_queues_sync_stalled", "Queues with a synchronisation that makes no progress",
+     MetricType::Gauge, troubled<QueueTrouble::kSyncStalled>},
     {kOwn, "ringtail_queues_under_repair", "Queues whose damaged replica is being replaced",
      MetricType::Gauge, troubled<QueueTrouble::kUnderRepair>},
     {kOwn, "ringtail_queues_with_possible_loss",

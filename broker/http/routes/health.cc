@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <set>
 
 #include "broker/definitions/definitions_item.h"
 #include "broker/http/declaring.h"
@@ -67,24 +68,37 @@ bool holds_lease(Call& call) {
   return leased;
 }
 
-// Only its own node knows that an unmirrored queue is damaged.
+const char* reason_for_troubles(const Json& queues) {
+  if (queues.empty()) return "There are queues that may have lost messages";
+  const bool only_stalled = std::all_of(queues.begin(), queues.end(), [](const Json& one) {
+    return one.contains("trouble") && one["trouble"] == name_of(QueueTrouble::kSyncStalled);
+  });
+  return only_stalled ? "There are queues with a replica whose synchronisation makes no progress"
+                      : "There are queues that are down, damaged or under repair";
+}
+
+// Only its own node knows that an unmirrored queue is damaged, or that a catch-up has stalled.
 Response queue_health(Call& call) {
   Json queues = Json::array();
   for (const TroubledQueue& one : troubled_queues(call)) {
-    if (call.for_peer() && one.trouble != QueueTrouble::kDamaged) continue;
+    const bool local =
+        one.trouble == QueueTrouble::kDamaged || one.trouble == QueueTrouble::kSyncStalled;
+    if (call.for_peer() && !local) continue;
     queues.push_back({{"name", one.record->name},
                       {"virtual_host", one.record->vhost},
                       {"trouble", name_of(one.trouble)}});
   }
   // A failing status would count as no answer.
   if (call.for_peer()) return json_response({{"queues", queues}});
+  std::set<std::string> listed;
+  for (const Json& one : queues) listed.insert(one.dump());
   for (const Call::Share& share : call.ask_others()) {
     if (!share.json.contains("queues")) continue;
-    for (const Json& one : share.json["queues"]) queues.push_back(one);
+    for (const Json& one : share.json["queues"]) {
+      if (listed.insert(one.dump()).second) queues.push_back(one);
+    }
   }
-  const char* const reason = queues.empty()
-                                 ? "There are queues that may have lost messages"
-                                 : "There are queues that are down, damaged or under repair";
+  const char* const reason = reason_for_troubles(queues);
   // A check that no operator can clear would block the upgrade that brings acknowledgements.
   Json warnings = Json::array();
   Json& losses = has_loss_protection(call) ? queues : warnings;

@@ -30,7 +30,9 @@ QueueTrouble trouble_of(const cluster::metadata::QueueRecord& queue, const Clust
 
 std::vector<TroubledQueue> troubled_queues(Call& call) {
   std::set<runtime::Qid> damaged;
-  call.on_every_shard([&damaged](BrokerShard& shard) {
+  std::set<runtime::Qid> stalled;
+  call.on_every_shard([&](BrokerShard& shard) {
+    for (const runtime::Qid qid : shard.queues().stalled_syncs()) stalled.insert(qid);
     if (shard.stores().damage_found() == 0) return;
     for (const auto& [id, one] : shard.stores().stores()) {
       if (!one->damage().ok() || one->has_latent_damage())
@@ -47,6 +49,7 @@ std::vector<TroubledQueue> troubled_queues(Call& call) {
     if (trouble == QueueTrouble::kNone && damaged.contains(record->qid))
       trouble = QueueTrouble::kDamaged;
     if (trouble != QueueTrouble::kNone) found.push_back({record, trouble});
+    if (stalled.contains(record->qid)) found.push_back({record, QueueTrouble::kSyncStalled});
   }
   return found;
 }

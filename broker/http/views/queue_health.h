@@ -17,23 +17,25 @@ enum class QueueTrouble : std::uint8_t {
   kDown,            // until a node returns
   kDamaged,         // its only replica is
   kBelowMinimum,    // too few replicas are in sync for a confirm
+  kSyncStalled,     // a replica's catch-up makes no progress
   kUnderRepair,     // a damaged replica is being replaced
   kNone,
 };
-inline constexpr std::array<std::string_view, 6> kTroubleNames = {
-    "needs_promotion", "down", "damaged", "below_minimum", "under_repair", "ok"};
+inline constexpr std::array<std::string_view, 7> kTroubleNames = {
+    "needs_promotion", "down", "damaged", "below_minimum", "sync_stalled", "under_repair", "ok"};
 inline std::string_view name_of(QueueTrouble trouble) {
   return kTroubleNames[static_cast<std::size_t>(trouble)];
 }
 
-// What the metadata shows; never kDamaged.
+// What the metadata shows; never kDamaged or kSyncStalled.
 QueueTrouble trouble_of(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes);
 
 struct TroubledQueue {
   Call::QueuePtr record;
   QueueTrouble trouble = QueueTrouble::kNone;
 };
-// Those of the whole cluster that the metadata shows, and the damaged ones of this node.
+// Those of the whole cluster that the metadata shows, and those that only this node knows of. A
+// stalled catch-up has an entry of its own.
 std::vector<TroubledQueue> troubled_queues(Call& call);
 
 // Whether it has a master on a node that runs.
