@@ -34,14 +34,38 @@ std::uint64_t SimConnection::soon_ns(int side) {
   return network_.world().now_ns() + network_.latency_ns(ends_[side].host, ends_[1 - side].host);
 }
 
-std::uint64_t SimConnection::arrival_ns(int side) {
+std::uint64_t SimConnection::arrival_ns(int side, std::uint64_t transfer_ns) {
   End& end = ends_[side];
-  end.last_arrival = std::max(end.last_arrival, soon_ns(side));
+  end.last_arrival = std::max(end.last_arrival, soon_ns(side) + transfer_ns);
   return end.last_arrival;
 }
 
 bool SimConnection::blocked(int side) const {
   return network_.paths().blocked(ends_[side].host, ends_[1 - side].host);
+}
+
+SimLink& SimConnection::link(int side) {
+  return network_.paths().link(ends_[side].host, ends_[1 - side].host);
+}
+
+// A stalled connection uses no bandwidth until go_on().
+bool SimConnection::send_slice(int side, std::size_t limit) {
+  SimByteQueue& unsent = unsent_[side];
+  if (unsent.empty() || !waiting_[side].empty()) return false;
+  const std::size_t size = std::min(limit, unsent.size());
+  send_now(side, {unsent.data(), unsent.data() + size});
+  unsent.consume(size);
+  if (ends_[side].gone) send_end(side);
+  return !unsent.empty();
+}
+
+void SimConnection::send_now(int side, std::vector<std::uint8_t> bytes) {
+  const std::uint64_t transfer_ns = link(side).carry(bytes.size());
+  transmit(side, arrival_ns(side, transfer_ns), {Packet::Kind::kData, std::move(bytes)});
+}
+
+void SimConnection::send_end(int side) {
+  if (unsent_[side].empty()) transmit(side, arrival_ns(side), {Packet::Kind::kEnd});
 }
 
 void SimConnection::transmit(int side, std::uint64_t arrival_ns, Packet packet) {
@@ -66,6 +90,7 @@ void SimConnection::reached(int side, Packet packet) {
 void SimConnection::go_on(int side) {
   const std::deque<Packet> packets = std::exchange(waiting_[side], {});
   for (const Packet& packet : packets) deliver(side, packet);
+  if (!unsent_[side].empty()) link(side).request_turns(shared_from_this(), side);
 }
 
 void SimConnection::reset_both() {
@@ -98,7 +123,9 @@ void SimConnection::deliver(int side, const Packet& packet) {
 
 void SimConnection::send(int side, std::vector<std::uint8_t> bytes) {
   ends_[side].in_flight += bytes.size();
-  transmit(side, arrival_ns(side), {Packet::Kind::kData, std::move(bytes)});
+  if (!link(side).is_limited() && unsent_[side].empty()) return send_now(side, std::move(bytes));
+  unsent_[side].append(bytes);
+  link(side).request_turns(shared_from_this(), side);
 }
 
 void SimConnection::arrive(int side, std::span<const std::uint8_t> bytes) {
@@ -119,6 +146,7 @@ void SimConnection::arrive(int side, std::span<const std::uint8_t> bytes) {
 void SimConnection::reset_now(int side) {
   End& end = ends_[side];
   end.reset_arrived = true;
+  unsent_[side] = {};
   if (end.stream != nullptr) end.stream->something_arrived();
 }
 
@@ -140,7 +168,7 @@ void SimConnection::close(int side) {
   end.linger_until = network_.world().now_ns() + network_.options().linger_ns;
   if (!end.arrived.empty()) acknowledge(side, end.arrived.size());
   end.arrived.consume(end.arrived.size());
-  transmit(side, arrival_ns(side), {Packet::Kind::kEnd});
+  send_end(side);
 }
 
 void SimConnection::drop(int side) {
@@ -150,17 +178,19 @@ void SimConnection::drop(int side) {
   // A kernel without power says nothing, and has forgotten everything when it is back.
   if (network_.paths().silent(end.host)) {
     end.gone = end.forgotten = true;
+    unsent_[side] = {};
     waiting_[side].clear();
     return;
   }
   if (!end.arrived.empty()) return abort(side);
   end.gone = true;
-  transmit(side, arrival_ns(side), {Packet::Kind::kEnd});
+  send_end(side);
 }
 
 void SimConnection::abort(int side) {
   if (ends_[side].gone) return;
   ends_[side].gone = true;
+  unsent_[side] = {};
   transmit(side, arrival_ns(side), {Packet::Kind::kReset});
 }
 

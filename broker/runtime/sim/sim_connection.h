@@ -76,6 +76,11 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
   // Something on the way has forgotten the connection, and says so to both sides.
   void reset_both();
 
+  // --- for SimLink ---
+  // Sends up to `limit` of the bytes that wait for bandwidth. Returns whether it needs another
+  // turn.
+  bool send_slice(int side, std::size_t limit);
+
  private:
   struct Packet {
     enum class Kind : unsigned char {
@@ -90,6 +95,10 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
     std::size_t size = 0;
   };
 
+  SimLink& link(int side);
+  void send_now(int side, std::vector<std::uint8_t> bytes);
+  // The end of the stream follows the bytes that wait for bandwidth.
+  void send_end(int side);
   // At that time, if its way is open then; else it waits until it is.
   void transmit(int side, std::uint64_t arrival_ns, Packet packet);
   void reached(int side, Packet packet);
@@ -101,10 +110,11 @@ class SimConnection : public std::enable_shared_from_this<SimConnection> {
   void reset_now(int side);
   std::uint64_t soon_ns(int side);
   // When something sent now from `side` arrives: behind everything sent before.
-  std::uint64_t arrival_ns(int side);
+  std::uint64_t arrival_ns(int side, std::uint64_t transfer_ns = 0);
 
   SimNetwork& network_;
   End ends_[2];
+  SimByteQueue unsent_[2];         // written by that side, and waiting for bandwidth
   std::deque<Packet> waiting_[2];  // sent from that side, and the way was cut
 };
 

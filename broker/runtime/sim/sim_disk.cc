@@ -15,6 +15,8 @@ namespace ringtail::runtime {
 namespace {
 
 constexpr std::size_t kSectorSize = 512;
+constexpr std::uint64_t kSmallestDiskSlice = 4096;
+constexpr std::uint64_t kDiskSlicesPerSecond = 200;
 
 // "a//b/" and "a/./b" are "a/b"; ".." is not understood (nothing needs it).
 std::string normal(const std::string& path) {
@@ -229,6 +231,16 @@ std::uint64_t SimDrive::room() const {
   return options_.capacity_bytes - std::min(options_.capacity_bytes, used_bytes());
 }
 
+std::optional<std::uint64_t> SimDrive::transfer_slice(std::uint64_t& bytes_left) {
+  const std::uint64_t rate = options_.bytes_per_second;
+  if (rate == 0 || bytes_left == 0) return std::nullopt;
+  const std::uint64_t slice =
+      std::min(bytes_left, std::max(kSmallestDiskSlice, rate / kDiskSlicesPerSecond));
+  bytes_left -= slice;
+  busy_until_ns_ = std::max(busy_until_ns_, world_.now_ns()) + slice * kSecondNs / rate;
+  return busy_until_ns_ - world_.now_ns();
+}
+
 // --- one open file ---
 
 SimFile::SimFile(SimEnv& env, SimDrive& drive, std::string path, std::shared_ptr<SimInode> inode,
@@ -253,7 +265,22 @@ void SimFile::submit(Kind kind, DiskRequest& request) {
 
 void SimFile::begin_next() {
   running_ = true;
-  run_later(queue_.front().kind == Kind::kSync);
+  await_bandwidth(bytes_of(queue_.front()));
+}
+
+std::uint64_t SimFile::bytes_of(const Pending& pending) const {
+  const DiskRequest& request = *pending.request;
+  if (pending.kind == Kind::kSync || pending.kind == Kind::kPreallocate) return 0;
+  if (pending.kind != Kind::kRead) return request.content.size();
+  return std::min<std::uint64_t>(request.buffer.size(), size() - std::min(size(), request.offset));
+}
+
+void SimFile::await_bandwidth(std::uint64_t bytes) {
+  const std::optional<std::uint64_t> wait_ns = drive_.transfer_slice(bytes);
+  if (!wait_ns) return run_later(queue_.front().kind == Kind::kSync);
+  event_ = env_.schedule(*wait_ns, SimEventKind::kWork, [this, bytes] {
+    if (generation_ == drive_.generation_) await_bandwidth(bytes);
+  });
 }
 
 void SimFile::run_later(bool syncs) {
@@ -312,6 +339,7 @@ Status SimFile::run_read(DiskRequest& request) {
   std::copy_n(content.begin() + static_cast<std::ptrdiff_t>(request.offset), size,
               request.buffer.begin());
   request.transferred = size;
+  drive_.bytes_read_ += size;
   return {};
 }
 
@@ -330,6 +358,7 @@ Status SimFile::run_write(DiskRequest& request, std::uint64_t offset) {
   }
   inode_->write(offset, request.content.first(size));
   request.transferred = size;
+  drive_.bytes_written_ += size;
   return status;
 }
 
@@ -351,6 +380,7 @@ Status SimFile::run_sync() {
   failed_ = drive_.begin_call(SimDiskCall::kSync, path_);
   if (failed_.ok()) {
     inode_->synced_up_to(sync_covers_);
+    ++drive_.completed_syncs_;
   } else {
     inode_->sync_failed_at(sync_covers_);
   }
@@ -387,6 +417,7 @@ void SimDisk::run(Jobs::iterator job) {
   if (on.hanging_) return run_later(job, 50 * kMillisecondNs);
   if (on.lanes_.at(job->lane).front() != &*job) return run_later(job, options.sync_min_ns + 1);
   const std::uint64_t syncs = on.calls(SimDiskCall::kSync);
+  const std::uint64_t bytes_before = on.bytes_read_ + on.bytes_written_;
   on.offloaded_ = true;
   const Status status = job->work();
   on.offloaded_ = false;
@@ -394,13 +425,20 @@ void SimDisk::run(Jobs::iterator job) {
   const std::uint64_t took_ns = on.calls(SimDiskCall::kSync) > syncs
                                     ? rng.between(options.sync_min_ns, options.sync_max_ns)
                                     : rng.between(options.latency_min_ns, options.latency_max_ns);
-  env_.schedule(took_ns, SimEventKind::kWork, [this, job, status] {
-    if (generation_ != drive().generation_) return;
-    leave_lane(*job);
-    const Job finished = std::move(*job);
-    jobs_.erase(job);
-    finished.done(status);
-  });
+  const std::uint64_t bytes = on.bytes_read_ + on.bytes_written_ - bytes_before;
+  env_.schedule(took_ns, SimEventKind::kWork, [=, this] { finish(job, status, bytes); });
+}
+
+void SimDisk::finish(Jobs::iterator job, const Status& status, std::uint64_t bytes) {
+  if (generation_ != drive().generation_) return;
+  if (const std::optional<std::uint64_t> wait_ns = drive().transfer_slice(bytes)) {
+    env_.schedule(*wait_ns, SimEventKind::kWork, [=, this] { finish(job, status, bytes); });
+    return;
+  }
+  leave_lane(*job);
+  const Job finished = std::move(*job);
+  jobs_.erase(job);
+  finished.done(status);
 }
 
 void SimDisk::leave_lane(const Job& job) {
@@ -587,6 +625,7 @@ Result<std::string> SimDisk::read_whole(const std::string& path, std::uint64_t l
   if (found == drive().files_.end()) return Status(Code::kNotFound, path + ": no such file");
   const std::vector<std::uint8_t>& bytes = found->second->content();
   if (bytes.size() > limit) return Status(Code::kInvalid, path + ": is too large");
+  drive().bytes_read_ += bytes.size();
   return std::string(bytes.begin(), bytes.end());
 }
 
@@ -613,6 +652,7 @@ Status SimDisk::replace(const std::string& path, std::string_view content) {
   auto inode = std::make_shared<SimInode>(++drive().last_inode_);
   inode->write(0, {reinterpret_cast<const std::uint8_t*>(content.data()), content.size()});
   inode->synced_up_to(inode->write_count());
+  drive().bytes_written_ += content.size();
   const auto old = drive().files_.find(name);
   drive().changes_.push_back(
       {directory, name, old == drive().files_.end() ? nullptr : old->second, "", nullptr});

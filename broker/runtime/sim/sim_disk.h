@@ -38,6 +38,8 @@ struct SimDiskOptions {
   std::uint64_t sync_min_ns = kMillisecondNs;
   std::uint64_t sync_max_ns = 8 * kMillisecondNs;
   std::uint64_t capacity_bytes = 1ULL << 40;
+  // Reads and writes share it, and files take turns. 0 is unlimited.
+  std::uint64_t bytes_per_second = 0;
   // At a crash, for each write that was not synced; what is left of 1 is torn.
   double crash_keeps = 0.4;
   double crash_forgets = 0.3;
@@ -97,6 +99,8 @@ class SimDrive {
   void forget_failures() { faults_.clear(); }
   // How many calls of this kind there have been: sweep n over a test and every error path runs.
   std::uint64_t calls(SimDiskCall call) const { return calls_[static_cast<std::size_t>(call)]; }
+  std::uint64_t bytes_read() const { return bytes_read_; }
+  std::uint64_t bytes_written() const { return bytes_written_; }
 
   // The processes on this host end; what they wrote stays. Requests in flight never finish.
   void kill_processes() {
@@ -140,6 +144,9 @@ class SimDrive {
   };
 
   std::uint64_t room() const;
+  // Occupies the drive with one slice of a transfer, and takes it off `bytes_left`. Returns how
+  // long it is until the slice is done, or nothing if the transfer needs no more time.
+  std::optional<std::uint64_t> transfer_slice(std::uint64_t& bytes_left);
   // Counts a call; the failure that was ordered for it, if any.
   Status begin_call(SimDiskCall call, const std::string& path);
   void set_name(const std::string& path, const InodePtr& inode);
@@ -156,6 +163,10 @@ class SimDrive {
   std::uint64_t last_lock_ = 0;
   std::vector<Fault> faults_;
   std::uint64_t calls_[4] = {};
+  std::uint64_t completed_syncs_ = 0;
+  std::uint64_t bytes_read_ = 0;
+  std::uint64_t bytes_written_ = 0;
+  std::uint64_t busy_until_ns_ = 0;
   std::uint64_t generation_ = 0;
   std::uint64_t last_inode_ = 0;
   bool hanging_ = false;
@@ -187,6 +198,8 @@ class SimFile final : public File {
 
   void submit(Kind kind, DiskRequest& request);
   void begin_next();
+  std::uint64_t bytes_of(const Pending& pending) const;
+  void await_bandwidth(std::uint64_t bytes);
   // After a while, unless the process is dead by then: runs the first request, or the sync of one
   // that has written.
   void run_later(bool syncs);
@@ -217,6 +230,7 @@ class SimDisk final : public Disk {
   void offload(DiskLane lane, std::function<Status()> work,
                std::function<void(const Status&)> done) override;
   bool descriptors_are_scarce() const override;
+  std::uint64_t completed_syncs() const override { return drive().completed_syncs_; }
   // Its loop has ended: jobs that have not run never will.
   void drop_jobs();
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override;
@@ -242,6 +256,8 @@ class SimDisk final : public Disk {
 
   void run_later(Jobs::iterator job, std::uint64_t delay_ns);
   void run(Jobs::iterator job);
+  // Completes the job once the bytes that it has read or written have had their time.
+  void finish(Jobs::iterator job, const Status& status, std::uint64_t bytes);
   void leave_lane(const Job& job);
   SimDrive& drive() const;
   Status begin_call(SimDiskCall call, const std::string& path);

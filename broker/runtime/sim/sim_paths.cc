@@ -29,6 +29,25 @@ void SimPaths::set_delay(const SimHost& from, const SimHost& to, std::uint64_t m
   delays_[{from.number(), to.number()}] = {min_ns, max_ns};
 }
 
+void SimPaths::set_bandwidth(const SimHost& from, const SimHost& to,
+                             std::uint64_t bytes_per_second) {
+  if (&from != &to) link(from.number(), to.number()).set_bandwidth(bytes_per_second);
+}
+
+std::uint64_t SimPaths::bytes_carried(const SimHost& from, const SimHost& to) {
+  return link(from.number(), to.number()).bytes_carried();
+}
+
+void SimPaths::set_bandwidth_among(const SimHosts& hosts, std::uint64_t bytes_per_second) {
+  for (const SimHost* from : hosts) {
+    for (const SimHost* to : hosts) set_bandwidth(*from, *to, bytes_per_second);
+  }
+}
+
+SimLink& SimPaths::link(SimHostNumber from, SimHostNumber to) {
+  return links_.try_emplace({from, to}, network_.world()).first->second;
+}
+
 void SimPaths::cut_both(const SimHost& one, const SimHost& other) {
   cut(one, other);
   cut(other, one);

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/runtime/sim/sim_link.h"
 #include "broker/runtime/sim/sim_world.h"
 
 namespace ringtail::runtime {
@@ -36,8 +37,14 @@ class SimPaths {
   // On top of the network's latency, for each packet.
   void set_delay(const SimHost& from, const SimHost& to, std::uint64_t min_ns,
                  std::uint64_t max_ns);
+  // The connections from one host to the other share it. 0, the default, is unlimited.
+  void set_bandwidth(const SimHost& from, const SimHost& to, std::uint64_t bytes_per_second);
+  // The payload sent so far, with or without a limit.
+  std::uint64_t bytes_carried(const SimHost& from, const SimHost& to);
 
   // --- for tests: shapes ---
+  // Sets each direction between every two of these hosts.
+  void set_bandwidth_among(const SimHosts& hosts, std::uint64_t bytes_per_second);
   void cut_both(const SimHost& one, const SimHost& other);
   void heal_both(const SimHost& one, const SimHost& other);
   // Every host of one side from every host of the other, both ways; who is on neither side still
@@ -49,12 +56,13 @@ class SimPaths {
   // Between these groups everything is cut, within each everything open; hosts in none of them keep
   // their ways as they are (clients, say).
   void split(const std::vector<SimHosts>& groups);
-  // Everything open; delays stay.
+  // Everything open; delays and bandwidths stay.
   void heal_all();
   void clear_delays() { delays_.clear(); }
 
   // --- for the parts of the simulation ---
   bool blocked(SimHostNumber from, SimHostNumber to) const;
+  SimLink& link(SimHostNumber from, SimHostNumber to);
   // The additional time of a packet.
   std::uint64_t delay_ns(SimHostNumber from, SimHostNumber to);
   // A machine whose kernel answers nothing: without power, or suspended.
@@ -80,6 +88,7 @@ class SimPaths {
   SimNetwork& network_;
   std::set<Way> cuts_;
   std::map<Way, std::pair<std::uint64_t, std::uint64_t>> delays_;
+  std::map<Way, SimLink> links_;
   std::set<SimHostNumber> silent_;
   std::vector<std::shared_ptr<Stalled>> waiting_;  // in the order in which they began
 };

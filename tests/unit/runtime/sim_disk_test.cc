@@ -470,4 +470,23 @@ TEST_CASE("a file replaced survives a crash; one whose replacement failed is old
   CHECK(test.env.disk().replace("/d/f", "six").ok());
 }
 
+TEST_CASE("reads and writes share the bandwidth of a drive, and a small write overtakes") {
+  DiskTest test(1);
+  test.host.drive().options().bytes_per_second = 100'000;
+  const auto large = test.open("/d/large", OpenMode::kCreateNew);
+  const auto small = test.open("/d/small", OpenMode::kCreateNew);
+  const std::string bulk(200'000, 'x');
+  DiskRequest request;
+  request.content = as_bytes(bulk);
+  request.done = [](const Status& status) { CHECK(status.ok()); };
+  large->append(request);
+  REQUIRE(test.append(*small, "x").ok());
+  CHECK(test.world.now_ns() < 100 * kMillisecondNs);
+
+  CHECK(test.read(*large, 100'000, 500'000).size() == 100'000);
+  CHECK(test.world.now_ns() == doctest::Approx(3 * kSecondNs).epsilon(0.01));
+  CHECK(test.host.drive().bytes_written() == 200'001);
+  CHECK(test.host.drive().bytes_read() == 100'000);
+}
+
 }  // namespace sim_disk_test

@@ -233,4 +233,43 @@ TEST_CASE("a flapping way: everything arrives in the end, and every run of a see
   CHECK(run(10) != first);
 }
 
+TEST_CASE("connections share the bandwidth of a link, and a full link holds their writers back") {
+  ThreeHosts test(1);
+  test.paths().set_bandwidth(test.a.host, test.b.host, 100'000);
+  const std::string bulk = letters(900'000, 1);
+  test.client->send(bulk);
+  test.client->close();
+  SimClient second(test.a.host);
+  second.connect(test.b.address, 5672);
+  second.send(letters(100'000, 2));
+  test.world.run_for(kSecondNs);
+  for (const auto& served : test.b.served) {
+    CHECK(served->read.size() == doctest::Approx(50'000).epsilon(0.1));
+  }
+  CHECK(test.client->unsent() > 0);
+
+  REQUIRE(test.world.run_until([&] { return test.server().closed == 1; }));
+  CHECK(test.server().read == bulk);
+  CHECK(test.world.now_ns() == doctest::Approx(10 * kSecondNs).epsilon(0.01));
+  CHECK(test.paths().bytes_carried(test.a.host, test.b.host) == 1'000'000);
+  CHECK(test.paths().bytes_carried(test.b.host, test.a.host) == 0);
+}
+
+TEST_CASE("a limited link carries nothing while it is cut, and keeps the order afterwards") {
+  ThreeHosts test(1);
+  test.paths().set_bandwidth(test.a.host, test.b.host, 10'000);
+  test.paths().cut(test.a.host, test.b.host);
+  const std::string bulk = letters(500'000, 1);
+  test.client->send(bulk);
+  test.world.run_for(60 * kSecondNs);
+  test.paths().heal_all();
+  REQUIRE(test.world.run_until([&] { return !test.server().read.empty(); }));
+  test.world.run_for(10 * kMillisecondNs);
+  CHECK(test.server().read.size() < 5000);
+
+  test.paths().set_bandwidth(test.a.host, test.b.host, 0);
+  test.world.run_for(kSecondNs);
+  CHECK(test.server().read == bulk);
+}
+
 }  // namespace sim_paths_test
