@@ -10,6 +10,19 @@
 
 namespace ringtail::broker {
 
+namespace {
+
+// An HTTP request times out after 10 s. Its purge or deletion must not be repeated after that, when
+// it would remove newer messages.
+constexpr std::uint64_t kRepeatRemovalMs = 8000;
+
+bool removes_messages(const QueueQuestion& question) {
+  return question.what == QueueQuestion::What::kPurge ||
+         question.what == QueueQuestion::What::kDelete;
+}
+
+}  // namespace
+
 QueueCalls::QueueCalls(runtime::Shard& shard) : shard_(shard), address_(shard.add(*this)) {}
 
 QueueCalls::~QueueCalls() { shard_.remove(address_.actor); }
@@ -23,6 +36,7 @@ void QueueCalls::ask(const cluster::metadata::QueueRecord& queue, const QueueQue
   const queue::RequestId request = next_request_++;
   Waiting& waiting = waiting_[request];
   waiting = {queue.home, std::move(done), question, nullptr, 0};
+  waiting.asked_ms = shard_.env().clock().monotonic_ms();
   if (queue.view != nullptr) {
     waiting.queue = std::make_unique<cluster::metadata::QueueRecord>(queue);
     of_mirrored_.emplace(queue.qid, request);
@@ -206,7 +220,10 @@ void QueueCalls::queue_changed(const cluster::metadata::QueueRecord& queue) {
 
 // Under another number: what the former master answers is of no interest.
 void QueueCalls::ask_again(queue::RequestId former, const cluster::metadata::QueueRecord& queue) {
-  if (waiting_.at(former).question.what == QueueQuestion::What::kWithdraw) {
+  const Waiting& asked = waiting_.at(former);
+  const bool is_old = shard_.env().clock().monotonic_ms() - asked.asked_ms >= kRepeatRemovalMs;
+  if (asked.question.what == QueueQuestion::What::kWithdraw ||
+      (is_old && removes_messages(asked.question))) {
     return answered(former, {.node_down = true});
   }
   auto waiting = waiting_.extract(former);
@@ -244,9 +261,7 @@ void QueueCalls::peer_changed(runtime::NodeId node, bool up) {
       const auto found = waiting_.find(request);
       if (found == waiting_.end()) continue;
       const Waiting& waiting = found->second;
-      const bool removes = waiting.question.what == QueueQuestion::What::kPurge ||
-                           waiting.question.what == QueueQuestion::What::kDelete;
-      if (waiting.node == node && removes) {
+      if (waiting.node == node && removes_messages(waiting.question)) {
         answered(request, {.node_down = true});
         continue;
       }

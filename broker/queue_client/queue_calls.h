@@ -96,6 +96,7 @@ class QueueCalls final : public runtime::Actor {
     runtime::Qid published_to = {};
     std::set<std::uint64_t> rejected = {};
     std::unique_ptr<runtime::Actor> sender = {};  // of a publish with a source
+    std::uint64_t asked_ms = 0;
   };
 
   void send(const cluster::metadata::QueueRecord& queue, queue::RequestId request,

@@ -215,18 +215,20 @@ void QueueBacking::settle_kept() {
 }
 
 void QueueBacking::reply_when_kept(const runtime::Address& channel, runtime::LetterPtr reply) {
-  if (store_ == nullptr || !core_.keeps || !store_->failure().ok()) {
-    return core_.links.reply(channel, std::move(reply));
-  }
-  store_->end_turn();
+  if (store_ == nullptr || !core_.keeps) return core_.links.reply(channel, std::move(reply));
+  const bool failed = !store_->failure().ok();
+  if (!failed) store_->end_turn();
   stored_->replies.push_back({store_->appended(), channel, std::move(reply)});
-  send_replies(store_->kept());
+  send_replies(failed ? UINT64_MAX : store_->kept());
 }
 
 void QueueBacking::send_replies(store::JournalPosition up_to) {
   std::vector<WaitingReply>& replies = stored_->replies;
   auto end = replies.begin();
   for (; end != replies.end() && end->position <= up_to; ++end) {
+    if (end->reply->kind == kPurged && !store_->failure().ok()) {
+      runtime::letter_cast<Purged>(*end->reply).answer = Answer::kDamaged;
+    }
     core_.links.reply(end->channel, std::move(end->reply));
   }
   replies.erase(replies.begin(), end);

@@ -91,7 +91,7 @@ class QueueBacking final : private store::MemoryHolder {
   // Settles them up to `up_to` when the journal has reached that position.
   void settle_when_kept(const runtime::Address& channel, std::uint64_t up_to,
                         store::JournalPosition position);
-  // Sends the reply when the removals so far are on the disk, or never will be.
+  // Sends the reply when the removals so far are on the disk, or never will be. A purge then fails.
   void reply_when_kept(const runtime::Address& channel, runtime::LetterPtr reply);
   // For a replicated queue: memory is short, and too much of the backlog is not paged out yet. A
   // turn follows when that may have changed.

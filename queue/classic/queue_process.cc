@@ -165,13 +165,13 @@ void QueueProcess::handle(const Purge& letter) {
   QueueCore& core = parts_.core;
   auto reply = reply_to<Purged>(letter);
   reply->answer = parts_.dispatcher.availability();
-  if (reply->answer == Answer::kOk) {
-    reply->messages = core.ready();
-    parts_.discard_ready();
-    parts_.backing.purged(parts_.busy_messages());
-    if (store() != nullptr) page();
-  }
-  core.links.reply(letter.from, std::move(reply));
+  if (reply->answer != Answer::kOk) return core.links.reply(letter.from, std::move(reply));
+  reply->messages = core.ready();
+  parts_.discard_ready();
+  parts_.backing.purged(parts_.busy_messages());
+  if (store() != nullptr) page();
+  if (core.ring == nullptr) return parts_.backing.reply_when_kept(letter.from, std::move(reply));
+  purge_replies_.add(letter.from, std::move(reply));
 }
 
 void QueueProcess::handle(const Inspect& letter) {
@@ -209,7 +209,9 @@ void QueueProcess::handle(const Delete& letter) {
 void QueueProcess::handle(const ChannelGone& letter) {
   QueueCore& core = parts_.core;
   if (letter.source != Qid{}) parts_.admission.forget_source(letter.source);
-  parts_.dispatcher.drop_gets([&](const runtime::Address& from) { return from == letter.from; });
+  const auto is_gone = [&letter](const runtime::Address& from) { return from == letter.from; };
+  parts_.dispatcher.drop_gets(is_gone);
+  purge_replies_.drop_if(is_gone);
   if (ChannelLink* link = core.links.find(letter.from)) forget({&link, 1});
   if (!letter.wants_notice) return;
   core.shard.post(core.address, letter.notify, std::make_unique<ChannelForgotten>(letter));
@@ -217,7 +219,9 @@ void QueueProcess::handle(const ChannelGone& letter) {
 
 void QueueProcess::peer_down(runtime::NodeId peer) {
   std::erase_if(deferred_, [peer](const LetterPtr& letter) { return letter->from.node == peer; });
-  parts_.dispatcher.drop_gets([peer](const runtime::Address& from) { return from.node == peer; });
+  const auto is_gone = [peer](const runtime::Address& from) { return from.node == peer; };
+  parts_.dispatcher.drop_gets(is_gone);
+  purge_replies_.drop_if(is_gone);
   parts_.backing.peer_down(peer);
   const std::vector<ChannelLink*> channels = parts_.core.links.of_node(peer);
   if (!channels.empty()) forget(channels);
@@ -345,6 +349,7 @@ void QueueProcess::set_ring(MasterRing* ring) {
   core.ring = ring;
   if (ring == nullptr) {
     core.shard.add(core.address.actor, *this);
+    purge_replies_.release_all();
     if (withdrawals_ != nullptr) core.ask_turn();
   } else {
     core.shard.remove(core.address.actor);
@@ -416,6 +421,7 @@ void QueueProcess::removed() {
     const runtime::Address from = letter->from;
     core.shard.post(from, core.address, std::move(letter));
   }
+  purge_replies_.release_all();
   parts_.backing.erase();
   // Together with the answer to whoever asked for the removal: a client that consumes from what it
   // deletes hears both, or neither if the node ends first.

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/runtime/owned_by.h"
+#include "queue/classic/features/purge_replies.h"
 #include "queue/classic/queue_parts.h"
 #include "queue/queue_actor.h"
 
@@ -66,6 +67,7 @@ class QueueProcess final : public QueueActor,
   void set_ring(MasterRing* ring);
   // Null: no delayed message was ever to be cancelled.
   Withdrawals* withdrawals() const { return withdrawals_.get(); }
+  PurgeReplies& purge_replies() { return purge_replies_; }
   // Before its store is taken away.
   void stop_reading();
   // Which of the node's copies of the queue the restart has found (QueueMember::joined).
@@ -136,6 +138,7 @@ class QueueProcess final : public QueueActor,
   std::unique_ptr<UnusedTimer> unused_;  // null: it never had an expiry
   std::unique_ptr<Browser> browser_;     // null: it was never browsed
   std::unique_ptr<Withdrawals> withdrawals_;
+  PurgeReplies purge_replies_{parts_.backing};
   std::uint64_t found_copy_ = 0;
   bool awaits_consumers_ = false;
 };

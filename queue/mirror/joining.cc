@@ -84,6 +84,7 @@ std::uint64_t Joining::tick_ms() const {
   return at_.waits ? kMirrorAskAgainMs : kMirrorTickMs;
 }
 
+// MR21
 void Joining::tick() {
   if (resumption_ != nullptr) resumption_->tick();
   if (!is_incomplete()) return;
@@ -174,7 +175,7 @@ bool Joining::store_all(Contents& contents) {
   contents.note_delivered(copy_.mark);
   store_letters(contents);
   contents.store_rows();
-  if (copy_.record->delays) await_removals(contents.store());
+  await_removals(contents.store());
   at_.position = std::max(at_.position, contents.take_published());
   return true;
 }

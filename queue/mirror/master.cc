@@ -101,6 +101,7 @@ void Master::mark_delivered() {
 }
 
 bool Master::give_up(Contents& contents) {
+  if (is_sole_) mark_delivered();  // MR5. The only replica announces no deliveries.
   donor_.reset();
   Contents::Absent absent;
   const std::uint64_t purged_up_to = find_absent(absent);
@@ -215,9 +216,10 @@ void Master::end_turn() {
   gate_.lower_slack(queue_.store());
   settle();
   let_letters_go();
-  if (Withdrawals* const withdrawals = process_->withdrawals(); withdrawals != nullptr && serves_) {
-    WithdrawalGate{copy_, gate_, lease_, queue_.store(), too_few_, !writer_.empty()}.release(
-        *withdrawals);
+  if (serves_) {
+    WithdrawalGate removals{copy_, gate_, lease_, queue_.store(), too_few_, !writer_.empty()};
+    if (Withdrawals* const withdrawals = process_->withdrawals()) removals.release(*withdrawals);
+    removals.release(process_->purge_replies());
   }
   give_older();
   copy_.set_former_aside();
@@ -230,6 +232,7 @@ std::uint64_t Master::tick_ms() const {
   if (lease_.is_lost() || gate_.has_excess_slack()) return kMirrorTickMs;
   Withdrawals* const withdrawals = process_->withdrawals();
   if (withdrawals != nullptr && withdrawals->awaited_entry() != nullptr) return kMirrorTickMs;
+  if (!process_->purge_replies().empty()) return kMirrorTickMs;
   if (view.members.size() == 1 && settling_.empty() && noting_.empty()) return at_rest;
   const bool soon = member.committed() < member.log().last().number || !settling_.empty() ||
                     !noting_.empty() || brings_older(view) || slaves_hold_burst();
@@ -266,8 +269,7 @@ void Master::removed(const store::CountedMessage& message) {
 }
 
 void Master::purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) {
-  if (copy_.view().members.size() == 1) return;
-  writer_.purge(up_to, std::move(kept));
+  if (copy_.view().members.size() > 1) writer_.purge(up_to, std::move(kept));
   copy_.ask_turn();
 }
 

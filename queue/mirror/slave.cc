@@ -36,7 +36,7 @@ void Slave::apply(const gm::Entry& entry) {
   store::StoreShard* const stores = copy_.services.stores;
   const store::Journal::Atomic atomic(stores == nullptr ? nullptr : &stores->journal());
   if (read_changes(entry, *this)) {
-    if (std::exchange(may_have_withdrawn_, false)) await_removals(contents_->store());
+    if (std::exchange(removals_awaited_, false)) await_removals(contents_->store());
     return copy_.applied.await(contents_->take_published());
   }
   runtime::log(runtime::LogLevel::kError, "mirror",
@@ -84,8 +84,8 @@ void Slave::removed(const MessageRun& run) {
   const std::size_t in_transit = copy_.outbox.size();
   copy_.outbox.remove(run.numbers);
   // A delayed message that leaves without having been in transit was cancelled, or unroutable.
-  may_have_withdrawn_ |= copy_.record->delays &&
-                         in_transit - copy_.outbox.size() <= run.numbers.last - run.numbers.first;
+  removals_awaited_ |= copy_.record->delays &&
+                       in_transit - copy_.outbox.size() <= run.numbers.last - run.numbers.first;
   Resumption* const resumption = joining_.resumption();
   if (resumption == nullptr) return contents_->remove(run, joining_.expects_older());
   const MessageRun rest = resumption->postpone(run);
@@ -98,6 +98,7 @@ void Slave::purged(std::uint64_t up_to, const std::vector<MessageRun>& kept) {
   if (resumption != nullptr && !resumption->is_done()) {
     return resumption->fail("the queue was purged meanwhile");
   }
+  removals_awaited_ = true;
   if (!contents_->purge(up_to, kept, joining_.expects_older())) {
     copy_.join_anew(Copy::State::kStale);
   }

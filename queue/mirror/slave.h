@@ -57,7 +57,7 @@ class Slave final : private ChangesReader {
   Copy& copy_;
   std::unique_ptr<Contents> contents_;
   Joining joining_;
-  bool may_have_withdrawn_ = false;  // in the entry that is being applied
+  bool removals_awaited_ = false;  // in the entry that is being applied
 };
 
 }  // namespace ringtail::queue

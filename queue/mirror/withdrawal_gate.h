@@ -1,8 +1,8 @@
-// When a mirrored delay queue may report that messages are cancelled
-// (queue/classic/features/withdrawals.h): when no replica that could become master would still
-// have them after a crash.
+// When a mirrored queue may report that messages are purged or cancelled: when no replica that
+// could become master would still have them after a crash.
 #pragma once
 
+#include "queue/classic/features/purge_replies.h"
 #include "queue/classic/features/withdrawals.h"
 #include "queue/replica/confirm_gate.h"
 #include "queue/replica/lease.h"
@@ -22,6 +22,11 @@ struct WithdrawalGate {
 
   // Replies to the request that waits for the replicas, if there is one and that is safe.
   void release(Withdrawals& withdrawals);
+  void release(PurgeReplies& purges);
+
+ private:
+  // Sets `awaited` to the entry with the latest removals, if it is not set.
+  bool is_safe(Withdrawals::AwaitedEntry& awaited);
 };
 
 // A mirror does not normally wait for removals to reach its disk. This makes the next
