@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "broker/runtime/log/log.h"
+
 namespace ringtail::broker {
 
 using cluster::metadata::QueueRecord;
@@ -11,9 +13,9 @@ using runtime::Qid;
 
 namespace {
 
-bool has_master(const std::shared_ptr<const QueueRecord>& record) {
-  return record != nullptr && (record->view == nullptr || !record->view->vacant());
-}
+// For each shard. A client could otherwise leave one publish window behind with every channel.
+constexpr std::uint64_t kDepartedBytesMax = std::uint64_t{64} * 1024 * 1024;
+constexpr std::uint64_t kDepartedLineBytes = 1024;
 
 }  // namespace
 
@@ -24,6 +26,8 @@ Departures::Departures(runtime::Shard& shard, const cluster::metadata::View& vie
 Departures::~Departures() {
   for (const auto& [id, channel] : channels_) shard_.remove(id);
 }
+
+bool Departures::is_full() const { return held_bytes_ >= kDepartedBytesMax; }
 
 void Departures::take(const runtime::Address& address, const std::vector<QueueLink*>& lines,
                       const runtime::Address* notify, queue::RequestId request) {
@@ -36,6 +40,8 @@ void Departures::take(const runtime::Address& address, const std::vector<QueueLi
     Line& line = lines_[key];
     line.record = link->record;
     line.kept = std::move(link->kept);
+    if (link->holds_unreported()) line.held_bytes = kDepartedLineBytes + link->bytes.outstanding();
+    held_bytes_ += line.held_bytes;
     line.wants_notice = notify != nullptr && !link->idle();
     if (line.wants_notice) line.notify = *notify;
     line.request = request;
@@ -85,7 +91,7 @@ void Departures::peer_changed(NodeId peer, bool up) {
   for (const Key& key : keys_at(peer)) {
     Line& line = lines_.at(key);
     if (up) {
-      if (line.waits) send(key, line);
+      if (line.waits && !lacks_master(*line.record)) send(key, line);
     } else if (line.record->view == nullptr) {
       done(key);
     } else {
@@ -95,19 +101,28 @@ void Departures::peer_changed(NodeId peer, bool up) {
 }
 
 void Departures::peer_unreached(NodeId peer) {
-  for (const Key& key : keys_at(peer)) done(key);
+  for (const Key& key : keys_at(peer)) stall(key);
 }
 
 // --- lines --------------------------------------------------------------------------------------
 
 void Departures::follow(const Key& key, std::shared_ptr<const QueueRecord> now) {
-  if (!has_master(now)) return done(key);
+  if (now == nullptr) return done(key);
   Line& line = lines_.at(key);
   const auto former = std::exchange(line.record, std::move(now));
-  if (line.record->epoch() == former->epoch()) return;
+  if (lacks_master(*line.record)) {
+    if (line.kept.has_sent()) drop_publishes(line);
+    line.waits = true;
+    return stall(key);
+  }
+  if (line.record->epoch() == former->epoch() && !lacks_master(*former)) {
+    if (peers_.is_unreached(line.record->home)) stall(key);
+    return;
+  }
   // A queue without mirrors would not recognise them either.
-  if (former->view == nullptr || may_have_forgotten_publishes(*former, *line.record))
-    line.kept.clear();
+  if (former->view == nullptr) line.kept.clear();
+  if (line.kept.has_sent() && may_have_forgotten_publishes(*former, *line.record))
+    drop_publishes(line);
   // The same master, which may have been the only copy before, or may be it now.
   const bool stays = line.record->address() == former->address() &&
                      (former->view == nullptr || line.record->view == nullptr);
@@ -116,8 +131,26 @@ void Departures::follow(const Key& key, std::shared_ptr<const QueueRecord> now) 
   if (peers_.is_up(line.record->home)) {
     send(key, line);
   } else if (line.record->view == nullptr || peers_.is_unreached(line.record->home)) {
-    done(key);
+    stall(key);
   }
+}
+
+// The client does not wait for a queue that is out of reach.
+void Departures::stall(const Key& key) {
+  Line& line = lines_.at(key);
+  if (line.record->view == nullptr) drop_publishes(line);
+  line.held_bytes == 0 || line.kept.empty() ? done(key) : give_notice(key, line);
+}
+
+void Departures::drop_publishes(Line& line) {
+  if (line.held_bytes != 0 && !line.kept.empty()) {
+    runtime::log(runtime::LogLevel::kWarning, "channel",
+                 "queue '{}' in vhost '{}' has lost its master, and may lack {} messages that a "
+                 "closed channel published without confirms",
+                 line.record->name, line.record->vhost, line.kept.size());
+  }
+  line.kept.clear();
+  held_bytes_ -= std::exchange(line.held_bytes, 0);
 }
 
 void Departures::send(const Key& key, Line& line) {
@@ -148,6 +181,7 @@ void Departures::give_notice(const Key& key, Line& line) {
 void Departures::done(const Key& key) {
   const auto at = lines_.find(key);
   give_notice(key, at->second);
+  held_bytes_ -= at->second.held_bytes;
   lines_.erase(at);
   const auto channel = channels_.find(key.second);
   if (--channel->second->lines > 0) return;

@@ -2,6 +2,7 @@
 // stays owed until it is committed, whatever happens to a master meanwhile. To the queues each is
 // still the channel that it was, under the same address; when a queue has another master it is sent
 // again what was not settled, and that the channel has gone.
+// Publishes without confirms are also held while the queue has no master in reach.
 //
 // Owned by the BrokerShard, on its shard.
 #pragma once
@@ -41,6 +42,8 @@ class Departures final : private runtime::TurnTask {
 
   // Lines whose queues have not answered.
   std::size_t lines() const { return lines_.size(); }
+  // So much is held that sessions must add nothing for queues that are out of reach.
+  bool is_full() const;
 
  private:
   // Takes what queues say to a channel.
@@ -57,6 +60,7 @@ class Departures final : private runtime::TurnTask {
     bool may_repeat = false;
     bool waits = false;  // for its master's node, or another master
     ResendBuffer kept;
+    std::uint64_t held_bytes = 0;  // 0: every publish had a confirm or a transaction
     bool wants_notice = false;
     runtime::Address notify;
     queue::RequestId request = 0;
@@ -68,6 +72,8 @@ class Departures final : private runtime::TurnTask {
   void forgotten(const Key& key, Line& line);
   // `now`: the queue's record as it is; null: it is gone.
   void follow(const Key& key, std::shared_ptr<const cluster::metadata::QueueRecord> now);
+  void stall(const Key& key);
+  void drop_publishes(Line& line);
   void send(const Key& key, Line& line);
   void say_gone(const Key& key, Line& line);
   void give_notice(const Key& key, Line& line);
@@ -85,6 +91,7 @@ class Departures final : private runtime::TurnTask {
   const cluster::metadata::View& view_;
   const Peers& peers_;
   Lines lines_;
+  std::uint64_t held_bytes_ = 0;
   std::map<runtime::ActorId, std::unique_ptr<Departed>> channels_;
   std::vector<std::unique_ptr<Departed>> buried_;  // may be on the stack
 };

@@ -19,6 +19,10 @@ bool is_superseded(const QueueLink& link, const QueueRecord& current) {
                              (current.view != nullptr && current.epoch() != link.epoch));
 }
 
+bool is_out_of_reach(const QueueRecord& queue, const Peers& peers) {
+  return lacks_master(queue) || peers.is_unreached(queue.home);
+}
+
 }  // namespace
 
 amqp::AmqpError unusable_queue(queue::Answer answer, const QueueRecord& queue) {
@@ -84,12 +88,19 @@ void QueueClient::update_state(QueueLink& link) {
   link.counts = &services_.traffic.of(*link.record);
   link.bytes.set_limit(is_remote(link) ? runtime::kRemotePublishWindowBytes
                                        : runtime::kPublishWindowBytes);
+  link.below_minimum = is_below_minimum(*link.record);
+  link.stalled = link.mirrored() && !abandoned && is_out_of_reach(*link.record, peers);
   if (!link.mirrored()) {
     link.down = !up || abandoned;
     return;
   }
-  link.down = link.record->view->vacant() || peers.is_unreached(link.record->home) || abandoned;
-  if (!link.down && !up) link.waits = QueueLink::Wait::kNode;
+  link.down = abandoned;
+  if (link.down) return;
+  if (lacks_master(*link.record)) {
+    link.waits = QueueLink::Wait::kEpoch;
+  } else if (!up) {
+    link.waits = QueueLink::Wait::kNode;
+  }
 }
 
 // An RPC server publishes to a new queue for each of its clients, so such links would pile up.
@@ -173,7 +184,7 @@ void QueueClient::send_batches(QueueLink& link) {
   send(link.requeues);
   if (!link.publishes) return;
   link.mark_batch();
-  if (link.mirrored() || link.waiting()) link.kept.add(*link.publishes);
+  if (link.mirrored() || link.waiting()) link.kept.add(*link.publishes, !link.waiting());
   send(link.publishes);
   check_window(link);
 }
@@ -243,7 +254,10 @@ void QueueClient::queue_changed(Qid qid) {
   }
   // The record may be gone by the end of the turn, and a former master reports no deletion.
   if (current != nullptr && is_superseded(*link, *current)) link->waits = QueueLink::Wait::kEpoch;
-  if (current != nullptr) owner_.on_queue_changed(*link, *current);
+  if (current != nullptr) {
+    link->below_minimum = is_below_minimum(*current);
+    owner_.on_queue_changed(*link, *current);
+  }
   changed_.push_back(qid);
   schedule_flush();
 }
@@ -256,7 +270,7 @@ void QueueClient::queue_removed(Qid qid) {
   const cluster::metadata::View& view = services_.view;
   const bool by_snapshot = view.feature_level() >= runtime::kLossProtectionLevel &&
                            view.deletion_cause() == cluster::metadata::DeletionCause::kUnknown;
-  if (by_snapshot && link->mirrored()) link->waits = QueueLink::Wait::kEpoch;
+  if ((by_snapshot && link->mirrored()) || link->stalled) link->waits = QueueLink::Wait::kEpoch;
   if (link->waiting()) queue_changed(qid);
 }
 
@@ -278,10 +292,14 @@ void QueueClient::follow_master(QueueLink& link, Moves& moves) {
     if (link.waiting()) moves.ended.push_back(&link);
     return;
   }
+  if (link.stalled && current->view == nullptr && current->address() == link.address) {
+    abandon(link);  // nothing is held for a queue without mirrors
+    return moves.ended.push_back(&link);
+  }
   // An unmirrored queue moves when its node returns with an empty disk or with other shards.
   if (!link.mirrored() && current->view == nullptr && current->address() == link.address) return;
-  const bool vacant = current->view != nullptr && current->view->vacant();
-  if (current->address() == link.address &&
+  const bool awaits_master = link.waiting() && lacks_master(*link.record);
+  if (current->address() == link.address && lacks_master(*current) == awaits_master &&
       (current->epoch() == link.epoch || !link.mirrored() || current->view == nullptr)) {
     // The same master. The queue may have gained or lost its mirrors.
     const bool lost = current->view == nullptr && link.mirrored() && link.waiting();
@@ -290,18 +308,11 @@ void QueueClient::follow_master(QueueLink& link, Moves& moves) {
     // Only a mirrored queue recognises what is sent again after its node was lost.
     if (lost && !link.down) return moves.ended.push_back(&link);
     if (!link.mirrored()) link.kept.clear();
-    if (vacant && !link.down) {
-      moves.ended.push_back(&link);
-    } else if (link.mirrored() && link.down) {
-      update_state(link);
-    }
+    if (link.mirrored() && link.down) update_state(link);
     return;
   }
   if (retired_ != nullptr) retired_->abandoned.erase(current->qid);
-  const bool ends = current->view == nullptr
-                        ? !services_.peers.is_up(current->home)
-                        : vacant || services_.peers.is_unreached(current->home);
-  if (ends && !link.down) {
+  if (current->view == nullptr && !services_.peers.is_up(current->home) && !link.down) {
     link.record = current;
     moves.ended.push_back(&link);
   } else {
@@ -310,9 +321,10 @@ void QueueClient::follow_master(QueueLink& link, Moves& moves) {
 }
 
 void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& moves) {
-  if (may_have_forgotten_publishes(*link.record, *current)) {
+  if (link.kept.has_sent() &&
+      (lacks_master(*current) || may_have_forgotten_publishes(*link.record, *current))) {
     // ST3. Once a stream had later publishing ids, it would take the rejected ones for duplicates.
-    if (current->type().is_log && !link.kept.empty() && link.publishes != nullptr) {
+    if (current->type().is_log && link.publishes != nullptr) {
       link.mark_batch();
       link.publishes.reset();
     }
@@ -321,7 +333,7 @@ void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& move
   reject_unbuffered(link);
   if (link.publishes != nullptr) {
     link.mark_batch();
-    link.kept.add(*link.publishes);
+    link.kept.add(*link.publishes, false);
     link.publishes.reset();
   }
   const Qid qid = current->qid;
@@ -329,6 +341,7 @@ void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& move
   successor->take_publishes(link);
   successor->first_consumer = next_consumer_;
   update_state(*successor);
+  if (successor->stalled) stall(*successor);
   pending_.each_unanswered([&](Request& request) {
     if (request.queue == nullptr || request.queue->qid != qid) return;
     request.waits = true;
@@ -359,7 +372,10 @@ void QueueClient::finish_moves(Moves& moves) {
     for (auto& replaced : moves.replaced) retire(std::move(replaced));
     attach(moves.attached);
   }
-  if (!moves.ended.empty() || !moves.unanswered.empty()) end_moved(moves);
+  if (!moves.ended.empty() || !moves.unanswered.empty() ||
+      std::ranges::any_of(moves.attached, &QueueLink::stalled)) {
+    end_moved(moves);
+  }
   if (!closed_) owner_.on_failover_handled();
 }
 
@@ -370,10 +386,10 @@ void QueueClient::attach(const std::vector<QueueLink*>& links) {
                           [](const QueueLink* link) { return link->record->single_writer(); }))
     owner_.resubscribe();
   for (QueueLink* link : links) {
+    reopen(*link);
     if (link->down || link->waiting()) continue;
     link->kept.resend(services_.shard, address_, link->address, link->record->qid, link->epoch);
     if (!link->mirrored()) link->kept.clear();
-    reopen(*link);
     check_window(*link);
   }
   owner_.resubscribe();
@@ -436,8 +452,9 @@ void QueueClient::peer_down(NodeId node) {
 bool QueueClient::await_next_master(QueueLink& link) {
   if (!link.mirrored()) return false;
   const QueueRecordPtr current = current_record(*link.record);
-  if (current == nullptr || current->view == nullptr || current->view->vacant()) return false;
+  if (current == nullptr || current->view == nullptr) return false;
   link.down = false;
+  link.stalled = lacks_master(*current);
   link.waits = QueueLink::Wait::kEpoch;
   pending_.each_unanswered([&](Request& request) {
     if (request.queue != nullptr && request.queue->qid == link.record->qid) request.waits = true;
@@ -448,15 +465,37 @@ bool QueueClient::await_next_master(QueueLink& link) {
 void QueueClient::peer_reached(NodeId node, bool reached) {
   if (!closed_) follow_masters();
   if (closed_) return;
-  const std::vector<QueueLink*> links = links_to(node);
-  if (reached) {
-    for (QueueLink* link : links) {
-      if (link->down) update_state(*link);
+  Moves moves;
+  for (QueueLink* link : links_to(node)) {
+    if (reached) {
+      link->stalled = link->stalled && lacks_master(*link->record);
+      if (link->waits == QueueLink::Wait::kNode) moves.attached.push_back(link);
+      if (link->waits == QueueLink::Wait::kNode || link->down) update_state(*link);
+    } else if (link->mirrored() && !link->down && !is_deleted(*link)) {
+      stall(*link);
+    } else {
+      abandon(*link);
+      moves.ended.push_back(link);
     }
-    return;
   }
-  for (const QueueLink* link : links) abandon(*link);
-  end_links(links, [node](const Request& one) { return one.node == node; });
+  if (reached) return finish_moves(moves);
+  end_links(moves.ended, [this, node](const Request& one) {
+    const QueueLink* const link = one.queue == nullptr ? nullptr : find(one.queue->qid);
+    return one.node == node || (link != nullptr && link->stalled);
+  });
+  if (!closed_) owner_.on_failover_handled();
+}
+
+// What is posted to an unreachable node arrives when it is reached again, so acknowledgements and
+// publishes are sent as before. Confirms that are mixed with held publishes wait with them.
+void QueueClient::stall(QueueLink& link) {
+  link.stalled = true;
+  if (link.holds_unreported()) return;
+  if (link.messages.outstanding() > 0) owner_.on_publishes_lost(link, link.next_number - 1);
+  if (link.publishes != nullptr) link.mark_batch();
+  link.publishes.reset();
+  link.settle(link.next_number - 1);
+  if (std::exchange(link.full, false)) owner_.on_full_links_changed(-1);
 }
 
 // A queue on an unreachable node may still receive, and answer, all that it was sent. ChannelGone
@@ -495,6 +534,9 @@ void QueueClient::end_moved(const Moves& moves) {
   if (closed_) return;
   std::set<Qid> ended;
   for (const QueueLink* link : moves.ended) ended.insert(link->record->qid);
+  for (const QueueLink* link : moves.attached) {
+    if (link->stalled) ended.insert(link->record->qid);
+  }
   const std::set<Qid> unanswered(moves.unanswered.begin(), moves.unanswered.end());
   end_links(moves.ended, [&](const Request& request) {
     if (request.queue == nullptr) return false;

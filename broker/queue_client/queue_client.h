@@ -3,8 +3,9 @@
 //
 // When a mirrored queue gets a new master, the link is replaced: unsettled publishes and unanswered
 // requests are sent again, and the owner moves or cancels its consumers. Until a master is known
-// the link waits. A link ends if its queue has no master left, or is unmirrored and its node is
-// down: publishes are then rejected, consumers cancelled, and requests fail at once.
+// the link waits, and if none is in reach it stalls (queue_link.h). A link ends if its queue is
+// unmirrored and its node is down: publishes are then rejected, consumers cancelled, and requests
+// fail at once.
 #pragma once
 
 #include <cstdint>
@@ -196,14 +197,6 @@ class QueueClient {
     std::map<runtime::Qid, runtime::NodeId> abandoned;
   };
 
-  template <typename Letter>
-  static runtime::LetterPtr copy_request(const runtime::Letter& letter, std::uint64_t id,
-                                         std::uint64_t epoch) {
-    auto copy = std::make_unique<Letter>(static_cast<const Letter&>(letter));
-    copy->request = id;
-    copy->epoch = epoch;
-    return copy;
-  }
   void complete(queue::RequestId id, runtime::LetterPtr reply);
   void fail_for_down_node(const cluster::metadata::QueueRecord& queue,
                           ErrorCause cause = ErrorCause::kRequest);
@@ -224,6 +217,7 @@ class QueueClient {
   void resend_requests();
 
   void peer_down(runtime::NodeId node);
+  void stall(QueueLink& link);
   bool await_next_master(QueueLink& link);
   void abandon(const QueueLink& link);
   bool drop_stale(const runtime::Letter& letter);
@@ -249,8 +243,17 @@ class QueueClient {
 };
 
 template <typename Letter>
+runtime::LetterPtr copy_request(const runtime::Letter& letter, std::uint64_t id,
+                                std::uint64_t epoch) {
+  auto copy = std::make_unique<Letter>(static_cast<const Letter&>(letter));
+  copy->request = id;
+  copy->epoch = epoch;
+  return copy;
+}
+
+template <typename Letter>
 void QueueClient::request(QueueLink& link, std::unique_ptr<Letter> letter, OnReply&& done) {
-  if (link.down) return fail_for_down_node(*link.record);
+  if (link.down || link.stalled) return fail_for_down_node(*link.record);
   send_batches(link);
   letter->request = new_request_id();
   Request& pending = pending_.add(letter->request, link.address.node, std::move(done));

@@ -7,11 +7,17 @@
 // line, which takes over what was published and not settled; the former one is lost. Between the
 // end of a master's node and the news of the next one the line waits: what is published to it is
 // kept, and nothing is sent.
+//
+// A link to a mirrored queue is *stalled* while the master cannot be reached or the queue has none.
+// It keeps its consumers, and holds publishes without confirms until its window is full. Whatever a
+// client waits for fails at once: confirms, commits and requests.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "broker/queue_client/resend_buffer.h"
 #include "broker/runtime/credit.h"
@@ -35,6 +41,18 @@ inline bool may_have_forgotten_publishes(const cluster::metadata::QueueRecord& b
                       known->joined == master.joined;
   return !stayed &&
          (master.joined <= before.view->revision || now.view->epoch > before.view->epoch + 1);
+}
+
+inline bool lacks_master(const cluster::metadata::QueueRecord& queue) {
+  return queue.view != nullptr && queue.view->vacant();
+}
+
+// Whether the queue rejects publishes because of ha-min-in-sync. A stream delays them instead.
+inline bool is_below_minimum(const cluster::metadata::QueueRecord& queue) {
+  if (queue.view == nullptr || lacks_master(queue) || queue.type().is_log) return false;
+  const auto in_sync = std::ranges::count_if(
+      queue.view->members, [](const auto& one) { return one.in_sync && !one.ended; });
+  return std::cmp_less(in_sync, wanted_in_sync(queue.options, queue.policy.get()));
 }
 
 struct QueueLink {
@@ -71,10 +89,14 @@ struct QueueLink {
   // needs no confirm.
   runtime::BusyFifo<std::uint64_t> confirm_sequences;
   std::uint64_t confirm_from = 0;
+  // The number of the latest publish that has neither a confirm nor a transaction.
+  std::uint64_t last_unreported = 0;
   ResendBuffer kept;  // to a mirrored queue
   bool full = false;  // counted as full at the connection
   // Nobody is reached who could answer for the queue: what is published to it is refused.
   bool down = false;
+  bool stalled = false;
+  bool below_minimum = false;  // see is_below_minimum()
   // An unsettled publish was routed while this node had no lease.
   bool may_be_outdated = false;
 
@@ -107,6 +129,9 @@ struct QueueLink {
   bool mirrored() const { return epoch != 0; }
   bool waiting() const { return waits != Wait::kNothing; }
   bool open() const { return messages.open() && bytes.open() && !congested; }
+  std::uint64_t last_settled() const { return next_number - 1 - messages.outstanding(); }
+  // Whether an unsettled publish has no confirm or commit that could report its loss.
+  bool holds_unreported() const { return last_unreported > last_settled(); }
   bool idle() const {
     return consumers == 0 && unacked == 0 && messages.outstanding() == 0 && !dirty;
   }
@@ -134,6 +159,7 @@ struct QueueLink {
     marks = std::move(former.marks);
     confirm_sequences = std::move(former.confirm_sequences);
     confirm_from = former.confirm_from;
+    last_unreported = former.last_unreported;
     kept = std::move(former.kept);
     may_be_outdated = former.may_be_outdated;
     full = std::exchange(former.full, false);

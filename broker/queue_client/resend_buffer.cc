@@ -8,7 +8,7 @@
 namespace ringtail::broker {
 
 void ResendBuffer::resend(runtime::Shard& shard, const runtime::Address& from,
-                          const runtime::Address& to, runtime::Qid qid, std::uint64_t epoch) const {
+                          const runtime::Address& to, runtime::Qid qid, std::uint64_t epoch) {
   constexpr std::uint64_t kBatchBytes = runtime::kPublishWindowBytes / 16;
   std::uint64_t number = first_number_;
   for (std::size_t next = 0; next < messages_.size();) {
@@ -22,6 +22,7 @@ void ResendBuffer::resend(runtime::Shard& shard, const runtime::Address& from,
     number += batch->messages.size();
     shard.post(from, to, std::move(batch));
   }
+  first_unsent_ = number;
 }
 
 }  // namespace ringtail::broker

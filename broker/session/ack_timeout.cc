@@ -18,8 +18,9 @@ constexpr std::uint64_t kVisitsPerPauseMs = 1024;
 
 }  // namespace
 
-AckTimeout::AckTimeout(runtime::Env& env, Unacked& unacked, OnOverdue on_overdue)
-    : clock_(env.clock()),
+AckTimeout::AckTimeout(runtime::Env& env, const InputClock& clock, Unacked& unacked,
+                       OnOverdue on_overdue)
+    : clock_(clock),
       unacked_(unacked),
       on_overdue_(std::move(on_overdue)),
       timer_(env.timers().make([this] { check(); })) {
@@ -27,7 +28,7 @@ AckTimeout::AckTimeout(runtime::Env& env, Unacked& unacked, OnOverdue on_overdue
 }
 
 std::uint32_t AckTimeout::stamp() const {
-  return static_cast<std::uint32_t>(clock_.monotonic_ms() / kStampUnitMs);
+  return static_cast<std::uint32_t>(clock_.now_ms() / kStampUnitMs);
 }
 
 void AckTimeout::add_timeout(std::uint64_t timeout_ms) {

@@ -2,6 +2,7 @@
 //
 // Deliveries are stamped only while a timeout is in force, and a timer checks the oldest ones. So a
 // timeout is noticed up to a tenth of its length late, and at most a minute.
+// Ages are measured on the connection's InputClock.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +13,7 @@
 
 #include "broker/runtime/env.h"
 #include "broker/runtime/timer.h"
+#include "broker/session/connection/input_clock.h"
 #include "broker/session/unacked.h"
 
 namespace ringtail::broker {
@@ -27,7 +29,7 @@ class AckTimeout {
   // session.
   using OnOverdue = std::function<void(const std::vector<Overdue>&)>;
 
-  AckTimeout(runtime::Env& env, Unacked& unacked, OnOverdue on_overdue);
+  AckTimeout(runtime::Env& env, const InputClock& clock, Unacked& unacked, OnOverdue on_overdue);
 
   // Some link has a timeout of this length.
   void add_timeout(std::uint64_t timeout_ms);
@@ -46,7 +48,7 @@ class AckTimeout {
   void watch(std::uint64_t pause_ms);
   void check();
 
-  runtime::Clock& clock_;
+  const InputClock& clock_;
   Unacked& unacked_;
   const OnOverdue on_overdue_;
   const std::unique_ptr<runtime::Timer> timer_;

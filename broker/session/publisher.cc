@@ -13,6 +13,7 @@
 #include "broker/message/container.h"
 #include "broker/message/expiration.h"
 #include "broker/routing/delayed_messages.h"
+#include "broker/routing/queue_features.h"
 #include "broker/routing/route_again.h"
 #include "broker/session/direct_reply.h"
 #include "broker/session/foreign_replies.h"
@@ -29,10 +30,35 @@ namespace {
 
 constexpr std::string_view kCc = "CC";
 constexpr std::string_view kBcc = "BCC";
+constexpr std::string_view kBelowMinimum =
+    "fewer replicas are in sync than ha-min-in-sync requires";
 // A session that publishes to more exchanges checks its permissions again.
 constexpr std::size_t kGrantsMax = 16;
 constexpr std::size_t kAskedKeysMax = 200;
 static_assert(kAskedKeysMax + 2 <= ExternalPermissions::kAnswersMax);
+
+// A queue does not say why it rejects a publish, and its master may learn of a lost replica before
+// this node does. Length limits and deduplication drop messages on purpose.
+bool rejects_for_lack_of_replicas(const cluster::metadata::View& view, const QueueRecord& linked) {
+  using cluster::metadata::Overflow;
+  const QueueRecordPtr queue = view.queue(linked.vhost, linked.name);
+  if (queue == nullptr || queue->view == nullptr || queue->type().is_log) return false;
+  if (is_below_minimum(*queue)) return true;
+  if (wanted_in_sync(queue->options, queue->policy.get()) <= 1) return false;
+  const auto overflow = merged(queue->options, queue->policy.get()).overflow;
+  return !queue->internal() && overflow.value_or(Overflow::kDropHead) == Overflow::kDropHead &&
+         !features_in_force(*queue, view.feature_level()).deduplication;
+}
+
+// Whether one of the rejected numbers belongs to an unsettled publish without a confirm.
+bool rejects_unreported(const QueueLink& link, const queue::Settled& letter) {
+  return std::ranges::any_of(letter.rejected, [&link](std::uint64_t number) {
+    if (number <= link.last_settled() || number > link.last_unreported) return false;
+    const std::uint64_t at = number - link.confirm_from;
+    return number < link.confirm_from || at >= link.confirm_sequences.size() ||
+           link.confirm_sequences[at] == 0;
+  });
+}
 
 }  // namespace
 
@@ -261,7 +287,9 @@ void Publisher::publish(const DeferredPublish& deferred) {
   if (!find_targets(*deferred.message, deferred.extra_keys, deferred.mandatory, false)) {
     targets_.clear();
   }
+  committing_ = true;
   send(deferred.message, deferred.mandatory);
+  committing_ = false;
 }
 
 AuthorisedMessage Publisher::authorise(queue::MessageRef message) {
@@ -311,7 +339,7 @@ void Publisher::publish_foreign(const AuthorisedMessage& message, bool mandatory
 void Publisher::enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue) {
   QueueLink& link = queues_.link_to(queue);
   const PublishId id = confirming_ ? confirms_.open(1) : 0;
-  link.down ? not_reached(link, id) : enqueue(link, message, id);
+  if (admits(link, id)) enqueue(link, message, id);
 }
 
 void Publisher::forward(const queue::MessageRef& message, const std::string& queue) {
@@ -446,12 +474,39 @@ void Publisher::send(const queue::MessageRef& message, bool mandatory) {
   const queue::MessageRef delayed =
       delay_ms_ == 0 ? queue::MessageRef() : to_wait(*message, delay_ms_);
   for (QueueLink* link : targets_) {
-    if (!link->down) [[likely]] {
+    if (admits(*link, id)) [[likely]] {
       enqueue(*link, delayed && link->record->delays ? delayed : message, id);
-    } else {
-      not_reached(*link, id);
     }
   }
+  // The client may close the channel next. If Session::attempt() catches this, report_drop()
+  // follows.
+  if (drop_ != nullptr && !committing_) queues_.fail(*drop_, ErrorCause::kBackground);
+}
+
+bool Publisher::hold_or_reject(const QueueLink& link, PublishId id) {
+  const bool is_reported = id != 0 || committing_;
+  if (!link.down && !link.stalled) {
+    if (is_reported) return true;  // the master decides
+    note_drop(link, kBelowMinimum);
+  } else if (!is_reported && link.mirrored()) {
+    if (link.stalled && !context_.services.queues.departures.is_full()) return true;
+    note_drop(link, "its master cannot be reached, and this node can hold no more messages for it");
+  }
+  not_reached(link, id);
+  return false;
+}
+
+// The session fails later, because its links may be changing now.
+void Publisher::note_drop(const QueueLink& link, std::string_view cause) {
+  if (drop_ != nullptr || queues_.is_deleted(link)) return;
+  drop_ = std::make_unique<amqp::AmqpError>(amqp::precondition_failed(fmt::format(
+      "queue '{}' in vhost '{}' may lack messages that were published without confirms: {}",
+      link.record->name, link.record->vhost, cause)));
+  queues_.schedule_flush();
+}
+
+void Publisher::report_drop() {
+  if (const auto error = std::move(drop_)) queues_.fail(std::move(*error), ErrorCause::kBackground);
 }
 
 void Publisher::not_reached(const QueueLink& link, PublishId id) {
@@ -514,6 +569,7 @@ void Publisher::enqueue(QueueLink& link, queue::MessageRef message, PublishId id
     if (link.confirm_sequences.empty()) link.confirm_from = link.next_number;
     link.confirm_sequences.push_back(id);
   }
+  if (id == 0 && !committing_) link.last_unreported = link.next_number;
   ++link.next_number;
   ++(*link.counts)[MessageEvent::kPublish];
 }
@@ -534,13 +590,19 @@ void Publisher::settled(queue::Settled& letter) {
   if (link == nullptr) return;
   // Never beyond what was sent, whatever another node says.
   const std::uint64_t up_to = std::min(letter.up_to, link->next_number - 1);
+  // A stalled link has given up on some publishes, which a later commit must not fail for.
+  const bool rejects = !letter.rejected.empty() && letter.rejected.back() > link->last_settled();
+  if (rejects && rejects_unreported(*link, letter) &&
+      rejects_for_lack_of_replicas(context_.services.view, *link->record)) {
+    note_drop(*link, kBelowMinimum);
+  }
   link->settle(up_to);
   // A deleted queue settles everything, but it may have been replaced before these were routed.
   if (link->may_be_outdated && (letter.missing || queues_.is_deleted(*link))) [[unlikely]] {
     publishes_lost(*link, up_to);
     return queues_.reopen(*link);
   }
-  rejected_ = rejected_ || !letter.rejected.empty();
+  rejected_ = rejected_ || rejects;
   if (!link->confirm_sequences.empty()) queues_.schedule_flush();
   // A former master may mention numbers that have been settled since.
   auto rejected =
@@ -555,6 +617,9 @@ void Publisher::settled(queue::Settled& letter) {
 }
 
 void Publisher::publishes_lost(QueueLink& link, std::uint64_t up_to) {
+  if ((link.mirrored() || link.stalled) && link.holds_unreported() && up_to > link.last_settled()) {
+    note_drop(link, "its master was lost before it had reported them as stored");
+  }
   rejected_ = true;
   for (; link.confirm_from <= up_to && !link.confirm_sequences.empty(); ++link.confirm_from) {
     not_reached(link, link.confirm_sequences.front());

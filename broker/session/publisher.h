@@ -92,6 +92,8 @@ class Publisher {
   bool take_rejected() { return std::exchange(rejected_, false); }
   // Call this at the end of a turn.
   void report_confirms();
+  // The same. Fails the session if a replicated queue may lack a publish that had no confirm.
+  void report_drop();
 
  private:
   friend class MqttQueues;
@@ -150,6 +152,12 @@ class Publisher {
   Refusal refuse_route(const queue::Message& message, const Delay& delay) const;
   bool knows_all_bindings();
   void send(const queue::MessageRef& message, bool mandatory);
+  // Whether the link takes the publish.
+  bool admits(const QueueLink& link, PublishId id) {
+    return (!link.down && !link.stalled && !link.below_minimum) || hold_or_reject(link, id);
+  }
+  bool hold_or_reject(const QueueLink& link, PublishId id);
+  void note_drop(const QueueLink& link, std::string_view cause);
   void not_reached(const QueueLink& link, PublishId id);
   void send_unrouted(const queue::MessageRef& message, bool mandatory, PublishId id);
   void settle_unrouted(const queue::MessageRef& message, PublishId id);
@@ -159,6 +167,7 @@ class Publisher {
   SessionContext& context_;
   QueueClient& queues_;
   bool confirming_ = false;
+  bool committing_ = false;  // the message being published belongs to a transaction
   bool rejected_ = false;
   bool excuses_lost_ = false;
   std::optional<bool> leased_;  // in this turn
@@ -167,6 +176,7 @@ class Publisher {
   // These two are null until they are needed.
   std::unique_ptr<LostPublishes> lost_;
   std::unique_ptr<UnroutedPublishes> unrouted_;
+  std::unique_ptr<amqp::AmqpError> drop_;  // for report_drop(); null: nothing was dropped
 
   // Of the message being published.
   std::vector<std::string> extra_keys_;  // from the headers CC and BCC

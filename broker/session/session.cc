@@ -20,7 +20,7 @@ std::map<runtime::Qid, QueueLink*> storing_links(const std::vector<DeferredSettl
     QueueLink& link = *one.entry.link;
     const bool removes = one.how == Settlement::kAccept || one.how == Settlement::kReject;
     const bool stores = (link.record->durable || link.mirrored()) && !link.record->type().is_log;
-    if (removes && stores && !link.lost && !link.down && !link.waiting()) {
+    if (removes && stores && !link.lost && !link.down && !link.stalled && !link.waiting()) {
       links.emplace(link.record->qid, &link);
     }
   }
@@ -77,6 +77,7 @@ void Session::turn_end() noexcept {
   publisher_.report_confirms();
   subscriptions_.share_prefetch_if_changed();
   queues_.sweep();
+  publisher_.report_drop();
 }
 
 void Session::receive(runtime::LetterPtr letter) noexcept {

@@ -176,11 +176,20 @@ void Subscriptions::cancel(const std::string& tag, Done done) {
   consumer.cancelling = true;
   auto request = std::make_unique<queue::Cancel>(consumer.link->record->qid);
   request->consumer = consumer.id;
-  queues_.request(*consumer.link, std::move(request),
-                  [this, id = consumer.id, done = std::move(done)](runtime::Letter&) {
-                    if (Consumer* gone = find(id)) remove(*gone);
-                    done();
-                  });
+  auto finish = [this, id = consumer.id, done = std::move(done)] {
+    if (Consumer* gone = find(id)) remove(*gone);
+    done();
+  };
+  if (!consumer.link->stalled) {
+    return queues_.request(*consumer.link, std::move(request),
+                           [finish = std::move(finish)](runtime::Letter&) { finish(); });
+  }
+  // The client does not wait for a master that is out of reach. Late deliveries are sent back.
+  consumer.resubscribe_due = false;
+  request->request = queues_.new_request_id();
+  queues_.send_batches();
+  if (!consumer.link->waiting()) queues_.post(*consumer.link, std::move(request));
+  queues_.after_pending(std::move(finish));
 }
 
 void Subscriptions::cancelled(const queue::Cancelled& letter) {
@@ -249,7 +258,8 @@ void Subscriptions::publish_event(std::string_view key, const Consumer& consumer
 
 AckTimeout& Subscriptions::ack_timeout() {
   if (ack_timeout_ == nullptr) {
-    ack_timeout_ = std::make_unique<AckTimeout>(context_.services.shard.env(), unacked_,
+    ack_timeout_ = std::make_unique<AckTimeout>(context_.services.shard.env(),
+                                                context_.connection.input_clock(), unacked_,
                                                 [this](const auto& overdue) { time_out(overdue); });
   }
   return *ack_timeout_;

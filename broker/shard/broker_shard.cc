@@ -350,7 +350,9 @@ void BrokerShard::peer_reached(NodeId node, bool reached) noexcept {
 void BrokerShard::reach_changed(NodeId node, bool reached) {
   if (node == shard_.node() || !peers_.set_reached(node, reached)) return;
   queue_calls_.peer_reached(node, reached);
-  if (!reached) {
+  if (reached) {
+    departures_.peer_changed(node, true);
+  } else {
     departures_.peer_unreached(node);
     peer_calls_.peer_gone(node);
   }

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "broker/codec/amqp091/content_header.h"
+#include "broker/runtime/sim/sim_disk.h"
 #include "cluster/metadata/commands.h"
 #include "tests/sim/sim_broker.h"
 
@@ -95,6 +96,30 @@ TEST_CASE("a delivery that is not acknowledged in time ends its channel") {
   sim.consume("q", 2);
   REQUIRE(sim.client.await<amqp::BasicDeliver>(2, frame));
   CHECK(frame.as<amqp::BasicDeliver>().redelivered);
+}
+
+TEST_CASE("the time in which an alarm blocks a connection does not count towards its timeout") {
+  Scenario sim(1000);
+  sim.declare("q");
+  sim.client.publish(2, "", "q", "job");
+  const auto set_alarm = [&sim](bool on) {
+    sim.host.drive().options().capacity_bytes =
+        sim.host.drive().used_bytes() + (on ? 10'000'000 : 1'000'000'000);
+    REQUIRE(sim.world.run_until([&] { return sim.node.shard(0).alarms().disk() == on; }));
+  };
+  REQUIRE(sim.world.run_until_idle());
+  set_alarm(true);
+  sim.consume("q");
+  REQUIRE(sim.client.await<amqp::BasicDeliver>(1));
+  CHECK(!sim.times_out_within(500));
+  SUBCASE("it has published") {
+    sim.client.publish(2, "", "results", "result");
+    CHECK(!sim.times_out_within(5000));
+    set_alarm(false);
+  }
+  SUBCASE("it only consumes, so it is still read") {}
+  CHECK(!sim.times_out_within(400));
+  CHECK(sim.times_out_within(300));
 }
 
 TEST_CASE("acknowledging in time goes on for ever") {

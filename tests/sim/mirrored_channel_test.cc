@@ -230,7 +230,7 @@ TEST_CASE("what was published before the queue had mirrors is refused if its mas
 
 // --- no master ----------------------------------------------------------------------------------
 
-TEST_CASE("when the queue is vacant the line ends, and works again when it has a master") {
+TEST_CASE("a queue without a master rejects publishes with confirms, and keeps its consumers") {
   for (const bool links_first : {false, true}) {
     CAPTURE(links_first);
     PuppetMasters sim;
@@ -249,7 +249,7 @@ TEST_CASE("when the queue is vacant the line ends, and works again when it has a
     sim.kill(kTwo, links_first);
     REQUIRE(sim.record()->view->vacant());
     CHECK(confirms(client) == "-2 ");
-    CHECK(client.await<amqp::BasicCancel>(1));
+    CHECK(!has<amqp::BasicCancel>(client));
     sim.publish(client, {"away"});
     CHECK(confirms(client) == "-3 ");
     CHECK(sim.silent());
@@ -257,6 +257,7 @@ TEST_CASE("when the queue is vacant the line ends, and works again when it has a
     // Numbers go on: the next master may know the channel.
     sim.begin_life(kTwo);
     REQUIRE(!sim.record()->view->vacant());
+    sim.say_consume_ok(kTwo, *sim.take<queue::Consume>(kTwo, queue::kConsume));
     sim.publish(client, {"c"});
     CHECK(sim.take_publish(kTwo, 3) == "3:c");
     sim.say_settled(kTwo, 3);
@@ -284,7 +285,7 @@ TEST_CASE("what is asked of a queue that becomes vacant is refused") {
   }
 }
 
-TEST_CASE("in a minority nobody waits for a master that is not reached") {
+TEST_CASE("no confirm waits for a master that is not reached") {
   PuppetMasters sim;
   sim.declare();
   AmqpClient client(sim.host);
@@ -295,20 +296,21 @@ TEST_CASE("in a minority nobody waits for a master that is not reached") {
   sim.take_publish(kOne, 1);
   sim.reach(kOne, false);
   CHECK(confirms(client) == "-1 -2 ");
-  CHECK(client.await<amqp::BasicCancel>(1));
-  auto gone = sim.take<ChannelGone>(kOne, queue::kChannelGone);
-  CHECK(gone->epoch == 1);
+  CHECK(!has<amqp::BasicCancel>(client));
+  CHECK(sim.silent());
 
   SUBCASE("the same master is reached again") {
-    sim.reach(kOne, true);
     sim.publish(client, {"c"});
-    CHECK(confirms(client) == "-3 ");  // it has not heard yet that the line has ended
-    sim.say_forgotten(kOne, *gone);
+    CHECK(confirms(client) == "-3 ");
+    sim.reach(kOne, true);
+    sim.say_settled(kOne, 2);
+    CHECK(confirms(client).empty());
     sim.publish(client, {"d"});
     CHECK(sim.take_publish(kOne, 1) == "3:d");
   }
   SUBCASE("there is another master") {
     sim.declare_down(kOne);
+    sim.take<queue::Consume>(kTwo, queue::kConsume);
     CHECK(sim.silent());
     sim.publish(client, {"c"});
     CHECK(sim.take_publish(kTwo, 2) == "3:c");

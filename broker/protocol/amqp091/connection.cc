@@ -360,6 +360,9 @@ void Connection::update_reading() {
                               (is_throttled() || pending_frames_ > runtime::kPendingFramesMax ||
                                blocked_by_alarm_ || socket_.overflows() || close_deferred_));
   socket_.set_reading(!stop);
+  // Output that the client does not read is the client's own fault.
+  input_clock().set_paused(is_throttled() || blocked_by_alarm_ ||
+                           (pending_frames_ > 0 && !socket_.overflows()));
 }
 
 void Connection::count_pending(std::ptrdiff_t change) {

@@ -69,6 +69,7 @@ class Amqp10Client : public StreamConnection {
   // New deliveries are refused, because waiting for the end of the alarm would keep the unfinished
   // ones that prolong it.
   bool refuses_deliveries() const { return refuses_deliveries_; }
+  void note_publisher() { publishes_on_credit_ = true; }
   // 0: every number is in use.
   std::uint16_t take_session_number();
   void release_session(Session& session);

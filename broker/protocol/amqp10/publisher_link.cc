@@ -37,6 +37,7 @@ void Amqp10PublisherLink::attach(const amqp10::Attach& attach) {
        !accepts(target_.parse(address_, client().config().permit_v1_addresses))) ||
       !open_session())
     return;
+  client().note_publisher();
   if (dynamic) add_temporary_queue_step();
   if (target_.declares) {
     add_step([this, durable = target.durable.value_or(0) != 0] {

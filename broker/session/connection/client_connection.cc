@@ -12,6 +12,14 @@
 
 namespace ringtail::broker {
 
+namespace {
+
+VhostTraffic* traffic_of_vhost(const SessionServices& services, const std::string& vhost) {
+  return services.view.has_vhost(vhost) ? &services.vhost_traffic[vhost] : nullptr;
+}
+
+}  // namespace
+
 ClientConnection::ClientConnection(const SessionServices& services, ClientSocket* socket)
     : services_(services),
       socket_(socket),
@@ -208,7 +216,7 @@ std::uint64_t ClientConnection::close_session(Session& session, bool wait) {
   QueueClient::Notices notices = session.close(wait ? &address_ : nullptr, ticket);
   publish_session_event("channel.closed", session);
   std::erase(awaiting_output_, &session.subscriptions());
-  if (VhostTraffic* totals = vhost_traffic()) session.report_traffic(*totals);
+  if (VhostTraffic* totals = traffic_of_vhost(services_, vhost())) session.report_traffic(*totals);
   if (notices.awaited == 0) return 0;
   closing_[ticket] = {session.number(), std::move(notices)};
   return ticket;
@@ -391,13 +399,9 @@ std::vector<ChannelInfo> ClientConnection::channel_infos() const {
   return all;
 }
 
-VhostTraffic* ClientConnection::vhost_traffic() const {
-  return services_.view.has_vhost(vhost()) ? &services_.vhost_traffic[vhost()] : nullptr;
-}
-
 VhostTraffic::PerSecond ClientConnection::report_traffic() {
   VhostTraffic::PerSecond rates{};
-  VhostTraffic* const totals = vhost_traffic();
+  VhostTraffic* const totals = traffic_of_vhost(services_, vhost());
   if (totals == nullptr) return rates;
   if (socket_ != nullptr) {
     const ClientSocket::Totals bytes = socket_->take_unreported();

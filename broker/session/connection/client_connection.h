@@ -15,6 +15,7 @@
 
 #include "broker/session/connection/client_socket.h"
 #include "broker/session/connection/connection_info.h"
+#include "broker/session/connection/input_clock.h"
 #include "broker/session/services.h"
 #include "broker/topology/topology_client.h"
 
@@ -89,6 +90,7 @@ class ClientConnection : public runtime::Actor {
   // The time of the last input or delivery, which is exact enough for rates.
   std::uint64_t now_ms() const { return now_ms_; }
   void read_clock() { now_ms_ = services_.shard.env().clock().monotonic_ms(); }
+  InputClock& input_clock() { return input_clock_; }
   bool output_has_room() const { return socket_ == nullptr || socket_->has_room(); }
   bool output_overflows() const { return socket_ != nullptr && socket_->overflows(); }
   // The bytes that one consumer may be sent ahead of what is written.
@@ -168,7 +170,6 @@ class ClientConnection : public runtime::Actor {
   void for_each_session(const std::function<void(Session&)>& visit);
   void notice_received(std::uint64_t ticket, runtime::NodeId from);
   void stop_waiting_for(runtime::NodeId node);
-  VhostTraffic* vhost_traffic() const;
 
   const SessionServices& services_;
   ClientSocket* const socket_;
@@ -179,6 +180,7 @@ class ClientConnection : public runtime::Actor {
   bool tagged_impersonator_ = false;          // by a back end that only authenticates
   const std::uint64_t connected_at_ms_;
   std::uint64_t now_ms_ = 0;
+  InputClock input_clock_{services_.shard.env().clock()};
   bool registered_ = false;  // the connection registry has been asked to admit it
   bool open_ = false;
   bool leaving_ = false;

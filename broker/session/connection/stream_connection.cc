@@ -234,7 +234,12 @@ void StreamConnection::resume_now() {
 void StreamConnection::update_reading() {
   const bool waits =
       (waiting_ && !kept_.empty()) || (blocked_ && !has_room_ahead()) || must_stop_reading();
+  if (!waits && !socket_.reading()) received_at_ms_ = services().shard.env().clock().monotonic_ms();
   socket_.set_reading(lingering_ || (!waits && !ending_));
+  const bool held_back =
+      blocked_ || is_throttled() || (publishes_on_credit_ && services().alarms.any());
+  // Output that the client does not read is the client's own fault.
+  input_clock().set_paused(held_back || (waits && !socket_.overflows()));
 }
 
 bool StreamConnection::admit_publish(bool complete, bool exempt) {

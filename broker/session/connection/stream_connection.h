@@ -119,6 +119,9 @@ class StreamConnection : public ClientConnection,
   // copied together, and what arrives behind it is handled in place.
   std::size_t incomplete_size_ = 0;
 
+  // An alarm takes the client's credit to publish, so the node does not see a publish that waits.
+  bool publishes_on_credit_ = false;
+
  private:
   template <void (StreamConnection::*kRun)()>
   struct Task final : runtime::TurnTask {
