@@ -87,7 +87,7 @@ constexpr std::array<std::string_view, 12> kRemarks = {"rabbit_version",
                                                        "bunny_version"};
 
 // Keys of policies that something here acts on, or that ask for what is so anyway.
-constexpr std::array<std::string_view, 31> kActing = {"message-ttl",
+constexpr std::array<std::string_view, 32> kActing = {"message-ttl",
                                                       "max-age",
                                                       "initial-cluster-size",
                                                       "stream-max-segment-size-bytes",
@@ -97,6 +97,7 @@ constexpr std::array<std::string_view, 31> kActing = {"message-ttl",
                                                       "max-length-bytes",
                                                       "overflow",
                                                       "delivery-limit",
+                                                      "requeue-order",
                                                       "dead-letter-exchange",
                                                       "dead-letter-routing-key",
                                                       "alternate-exchange",

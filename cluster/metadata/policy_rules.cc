@@ -79,6 +79,11 @@ constexpr Rule kRules[] = {
      {"min-masters", "client-local", "random", "balanced", "least-leaders"}},
     {"queue-mode", Shape::kOneOf, "is not a valid queue-mode value", false, {"default", "lazy"}},
     {"queue-version", Shape::kVersion, "is not a valid queue-version value", true},
+    {"requeue-order",
+     Shape::kOneOf,
+     R"(is not a valid requeue-order value; it must be "relaxed" or "strict")",
+     true,
+     {"relaxed", "strict"}},
     {"stream-filter-size-bytes", Shape::kFilterSize,
      "is not a valid filter size. Valid range is 16-255"},
     {"stream-max-segment-size-bytes", Shape::kFromZero, "is not a valid segment size"},
@@ -263,13 +268,14 @@ std::string ha_confirm_fault(const PolicyDefinition& definition, bool of_operato
   return "";
 }
 
-std::string ha_confirm_target_fault(const PolicyRecord& policy) {
-  using enum PolicyTarget;
+// For a key that only one type of queue acts on.
+std::string key_target_fault(const PolicyRecord& policy, std::string_view key, QueueType type) {
   const PolicyTarget target = policy.apply_to;
-  const bool matches_classic = target == kAll || target == kQueues || target == kClassicQueues;
-  if (matches_classic || !policy.definition.contains("ha-confirm")) return "";
-  return line(fmt::format(R"(ha-confirm applies only to classic queues, but apply-to is "{}")",
-                          name_of(target)));
+  const bool matches = target == PolicyTarget::kAll || target == PolicyTarget::kQueues ||
+                       target == type_info(type).policy_target;
+  if (matches || !policy.definition.contains(key)) return "";
+  return line(fmt::format(R"({} applies only to {} queues, but apply-to is "{}")", key,
+                          type_info(type).name, name_of(target)));
 }
 
 // --- retry back-off, message groups and deduplication --------------------------------------------
@@ -582,8 +588,9 @@ std::string_view name_of(PolicyTarget target) {
 
 std::string policy_fault(const PolicyRecord& policy) {
   const std::string faults = definition_fault(policy.definition, policy.of_operator) +
-                             ha_confirm_target_fault(policy) + features_target_fault(policy) +
-                             pattern_fault(policy.pattern);
+                             key_target_fault(policy, "ha-confirm", QueueType::kClassic) +
+                             key_target_fault(policy, "requeue-order", QueueType::kQuorum) +
+                             features_target_fault(policy) + pattern_fault(policy.pattern);
   return faults.empty() ? "" : std::string(kValidationFailed) + faults;
 }
 
@@ -596,6 +603,9 @@ std::optional<std::string> policy_level_fault(const PolicyRecord& policy,
       known != nullptr && level < runtime::kQueueFeaturesLevel) {
     return fmt::format("{} needs the feature flag queue_features: run enable_feature_flag all",
                        known->key());
+  }
+  if (level < runtime::kDeliverySafetyLevel && policy.definition.contains("requeue-order")) {
+    return "requeue-order needs the feature flag delivery_safety: run enable_feature_flag all";
   }
   const std::string part = level < runtime::kLossProtectionLevel ? newer_part(policy) : "";
   if (part.empty()) return std::nullopt;

@@ -79,7 +79,16 @@ RetryTime Dispatcher::retry_time_of(const Unacked::Held& held, Return how,
 // --- delivering ---------------------------------------------------------------------------------
 
 void Dispatcher::dispatch() {
-  if (core_.going || core_.held || !dropper_.drop_due()) return;
+  if (core_.going || core_.held) return;
+  // As in RabbitMQ, a quorum queue drops no requeued message that a consumer can take at once.
+  if (dropper_.is_over_limit() && core_.record->type().counts_deliveries &&
+      !dead_letters_.is_full() && dropper_.drop_expired()) [[unlikely]] {
+    deliver_ready();
+  }
+  if (dropper_.drop_due()) deliver_ready();
+}
+
+void Dispatcher::deliver_ready() {
   if (gate_ != nullptr) [[unlikely]]
     return dispatch_through_gate();
   const QueueState& state = core_.state;
@@ -446,6 +455,9 @@ void Dispatcher::take_back(Unacked::Held& held, Return how) {
   }
   if (retry.wall_ms != 0) {
     return make_gate().delay(std::move(held.entry), held.terms, retry.wall_ms - wall_ms);
+  }
+  if (held.terms.returns() > kReturnsInPlace && defers_repeated_returns(core_)) {
+    return make_gate().defer(std::move(held.entry), held.terms);
   }
   core_.state.put_back(std::move(held.entry), held.terms, true);
 }

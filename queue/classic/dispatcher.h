@@ -113,6 +113,7 @@ class Dispatcher {
   };
 
   DeliveryGate& make_gate();
+  void deliver_ready();
   void dispatch_through_gate();
   // Only when the next message is in memory.
   Entry take_next(Terms& terms);

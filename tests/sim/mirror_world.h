@@ -564,6 +564,7 @@ class MirrorChannel final : public runtime::Actor {
   std::deque<std::pair<std::uint64_t, std::string>> unsettled;
   bool persistent = false;
   std::uint8_t priority = 0;
+  std::uint32_t prefetch = 0;
   int priorities = 0;  // more than 0: a message's number modulo this is its priority
   std::uint64_t expires_ms = kNoExpiration;
   bool purging = false;  // it has asked, and may yet be heard
@@ -604,6 +605,7 @@ class MirrorChannel final : public runtime::Actor {
     auto letter = std::make_unique<Consume>(record_->qid);
     letter->consumer = ++consumer_;
     letter->no_ack = no_ack_;
+    letter->prefetch = prefetch;
     post(std::move(letter));
   }
   template <typename LetterType>

@@ -47,6 +47,7 @@ const FORM_KEYS = [
   'ha-sync-mode',
   'ha-promote-on-failure',
   'ha-promote-on-shutdown',
+  'requeue-order',
 ];
 
 function definitionOf(form) {
@@ -226,6 +227,16 @@ function Edit({ me, kind, policy, label, done }) {
         hint="Only the matching policy with the highest priority applies."
       />
       <Mirrors definition={definition} nodes={(nodes ?? []).map(({ name }) => name)} />
+      <Select
+        label="Requeued messages of quorum queues"
+        name="requeue-order"
+        defaultValue={definition['requeue-order'] ?? ''}
+        options={[
+          ['', 'default (relaxed)'],
+          ['relaxed', 'relaxed: go to the back after 20 returns'],
+          ['strict', 'strict: always keep their place'],
+        ]}
+      />
       <FeatureFields prefix="" current={definition} />
       <Area
         label="Definition (other keys)"

@@ -13,6 +13,8 @@ namespace {
 constexpr std::size_t kDueRetriesAhead = 4096;
 // No event tells a queue that the node has memory for more retries again.
 constexpr std::uint64_t kMemoryCheckMs = 500;
+// Deferred messages return in portions too, so that their bodies can be read together.
+constexpr std::size_t kDeferredAhead = 256;
 
 ParkedMessages& make_parked(QueueCore& core) {
   core.parked = std::make_unique<ParkedMessages>();
@@ -20,6 +22,19 @@ ParkedMessages& make_parked(QueueCore& core) {
 }
 
 }  // namespace
+
+// MQTT derives packet ids from the order of a session's queue.
+bool defers_repeated_returns(const QueueCore& core) {
+  const cluster::metadata::QueueRecord& queue = *core.record;
+  const std::string* const order =
+      queue.policy == nullptr ? nullptr : queue.policy->text("requeue-order");
+  const bool is_strict = core.turns != nullptr || queue.options.single_active_consumer ||
+                         (order != nullptr && *order == "strict") || queue.internal() ||
+                         queue.name.starts_with(cluster::metadata::kMqttSubscriptionPrefix);
+  return queue.type().counts_deliveries && !is_strict &&
+         core.rules->delivery_limit == Rules::kNone &&
+         core.services.outboxes.view().feature_level() >= runtime::kDeliverySafetyLevel;
+}
 
 DeliveryGate::DeliveryGate(QueueCore& core, HeadDropper& dropper)
     : core_(core),
@@ -37,7 +52,8 @@ void DeliveryGate::configure(const QueueFeatures& features, const Unacked& unack
   const QueueFeatures before = std::exchange(settings_, features);
   const auto header = [](const QueueFeatures& of) { return of.groups ? of.groups->header : ""; };
   const bool regrouped = header(before) != header(settings_);
-  if (regrouped || before.retry != settings_.retry) return_all();
+  const bool became_strict = parked_.deferred() > 0 && !defers_repeated_returns(core_);
+  if (regrouped || became_strict || before.retry != settings_.retry) return_all();
   if (!regrouped) return;
   core_.turns = settings_.groups ? std::make_unique<GroupTurns>(seed_) : nullptr;
   if (settings_.groups) adopt_unacknowledged(unacked);
@@ -75,7 +91,7 @@ DeliveryGate::Next DeliveryGate::find_next(bool wanted) {
   state.returned().set_preferred(false);
   for (;;) {
     if (!dropper_.drop_expired()) return Next::kLater;
-    if (return_due()) continue;
+    if (return_due() || return_deferred()) continue;
     if (state.ready() == 0 || !movers_.empty()) return Next::kNone;
     if (!state.can_take()) {
       core_.ask_turn();  // to read it
@@ -108,15 +124,15 @@ DeliveryGate::Limit DeliveryGate::limit_on_first(Position position, bool blocked
     const bool exhausted = settings_.groups && parked_.blocked() >= settings_.groups->look_ahead;
     return exhausted ? Limit::kLookAhead : Limit::kNone;
   }
-  if (has_room_for_retries()) return Limit::kNone;
+  if (has_room_beside(parked_.retries())) return Limit::kNone;
   const bool was_requeued = core_.tables.find(SideTable::kDeliveryCounts, position) != nullptr;
   return was_requeued ? Limit::kNone : Limit::kRetries;
 }
 
-bool DeliveryGate::has_room_for_retries() const {
-  if (parked_.retries() < runtime::kWaitingRetriesWhenMemoryIsShort) return true;
+bool DeliveryGate::has_room_beside(std::size_t waiting) const {
+  if (waiting < runtime::kWaitingRetriesWhenMemoryIsShort) return true;
   store::StoreShard* const stores = core_.services.stores;
-  return parked_.retries() < runtime::kWaitingRetriesMax &&
+  return waiting < runtime::kWaitingRetriesMax &&
          (stores == nullptr || !stores->memory().memory_is_short_now());
 }
 
@@ -134,7 +150,7 @@ void DeliveryGate::park_blocked() {
 }
 
 bool DeliveryGate::lets_pass(const Message& message, Position position) {
-  if (settings_.paused || !movers_.empty() || !has_room_for_retries()) return false;
+  if (settings_.paused || !movers_.empty() || !has_room_beside(parked_.retries())) return false;
   const GroupKey group = group_of(message);
   if (group != 0 && core_.turns->holder(group) != 0) return false;
   begin_turn(group, position);
@@ -202,6 +218,35 @@ void DeliveryGate::wake_at(std::uint64_t time_ms) {
   if (timer_due_ms_ <= time_ms) return;
   timer_due_ms_ = time_ms;
   timer_->start(time_ms - core_.now_ms());
+}
+
+// --- messages at the back -----------------------------------------------------------------------
+
+void DeliveryGate::defer(Entry entry, Terms terms) {
+  entry.mark_redelivered();
+  parked_.add_deferred(std::move(entry), terms, core_.last_number());
+  core_.ask_turn();  // to read ahead, or release bodies
+}
+
+// Returned messages leave in the order of their positions, so a portion ends where that differs
+// from the order of their turns. Without room for more, the deferred ones take turns among
+// themselves.
+bool DeliveryGate::return_deferred() {
+  const QueueState& state = core_.state;
+  if (parked_.deferred() == 0 || !state.returned().empty()) return false;
+  std::uint64_t next = UINT64_MAX;
+  if (state.ready() > 0 && has_room_beside(parked_.deferred())) {
+    if (!state.can_take()) return false;
+    next = store::number_of(state.front().position());
+  }
+  Position last = 0;
+  for (std::size_t count = 0; count < kDeferredAhead && parked_.deferred() > 0; ++count) {
+    const ParkedMessages::Deferred& first = parked_.first_deferred();
+    if (first.behind >= next || first.position < last) break;
+    last = first.position;
+    core_.unpark(parked_.take_first_deferred());
+  }
+  return last != 0;
 }
 
 // --- moves and figures --------------------------------------------------------------------------

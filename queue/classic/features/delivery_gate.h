@@ -1,8 +1,10 @@
 // Decides whether the next message of a queue may be delivered, for a queue that is paused, delays
-// retries or has message groups. A message that has to wait is parked, so that others can pass.
+// retries, has message groups or has sent a message to the back. A message that has to wait is
+// parked, so that others can pass.
 //
 // Nothing here is replicated. A due time is part of the message's delivery count row, and turns
 // follow from the order of the messages, so a new master parks the same messages as it meets them.
+// It delivers a message that was at the back once more from its original place.
 #pragma once
 
 #include <cstdint>
@@ -18,6 +20,11 @@
 #include "queue/return_counts.h"
 
 namespace ringtail::queue {
+
+// A message keeps its place for this many returns.
+inline constexpr std::uint16_t kReturnsInPlace = 20;
+// Whether the queue then sends it behind the ready messages.
+bool defers_repeated_returns(const QueueCore& core);
 
 // Owned by the queue's Dispatcher from the first use of such a feature on.
 class DeliveryGate {
@@ -45,6 +52,8 @@ class DeliveryGate {
 
   // Parks a requeued message. It keeps its group's turn.
   void delay(Entry entry, Terms terms, std::uint64_t wait_ms);
+  // Parks a requeued message until those that are ready now have been delivered.
+  void defer(Entry entry, Terms terms);
 
   // A move takes all messages in their order, so nothing is parked or delivered until it ends.
   void begin_move(const runtime::Address& channel);
@@ -59,7 +68,8 @@ class DeliveryGate {
   // The limit that keeps the first ready message from being parked or, unless it is `blocked` by
   // its group, from being delivered.
   Limit limit_on_first(Position position, bool blocked) const;
-  bool has_room_for_retries() const;
+  // Whether more messages may be parked beside this many of their kind.
+  bool has_room_beside(std::size_t waiting) const;
   Next stop_at(Limit limit);
   void park_blocked();
   GroupKey group_of(const Message& message);
@@ -69,6 +79,8 @@ class DeliveryGate {
   bool park_if_not_due();
   // Also those that have expired, which the queue then drops. Returns whether there were any.
   bool return_due();
+  // Returns whether the turn of any had come.
+  bool return_deferred();
   void return_all();
   void wake_at(std::uint64_t time_ms);
 

@@ -15,6 +15,11 @@ void ParkedMessages::add_blocked(Entry entry, Terms terms, GroupKey group) {
   add({std::move(entry), terms, group});
 }
 
+void ParkedMessages::add_deferred(Entry entry, Terms terms, std::uint64_t behind) {
+  by_turn_.insert({++last_turn_, entry.position(), behind});
+  add({std::move(entry), terms, last_turn_ | kDeferredBits});
+}
+
 void ParkedMessages::add(Parked parked) {
   const Message& message = *parked.entry.message();
   body_bytes_ += message.body_size();
@@ -37,6 +42,8 @@ ParkedMessages::Parked ParkedMessages::take(Position position) {
   }
   if (parked.is_retry()) {
     by_time_.take({parked.waits_for & ~kRetryBit, position});
+  } else if (parked.is_deferred()) {
+    by_turn_.take(parked.waits_for & ~kDeferredBits);
   } else {
     by_group_.take({parked.waits_for, position});
     if (first_of(parked.waits_for) == nullptr) --blocked_groups_;

@@ -1,6 +1,6 @@
 // Ready messages that a queue has taken out of its order, so that others can pass: each waits for
-// the time of its retry, or for the turn of its group. They return as requeued messages do. A pure
-// data structure; DeliveryGate decides what is parked.
+// the time of its retry, for the turn of its group, or behind the other ready messages. They return
+// as requeued messages do. A pure data structure; DeliveryGate decides what is parked.
 #pragma once
 
 #include <cstddef>
@@ -22,10 +22,11 @@ class ParkedMessages {
   struct Parked {
     Entry entry;
     Terms terms;
-    std::uint64_t waits_for = 0;  // a GroupKey, or a time with kRetryBit
+    std::uint64_t waits_for = 0;  // a GroupKey, a time with kRetryBit, or a turn with kDeferredBits
 
     Position key() const { return entry.position(); }
-    bool is_retry() const { return (waits_for & kRetryBit) != 0; }
+    bool is_retry() const { return (waits_for & kDeferredBits) == kRetryBit; }
+    bool is_deferred() const { return (waits_for & kDeferredBits) == kDeferredBits; }
   };
 
   bool empty() const { return messages_.empty(); }
@@ -51,6 +52,19 @@ class ParkedMessages {
   std::size_t blocked_groups() const { return blocked_groups_; }
   std::optional<Parked> take_first_of(GroupKey group);
 
+  // --- messages that were sent to the back, in the order in which that happened ---
+  struct Deferred {
+    std::uint64_t turn = 0;
+    Position position = 0;
+    std::uint64_t behind = 0;  // the number of the last message that goes before it
+    std::uint64_t key() const { return turn; }
+  };
+  void add_deferred(Entry entry, Terms terms, std::uint64_t behind);
+  std::size_t deferred() const { return by_turn_.size(); }
+  // Both only when there are such messages.
+  const Deferred& first_deferred() const { return by_turn_.front(); }
+  Parked take_first_deferred() { return take(first_deferred().position); }
+
   // --- all of them, in the order of their positions ---
   // Both only when not empty.
   Position first_position() const { return messages_.front().key(); }
@@ -67,6 +81,7 @@ class ParkedMessages {
 
  private:
   static constexpr std::uint64_t kRetryBit = std::uint64_t{1} << 63;
+  static constexpr std::uint64_t kDeferredBits = std::uint64_t{3} << 62;
   struct Reference {
     std::uint64_t order = 0;
     Position position = 0;
@@ -83,9 +98,11 @@ class ParkedMessages {
   SortedList<Reference> by_time_;
   SortedList<Reference> by_expiry_;
   SortedList<Reference> by_group_;
+  SortedList<Deferred> by_turn_;
   SortedList<Reference> resident_;  // by number
   // By body size and persistence. Sharing them more than halves the memory of a waiting message.
   std::map<std::pair<std::uint64_t, bool>, MessageRef> stand_ins_;
+  std::uint64_t last_turn_ = 0;
   std::uint64_t body_bytes_ = 0;
   std::uint64_t resident_bytes_ = 0;
   std::size_t blocked_groups_ = 0;

@@ -38,7 +38,7 @@ bool is_queue_feature_key(std::string_view key) {
 bool accepts_key(const std::string& key, const Json& value, bool operator_policy,
                  const BrokerSnapshot& rabbitmq) {
   const Version version = *rabbitmq.rabbitmq;
-  if (key == "ha-min-in-sync" || key == "ha-confirm") return false;
+  if (key == "ha-min-in-sync" || key == "ha-confirm" || key == "requeue-order") return false;
   if (key == "delayed-retry-type" || key == "delayed-retry-min" || key == "delayed-retry-max") {
     return !operator_policy && version >= Version{4, 3, 0};
   }
