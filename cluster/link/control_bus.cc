@@ -98,6 +98,11 @@ void ControlBus::end_inbound(NodeId node) {
   inbound_.erase(found);
 }
 
+bool ControlBus::is_transferring(NodeId node) const {
+  const auto found = peers_.find(node);
+  return found != peers_.end() && found->second->is_transferring();
+}
+
 bool ControlBus::is_connected(NodeId node) const {
   const auto found = peers_.find(node);
   return found != peers_.end() && found->second->link().is_open();

@@ -122,9 +122,15 @@ std::uint64_t ControlBus::Inbound::contested_since(std::uint16_t process_tag,
 Status ControlBus::Inbound::inbound_frame(InboundLink& link,
                                           const FrameReader::Frame& frame) noexcept {
   heard_ms_ = bus_.now_ms();
+  last_frame_ = frame.number;
   // Only the sender of large messages waits for it.
   frame.lane == kBulkLane ? link.acknowledge(frame.number) : link.acknowledge_later(frame.number);
   return lanes_[frame.lane].read(frame.payload, *this);
+}
+
+void ControlBus::Inbound::inbound_progress(InboundLink& link) noexcept {
+  heard_ms_ = bus_.now_ms();
+  link.acknowledge_later(last_frame_);
 }
 
 bool ControlBus::Inbound::envelope(const EnvelopePrefix& prefix, std::string_view header,

@@ -28,6 +28,7 @@ class ControlBus::Peer final : public PeerLinkOwner, private runtime::TurnTask {
 
   PeerLink& link() { return link_; }
   bool send(ControlKind kind, std::string_view header, runtime::OutChain& body);
+  bool is_transferring() const { return lanes_ != nullptr && lanes_->has_bulk(); }
   void tick(std::uint64_t now_ms);
   // Nothing is told or sent from here on.
   void stop();
@@ -71,6 +72,7 @@ class ControlBus::Inbound final : public InboundLinkOwner, private EnvelopeSink 
   std::uint64_t contested_since(std::uint16_t process_tag, std::uint64_t now_ms);
 
  private:
+  void inbound_progress(InboundLink& link) noexcept override;
   runtime::Status inbound_frame(InboundLink& link,
                                 const FrameReader::Frame& frame) noexcept override;
   void inbound_ended(InboundLink& link, const runtime::Status& status) noexcept override;
@@ -84,6 +86,7 @@ class ControlBus::Inbound final : public InboundLinkOwner, private EnvelopeSink 
   std::map<std::uint16_t, std::uint64_t> contested_ms_;
   EnvelopeReader lanes_[kLanes];
   std::uint64_t heard_ms_;
+  std::uint64_t last_frame_ = 0;
   InboundLink link_;
 };
 

@@ -28,6 +28,8 @@ class ControlLanes {
   runtime::Status acknowledge(std::uint64_t number);
   // Frames are under way.
   bool awaits_acknowledgement() const { return sent_ > acknowledged_; }
+  // A large message waits, or is not acknowledged.
+  bool has_bulk() const { return !bulk_.empty() || bulk_under_way_ > 0; }
   std::uint64_t acknowledged() const { return acknowledged_; }
   std::size_t waiting() const { return urgent_.size() + bulk_.size(); }
 

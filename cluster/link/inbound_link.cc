@@ -69,10 +69,14 @@ void InboundLink::on_read(std::span<std::uint8_t> data) noexcept {
   std::span<const std::uint8_t> left = data;
   FrameReader::Frame frame;
   while (!ended()) {
+    unreported_bytes_ += left.size();
     switch (reader_.next(left, frame)) {
       case FrameReader::Step::kMore:
-        return;
+        if (unreported_bytes_ < kProgressBytes) return;
+        unreported_bytes_ = 0;
+        return owner_.inbound_progress(*this);
       case FrameReader::Step::kFrame:
+        unreported_bytes_ = 0;
         if (const Status status = owner_.inbound_frame(*this, frame); !status.ok()) {
           return on_closed(status);
         }

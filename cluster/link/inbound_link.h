@@ -26,6 +26,8 @@ class InboundLinkOwner {
   // A frame has come. Not ok: the link ends for that reason. May call acknowledge() and end().
   virtual runtime::Status inbound_frame(InboundLink& link,
                                         const FrameReader::Frame& frame) noexcept = 0;
+  // Another kProgressBytes of an incomplete frame have come.
+  virtual void inbound_progress(InboundLink& /*link*/) noexcept {}
   // The link has ended; not called for end().
   virtual void inbound_ended(InboundLink& link, const runtime::Status& status) noexcept = 0;
 };
@@ -62,6 +64,7 @@ class InboundLink final : public runtime::StreamEvents, private runtime::TurnTas
   std::unique_ptr<runtime::Stream> stream_;  // null: ended
   InboundLinkOwner& owner_;
   FrameReader reader_;
+  std::size_t unreported_bytes_ = 0;  // since the owner was last called
   runtime::OutChain output_;
   std::uint64_t to_acknowledge_ = 0;
   std::unique_ptr<runtime::Timer> later_;

@@ -44,6 +44,12 @@ inline constexpr std::size_t kKeptLowMark = 32 * 1024 * 1024;
 // threads would wake for each alone, while its sender waits for nothing but memory.
 inline constexpr std::size_t kAcknowledgeBytes = 64 * 1024;
 inline constexpr std::uint64_t kAcknowledgeDelayMs = 20;
+// While a frame is incomplete, the last acknowledgement is repeated after every so many bytes, so
+// that the sender can tell a slow link from a dead one. Any byte would not do: pings would then
+// keep a link open whose receiver waits for a frame with a damaged size.
+inline constexpr std::size_t kProgressBytes = std::size_t{16} * 1024;
+// How often a shard tells the other shards that a transfer makes progress.
+inline constexpr std::uint64_t kProgressNoticeMs = 250;
 // A link on which frames are under way and none is acknowledged for so long is taken for dead and
 // made again: a half-open connection does not end by itself.
 inline constexpr std::uint64_t kAcknowledgeTimeoutMs = 10'000;

@@ -58,6 +58,27 @@ std::size_t MessageBus::kept_for(NodeId peer) const {
   return found == nullptr ? 0 : found->kept();
 }
 
+runtime::LinkProgress MessageBus::progress(NodeId node_id, ShardId shard) const {
+  const auto moved = bulk_ms_.find({node_id, shard});
+  const std::uint64_t moved_ms = moved == bulk_ms_.end() ? 0 : moved->second;
+  if (node_id == shard_.node()) return {0, 0, moved_ms};
+  const Peer* const peer = find(node_id);
+  return peer == nullptr ? runtime::LinkProgress() : peer->progress(moved_ms);
+}
+
+// Any shard may be waiting for that data, so all of them are told.
+void MessageBus::note_bulk_from(NodeId node_id, ShardId shard) {
+  const std::uint64_t now = shard_.env().clock().monotonic_ms();
+  std::uint64_t& moved_ms = bulk_ms_[{node_id, shard}];
+  if (now < moved_ms + kProgressNoticeMs) return;
+  moved_ms = now;
+  for (std::uint16_t other = 0; other < data_shards_; ++other) {
+    if (other == shard_.id().value) continue;
+    shard_.post(address_, {shard_.node(), ShardId{other}, kMessageBusActor},
+                std::make_unique<ProgressLetter>(node_id, shard));
+  }
+}
+
 // --- letters that go ---
 
 void MessageBus::post(const Address& to, LetterPtr letter) noexcept {
@@ -121,6 +142,11 @@ void MessageBus::receive(LetterPtr letter) noexcept {
     case kPeerReached:
     case kPeerUnreached:
       return reached(runtime::letter_cast<PairLetter>(*letter).pair, letter->kind == kPeerReached);
+    case kPeerProgress: {
+      const auto& notice = runtime::letter_cast<ProgressLetter>(*letter);
+      bulk_ms_[{notice.node, notice.shard}] = shard_.env().clock().monotonic_ms();
+      return;
+    }
     case kDataLink:
       return data_link(runtime::letter_cast<DataLinkLetter>(*letter));
     default:
@@ -167,6 +193,7 @@ void MessageBus::marker(const LifePair& pair) {
   // CL4: all buses are done with it, this one too.
   std::erase(to_flush_, peers_[pair.peer].get());
   peers_.erase(pair.peer);
+  std::erase_if(bulk_ms_, [&pair](const auto& entry) { return entry.first.first == pair.peer; });
   for (PeerWatcher* const watcher : watchers_) watcher->peer_down(pair.peer, pair.peer_life);
   to_directory(kPeerGone, pair);
 }

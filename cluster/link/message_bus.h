@@ -21,6 +21,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "broker/runtime/envelope.h"
@@ -58,6 +59,7 @@ class MessageBus final : public runtime::Actor,
 
   // --- RemotePost ---
   void post(const runtime::Address& to, runtime::LetterPtr letter) noexcept override;
+  runtime::LinkProgress progress(runtime::NodeId node_id, runtime::ShardId shard) const override;
 
   // --- Actor: letters of the directory and of other buses ---
   void receive(runtime::LetterPtr letter) noexcept override;
@@ -79,6 +81,7 @@ class MessageBus final : public runtime::Actor,
                std::span<const std::uint8_t> body);
   void to_directory(runtime::LetterKind kind, const LifePair& pair);
   void look_for_silence();
+  void note_bulk_from(runtime::NodeId node_id, runtime::ShardId shard);
   void acknowledge_later();
   void acknowledge_now();
   void congestion(runtime::NodeId peer, bool congested);
@@ -101,6 +104,8 @@ class MessageBus final : public runtime::Actor,
   std::uint64_t looked_ms_ = 0;     // when it was last looked for
   runtime::EncodedLetter encoded_;  // one after the other is written here
   QuietLog quiet_;
+  // When bulk data from each shard, of a peer or of this node, last moved.
+  std::map<std::pair<runtime::NodeId, runtime::ShardId>, std::uint64_t> bulk_ms_;
 };
 
 }  // namespace ringtail::cluster

@@ -1,5 +1,6 @@
 #include "cluster/link/message_bus_peer.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "broker/runtime/check.h"
@@ -37,6 +38,7 @@ void MessageBus::Arrival::carry(std::unique_ptr<runtime::Stream> stream) {
 
 Status MessageBus::Arrival::inbound_frame(InboundLink&, const FrameReader::Frame& frame) noexcept {
   RT_TRY(session_.receive(frame, *this));
+  if (frame.payload.size() >= kProgressBytes) bus_.note_bulk_from(from_.node, from_.shard);
   // What was handed to the shard cannot be lost while this life lasts.
   unacknowledged_ += kFrameHeaderSize + frame.payload.size();
   if (unacknowledged_ >= kAcknowledgeBytes) {
@@ -45,6 +47,12 @@ Status MessageBus::Arrival::inbound_frame(InboundLink&, const FrameReader::Frame
     bus_.acknowledge_later();
   }
   return {};
+}
+
+void MessageBus::Arrival::inbound_progress(InboundLink&) noexcept {
+  unacknowledged_ = std::max<std::size_t>(unacknowledged_, 1);
+  bus_.acknowledge_later();
+  bus_.note_bulk_from(from_.node, from_.shard);
 }
 
 void MessageBus::Arrival::acknowledge() {
@@ -101,6 +109,14 @@ void MessageBus::Peer::acknowledge() {
   for (const auto& [shard, arrival] : arrivals_) arrival->acknowledge();
 }
 
+runtime::LinkProgress MessageBus::Peer::progress(std::uint64_t arrived_ms) const {
+  // What arrives cannot answer a letter that is stuck on its way there.
+  if (!linked() || session_.awaits_acknowledgement()) {
+    arrived_ms = std::min(arrived_ms, progress_ms_ + kAcknowledgeCheckMs);
+  }
+  return {session_.appended_bytes(), session_.acknowledged_bytes(), std::max(bulk_ms_, arrived_ms)};
+}
+
 void MessageBus::Peer::flush() {
   if (ending()) return;
   session_.cut();
@@ -148,6 +164,10 @@ void MessageBus::Peer::link_read(PeerLink& link, std::span<const std::uint8_t> d
   if (status.ok()) status = session_.acknowledge(number);
   if (!status.ok()) return link.fail(LinkEnd::kBroken, status);
   progress_ms_ = bus_.shard_.env().clock().monotonic_ms();
+  if (session_.kept() >= kAcknowledgeBytes) {
+    bulk_ms_ = progress_ms_;
+    bus_.note_bulk_from(bus_.shard_.node(), bus_.shard_.id());
+  }
   look_for_congestion();
 }
 

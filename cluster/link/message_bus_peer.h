@@ -34,6 +34,7 @@ class MessageBus::Arrival final : public InboundLinkOwner, private EnvelopeSink 
  private:
   runtime::Status inbound_frame(InboundLink& link,
                                 const FrameReader::Frame& frame) noexcept override;
+  void inbound_progress(InboundLink& link) noexcept override;
   void inbound_ended(InboundLink& link, const runtime::Status& status) noexcept override;
   bool envelope(const EnvelopePrefix& prefix, std::string_view header,
                 std::span<const std::uint8_t> body) noexcept override;
@@ -57,6 +58,8 @@ class MessageBus::Peer final : public PeerLinkOwner {
   std::size_t kept() const { return session_.kept(); }
   bool linked() const { return !ending() && link_->is_open(); }
   bool ending() const { return link_ == nullptr; }
+  // `arrived_ms`: when bulk data last came from the peer's shard in question.
+  runtime::LinkProgress progress(std::uint64_t arrived_ms) const;
 
   void start() { link_->start(); }
   // Addresses, or what we say of ourselves, have changed.
@@ -92,6 +95,7 @@ class MessageBus::Peer final : public PeerLinkOwner {
   std::unique_ptr<PeerLink> link_;  // null: the pair is over
   AcknowledgementReader acknowledgements_;
   std::uint64_t progress_ms_ = 0;  // when it was last seen that the peer takes frames
+  std::uint64_t bulk_ms_ = 0;      // the same, while much was waiting
   bool congested_ = false;
   std::map<std::uint16_t, std::unique_ptr<Arrival>> arrivals_;
 };

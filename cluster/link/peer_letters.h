@@ -19,6 +19,7 @@ inline constexpr runtime::LetterKind kPeerGone = runtime::kClusterLetters + 0x05
 inline constexpr runtime::LetterKind kDataLink = runtime::kClusterLetters + 0x06;
 inline constexpr runtime::LetterKind kPeerReached = runtime::kClusterLetters + 0x07;
 inline constexpr runtime::LetterKind kPeerUnreached = runtime::kClusterLetters + 0x08;
+inline constexpr runtime::LetterKind kPeerProgress = runtime::kClusterLetters + 0x09;
 
 // Where the actors of the links are found: the same place on every shard.
 inline constexpr runtime::ActorId kMessageBusActor{runtime::kInventedActorBit | 1ULL << 62 | 1};
@@ -31,6 +32,14 @@ struct LifePair {
   NodeLife own_life = 0;
   NodeLife peer_life = 0;
   friend auto operator<=>(const LifePair&, const LifePair&) = default;
+};
+
+// Bus to the other buses: bulk data from this shard, of any node, is moving.
+struct ProgressLetter final : runtime::Letter {
+  ProgressLetter(runtime::NodeId of_node, runtime::ShardId of_shard)
+      : Letter(kPeerProgress), node(of_node), shard(of_shard) {}
+  runtime::NodeId node;
+  runtime::ShardId shard;
 };
 
 // Directory to every bus: keep sessions with this peer. Again for the same pair: addresses or what

@@ -55,6 +55,7 @@ void SendSession::forget_first() {
   for (std::size_t i = 0; i < frame.pieces; ++i) pieces_.pop_front();
   kept_ -= frame.size;
   ++acknowledged_;
+  acknowledged_bytes_ += frame.size - kFrameHeaderSize;
   if (next_frame_ > 0) {
     --next_frame_;
     next_piece_ -= frame.pieces;

@@ -37,6 +37,11 @@ class SendSession {
   bool awaits_acknowledgement() const { return next_frame_ > 0; }
   // The last frame that was acknowledged.
   std::uint64_t acknowledged() const { return acknowledged_; }
+  // Running totals of the bytes of envelopes.
+  std::uint64_t acknowledged_bytes() const { return acknowledged_bytes_; }
+  std::uint64_t appended_bytes() const {
+    return acknowledged_bytes_ + kept() - frames_.size() * kFrameHeaderSize;
+  }
 
   // Appends frames that were not sent on this connection, until `out` has `max` bytes or more.
   void take(runtime::OutChain& out, std::size_t max);
@@ -66,6 +71,7 @@ class SendSession {
   std::size_t next_frame_ = 0;      // the first of frames_ not sent on this connection
   std::size_t next_piece_ = 0;      // and where it begins in pieces_
   std::size_t kept_ = 0;
+  std::uint64_t acknowledged_bytes_ = 0;
 };
 
 class ReceiveSession {

@@ -34,6 +34,33 @@ TEST_CASE("links: a peer that is slower than its senders is congested until it h
   cluster.check();
 }
 
+TEST_CASE("links: a frame that outlasts the timeout arrives, and every shard sees its progress") {
+  LinkCluster cluster(1, {1, 2});
+  cluster.all_up();
+  cluster.world.run_for(kSecondNs);
+  runtime::SimPaths& paths = cluster.world.network().paths();
+  paths.set_bandwidth(*cluster.hosts[0], *cluster.hosts[1], 16'000);
+  LinkNode& a = *cluster.nodes[0];
+  const auto sent = [&] { return a.shard(0).bus().progress(node_id(1), {}); };
+  const auto seen = [&] { return cluster.nodes[1]->shard(1).bus().progress(node_id(0), {}); };
+  a.on_shard(0, [&] { a.shard(0).talk(0, node_id(1), 1, 0, 10); });
+  cluster.world.run_for(kSecondNs);
+  CHECK(sent().busy_ms + seen().busy_ms == 0);
+  a.on_shard(0, [&] { a.shard(0).talk(0, node_id(1), 1, 0, 500'000); });
+  const std::uint64_t posted = sent().posted_bytes;
+  for (int step = 0; step < 9; ++step) {
+    const std::pair before(sent().busy_ms, seen().busy_ms);
+    cluster.world.run_for(3 * kSecondNs);
+    CHECK(sent().busy_ms > before.first);
+    CHECK(seen().busy_ms > before.second);
+  }
+  CHECK(sent().acknowledged_bytes < posted);
+  cluster.world.run_for(8 * kSecondNs);
+  CHECK(cluster.all_arrived());
+  CHECK(sent().acknowledged_bytes == posted);
+  cluster.check();
+}
+
 TEST_CASE("links: letters without a codec, to no node and to no shard are dropped") {
   LinkCluster cluster(1, {1, 1});
   cluster.all_up();
