@@ -21,7 +21,8 @@ using runtime::Status;
 
 namespace {
 
-// A server that was added and has not begun a life after this long is taken away again.
+// A server that was added and has not begun a life is removed this long after the last transfer
+// of the log to it.
 constexpr std::uint64_t kJoinTimeoutMs = 60'000;
 constexpr std::uint64_t kChangeAgainMs = 500;
 // For so long a node that was forgotten stays a server: Raft tells it what is agreed on with each.
@@ -59,14 +60,18 @@ void ControlPlane::control_received(NodeId from, NodeLife, ControlKind kind,
     case kRaftMessage:
       if (from == raft_.leader()) led_ms_ = now_ms();
       return raft_.received(from, header, runtime::as_text(body));
-    case kProposal:
+    case kProposal: {
       // If this node is not the leader, the sender submits it again to the next one.
-      if (const auto read = metadata::decode_proposal(header); !read.ok()) {
+      const auto read = metadata::decode_proposal(header);
+      if (!read.ok()) {
         return log(LogLevel::kError, "cluster", "a proposal of {} is refused: it {}", name_of(from),
                    read.status().text());
       }
+      // A node that still receives the log would be declared down before it learns that it is up.
+      if (read.value().life == 0 && hub_.control().is_transferring(from)) return;
       raft_.propose({std::string(header)}, [](raft::Proposed, raft::Index) {});
       return;
+    }
     case kHeartbeat:
       return heartbeat_came(from, header);
     case kLeaseAnswer:
@@ -419,6 +424,7 @@ void ControlPlane::change_members() {
     // the leader before was about to remove it.
     const metadata::Store& store = owner_.store();
     if (store.node(server.id) != nullptr || store.is_forgotten(server.id)) continue;
+    if (hub_.control().is_transferring(server.id)) joining_until_.erase(server.id);
     const auto until = joining_until_.emplace(server.id, now + kJoinTimeoutMs).first->second;
     if (now < until) {
       joining_.emplace(server.id, server.address);

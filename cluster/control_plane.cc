@@ -62,7 +62,7 @@ ControlPlane::ControlPlane(runtime::Shard& control, ControlPlaneOptions options)
       hub_(control, options_.data_shards, options_.cookie, control_options(options_.times), *this,
            options_.tls),
       owner_(control, options_.data_shards, *this, *this),
-      raft_(control.env(), *this, *this, raft_options(options_),
+      raft_(control.env(), *this, raft_transport_, raft_options(options_),
             {[this](const Status& why) { raft_failed(why); },
              [this](NodeId leader, raft::Term) { leader_changed(leader); }, [](raft::Index) {},
              [this] { shard_.flush_batches_at_turn_end(raft_turn_); }}),
@@ -567,13 +567,6 @@ void ControlPlane::snapshot(std::function<void(runtime::BytesChain)> done) {
 }
 
 Status ControlPlane::restore(std::string_view bytes) { return owner_.restore(bytes); }
-
-void ControlPlane::send(NodeId to, std::string header, runtime::Bytes body) {
-  if (withdrawn_) return;
-  runtime::OutChain out;
-  if (!body.empty()) out.append(std::move(body));
-  hub_.control().send(to, kRaftMessage, header, out);
-}
 
 // --- ending --------------------------------------------------------------------------------------
 

@@ -33,6 +33,7 @@
 #include "cluster/metadata/owner.h"
 #include "cluster/peer_statuses.h"
 #include "cluster/raft/raft_node.h"
+#include "cluster/raft_transport.h"
 #include "cluster/succession.h"
 
 namespace ringtail::cluster {
@@ -75,7 +76,6 @@ struct ControlPlaneOptions {
 };
 
 class ControlPlane final : private ControlReceiver,
-                           private raft::Transport,
                            private raft::RaftMachine,
                            private metadata::ProposalLog,
                            private metadata::LifeWatcher,
@@ -166,11 +166,10 @@ class ControlPlane final : private ControlReceiver,
   void life_begun(const metadata::NodeRecord& record) override;
   void life_ended() override;
   void own_node_forgotten() override;
-  // RaftMachine, Transport
+  // RaftMachine
   void apply(raft::Index index, raft::Term term, std::string_view payload) override;
   void snapshot(std::function<void(runtime::BytesChain)> done) override;
   runtime::Status restore(std::string_view bytes) override;
-  void send(runtime::NodeId to, std::string header, runtime::Bytes body) override;
 
   // --- control_leases.cc ---
   void tick();
@@ -244,6 +243,7 @@ class ControlPlane final : private ControlReceiver,
   std::function<void(const runtime::Status&)> lost_;
   LinkHub hub_;
   metadata::Owner owner_;
+  RaftTransport raft_transport_{hub_.control(), withdrawn_};
   raft::RaftNode raft_;
   RaftTurn raft_turn_{raft_};
   std::unique_ptr<Formation> formation_;

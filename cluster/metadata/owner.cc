@@ -22,6 +22,9 @@ using runtime::Status;
 
 namespace {
 
+// A proposal is given the time to cross a link of 10 Mbit/s three times before it is repeated.
+constexpr std::size_t kProposalBytesPerMs = 400;
+
 // Commands that remove or replace something because of what their node saw when it proposed them.
 bool depends_on_local_state(const Command& command) {
   return std::holds_alternative<DeleteQueue>(command) || std::holds_alternative<Unbind>(command) ||
@@ -208,7 +211,8 @@ void Owner::submit_life() {
 void Owner::tick() {
   const std::uint64_t now = shard_.env().clock().monotonic_ms();
   if (wanted_.boot != 0) submit_life();
-  if (submitted_ > 0 && now - progress_ms_ >= kProposalAgainMs) {
+  if (submitted_ > 0 &&
+      now - progress_ms_ >= kProposalAgainMs + submitted_bytes_ / kProposalBytesPerMs) {
     progress_ms_ = now;
     submit_again();
   }

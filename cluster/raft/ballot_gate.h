@@ -27,6 +27,7 @@ class BallotGate final : public Transport {
     // The disk may hang, and Raft tolerates lost messages.
     if (held_.size() < kHeldMax) held_.push_back({to, std::move(header), std::move(body)});
   }
+  bool is_transferring(runtime::NodeId to) const override { return transport_.is_transferring(to); }
 
  private:
   static constexpr std::size_t kHeldMax = 64;

@@ -44,17 +44,18 @@ void EntrySender::flush(bool announce_commit) {
     return server == nullptr || server->role == Role::kSpare || !can_continue(entry.second);
   });
   for (auto& [id, follower] : followers_) {
-    send(id, follower, announce_commit && lacks_commit(follower));
+    send(id, follower, announce_commit && lacks_commit(id, follower));
   }
 }
 
 bool EntrySender::commit_unannounced() const {
   return std::any_of(followers_.begin(), followers_.end(),
-                     [this](const auto& entry) { return lacks_commit(entry.second); });
+                     [this](const auto& entry) { return lacks_commit(entry.first, entry.second); });
 }
 
-bool EntrySender::lacks_commit(const Follower& follower) const {
-  return follower.commit < std::min(progress_.commit, follower.sent);
+bool EntrySender::lacks_commit(runtime::NodeId id, const Follower& follower) const {
+  return follower.commit < std::min(progress_.commit, follower.sent) &&
+         !transport_.is_transferring(id);
 }
 
 // False once a snapshot has replaced the entries that would be next.
@@ -63,6 +64,14 @@ bool EntrySender::can_continue(const Follower& follower) const {
 }
 
 void EntrySender::send(runtime::NodeId to, Follower& follower, bool even_if_empty) {
+  if (transport_.is_transferring(to)) {
+    if (!even_if_empty) return;
+    const Term term = log_.term_at(follower.previous);  // 0: a snapshot has replaced the entry
+    return send_message(
+        transport_, to,
+        AppendEntries{progress_.term, term == 0 ? 0 : follower.previous, term, progress_.commit});
+  }
+  follower.previous = follower.sent;
   AppendEntries append{progress_.term, follower.sent, log_.term_at(follower.sent),
                        progress_.commit};
   std::size_t bytes = 0;

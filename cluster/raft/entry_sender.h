@@ -2,6 +2,8 @@
 // this class decides when each part of it leaves:
 //  - A message holds at most `max_bytes`, or one entry. The rest follows once it is acknowledged.
 //  - Entries are sent again only after the follower has rejected a message.
+//  - While a large message is under way, only heartbeats leave. They overtake it, so they name the
+//    entry before it: the follower would reject any later one.
 //  - A configuration leaves only when it is on the leader's disk (fault 14 of decision 0025).
 //  - Followers learn of a commit at once, not with the next heartbeat.
 #pragma once
@@ -46,9 +48,10 @@ class EntrySender {
     Index awaited = 0;  // nothing more is sent until this entry is acknowledged; 0: no wait
     Index commit = 0;   // the commit index that it was told
     std::optional<Index> probe = {};  // where the last request began, until it is repeated
+    Index previous = sent;            // the entry before the message that is under way
   };
 
-  bool lacks_commit(const Follower& follower) const;
+  bool lacks_commit(runtime::NodeId id, const Follower& follower) const;
   bool can_continue(const Follower& follower) const;
   void send(runtime::NodeId to, Follower& follower, bool even_if_empty);
 

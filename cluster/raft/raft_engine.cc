@@ -258,7 +258,8 @@ void RaftEngine::handle(NodeId from, const SnapshotPart& part, std::string_view 
   if (is_outdated_leader(part.term)) return;
   // If this node has the snapshot already, the leader needs only libraft's answer.
   const bool known = part.offset == 0 && part.last_index <= log_.snapshot_end().index;
-  auto outcome = known ? gatherer_.pass(part) : gatherer_.take(from, part, body, now_ms());
+  auto outcome =
+      known ? gatherer_.pass(part) : gatherer_.take(from, part, body, env_.clock().boot_ms());
   send_message(transport_, from, outcome.answer);
   if (outcome.whole) offered_ = Offer{from, part.term, std::move(*outcome.whole)};
 }
@@ -475,7 +476,8 @@ void RaftEngine::snapshot_installed(const Status& status) {
 
 void RaftEngine::tick() {
   if (stopped_) return;
-  gatherer_.tick(now_ms());
+  // Not libraft's clock, which jumps when heartbeats are delayed by the snapshot itself.
+  gatherer_.tick(env_.clock().boot_ms());
   snapshot_senders_.tick();
   state() == RaftState::kLeader ? tick_leader() : tick_election();
   notify();

@@ -12,6 +12,9 @@ using runtime::NodeId;
 
 namespace {
 
+// The receiver may have the snapshot already: libraft offers it again while it is being installed.
+constexpr std::size_t kFirstPartBytes = 4096;
+
 StoredSnapshot snapshot_of(const SnapshotPart& part, RaftBuffer payload, std::size_t size) {
   return {part.last_index,
           part.last_term,
@@ -69,7 +72,9 @@ void SnapshotSenders::read_done(runtime::Result<StoredSnapshot> read) {
 
 void SnapshotSenders::send_part(NodeId to, Sending& sending) {
   sending.sent_ms = clock_.boot_ms();
-  const auto part = sending.snapshot.text().substr(sending.part.offset, options_.part_bytes);
+  const std::size_t size = sending.part.offset == 0 ? std::min(options_.part_bytes, kFirstPartBytes)
+                                                    : options_.part_bytes;
+  const auto part = sending.snapshot.text().substr(sending.part.offset, size);
   transport_.send(to, encode_message(sending.part).header,
                   runtime::Bytes::copy(runtime::as_bytes(part)));
 }
@@ -93,6 +98,9 @@ void SnapshotSenders::progressed(NodeId from, const SnapshotProgress& progress) 
 void SnapshotSenders::tick() {
   read_next();
   const std::uint64_t now_ms = clock_.boot_ms();
+  for (auto& [to, sending] : sending_) {
+    if (transport_.is_transferring(to)) sending.sent_ms = sending.progress_ms = now_ms;
+  }
   std::erase_if(sending_, [&](const auto& entry) {
     return now_ms - entry.second.progress_ms >= options_.give_up_ms;
   });

@@ -16,7 +16,7 @@ namespace ringtail::cluster::raft {
 
 struct TransferOptions {
   std::size_t part_bytes = 256 * 1024;
-  std::uint64_t resend_ms = 500;     // a part that was not acknowledged
+  std::uint64_t resend_ms = 500;     // a part that has left the link and was not acknowledged
   std::uint64_t give_up_ms = 10000;  // without any progress
 };
 

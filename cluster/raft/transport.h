@@ -18,6 +18,9 @@ class Transport {
   // A node that is not connected gets nothing. `header` is small (some bytes for each entry),
   // `body` about as large as RaftIoOptions allows, or one entry.
   virtual void send(runtime::NodeId to, std::string header, runtime::Bytes body) = 0;
+  // A large message to this node is still under way and makes progress. It need not be repeated,
+  // and a small message would overtake it.
+  virtual bool is_transferring(runtime::NodeId /*to*/) const { return false; }
 };
 
 }  // namespace ringtail::cluster::raft
