@@ -17,20 +17,26 @@ constexpr std::size_t kPortionsAhead = 8;
 
 }  // namespace
 
-// An earlier attempt in the same membership may still be answered, so questions start at random.
-CatchUp::CatchUp(Membership& own, ChunkLog& log)
-    : own_(own), log_(log), question_(own.services.shard.env().rng().next() >> 1) {
+CatchUp::CatchUp(Membership& own, ChunkLog& log) : own_(own), log_(log) {
+  own_.note_sync_progress();
   if (own_.view().fault_on(own_.self.node) == ReplicaFault::kDamaged) unchecked_ = 0;
 }
 
 void CatchUp::restart() {
   if (step_ == Step::kChecking) unchecked_ = log_.checked();
   step_ = Step::kComparing;
-  asked_ms_ = 0;
+  request_.cancel();
   segment_.release();
   ahead_.clear();
   ahead_bytes_ = 0;
   ring_end_ = 0;
+}
+
+void CatchUp::skip_entries() {
+  if (step_ != Step::kFetching && step_ != Step::kRepairing) return restart();
+  has_skipped_ = true;
+  ahead_.clear();
+  ahead_bytes_ = 0;
 }
 
 void CatchUp::take_entry(runtime::Bytes records) {
@@ -60,13 +66,26 @@ bool CatchUp::may_be_needed() const {
          own_.view().fault_on(own_.self.node) == ReplicaFault::kSuperseded;
 }
 
+void CatchUp::note_progress() {
+  if (slot_ && request_.may_be_in_transit()) slot_->renew();
+  const std::uint64_t progress = log_.kept() + log_.checked();
+  if (std::exchange(disk_progress_, progress) == progress) return;
+  own_.note_sync_progress();
+  if (slot_) slot_->renew();
+}
+
 bool CatchUp::advance() {
+  note_progress();
   if (step_ == Step::kLinked) return log_.kept() >= linked_at_ && may_change_log();
   if (step_ == Step::kFetching && (!log_.damage().ok() || !log_.is_writable())) restart();
   if (!log_.is_ready() || !own_.member->matched() || !may_change_log()) return false;
-  if (asked_ms_ != 0 && own_.now_ms() < asked_ms_ + kMirrorAskAgainMs) return false;
+  request_.tick();
+  if (request_.is_pending()) return false;
   if (!slot_) slot_.emplace(own_.services.stores->sync_slots(), [this] { own_.ask_turn(); });
-  if (!slot_->acquire()) return false;
+  if (!slot_->acquire()) {
+    own_.note_sync_progress();
+    return false;
+  }
   if (step_ == Step::kChecking) check();
   if (step_ == Step::kComparing && log_.is_ready()) ask(std::nullopt);
   if (step_ == Step::kRepairing && !log_.is_checking()) ask(repair_at_);
@@ -81,25 +100,25 @@ bool CatchUp::advance() {
 }
 
 void CatchUp::ask(std::optional<std::uint64_t> position) {
-  auto question = std::make_unique<Fetch>(own_.record->qid.value);
-  question->epoch = own_.member->view().epoch;
-  // A repeated question keeps its number, or a master that is slow would never be heard.
-  if (asked_ms_ == 0) ++question_;
-  question->question = question_;
-  question->position = position;
-  asked_ms_ = std::max<std::uint64_t>(1, own_.now_ms());
-  own_.post(own_.member->view().members.front().id, std::move(question));
+  has_skipped_ = false;
+  request_.send(position ? SyncRequest::Answer::kBulk : SyncRequest::Answer::kSmall,
+                [this, position](std::uint64_t number, bool repeated) {
+                  auto question = std::make_unique<Fetch>(own_.record->qid.value);
+                  question->epoch = own_.member->view().epoch;
+                  question->question = number;
+                  question->position = position;
+                  question->repeated = repeated;
+                  return question;
+                });
 }
 
 void CatchUp::take_answer(const Portion& answer) {
-  if (asked_ms_ == 0 || answer.question != question_ || answer.epoch != own_.member->view().epoch) {
-    return;
-  }
-  asked_ms_ = 0;
-  if (!log_.is_ready() || !may_change_log()) return;
-  if (slot_) slot_->renew();
+  if (answer.epoch != own_.member->view().epoch) return;
+  if (!request_.accept(answer.question, answer.already_sent)) return;
   master_end_ = answer.end;
   master_entry_ = answer.entry;
+  if (!log_.is_ready() || !may_change_log()) return;
+  if (slot_) slot_->renew();
   fetched_bytes_ += answer.records.size();
   if (step_ == Step::kComparing) return compare(answer);
   if (step_ == Step::kRepairing) return repair(answer);
@@ -170,7 +189,7 @@ void CatchUp::fetch() {
     ahead_bytes_ -= ahead_.front().size();
   }
   const std::uint64_t end = log_.state().end;
-  if (end < std::max(master_end_, ring_end_)) {
+  if (end < std::max(master_end_, ring_end_) || has_skipped_) {
     const std::size_t most = kPortionsAhead * own_.services.stores->options().portion_bytes;
     if (log_.unsynced_bytes() < most) ask(end);
     return;
@@ -178,7 +197,6 @@ void CatchUp::fetch() {
   // Otherwise the log would be ahead of the ring.
   if (own_.applied.last() < master_entry_) return;
   step_ = Step::kLinked;
-  asked_ms_ = 0;  // a late answer would put the log ahead of the ring
   linked_at_ = end;
   own_.applied.await(end);
 }

@@ -9,6 +9,7 @@
 
 #include "broker/runtime/fifo.h"
 #include "queue/replica/membership.h"
+#include "queue/replica/sync_request.h"
 #include "queue/stream/letters.h"
 #include "queue/stream/log/chunk_log.h"
 
@@ -19,8 +20,10 @@ class CatchUp {
  public:
   CatchUp(Membership& own, ChunkLog& log);
 
-  // Another master leads, or the ring has left out entries.
+  // Compares the logs again, as when another master leads. An open question is given up.
   void restart();
+  // The ring has left out entries. The answer to an open question is still valid.
+  void skip_entries();
   // The records of the ring's next entry, until it is_linked().
   void take_entry(runtime::Bytes records);
   void take_answer(const Portion& answer);
@@ -34,6 +37,7 @@ class CatchUp {
 
   bool may_change_log() const;
   bool may_be_needed() const;
+  void note_progress();
   void ask(std::optional<std::uint64_t> position);
   void compare(const Portion& answer);
   void check();
@@ -45,8 +49,8 @@ class CatchUp {
   ChunkLog& log_;
   Step step_ = Step::kComparing;
   std::optional<store::Slots::Request> slot_;
-  std::uint64_t question_;
-  std::uint64_t asked_ms_ = 0;  // 0: no question is open
+  SyncRequest request_{own_};
+  std::uint64_t disk_progress_ = 0;  // changes whenever the log has synced or checked more
 
   std::optional<std::uint64_t> unchecked_;  // from this position on the log may be damaged
   ChunkLog::Range repair_;
@@ -56,6 +60,7 @@ class CatchUp {
   // As of the last answer.
   std::uint64_t master_end_ = 0;
   gm::Number master_entry_ = 0;
+  bool has_skipped_ = false;  // the ring has left out entries since the last question
   // The ring's latest records, which the log has not reached.
   runtime::Fifo<runtime::Bytes> ahead_;
   std::size_t ahead_bytes_ = 0;

@@ -10,15 +10,18 @@ namespace {
 void put_fetch(const Fetch& letter, wire::Fetch& header, runtime::OutChain& /*body*/) {
   header.set_question(letter.question);
   if (letter.position) header.set_position(*letter.position);
+  header.set_repeated(letter.repeated);
 }
 runtime::Fault take_fetch(const wire::Fetch& header, Octets body, Fetch& letter) {
   letter.question = header.question();
   if (header.has_position()) letter.position = header.position();
+  letter.repeated = header.repeated();
   return body.empty() ? nullptr : "a request with a body";
 }
 
 void put_portion(const Portion& letter, wire::Portion& header, runtime::OutChain& body) {
   header.set_question(letter.question);
+  header.set_already_sent(letter.already_sent);
   header.set_first(letter.first);
   header.set_end(letter.end);
   header.set_entry(letter.entry);
@@ -31,6 +34,7 @@ void put_portion(const Portion& letter, wire::Portion& header, runtime::OutChain
 }
 runtime::Fault take_portion(const wire::Portion& header, Octets body, Portion& letter) {
   letter.question = header.question();
+  letter.already_sent = header.already_sent();
   letter.first = header.first();
   letter.end = header.end();
   letter.entry = header.entry();

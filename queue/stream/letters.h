@@ -21,6 +21,7 @@ struct Fetch : gm::RingLetter {
   gm::Epoch epoch = 0;
   std::uint64_t question = 0;
   std::optional<std::uint64_t> position;  // of a record; none: it asks for the runs
+  bool repeated = false;
 };
 
 struct Portion : gm::RingLetter {
@@ -35,6 +36,7 @@ struct Portion : gm::RingLetter {
   // Checked records of one segment, from the position that was asked for, or from `first`.
   std::uint64_t position = 0;
   runtime::BytesChain records;
+  bool already_sent = false;  // only a notice that the repeated question has been answered
 };
 
 void add_codecs(runtime::LetterCodecs& codecs);

@@ -205,7 +205,7 @@ void StreamQueue::apply(gm::Number entry) {
 
 bool StreamQueue::restart_behind_gap() {
   if (catch_up_ == nullptr) catch_up_ = std::make_unique<CatchUp>(own_, log_);
-  catch_up_->restart();
+  catch_up_->skip_entries();
   return true;
 }
 
@@ -223,6 +223,7 @@ void StreamQueue::handle_sync(runtime::LetterPtr letter) {
 void StreamQueue::turn_end() noexcept {
   take_latest();
   if (log_.is_ready() || catch_up_ != nullptr) replica_.turn_end();
+  if (master_ == nullptr || !own_.takes_part()) donor_.suspend();
   log_.flush();
 }
 
