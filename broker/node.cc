@@ -304,6 +304,7 @@ void Node::serve_metrics(http::NodeFacts& facts) {
 }
 
 void Node::stop_http() {
+  gateway_.set_stopping();
   if (http_server_ != nullptr) http_server_->stop();
   if (metrics_server_ != nullptr) metrics_server_->stop();
   if (history_ != nullptr) history_->stop();

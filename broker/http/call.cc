@@ -5,6 +5,7 @@
 #include "broker/codec/amqp091/errors.h"
 #include "broker/http/audit.h"
 #include "broker/http/listing.h"
+#include "broker/http/queue_wait.h"
 #include "broker/http/transport/limits.h"
 #include "broker/http/transport/pace.h"
 #include "broker/runtime/text/gzip.h"
@@ -216,18 +217,11 @@ ShardId Call::nearest_shard(const cluster::metadata::QueueRecord& queue) const {
 QueueAnswer Call::ask_queue(const cluster::metadata::QueueRecord& queue,
                             const QueueQuestion& question) {
   if (failed()) return {};
-  const auto result = std::make_shared<QueueAnswer>();
-  const bool answered = keep(gateway_.on_shard_later(
-      nearest_shard(queue),
-      [result, queue, question](BrokerShard& shard, const std::function<void()>& done) {
-        shard.queue_calls().ask(queue, question, [result, done](const QueueAnswer& answer) {
-          *result = answer;
-          done();
-        });
-      }));
-  if (!answered) return {};
-  if (result->answer == queue::Answer::kUnavailable) (void)agreed(Outcome::kUnavailable);
-  return *result;
+  runtime::Result<QueueAnswer> result =
+      await_queue(gateway_, nearest_shard(queue), queue, question);
+  if (!keep(result.status())) return {};
+  if (result.value().answer == queue::Answer::kUnavailable) (void)agreed(Outcome::kUnavailable);
+  return std::move(result).value();
 }
 
 std::vector<QueueAnswer> Call::ask_queues(const std::vector<QueuePtr>& queues,

@@ -16,6 +16,8 @@ class Gateway {
  public:
   virtual ~Gateway() = default;
   virtual std::uint16_t shards() const = 0;
+  // The node waits for the threads to finish their requests.
+  virtual bool stopping() const { return false; }
   // Runs `call` on the shard's thread and waits until it has run. `call` may keep what it captures
   // by reference only while it runs. kClosed: the node is stopping, `call` will not run; kTimedOut:
   // the shard did not take it within kGatewayTimeoutMs, and `call` will not run later either.

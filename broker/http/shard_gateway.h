@@ -1,6 +1,7 @@
 // The Gateway of a node: hands calls to the shards' threads and waits for them.
 #pragma once
 
+#include <atomic>
 #include <functional>
 
 #include "broker/http/gateway.h"
@@ -18,6 +19,8 @@ class ShardGateway final : public Gateway {
   ShardGateway(std::uint16_t shards, Post post, std::uint64_t timeout_ms);
 
   std::uint16_t shards() const override { return shards_; }
+  bool stopping() const override { return stopping_; }
+  void set_stopping() { stopping_ = true; }
   runtime::Status on_shard(runtime::ShardId shard,
                            const std::function<void(BrokerShard&)>& call) override;
   runtime::Status on_shard_later(
@@ -28,6 +31,7 @@ class ShardGateway final : public Gateway {
   const std::uint16_t shards_;
   const Post post_;
   const std::uint64_t timeout_ms_;
+  std::atomic<bool> stopping_ = false;
 };
 
 }  // namespace ringtail::broker::http

@@ -106,7 +106,11 @@ std::string request_head(const HttpClient::Server& server, const HttpClient::Mes
 // One connection. Each function runs the event loop until its work is done or the deadline comes.
 class HttpClient::Connection {
  public:
-  void set_deadline(ClientClock::time_point deadline) { deadline_ = deadline; }
+  void set_deadline(ClientClock::time_point deadline, std::chrono::milliseconds silence = {}) {
+    deadline_ = final_deadline_ = deadline;
+    silence_ = silence;
+    note_progress();
+  }
 
   // Tries each address of the host.
   Status open(const Server& server) {
@@ -130,7 +134,8 @@ class HttpClient::Connection {
     const std::string head = request_head(server, message);
     // A server that refuses a request may answer, and close, before it has read all of it.
     const bool written = write(head) && write(message.body);
-    const auto until = written ? deadline_ : std::min(deadline_, ClientClock::now() + kRefusalWait);
+    const auto until =
+        written ? final_deadline_ : std::min(deadline_, ClientClock::now() + kRefusalWait);
     while (true) {
       ReplyParser parser(message.method == "HEAD", server.body_max);
       if (const error_code error = read(parser, until)) {
@@ -156,6 +161,10 @@ class HttpClient::Connection {
   };
 
   Handler handler() { return {&result_}; }
+
+  void note_progress() {
+    if (silence_.count() > 0) deadline_ = std::min(final_deadline_, ClientClock::now() + silence_);
+  }
 
   error_code await(ClientClock::time_point deadline) {
     context_.restart();
@@ -223,6 +232,7 @@ class HttpClient::Connection {
       const auto from = asio::buffer(bytes.data(), bytes.size());
       tls_ ? tls_->async_write_some(from, handler()) : socket_.async_write_some(from, handler());
       if (await(deadline_)) return false;
+      note_progress();
     }
     return true;
   }
@@ -238,19 +248,22 @@ class HttpClient::Connection {
       if (parser.is_done()) return {};
       const auto into = asio::buffer(buffer_.data(), buffer_.size());
       tls_ ? tls_->async_read_some(into, handler()) : socket_.async_read_some(into, handler());
-      error = await(until);
+      error = await(std::min(until, deadline_));
       // An answer without a length ends with the connection. Many servers send no close_notify.
       const bool closed = error == asio::error::eof || error == asio::ssl::error::stream_truncated;
       if (closed && parser.is_header_done()) parser.put_eof(error);
       if (error || parser.is_done()) return error;
       input_.append(buffer_.data(), result_.bytes);
+      note_progress();
     }
   }
 
   asio::io_context context_{1};
   ClientSocket socket_{context_.get_executor()};
   std::optional<asio::ssl::stream<ClientSocket&>> tls_;
-  ClientClock::time_point deadline_;
+  ClientClock::time_point deadline_;  // progress moves it towards the final one
+  ClientClock::time_point final_deadline_;
+  std::chrono::milliseconds silence_{};
   Outcome result_;
   std::array<char, std::size_t{64} * 1024> buffer_{};
   std::string input_;  // received and not yet parsed
@@ -261,13 +274,14 @@ HttpClient::HttpClient(Server server) : server_(std::move(server)) {}
 
 HttpClient::~HttpClient() = default;
 
-runtime::Result<Reply> HttpClient::send(const Message& message, std::chrono::milliseconds timeout) {
+runtime::Result<Reply> HttpClient::send(const Message& message, std::chrono::milliseconds timeout,
+                                        std::chrono::milliseconds silence) {
   try {
     // It is kept only after a complete exchange.
     std::unique_ptr<Connection> connection = std::move(connection_);
     const bool reused = connection != nullptr && connection->is_reusable();
     if (!reused) connection = std::make_unique<Connection>();
-    connection->set_deadline(ClientClock::now() + timeout);
+    connection->set_deadline(ClientClock::now() + timeout, silence);
     if (!reused) RT_TRY(connection->open(server_));
     auto reply = connection->exchange(server_, message);
     if (reply.ok()) connection_ = std::move(connection);

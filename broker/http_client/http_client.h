@@ -44,7 +44,9 @@ class HttpClient {
   ~HttpClient();
 
   // kTimeout: connected, but not answered within `timeout`. kUnavailable: any other failure.
-  runtime::Result<Reply> send(const Message& message, std::chrono::milliseconds timeout);
+  // A `silence` above zero also limits the time in which no byte is sent or received.
+  runtime::Result<Reply> send(const Message& message, std::chrono::milliseconds timeout,
+                              std::chrono::milliseconds silence = {});
   // Whether the server accepts a connection.
   bool connects();
 

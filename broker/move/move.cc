@@ -19,6 +19,8 @@ constexpr std::uint64_t kMoveHeldMax = 100'000;
 constexpr std::size_t kKeepReasonsMax = 100;
 constexpr std::uint64_t kMoveTickMs = 20;
 constexpr std::uint64_t kMoveStallMs = 60'000;
+// A link does not show whose bytes it moves, so other traffic excuses a silent queue only so long.
+constexpr std::uint64_t kMoveTransferMaxMs = 1'800'000;
 
 std::string source_fault(queue::Answer answer) {
   if (answer == queue::Answer::kNotFound) return "the source queue was deleted";
@@ -86,15 +88,32 @@ void Move::post(std::unique_ptr<queue::QueueLetter> letter) {
   services_.shard.post(address_, queue->address(), std::move(letter));
 }
 
+// The messages that the move waits for may still be crossing a slow link.
+bool Move::is_transferring() const {
+  const auto is_busy = [this](const MoveDestination::RecordPtr& queue) {
+    if (queue == nullptr) return false;
+    const runtime::Address home = queue->address();
+    return now_ms() < services_.shard.link_progress(home.node, home.shard).busy_ms + kMoveStallMs;
+  };
+  if (outcome_ != MoveState::kRunning) return false;
+  if (phase_ == Phase::kTaking) return is_busy(source());
+  return std::any_of(destinations_.begin(), destinations_.end(), [&](const auto& entry) {
+    return entry.second.awaits_reply() &&
+           is_busy(services_.view.queue(status_.request.vhost, entry.first));
+  });
+}
+
 void Move::tick() {
-  const bool stalled = now_ms() - progress_at_ms_ >= kMoveStallMs;
+  const std::uint64_t waited_ms = now_ms() - progress_at_ms_;
+  const bool stalled =
+      waited_ms >= kMoveStallMs && (waited_ms >= kMoveTransferMaxMs || !is_transferring());
   if (phase_ == Phase::kReleasing) {
     if (stalled || source_is_lost()) return end();
     if (current_link() != link_) release();
     return;
   }
   if (stalled) {
-    stop(MoveState::kFailed, fmt::format("no queue has replied for {} s", kMoveStallMs / 1000));
+    stop(MoveState::kFailed, fmt::format("no queue has replied for {} s", waited_ms / 1000));
     progress_at_ms_ = now_ms();
     return release();
   }

@@ -65,6 +65,7 @@ class Move final : public runtime::Actor,
   void on_moved(std::vector<queue::DeliveryToken> tokens) override;
   void on_kept(KeepReason reason, const std::string& destination, std::size_t count) override;
 
+  bool is_transferring() const;
   void tick();
   void take_next();
   void taken(queue::Taken& batch);

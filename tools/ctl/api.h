@@ -23,7 +23,7 @@ struct Request {
   std::map<std::string, std::string> headers = {};
   // In the place of those of the URL.
   std::optional<std::pair<std::string, std::string>> login = {};
-  // Limits this request alone; 0: only the command's --timeout applies.
+  // Limits the time in which this request moves no byte; 0: only the command's --timeout applies.
   std::uint32_t timeout_ms = 0;
 };
 

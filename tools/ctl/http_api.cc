@@ -125,10 +125,8 @@ class HttpApi final : public Api {
 
   Result<Reply> send(const Request& request) {
     const HttpClient::Message message = message_of(request);
-    const milliseconds limit =
-        request.timeout_ms == 0 ? kForever : milliseconds(request.timeout_ms);
     const auto send = [&] {
-      return reply_of(client_->send(message, std::min(limit, time_left())));
+      return reply_of(client_->send(message, time_left(), milliseconds(request.timeout_ms)));
     };
     Result<Reply> result = send();
     if (result.ok() || !local() || request.method != "GET" || time_left() <= milliseconds::zero())

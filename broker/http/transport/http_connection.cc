@@ -93,11 +93,17 @@ void HttpConnection::arm_timeout() {
   stream_->close_after(std::min(left_ms, pause_ms));
 }
 
+void HttpConnection::note_progress(std::size_t bytes) {
+  last_active_ = Clock::now();
+  if (services_.stopping || (state_ != State::kBody && state_ != State::kAnswer)) return;
+  deadline_ += std::chrono::microseconds(bytes * 1'000'000 / kBytesPerExtraSecond);
+}
+
 void HttpConnection::receive(Step then) {
   arm_timeout();
   stream_->read_some(read_buffer_, [this, then](std::size_t bytes) {
     if (bytes == 0 || state_ == State::kAborted) return end();
-    last_active_ = Clock::now();
+    note_progress(bytes);
     if (state_ != State::kLingering) reader_.append({read_buffer_.data(), bytes});
     (this->*then)();
   });
@@ -108,7 +114,7 @@ void HttpConnection::send(std::string_view bytes, Step then) {
   arm_timeout();
   stream_->write_some(bytes, [this, bytes, then](std::size_t sent) {
     if (sent == 0 || state_ == State::kAborted) return end();
-    last_active_ = Clock::now();
+    note_progress(sent);
     send(bytes.substr(sent), then);
   });
 }

@@ -60,6 +60,7 @@ class HttpConnection {
 
   void transition(State to);
   void arm_timeout();
+  void note_progress(std::size_t bytes);
   void receive(Step then);
   void send(std::string_view bytes, Step then);
   void on_worker(Step job, Step then);

@@ -35,6 +35,8 @@ inline constexpr std::size_t kSmallMessageMax = 64 * 1024;
 inline constexpr int kHeadTimeoutMs = 5000;
 inline constexpr int kBodyTimeoutMs = 60000;
 inline constexpr int kAnswerTimeoutMs = 60000;
+// A body or an answer gets another second for every so many bytes, so only a trickle runs out.
+inline constexpr std::size_t kBytesPerExtraSecond = std::size_t{16} * 1024;
 // How long a body or an answer may make no progress.
 inline constexpr int kSilenceTimeoutMs = 5000;
 // Input is discarded after the last answer, and a stopping server waits for its clients, until they
@@ -47,6 +49,9 @@ inline constexpr int kIdleTimeoutMs = 30000;
 inline constexpr int kRequestsPerConnection = 10000;
 // How long a shard may take to answer.
 inline constexpr std::uint64_t kGatewayTimeoutMs = 10000;
+// How many such periods a request for messages may take while the links between nodes move large
+// transfers. A link does not show whose bytes it moves, and the request holds a thread.
+inline constexpr int kTransferPeriodsMax = 54;
 // The same for metrics, which are asked for every some seconds.
 inline constexpr std::size_t kMetricsThreads = 2;
 // Threads that answer other nodes: those above wait for other nodes, which may wait for this one.

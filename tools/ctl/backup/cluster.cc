@@ -16,8 +16,8 @@ using runtime::Status;
 namespace {
 
 constexpr std::uint64_t kProgressIntervalMs = 2000;
-// A node allows a request's body a minute, and its response another one.
-constexpr std::uint32_t kPageTimeoutMs = 150'000;
+// A node is silent for up to nine minutes while a page travels between it and other nodes.
+constexpr std::uint32_t kPageTimeoutMs = 600'000;
 
 }  // namespace
 
@@ -26,11 +26,13 @@ Cluster::Cluster(Context& context, std::uint32_t patience_s)
 
 Result<Reply> Cluster::send(Request request) {
   if (request.timeout_ms == 0) request.timeout_ms = kPageTimeoutMs;
-  const std::uint64_t deadline_ms = wall_clock_ms() + std::uint64_t{patience_s_} * 1000;
+  std::uint64_t deadline_ms = 0;
   for (bool told = false;; told = true) {
     Result<Reply> reply = context_.api.call(request);
     answered_ = answered_ || reply.ok();
     if (reply.ok() && reply.value().status < 500 && reply.value().status != 429) return reply;
+    // The time that the first attempt spent on its transfer is no time of waiting.
+    if (!told) deadline_ms = wall_clock_ms() + std::uint64_t{patience_s_} * 1000;
     if (!answered_ || wall_clock_ms() >= deadline_ms || !context_.api.pause()) return reply;
     if (told || context_.line.quiet() || context_.json()) continue;
     context_.err << fmt::format("Waiting up to {} s: {}\n", patience_s_,
