@@ -75,6 +75,17 @@ int write_range_back(int fd, std::uint64_t from, std::uint64_t to) {
   return result == 0 || unsupported ? 0 : errno;
 }
 
+// Writes a large range back in steps, each of which counts as a sync. One long sync would look like
+// a hung disk to the watchdog. Returns an errno.
+int write_back_in_steps(int fd, std::uint64_t from, std::uint64_t to) {
+  constexpr std::uint64_t kStepBytes = std::uint64_t{4} * 1024 * 1024;
+  for (; to - from >= 2 * kStepBytes; from += kStepBytes) {
+    if (const int error = write_range_back(fd, from, from + kStepBytes)) return error;
+    syncs_completed.fetch_add(1, std::memory_order_relaxed);
+  }
+  return 0;
+}
+
 // Room first, so that a full disk is known before anything is written, and in one piece. Then zeros
 // over it: a block that was only allocated is marked so, and the first write to it changes the
 // file's metadata, which makes a file system with a journal commit that with nearly every sync.
@@ -309,6 +320,10 @@ void UvFile::write_and_sync(Operation& operation) noexcept {
   const int fd = operation.file->fd_;
   operation.error = write_all(fd, request.content, operation.offset, request.transferred);
   if (operation.error != 0) return;
+  operation.error =
+      write_back_in_steps(fd, operation.offset, operation.offset + request.transferred);
+  operation.sync_failed = operation.error != 0;
+  if (operation.sync_failed) return;
   int result = 0;
   do {
     result = ::fdatasync(fd);
