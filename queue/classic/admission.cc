@@ -103,7 +103,7 @@ void Admission::refuse(ChannelLink& link, std::uint64_t number, const Message* m
 void Admission::set_deduplication(const std::optional<DeduplicationSettings>& settings) {
   if (deduplicator_ == nullptr) {
     if (!settings) return;
-    deduplicator_ = std::make_unique<Deduplicator>(core_, backing_);
+    deduplicator_ = std::make_unique<Deduplicator>(core_, backing_, dead_letters_);
   }
   deduplicator_->configure(settings);
 }
@@ -111,7 +111,7 @@ void Admission::set_deduplication(const std::optional<DeduplicationSettings>& se
 // A window that is no longer wanted needs a deduplicator to remove it.
 void Admission::tables_replaced() {
   if (deduplicator_ == nullptr && core_.tables.first_window_number() != 0) {
-    deduplicator_ = std::make_unique<Deduplicator>(core_, backing_);
+    deduplicator_ = std::make_unique<Deduplicator>(core_, backing_, dead_letters_);
   }
   if (deduplicator_ != nullptr) deduplicator_->reload();
 }

@@ -40,6 +40,9 @@ void DeadLetterSource::send(DeathReason reason, Entry entry, Terms terms) {
   const bool waits = at_least_once_ && has_exchange();
   const MessageRef message = core_.annotated(entry.message(), entry.position());
   if (!count_and_route(reason, *message, waits) && !waits) return backing_.removed(entry, terms);
+  // A client may take the dead letter and publish it again before its target has confirmed it here.
+  if (core_.queued_keys != nullptr)
+    core_.queued_keys->message_removed(core_.tables, entry.position());
   const bool noted = core_.ring != nullptr || core_.is_kept(*entry.message());
   make_outbox().add(std::move(entry), terms, reason, core_.services.outboxes.letter(), noted);
 }

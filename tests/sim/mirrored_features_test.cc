@@ -299,4 +299,37 @@ TEST_CASE("parked messages leave memory beyond their limit") {
   CHECK(bool(channel.held.front().second == large));
 }
 
+TEST_CASE("a dead letter in transit has given up its key") {
+  MirrorWorld world(MirrorWorld::Disks::kKept);
+  world.enable_all_features();
+  world.keys.features = keys(false);
+  world.at_least_once = true;
+  world.send_dead_letters_to("missing");
+  metadata::QueueOptions options;
+  options.dead_letter_exchange = "";
+  world.declare("q", options);
+  MirrorChannel channel(world, "q");
+  channel.persistent = true;
+  channel.publish("a:first");
+  channel.consume();
+  world.settle();
+  channel.reject(1);
+  world.settle();
+  SUBCASE("at the same master") {}
+  SUBCASE("at the next master") {
+    world.lose(1);
+    world.settle_for(1000);
+    world.come_back(1, 2);
+    world.settle_for(1000);
+  }
+  REQUIRE(world.process().stats().messages_dlx == 1);
+  channel.publish("a:again");
+  world.declare("missing");
+  world.settle_for(6000);
+  REQUIRE(world.process().stats().messages_dlx == 0);
+  channel.publish("a:duplicate");
+  world.settle();
+  CHECK(joined(channel.rejected) == "a:duplicate");
+}
+
 }  // namespace mirrored_features_test

@@ -17,9 +17,11 @@ constexpr std::uint64_t kKeyLifeMaxMs = std::uint64_t{100} * 365 * 24 * 3600 * 1
 
 }  // namespace
 
-Deduplicator::Deduplicator(QueueCore& core, QueueBacking& backing)
+Deduplicator::Deduplicator(QueueCore& core, QueueBacking& backing,
+                           const DeadLetterSource& dead_letters)
     : core_(core),
       backing_(backing),
+      dead_letters_(dead_letters),
       timer_(core.shard.env().timers().make([this] { drop_unneeded_rows(); })) {}
 
 void Deduplicator::configure(const std::optional<DeduplicationSettings>& settings) {
@@ -41,12 +43,21 @@ void Deduplicator::reload() {
     window.trim(settings_->size, core_.now_ms());
   } else if (settings_) {
     core_.queued_keys = std::make_unique<QueuedKeys>(seed);
-    core_.tables.snapshot([this](const SideRow& row) {
-      if (row.table != SideTable::kQueuedKeys) return;
-      core_.queued_keys->add(KeyDigest::from_bytes(row.value), row.position);
-    });
+    load_queued_keys(*core_.queued_keys);
   }
   watch();
+}
+
+// A dead letter in transit still has its row, but has given up its key.
+void Deduplicator::load_queued_keys(QueuedKeys& keys) const {
+  core_.tables.snapshot([&](const SideRow& row) {
+    if (row.table != SideTable::kQueuedKeys || dead_letters_.has(row.position)) return;
+    keys.add(KeyDigest::from_bytes(row.value), row.position);
+  });
+  dead_letters_.visit(
+      [&](const Entry& entry, Terms) { keys.message_removed(core_.tables, entry.position()); });
+  dead_letters_.visit_paged(
+      [&](const store::CountedMessage& one) { keys.message_removed(core_.tables, one.position); });
 }
 
 void Deduplicator::load_row(const SideRow& row, KeyWindow& window) const {

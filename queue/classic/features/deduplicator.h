@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/runtime/timer.h"
+#include "queue/classic/dead_letter_source.h"
 #include "queue/classic/features/key_window.h"
 #include "queue/classic/queue_backing.h"
 #include "queue/classic/queue_core.h"
@@ -28,7 +29,7 @@ class Deduplicator {
     kOverLimit,  // reject it: the queue has as many keys as it may
   };
 
-  Deduplicator(QueueCore& core, QueueBacking& backing);
+  Deduplicator(QueueCore& core, QueueBacking& backing, const DeadLetterSource& dead_letters);
 
   // None: deduplication is off, and the window is forgotten.
   void configure(const std::optional<DeduplicationSettings>& settings);
@@ -50,6 +51,7 @@ class Deduplicator {
  private:
   std::uint64_t wall_ms() const { return core_.shard.env().clock().wall_ms(); }
   bool knows(const KeyDigest& digest, const Message& message) const;
+  void load_queued_keys(QueuedKeys& keys) const;
   void load_row(const SideRow& row, KeyWindow& window) const;
   std::uint64_t time_to_live_of(const Message& message, std::uint64_t default_ms);
   // Rows of the window with lower numbers hold no key that is still known.
@@ -59,6 +61,7 @@ class Deduplicator {
 
   QueueCore& core_;
   QueueBacking& backing_;
+  const DeadLetterSource& dead_letters_;
   std::optional<DeduplicationSettings> settings_;
   std::optional<KeyWindow> window_;  // otherwise the keys are in QueueCore::queued_keys
   std::optional<KeyDigest> checked_;
