@@ -182,7 +182,7 @@ TEST_CASE_FIXTURE(MirrorStage, "what a channel asks for comes behind what it has
   channel.publish("4");
   channel.ask<Get>();
   world.settle();
-  CHECK(joined(channel.answers) == "3 3 4");
+  CHECK(joined(channel.answers) == "3 4 3");  // the reply to the purge waits for the mirrors
   CHECK(joined(channel.confirmed) == "1 2 3 4");
   CHECK(world.process().stats().messages_ready == 0);
   // The end of the channel, too: what it has got is there again.
