@@ -233,6 +233,30 @@ def stomp_gets_an_error(nodes):
     expect(delivery_counts(nodes, 'stomp', 1), [1], 'the delivery count')
 
 
+def an_alarm_stops_the_timeouts_of_consumers_that_publish(nodes):
+    for queue, timeout_ms in ('by-stomp', 500), ('by-link', 500), ('by-reader', 800):
+        nodes.declare(1, queue, {'x-consumer-timeout': timeout_ms, 'x-delivery-limit': 0})
+        nodes.publish(1, queue, [1])
+    with Stomp(nodes.at('stomp', 1)) as stomp, Amqp10(nodes.at('amqp', 1)) as link, \
+            nodes.connect(1) as connection:
+        link.attach(1, '/exchanges/amq.fanout')
+        link.attach(0, '/queues/by-link', receives=True)
+        nodes.ctl(1, 'set_vm_memory_high_watermark', '0')
+        try:
+            link.flow(0, 10)
+            stomp.send(frame('SUBSCRIBE', id=1, destination='/amq/queue/by-stomp', ack='client') +
+                       frame('SEND', destination='/exchange/amq.fanout'))
+            reader = Consumer(nodes, connection)
+            reader.consume('by-reader', 'reader')
+            reader.await_closed('timed out')
+            for queue in 'by-stomp', 'by-link':
+                expect(nodes.queue(queue)['messages_unacknowledged'], 1, queue)
+        finally:
+            nodes.ctl(1, 'set_vm_memory_high_watermark', '0.4')
+        for queue in 'by-stomp', 'by-link':
+            nodes.await_messages(queue, 0)
+
+
 def an_invalid_timeout_is_refused(nodes):
     nodes.declare(1, 'invalid')
     with nodes.connect(1) as connection:
@@ -272,6 +296,7 @@ def main():
             proton_gets_released_and_goes_on_when_it_settles,
             a_link_gets_nothing_until_it_has_settled_all_released_deliveries,
             a_message_that_waits_for_the_sessions_window_returns_unsent, stomp_gets_an_error,
+            an_alarm_stops_the_timeouts_of_consumers_that_publish,
             an_invalid_timeout_is_refused], nodes)
 
 
