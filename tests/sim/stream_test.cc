@@ -204,7 +204,7 @@ TEST_CASE("retention frees a full disk") {
   stream.drive(1).fail_call(runtime::SimDiskCall::kWrite, 1, runtime::Code::kNoSpace, 1000);
   stream.publish(1);
   metadata::PolicyRecord policy{.vhost = "/", .name = "short", .pattern = ""};
-  policy.definition["max-length-bytes"] = std::int64_t{1000};
+  policy.definition["max-length-bytes"] = std::int64_t{700};
   stream.world.log.emplace_back(metadata::PutPolicy{std::move(policy)});
   stream.settle_for(3000);
   CHECK(stream.segments(1).size() < before - 2);
@@ -222,8 +222,15 @@ TEST_CASE("retention by size keeps at least the limit, on every replica") {
   stalled.consume({.start = {StartAt::kFirst}}, 1);
   stream.publish(150);
   const StreamStatus status = stream.publisher.ask({Ask::kStatus}).status;
-  CHECK(status.bytes >= 3000);
-  CHECK(status.bytes < 3000 + 1500);
+  const std::string log = stream.log_of(1);
+  std::size_t counted = 0;
+  for (auto rest = runtime::as_bytes(log); !rest.empty();) {
+    const auto record = queue::stream::record_at(rest);
+    if (record.is_chunk()) counted += record.size() - record.changes_size;
+    rest = rest.subspan(record.size());
+  }
+  CHECK(counted >= 3000);
+  CHECK(counted < 3000 + 1200);
   for (const std::uint32_t node : {1U, 2U, 3U}) CHECK(stream.log_of(node).size() == status.bytes);
   CHECK(stream.read() == StreamStage::numbers(status.first_offset, 150));
   stalled.ack(0);
