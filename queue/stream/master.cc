@@ -103,6 +103,9 @@ void Master::handle(runtime::LetterPtr letter) {
     rates_.note(now, totals());
   }
   writer_.sealer().set_time(wall_ms());
+  if (own_.services.view.feature_level() >= runtime::kDeliverySafetyLevel) {
+    writer_.sealer().count_message_bytes();
+  }
   with_request_kind(letter->kind, [&](auto kind) {
     using Request = typename decltype(kind)::Request;
     using Reply = typename decltype(kind)::Reply;

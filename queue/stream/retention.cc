@@ -28,8 +28,24 @@ std::uint64_t Retention::segment_bytes(std::uint64_t most) const {
                     : most;
 }
 
-void Retention::apply(const ChunkLog& log, Sealer& sealer, std::uint64_t limit,
-                      std::uint64_t now_ms) {
+// Whether the messages from the segment at `position` on fill the size limit by themselves. False
+// also while that segment's checkpoint is being read.
+bool Retention::is_surplus(ChunkLog& log, const LogState& state, std::uint64_t position) {
+  if (!max_bytes_ || state.end - position < *max_bytes_) return false;
+  if (measured_position_ != position) {
+    const runtime::Bytes records = log.find(position);
+    if (records.empty() && log.load(position)) return false;
+    LogState before;
+    if (!records.empty()) before.apply(record_at(records.span()));
+    measured_position_ = position;
+    // No count exceeds its position, so an old or damaged checkpoint errs towards keeping more.
+    measured_bytes_ = before.message_bytes.value_or(position);
+  }
+  const std::uint64_t counted = state.counted_bytes();
+  return counted > measured_bytes_ && counted - measured_bytes_ >= *max_bytes_;
+}
+
+void Retention::apply(ChunkLog& log, Sealer& sealer, std::uint64_t limit, std::uint64_t now_ms) {
   const LogState& state = sealer.sealed();
   // The log begins later than its state says if an operator has removed segments.
   Place first = log.first().position > state.first.position ? log.first() : state.first;
@@ -40,9 +56,9 @@ void Retention::apply(const ChunkLog& log, Sealer& sealer, std::uint64_t limit,
     return one.position <= first.position;
   });
   for (; next != segments.end(); ++next) {
-    const bool is_surplus = max_bytes_ && state.end - next->position >= *max_bytes_;
+    const bool has_no_message = next->offset <= first.offset;
     const bool is_old = max_age_ms_ != 0 && next->time_ms + max_age_ms_ <= now_ms;
-    if (!is_surplus && !is_old) {
+    if (!has_no_message && !is_old && !is_surplus(log, state, next->position)) {
       if (max_age_ms_ != 0) due_ms_ = next->time_ms + max_age_ms_;
       break;
     }

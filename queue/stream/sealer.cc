@@ -139,7 +139,7 @@ void Sealer::open(RecordKind kind) {
   if (state_.end == 0 ||
       state_.end - state_.segment_position >= std::max(sizes_.segment_bytes, least)) {
     write_checkpoint(RecordKind::kSegment);
-  } else if (is_new_run ||
+  } else if (is_new_run || (counts_message_bytes_ && !state_.message_bytes) ||
              state_.end - state_.checkpoint_position >= std::max(sizes_.checkpoint_bytes, least)) {
     write_checkpoint(RecordKind::kCheckpoint);
   }
@@ -160,6 +160,7 @@ void Sealer::write_checkpoint(RecordKind kind) {
   while (runs.size() > kRunsMax || (runs.size() > 1 && runs[1].first < state_.first.position)) {
     runs.erase(runs.begin());
   }
+  if (counts_message_bytes_) state_.message_bytes = state_.counted_bytes();
   begin_record(kind);
   close();
 }

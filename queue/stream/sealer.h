@@ -31,6 +31,8 @@ class Sealer {
   void set_sizes(const SealerSizes& sizes) { sizes_ = sizes; }
   // The wall clock, for the chunks that are sealed next.
   void set_time(std::uint64_t now_ms) { now_ms_ = now_ms; }
+  // Starts LogState::message_bytes with the next record. Releases before level 10 cannot read it.
+  void count_message_bytes() { counts_message_bytes_ = true; }
 
   // --- what goes into the log ---
   void add_message(const Message& message, const std::optional<std::string>& filter_value);
@@ -74,6 +76,7 @@ class Sealer {
   SealerSizes sizes_;
   std::uint64_t now_ms_ = 0;
   std::uint64_t evicted_ = 0;
+  bool counts_message_bytes_ = false;
   store::ByteBuffer out_;
 
   // --- the open record ---

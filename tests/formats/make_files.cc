@@ -107,6 +107,7 @@ class Maker {
     for (std::uint64_t epoch = 1; epoch <= 3; ++epoch) {
       stream::Sealer sealer(state, random_.number(), epoch);
       sealer.set_sizes({.segment_bytes = 8000, .checkpoint_bytes = 2000});
+      if (epoch > 1) sealer.count_message_bytes();
       if (epoch == 1) sealer.skip_to(random_.below(1000));
       for (std::uint64_t write = 0; write < 15; ++write) {
         mark = {state.end, state.checkpoint_position};

@@ -36,6 +36,7 @@ class State:
 
     def __init__(self):
         self.first, self.next_offset = (0, 0), 0
+        self.last_chunk, self.counted = 0, None
         self.runs, self.producers, self.names = [], set(), ({}, {})
 
     def apply(self, head, changes):
@@ -48,6 +49,10 @@ class State:
                     self.runs.append({'id': one, 'first': other})
                 elif tag == 2:
                     self.first = one, other
+                elif tag == 9:
+                    self.last_chunk = one
+            elif tag == 11 and head.kind <= CHECKPOINT:
+                self.counted = reader.varint()
             elif tag in (3, 4):
                 producer = tuple(reader.varint() for _ in range(4))
                 self.producers.discard(producer)
@@ -63,12 +68,17 @@ class State:
             else:
                 raise Wrong('an unknown change')
         self.next_offset = head.offset + head.records
+        if head.kind >= ENTRIES:
+            self.last_chunk = head.position
+            if self.counted is not None:
+                self.counted += size_of(head) - head.changes_size
 
     def line(self):
         publishers, offsets = ([{'name': printable(name), 'value': table[name]}
                                 for name in sorted(table)] for table in self.names)
         return {'first-position': self.first[0], 'first-offset': self.first[1],
                 'next-offset': self.next_offset, 'producers': len(self.producers),
+                'counted-bytes': self.last_chunk if self.counted is None else self.counted,
                 'runs': self.runs, 'publishers': publishers, 'offsets': offsets}
 
 

@@ -398,13 +398,10 @@ Line state_line(const queue::stream::LogState& state) {
   };
   Line runs = Line::array();
   for (const auto& run : state.runs) runs.push_back({{"id", run.id}, {"first", run.first}});
-  return {{"first-position", state.first.position},
-          {"first-offset", state.first.offset},
-          {"next-offset", state.next_offset},
-          {"producers", state.producers.size()},
-          {"runs", runs},
-          {"publishers", named(state.publishers)},
-          {"offsets", named(state.offsets)}};
+  return {{"first-position", state.first.position}, {"first-offset", state.first.offset},
+          {"next-offset", state.next_offset},       {"counted-bytes", state.counted_bytes()},
+          {"producers", state.producers.size()},    {"runs", runs},
+          {"publishers", named(state.publishers)},  {"offsets", named(state.offsets)}};
 }
 
 bool dump_chunks(Content content, const std::string& name, const queue::stream::Landmark& segment,

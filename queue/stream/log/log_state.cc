@@ -22,6 +22,7 @@ enum ChangeTag : std::uint8_t {
   kOffsetGoneTag,
   kLastChunkTag,
   kLastSegmentTag,
+  kMessageBytesTag,
 };
 
 // A row's memory beside its name.
@@ -89,6 +90,9 @@ bool take_change(ByteReader& in, const Record& record, LogState& state) {
       state.segment_position = in.get_varint();
       state.segment_time_ms = in.get_varint();
       return true;
+    case kMessageBytesTag:
+      state.message_bytes = in.get_varint();
+      return record.is_checkpoint();
     default:
       return false;
   }
@@ -159,6 +163,7 @@ bool LogState::apply(const Record& record) {
   if (record.is_chunk()) {
     last_chunk = Place{record.position, record.offset};
     if (segment_time_ms == 0) segment_time_ms = record.time_ms;
+    if (message_bytes) *message_bytes += record.size() - record.changes_size;
   }
   end = record.end();
   next_offset = record.offset + record.records;
@@ -171,6 +176,10 @@ void LogState::put_checkpoint(ByteBuffer& out) const {
   put_first(out, first);
   if (last_chunk) put_two(out, kLastChunkTag, last_chunk->position, last_chunk->offset);
   put_two(out, kLastSegmentTag, segment_position, segment_time_ms);
+  if (message_bytes) {
+    out.put<std::uint8_t>(kMessageBytesTag);
+    out.put_varint(*message_bytes);
+  }
   for (const auto& [producer, number] : producers) put_producer(out, producer, number);
   for (const Names which : {Names::kPublishers, Names::kOffsets}) {
     for (const auto& [name, row] : names(which).rows()) {

@@ -8,6 +8,7 @@
 //           | 7 name value:varint age:varint | 8 name                 ; a stored offset
 //           | 9 position:varint offset:varint                         ; the last chunk
 //           | 10 position:varint time:varint                          ; the last segment
+//           | 11 bytes:varint                                         ; `message_bytes`
 //   producer = node:varint shard:varint actor:varint process:varint
 //   name     = size:u8 byte*
 #pragma once
@@ -82,6 +83,10 @@ struct LogState {
   const NameTable& names(Names which) const {
     return which == Names::kPublishers ? publishers : offsets;
   }
+  // `message_bytes`, or for a log without that count all bytes before its last chunk.
+  std::uint64_t counted_bytes() const {
+    return message_bytes.value_or(last_chunk ? last_chunk->position : 0);
+  }
   bool operator==(const LogState&) const = default;
 
   std::uint64_t end = 0;
@@ -93,6 +98,8 @@ struct LogState {
   std::uint64_t segment_time_ms = 0;   // of its first chunk; 0: it has none
   std::uint64_t checkpoint_position = 0;
   std::uint64_t checkpoint_size = 0;
+  // Grows by the size of each chunk without its changes. Kept from feature level 10 on.
+  std::optional<std::uint64_t> message_bytes;
   std::vector<Run> runs;
   std::map<Producer, std::uint64_t> producers;  // each one's last publish
   NameTable publishers;                         // each one's highest publishing id
