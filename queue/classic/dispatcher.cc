@@ -84,6 +84,8 @@ void Dispatcher::dispatch() {
   if (dropper_.is_over_limit() && core_.record->type().counts_deliveries &&
       !dead_letters_.is_full() && dropper_.drop_expired()) [[unlikely]] {
     deliver_ready();
+    // The next delivery waits for its mark or its body, and QueueEvents::resume() follows.
+    if (consumers_.next() != nullptr && !backing_.may_deliver_next()) return;
   }
   if (dropper_.drop_due()) deliver_ready();
 }
