@@ -146,4 +146,21 @@ TEST_CASE("what was delivered before a restart is marked by one that has joined 
   CHECK(joined(consumer.delivered) == "1* 2*");
 }
 
+TEST_CASE("the only replica marks its deliveries after its node was declared down") {
+  MirrorWorld world(MirrorWorld::Disks::kKept);
+  world.mirrors.nodes = {"a"};
+  world.declare("q");
+  MirrorChannel channel(world, "q");
+  channel.consume();
+  channel.publish("1");
+  go_on(world);
+  world.declare_down(1, 1);
+  world.settle();
+  world.go_on(1, 2);
+  go_on(world);
+  channel.look();
+  go_on(world);
+  CHECK(joined(channel.delivered) == "1 1*");
+}
+
 }  // namespace mr5_marks
