@@ -33,6 +33,7 @@ def fault(number):
 
 
 PRODUCT = ('sim_product', ('-tc=500 seeds*', '--no-skip', '--abort-after=1'))
+EVERYTHING = ('sim_product', ('-tc=300 seeds*', '--no-skip', '--abort-after=1'))
 FEATURES = ('sim_product', ('-tc=*with queue features', '--no-skip', '--abort-after=1'))
 ABSENT = ('sim_product', ('-sf=*absent_node_test*',))
 RING = ('-tc=a ring keeps*',)
@@ -312,7 +313,8 @@ MUTANTS = [
     Mutant('prefetch-not-freed', 'MR6', CLIENT, '«owner_.on_link_retired(*link);»', None, SIM,
            of('session_failover')),
     Mutant('lost-publish-not-rejected', 'MR3', CLIENT,
-           'if («link.messages.outstanding() > 0») owner_', 'false', SIM, of('session_failover')),
+           'changed(-1);\n  if («link.messages.outstanding() > 0») owner_', 'false', SIM,
+           of('session_failover')),
     Mutant('commit-does-not-wait', 'MR2', 'broker/session/session.cc',
            '«queues_.has_unsettled_publishes()»', 'false', SIM, of('session_failover')),
     Mutant('closed-session-forgotten', 'MR3', 'broker/queue_client/departures.cc',
@@ -436,7 +438,7 @@ MUTANTS = [
     Mutant('short-log-elects-itself', 'CL20', 'cluster/control_plane.cc',
            'if («!options.identity.shares_vote» ||', 'true', SIM, of('cl20_')),
     Mutant('resent-to-restarted-master', 'MR3', CLIENT,
-           'if («may_have_forgotten_publishes(*link.record, *current)»)', 'false',
+           '|| «may_have_forgotten_publishes(*link.record, *current)»)', 'false',
            SIM, of('mr16_')),
     Mutant('votes-before-the-disk', 'CL19', 'cluster/raft/raft_log_store.cc',
            'if (!std::exchange(writing_ballot_, «true»))', 'false', 'unit_cluster',
@@ -486,7 +488,7 @@ MUTANTS = [
     Mutant('waits-for-former-master', 'MR6', 'broker/queue_client/queue_client.cc',
            '«is_superseded(*link, *current)») link', 'false', SIM, ('-tc=*deletion is reported*',)),
     Mutant('snapshot-hides-failover', 'MR6', 'broker/queue_client/queue_client.cc',
-           'if («by_snapshot» && link', 'false', SIM, ('-tc=*deletion is reported*',)),
+           '(«by_snapshot» && link', 'false', SIM, ('-tc=*deletion is reported*',)),
     Mutant('will-accepted-unstored', 'decision 0047', 'broker/mqtt_cluster/will_registration.cc',
            'will_ && «is_isolated()»;', 'false', SIM, ('-tc=*refuses an MQTT client*',)),
     Mutant('rejoins-twice', 'CL23', 'cluster/succession.cc',
@@ -532,7 +534,8 @@ MUTANTS = [
     Mutant('rows-by-foreign-clock', 'decision 0046', 'queue/mirror/slave.cc',
            'return «copy_.master_clock.to_local(at_ms)»; });', 'at_ms', *FEATURES),
     Mutant('retries-without-limit', 'retries', GATE,
-           'if («has_room_for_retries()») return', 'true', SIM, of('mirrored_features_test')),
+           'if («has_room_beside(parked_.retries())») return', 'true', SIM,
+           of('mirrored_features_test')),
     Mutant('priority-hides-returned', 'retries', 'queue/classic/queue_state.cc',
            'if («returned_.preferred()» ||', 'false',
            SIM, of('mirrored_features_test')),
@@ -541,7 +544,7 @@ MUTANTS = [
     Mutant('window-ends-with-master', 'deduplication', KEYS,
            '«load_row(row, window);»', None, *FEATURES),
     Mutant('keys-end-with-master', 'deduplication', KEYS,
-           'if («row.table != SideTable::kQueuedKeys») return;', 'true', *FEATURES),
+           'if («row.table != SideTable::kQueuedKeys» ||', 'true', *FEATURES),
     Mutant('key-outlives-message', 'deduplication', 'queue/classic/features/queued_keys.h',
            'if («positions_.find(prefix) == position»)', 'false', *FEATURES),
     Mutant('failed-commit-acknowledges', 'transactions', 'broker/session/session.cc',
@@ -561,4 +564,13 @@ MUTANTS = [
            'if («settings_.paused» || !movers_.empty() ||', 'false', *FEATURES),
     Mutant('cancel-only-in-memory', 'delays', 'queue/classic/features/withdrawals.cc',
            '«backing_.removed({due.number, facts});»', None, *FEATURES),
+    # --- faults of 0.3.0 that need finite bandwidth, transient messages or the check of purges ---
+    Mutant('catch-up-asks-anew', 'MR21', 'queue/replica/sync_request.cc',
+           'if (own_.now_ms() >= sent_ms_ + wait_ms) «repeat()»;',
+           'expected_ == Answer::kBulk ? send(expected_, Make(make_)) : repeat()', *EVERYTHING),
+    Mutant('quorum-forgets-transient', 'decision 0069', 'queue/persistence.h',
+           'if («message->traits().persistent») return;', 'true', *EVERYTHING),
+    Mutant('purge-answered-early', 'purges', 'queue/classic/queue_process.cc',
+           '«purge_replies_.add(letter.from, std::move(reply))»;',
+           'core.links.reply(letter.from, std::move(reply))', *EVERYTHING),
 ]

@@ -7,9 +7,9 @@
 namespace ringtail::sim::product {
 
 Amqp091Client::Amqp091Client(const Endpoint& endpoint)
-    : fibers_(endpoint.fibers), client_(endpoint.host) {
+    : endpoint_(endpoint), client_(endpoint.host) {
   client_.connect("/", BrokerCluster::address_of(endpoint.node));
-  fibers_.wait(
+  endpoint_.fibers.wait(
       [this] {
         client_.poll();
         return client_.opened() || client_.closed();
@@ -19,13 +19,17 @@ Amqp091Client::Amqp091Client(const Endpoint& endpoint)
   call<amqp::ChannelOpenOk>(amqp::ChannelOpen{});
 }
 
+std::string Amqp091Client::method_name(std::uint32_t key) {
+  return "method " + std::to_string(key >> 16) + "." + std::to_string(key & 0xffff);
+}
+
 std::optional<ServerFrame> Amqp091Client::read(bool (*wanted)(const ServerFrame&), Ms limit) {
   std::deque<ServerFrame>& inbox = client_.inbox;
   const auto ends_wait = [wanted](const ServerFrame& frame) {
     return wanted(frame) || frame.is<amqp::ChannelClose>();
   };
   const auto is_closed = [this] { return client_.closed() || client_.close_code() != 0; };
-  const bool happened = fibers_.wait(
+  const bool happened = endpoint_.fibers.wait(
       [&] {
         client_.poll();
         return is_closed() || std::ranges::any_of(inbox, ends_wait);
@@ -43,7 +47,7 @@ std::optional<ServerFrame> Amqp091Client::read(bool (*wanted)(const ServerFrame&
 
 void Amqp091Client::send_message(const std::string& exchange, const std::string& key,
                                  const std::string& body, amqp::BasicProperties properties) {
-  properties.delivery_mode = 2;
+  if (persistent) properties.delivery_mode = 2;
   client_.publish(kChannel, exchange, key, body, false, properties.encode());
 }
 
@@ -76,6 +80,7 @@ std::optional<std::string> Amqp091Client::receive(Ms limit) {
   cancelled_ = frame->is<amqp::BasicCancel>();
   if (cancelled_) throw ClientError();
   delivery_tag_ = frame->as<amqp::BasicDeliver>().delivery_tag;
+  redelivered = frame->as<amqp::BasicDeliver>().redelivered;
   const auto headers = amqp::PropertiesView(runtime::as_bytes(frame->properties)).headers();
   const auto offset = headers ? amqp::find_in_table(*headers, "x-stream-offset") : std::nullopt;
   stream_offset_ = offset ? offset->as_int() : std::nullopt;

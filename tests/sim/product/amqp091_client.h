@@ -21,7 +21,7 @@ class Amqp091Client final : public Client {
   std::optional<std::string> receive(Ms limit) override;
   void settle(Settlement settlement) override;
 
-  // Does not wait for a confirm. The message is persistent.
+  // Does not wait for a confirm.
   void send_message(const std::string& exchange, const std::string& key, const std::string& body,
                     amqp::BasicProperties properties = {});
   bool publish(const std::string& exchange, const std::string& key, const std::string& body,
@@ -35,6 +35,7 @@ class Amqp091Client final : public Client {
   std::optional<std::string> get(const std::string& queue);
   // The broker has cancelled the consumer.
   bool cancelled() const { return cancelled_; }
+  bool was_blocked() const { return client_.times_blocked() > 0; }
 
   template <typename Method>
   void send(const Method& method) {
@@ -48,7 +49,8 @@ class Amqp091Client final : public Client {
   // Returns the first frame of one of these methods.
   template <typename... Replies>
   ServerFrame await() {
-    std::optional<ServerFrame> frame = read(is_any_of<Replies...>, kReplyTimeout);
+    const ReplyWait wait(endpoint_, method_name(std::min({amqp::kMethodKey<Replies>...})));
+    std::optional<ServerFrame> frame = read(is_any_of<Replies...>, wait.limit());
     if (!frame) throw ClientError();
     return std::move(*frame);
   }
@@ -60,9 +62,10 @@ class Amqp091Client final : public Client {
   static bool is_any_of(const ServerFrame& frame) {
     return (frame.is<Methods>() || ...);
   }
+  static std::string method_name(std::uint32_t key);
   std::optional<ServerFrame> read(bool (*wanted)(const ServerFrame&), Ms limit);
 
-  Fibers& fibers_;
+  const Endpoint endpoint_;
   AmqpClient client_;
   bool confirms_ = false;
   bool cancelled_ = false;

@@ -43,7 +43,7 @@ class Amqp10Client final : public Client {
       attach(false, "/exchanges/amq.topic/" + key);
       await<amqp10::Flow>();
     }
-    std::string message = amqp10::encoded(amqp10::Header{.durable = true});
+    std::string message = amqp10::encoded(amqp10::Header{.durable = persistent});
     amqp10::Encoder(message).descriptor(amqp10::kData).put(amqp10::Binary{body});
     send(amqp10::Transfer{.handle = 0,
                           .delivery_id = count_++,
@@ -110,7 +110,8 @@ class Amqp10Client final : public Client {
 
   template <typename Performative>
   Performative await() {
-    const std::optional<Performative> performative = read<Performative>(kReplyTimeout);
+    const ReplyWait wait = socket_.begin_wait();
+    const std::optional<Performative> performative = read<Performative>(wait.limit());
     if (!performative) throw ClientError();
     return *performative;
   }

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 
 #include "broker/bridge/relayed_message.h"
 #include "queue/store/backup_page.h"
@@ -61,7 +62,7 @@ std::optional<std::multiset<std::string>> read_saved_bodies(Scenario& s,
 
 }  // namespace
 
-void check_backup(Scenario& s, const QueueHistory& queue, const std::set<std::size_t>& unique) {
+void check_backup(Scenario& s, const QueueHistory& queue) {
   const Ms began = s.now();
   const auto bodies = read_saved_bodies(s, queue);
   if (!bodies) return;
@@ -72,11 +73,9 @@ void check_backup(Scenario& s, const QueueHistory& queue, const std::set<std::si
         std::ranges::count_if(*bodies, [&](const auto& one) { return one.ends_with(body); });
     const std::string what = fmt::format("the backup of {}: message {}", queue.name, message->id);
     if (copies > 0) s.ledger.note("message backed up");
-    if (copies > 1 && unique.contains(message->id)) s.ledger.fail(what + " is there twice");
+    if (copies > 1 && message->is_restored) s.ledger.fail(what + " is there twice");
     if (copies > 0 && message->rolled_back) s.ledger.fail(what + " was rolled back");
-    // A delayed message, a will or a QoS 2 message is confirmed before it is in the queue.
-    const bool arrived = message->confirmed < began && message->first_queue == &queue &&
-                         !queue.receives_wills && !queue.receives_qos_2;
+    const bool arrived = message->confirmed < began && message->goes_straight_to(queue);
     if (copies == 0 && arrived && !queue.may_have_left(*message)) {
       s.ledger.fail(what + " is missing");
     }
@@ -84,7 +83,7 @@ void check_backup(Scenario& s, const QueueHistory& queue, const std::set<std::si
 }
 
 void restore_messages(Scenario& s, QueueHistory& queue, const std::string& exchange,
-                      const std::string& key, std::set<std::size_t>& restored) {
+                      const std::string& key) {
   amqp::BasicProperties properties;
   properties.delivery_mode = 2;
   const std::string encoded = properties.encode();
@@ -95,7 +94,7 @@ void restore_messages(Scenario& s, QueueHistory& queue, const std::string& excha
     std::string page;
     for (Message*& message : batch) {
       message = &s.ledger.sent(queue, 0);
-      restored.insert(message->id);
+      message->is_restored = true;
       const std::string body = message->body();
       const queue::MessageRef stored =
           broker::begin_relayed(exchange, key, runtime::as_bytes(encoded), body.size());

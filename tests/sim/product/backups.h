@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -12,13 +11,10 @@
 namespace ringtail::sim::product {
 
 // Reads the queue, and reports to the ledger what docs/BACKUP.md promises and the backup lacks.
-// `unique`: the ids of messages that the queue has received only once.
-void check_backup(Scenario& scenario, const QueueHistory& queue,
-                  const std::set<std::size_t>& unique);
+void check_backup(Scenario& scenario, const QueueHistory& queue);
 
-// Restores new messages with that route into the queue, repeating requests as the command does, and
-// adds their ids to `restored`.
+// Restores new messages with that route into the queue, repeating requests as the command does.
 void restore_messages(Scenario& scenario, QueueHistory& queue, const std::string& exchange,
-                      const std::string& key, std::set<std::size_t>& restored);
+                      const std::string& key);
 
 }  // namespace ringtail::sim::product

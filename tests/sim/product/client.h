@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,11 +24,34 @@ struct ClientError {
   std::uint16_t code = 0;  // of a channel.close
 };
 
+struct OpenRequest {
+  std::string what;
+  std::uint32_t node = 0;
+  Ms since = 0;
+};
+
 // What a client needs to reach one node.
 struct Endpoint {
   Fibers& fibers;
   runtime::SimHost& host;
   std::uint32_t node = 0;
+  // Unless it is null, the client never gives up on a reply, and is listed here while it waits.
+  std::list<OpenRequest>* open_requests = nullptr;
+};
+
+// Exists while a client waits for a reply.
+class ReplyWait {
+ public:
+  ReplyWait(const Endpoint& endpoint, std::string what);
+  ~ReplyWait();
+  ReplyWait(const ReplyWait&) = delete;
+  ReplyWait& operator=(const ReplyWait&) = delete;
+
+  Ms limit() const { return list_ == nullptr ? kReplyTimeout : kNever / 2; }
+
+ private:
+  std::list<OpenRequest>* const list_;
+  std::list<OpenRequest>::iterator entry_;
 };
 
 enum class Settlement : std::uint8_t { kAcknowledge, kRequeue, kReject };
@@ -35,15 +59,21 @@ enum class Settlement : std::uint8_t { kAcknowledge, kRequeue, kReject };
 class Client {
  public:
   virtual ~Client() = default;
-  // Publishes a persistent message to amq.topic, and returns whether it was confirmed.
+  // Publishes a message to amq.topic, and returns whether it was confirmed.
   virtual bool publish(const std::string& key, const std::string& body) = 0;
   // A message that it publishes waits in its session, and may reach the queue after the confirm.
   virtual bool stages_publishes() const { return false; }
+  virtual bool has_transient_messages() const { return true; }
   virtual void subscribe(const std::string& queue, std::uint16_t prefetch) = 0;
   // Returns a payload that ends with the message's body, or nothing if none comes in time.
   virtual std::optional<std::string> receive(Ms limit) = 0;
   // Settles the message that was received last.
   virtual void settle(Settlement settlement) = 0;
+
+  // Whether later publishes are persistent.
+  bool persistent = true;
+  // The flag of the message that was received last, if the client reads it.
+  std::optional<bool> redelivered;
 };
 
 std::unique_ptr<Client> connect_stomp(const Endpoint& endpoint);
@@ -67,9 +97,11 @@ class FrameSocket {
   void send(std::string_view bytes) { socket_.send(bytes); }
   std::optional<std::string> read(Ms limit);
   std::string read_reply();
+  ReplyWait begin_wait() const { return {endpoint_, "a frame from port " + std::to_string(port_)}; }
 
  private:
-  Fibers& fibers_;
+  const Endpoint endpoint_;
+  const std::uint16_t port_;
   runtime::SimClient socket_;
   const FrameSize frame_size_;
   std::string input_;

@@ -32,7 +32,7 @@ class Retries {
   Retries(Scenario& scenario, Queue& queue)
       : s_(scenario),
         queue_(queue),
-        master_(scenario, queue.key),
+        master_(queue.checker.master),
         type_(s_.chance(0.7) ? "all" : (s_.chance(0.5) ? "failed" : "returned")),
         delay_(set_back_off(s_, queue, type_.c_str(), 15'000)) {
     queue.history.delivery_checks.emplace_back(
@@ -98,7 +98,7 @@ class Retries {
     const bool same_master = master_.is_same_since(retry.subscribed);
     if (!same_master && !retry.is_safe) return;
     s_.ledger.note(same_master ? "retry came" : "retry came from another master");
-    const Ms waited = s_.now() - retry.from;
+    const Ms waited = s_.ledger.latest_due() - retry.from;
     if (waited + 2 >= (same_master ? retry.delay * 99 / 100 : at_least(retry.delay))) return;
     s_.ledger.fail(fmt::format("{}: the retry of {} came after {} ms instead of {}", queue_.key,
                                message.id, waited, retry.delay));
@@ -106,7 +106,7 @@ class Retries {
 
   Scenario& s_;
   Queue& queue_;
-  MasterWatch master_;
+  MasterWatch& master_;
   const std::string type_;
   const std::function<Ms(std::uint64_t)> delay_;
   std::map<std::size_t, Retry> waiting_;  // by message
@@ -116,7 +116,7 @@ class Retries {
 class Groups {
  public:
   Groups(Scenario& scenario, Queue& queue)
-      : s_(scenario), queue_(queue), master_(scenario, queue.key), groups_(s_.between(1, 6)) {
+      : s_(scenario), queue_(queue), master_(queue.checker.master), groups_(s_.between(1, 6)) {
     queue.arguments.set("x-message-group-header", kGroupHeader);
     if (s_.chance(0.4)) {
       queue.arguments.set("x-message-group-look-ahead", as_argument(s_.between(1, 10)));
@@ -223,7 +223,7 @@ class Groups {
 
   Scenario& s_;
   Queue& queue_;
-  MasterWatch master_;
+  MasterWatch& master_;
   std::vector<Group> groups_;
   std::map<std::size_t, Group*> group_of_;  // by message
   std::vector<std::weak_ptr<Worker>> workers_;
@@ -234,7 +234,7 @@ class Groups {
 class Timeouts {
  public:
   Timeouts(Scenario& scenario, Queue& queue)
-      : s_(scenario), queue_(queue), master_(scenario, queue.key) {}
+      : s_(scenario), queue_(queue), master_(queue.checker.master) {}
 
   void consume() {
     Consumer consumer(s_);
@@ -243,11 +243,12 @@ class Timeouts {
                               amqp::FieldTable().set("x-consumer-timeout", as_argument(timeout)));
     const Message& overdue = receive(consumer);
     const std::uint64_t tag = consumer.client.delivery_tag();
+    const bool keeps_place = !queue_.quorum || consumer.client.delivery_count() < kReturnsInPlace;
     if (!await_cancel(consumer, timeout)) return;
     consumer.client.subscribe(queue_.key, draw_prefetch(s_));
     Message& next = receive(consumer);
     if (&next == &overdue) s_.ledger.note("timed-out delivery came back");
-    if (overdue.confirmed <= next.sent && s_.is_active() && is_healthy(consumer)) {
+    if (keeps_place && overdue.confirmed <= next.sent && s_.is_active() && is_healthy(consumer)) {
       s_.ledger.fail(
           fmt::format("{}: {} timed out, but {} came next", queue_.key, overdue.id, next.id));
     }
@@ -297,13 +298,14 @@ class Timeouts {
 
   Scenario& s_;
   Queue& queue_;
-  MasterWatch master_;
+  MasterWatch& master_;
 };
 
 template <typename Check>
 void add_with_one_consumer(Workload& w, const std::string& role) {
   Queue& queue = w.add_queue(role);
   queue.consumer_count = 0;
+  queue.checker.traits.has_unseen_consumers = true;
   w.add_publisher(queue);
   const auto check = std::make_shared<Check>(w.scenario, queue);
   w.scenario.keep(check);
@@ -314,6 +316,7 @@ void add_with_one_consumer(Workload& w, const std::string& role) {
 
 std::function<Ms(std::uint64_t)> set_back_off(Scenario& s, Queue& queue, const char* type,
                                               Ms longest) {
+  queue.checker.traits.reorders = true;
   const Ms min = s.between(longest / 30, longest / 2);
   const Ms max = s.between(min, longest);
   const std::uint64_t multiplier = s.chance(0.5) ? 0 : s.between(1, 3);

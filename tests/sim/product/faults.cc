@@ -1,8 +1,13 @@
 // The faults of a scenario. Each function begins one, lets it last, and ends it.
+#include "tests/sim/product/faults.h"
+
 #include <fmt/format.h>
 
+#include <array>
+#include <optional>
 #include <vector>
 
+#include "tests/sim/product/resources.h"
 #include "tests/sim/product/scenario.h"
 
 namespace ringtail::sim::product {
@@ -17,7 +22,7 @@ void let_fault_last(Scenario& s, std::set<std::uint32_t> affected) {
   if (s.chance(0.5)) {
     s.pause(1, 2500);
   } else {
-    s.pause(2500, 9000);
+    s.pause(2500, s.chance(0.04) ? 35'000 : 9000);
   }
   until = s.now();
 }
@@ -104,7 +109,32 @@ void slow_disk(Scenario& s, std::uint32_t node) {
   runtime::SimDiskOptions& disk = s.cluster.host(node).drive().options();
   disk.sync_max_ns = s.between(20, 1500) * kMillisecondNs;
   let_fault_last(s, {node});
-  disk = {};
+  disk.sync_max_ns = runtime::SimDiskOptions().sync_max_ns;
+}
+
+void hang_disk(Scenario& s, std::uint32_t node) {
+  constexpr Ms kRejoinDelay = 3000;
+  s.cluster.host(node).drive().set_hanging(true);
+  let_fault_last(s, {node});
+  s.cluster.host(node).drive().set_hanging(false);
+  s.ledger.disturb({node}) = s.now() + kRejoinDelay;
+}
+
+void fill_disk(Scenario& s, std::uint32_t node) {
+  runtime::SimDrive& drive = s.cluster.host(node).drive();
+  drive.options().capacity_bytes =
+      drive.used_bytes() + (s.chance(0.6) ? 0 : s.between(0, kDiskFreeLimit));
+  let_fault_last(s, {node});
+  drive.options().capacity_bytes = runtime::SimDiskOptions().capacity_bytes;
+  s.discard_deleted_queues();
+}
+
+void step_clock(Scenario& s, std::uint32_t node) {
+  const Ms step = s.between(1, s.chance(0.5) ? 1000 : 15'000);
+  runtime::SimHost& host = s.cluster.host(node);
+  host.set_wall_skew_ms(host.wall_skew_ms() +
+                        static_cast<std::int64_t>(step) * (s.chance(0.5) ? 1 : -1));
+  s.ledger.clock_stepped(step);
 }
 
 struct Fault {
@@ -125,9 +155,13 @@ constexpr Fault kFaults[] = {
     {"slow link", slow_one_link, true},
     {"connection resets", reset_connections, false},
     {"slow disk", slow_disk, false},
+    {"hung disk", hang_disk, false, 0.15},
+    {"full disk", fill_disk, false, 0.15},
+    {"memory alarm", raise_memory_alarm, false, 0.15},
+    {"clock step", step_clock, false, 0.1},
 };
 
-// Clocks differ from the start and run at different rates, but none is stepped.
+// Clocks differ from the start and run at different rates.
 void skew_clocks(Scenario& s) {
   constexpr std::int64_t kSkewMs = 2 * 3'600'000;
   constexpr std::int64_t kDriftPpm = 200;
@@ -162,6 +196,40 @@ void cause_faults(Scenario& s, const std::vector<Fault>& faults) {
 }
 
 }  // namespace
+
+// An alarm blocks publishers and excuses nothing, so no node counts as disturbed.
+void raise_memory_alarm(Scenario& s, std::uint32_t number) {
+  const auto set_alarm = [&s, number](bool on) {
+    if (!s.cluster.serves(number)) return;
+    BrokerNode& node = *s.cluster.node(number);
+    broker::BrokerShard& shard = node.shard(0);
+    node.run_on_shard(0, [&] {
+      shard.memory_monitor()->set_limit(on ? 1 : shard.config().memory_high_watermark);
+    });
+  };
+  set_alarm(true);
+  s.pause(1, 6000);
+  set_alarm(false);
+}
+
+bool damage_file(Scenario& s, std::uint32_t node, const std::string& path, const char* event) {
+  runtime::SimDrive& drive = s.cluster.host(node).drive();
+  std::optional<std::vector<std::uint8_t>> content = drive.content(path).value();
+  if (content->empty()) return false;
+  const auto at = static_cast<std::size_t>(s.between(0, content->size() - 1));
+  const std::uint64_t how = s.between(0, 3);
+  if (how == 0) {
+    content.reset();
+  } else if (how == 1) {
+    content->resize(at);
+  } else {
+    (*content)[at] ^= 4;
+  }
+  drive.damage(path, content);
+  s.ledger.note(event, fmt::format("node {}: {} {} at {}", node, path,
+                                   std::array{"deleted", "cut", "flipped", "flipped"}[how], at));
+  return true;
+}
 
 void start_faults(Scenario& scenario) {
   if (scenario.chance(0.3)) skew_clocks(scenario);

@@ -20,8 +20,7 @@ namespace ringtail::sim::product {
 namespace {
 
 constexpr Ms kHour = 3'600'000;
-// A queue may take this long to learn that a consumer has gone.
-constexpr Ms kLongestFault = 15'000;
+constexpr Ms kWillStoreTimeout = 4900;
 
 // --- deletion of queues ---
 
@@ -51,8 +50,7 @@ void auto_delete(Workload& w, Queue& q) {
 bool had_backlog(const QueueHistory& queue, const Deletion& deletion, Ms requested) {
   std::size_t held = 0;
   for (const Subscription& one : queue.subscriptions) {
-    const bool ended_long_ago = one.closed != kNever && one.closed + kLongestFault < requested;
-    if (one.requested <= deletion.time && !ended_long_ago) held += one.prefetch;
+    if (one.requested <= deletion.time && one.released >= requested) held += one.prefetch;
   }
   const auto waited = std::ranges::count_if(queue.messages, [&](const Message* message) {
     return message->sent > deletion.available && message->deliveries == 0 &&
@@ -95,34 +93,61 @@ void conditional_deletes(Workload& w, Queue& q) {
 
 // --- removal of messages ---
 
+void purge(Scenario& s, Queue& q, std::uint32_t node) {
+  std::optional<Amqp091Client> client;
+  if (s.chance(0.7)) client.emplace(s.patient_endpoint(node));
+  Waiver& waiver = q.history.waivers.emplace_back();
+  const Ms requested = s.now();
+  s.ledger.note("purge requested", fmt::format("{} on node {}", q.key, node));
+  const bool answered =
+      client ? Scenario::attempt([&] { client->call<amqp::QueuePurgeOk>(amqp::QueuePurge{q.key}); })
+             : s.management.request(node, "DELETE", "/queues/%2F/" + q.key + "/contents").status ==
+                   204;
+  if (!answered) return q.checker.set_when_quiet(node, waiver.until);
+  waiver.until = s.now();
+  q.checker.purged(requested);
+  s.ledger.note("purged", q.key);
+}
+
 void purges(Workload& w, Queue& q) {
   Scenario& s = w.scenario;
-  s.repeat(3000, 20'000, [&s, &q] {
-    std::optional<Amqp091Client> client;
-    if (s.chance(0.7)) client.emplace(s.endpoint());
-    Waiver& waiver = q.history.waivers.emplace_back();  // stays open if no answer comes
-    if (client) {
-      client->call<amqp::QueuePurgeOk>(amqp::QueuePurge{q.history.name});
-    } else if (s.request("DELETE", "/queues/%2F/" + q.history.name + "/contents").status != 204) {
-      return;
+  s.repeat(3000, 20'000, [&s, &q] { purge(s, q, s.any_data_node()); });
+}
+
+// The only purge of a queue of its own goes to a master that a fault has just hit.
+void add_purge_during_fault(Workload& w) {
+  Scenario& s = w.scenario;
+  Queue& q = w.add_queue("purged");
+  q.consumer_count = 0;
+  s.repeat(10, 2000, [&w, &q] {
+    if (q.history.messages.size() < 12) w.publish_pipelined(q, w.scenario.endpoint(), 3, 0);
+  });
+  s.fibers.spawn([&s, &q] {
+    for (; s.phase != Scenario::Phase::kDraining; s.pause(1, 500)) {
+      const QueueRecordPtr record = s.find_queue(q.key);
+      if (record == nullptr || q.history.messages.empty() || !s.is_active()) continue;
+      const std::uint32_t master = s.number_of(record->home);
+      if (s.claimed.contains(master) && s.cluster.serves(master) &&
+          Scenario::attempt([&] { purge(s, q, master); }))
+        return;
     }
-    waiver.until = s.now();
-    s.ledger.note("purged", q.history.name);
   });
 }
 
 // A message keeps its own TTL when it is shovelled, moved or restored.
 void honour_expiration(Scenario& s, Queue& q) {
   q.history.drop_rules.emplace_back([&s](const Message& message) {
-    return message.expiration != 0 && s.now() >= message.sent + at_least(message.expiration);
+    return message.expiration != 0 &&
+           s.ledger.latest_due() >= message.sent + at_least(message.expiration);
   });
 }
 
 void expire_messages(Scenario& s, Queue& q, Ms ttl, bool by_argument) {
   if (by_argument) {
     q.arguments.set("x-message-ttl", as_argument(ttl));
-    q.history.drop_rules.emplace_back(
-        [&s, ttl](const Message& message) { return s.now() >= message.sent + at_least(ttl); });
+    q.history.drop_rules.emplace_back([&s, ttl](const Message& message) {
+      return s.ledger.latest_due() >= message.sent + at_least(ttl);
+    });
     return;
   }
   q.decorators.emplace_back([ttl](Message& message, amqp::BasicProperties& properties) {
@@ -143,8 +168,14 @@ void length_limit(Workload& w, Queue& q) {
   const std::uint64_t limit = w.scenario.between(3, 30);
   q.arguments.set("x-max-length", as_argument(limit));
   if (w.scenario.chance(0.5)) return void(q.arguments.set("x-overflow", "reject-publish"));
-  q.history.drop_rules.emplace_back(
-      [&q, limit](const Message&) { return q.history.messages.size() > limit; });
+  // The message must have been at the head, with a full queue behind it.
+  q.history.drop_rules.emplace_back([&q, limit](const Message& message) {
+    const auto may_be_behind = [&](const Message* other) {
+      return other != &message && !other->rolled_back &&
+             (q.checker.traits.reorders || !other->precedes(message, q.history));
+    };
+    return std::cmp_greater_equal(std::ranges::count_if(q.history.messages, may_be_behind), limit);
+  });
 }
 
 void rejections(Workload& /*workload*/, Queue& q) {
@@ -156,13 +187,19 @@ void delivery_limit(Workload& w, Queue& q) {
   const std::uint64_t limit = w.scenario.between(1, 3);
   q.arguments.set("x-delivery-limit", as_argument(limit));
   q.requeue_share = 0.5;
-  // A delivery that no client saw counts too: one for each subscription that ended, or failover.
+  // A delivery that no client saw counts too, if its consumer has left or was cut off from the
+  // queue. A failover does not count.
   q.history.drop_rules.emplace_back([&w, &q, limit](const Message& message) {
-    const auto ended = std::ranges::count_if(q.history.subscriptions, [&](const Subscription& one) {
-      return one.closed != kNever && one.closed + kLongestFault >= message.sent;
-    });
-    const std::size_t failovers = w.scenario.ledger.disturbances_since(message.sent);
-    return message.deliveries + static_cast<std::size_t>(ended) + failovers > limit;
+    std::size_t returns = message.deliveries;
+    if (q.checker.traits.has_unseen_consumers)
+      returns += w.scenario.ledger.disturbances_since(message.sent);
+    for (const Subscription& one : q.history.subscriptions) {
+      if (one.released < message.sent) continue;
+      if (one.closed != kNever) ++returns;
+      returns += w.scenario.ledger.disturbances_of(one.node, std::max(one.requested, message.sent),
+                                                   one.closed);
+    }
+    return returns > limit;
   });
 }
 
@@ -203,6 +240,8 @@ bool allow_late_publishes(Queue& q) {
 Queue& add_forwarding_target(Workload& w, Queue& source, const std::string& role) {
   Queue& target = w.add_queue(role);
   source.history.forwards_to.push_back(&target.history);
+  source.checker.traits.has_unseen_consumers = true;
+  target.checker.traits.receives_duplicates = true;
   honour_expiration(w.scenario, target);
   return target;
 }
@@ -226,22 +265,48 @@ void delays(Workload& w, Queue& q) {
 
 void priorities(Workload& w, Queue& q) {
   if (!q.quorum) q.arguments.set("x-max-priority", 3);
-  q.decorators.emplace_back([&w](Message&, amqp::BasicProperties& properties) {
-    properties.priority = static_cast<std::uint8_t>(w.scenario.between(0, 7));
+  q.decorators.emplace_back([&w](Message& message, amqp::BasicProperties& properties) {
+    properties.priority = message.priority = static_cast<std::uint8_t>(w.scenario.between(0, 7));
   });
 }
 
 void large_messages(Workload& w, Queue& q) { q.large_size = w.scenario.between(5000, 200'000); }
 
+void transient_messages(Workload& w, Queue& q) {
+  q.transient_share = w.scenario.chance(0.5) ? 1 : 0.5;
+}
+
+void pipelined_confirms(Workload& w, Queue& q) {
+  Scenario& s = w.scenario;
+  s.repeat(100, 5000, [&w, &s, &q] {
+    const std::size_t count = s.between(2, 20);
+    w.publish_pipelined(q, s.endpoint(), count, 0);
+  });
+}
+
+void single_active_consumer(Workload& /*workload*/, Queue& q) {
+  if (q.no_ack_share > 0) return;
+  q.arguments.set("x-single-active-consumer", true);
+  q.checker.traits.single_active = true;
+  q.consumer_count = 2;
+}
+
+void no_ack_consumers(Workload& w, Queue& q) {
+  if (!q.checker.traits.single_active && w.scenario.chance(0.5)) q.no_ack_share = 0.4;
+}
+
 void transactions(Workload& w, Queue& q) {
   Scenario& s = w.scenario;
   s.repeat(100, 2000, [&s, &q] {
-    Amqp091Client client(s.endpoint());
+    const Endpoint endpoint = s.endpoint();
+    Amqp091Client client(endpoint);
     client.call<amqp::TxSelectOk>(amqp::TxSelect{});
     const bool commits = s.chance(0.7);
     std::vector<Message*> batch(s.between(1, 4));
     for (Message*& message : batch) {
-      message = &s.ledger.sent(q.history, 0);
+      message = &s.new_message(q.history, endpoint);
+      message->first_of_channel = batch.front();
+      client.persistent = message->persistent = !s.chance(q.transient_share);
       message->rolled_back = !commits;
       client.send_message("amq.topic", q.key, message->body());
     }
@@ -271,7 +336,7 @@ void exclusive_queues(Workload& w, Queue& /*queue*/) {
 }
 
 std::string remote_uri(Scenario& s) {
-  return fmt::format("amqp://{}?heartbeat=2", BrokerCluster::address_of(s.any_node()));
+  return fmt::format("amqp://{}?heartbeat=2", BrokerCluster::address_of(s.any_data_node()));
 }
 
 void define_shovel(Scenario& s, Queue& q, const broker::Json& value, const char* event) {
@@ -315,6 +380,45 @@ bool had_unreachable_node(const Ledger& ledger) {
       [&ledger](const char* event) { return ledger.counts().contains(event); });
 }
 
+bool is_known_to_be_empty(Scenario& s, const Queue& q) {
+  const QueueRecordPtr record = s.find_queue(q.key);
+  if (record == nullptr || !s.cluster.knows_all(s.number_of(record->home))) return false;
+  BrokerNode& node = *s.cluster.node(s.number_of(record->home));
+  queue::ServedQueue* const served = node.shard(record->shard.value).queues().find(record->qid);
+  return served != nullptr &&
+         served->stats().messages_ready + served->stats().messages_unacknowledged == 0;
+}
+
+// What the other broker rejects is not repeated, and it rejects what an unavailable queue misses.
+// That concerns only the messages that were still in the tap at such a time.
+void allow_rejected_forwards(Scenario& s, Queue& tap, Queue& subscriber) {
+  const auto below_minimum = std::make_shared<Ms>(0);  // when it last had too few replicas
+  const auto may_be_rejected = [&s, &subscriber, below_minimum](const Message& message) {
+    return message.sent <= *below_minimum || s.was_down(subscriber.key, message.sent) ||
+           ((!subscriber.arguments.find("x-ha-policy") || had_unreachable_node(s.ledger)) &&
+            s.ledger.disturbances_since(message.sent) > 0);
+  };
+  const auto accepted = std::make_shared<std::set<std::size_t>>();
+  subscriber.history.drop_rules.emplace_back([=](const Message& message) {
+    return !accepted->contains(message.id) && may_be_rejected(message);
+  });
+  s.fibers.spawn([&s, &subscriber, below_minimum] {
+    for (;; s.fibers.pass(10)) {
+      const QueueRecordPtr record = s.find_queue(subscriber.key);
+      if (record == nullptr || record->view == nullptr) continue;
+      if (record->view->in_sync_count() <
+          cluster::metadata::wanted_in_sync(record->options, record->policy.get()))
+        *below_minimum = s.now() + 10;
+    }
+  });
+  s.repeat(100, 100, [=, &s, &tap] {
+    if (!is_known_to_be_empty(s, tap)) return;
+    for (const Message* message : tap.history.messages) {
+      if (message->confirmed != kNever && !may_be_rejected(*message)) accepted->insert(message->id);
+    }
+  });
+}
+
 // The shovel of `migrate --follow`, in either direction. The cluster is both brokers, so broadcasts
 // are restored into the shovel's queue: a publish would also reach the subscriber directly.
 void forwarding(Workload& w, Queue& /*queue*/) {
@@ -324,13 +428,7 @@ void forwarding(Workload& w, Queue& /*queue*/) {
   Queue& subscriber = add_forwarding_target(w, tap, "subscriber");
   if (!subscriber.quorum && s.chance(0.5)) subscriber.arguments.set("x-ha-policy", "all");
   const bool sends = s.chance(0.5);
-  // What the other broker rejects is not repeated, and it rejects what an unavailable queue misses.
-  subscriber.history.drop_rules.emplace_back([&s, &subscriber, sends](const Message& message) {
-    return sends &&
-           (s.was_down(subscriber.key, message.sent) ||
-            ((!subscriber.arguments.find("x-ha-policy") || had_unreachable_node(s.ledger)) &&
-             s.ledger.disturbances_since(message.sent) > 0));
-  });
+  if (sends) allow_rejected_forwards(s, tap, subscriber);
   const broker::Json value = {{"src-uri", sends ? "amqp://" : remote_uri(s)},
                               {"src-queue", tap.key},
                               {"src-queue-args", broker::json_of_table(tap.arguments)},
@@ -341,17 +439,14 @@ void forwarding(Workload& w, Queue& /*queue*/) {
   define_shovel(s, tap, value, "forwarding defined");
   s.repeat(10, 1000, [&s, &tap, &subscriber, sends] {
     if (!sends && s.chance(0.5)) return publish_proxied_reply(s, tap, subscriber);
-    std::set<std::size_t> restored;
-    restore_messages(s, tap.history, "amq.topic", subscriber.key, restored);
+    restore_messages(s, tap.history, "amq.topic", subscriber.key);
   });
 }
 
 void backups(Workload& w, Queue& q) {
   Scenario& s = w.scenario;
-  const auto restored = std::make_shared<std::set<std::size_t>>();
-  s.repeat(100, 3000,
-           [&s, &q, restored] { restore_messages(s, q.history, "amq.topic", q.key, *restored); });
-  s.repeat(100, 2000, [&s, &q, restored] { check_backup(s, q.history, *restored); });
+  s.repeat(100, 3000, [&s, &q] { restore_messages(s, q.history, "amq.topic", q.key); });
+  s.repeat(100, 2000, [&s, &q] { check_backup(s, q.history); });
 }
 
 void moves(Workload& w, Queue& q) {
@@ -401,28 +496,37 @@ void amqp_1_0(Workload& /*workload*/, Queue& q) {
 }
 
 void mqtt_publisher(Workload& w, Queue& q) {
-  q.history.receives_qos_2 = true;
+  q.history.mqtt_publisher = "publisher" + q.key;
   q.publishers.emplace_back([&w, &q](const Endpoint& endpoint) {
     bool session_present = false;
     // A stored session completes a QoS 2 publish before a full queue can refuse it.
     const auto qos = static_cast<int>(w.scenario.between(1, q.limits_length ? 1 : 2));
-    return connect_mqtt(endpoint, "publisher" + q.key, qos, session_present);
+    return connect_mqtt(endpoint, q.history.mqtt_publisher, qos, session_present);
   });
 }
 
 // The client never says goodbye, so its will counts as confirmed from the CONNACK on. While the
-// queue of wills is down, it is accepted although its will is not stored.
+// queue of wills is down, it is accepted although its will is not stored, and the will depends on
+// its node.
 void mqtt_wills(Workload& w, Queue& q) {
   if (!allow_late_publishes(q)) return;
   Scenario& s = w.scenario;
   q.history.receives_wills = true;
   s.repeat(10, 1000, [&s, &q] {
     Message& will = s.ledger.sent(q.history, 0);
-    const std::unique_ptr<Client> client =
-        connect_mqtt_with_will(s.endpoint(), fmt::format("mortal{}", will.id), q.key, will.body());
-    if (!s.was_down(std::string(broker::kWillsQueue), will.sent)) s.ledger.confirmed(will);
+    will.is_will = true;
+    const Endpoint endpoint = s.endpoint();
+    std::unique_ptr<Client> client =
+        connect_mqtt_with_will(endpoint, fmt::format("mortal{}", will.id), q.key, will.body());
+    const bool is_stored = s.now() < will.sent + kWillStoreTimeout &&
+                           !s.was_down(std::string(broker::kWillsQueue), will.sent);
+    if (is_stored) s.ledger.confirmed(will);
     s.ledger.note("will set");
     client->receive(s.between(0, 3000));
+    if (is_stored) return;
+    client.reset();
+    s.fibers.pass(kWillStoreTimeout);
+    if (q.checker.master.is_healthy_since(will.sent, {endpoint.node})) s.ledger.confirmed(will);
   });
 }
 
@@ -436,6 +540,7 @@ void mqtt_session(Workload& w, Queue& q) {
   });
   session.key = id;
   session.consumer_count = 1;
+  session.checker.traits.has_unseen_consumers = true;  // deliveries begin with the connection
   session.consumers.emplace_back([&s, &session, id](const Endpoint& endpoint) {
     bool present = false;
     const bool subscribed = session.history.available != kNever;
@@ -479,6 +584,10 @@ constexpr Feature kFeatures[] = {
     {"priorities", priorities},
     {"large messages", large_messages},
     {"transactions", transactions},
+    {"transient messages", transient_messages},
+    {"pipelined confirms", pipelined_confirms},
+    {"single active consumer", single_active_consumer},
+    {"no-ack consumers", no_ack_consumers},
     {"exclusive queues", exclusive_queues},
     {"shovel", shovel},
     {"forwarding", forwarding},
@@ -494,9 +603,14 @@ constexpr Feature kFeatures[] = {
 
 // None of these may store a message twice.
 constexpr Feature kStreamFeatures[] = {
-    {"dead letters", dead_letters_into}, {"delays", delays}, {"large messages", large_messages},
-    {"transactions", transactions},      {"STOMP", stomp},   {"AMQP 1.0", amqp_1_0},
+    {"dead letters", dead_letters_into},
+    {"delays", delays},
+    {"large messages", large_messages},
+    {"transactions", transactions},
+    {"STOMP", stomp},
+    {"AMQP 1.0", amqp_1_0},
     {"MQTT publisher", mqtt_publisher},
+    {"transient messages", transient_messages},
 };
 
 void add_streams(Workload& workload) {
@@ -523,6 +637,7 @@ void add_features(Workload& workload) {
     const auto place = static_cast<std::ptrdiff_t>(scenario.between(0, chosen.size()));
     if (scenario.chance(share)) chosen.insert(chosen.begin() + place, feature);
   }
+  if (scenario.chance(0.4)) add_purge_during_fault(workload);
   if (scenario.has_streams) add_streams(workload);
   const bool has_extras = scenario.has_streams || scenario.has_queue_features;
   for (auto left = has_extras ? 1 : scenario.between(2, 3); left > 0; --left) {

@@ -18,6 +18,8 @@ constexpr std::string_view kMarker = "payload-";
 constexpr Ms kAftermath = 12'000;
 // A consumer that a fault has detached from its queue has been told this long after its end.
 constexpr Ms kConsumerAftermath = 5000;
+// A connection stays stalled for up to this long after its link has healed.
+constexpr Ms kRetransmission = 2000;
 
 bool may_reach(const QueueHistory& from, const QueueHistory& to, const Message& message) {
   if (&from == &to) return true;
@@ -33,6 +35,7 @@ bool may_reach(const QueueHistory& from, const QueueHistory& to, const Message& 
 bool is_deleted_with(const QueueHistory& queue, const Message& message) {
   if (queue.deletions.empty() || message.sent > queue.available) return false;
   return !queue.restored_after_deletion || message.staged ||
+         (!message.persistent && queue.may_forget_transient) ||
          std::ranges::none_of(queue.deletions, [&](const Deletion& one) {
            return message.sent > one.available && message.confirmed < one.time;
          });
@@ -63,14 +66,22 @@ std::string Message::body() const {
   return text + '$';
 }
 
+bool Message::precedes(const Message& other, const QueueHistory& queue) const {
+  if (id >= other.id || confirmed == kNever || priority != other.priority ||
+      !goes_straight_to(queue))
+    return false;
+  return confirmed < other.sent ||
+         (first_of_channel != nullptr && first_of_channel == other.first_of_channel);
+}
+
 bool QueueHistory::may_drop(const Message& message) const {
   return std::ranges::any_of(drop_rules, [&](const auto& rule) { return rule(message); });
 }
 
 bool QueueHistory::is_waived(const Message& message) const {
-  const bool reached_successor = message.sent_with_lease && message.first_queue == this;
+  if (!message.persistent && may_forget_transient && may_forget_transient(message)) return true;
   return std::ranges::any_of(waivers, [&](const Waiver& one) {
-    return message.sent <= one.until && !(one.only_without_lease && reached_successor);
+    return message.sent <= one.until && (!one.concerns || one.concerns(message));
   });
 }
 
@@ -102,7 +113,8 @@ Message& Ledger::sent(QueueHistory& queue, std::size_t size) {
 void Ledger::confirmed(Message& message) {
   message.confirmed = clock_.now();
   accounted_ = std::min(accounted_, message.id);
-  note("confirmed", fmt::format("{} to {}", message.id, message.first_queue->name));
+  note("confirmed", fmt::format("{} to {}, sent at {} ms{}", message.id, message.first_queue->name,
+                                message.sent, message.persistent ? "" : ", transient"));
 }
 
 Message* Ledger::delivered(QueueHistory& queue, std::string_view payload, Ms requested) {
@@ -118,7 +130,7 @@ Message* Ledger::delivered(QueueHistory& queue, std::string_view payload, Ms req
   const std::string what = fmt::format("{} from {}", id, queue.name);
   note("delivered", what);
   if (message.rolled_back) fail("a rolled back message was delivered: " + what);
-  if (clock_.now() < message.sent + message.delay) fail("delivered before its delay: " + what);
+  if (latest_due() < message.sent + message.delay) fail("delivered before its delay: " + what);
   if (!may_reach(*message.first_queue, queue, message)) {
     fail(fmt::format("no rule let a message leave {}: {}", message.first_queue->name, what));
   }
@@ -160,11 +172,15 @@ std::set<std::uint32_t> Ledger::disturbed_between(Ms from, Ms to) const {
 }
 
 bool Ledger::had_consumer(const QueueHistory& queue, const Deletion& deletion) const {
-  const std::set<std::uint32_t> disturbed = disturbed_between(deletion.time, deletion.time);
-  if (2 * disturbed.size() >= nodes_ || disturbed.contains(deletion.master)) return false;
   return std::ranges::any_of(queue.subscriptions, [&](const Subscription& one) {
-    return one.requested > deletion.available && one.confirmed < deletion.time &&
-           one.ended > deletion.time && !disturbed.contains(one.node);
+    if (one.requested <= deletion.available || one.confirmed >= deletion.time ||
+        one.ended <= deletion.time)
+      return false;
+    // A fault that was over before the subscription began does not concern it.
+    const Ms from = std::max(deletion.time, one.requested + kConsumerAftermath - kRetransmission);
+    const std::set<std::uint32_t> disturbed = disturbed_between(from, deletion.time);
+    return 2 * disturbed.size() < nodes_ && !disturbed.contains(deletion.master) &&
+           !disturbed.contains(one.node);
   });
 }
 
@@ -177,6 +193,13 @@ bool Ledger::were_healthy(const std::set<std::uint32_t>& nodes, Ms since) const 
 std::size_t Ledger::disturbances_since(Ms time) const {
   return static_cast<std::size_t>(std::ranges::count_if(disturbances_, [time](const auto& one) {
     return one.until == kNever || one.until + kAftermath >= time;
+  }));
+}
+
+std::size_t Ledger::disturbances_of(std::uint32_t node, Ms from, Ms to) const {
+  return static_cast<std::size_t>(std::ranges::count_if(disturbances_, [=](const auto& one) {
+    return one.nodes.contains(node) && one.from <= to &&
+           (one.until == kNever || one.until + kConsumerAftermath >= from);
   }));
 }
 

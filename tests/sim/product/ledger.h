@@ -28,13 +28,24 @@ struct Message {
   Ms expiration = 0;  // its own TTL; 0: none
   bool rolled_back = false;
   bool staged = false;  // in its publisher's session, so it may reach its queue after the confirm
-  bool sent_with_lease = false;  // its publisher's node is known to have held one
+  bool is_will = false;
+  bool is_restored = false;  // from a backup
+  bool persistent = true;
+  std::uint8_t priority = 0;
+  const Message* first_of_channel = nullptr;  // null: its channel is not tracked
+  std::uint64_t queue_id = 0;                 // as its publisher's node knew it; 0: unknown
   // A consumer has sent an acknowledgement, or a rejection without requeue.
   bool consumed = false;
   bool rejected = false;
   std::uint32_t deliveries = 0;
 
   std::string body() const;
+  // Its confirm proves that it has been in this queue.
+  bool goes_straight_to(const QueueHistory& queue) const {
+    return first_queue == &queue && !staged && !is_will;
+  }
+  // Both have the same priority, and this one has certainly entered the queue first.
+  bool precedes(const Message& other, const QueueHistory& queue) const;
 };
 
 struct Subscription {
@@ -44,7 +55,8 @@ struct Subscription {
   Ms confirmed = kNever;
   // The earliest time at which it may have ended for another reason than the queue's deletion.
   Ms ended = kNever;
-  Ms closed = kNever;  // when the client gave it up
+  Ms closed = kNever;    // when the client gave it up
+  Ms released = kNever;  // by when the queue has certainly taken its deliveries back
 };
 
 // The disappearance of a queue from the first node's list.
@@ -59,8 +71,7 @@ struct Deletion {
 // Messages sent up to this time may be gone by request: a purge, a deletion or an accepted loss.
 struct Waiver {
   Ms until = kNever;
-  // A node that is cut off still serves the deleted queue. Nodes with a lease use its successor.
-  bool only_without_lease = false;
+  std::function<bool(const Message&)> concerns = {};  // empty: all of them
 };
 
 struct QueueHistory {
@@ -74,7 +85,13 @@ struct QueueHistory {
   // A deletion takes only the messages that the queue had not confirmed by then.
   bool restored_after_deletion = false;
   bool receives_wills = false;
-  bool receives_qos_2 = false;  // MQTT messages, which wait in their publisher's session first
+  std::string mqtt_publisher;  // the client whose session stages messages for it
+  // Empty if the queue stores transient messages too.
+  std::function<bool(const Message&)> may_forget_transient;
+  // It may have continued from an outdated replica up to this time, which undoes removals.
+  Ms rewound = 0;
+  // When a former replica last stood for election. It passes messages on to other queues again.
+  Ms former_replica_returned = 0;
   QueueHistory* dead_letter_target = nullptr;
   std::vector<QueueHistory*> forwards_to;  // by a delay, a shovel, a move or a restore
 
@@ -87,7 +104,7 @@ struct QueueHistory {
 
   bool may_drop(const Message& message) const;
   bool is_waived(const Message& message) const;
-  // By a purge, an accepted loss or a deletion.
+  // By a purge, an accepted loss, a deletion or, if it is transient, a restart.
   bool may_have_lost(const Message& message) const;
   // Whether a message that was published to the queue may be elsewhere or gone by now.
   bool may_have_left(const Message& message) const;
@@ -109,17 +126,21 @@ class Ledger {
   void deleted(QueueHistory& queue, std::uint32_t master, bool mirrored);
   // A fault or procedure affects these nodes until the returned time is set.
   Ms& disturb(std::set<std::uint32_t> nodes);
+  void clock_stepped(Ms by) { clock_steps_ += by; }
   // Counts an event, and prints it if RINGTAIL_SIM_TRACE is set.
   void note(const std::string& event, std::string_view detail = {});
   void fail(const std::string& violation);
 
   // --- for rules ---
-  // A client on a healthy node was subscribed, and the master was healthy too.
+  // The latest deadline that a node may take to have passed. Stored deadlines move with its clock.
+  Ms latest_due() const { return clock_.now() + clock_steps_; }
+  // A client was subscribed, and no fault can have detached it from the master.
   bool had_consumer(const QueueHistory& queue, const Deletion& deletion) const;
   // No fault or procedure has affected these nodes, or half of the cluster, since then.
   bool were_healthy(const std::set<std::uint32_t>& nodes, Ms since) const;
   // How many faults and procedures have been under way since then.
   std::size_t disturbances_since(Ms time) const;
+  std::size_t disturbances_of(std::uint32_t node, Ms from, Ms to) const;
 
   // --- the verdict ---
   bool all_accounted_for();
@@ -141,6 +162,7 @@ class Ledger {
   std::deque<QueueHistory> queues_;
   std::deque<Message> messages_;
   std::size_t accounted_ = 0;  // all messages before this one are
+  Ms clock_steps_ = 0;
   std::deque<Disturbance> disturbances_;
   std::vector<std::string> violations_;
   std::map<std::string, std::uint64_t> counts_;

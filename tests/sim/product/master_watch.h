@@ -19,6 +19,8 @@ class MasterWatch {
   bool is_same_since(Ms time);
   // Also, nothing has disturbed the master's node or these nodes.
   bool is_healthy_since(Ms time, std::initializer_list<std::uint32_t> nodes);
+  // No other process has had the queue, and its node has never restarted.
+  bool is_first() const { return std::get<1>(term_) <= 1 && std::get<3>(term_) == 1; }
 
  private:
   // The queue's id, its epoch, the master's node, and how often that node has started.

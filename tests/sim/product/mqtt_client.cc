@@ -52,6 +52,7 @@ class MqttClient final : public Client {
   }
 
   bool stages_publishes() const override { return qos_ == 2; }
+  bool has_transient_messages() const override { return false; }
 
   bool publish(const std::string& key, const std::string& body) override {
     // The session may still hold the id of a publish that an earlier connection gave up.

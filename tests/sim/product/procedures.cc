@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "tests/sim/product/convergence.h"
 #include "tests/sim/product/scenario.h"
 
 namespace ringtail::sim::product {
@@ -40,22 +41,32 @@ class Claim {
   Ms* until_ = nullptr;
 };
 
-// Only one node keeps the messages of a deleted queue.
 void erase_disk(Scenario& s, std::uint32_t node) {
   s.cluster.erase_disk(node);
-  for (QueueHistory& queue : s.ledger.queues()) {
-    if (!queue.restored_after_deletion || queue.deletions.empty()) continue;
-    queue.waivers.push_back({queue.deletions.back().time});
-  }
+  s.discard_deleted_queues();
 }
 
 void set_mirroring_policy(Scenario& s) {
   broker::Json definition = {{"ha-mode", "all"}};
   if (s.chance(0.6)) definition = {{"ha-mode", "exactly"}, {"ha-params", s.chance(0.8) ? 2 : 3}};
+  if (s.data_nodes > 1 && s.chance(0.15)) {
+    std::set<std::string> names;
+    for (const auto count = s.between(2, s.data_nodes); names.size() < count;)
+      names.insert(BrokerCluster::name_of(s.any_data_node()));
+    definition = {{"ha-mode", "nodes"}, {"ha-params", names}};
+    s.ledger.note("mirrors on named nodes");
+  }
+  if (s.data_nodes > 1 && s.chance(0.15)) {
+    definition["ha-min-in-sync"] = 2;
+    s.ledger.note("minimum of in-sync replicas");
+  }
   if (s.chance(0.15)) definition["ha-sync-mode"] = "manual";
   if (s.chance(0.5)) {
     definition["ha-confirm"] = "majority";
     s.ledger.note("majority confirms");
+  } else if (s.chance(0.4)) {
+    definition["ha-promote-on-failure"] = definition["ha-promote-on-shutdown"] = "always";
+    if (s.chance(0.6)) definition["ha-sync-mode"] = "manual";
   }
   s.request("PUT", "/policies/%2F/ha", {{"pattern", "^ha"}, {"definition", definition}});
 }
@@ -72,6 +83,41 @@ void change_policy(Scenario& s) {
 void rebalance(Scenario& s) {
   s.ledger.disturb({}) = s.now();
   s.request("POST", "/rebalance/queues", broker::Json::object());
+}
+
+void transfer_queues(Scenario& s) {
+  for (const QueueRecordPtr& queue : s.list_queues()) {
+    if (queue->view == nullptr || queue->view->vacant() || s.chance(0.5)) continue;
+    s.ledger.disturb({}) = s.now();
+    const std::string node = BrokerCluster::name_of(s.number_of(s.pick(queue->view->members).node));
+    const broker::Json action = {{"action", "transfer"}, {"node", node}};
+    if (s.request("POST", "/queues/%2F/" + queue->name + "/actions", action).status == 204)
+      s.ledger.note("queue transferred");
+  }
+}
+
+void resize_quorum_queues(Scenario& s) {
+  s.ledger.disturb({}) = s.now();
+  if (s.chance(0.3)) {
+    const broker::Json policy = {{"pattern", ""},
+                                 {"apply-to", "quorum_queues"},
+                                 {"definition", {{"target-group-size", s.between(2, 5)}}}};
+    return void(s.request("PUT", "/operator-policies/%2F/size", policy));
+  }
+  for (const QueueRecordPtr& queue : s.list_queues()) {
+    if (queue->view == nullptr || queue->view->group_size == 0 || queue->type().is_log ||
+        queue->internal())
+      continue;
+    const std::uint32_t node = s.any_data_node();
+    const bool removes = std::ranges::any_of(queue->view->members, [&](const QueueMember& one) {
+      return s.number_of(one.node) == node;
+    });
+    const std::string route =
+        "/queues/quorum/%2F/" + queue->name + (removes ? "/replicas/delete" : "/replicas/add");
+    if (s.request(removes ? "DELETE" : "POST", route, {{"node", BrokerCluster::name_of(node)}})
+            .status < 300)
+      s.ledger.note("quorum queue resized");
+  }
 }
 
 void restart_node(Scenario& s) {
@@ -186,13 +232,14 @@ bool is_synchronised(const QueueRecordPtr& queue) {
          std::ranges::all_of(queue->view->members, &QueueMember::in_sync);
 }
 
-void accept_loss(Scenario& s, const std::string& name) {
-  s.ledger.note("loss accepted", name);
-  QueueHistory* const known = s.ledger.find_queue(name);
-  for (QueueHistory& queue : s.ledger.queues()) {
-    // An MQTT session's own queue holds messages for any other.
-    if (known == nullptr || known == &queue) queue.waivers.push_back({s.now()});
-  }
+// Whether the broker itself publishes to the queue, also while the applications are stopped.
+bool has_inflow(Scenario& s, const cluster::metadata::QueueRecord& queue) {
+  const auto is_it = [&](const QueueHistory* to) { return to && to->name == queue.name; };
+  return queue.holds_mqtt_state() ||
+         std::ranges::any_of(s.ledger.queues(), [&](const QueueHistory& from) {
+           return (from.receives_wills && is_it(&from)) || is_it(from.dead_letter_target) ||
+                  std::ranges::any_of(from.forwards_to, is_it);
+         });
 }
 
 // Dead letters, delayed messages, wills and MQTT state that arrived during the shutdown may have
@@ -201,16 +248,11 @@ void promote_where_needed(Scenario& s) {
   s.fibers.pass(3000);
   for (const QueueRecordPtr& queue : s.list_queues()) {
     if (queue->view == nullptr || !queue->view->needs_promotion()) continue;
-    const bool has_inflow = std::ranges::any_of(s.ledger.queues(), [&](const QueueHistory& from) {
-      const auto is_it = [&](const QueueHistory* to) { return to && to->name == queue->name; };
-      return (from.receives_wills && is_it(&from)) || is_it(from.dead_letter_target) ||
-             std::ranges::any_of(from.forwards_to, is_it);
-    });
-    if (!has_inflow && !queue->holds_mqtt_state() && is_meant_to_be_mirrored(*queue)) {
+    if (!has_inflow(s, *queue) && is_meant_to_be_mirrored(*queue)) {
       s.ledger.fail(queue->name + " needs a promotion after the loss of one disk");
     }
     s.request("POST", "/queues/%2F/" + queue->name + "/promote", broker::Json::object());
-    accept_loss(s, queue->name);
+    s.accept_loss(queue->name);
   }
 }
 
@@ -222,7 +264,7 @@ void restart_cluster(Scenario& s) {
   s.await_whole_cluster(30'000);
   s.fibers.pass(1500);
   const std::vector<QueueRecordPtr> queues = s.list_queues();
-  const bool loses_disk = s.cluster.size() > 2 && s.cluster.is_one() &&
+  const bool loses_disk = s.data_nodes > 2 && s.cluster.is_one() &&
                           std::ranges::all_of(queues, is_synchronised) && s.chance(0.7);
   const bool in_turn = s.chance(0.5);
   std::vector<std::uint32_t> stopped;
@@ -245,8 +287,44 @@ void restart_cluster(Scenario& s) {
     promote_where_needed(s);
     for (const QueueRecordPtr& queue : queues) {
       const bool was_there = !is_meant_to_be_mirrored(*queue) && s.number_of(queue->home) == victim;
-      if (was_there && !queue->exclusive()) accept_loss(s, queue->name);
+      if (was_there && !queue->exclusive()) s.accept_loss(queue->name);
     }
+  }
+  s.applications_stopped = false;
+}
+
+// All machines but one are lost while the applications are stopped. The survivor is forced to boot,
+// and must keep the messages of its in-sync replicas.
+void force_boot(Scenario& s) {
+  s.applications_stopped = true;
+  s.fibers.wait([&s] { return s.faults_under_way == 0; }, kNever);
+  const Claim claim(s, s.all_nodes());
+  await_answers(s, 120'000);
+  s.fibers.pass(3000);
+  if (!s.await_whole_cluster(60'000)) return s.ledger.fail(s.cluster.why_not_one());
+  const std::vector<QueueRecordPtr> queues = s.list_queues();
+  const std::uint32_t survivor = s.any_data_node();
+  const runtime::NodeId id = s.cluster.node(survivor)->id();
+  s.ledger.note("node forced to boot", fmt::format("node {}", survivor));
+  for (const std::uint32_t node : s.all_nodes()) {
+    s.cluster.kill(node);
+    if (node != survivor) erase_disk(s, node);
+  }
+  RT_CHECK(cluster::set_force_boot(runtime::SimEnv(s.cluster.host(survivor)).disk(), "/data").ok(),
+           "force_boot has failed");
+  for (const QueueRecordPtr& queue : queues) {
+    const QueueMember* const own = queue->view == nullptr ? nullptr : queue->view->member_on(id);
+    const bool is_complete = queue->home == id || (own != nullptr && own->in_sync);
+    if (!is_complete || has_inflow(s, *queue)) s.accept_loss(queue->name);
+  }
+  s.cluster.start(survivor);
+  s.fibers.wait([&] { return s.cluster.serves(survivor); }, 60'000);
+  s.cluster.start_all();
+  if (!s.await_whole_cluster(60'000)) s.ledger.fail("no restart: " + s.cluster.why_not_one());
+  s.fibers.pass(3000);
+  for (const QueueRecordPtr& queue : s.list_queues()) {
+    if (queue->view == nullptr || !queue->view->needs_promotion()) continue;
+    s.request("POST", "/queues/%2F/" + queue->name + "/promote", broker::Json::object());
   }
   s.applications_stopped = false;
 }
@@ -256,12 +334,19 @@ struct Procedure {
   void (*run)(Scenario&);
   std::uint32_t least_nodes;
   bool discards_disks = false;
+  double share = 0.3;  // of the seeds that have it
 };
 
 constexpr Procedure kProcedures[] = {
-    {"change policy", change_policy, 2}, {"rebalance", rebalance, 2},
-    {"restart node", restart_node, 1},   {"decommission", decommission, 3},
-    {"scale down", scale_down, 3, true}, {"restart cluster", restart_cluster, 1, true},
+    {"change policy", change_policy, 2},
+    {"rebalance", rebalance, 2},
+    {"restart node", restart_node, 1},
+    {"decommission", decommission, 3},
+    {"scale down", scale_down, 3, true},
+    {"restart cluster", restart_cluster, 1, true},
+    {"transfer queues", transfer_queues, 2, false, 0.2},
+    {"resize quorum queues", resize_quorum_queues, 2, true, 0.15},
+    {"force boot", force_boot, 2, true, 0.08},
 };
 
 }  // namespace
@@ -269,7 +354,7 @@ constexpr Procedure kProcedures[] = {
 void start_operator(Scenario& scenario) {
   std::vector<Procedure> chosen;
   for (const Procedure& procedure : kProcedures) {
-    if (scenario.cluster.size() >= procedure.least_nodes && scenario.chance(0.3)) {
+    if (scenario.data_nodes >= procedure.least_nodes && scenario.chance(procedure.share)) {
       chosen.push_back(procedure);
       scenario.has_bad_disk |= procedure.discards_disks;
     }

@@ -7,6 +7,8 @@
 #include <string>
 
 #include "broker/runtime/log/log.h"
+#include "tests/sim/product/applications.h"
+#include "tests/sim/product/convergence.h"
 #include "tests/sim/product/workload.h"
 #include "tests/sim/seeds.h"
 
@@ -25,32 +27,28 @@ void report_ended_nodes(Scenario& s) {
   }
 }
 
-void report_unavailable_queues(Scenario& s) {
-  for (const QueueRecordPtr& queue : s.list_queues()) {
-    if (queue->view != nullptr && queue->view->vacant()) s.ledger.fail(queue->name + " is down");
-  }
-}
-
 void trace_queues(Scenario& s) {
   for (const QueueHistory& queue : s.ledger.queues()) {
     s.ledger.note("queue", s.management.request(1, "GET", "/queues/%2F/" + queue.name).body);
   }
 }
 
-void play(Scenario& s, Workload& workload) {
+void play(Scenario& s, Resources& resources, Workload& workload) {
   using Phase = Scenario::Phase;
   start_faults(s);
   s.cluster.start_all();
   if (!s.await_whole_cluster(kRecoveryLimit)) return s.ledger.fail(s.cluster.why_not_one());
   start_operator(s);
   add_features(workload);
+  add_applications(workload, resources);
   workload.start();
   if (!s.fibers.wait([&] { return workload.is_declared(); }, kRecoveryLimit)) {
     return s.ledger.fail("the queues cannot be declared");
   }
 
+  resources.limit();
   s.phase = Phase::kFaults;
-  s.pause(8000, 20'000);
+  s.chance(0.03) ? s.pause(20'000, 70'000) : s.pause(8000, 18'000);
 
   s.phase = Phase::kHealing;
   s.fibers.wait([&s] { return s.faults_under_way == 0 && !s.procedure_under_way; }, kNever);
@@ -59,16 +57,24 @@ void play(Scenario& s, Workload& workload) {
   if (!whole) return s.ledger.fail("the cluster does not heal: " + s.cluster.why_not_one());
   s.fibers.pass(1500);
 
+  // Mirrors must catch up while the backlogs are still there.
+  s.applications_stopped = true;
+  const Ms limit = resources.recovery_limit();
+  await_replicas(s, limit);
+  if (!s.ledger.violations().empty()) return trace_queues(s);
+
   s.phase = Phase::kDraining;
-  s.fibers.pass(500);  // for the last confirms
-  workload.await_goals(kRecoveryLimit);
-  if (!s.fibers.wait([&s] { return s.ledger.all_accounted_for(); }, kRecoveryLimit)) {
-    trace_queues(s);
-  }
-  workload.check_streams(kRecoveryLimit);
+  s.ledger.note("drain");
+  s.fibers.pass(500);  // for the last publishes
+  await_answers(s, limit);
+  workload.await_goals(limit);
+  workload.await_empty_queues(limit);
+  await_message_moves(s, limit);
+  if (!s.fibers.wait([&s] { return s.ledger.all_accounted_for(); }, limit)) trace_queues(s);
+  workload.check_streams(limit);
   s.ledger.close();
+  await_replicas(s, limit);
   workload.check_topology();
-  report_unavailable_queues(s);
 }
 
 using Counts = std::map<std::string, std::uint64_t>;
@@ -83,8 +89,9 @@ Result run_seed(std::uint64_t seed, const Extras& extras = {}) {
   const bool trace = environment_number("RINGTAIL_SIM_TRACE", 0) != 0;
   runtime::set_log_level(trace ? runtime::LogLevel::kInfo : runtime::LogLevel::kNone);
   Scenario scenario(seed, extras);
+  Resources resources(scenario);
   Workload workload(scenario);
-  scenario.fibers.run([&] { play(scenario, workload); });
+  scenario.fibers.run([&] { play(scenario, resources, workload); });
   return {scenario.ledger.violations(), scenario.ledger.counts(), scenario.cluster.world.digest()};
 }
 
@@ -95,7 +102,8 @@ Counts run_seeds(std::uint64_t count, Seeds which) {
   for (std::uint64_t seed = first_seed(); seed < first_seed() + count; ++seed) {
     const Extras extras{.streams = seed % 3 == 0,
                         .short_of_memory = seed % 7 == 0,
-                        .queue_features = seed % 3 == 1};
+                        .queue_features = seed % 3 == 1,
+                        .witness = seed % 10 == 9};
     if (which == Seeds::kWithStreams && !extras.streams) continue;
     if (which == Seeds::kWithQueueFeatures && !extras.queue_features) continue;
     CAPTURE(seed);
@@ -119,6 +127,11 @@ void expect_queue_events(const Counts& counts) {
                          "committed", "shovel defined", "move", "session resumed", "node forgotten",
                          "disk lost", "restore", "will set", "message backed up",
                          "backup page restored", "forwarding defined", "majority confirms"});
+  expect_events(
+      counts,
+      {"scarce bandwidth", "small disk filled", "redelivery checked", "active consumer changed",
+       "no-ack consumer started", "several acknowledged at once", "pipelined publishes answered",
+       "published without confirms", "worker blocked by an alarm", "queue transferred"});
 }
 
 void expect_queue_feature_events(const Counts& counts) {
@@ -153,6 +166,10 @@ TEST_CASE("only the seeds with queue features" * doctest::skip()) {
 // The mutants are faults of queues, which the extras would take seeds away from.
 TEST_CASE("500 seeds, for the mutants" * doctest::skip()) {
   expect_queue_events(run_seeds(500, Seeds::kWithoutExtras));
+}
+
+TEST_CASE("300 seeds with all extras, for the mutants" * doctest::skip()) {
+  run_seeds(300, Seeds::kAll);
 }
 
 TEST_CASE("a seed of the product simulation repeats exactly") {

@@ -26,7 +26,7 @@ bool publish_with_key(Amqp091Client& client, const Queue& queue, const Message& 
 class Window {
  public:
   Window(Scenario& scenario, Queue& queue)
-      : s_(scenario), queue_(queue), master_(scenario, queue.key) {
+      : s_(scenario), queue_(queue), master_(queue.checker.master) {
     // Neither limit is reached within a run.
     const bool by_time = s_.chance(0.6);
     if (by_time) queue.arguments.set("x-cache-ttl", 600'000);
@@ -93,7 +93,7 @@ class Window {
 
   Scenario& s_;
   Queue& queue_;
-  MasterWatch master_;
+  MasterWatch& master_;
   std::deque<Key> keys_;
   std::map<std::size_t, Key*> key_of_;  // by message
 };
@@ -175,6 +175,7 @@ void add_deduplication_window(Workload& workload) {
   Scenario& s = workload.scenario;
   Queue& queue = workload.add_queue("window");
   queue.arguments.set("x-message-deduplication", true);
+  queue.checker.traits.reorders = true;  // a confirmed repeat is not enqueued
   queue.requeue_share = 0.1;
   const auto window = std::make_shared<Window>(s, queue);
   s.keep(window);
@@ -203,6 +204,7 @@ void add_transactional_worker(Workload& workload) {
   Queue& input = workload.add_queue("input");
   Queue& output = workload.add_queue("output");
   input.consumers.clear();
+  output.checker.traits.receives_duplicates = true;
   input.history.forwards_to.push_back(&output.history);
   if (s.chance(0.6)) {
     output.arguments.set("x-max-length", as_argument(s.between(1, 5)));

@@ -20,6 +20,7 @@ void mix_in_retries(Workload& w, Queue& q) {
 }
 
 void add_group_header(Scenario& s, Queue& q) {
+  q.checker.traits.reorders = true;
   q.decorators.emplace_back([&s](Message&, amqp::BasicProperties& properties) {
     set_header(properties, kGroupHeader, as_argument(s.between(1, 4)));
   });

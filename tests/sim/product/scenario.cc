@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "broker/mqtt_cluster/will_record.h"
+
 namespace ringtail::sim::product {
 
 namespace {
@@ -16,6 +18,7 @@ std::uint32_t cluster_size(std::uint64_t seed) {
 }  // namespace
 
 bool is_meant_to_be_mirrored(const cluster::metadata::QueueRecord& record) {
+  if (record.view != nullptr && record.view->group_size != 0) return record.view->group_size > 1;
   if (record.options.group_size == 1) return false;
   const auto wish = cluster::metadata::wanted_mirrors(record.options, record.policy.get());
   return wish && (wish->mode != cluster::metadata::MirrorMode::kExactly || wish->count > 1);
@@ -25,6 +28,7 @@ Scenario::Scenario(std::uint64_t seed, const Extras& extras)
     : has_streams(extras.streams),
       has_queue_features(extras.queue_features),
       cluster(seed, cluster_size(seed), 1, false),
+      data_nodes(cluster.size() - (extras.witness && cluster.size() > 2 ? 1 : 0)),
       rng_(~seed) {
   cluster.world.set_buggify(chance(0.3));
   // Small files are reused and retired within a run, and are quick to allocate.
@@ -36,7 +40,8 @@ Scenario::Scenario(std::uint64_t seed, const Extras& extras)
     cluster.scrub_interval_s = between(3, 20);
   }
   if (extras.short_of_memory && chance(0.7)) cluster.memory_budget = 4096;
-  cluster.configure = [extras](std::uint32_t, runtime::Config& config) {
+  cluster.configure = [this, extras](std::uint32_t number, runtime::Config& config) {
+    config.cluster.witness = number > data_nodes;
     if (extras.short_of_memory) config.paging_ratio = 1e-15;
     if (extras.streams) config.services[5].listeners = {{"", kStreamPort}};
     config.services[0].listeners = {{"", kMqttPort}};
@@ -46,7 +51,8 @@ Scenario::Scenario(std::uint64_t seed, const Extras& extras)
   fibers.spawn([this] { supervise(); });
 }
 
-// A real node executes itself again where a simulated one ends with kUnavailable.
+// A real node executes itself again where a simulated one ends with kUnavailable. Its service
+// manager restarts one that could not write its Raft log to a full disk.
 void Scenario::supervise() {
   for (;; fibers.pass(50)) {
     for (std::uint32_t number = 1; number <= cluster.size(); ++number) {
@@ -54,8 +60,10 @@ void Scenario::supervise() {
       const BrokerNode* const node = cluster.node(number);
       if (node == nullptr || cluster.frozen(number) || cluster.stopping(number)) continue;
       const runtime::Status& why = node->lost().ok() ? node->failed() : node->lost();
-      if (why.code() != runtime::Code::kUnavailable) continue;
+      if (why.code() != runtime::Code::kUnavailable && why.code() != runtime::Code::kNoSpace)
+        continue;
       ledger.note("node restarts itself", fmt::format("node {}: {}", number, why.text()));
+      ledger.disturb({number}) = now();
       cluster.kill(number);
       cluster.start(number);
     }
@@ -71,6 +79,7 @@ void Scenario::node_started(BrokerNode& node) {
   for (const std::uint32_t number : all_nodes()) {
     if (cluster.node(number) != &node) continue;
     numbers_[node.id()] = number;
+    replicas_.node_started(number);
     management.node_started(number);
   }
   // This stands for an operator who watches every node's list of queues. It changes nothing.
@@ -87,13 +96,73 @@ void Scenario::find_unseen_deletions(const cluster::metadata::View& view) {
   }
 }
 
+// Every node reports each change, and reports it again after a restart.
+void Scenario::note_placement(const cluster::metadata::QueueRecord& record) {
+  const auto& view = record.view;
+  const std::uint64_t order = view == nullptr ? 2 * record.last_revision + 1 : 2 * view->revision;
+  if (order <= placements_[record.qid]) return;
+  placements_[record.qid] = order;
+  if (view == nullptr) {
+    ledger.note("view", fmt::format("{} unmirrored: n{}", record.name, number_of(record.home)));
+    return replicas_.placed(record.name, {number_of(record.home)}, 0);
+  }
+  QueueHistory* const queue = ledger.find_queue(record.name);
+  std::set<std::uint32_t> in_sync;
+  for (const cluster::metadata::QueueMember& one : view->members) {
+    if (!one.in_sync) continue;
+    in_sync.insert(number_of(one.node));
+    if (queue != nullptr && !view->led() &&
+        replicas_.is_out_of_sync(record.name, number_of(one.node)))
+      queue->former_replica_returned = now();
+  }
+  const std::size_t needed = view->quorum == 0 ? in_sync.size() : view->quorum;
+  const std::size_t slack = in_sync.size() - std::min(in_sync.size(), needed);
+  replicas_.placed(record.name, std::move(in_sync), slack);
+}
+
+// The policy must allow the loss, and the queue must report it.
+void Scenario::accept_unsynchronised_promotion(const cluster::metadata::QueueRecord& record) {
+  const std::uint64_t epoch = record.view->lossy_epoch;
+  if (std::exchange(lossy_epochs_[record.qid], epoch) >= epoch) return;
+  const auto wish = cluster::metadata::wanted_mirrors(record.options, record.policy.get());
+  if (!wish || !wish->promote_unsynced_on_failure) return;
+  ledger.note("unsynchronised mirror promoted", record.name);
+  accept_loss(record.name);
+}
+
+void Scenario::accept_loss(const std::string& name) {
+  ledger.note("loss accepted", name);
+  for (QueueHistory& queue : ledger.queues()) {
+    if (name == queue.name) {
+      queue.waivers.push_back({now()});
+      queue.rewound = now();
+    } else if (name == broker::kWillsQueue && queue.receives_wills) {
+      queue.waivers.push_back({now(), &Message::is_will});
+    } else if (!queue.mqtt_publisher.empty() &&
+               name.starts_with(cluster::metadata::kMqttLogPrefix) &&
+               name.ends_with(queue.mqtt_publisher)) {
+      queue.waivers.push_back({now(), &Message::staged});
+    }
+  }
+}
+
+void Scenario::discard_deleted_queues() {
+  for (QueueHistory& queue : ledger.queues()) {
+    if (!queue.restored_after_deletion || queue.deletions.empty()) continue;
+    queue.waivers.push_back({queue.deletions.back().time});
+  }
+}
+
 void Scenario::queue_added(const QueueRecordPtr& record) {
+  if (!record->exclusive()) note_placement(*record);
   if (ledger.find_queue(record->name) != nullptr) listed_.try_emplace(record->qid, record);
 }
 
 void Scenario::queue_changed(const QueueRecordPtr& record) {
+  if (!record->exclusive()) note_placement(*record);
   if (record->view == nullptr || record->view->revision <= revisions_[record->qid]) return;
   revisions_[record->qid] = record->view->revision;
+  accept_unsynchronised_promotion(*record);
   // Other nodes may learn of a new master a little later.
   Ms& until = down_until_[record->name];
   const bool down = record->view->vacant() || record->view->elects;
@@ -115,6 +184,11 @@ void Scenario::queue_removed(const cluster::metadata::QueueRecord& record) {
   if (queue == nullptr || !deleted_.insert(record.qid).second) return;
   const std::uint32_t home = number_of(record.home);
   ledger.deleted(*queue, home, is_meant_to_be_mirrored(record));
+  // A starting node does not keep the messages of a queue that it is still reading.
+  if (queue->restored_after_deletion && cluster.node(home) != nullptr &&
+      !cluster.node(home)->has_started()) {
+    queue->waivers.push_back({now()});
+  }
   // Until it learns of the deletion, a node that is cut off serves the queues that no other node
   // can take over: unmirrored ones, and those that are down because it has the only in-sync
   // replica.
@@ -128,11 +202,28 @@ void Scenario::queue_removed(const cluster::metadata::QueueRecord& record) {
       record.view != nullptr &&
       (record.view->quorum > 1 || std::ranges::any_of(record.view->members, could_take_over));
   if (!is_cut_off() || needs_lease || queue->restored_after_deletion) return;
-  Waiver& waiver = queue->waivers.emplace_back(Waiver{.only_without_lease = true});
+  Waiver& waiver = queue->waivers.emplace_back();
+  waiver.concerns = [queue, id = record.qid.value](const Message& message) {
+    return !message.goes_straight_to(*queue) || message.queue_id <= id;
+  };
   fibers.spawn([this, is_cut_off, &waiver] {
     fibers.wait([&is_cut_off] { return !is_cut_off(); }, kNever);
     waiver.until = now();
   });
+}
+
+Endpoint Scenario::endpoint() {
+  if (phase == Phase::kDraining || chance(0.25)) return patient_endpoint(any_data_node());
+  return {fibers, cluster.client_host(1), any_data_node()};
+}
+
+Message& Scenario::new_message(QueueHistory& queue, const Endpoint& endpoint, std::size_t size) {
+  Message& message = ledger.sent(queue, size);
+  if (BrokerNode* const node = cluster.node(endpoint.node)) {
+    const QueueRecordPtr record = node->shard(0).view().queue("/", queue.name);
+    if (record != nullptr) message.queue_id = record->qid.value;
+  }
+  return message;
 }
 
 bool Scenario::attempt(const std::function<void()>& action) {
@@ -180,6 +271,21 @@ std::vector<QueueRecordPtr> Scenario::list_queues() {
         [&queues](const QueueRecordPtr& record) { queues.push_back(record); });
   }
   return queues;
+}
+
+QueueRecordPtr Scenario::find_queue(const std::string& name) {
+  for (std::uint32_t number = 1; number <= cluster.size(); ++number) {
+    if (cluster.knows_all(number)) return cluster.node(number)->shard(0).view().queue("/", name);
+  }
+  return nullptr;
+}
+
+bool Scenario::may_have_lost_memory(const std::string& queue, Ms since) {
+  std::set<std::uint32_t> running = all_nodes();
+  std::erase_if(running, [this](std::uint32_t node) {
+    return cluster.node(node) == nullptr || cluster.stopping(node);
+  });
+  return replicas_.may_have_lost_memory(queue, since, running);
 }
 
 bool Scenario::was_down(const std::string& queue, Ms since) const {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -15,6 +16,7 @@
 #include "tests/sim/product/amqp091_client.h"
 #include "tests/sim/product/ledger.h"
 #include "tests/sim/product/management.h"
+#include "tests/sim/product/replica_history.h"
 
 namespace ringtail::sim::product {
 
@@ -25,6 +27,7 @@ struct Extras {
   bool streams = false;
   bool short_of_memory = false;  // queues without files page their messages out too
   bool queue_features = false;
+  bool witness = false;  // the last of three or more nodes is one
 };
 
 class Scenario : private cluster::metadata::Observer {
@@ -51,7 +54,15 @@ class Scenario : private cluster::metadata::Observer {
 
   // --- clients ---
   std::uint32_t any_node() { return static_cast<std::uint32_t>(between(1, cluster.size())); }
-  Endpoint endpoint() { return {fibers, cluster.client_host(1), any_node()}; }
+  std::uint32_t any_data_node() { return static_cast<std::uint32_t>(between(1, data_nodes)); }
+  // Some of these are patient, and all are once the queues are drained.
+  Endpoint endpoint();
+  // Its client waits for each reply for as long as the connection lasts.
+  Endpoint patient_endpoint(std::uint32_t node) {
+    return {fibers, cluster.client_host(1), node, &open_requests};
+  }
+  // Enters a message in the ledger that a client is about to publish there.
+  Message& new_message(QueueHistory& queue, const Endpoint& endpoint, std::size_t size = 0);
   // Whether applications publish and change things.
   bool is_active() const { return !applications_stopped && phase_is_active(); }
   // While applications are active, runs `action` after each pause. A ClientError ends only one run.
@@ -69,6 +80,13 @@ class Scenario : private cluster::metadata::Observer {
   // --- nodes ---
   // The queues as a node with a lease lists them; empty if there is no such node.
   std::vector<QueueRecordPtr> list_queues();
+  QueueRecordPtr find_queue(const std::string& name);
+  // Whether restarts since then may have taken its transient messages.
+  bool may_have_lost_memory(const std::string& queue, Ms since);
+  // What the queue has held so far may be lost, and what it has removed may be back.
+  void accept_loss(const std::string& name);
+  // Only one node keeps the messages of a deleted queue, and only while its disk has room.
+  void discard_deleted_queues();
   // Whether the queue has had no master at any time since then.
   bool was_down(const std::string& queue, Ms since) const;
   bool holds_lease(std::uint32_t number);
@@ -81,6 +99,8 @@ class Scenario : private cluster::metadata::Observer {
   const bool has_streams;
   const bool has_queue_features;
   BrokerCluster cluster;
+  const std::uint32_t data_nodes;        // the first ones
+  std::list<OpenRequest> open_requests;  // oldest first
   Fibers fibers{cluster.world};
   Ledger ledger{fibers, cluster.size()};
   Management management{cluster, fibers};
@@ -99,11 +119,16 @@ class Scenario : private cluster::metadata::Observer {
   void node_started(BrokerNode& node);
   void supervise();
   void find_unseen_deletions(const cluster::metadata::View& view);
+  void note_placement(const cluster::metadata::QueueRecord& record);
+  void accept_unsynchronised_promotion(const cluster::metadata::QueueRecord& record);
   void queue_added(const QueueRecordPtr& record) override;
   void queue_changed(const QueueRecordPtr& record) override;
   void queue_removed(const cluster::metadata::QueueRecord& record) override;
 
   runtime::SimRng rng_;
+  ReplicaHistory replicas_{fibers};
+  std::map<runtime::Qid, std::uint64_t> lossy_epochs_;
+  std::map<runtime::Qid, std::uint64_t> placements_;  // the latest that was noted
   std::vector<std::shared_ptr<void>> kept_;
   std::map<runtime::NodeId, std::uint32_t> numbers_;
   std::map<runtime::Qid, std::uint64_t> revisions_;

@@ -19,7 +19,8 @@ class StompClient final : public Client {
   }
 
   bool publish(const std::string& key, const std::string& body) override {
-    send(fmt::format("SEND\ndestination:/topic/{}\npersistent:true\nreceipt:r", key), body);
+    send(fmt::format("SEND\ndestination:/topic/{}\npersistent:{}\nreceipt:r", key, persistent),
+         body);
     expect("RECEIPT", socket_.read_reply());
     return true;
   }
@@ -35,6 +36,7 @@ class StompClient final : public Client {
     const std::optional<std::string> frame = socket_.read(limit);
     if (!frame) return std::nullopt;
     expect("MESSAGE", *frame);
+    redelivered = frame->find("\nredelivered:true") != std::string::npos;
     const std::size_t id = frame->find("\nack:") + 5;
     ack_id_ = frame->substr(id, frame->find('\n', id) - id);
     return frame->substr(0, frame->size() - 2);

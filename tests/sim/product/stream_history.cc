@@ -45,6 +45,7 @@ Message* StreamHistory::delivered(std::uint64_t offset, std::string_view payload
 // A master whose clock is hours ahead of the previous one's finds every message old.
 bool StreamHistory::may_have_expired(const Message& message, Ms time) const {
   return retention.age == 0 || ledger_.counts().contains("fault: clock skew") ||
+         ledger_.counts().contains("fault: clock step") ||
          time >= message.sent + retention.age * 99 / 100;
 }
 

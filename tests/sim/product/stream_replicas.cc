@@ -4,11 +4,12 @@
 
 #include <algorithm>
 #include <array>
-#include <optional>
+#include <numeric>
 #include <vector>
 
 #include "queue/store/directory_name.h"
 #include "queue/stream/log/directory.h"
+#include "tests/sim/product/faults.h"
 
 namespace ringtail::sim::product {
 
@@ -20,6 +21,7 @@ struct ReplicaLog {
   std::string fault;
   std::vector<format::Landmark> segments;
   std::uint64_t end = 0;
+  std::vector<std::uint64_t> message_bytes;  // by segment
   std::vector<std::array<std::uint64_t, 6>> records;
 };
 
@@ -45,10 +47,12 @@ ReplicaLog read_replica_log(const runtime::SimDrive& drive, const std::string& d
     if (log.end != 0 && log.end != segment.position) log.fault = "a gap before " + name;
     const std::size_t valid = format::check_records(content, segment.position).size;
     if (valid != content.size()) log.fault = fmt::format("{} is invalid at {}", name, valid);
+    log.message_bytes.push_back(0);
     for (format::Octets left = format::Octets(content).first(valid); !left.empty();) {
       const format::Record one = format::record_at(left);
       log.records.push_back(
           {one.position, one.offset, one.time_ms, one.epoch, one.data_crc, one.rest_crc});
+      if (one.is_chunk()) log.message_bytes.back() += one.size() - one.changes_size;
       left = left.subspan(one.size());
     }
     log.end = segment.position + valid;
@@ -56,11 +60,12 @@ ReplicaLog read_replica_log(const runtime::SimDrive& drive, const std::string& d
   return log;
 }
 
+// Only messages count towards the limit. Stored offsets do not.
 std::string why_retention_is_wrong(const ReplicaLog& log, std::uint64_t limit) {
   if (limit == 0 || log.segments.empty()) return {};
-  const std::uint64_t size = log.end - log.segments.front().position;
-  const bool too_little = log.segments.front().position > 0 && size < limit;
-  const bool too_much = log.segments.size() > 1 && log.end - log.segments[1].position > limit;
+  const std::uint64_t size = std::reduce(log.message_bytes.begin(), log.message_bytes.end());
+  const bool too_little = log.segments.front().offset > 0 && size < limit;
+  const bool too_much = log.segments.size() > 1 && size - log.message_bytes.front() > limit;
   if (!too_little && !too_much) return {};
   return fmt::format("{} bytes in {} segments for a limit of {}", size, log.segments.size(), limit);
 }
@@ -110,22 +115,7 @@ bool damage_stream_replica(Scenario& s, const std::string& stream) {
   std::vector<format::Landmark> segments = segments_on(drive, directory);
   if (segments.empty()) return false;
   const std::string path = directory + format::segment_name(s.pick(segments));
-  std::optional<std::vector<std::uint8_t>> content = drive.content(path).value();
-  if (content->empty()) return false;
-  const auto at = static_cast<std::size_t>(s.between(0, content->size() - 1));
-  const std::uint64_t how = s.between(0, 3);
-  if (how == 0) {
-    content.reset();
-  } else if (how == 1) {
-    content->resize(at);
-  } else {
-    (*content)[at] ^= 4;
-  }
-  drive.damage(path, content);
-  s.ledger.note("stream replica damaged",
-                fmt::format("node {}: {} {} at {}", node, path,
-                            std::array{"deleted", "cut", "flipped", "flipped"}[how], at));
-  return true;
+  return damage_file(s, node, path, "stream replica damaged");
 }
 
 }  // namespace ringtail::sim::product

@@ -47,7 +47,7 @@ StreamWorkload::StreamWorkload(Scenario& scenario, Queue& queue)
     replicas_ = static_cast<std::uint32_t>(s_.between(1, 5));
     set("x-initial-cluster-size", replicas_);
   }
-  replicas_ = std::min(replicas_, s_.cluster.size());
+  replicas_ = std::min(replicas_, s_.data_nodes);
   const Retention& retention = history_.retention;
   if (retention.bytes != 0) set("x-max-length-bytes", retention.bytes);
   if (retention.age != 0)

@@ -3,18 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
+#include "tests/sim/product/consumers.h"
 #include "tests/sim/product/streams.h"
 
 namespace ringtail::sim::product {
 
 namespace {
-
-using Phase = Scenario::Phase;
-
-// A client learns of the end of its connection up to this much later than the broker.
-constexpr Ms kNoticeDelay = 1000;
 
 std::unique_ptr<Client> connect_amqp091(const Endpoint& endpoint) {
   return std::make_unique<Amqp091Client>(endpoint);
@@ -25,22 +22,36 @@ std::unique_ptr<Client> connect_amqp091(const Endpoint& endpoint) {
 Workload::Workload(Scenario& its_scenario) : scenario(its_scenario) {}
 Workload::~Workload() = default;
 
-// The operator's mirroring policy matches the names that begin with "ha".
 Queue& Workload::add_queue(const std::string& role) {
-  const std::uint64_t kind = scenario.between(0, 9);
-  Queue& queue =
-      add_implicit_queue(fmt::format("{}{}{}", kind < 5 ? "ha" : "", role, queues_.size()), {});
+  const std::uint64_t kind = scenario.between(0, 10);
+  if (kind < 5) return add_queue(role, Replication::kByPolicy);
+  if (kind < 8) return add_queue(role, Replication::kQuorum);
+  return add_queue(role, kind == 8 ? Replication::kByArgument : Replication::kNone);
+}
+
+// The operator's mirroring policy matches the names that begin with "ha".
+Queue& Workload::add_queue(const std::string& role, Replication replication) {
+  const char* const prefix = replication == Replication::kByPolicy ? "ha" : "";
+  Queue& queue = add_implicit_queue(fmt::format("{}{}{}", prefix, role, queues_.size()), {});
   queue.declare = [this, &queue] { declare(queue); };
-  queue.quorum = kind == 5 || kind == 6;
-  if (queue.quorum) queue.arguments.set("x-queue-type", "quorum");
-  if (kind == 7) queue.arguments.set("x-ha-policy", "all");
+  queue.quorum = replication == Replication::kQuorum;
+  if (queue.quorum) {
+    queue.arguments.set("x-queue-type", "quorum");
+    if (scenario.chance(0.25))
+      queue.arguments.set("x-quorum-initial-group-size", as_argument(scenario.between(1, 5)));
+  } else {
+    queue.history.may_forget_transient = [this, &queue](const Message& message) {
+      return scenario.may_have_lost_memory(queue.history.name, message.sent);
+    };
+  }
+  if (replication == Replication::kByArgument) queue.arguments.set("x-ha-policy", "all");
   queue.consumers = {connect_amqp091};
   queue.consumer_count = scenario.between(0, 2);
   return queue;
 }
 
 Queue& Workload::add_implicit_queue(const std::string& name, std::function<void()> declare) {
-  Queue& queue = queues_.emplace_back(scenario.ledger.add_queue(name));
+  Queue& queue = queues_.emplace_back(scenario, scenario.ledger.add_queue(name));
   queue.declare = std::move(declare);
   queue.publishers = {connect_amqp091};
   return queue;
@@ -89,7 +100,7 @@ void Workload::start() {
     scenario.fibers.spawn([this, &queue] { keep_declared(queue); });
     if (queue.consumers.empty() || queue.stream) continue;
     for (std::uint64_t at = 0; at < std::max<std::uint64_t>(1, queue.consumer_count); ++at) {
-      scenario.fibers.spawn([this, &queue] { run_consumer(queue, queue.consumer_count == 0); });
+      scenario.fibers.spawn([this, &queue] { run_consumer(scenario, queue); });
     }
   }
 }
@@ -97,6 +108,18 @@ void Workload::start() {
 bool Workload::is_declared() const {
   return std::ranges::all_of(queues_,
                              [](auto& queue) { return queue.history.available != kNever; });
+}
+
+void Workload::await_empty_queues(Ms limit) {
+  for (const Queue& queue : queues_) {
+    if (queue.consumers.empty() || queue.stream) continue;
+    const auto is_empty = [&] {
+      const QueueRecordPtr record = scenario.find_queue(queue.history.name);
+      return record == nullptr || scenario.cluster.ready_in(*record) == 0;
+    };
+    if (!scenario.fibers.wait(is_empty, limit))
+      scenario.ledger.fail(queue.history.name + " does not deliver its messages");
+  }
 }
 
 void Workload::check_topology() {
@@ -147,8 +170,19 @@ void Workload::keep_declared(Queue& queue) {
     const std::size_t deletions = history.deletions.size();
     if (!Scenario::attempt(queue.declare) || history.deletions.size() != deletions) continue;
     history.available = scenario.now();
-    scenario.ledger.note("queue declared", history.name);
+    scenario.ledger.note("queue declared",
+                         history.name + " " + broker::json_of_table(queue.arguments).dump());
   }
+}
+
+amqp::BasicProperties Workload::draw_properties(const Queue& queue, Message& message,
+                                                Client& client) {
+  message.persistent = !client.has_transient_messages() || !scenario.chance(queue.transient_share);
+  client.persistent = message.persistent;
+  amqp::BasicProperties properties;
+  if (dynamic_cast<Amqp091Client*>(&client) == nullptr) return properties;
+  for (const auto& decorate : queue.decorators) decorate(message, properties);
+  return properties;
 }
 
 void Workload::publish(Queue& queue) {
@@ -158,11 +192,9 @@ void Workload::publish(Queue& queue) {
   auto* const amqp091 = dynamic_cast<Amqp091Client*>(client.get());
   for (std::uint64_t left = scenario.between(1, 30); left > 0 && scenario.is_active(); --left) {
     const bool large = amqp091 != nullptr && scenario.chance(0.03);
-    Message& message = scenario.ledger.sent(queue.history, large ? queue.large_size : 0);
+    Message& message = scenario.new_message(queue.history, endpoint, large ? queue.large_size : 0);
     message.staged = client->stages_publishes();
-    message.sent_with_lease = scenario.holds_lease(endpoint.node);
-    amqp::BasicProperties properties;
-    for (const auto& decorate : queue.decorators) decorate(message, properties);
+    const amqp::BasicProperties properties = draw_properties(queue, message, *client);
     const bool confirmed =
         amqp091 == nullptr ? client->publish(queue.key, message.body())
                            : amqp091->publish("amq.topic", queue.key, message.body(), properties);
@@ -171,65 +203,34 @@ void Workload::publish(Queue& queue) {
   }
 }
 
-void Workload::run_consumer(Queue& queue, bool only_drains) {
-  const auto may_consume = [&] {
-    return scenario.phase == Phase::kDraining || (!only_drains && scenario.is_active());
+void Workload::publish_pipelined(Queue& queue, const Endpoint& endpoint, std::size_t count,
+                                 std::size_t size) {
+  Amqp091Client client(endpoint);
+  client.call<amqp::ConfirmSelectOk>(amqp::ConfirmSelect{});
+  std::map<std::uint64_t, Message*> awaited;  // by delivery tag
+  for (std::uint64_t tag = 1; tag <= count && scenario.is_active(); ++tag) {
+    Message& message = scenario.new_message(queue.history, endpoint, size);
+    awaited[tag] = &message;
+    message.first_of_channel = awaited[1];
+    client.send_message("amq.topic", queue.key, message.body(),
+                        draw_properties(queue, message, client));
+    if (scenario.between(1, count) <= 3) scenario.pause(0, 200);
+  }
+  const auto take = [&](const auto& answer, bool confirms) {
+    const auto last = awaited.find(answer.delivery_tag);
+    if (last == awaited.end())
+      return scenario.ledger.fail(queue.key + ": a publish was answered twice");
+    for (auto at = answer.multiple ? awaited.begin() : last, end = std::next(last); at != end;
+         at = awaited.erase(at)) {
+      if (confirms) scenario.ledger.confirmed(*at->second);
+    }
   };
-  for (;;) {
-    scenario.fibers.wait(may_consume, kNever);
-    const Endpoint endpoint = scenario.endpoint();
-    Subscription* subscription = nullptr;
-    std::unique_ptr<Client> client;
-    const bool left = Scenario::attempt([&] {
-      client = scenario.pick(queue.consumers)(endpoint);
-      subscription = &queue.history.subscriptions.emplace_back(
-          Subscription{.node = endpoint.node, .requested = scenario.now()});
-      consume(queue, *subscription, *client);
-    });
-    if (subscription != nullptr) {
-      const auto* const amqp091 = dynamic_cast<Amqp091Client*>(client.get());
-      const bool cancelled = amqp091 != nullptr && amqp091->cancelled();
-      subscription->closed = scenario.now();
-      subscription->ended =
-          scenario.now() - std::min(scenario.now(), left || cancelled ? 0 : kNoticeDelay);
-      scenario.ledger.note("consumer ended",
-                           fmt::format("{} on node {}", queue.history.name, endpoint.node));
-    }
-    client.reset();
-    const bool stays_away = left && scenario.chance(0.3);
-    scenario.fibers.wait([&] { return stays_away && scenario.phase == Phase::kDraining; },
-                         scenario.between(20, stays_away ? 6000 : 400));
+  while (!awaited.empty()) {
+    const ServerFrame frame = client.await<amqp::BasicAck, amqp::BasicNack>();
+    frame.is<amqp::BasicAck>() ? take(frame.as<amqp::BasicAck>(), true)
+                               : take(frame.as<amqp::BasicNack>(), false);
   }
-}
-
-void Workload::consume(Queue& queue, Subscription& subscription, Client& client) {
-  const bool drains = scenario.phase == Phase::kDraining;
-  const auto prefetch = static_cast<std::uint16_t>(drains ? 50 : scenario.between(1, 3));
-  subscription.prefetch = prefetch;
-  client.subscribe(queue.history.name, prefetch);
-  // The other clients do not wait for the broker to confirm a subscription.
-  if (dynamic_cast<Amqp091Client*>(&client) != nullptr) subscription.confirmed = scenario.now();
-  scenario.ledger.note("consumer started",
-                       fmt::format("{} on node {}", queue.history.name, subscription.node));
-  const Ms until = scenario.now() + scenario.between(500, 15'000);
-  const Ms work = scenario.chance(0.5) ? 0 : scenario.between(1, 800);
-  while (scenario.now() < until && (drains || scenario.is_active())) {
-    const std::optional<std::string> payload = client.receive(250);
-    if (!payload) continue;
-    Message* const message =
-        scenario.ledger.delivered(queue.history, *payload, subscription.requested);
-    if (message == nullptr) return;
-    if (!drains && work > 0) scenario.pause(0, work);
-    if (!drains && scenario.chance(queue.requeue_share)) {
-      client.settle(Settlement::kRequeue);
-    } else if (!drains && scenario.chance(queue.reject_share)) {
-      message->rejected = true;
-      client.settle(Settlement::kReject);
-    } else {
-      message->consumed = true;
-      client.settle(Settlement::kAcknowledge);
-    }
-  }
+  scenario.ledger.note("pipelined publishes answered");
 }
 
 }  // namespace ringtail::sim::product

@@ -11,11 +11,15 @@
 #include <utility>
 #include <vector>
 
+#include "tests/sim/product/delivery_checker.h"
 #include "tests/sim/product/scenario.h"
 
 namespace ringtail::sim::product {
 
 using Connect = std::function<std::unique_ptr<Client>(const Endpoint&)>;
+
+// A message of a quorum queue goes behind the ready ones when it is returned more often.
+inline constexpr std::uint32_t kReturnsInPlace = 20;
 
 // Clocks run at different rates, and a change of master may bring a deadline forward by 250 ms.
 inline Ms at_least(Ms duration) {
@@ -24,9 +28,11 @@ inline Ms at_least(Ms duration) {
 inline std::int64_t as_argument(std::uint64_t value) { return static_cast<std::int64_t>(value); }
 
 struct Queue {
-  explicit Queue(QueueHistory& its_history) : history(its_history), key(history.name) {}
+  Queue(Scenario& scenario, QueueHistory& its_history)
+      : history(its_history), checker(scenario, history), key(history.name) {}
 
   QueueHistory& history;
+  DeliveryChecker checker;
   std::string key;  // of its binding to amq.topic
   amqp::FieldTable arguments;
   bool quorum = false;
@@ -44,6 +50,8 @@ struct Queue {
   std::uint64_t consumer_count = 0;  // before the drain
   double reject_share = 0;
   double requeue_share = 0;
+  double no_ack_share = 0;  // of the subscriptions
+  double transient_share = 0;
 
   // Features that exclude each other set these.
   bool may_be_deleted = false;
@@ -52,6 +60,8 @@ struct Queue {
   bool limits_length = false;
   bool has_late_publishes = false;  // the broker publishes to it after it has confirmed
 };
+
+enum class Replication : std::uint8_t { kNone, kByPolicy, kByArgument, kQuorum };
 
 class StreamWorkload;
 
@@ -62,6 +72,7 @@ class Workload {
 
   // A durable queue, replicated in a random way. It gets consumers, but no publisher.
   Queue& add_queue(const std::string& role);
+  Queue& add_queue(const std::string& role, Replication replication);
   // One that the broker declares itself, when `declare` runs.
   Queue& add_implicit_queue(const std::string& name, std::function<void()> declare);
   // An exchange that passes its messages on to amq.topic. Returns the queue where they wait.
@@ -69,6 +80,9 @@ class Workload {
   // It has its own readers, and ignores `consumers`.
   Queue& add_stream();
   void add_publisher(Queue& queue);
+  // Sends them on one channel without waiting, and then waits for all confirms.
+  void publish_pipelined(Queue& queue, const Endpoint& endpoint, std::size_t count,
+                         std::size_t size);
   // A condition that must become true while the queues are drained.
   void add_goal(std::string violation, std::function<bool()> is_reached);
 
@@ -76,6 +90,8 @@ class Workload {
   void start();
   bool is_declared() const;
   void await_goals(Ms limit);
+  // Waits until the consumers have emptied their queues, which shows what should not be there.
+  void await_empty_queues(Ms limit);
   // Reports the queues and bindings that are missing.
   void check_topology();
   // Waits until the streams have been read and their replicas are equal, and judges them.
@@ -87,8 +103,7 @@ class Workload {
   void declare(const Queue& queue);
   void keep_declared(Queue& queue);
   void publish(Queue& queue);
-  void run_consumer(Queue& queue, bool only_drains);
-  void consume(Queue& queue, Subscription& subscription, Client& client);
+  amqp::BasicProperties draw_properties(const Queue& queue, Message& message, Client& client);
 
   std::deque<Queue> queues_;
   std::vector<std::pair<std::string, std::function<bool()>>> goals_;

@@ -1,0 +1,162 @@
+#include "tests/sim/product/delivery_checker.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace ringtail::sim::product {
+
+namespace {
+
+// Between healthy nodes, a request or the end of a connection reaches its queue within this time.
+constexpr Ms kQuietTime = 1000;
+
+// Deliveries to different consumers may overtake each other on their way.
+bool was_sent_before(const DeliveryChecker::Delivery& earlier,
+                     const DeliveryChecker::Delivery& later) {
+  return earlier.subscription == later.subscription || earlier.time < later.subscription->requested;
+}
+
+// A move puts back what it could not move, and does not flag it.
+bool was_never_held(const DeliveryChecker::Delivery& delivery, const QueueHistory& queue) {
+  return delivery.redelivered == false && queue.forwards_to.empty();
+}
+
+}  // namespace
+
+DeliveryChecker::DeliveryChecker(Scenario& scenario, QueueHistory& queue)
+    : master(scenario, queue.name), s_(scenario), queue_(queue) {}
+
+DeliveryChecker::Delivery& DeliveryChecker::delivered(const Message& message,
+                                                      const Subscription& subscription,
+                                                      std::optional<bool> redelivered) {
+  const Delivery delivery{&message, &subscription, redelivered, s_.now()};
+  s_.ledger.note(redelivered == true ? "redelivery checked" : "delivery checked",
+                 fmt::format("{} on node {}", message.id, subscription.node));
+  std::vector<const Delivery*>& earlier = by_message_[message.id];
+  if (!may_be_enqueued_twice(message)) {
+    for (const Delivery* one : earlier) check_repeat(*one, delivery);
+    if (earlier.empty()) check_needless_flag(delivery);
+    if (!traits.reorders) check_order(delivery);
+  }
+  if (!traits.reorders) check_skipped(delivery);
+  for (Purge& purge : purges_) check_purge(purge, delivery);
+  if (traits.single_active) check_single_active(delivery);
+  earlier.push_back(&deliveries_.emplace_back(delivery));
+  return deliveries_.back();
+}
+
+void DeliveryChecker::purged(Ms requested) { purges_.push_back({requested, s_.now()}); }
+
+void DeliveryChecker::set_when_quiet(std::uint32_t node, Ms& time) {
+  s_.fibers.spawn([this, node, &time] {
+    do {
+      s_.fibers.pass(kQuietTime);
+    } while (!master.is_healthy_since(s_.now() - kQuietTime, {node}));
+    time = s_.now();
+  });
+}
+
+void DeliveryChecker::check_repeat(const Delivery& earlier, const Delivery& delivery) {
+  if (delivery.redelivered == false &&
+      (earlier.redelivered == false || was_sent_before(earlier, delivery))) {
+    return fail(delivery, "came again without the redelivered flag");
+  }
+  const bool was_returned = earlier.settlement ? earlier.settlement == Settlement::kRequeue
+                                               : earlier.subscription->closed != kNever;
+  if (!was_returned && were_undisturbed(*earlier.subscription, *delivery.subscription)) {
+    fail(delivery, earlier.settlement ? "came again after it was settled"
+                                      : "came again while a consumer held it");
+  }
+}
+
+void DeliveryChecker::check_order(const Delivery& delivery) {
+  if (!was_never_held(delivery, queue_)) return;
+  for (auto at = deliveries_.rbegin();
+       at != deliveries_.rend() && at->time >= delivery.message->sent; ++at) {
+    if (delivery.message->precedes(*at->message, queue_) && was_sent_before(*at, delivery)) {
+      return fail(delivery, fmt::format("first came after the later message {}", at->message->id));
+    }
+  }
+}
+
+// A skipped message must have a reason to be gone now. It is not enough that it expires or exceeds
+// a length limit before the end of the run.
+void DeliveryChecker::check_skipped(const Delivery& delivery) {
+  const Ms since = std::max(delivery.subscription->requested, delivery.message->sent);
+  std::size_t held =
+      held_by_others(delivery, was_never_held(delivery, queue_) ? since : 0, s_.now());
+  for (const Message* one : queue_.messages) {
+    if (one->id >= delivery.message->id) return;
+    if (one->deliveries > 0 || !one->precedes(*delivery.message, queue_) ||
+        queue_.may_have_left(*one))
+      continue;
+    if (held-- == 0) return fail(delivery, fmt::format("overtook message {}", one->id));
+  }
+}
+
+// A later master also flags messages that are published after it has taken over.
+void DeliveryChecker::check_needless_flag(const Delivery& delivery) {
+  const Ms sent = delivery.message->sent;
+  if (delivery.redelivered == true && held_by_others(delivery, sent, s_.now()) == 0 &&
+      master.is_first() && master.is_healthy_since(sent, {delivery.subscription->node})) {
+    fail(delivery, "has the redelivered flag on its first delivery");
+  }
+}
+
+// A purge spares only the messages that consumers hold.
+void DeliveryChecker::check_purge(Purge& purge, const Delivery& delivery) {
+  const Message& message = *delivery.message;
+  if (!message.goes_straight_to(queue_) || message.confirmed >= purge.requested ||
+      delivery.subscription->requested <= purge.answered || purge.requested <= queue_.rewound)
+    return;
+  purge.survivors.insert(message.id);
+  if (was_never_held(delivery, queue_) ||
+      purge.survivors.size() > held_by_others(delivery, purge.requested, purge.answered)) {
+    fail(delivery, fmt::format("came although it was purged at {} ms", purge.answered));
+  }
+}
+
+void DeliveryChecker::check_single_active(const Delivery& delivery) {
+  if (deliveries_.empty()) return;
+  const Subscription& active = *deliveries_.back().subscription;
+  if (&active == delivery.subscription) return;
+  s_.ledger.note("active consumer changed");
+  if (active.closed == kNever && were_undisturbed(active, *delivery.subscription)) {
+    fail(delivery, "went to a second active consumer");
+  }
+}
+
+bool DeliveryChecker::may_be_enqueued_twice(const Message& message) const {
+  if (message.sent <= queue_.rewound) return true;
+  for (const QueueHistory* source = message.first_queue; source != nullptr && source != &queue_;
+       source = source->dead_letter_target) {
+    if (message.sent <= std::max(source->rewound, source->former_replica_returned)) return true;
+  }
+  if (traits.receives_duplicates) return true;
+  // A restore may repeat a page, which a new queue of the same name has not seen.
+  if (message.is_restored && !queue_.deletions.empty() &&
+      message.sent <= queue_.deletions.back().time)
+    return true;
+  return message.is_will && s_.ledger.disturbances_since(message.sent) > 0;
+}
+
+bool DeliveryChecker::were_undisturbed(const Subscription& one, const Subscription& other) {
+  return master.is_healthy_since(std::min(one.requested, other.requested), {one.node, other.node});
+}
+
+std::size_t DeliveryChecker::held_by_others(const Delivery& delivery, Ms from, Ms to) const {
+  if (traits.has_unseen_consumers) return SIZE_MAX;
+  std::size_t held = 0;
+  for (const Subscription& one : queue_.subscriptions) {
+    if (&one != delivery.subscription && one.requested <= to && one.released >= from)
+      held += one.prefetch;
+  }
+  return held;
+}
+
+void DeliveryChecker::fail(const Delivery& delivery, const std::string& how) {
+  s_.ledger.fail(fmt::format("{}: message {} {}", queue_.name, delivery.message->id, how));
+}
+
+}  // namespace ringtail::sim::product

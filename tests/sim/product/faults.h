@@ -1,0 +1,17 @@
+// The faults that applications cause themselves, at a moment that suits their checks.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "tests/sim/product/scenario.h"
+
+namespace ringtail::sim::product {
+
+// Returns when the alarm has ended.
+void raise_memory_alarm(Scenario& scenario, std::uint32_t number);
+// Deletes the file, cuts it or flips a bit, and notes the event. Returns false if it is empty.
+bool damage_file(Scenario& scenario, std::uint32_t node, const std::string& path,
+                 const char* event);
+
+}  // namespace ringtail::sim::product
