@@ -134,6 +134,10 @@ bool DeliveryChecker::may_be_enqueued_twice(const Message& message) const {
     if (message.sent <= std::max(source->rewound, source->former_replica_returned)) return true;
   }
   if (traits.receives_duplicates) return true;
+  const auto was_unconfirmed = [&](Ms time) {
+    return message.sent <= time && time < message.confirmed;
+  };
+  if (std::ranges::any_of(message.first_queue->mirrors_removed, was_unconfirmed)) return true;
   // A restore may repeat a page, which a new queue of the same name has not seen.
   if (message.is_restored && !queue_.deletions.empty() &&
       message.sent <= queue_.deletions.back().time)

@@ -90,6 +90,8 @@ struct QueueHistory {
   std::function<bool(const Message&)> may_forget_transient;
   // It may have continued from an outdated replica up to this time, which undoes removals.
   Ms rewound = 0;
+  // When a policy removed its mirrors during a fault. It then forgets which publishes it has had.
+  std::vector<Ms> mirrors_removed;
   // When a former replica last stood for election. It passes messages on to other queues again.
   Ms former_replica_returned = 0;
   QueueHistory* dead_letter_target = nullptr;

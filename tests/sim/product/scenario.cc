@@ -102,11 +102,13 @@ void Scenario::note_placement(const cluster::metadata::QueueRecord& record) {
   const std::uint64_t order = view == nullptr ? 2 * record.last_revision + 1 : 2 * view->revision;
   if (order <= placements_[record.qid]) return;
   placements_[record.qid] = order;
+  QueueHistory* const queue = ledger.find_queue(record.name);
   if (view == nullptr) {
+    if (queue != nullptr && record.last_epoch != 0 && !ledger.were_healthy(all_nodes(), now()))
+      queue->mirrors_removed.push_back(now());
     ledger.note("view", fmt::format("{} unmirrored: n{}", record.name, number_of(record.home)));
     return replicas_.placed(record.name, {number_of(record.home)}, 0);
   }
-  QueueHistory* const queue = ledger.find_queue(record.name);
   std::set<std::uint32_t> in_sync;
   for (const cluster::metadata::QueueMember& one : view->members) {
     if (!one.in_sync) continue;
