@@ -101,7 +101,7 @@ void Master::mark_delivered() {
 }
 
 bool Master::give_up(Contents& contents) {
-  if (is_sole_) mark_delivered();  // MR5. The only replica announces no deliveries.
+  mark_delivered();  // MR5. While it was the only replica, it announced no deliveries.
   donor_.reset();
   Contents::Absent absent;
   const std::uint64_t purged_up_to = find_absent(absent);
