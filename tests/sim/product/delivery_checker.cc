@@ -60,6 +60,13 @@ void DeliveryChecker::set_when_quiet(std::uint32_t node, Ms& time) {
 void DeliveryChecker::check_repeat(const Delivery& earlier, const Delivery& delivery) {
   if (delivery.redelivered == false &&
       (earlier.redelivered == false || was_sent_before(earlier, delivery))) {
+    // A queue may deliver what another has passed on before it has stored it. If it then loses the
+    // message in a crash, the source sends it again.
+    const Message& message = *delivery.message;
+    const Ms since = std::max(message.sent, earlier.subscription->requested);
+    if (!message.goes_straight_to(queue_) && s_.may_have_lost_memory(queue_.name, since)) {
+      return s_.ledger.note("passed on again after a crash");
+    }
     return fail(delivery, "came again without the redelivered flag");
   }
   const bool was_returned = earlier.settlement ? earlier.settlement == Settlement::kRequeue
