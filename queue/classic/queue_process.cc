@@ -22,6 +22,19 @@ using runtime::Status;
 
 namespace {
 
+// Messages beyond a consumer's write window stay ready, where a length limit or a TTL would drop a
+// burst that the consumer has room for. Such a quorum queue hands over a publisher's whole window.
+std::uint64_t write_window_of(const QueueCore& core, std::uint64_t granted) {
+  constexpr std::uint64_t kBurstFactor =
+      runtime::kPublishWindowBytes / runtime::kDeliverWindowBytes;
+  const Rules* const rules = core.rules.get();
+  const bool drops = rules != nullptr && (rules->drops_head || rules->ttl_ms != Rules::kNone);
+  if (!drops || !core.record->type().counts_deliveries) return granted;
+  store::StoreShard* const stores = core.services.stores;
+  if (stores != nullptr && stores->memory().memory_is_short()) return granted;
+  return kBurstFactor * std::min<std::uint64_t>(granted, runtime::kDeliverWindowBytes);
+}
+
 Status check_lanes(const store::QueueStore::Restored& restored, std::size_t lanes) {
   std::uint8_t highest = 0;
   for (const auto& [lane, found] : restored.lanes) {
@@ -92,6 +105,9 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
                          std::is_same_v<Request, StreamSeek>) {
       runtime::report_stray(request, parts_.core.shard.node(), "a queue that is no stream");
     } else {
+      if constexpr (std::is_same_v<Request, Consume> || std::is_same_v<Request, Credit>) {
+        request.window_bytes = write_window_of(parts_.core, request.window_bytes);
+      }
       this->handle(std::as_const(request));
     }
   });

@@ -168,6 +168,22 @@ TEST_CASE("a full quorum queue redelivers a requeued message instead of dropping
   CHECK(joined(stage.work(2)) == "good bad");
 }
 
+TEST_CASE("a quorum queue drops nothing of a burst that its consumer has room for") {
+  Stage stage;
+  stage.options.max_length = 4;
+  stage.worker.prefetch = 1000;
+  stage.start({});
+  stage.world.settle();
+  const auto publish_megabytes = [&stage](int count) {
+    for (; count > 0; --count) stage.publisher.publish(std::string(std::size_t{1} << 20, 'x'));
+    stage.world.settle();
+  };
+  publish_megabytes(12);
+  CHECK(stage.worker.delivered.size() == 12);
+  publish_megabytes(12);  // the worker reads nothing, so the window closes
+  CHECK(stage.worker.delivered.size() == 16);
+}
+
 TEST_CASE("requeue-order is validated") {
   CHECK(policy_fault(order_policy("relaxed")).empty());
   CHECK(policy_fault(order_policy("back")).find(R"(must be "relaxed" or "strict")") !=
