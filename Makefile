@@ -23,9 +23,10 @@ SECONDS ?= 60
 DESTDIR ?=
 PREFIX ?= /usr/local
 CMAKE_FLAGS ?=
-# The commits that `make soak` upgrades from: 0.1.0 and 0.2.0.
+# The commits that `make soak` upgrades from: 0.1.0, 0.2.0 and 0.3.0.
 FIRST_RELEASE := aef13f4
-LAST_RELEASE := cfb5e0a
+SECOND_RELEASE := cfb5e0a
+LAST_RELEASE := 11d75241
 # How long `make soak` injects faults in each run of the feature mix, in seconds.
 SOAK_SECONDS ?= 600
 # The prefix of RabbitMQ 4.2.5. `make soak` installs it there with micromamba if it is missing.
@@ -93,14 +94,19 @@ soak-mix: soak-build
 soak-upgrades: soak-build
 	@tools/build_release.sh $(LAST_RELEASE) $(BUILD)/last-release
 	@$(FEATURE_MIX) --old-binary $(BUILD)/last-release/build/ringtail
-	@$(PYTHON) tests/cluster/explain.py --broker-binary $(BUILD)/ringtail \
+	@$(PYTHON) tests/cluster/quorum_persistence.py --broker-binary $(BUILD)/ringtail \
 	  --old-binary $(BUILD)/last-release/build/ringtail
+	@tools/build_release.sh $(SECOND_RELEASE) $(BUILD)/second-release
+	@$(FEATURE_MIX) --old-binary $(BUILD)/second-release/build/ringtail
+	@$(PYTHON) tests/cluster/explain.py --broker-binary $(BUILD)/ringtail \
+	  --old-binary $(BUILD)/second-release/build/ringtail
 	@tools/build_release.sh $(FIRST_RELEASE) $(BUILD)/first-release
 	@$(PYTHON) tests/cluster/upgrade.py --broker-binary $(BUILD)/ringtail \
 	  --old-binary $(BUILD)/first-release/build/ringtail
 
 soak-faults: soak-build
 	@$(PYTHON) tests/cluster/hung_disk.py --broker-binary $(BUILD)/ringtail
+	@$(PYTHON) tests/cluster/slow_links.py --broker-binary $(BUILD)/ringtail
 	@$(PYTHON) tests/cluster/chaos.py --broker-binary $(BUILD)/ringtail --rounds 40
 	@$(PYTHON) tests/protocols/failover.py --broker-binary $(BUILD)/ringtail --rounds 20
 	@$(PYTHON) tests/cluster/stream_faults.py --broker-binary $(BUILD)/ringtail --rounds 20

@@ -23,9 +23,9 @@ from support.mqtt_wire import PUBCOMP, PUBREC, Mqtt, number_property, packet
 from support.replicated import MIRRORED, QUORUM, body_of
 from support.stream_replicas import STREAM, append, deliveries, number_of, read_stream
 
-NEWEST = 9  # feature level
+NEWEST = 10  # feature level
 LEVELS = {**{'level-%d' % level: level for level in range(NEWEST + 1)}, 'release-0.2.0': 5}
-WITH_FORWARDING = ('release-0.2.0', 'level-6', 'level-7', 'level-8', 'level-9')
+WITH_FORWARDING = ('release-0.2.0', 'level-6', 'level-7', 'level-8', 'level-9', 'level-10')
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
 RETRY_S = 300 * 24 * 3600
 
@@ -240,6 +240,18 @@ def check_queue_features(node):
     expect(node.drain(1, 'paused'), [0], 'what it delivers when it is resumed')
 
 
+def write_delivery_safety(node):
+    node.ctl(1, 'set_policy', 'order', '^transient$', '{"requeue-order":"strict"}')
+    node.declare(1, 'transient', QUORUM)
+    with node.connect(1) as connection:
+        connection.channel().basic_publish('', 'transient', body_of(0))
+
+
+def check_delivery_safety(node):
+    expect(node.queue('transient')['policy'], 'order', 'the policy with requeue-order')
+    expect(node.drain(1, 'transient'), [0], 'the message without a delivery mode')
+
+
 def write_fixture(arguments):
     with Single(arguments) as node:
         with open(node.path('cluster.conf'), 'a', encoding='ascii') as settings:
@@ -273,6 +285,8 @@ def write_fixture(arguments):
             write_streams(node)
         if LEVELS[arguments.write] >= 9:
             write_queue_features(node)
+        if LEVELS[arguments.write] >= 10:
+            write_delivery_safety(node)
         node.stop(1)
         with tarfile.open(FIXTURES / (arguments.write + '.tar.xz'), 'w:xz') as archive:
             archive.add(node.data(1), '.')
@@ -310,6 +324,8 @@ def every_fixture_opens_whole(arguments):
                 check_streams(node)
             if level >= 9:
                 check_queue_features(node)
+            if level >= 10:
+                check_delivery_safety(node)
 
 
 def later_versions_are_refused_and_left_alone(arguments):

@@ -2,6 +2,7 @@
 // they are delivered, disks have nothing until they are told to.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -35,6 +36,9 @@ class RingBench : public gm::Directory {
     }
     void send(const gm::MemberId& to, const gm::Report& frame) override {
       bench.under_way[{self.node.value, to.node.value}].emplace_back(self, frame);
+    }
+    std::uint64_t link_busy_ms(const gm::MemberId& /*other*/) const override {
+      return std::min(bench.now_ms, bench.links_busy_until_ms);
     }
 
     RingBench& bench;
@@ -129,6 +133,7 @@ class RingBench : public gm::Directory {
   void propose(const gm::ViewChange& change) override { proposals.push_back(change); }
 
   std::uint64_t now_ms = 1000;
+  std::uint64_t links_busy_until_ms = 0;
   std::size_t keep_bytes = 1 << 20;
   gm::RingView view;
   std::map<std::uint32_t, std::unique_ptr<Place>> places;

@@ -32,6 +32,36 @@ TEST_CASE("GM15: a master that lagged fetches the committed entries first") {
   CHECK(ring.place(3).divergences.empty());
 }
 
+TEST_CASE("GM15: a takeover waits for entries on a slow link, until that link stops") {
+  for (const bool has_answered : {false, true}) {
+    DirectRing ring(3, 1);
+    commit_without_second(ring, {1, 3});
+    ring.change(true, {2, 3}, 2);
+    ring.show();
+    ring.turn(3);
+    if (has_answered) ring.deliver(3, 2);
+    ring.links_busy_until_ms = ring.now_ms + 60'000;
+    ring.pass(2, 64'000);
+    CHECK(ring.proposals.empty());
+    ring.pass(2, 2000);
+    CHECK_FALSE(ring.proposals.empty());
+  }
+}
+
+TEST_CASE("GM15: a member sends its entries once, although it is asked twice") {
+  DirectRing ring(3, 1);
+  commit_without_second(ring, {1, 3});
+  ring.change(true, {2, 3}, 2);
+  ring.show();
+  ring.turn(2);
+  ring.turn(3);
+  ring.deliver(3, 2);
+  ring.turn(2);
+  REQUIRE(ring.deliver(2, 3));
+  REQUIRE(ring.deliver(2, 3));
+  CHECK(ring.under_way[{3, 2}].size() == 1);
+}
+
 TEST_CASE("GM15: too few members for a takeover ask for an election") {
   DirectRing ring(3, 1);
   commit_without_second(ring, {1, 3});

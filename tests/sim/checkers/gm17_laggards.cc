@@ -116,4 +116,14 @@ TEST_CASE("GM17: a master that reaches no mirror hands over instead of demoting 
   CHECK(ring.proposals.size() == 1);
 }
 
+TEST_CASE("GM17: mirrors are not silent while an entry is on its way over slow links") {
+  DirectRing ring(3, 1);
+  ring.append(1);
+  ring.links_busy_until_ms = ring.now_ms + 60'000;
+  ring.pass(1, 64'000);
+  CHECK(ring.proposals.empty());
+  ring.pass(1, 2000);
+  CHECK(ring.proposed(Kind::kHandOver, 3));
+}
+
 }  // namespace gm17_laggards
