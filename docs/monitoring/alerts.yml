@@ -205,6 +205,14 @@ groups:
           summary: A damaged replica has not been replaced yet
           description: >-
             Reported by {{ $labels.instance }}. Run ringtailctl check_queues to list the queues.
+      - alert: RingtailSyncStalled
+        expr: ringtail_queues_sync_stalled > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: A replica's synchronisation makes no progress
+          description: >-
+            Reported by {{ $labels.instance }}. Run ringtailctl check_queues to list the queues.
       - alert: RingtailBridgeStalled
         expr: ringtail_bridges_stalled > 0
         for: 10m

@@ -270,6 +270,7 @@ tests:
       - {series: 'ringtail_queues_needing_promotion{instance="a"}', values: 0x5 1x1500}
       - {series: 'ringtail_queues_damaged{instance="a"}', values: 0x5 1x1500}
       - {series: 'ringtail_queues_under_repair{instance="a"}', values: 0x5 1x1500}
+      - {series: 'ringtail_queues_sync_stalled{instance="a"}', values: 0x5 1x1500}
       - {series: 'ringtail_bridges_stalled{instance="a"}', values: 0x5 1x1500}
       - {series: 'ringtail_disk_failed{instance="a"}', values: 0x5 1x1500}
       - {series: 'ringtail_disk_damage_total{instance="a"}', values: 0x5 1x1500}
@@ -298,6 +299,14 @@ tests:
           - exp_labels: {severity: ticket, instance: a}
             exp_annotations:
               summary: A damaged replica has not been replaced yet
+              description: Reported by a. Run ringtailctl check_queues to list the queues.
+      - {alertname: RingtailSyncStalled, eval_time: 8m}
+      - alertname: RingtailSyncStalled
+        eval_time: 25h
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: a}
+            exp_annotations:
+              summary: A replica's synchronisation makes no progress
               description: Reported by a. Run ringtailctl check_queues to list the queues.
       - {alertname: RingtailBridgeStalled, eval_time: 12m}
       - alertname: RingtailBridgeStalled
