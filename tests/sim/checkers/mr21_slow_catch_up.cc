@@ -77,6 +77,45 @@ TEST_CASE("MR21: answers that take 20 s are used, and each is sent once") {
   CHECK(queue.world.sent.size() == 40);
 }
 
+// Tells the master that nothing has arrived while letters for c are still queued.
+struct MeteredLink final : runtime::RemotePost {
+  explicit MeteredLink(MirrorWorld& of) : world(of) { world.node(1).shard.set_remote(this); }
+  ~MeteredLink() override { world.node(1).shard.set_remote(&world.node(1)); }
+  void post(const runtime::Address& to, runtime::LetterPtr letter) noexcept override {
+    ++posted;
+    world.node(1).post(to, std::move(letter));
+  }
+  runtime::LinkProgress progress(NodeId /*node*/, runtime::ShardId /*shard*/) const override {
+    return {posted, world.links[{1, 3}].empty() ? posted : 0, 0};
+  }
+  MirrorWorld& world;
+  std::uint64_t posted = 0;
+};
+
+TEST_CASE("MR21: the catch-ups of many queues share one window") {
+  Absence stage;
+  MirrorWorld& world = stage.world;
+  const MeteredLink link(world);
+  constexpr std::size_t kQueues = 6;
+  for (std::size_t at = 0; at < kQueues; ++at) world.declare(std::to_string(at));
+  world.lose(3);
+  world.settle();
+  for (std::size_t at = 0; at < kQueues; ++at) {
+    MirrorChannel channel(world, std::to_string(at));
+    channel.publish(std::string(world.store.sync_bytes / 2, 'x'));
+    world.settle();
+  }
+  world.come_back(3, 2);
+  for (int round = 0; round < 30; ++round) {
+    const std::size_t before = world.sent.size();
+    stage.pass_with_link_held(5000);
+    for (std::size_t queued = world.links[{1, 3}].size(); queued > 0; --queued) world.deliver(1, 3);
+    CHECK(world.sent.size() - before <= 2);
+    world.pass(300);
+  }
+  CHECK(world.sent.size() == kQueues);
+}
+
 TEST_CASE("MR21: a lost answer is asked for again") {
   MissedForty queue;
   bool lost = false;
