@@ -26,6 +26,15 @@ bool brings_older(const QueueView& view) {
                      [](const QueueMember& one) { return !one.in_sync && !one.waits; });
 }
 
+// A replica of 0.3.0 or earlier may have miscounted the messages that this master made persistent,
+// and does not recount them (docs/decisions/0069-quorum-queues-store-everything.md).
+bool may_have_miscounted(const Membership& master, runtime::NodeId mirror) {
+  const cluster::metadata::View& view = master.services.view;
+  const auto node = view.node(mirror);
+  return master.record->type().persists_all && node != nullptr &&
+         std::max(view.feature_level(), node->supported_level) < runtime::kDeliverySafetyLevel;
+}
+
 // Which messages have left the queue in some entries.
 class AbsentReader final : public ChangesReader {
  public:
@@ -316,6 +325,7 @@ void Master::answer(std::unique_ptr<Missing> question) {
   if (question->purpose == Missing::Purpose::kMayResume) {
     auto answer = std::make_unique<Older>(copy_.record->qid.value);
     answer->refused =
+        may_have_miscounted(copy_, question->sender.node) ||
         !may_resume(copy_.view(), question->sender, question->from, queue_.next_number());
     return send_older(*question, std::move(answer));
   }

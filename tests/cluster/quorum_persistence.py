@@ -88,14 +88,18 @@ class Upgraded(Nodes):
     def command(self, number):
         return [self.release]
 
+    def shard_flags(self, number):
+        return ['--shards', '1']  # all queues share one journal
 
-def publish_mixed(cluster, numbers):
+
+def publish_mixed(cluster, numbers, is_transient):
     with cluster.connect(1) as connection:
         channel = connection.channel()
         channel.tx_select()
         for one in numbers:
+            mode = None if is_transient(one) else 2
             channel.basic_publish('', 'held', body_of(one),
-                                  pika.BasicProperties(delivery_mode=None if one % 3 else 2))
+                                  pika.BasicProperties(delivery_mode=mode))
         channel.tx_commit()
 
 
@@ -108,29 +112,31 @@ def consume(cluster, numbers):
             channel.basic_ack(method.delivery_tag)
 
 
-def held_messages_survive_an_upgrade(arguments):
+def check_upgrade(arguments, is_transient, upgraded=(1, 2, 3)):
     """The backlog is paged out, and masters of both releases remove messages from it."""
     with Upgraded(arguments, 3, 'queue_memory_budget = 1MB\n') as cluster:
-        cluster.release = os.path.abspath(arguments.old_binary)
+        cluster.release = old = os.path.abspath(arguments.old_binary)
         cluster.start_stopped()
         cluster.declare(1, 'held', QUORUM)
         first, end = 0, 6000
-        publish_mixed(cluster, range(end))
-        cluster.release = arguments.broker_binary
+        publish_mixed(cluster, range(end), is_transient)
         for number in cluster.addresses:
+            cluster.release = arguments.broker_binary if number in upgraded else old
             cluster.stop(number)
             cluster.start_stopped()
             for master in (3, 1):
                 cluster.await_replicas('held')
                 if cluster.queue('held')['node'] != cluster.name(master):
                     cluster.ctl(1, 'transfer_queue', 'held', cluster.name(master))
+                cluster.await_messages('held', end - first)
                 consume(cluster, range(first, first := first + 500))
                 # Enough to retire the journal files with those removals.
                 cluster.declare(1, 'filler', QUORUM)
                 cluster.backlog(1, 'filler', 200, 1_000_000, '--persistent')
                 cluster.ctl(1, 'purge_queue', 'filler')
-                publish_mixed(cluster, range(end, end := end + 100))
+                publish_mixed(cluster, range(end, end := end + 100), is_transient)
         cluster.kill_all()
+        cluster.release = arguments.broker_binary
         cluster.start_stopped()
         for master in cluster.addresses:
             cluster.await_replicas('held')
@@ -141,7 +147,22 @@ def held_messages_survive_an_upgrade(arguments):
         cluster.ctl(1, 'check_queues')
 
 
+def held_messages_survive_an_upgrade(arguments):
+    check_upgrade(arguments, lambda number: number % 3 != 0)
+
+
+def a_miscounted_backlog_is_recounted(arguments):
+    """The last node keeps its files, because all transient messages have left by then."""
+    check_upgrade(arguments, lambda number: number < 2000)
+
+
+def an_older_node_that_restarts_is_rebuilt(arguments):
+    check_upgrade(arguments, lambda number: number < 2000, upgraded=(1, 2))
+
+
 if __name__ == '__main__':
     ARGUMENTS = arguments_of(__doc__, lambda parser: parser.add_argument('--old-binary'))
-    sys.exit(run_cases([held_messages_survive_an_upgrade] if ARGUMENTS.old_binary else [
+    UPGRADES = [held_messages_survive_an_upgrade, a_miscounted_backlog_is_recounted,
+                an_older_node_that_restarts_is_rebuilt]
+    sys.exit(run_cases(UPGRADES if ARGUMENTS.old_binary else [
         transient_messages_survive_a_crash, an_mqtt_subscriber_gets_the_published_qos], ARGUMENTS))
