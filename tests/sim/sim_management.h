@@ -89,7 +89,7 @@ struct Management {
   void answer_others(BrokerNode& node) {
     for (const auto& [asker, request] : std::exchange(asked, {})) {
       const broker::PeerReply reply = router.answer_peer(request);
-      node.run_on_shard(0, [&] { node.shard(0).peer_calls().answer(asker, reply); });
+      node.run_on_shard(0, [&, &to = asker] { node.shard(0).peer_calls().answer(to, reply); });
     }
   }
   std::vector<std::pair<broker::PeerCalls::Asker, broker::PeerRequest>> asked;
