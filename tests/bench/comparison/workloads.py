@@ -203,8 +203,8 @@ class Workload:
 
 
 WORKLOADS = [
-    Workload('transient', '16 B transient, auto-ack',
-             partial(throughput, '--size 16 --auto-ack --confirm 5000')),
+    Workload('small', '16 B, auto-ack',
+             partial(throughput, '--persistent --size 16 --auto-ack --confirm 5000')),
     Workload('1k', '1 KiB, window 1,000',
              partial(throughput, '--persistent --size 1024 --confirm 1000 --prefetch 1000')),
     Workload('64k', '64 KiB, window 100', large_messages),
