@@ -86,7 +86,7 @@ function(ringtail_unity_groups target)
       set(group metadata)
     elseif(path MATCHES "^queue/classic/features/")
       set(group queue_features)
-    elseif(path MATCHES "^queue/(classic|delivery)/")
+    elseif(path MATCHES "^queue/(classic|common|delivery|registry)/")
       set(group queue)  # the compiler inlines along the path of a message
     elseif(path MATCHES "^queue/replica/")
       set(group mirror)
@@ -111,7 +111,7 @@ endfunction()
 set(generated)
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/generated)
 foreach(proto broker/shard/letters cluster/control cluster/metadata/commands cluster/metadata/records
-              cluster/raft/raft gm/letters queue/letters queue/mirror/letters
+              cluster/raft/raft gm/letters queue/common/letters queue/mirror/letters
               queue/stream/letters)
   set(out ${CMAKE_BINARY_DIR}/generated/${proto}.pb)
   add_custom_command(
@@ -167,9 +167,9 @@ if(RINGTAIL_SANITIZE STREQUAL "thread" AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 endif()
 ringtail_layer(rt_gm DIRS gm USES rt_runtime rt_proto)
 ringtail_layer(rt_cluster DIRS cluster cluster/link cluster/metadata cluster/metadata/placement
-                    cluster/raft
+                    cluster/metadata/views cluster/raft
                USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
-ringtail_layer(rt_queue DIRS queue queue/classic queue/classic/features queue/delivery
+ringtail_layer(rt_queue DIRS queue/common queue/registry queue/classic queue/classic/features queue/delivery
                     queue/mirror queue/replica queue/store queue/store/deleted
                     queue/store/journal queue/stream queue/stream/log
                USES rt_gm rt_runtime rt_cluster)

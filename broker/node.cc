@@ -12,7 +12,7 @@
 #include "broker/session/connection/connection_info.h"
 #include "broker/shard/letters_codec.h"
 #include "cluster/join_check.h"
-#include "queue/letters_codec.h"
+#include "queue/registry/letters_codec.h"
 
 namespace ringtail::broker {
 

@@ -22,11 +22,12 @@ BROKER_FOLDERS = ["http", "definitions", "shard", "move", "federation", "shovel"
 CODECS = ["broker/codec/amqp10/", "broker/codec/mqtt/", "broker/codec/stomp/",
           "broker/codec/stream/"]
 
-# The folders of queue/, and those that each may include beside the files directly in queue/.
-QUEUE_FOLDERS = {"store": [], "delivery": ["store"], "replica": ["store"],
+# The folders of queue/, from the bottom, and those that each may include beside queue/common/.
+QUEUE_FOLDERS = {"common": ["store"], "store": [], "delivery": ["store"], "replica": ["store"],
                  "classic": ["delivery", "store"],
                  "mirror": ["classic", "replica", "delivery", "store"],
-                 "stream": ["replica", "delivery", "store"]}
+                 "stream": ["replica", "delivery", "store"],
+                 "registry": ["classic", "mirror", "stream", "replica", "store"]}
 
 # Longest prefix first: the layer of a file.
 LAYERS = [
@@ -42,7 +43,6 @@ LAYERS = [
     ("gm/", "gm"),
     ("cluster/", "cluster"),
     *((f"queue/{folder}/", f"queue/{folder}") for folder in QUEUE_FOLDERS),
-    ("queue/", "queue"),
     ("tools/perf/", "tools/perf"),
     ("tools/ctl/", "tools/ctl"),
     ("tools/", "anything"),  # dump, simrun
@@ -53,14 +53,16 @@ LAYERS = [
 # layer of its own, any other path for that one header.
 METADATA_READING = ["cluster/metadata/view.h", "cluster/metadata/records.h",
                     "cluster/metadata/queue_options.h", "cluster/metadata/queue_type.h"]
-QUEUE_FOR_BROKER = ["queue/message.h", "queue/message_counts.h", "queue/letters.h",
-                    "queue/letters_codec.h", "queue/annotations.h",
-                    "queue/dead_letters.h", "queue/queue_actor.h", "queue/queue_registry.h",
-                    "queue/classic/queue_process.h", "queue/classic/features/delivered_messages.h",
-                    "queue/recovery.h", "queue/store/store_shard.h", "queue/store/queue_store.h",
-                    "queue/store/deleted/deleted_queues.h", "queue/store/backup_page.h",
-                    "queue/flow_facts.h", "queue/stream_batch.h", "queue/stream_codec.h",
-                    "queue/stream_types.h", "queue/features.h"]
+QUEUE_FOR_BROKER = ["queue/classic/features/delivered_messages.h", "queue/classic/queue_process.h",
+                    "queue/common/annotations.h", "queue/common/dead_letters.h",
+                    "queue/common/features.h", "queue/common/flow_facts.h",
+                    "queue/common/letters.h", "queue/common/message.h",
+                    "queue/common/message_counts.h", "queue/common/queue_actor.h",
+                    "queue/common/stream_batch.h", "queue/common/stream_codec.h",
+                    "queue/common/stream_types.h", "queue/registry/letters_codec.h",
+                    "queue/registry/queue_registry.h", "queue/registry/recovery.h",
+                    "queue/store/backup_page.h", "queue/store/deleted/deleted_queues.h",
+                    "queue/store/queue_store.h", "queue/store/store_shard.h"]
 MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],
@@ -71,8 +73,7 @@ MAY_INCLUDE = {
     "http_client": ["broker/runtime/", "broker/http_client/"],
     "gm": ["broker/runtime/", "gm/"],
     "cluster": ["broker/runtime/", "cluster/", "gm/directory.h"],
-    "queue": ["broker/runtime/", "gm/", "queue/", "queue/store/"] + METADATA_READING,
-    **{f"queue/{folder}": ["broker/runtime/", "gm/", "queue/", *METADATA_READING,
+    **{f"queue/{folder}": ["broker/runtime/", "gm/", "queue/common/", *METADATA_READING,
                            *(f"queue/{below}/" for below in (folder, *others))]
        for folder, others in QUEUE_FOLDERS.items()},
     **{layer: ["broker/runtime/", "broker/codec/amqp091/", *CODECS, "cluster/", "gm/directory.h",
@@ -86,11 +87,6 @@ MAY_INCLUDE = {
 }
 # Single files that may include more, each with its reason.
 EXTRA = {
-    # They know every type of queue.
-    "queue/queue_registry.h": ["queue/classic/", "queue/mirror/"],
-    "queue/queue_registry.cc": ["queue/classic/", "queue/mirror/", "queue/replica/",
-                                "queue/stream/"],
-    "queue/letters_codec.cc": ["queue/mirror/letters.h", "queue/stream/letters.h"],
     # They choose the real world for a program.
     "broker/app.h": ["broker/runtime/uv/"],
     "broker/app.cc": ["broker/runtime/uv/"],
@@ -104,7 +100,7 @@ EXTRA = {
     # Which queues a node that does not run has.
     "tools/ctl/commands/import_commands.cc": ["queue/mirror/cut_tails.h"],
     "tools/ctl/offline/data_directory.cc": ["cluster/offline.h"],
-    "tools/ctl/offline/stream_contents.cc": ["queue/stream_batch.h"],
+    "tools/ctl/offline/stream_contents.cc": ["queue/common/stream_batch.h"],
     # A restore must choose among policies exactly as a node does.
     "tools/ctl/backup/onward_routes.h": ["cluster/metadata/policies.h"],
     "tools/ctl/backup/onward_routes.cc": ["cluster/metadata/policy_rules.h"],

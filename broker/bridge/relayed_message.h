@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "broker/codec/amqp091/content_header.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

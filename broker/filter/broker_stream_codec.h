@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "queue/stream_codec.h"
+#include "queue/common/stream_codec.h"
 
 namespace ringtail::broker {
 

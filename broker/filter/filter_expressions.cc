@@ -11,7 +11,7 @@
 
 #include "broker/filter/property_filter.h"
 #include "broker/filter/sql_parser.h"
-#include "queue/stream_types.h"
+#include "queue/common/stream_types.h"
 
 namespace ringtail::broker {
 

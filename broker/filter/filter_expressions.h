@@ -7,7 +7,7 @@
 
 #include "broker/codec/amqp10/types.h"
 #include "broker/runtime/status.h"
-#include "queue/stream_codec.h"
+#include "queue/common/stream_codec.h"
 
 namespace ringtail::broker {
 

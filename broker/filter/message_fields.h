@@ -9,7 +9,7 @@
 
 #include "broker/codec/amqp10/sections.h"
 #include "broker/filter/filter_value.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

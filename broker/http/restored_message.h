@@ -5,7 +5,7 @@
 
 #include "broker/runtime/status.h"
 #include "cluster/metadata/records.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 #include "queue/store/backup_page.h"
 
 namespace ringtail::broker::http {

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

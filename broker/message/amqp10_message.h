@@ -11,7 +11,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp10/sections.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

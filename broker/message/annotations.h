@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "broker/codec/amqp091/field_table.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

@@ -8,7 +8,7 @@
 
 #include "broker/codec/amqp10/types.h"
 #include "broker/runtime/status.h"
-#include "queue/annotations.h"
+#include "queue/common/annotations.h"
 
 namespace ringtail::broker {
 

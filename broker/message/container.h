@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "broker/runtime/bytes.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

@@ -14,7 +14,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/field_table.h"
-#include "queue/dead_letters.h"
+#include "queue/common/dead_letters.h"
 
 namespace ringtail::broker {
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

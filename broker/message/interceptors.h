@@ -7,7 +7,7 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/message/annotations.h"
 #include "broker/runtime/config/protocols.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

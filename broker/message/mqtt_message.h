@@ -11,7 +11,7 @@
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/mqtt/packets.h"
 #include "broker/message/annotations.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

@@ -5,7 +5,7 @@
 #include <span>
 #include <string_view>
 
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

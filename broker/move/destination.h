@@ -16,7 +16,7 @@
 #include "broker/queue_client/queue_calls.h"
 #include "broker/topology/services.h"
 #include "cluster/metadata/records.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

@@ -19,7 +19,7 @@
 #include "broker/runtime/timer.h"
 #include "broker/session/services.h"
 #include "broker/topology/declarations.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "broker/queue_client/letter_kinds.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

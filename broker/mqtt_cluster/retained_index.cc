@@ -10,7 +10,7 @@
 #include "broker/runtime/memory_gauge.h"
 #include "queue/classic/features/delivered_messages.h"
 #include "queue/classic/queue_process.h"
-#include "queue/queue_registry.h"
+#include "queue/registry/queue_registry.h"
 
 namespace ringtail::broker {
 

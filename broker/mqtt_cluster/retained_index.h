@@ -23,7 +23,7 @@
 #include "broker/runtime/shard.h"
 #include "broker/session/alarms.h"
 #include "cluster/metadata/records.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::queue {
 class QueueProcess;

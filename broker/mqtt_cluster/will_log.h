@@ -15,8 +15,8 @@
 
 #include "broker/mqtt_cluster/will_record.h"
 #include "broker/session/services.h"
-#include "queue/letters.h"
-#include "queue/queue_registry.h"
+#include "queue/common/letters.h"
+#include "queue/registry/queue_registry.h"
 
 namespace ringtail::broker {
 

@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "broker/runtime/ids.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

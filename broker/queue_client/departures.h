@@ -18,7 +18,7 @@
 #include "broker/runtime/letter.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

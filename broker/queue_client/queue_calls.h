@@ -13,8 +13,8 @@
 #include "broker/runtime/letter.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/records.h"
-#include "queue/letters.h"
-#include "queue/queue_actor.h"
+#include "queue/common/letters.h"
+#include "queue/common/queue_actor.h"
 
 namespace ringtail::broker {
 

@@ -25,7 +25,7 @@
 #include "broker/runtime/ids.h"
 #include "broker/runtime/limits.h"
 #include "cluster/metadata/records.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

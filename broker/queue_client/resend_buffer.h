@@ -7,7 +7,7 @@
 
 #include "broker/runtime/fifo.h"
 #include "broker/runtime/shard.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

@@ -11,7 +11,7 @@
 #include "broker/runtime/histogram.h"
 #include "broker/runtime/rates.h"
 #include "cluster/metadata/records.h"
-#include "queue/message_counts.h"
+#include "queue/common/message_counts.h"
 
 namespace ringtail::broker {
 

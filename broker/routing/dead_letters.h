@@ -24,7 +24,7 @@
 #include "broker/routing/route_table.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
-#include "queue/dead_letters.h"
+#include "queue/common/dead_letters.h"
 
 namespace ringtail::broker {
 

@@ -8,7 +8,7 @@
 
 #include "broker/routing/route_table.h"
 #include "broker/runtime/clock.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

@@ -12,7 +12,7 @@
 
 #include "broker/codec/amqp091/field_table.h"
 #include "cluster/metadata/view.h"
-#include "queue/features.h"
+#include "queue/common/features.h"
 
 namespace ringtail::broker {
 

@@ -29,7 +29,7 @@
 #include "broker/runtime/letter.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "broker/message/annotations.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

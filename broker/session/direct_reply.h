@@ -15,7 +15,7 @@
 
 #include "broker/queue_client/letter_kinds.h"
 #include "broker/runtime/shard.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "broker/queue_client/queue_client.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

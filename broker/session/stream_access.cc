@@ -2,7 +2,7 @@
 
 #include <memory>
 
-#include "queue/stream_batch.h"
+#include "queue/common/stream_batch.h"
 
 namespace ringtail::broker {
 

@@ -11,7 +11,7 @@
 #include "broker/session/short_tag.h"
 #include "broker/topology/argument_warnings.h"
 #include "broker/topology/consumer_arguments.h"
-#include "queue/stream_batch.h"
+#include "queue/common/stream_batch.h"
 
 namespace ringtail::broker {
 

@@ -18,7 +18,7 @@
 #include "broker/session/alarms.h"
 #include "broker/topology/services.h"
 #include "cluster/metadata/view.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker {
 

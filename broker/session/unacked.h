@@ -11,7 +11,7 @@
 #include <cstdint>
 
 #include "broker/runtime/fifo.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

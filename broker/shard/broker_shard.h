@@ -27,8 +27,8 @@
 #include "cluster/link/peer_watcher.h"
 #include "cluster/liveness.h"
 #include "cluster/metadata/service.h"
-#include "queue/queue_registry.h"
-#include "queue/recovery.h"
+#include "queue/registry/queue_registry.h"
+#include "queue/registry/recovery.h"
 
 namespace ringtail::broker {
 

@@ -9,7 +9,7 @@
 #include "broker/session/direct_reply.h"
 #include "broker/shard/letters.pb.h"
 #include "broker/shard/peer_calls.h"
-#include "queue/letters_codec.h"
+#include "queue/registry/letters_codec.h"
 
 namespace ringtail::broker {
 

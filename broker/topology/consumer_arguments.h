@@ -9,7 +9,7 @@
 
 #include "broker/codec/amqp091/errors.h"
 #include "cluster/metadata/queue_type.h"
-#include "queue/stream_types.h"
+#include "queue/common/stream_types.h"
 
 namespace ringtail::broker {
 

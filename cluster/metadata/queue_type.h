@@ -35,7 +35,7 @@ struct QueueTypeInfo {
   Names unknown_policy_keys;  // a policy with one of them does not match the queue
   // It is durable and has a group of replicas of its own, whatever the policies say.
   bool replicates_by_default = false;
-  // It stores every message, whatever delivery mode the publisher set (queue/persistence.h).
+  // It stores every message, whatever delivery mode the publisher set (queue/common/persistence.h).
   bool persists_all = false;
   // It reports delivery counts even without a delivery limit.
   bool counts_deliveries = false;

@@ -1,5 +1,5 @@
 // The deletions that a starting node applies before its data shards get the metadata. The shards
-// never see these queues, but may still have their files (queue/missed_deletions.h).
+// never see these queues, but may still have their files (queue/registry/missed_deletions.h).
 #pragma once
 
 #include <utility>

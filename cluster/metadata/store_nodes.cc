@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "cluster/metadata/former_replicas.h"
 #include "cluster/metadata/placement/node_removal.h"
 #include "cluster/metadata/store_state.h"
+#include "cluster/metadata/views/former_replicas.h"
 
 namespace ringtail::cluster::metadata {
 

@@ -22,7 +22,7 @@
 #include "cluster/metadata/placement/move_schedule.h"
 #include "cluster/metadata/policies.h"
 #include "cluster/metadata/store.h"
-#include "cluster/metadata/view_rules.h"
+#include "cluster/metadata/views/view_rules.h"
 
 namespace ringtail::cluster::metadata {
 

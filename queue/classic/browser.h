@@ -19,7 +19,7 @@
 #include "broker/runtime/status.h"
 #include "queue/classic/features/parked_messages.h"
 #include "queue/classic/queue_state.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 #include "queue/store/range_reader.h"
 
 namespace ringtail::queue {

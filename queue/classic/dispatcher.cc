@@ -6,7 +6,7 @@
 
 #include "broker/runtime/check.h"
 #include "queue/classic/features/retry_delay.h"
-#include "queue/requests.h"
+#include "queue/common/requests.h"
 
 namespace ringtail::queue {
 

@@ -16,10 +16,10 @@
 #include "queue/classic/head_dropper.h"
 #include "queue/classic/queue_backing.h"
 #include "queue/classic/queue_core.h"
+#include "queue/common/return_counts.h"
 #include "queue/delivery/consumers.h"
 #include "queue/delivery/delivery_order.h"
 #include "queue/delivery/unacked.h"
-#include "queue/return_counts.h"
 
 namespace ringtail::queue {
 

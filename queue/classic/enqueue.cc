@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "queue/persistence.h"
+#include "queue/common/persistence.h"
 
 namespace ringtail::queue {
 

@@ -8,8 +8,8 @@
 #include <utility>
 
 #include "broker/runtime/memory_gauge.h"
-#include "queue/entry.h"
-#include "queue/terms.h"
+#include "queue/common/entry.h"
+#include "queue/common/terms.h"
 
 namespace ringtail::queue {
 

@@ -5,9 +5,9 @@
 #include <cstdint>
 #include <vector>
 
-#include "queue/flow_facts.h"
-#include "queue/outbox_marks.h"
-#include "queue/side_tables.h"
+#include "queue/common/flow_facts.h"
+#include "queue/common/outbox_marks.h"
+#include "queue/common/side_tables.h"
 #include "queue/store/segment_table.h"
 
 namespace ringtail::queue {

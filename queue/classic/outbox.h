@@ -50,14 +50,14 @@
 #include "cluster/metadata/view.h"
 #include "queue/classic/outbox_line.h"
 #include "queue/classic/outbox_numbers.h"
-#include "queue/dead_letters.h"
-#include "queue/entry.h"
-#include "queue/flow_facts.h"
-#include "queue/letters.h"
-#include "queue/outbox_marks.h"
+#include "queue/common/dead_letters.h"
+#include "queue/common/entry.h"
+#include "queue/common/flow_facts.h"
+#include "queue/common/letters.h"
+#include "queue/common/outbox_marks.h"
+#include "queue/common/terms.h"
 #include "queue/store/message_codec.h"
 #include "queue/store/segment_table.h"
-#include "queue/terms.h"
 
 namespace ringtail::queue {
 

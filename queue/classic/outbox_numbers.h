@@ -13,7 +13,7 @@
 #include <optional>
 #include <utility>
 
-#include "queue/outbox_marks.h"
+#include "queue/common/outbox_marks.h"
 
 namespace ringtail::queue {
 

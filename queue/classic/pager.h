@@ -9,8 +9,8 @@
 
 #include "queue/classic/outbox.h"
 #include "queue/classic/queue_state.h"
+#include "queue/common/discard.h"
 #include "queue/delivery/unacked.h"
-#include "queue/discard.h"
 #include "queue/store/queue_store.h"
 
 namespace ringtail::queue {

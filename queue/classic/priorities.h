@@ -6,7 +6,7 @@
 
 #include "cluster/metadata/records.h"
 #include "queue/classic/queue_state.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::queue {
 

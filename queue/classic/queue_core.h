@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "broker/runtime/shard.h"
-#include "queue/annotations.h"
 #include "queue/classic/features/parked_messages.h"
 #include "queue/classic/features/queued_keys.h"
 #include "queue/classic/master_ring.h"
@@ -14,11 +13,12 @@
 #include "queue/classic/priorities.h"
 #include "queue/classic/queue_state.h"
 #include "queue/classic/rules.h"
+#include "queue/common/annotations.h"
+#include "queue/common/discard.h"
+#include "queue/common/queue_actor.h"
+#include "queue/common/removals.h"
+#include "queue/common/side_tables.h"
 #include "queue/delivery/channel_links.h"
-#include "queue/discard.h"
-#include "queue/queue_actor.h"
-#include "queue/removals.h"
-#include "queue/side_tables.h"
 #include "queue/store/store_shard.h"
 
 namespace ringtail::queue {

@@ -7,7 +7,7 @@
 #include "queue/classic/admission.h"
 #include "queue/classic/dispatcher.h"
 #include "queue/classic/queue_core.h"
-#include "queue/queue_stats.h"
+#include "queue/common/queue_stats.h"
 
 namespace ringtail::queue {
 

@@ -11,8 +11,8 @@
 #include "queue/classic/enqueue.h"
 #include "queue/classic/features/withdrawals.h"
 #include "queue/classic/unused_timer.h"
+#include "queue/common/requests.h"
 #include "queue/delivery/holders.h"
-#include "queue/requests.h"
 
 namespace ringtail::queue {
 

@@ -14,7 +14,7 @@
 #include "broker/runtime/owned_by.h"
 #include "queue/classic/features/purge_replies.h"
 #include "queue/classic/queue_parts.h"
-#include "queue/queue_actor.h"
+#include "queue/common/queue_actor.h"
 
 namespace ringtail::queue {
 

@@ -28,9 +28,9 @@
 #include "queue/classic/expiries.h"
 #include "queue/classic/returned_messages.h"
 #include "queue/classic/schedule.h"
-#include "queue/entry.h"
-#include "queue/entry_fifo.h"
-#include "queue/terms.h"
+#include "queue/common/entry.h"
+#include "queue/common/entry_fifo.h"
+#include "queue/common/terms.h"
 
 namespace ringtail::queue {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "queue/classic/queue_state.h"
-#include "queue/dead_letters.h"
+#include "queue/common/dead_letters.h"
 #include "queue/store/scattered_reader.h"
 
 namespace ringtail::queue {

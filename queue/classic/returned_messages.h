@@ -7,9 +7,9 @@
 #include <functional>
 #include <vector>
 
-#include "queue/entry.h"
-#include "queue/entry_fifo.h"
-#include "queue/terms.h"
+#include "queue/common/entry.h"
+#include "queue/common/entry_fifo.h"
+#include "queue/common/terms.h"
 
 namespace ringtail::queue {
 

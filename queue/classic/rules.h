@@ -9,7 +9,7 @@
 #include "broker/runtime/burst.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/queue_options.h"
-#include "queue/features.h"
+#include "queue/common/features.h"
 
 namespace ringtail::queue {
 

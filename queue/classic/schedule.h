@@ -14,9 +14,9 @@
 #include <vector>
 
 #include "queue/classic/due_index.h"
-#include "queue/entry.h"
-#include "queue/entry_fifo.h"
-#include "queue/terms.h"
+#include "queue/common/entry.h"
+#include "queue/common/entry_fifo.h"
+#include "queue/common/terms.h"
 
 namespace ringtail::queue {
 

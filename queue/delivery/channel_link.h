@@ -10,9 +10,9 @@
 #include <vector>
 
 #include "broker/runtime/ids.h"
+#include "queue/common/letters.h"
 #include "queue/delivery/consumers.h"
 #include "queue/delivery/unacked.h"
-#include "queue/letters.h"
 
 namespace ringtail::queue {
 

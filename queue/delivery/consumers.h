@@ -18,8 +18,8 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/credit.h"
 #include "broker/runtime/limits.h"
-#include "queue/flow_facts.h"
-#include "queue/letters.h"
+#include "queue/common/flow_facts.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::queue {
 

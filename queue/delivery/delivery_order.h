@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "queue/common/entry.h"
 #include "queue/delivery/channel_link.h"
-#include "queue/entry.h"
 
 namespace ringtail::queue {
 

@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <vector>
 
+#include "queue/common/flow_facts.h"
 #include "queue/delivery/channel_links.h"
 #include "queue/delivery/consumers.h"
-#include "queue/flow_facts.h"
 
 namespace ringtail::queue {
 

@@ -12,9 +12,9 @@
 #include <memory>
 #include <vector>
 
-#include "queue/entry.h"
-#include "queue/letters.h"
-#include "queue/terms.h"
+#include "queue/common/entry.h"
+#include "queue/common/letters.h"
+#include "queue/common/terms.h"
 
 namespace ringtail::queue {
 

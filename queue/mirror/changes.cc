@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
-#include "queue/message_wire.h"
-#include "queue/return_counts.h"
+#include "queue/common/message_wire.h"
+#include "queue/common/return_counts.h"
 #include "queue/store/format_parts.h"
 
 namespace ringtail::queue {

@@ -20,10 +20,11 @@
 //
 // `next` is the number of the first message that is published in the batch, `mark` up to which
 // number messages may have been delivered; every purge to come takes what is below `sure`. The
-// messages' octets are the entry's bodies. A head is that of queue/message_wire.h behind an octet
-// that says whether an expiry follows it: milliseconds since 1970. Numbers that ascend are written
-// as what lies between them. A run is messages side by side that are alike in lane, size of the
-// body, and the rest: a slave has them on its disk alone, perhaps, and counts what it has there.
+// messages' octets are the entry's bodies. A head is that of queue/common/message_wire.h behind an
+// octet that says whether an expiry follows it: milliseconds since 1970. Numbers that ascend are
+// written as what lies between them. A run is messages side by side that are alike in lane, size of
+// the body, and the rest: a slave has them on its disk alone, perhaps, and counts what it has
+// there.
 #pragma once
 
 #include <cstdint>
@@ -33,10 +34,10 @@
 
 #include "broker/runtime/ids.h"
 #include "gm/entry.h"
-#include "queue/message.h"
-#include "queue/outbox_marks.h"
+#include "queue/common/message.h"
+#include "queue/common/outbox_marks.h"
+#include "queue/common/side_tables.h"
 #include "queue/replica/producers.h"
-#include "queue/side_tables.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/store/segment_table.h"
 

@@ -5,7 +5,7 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/log/log.h"
 #include "queue/classic/priorities.h"
-#include "queue/persistence.h"
+#include "queue/common/persistence.h"
 
 namespace ringtail::queue {
 
@@ -21,7 +21,7 @@ store::MessageFacts stored_facts(const MessageRun& run, bool persists_all) {
   return {run.facts.body_size, run.facts.persistent || persists_all, run.facts.expires};
 }
 
-// Delivery counts have a rule of their own (queue/return_counts.h).
+// Delivery counts have a rule of their own (queue/common/return_counts.h).
 SideRow as_stored(SideRow row, bool persists_all) {
   row.persistent |= persists_all && row.table != SideTable::kDeliveryCounts;
   return row;

@@ -22,11 +22,11 @@
 
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/records.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
+#include "queue/common/side_tables.h"
+#include "queue/common/terms.h"
 #include "queue/mirror/changes.h"
-#include "queue/side_tables.h"
 #include "queue/store/queue_store.h"
-#include "queue/terms.h"
 
 namespace ringtail::queue {
 

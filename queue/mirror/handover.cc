@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "queue/return_counts.h"
+#include "queue/common/return_counts.h"
 
 namespace ringtail::queue {
 

@@ -5,9 +5,9 @@
 #include <utility>
 
 #include "gm/letter_codec.h"
-#include "queue/message_wire.h"
+#include "queue/common/message_wire.h"
+#include "queue/common/return_counts.h"
 #include "queue/mirror/letters.pb.h"
-#include "queue/return_counts.h"
 #include "queue/store/format_parts.h"
 
 namespace ringtail::queue {

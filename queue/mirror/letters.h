@@ -9,7 +9,7 @@
 
 #include "broker/runtime/envelope.h"
 #include "gm/letters.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 #include "queue/mirror/changes.h"
 #include "queue/mirror/former.h"
 

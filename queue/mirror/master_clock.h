@@ -9,7 +9,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::queue {
 

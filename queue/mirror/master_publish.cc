@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "queue/common/persistence.h"
+#include "queue/common/requests.h"
 #include "queue/mirror/master.h"
-#include "queue/persistence.h"
-#include "queue/requests.h"
 
 namespace ringtail::queue {
 

@@ -9,8 +9,8 @@
 #include <map>
 #include <vector>
 
+#include "queue/common/outbox_marks.h"
 #include "queue/mirror/changes.h"
-#include "queue/outbox_marks.h"
 #include "queue/store/message_codec.h"
 
 namespace ringtail::queue {

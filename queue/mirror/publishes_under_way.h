@@ -10,9 +10,9 @@
 #include "broker/runtime/fifo.h"
 #include "broker/runtime/letter.h"
 #include "gm/entry.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
+#include "queue/common/terms.h"
 #include "queue/mirror/changes.h"
-#include "queue/terms.h"
 
 namespace ringtail::queue {
 

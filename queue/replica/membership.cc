@@ -5,7 +5,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/log/log.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::queue {
 

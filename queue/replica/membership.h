@@ -12,7 +12,7 @@
 #include "gm/directory.h"
 #include "gm/letters.h"
 #include "gm/member.h"
-#include "queue/queue_actor.h"
+#include "queue/common/queue_actor.h"
 #include "queue/replica/applied_entries.h"
 #include "queue/replica/producers.h"
 #include "queue/store/store_shard.h"

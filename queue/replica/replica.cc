@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "broker/runtime/log/log.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::queue {
 

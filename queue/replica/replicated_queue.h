@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "gm/ring_view.h"
-#include "queue/queue_actor.h"
+#include "queue/common/queue_actor.h"
 
 namespace ringtail::queue {
 

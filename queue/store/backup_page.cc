@@ -2,7 +2,7 @@
 
 #include <array>
 
-#include "queue/message_wire.h"
+#include "queue/common/message_wire.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/store/message_flags.h"
 

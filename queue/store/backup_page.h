@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::queue::store {
 

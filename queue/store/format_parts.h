@@ -13,7 +13,7 @@
 
 #include "broker/runtime/checksum.h"
 #include "broker/runtime/status.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 #include "queue/store/byte_buffer.h"
 
 namespace ringtail::queue::store {

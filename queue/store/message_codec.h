@@ -12,8 +12,8 @@
 #include <cstdint>
 #include <optional>
 
-#include "queue/entry.h"
-#include "queue/message.h"
+#include "queue/common/entry.h"
+#include "queue/common/message.h"
 #include "queue/store/byte_buffer.h"
 
 namespace ringtail::queue::store {

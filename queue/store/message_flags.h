@@ -4,7 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "queue/message.h"
+#include "queue/common/message.h"
 #include "queue/store/format_parts.h"
 
 namespace ringtail::queue::store {

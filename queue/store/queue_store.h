@@ -24,14 +24,14 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/status.h"
 #include "cluster/metadata/records.h"
-#include "queue/entry.h"
+#include "queue/common/entry.h"
+#include "queue/common/terms.h"
 #include "queue/store/journal/journal.h"
 #include "queue/store/journal/journal_reader.h"
 #include "queue/store/queue_files.h"
 #include "queue/store/replica_store.h"
 #include "queue/store/segment_table.h"
 #include "queue/store/store_shard.h"
-#include "queue/terms.h"
 
 namespace ringtail::queue::store {
 

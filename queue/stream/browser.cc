@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "queue/requests.h"
+#include "queue/common/requests.h"
 
 namespace ringtail::queue::stream {
 

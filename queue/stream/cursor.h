@@ -6,10 +6,10 @@
 #include <optional>
 #include <string_view>
 
+#include "queue/common/stream_batch.h"
+#include "queue/common/stream_codec.h"
 #include "queue/stream/bloom.h"
 #include "queue/stream/log/chunk_log.h"
-#include "queue/stream_batch.h"
-#include "queue/stream_codec.h"
 
 namespace ringtail::queue::stream {
 
@@ -28,7 +28,7 @@ struct Source {
 class Sink {
  public:
   virtual bool wants_more() const = 0;
-  // A message, or a chunk as in queue/stream_batch.h. `next` is the offset that follows it.
+  // A message, or a chunk as in queue/common/stream_batch.h. `next` is the offset that follows it.
   virtual void take(MessageRef message, std::uint64_t next) = 0;
 
  protected:

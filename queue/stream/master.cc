@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
-#include "queue/requests.h"
+#include "queue/common/requests.h"
 #include "queue/store/format_parts.h"
 
 namespace ringtail::queue::stream {

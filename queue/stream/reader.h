@@ -10,8 +10,8 @@
 #include <string>
 
 #include "broker/runtime/credit.h"
+#include "queue/common/flow_facts.h"
 #include "queue/delivery/channel_links.h"
-#include "queue/flow_facts.h"
 #include "queue/stream/cursor.h"
 
 namespace ringtail::queue::stream {

@@ -4,7 +4,7 @@
 #include <optional>
 
 #include "broker/runtime/log/log.h"
-#include "queue/requests.h"
+#include "queue/common/requests.h"
 
 namespace ringtail::queue::stream {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "queue/message_counts.h"
+#include "queue/common/message_counts.h"
 #include "queue/stream/consumer_groups.h"
 #include "queue/stream/reader.h"
 #include "queue/stream/writer.h"

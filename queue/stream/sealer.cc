@@ -4,8 +4,8 @@
 #include <limits>
 #include <utility>
 
+#include "queue/common/stream_batch.h"
 #include "queue/store/message_codec.h"
-#include "queue/stream_batch.h"
 
 namespace ringtail::queue::stream {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-#include "queue/message.h"
+#include "queue/common/message.h"
 #include "queue/stream/bloom.h"
 #include "queue/stream/log/log_state.h"
 
@@ -36,7 +36,7 @@ class Sealer {
 
   // --- what goes into the log ---
   void add_message(const Message& message, const std::optional<std::string>& filter_value);
-  // As in queue/stream_batch.h. Returns the number of messages that were no duplicates.
+  // As in queue/common/stream_batch.h. Returns the number of messages that were no duplicates.
   std::uint64_t add_entries(std::string_view publisher, bool has_filter, Octets published);
   // Without a value these remove the entry. It is in the same record as what was added last.
   void set_producer(const Producer& producer, std::optional<std::uint64_t> number);

@@ -6,10 +6,10 @@
 #include <string>
 #include <vector>
 
-#include "queue/removals.h"
+#include "queue/common/removals.h"
+#include "queue/common/stream_codec.h"
 #include "queue/replica/membership.h"
 #include "queue/stream/log/log_shard.h"
-#include "queue/stream_codec.h"
 
 namespace ringtail::queue::stream {
 

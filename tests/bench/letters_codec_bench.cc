@@ -14,8 +14,8 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/envelope.h"
-#include "queue/letters.h"
-#include "queue/letters_codec.h"
+#include "queue/common/letters.h"
+#include "queue/registry/letters_codec.h"
 
 namespace ringtail::queue {
 namespace {

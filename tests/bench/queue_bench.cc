@@ -18,8 +18,8 @@
 #include "broker/runtime/mailbox.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/store.h"
-#include "queue/letters.h"
-#include "queue/queue_registry.h"
+#include "queue/common/letters.h"
+#include "queue/registry/queue_registry.h"
 
 namespace ringtail::queue {
 namespace {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "queue/classic/features/key_window.h"
-#include "queue/return_counts.h"
+#include "queue/common/return_counts.h"
 #include "queue/store/index_format.h"
 #include "queue/store/journal/journal_format.h"
 #include "queue/store/segment_format.h"

@@ -9,9 +9,9 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/envelope.h"
-#include "queue/letters.h"
-#include "queue/letters_codec.h"
+#include "queue/common/letters.h"
 #include "queue/mirror/letters.h"
+#include "queue/registry/letters_codec.h"
 #include "queue/stream/letters.h"
 
 namespace {

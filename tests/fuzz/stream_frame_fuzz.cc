@@ -7,7 +7,7 @@
 #include "broker/codec/stream/command.h"
 #include "broker/codec/stream/writer.h"
 #include "broker/runtime/check.h"
-#include "queue/stream_batch.h"
+#include "queue/common/stream_batch.h"
 
 namespace {
 

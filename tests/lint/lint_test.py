@@ -55,28 +55,28 @@ class Layers(LintCase):
 
     def test_each_row_of_the_table(self):
         self.refuses_include("broker/runtime/a.cc", "broker/codec/amqp091/b.h")
-        self.refuses_include("broker/runtime/a.cc", "queue/b.h")
+        self.refuses_include("broker/runtime/a.cc", "queue/common/b.h")
         self.refuses_include("broker/codec/amqp091/a.cc", "broker/protocol/amqp091/connection.h")
         self.refuses_include("gm/a.cc", "cluster/b.h")
-        self.refuses_include("gm/a.cc", "queue/b.h")
+        self.refuses_include("gm/a.cc", "queue/common/b.h")
         self.refuses_include("cluster/a.cc", "gm/member.h")
-        self.refuses_include("cluster/a.cc", "queue/b.h")
-        self.refuses_include("queue/a.cc", "broker/codec/amqp091/b.h")
-        self.refuses_include("queue/a.cc", "cluster/metadata/store.h")
+        self.refuses_include("cluster/a.cc", "queue/common/b.h")
+        self.refuses_include("queue/common/a.cc", "broker/codec/amqp091/b.h")
+        self.refuses_include("queue/common/a.cc", "cluster/metadata/store.h")
         self.refuses_include("broker/a.cc", "gm/member.h")
-        self.refuses_include("broker/a.cc", "queue/paged_queue.h")
-        self.refuses_include("tools/perf/a.cc", "queue/message.h")
+        self.refuses_include("broker/a.cc", "queue/common/paged_queue.h")
+        self.refuses_include("tools/perf/a.cc", "queue/common/message.h")
         self.refuses_include("tools/ctl/a.cc", "cluster/b.h")
 
     def test_what_the_table_allows(self):
         self.accepts_include("broker/codec/amqp091/a.cc", "broker/runtime/bytes.h")
         self.accepts_include("gm/a.cc", "broker/runtime/bytes.h")
         self.accepts_include("cluster/a.cc", "gm/directory.h")
-        self.accepts_include("queue/a.cc", "cluster/metadata/view.h")
-        self.accepts_include("queue/a.cc", "gm/member.h")
-        self.accepts_include("broker/a.cc", "queue/letters.h")
+        self.accepts_include("queue/common/a.cc", "cluster/metadata/view.h")
+        self.accepts_include("queue/common/a.cc", "gm/member.h")
+        self.accepts_include("broker/a.cc", "queue/common/letters.h")
         self.accepts_include("broker/a.cc", "cluster/metadata/store.h")
-        self.accepts_include("tests/unit/queue/a_test.cc", "queue/paged_queue.h")
+        self.accepts_include("tests/unit/queue/a_test.cc", "queue/common/paged_queue.h")
         self.accepts_include("tools/dump/a.cc", "queue/store/journal/journal.h")
 
     def test_folders_of_the_broker_include_only_those_below(self):
@@ -101,8 +101,8 @@ class Layers(LintCase):
         self.accepts(lint_layers, {"broker/protocol/mqtt/a.cc": "queue::GetResult result;\n"})
 
     def test_angle_brackets_do_not_hide_an_include(self):
-        self.refuses(lint_layers, {"queue/b.h": header(), "gm/a.cc": "#include <queue/b.h>\n"},
-                     "gm/a.cc:1: gm may not include queue/b.h")
+        self.refuses(lint_layers, {"queue/common/b.h": header(), "gm/a.cc": "#include <queue/common/b.h>\n"},
+                     "gm/a.cc:1: gm may not include queue/common/b.h")
 
     def test_the_real_world_is_a_layer_of_its_own(self):
         self.refuses_include("broker/runtime/a.cc", "broker/runtime/uv/uv_env.h")
@@ -120,17 +120,17 @@ class Layers(LintCase):
 
     def test_comments_and_strings_do_not_count(self):
         self.accepts(lint_layers, {
-            "gm/a.cc": '// #include "queue/b.h"\n/*\n#include <uv.h>\n*/\n'
+            "gm/a.cc": '// #include "queue/common/b.h"\n/*\n#include <uv.h>\n*/\n'
                        'const char* a = "std::thread ::open(";\n'
                        'const char* b = R"x(\nsteady_clock)x"; int c = 1\'000;\n'})
 
 
 class L1(LintCase):
     def refuses_line(self, line):
-        files = {"queue/a.cc": f"\n{line}\n"}
+        files = {"queue/common/a.cc": f"\n{line}\n"}
         found = self.findings(lint_layers, files)
         self.assertTrue(found, line)
-        self.assertTrue(all(f.startswith("queue/a.cc:2: L1:") for f in found), found)
+        self.assertTrue(all(f.startswith("queue/common/a.cc:2: L1:") for f in found), found)
         for path in ("broker/runtime/uv/a.cc", "tests/unit/queue/a_test.cc"):
             self.accepts(lint_layers, {path: line + "\n"})
 
@@ -147,33 +147,33 @@ class L1(LintCase):
             self.refuses_line(line)
 
     def test_what_only_looks_like_it(self):
-        self.accepts(lint_layers, {"queue/a.cc": "int a = file.open(p); b->connect(q); x.time(0);\n"
+        self.accepts(lint_layers, {"queue/common/a.cc": "int a = file.open(p); b->connect(q); x.time(0);\n"
                                                  "bool threads = window.open();\n"})
 
 
 class Sizes(LintCase):
     def test_function(self):
         body = "  f();\n" * 68
-        self.accepts(lint_style, {"queue/a.cc": f"void g() {{\n{body}}}\n"})
+        self.accepts(lint_style, {"queue/common/a.cc": f"void g() {{\n{body}}}\n"})
         body = "  f();\n" * 69
-        self.refuses(lint_style, {"queue/a.cc": f"\nvoid g() {{\n{body}}}\n"},
-                     "queue/a.cc:2: g has 71 lines, at most 70")
+        self.refuses(lint_style, {"queue/common/a.cc": f"\nvoid g() {{\n{body}}}\n"},
+                     "queue/common/a.cc:2: g has 71 lines, at most 70")
 
     def test_python_function(self):
         self.refuses(lint_style, {"tools/a.py": "def g():\n" + "    f()\n" * 70},
                      "tools/a.py:1: g has 71 lines, at most 70")
 
     def test_file_and_line(self):
-        self.refuses(lint_style, {"queue/a.cc": "int a;\n" * 801}, "file has 801 lines")
+        self.refuses(lint_style, {"queue/common/a.cc": "int a;\n" * 801}, "file has 801 lines")
         self.refuses(lint_style, {"tools/a.py": "a = '" + "x" * 95 + "'\n"}, "line has 101 columns")
         self.refuses(lint_style, {"tools/a.sh": "true \n"}, "spaces at the end")
 
     def test_generated_code_is_excepted(self):
         self.accepts(lint_style, {
-            "queue/a.cc": "// Generated by tools/gen.py\n" + "int a;\n" * 801})
+            "queue/common/a.cc": "// Generated by tools/gen.py\n" + "int a;\n" * 801})
 
     def test_braces_that_do_not_match(self):
-        self.refuses(lint_style, {"queue/a.cc": "namespace a {\n}\n}\n"}, "braces do not match")
+        self.refuses(lint_style, {"queue/common/a.cc": "namespace a {\n}\n}\n"}, "braces do not match")
 
 
 class FunctionScanner(unittest.TestCase):
@@ -230,11 +230,11 @@ class ClassScanner(unittest.TestCase):
         found = classes({
             "queue/a.h": "namespace n {\nclass A { ~A(); void f(); struct S; };\n"
                          "struct A::S { void g(); };\n}\nnamespace m { class A { void f(); }; }\n",
-            "queue/a.cc": "namespace n {\nvoid A::f() {}\nvoid call() { A::f(); }\n}\n",
+            "queue/common/a.cc": "namespace n {\nvoid A::f() {}\nvoid call() { A::f(); }\n}\n",
             "queue/b.cc": "namespace n {\nA::~A() = default;\nvoid A::S::g() {}\n}\n",
             "queue/c.cc": "void m::A::f() {}\n"})
         self.assertEqual({one.name: (one.methods, one.sources) for one in found},
-                         {"n::A": (1, {"queue/a.cc"}), "n::A::S": (1, {"queue/b.cc"}),
+                         {"n::A": (1, {"queue/common/a.cc"}), "n::A::S": (1, {"queue/b.cc"}),
                           "m::A": (1, {"queue/c.cc"})})
 
 
@@ -260,7 +260,7 @@ class Classes(LintCase):
 
     def test_local_classes_of_one_name_are_separate(self):
         text = "namespace {\nstruct A { void f(); };\nvoid A::f() {}\n}\n"
-        self.accepts(lint_style, {"queue/a.cc": text, "queue/b.cc": text})
+        self.accepts(lint_style, {"queue/common/a.cc": text, "queue/b.cc": text})
 
     def test_a_listed_class_may_not_grow(self):
         self.accepts(lint_style, self.listed("A 70 2", 70, 2))
@@ -302,7 +302,7 @@ class Folders(LintCase):
 
 
 class Messages(LintCase):
-    def code(self, text, path="queue/a.cc"):
+    def code(self, text, path="queue/common/a.cc"):
         return {path: f'\nauto a = "{text}";\n'}
 
     def test_banned_words(self):
@@ -324,7 +324,7 @@ class Messages(LintCase):
 
     def test_only_literals_of_the_product(self):
         self.accepts(lint_style, self.code("an octet", "tests/unit/a.cc"))
-        self.accepts(lint_style, {"queue/a.cc": '#include "letters"\n// "an octet"\n'
+        self.accepts(lint_style, {"queue/common/a.cc": '#include "letters"\n// "an octet"\n'
                                                 'f(\'"\', octet, "a", letter, "b");\n'})
         self.refuses(lint_style, {"tools/ctl/a.cc": 'auto a = R"(usage\n"5" octets)";\n'},
                      "tools/ctl/a.cc:2: banned in messages")
@@ -332,11 +332,11 @@ class Messages(LintCase):
     def test_adjacent_literals_are_one_text(self):
         self.accepts(lint_style, self.code('its dead "\n"letter exchange'))
         self.refuses(lint_style, self.code('first\\n"\n"then go "\n"on'),
-                     'queue/a.cc:3: banned in messages: "go on"')
+                     'queue/common/a.cc:3: banned in messages: "go on"')
 
 
 class Words(LintCase):
-    def refuses_code(self, line, path="queue/a.cc", part="banned"):
+    def refuses_code(self, line, path="queue/common/a.cc", part="banned"):
         self.refuses(lint_style, {path: f"\n{line}\n"}, part)
 
     def test_banned_in_code(self):
@@ -364,14 +364,14 @@ class Words(LintCase):
     def test_unfinished_work_carries_an_issue(self):
         self.refuses_code("// TODO: later", part="without an issue number")
         self.refuses_code("# FIXME", path="tools/a.py", part="without an issue number")
-        self.accepts(lint_style, {"queue/a.cc": "// TODO(#12): later\n"})
+        self.accepts(lint_style, {"queue/common/a.cc": "// TODO(#12): later\n"})
 
     def test_workplace(self):
-        for path in ("queue/a.cc", "tools/a.py", "docs/A.md", "tests/a.json"):
+        for path in ("queue/common/a.cc", "tools/a.py", "docs/A.md", "tests/a.json"):
             text = '"/work/main"' if path.endswith((".json", ".py")) else "// see /work/main"
             self.refuses_code(text, path=path, part="workplace")
         self.refuses_code("// a subagent wrote this", part="workplace")
-        self.accepts(lint_style, {"queue/a.cc": "// see docs/work/main\n"})
+        self.accepts(lint_style, {"queue/common/a.cc": "// see docs/work/main\n"})
 
     def test_pragma_once(self):
         self.refuses(lint_style, {"queue/a.h": "int a;\n"}, "without #pragma once")
@@ -380,13 +380,13 @@ class Words(LintCase):
 class Formatting(LintCase):
     def test_unformatted(self):
         style = "BasedOnStyle: Google\n"
-        self.accepts(lint_style, {".clang-format": style, "queue/a.cc": "int a = 1;\n"})
+        self.accepts(lint_style, {".clang-format": style, "queue/common/a.cc": "int a = 1;\n"})
         if lint_style.shutil.which("clang-format") is None:
             self.skipTest("clang-format is not installed")
         if "version 14." not in lint_style.subprocess.getoutput("clang-format --version"):
             self.skipTest("only clang-format 14 checks the formatting")
-        self.refuses(lint_style, {".clang-format": style, "queue/a.cc": "int  a=1;\n"},
-                     "queue/a.cc:1: not formatted")
+        self.refuses(lint_style, {".clang-format": style, "queue/common/a.cc": "int  a=1;\n"},
+                     "queue/common/a.cc:1: not formatted")
 
 
 class Rules(LintCase):
@@ -407,8 +407,8 @@ class Rules(LintCase):
 
 class Docs(LintCase):
     def test_paths(self):
-        files = {"docs/A.md": "See `queue/a.cc` and `queue/<file>.cc`,\n`queue/b.cc`.\n",
-                 "queue/a.cc": "\n"}
+        files = {"docs/A.md": "See `queue/common/a.cc` and `queue/<file>.cc`,\n`queue/b.cc`.\n",
+                 "queue/common/a.cc": "\n"}
         self.refuses(lint_style, files, "docs/A.md:2: names queue/b.cc, which does not exist")
 
     def test_make_targets(self):

@@ -13,12 +13,12 @@ Mutant = namedtuple('Mutant', 'name rules path where instead program tests')
 SIM, CLUSTER = 'sim_tests', 'unit_cluster'
 MEMBER, ORIGIN, COMMIT = 'gm/member.cc', 'gm/origin.cc', 'gm/commit.cc'
 FANOUT, TAKEOVER, LAG = 'gm/fanout.cc', 'gm/takeover.cc', 'gm/lag_watch.cc'
-RESUME, RULES = 'queue/mirror/resumption.cc', 'cluster/metadata/commit_rules.cc'
+RESUME, RULES = 'queue/mirror/resumption.cc', 'cluster/metadata/views/commit_rules.cc'
 MIRRORED, REPLICA = 'queue/mirror/mirrored_queue.cc', 'queue/replica/replica.cc'
 MASTER, PUBLISH = 'queue/mirror/master.cc', 'queue/mirror/master_publish.cc'
 JOIN, HEIRS = 'queue/mirror/joining.cc', 'queue/replica/candidacy.cc'
 CLIENT = 'broker/queue_client/queue_client.cc'
-VIEWS, FORMERS = 'cluster/metadata/view_rules.cc', 'cluster/metadata/former_replicas.cc'
+VIEWS, FORMERS = 'cluster/metadata/views/view_rules.cc', 'cluster/metadata/views/former_replicas.cc'
 REPORTER = 'queue/replica/replica_reporter.cc'
 GATE, KEYS = 'queue/classic/features/delivery_gate.cc', 'queue/classic/features/deduplicator.cc'
 ENGINE, SENDER = 'cluster/raft/raft_engine.cc', 'cluster/raft/entry_sender.cc'
@@ -195,7 +195,7 @@ MUTANTS = [
            of('mr5_')),
     Mutant('ring-letters-to-a-plain-queue', 'MR6', 'queue/classic/queue_process.cc',
            'if («letter->kind >= runtime::kRingLetters») return;', 'false', SIM, of('mr6_')),
-    Mutant('lives-are-one', '4a.2', 'queue/queue_registry.cc',
+    Mutant('lives-are-one', '4a.2', 'queue/registry/queue_registry.cc',
            'if («copy.is_member(*own)») return copy.changed',
            'copy.is_member(*own) || copy.is_member({own->node, own->life - 1, own->joined})',
            SIM, of('mr3_')),
@@ -215,9 +215,9 @@ MUTANTS = [
     Mutant('letter-comes-twice', '4a.7', 'queue/classic/admission.cc',
            'known != sources_.end() && «letter.first_number <= known->second»', 'false', SIM,
            of('outbox_crash')),
-    Mutant('one-journal-of-two', '4a.13', 'queue/recovery.cc',
+    Mutant('one-journal-of-two', '4a.13', 'queue/registry/recovery.cc',
            '«known->second.merge(std::move(journaled));»', None, SIM, of('queue_recovery')),
-    Mutant('journals-go-early', '4a.13', 'queue/recovery.cc', 'if («++left_ < shards_») return;',
+    Mutant('journals-go-early', '4a.13', 'queue/registry/recovery.cc', 'if («++left_ < shards_») return;',
            'false', SIM, of('queue_recovery')),
     # --- who has copies, and who leads ---
     Mutant('leads-unasked', 'MR11 4a.3', VIEWS,
@@ -354,7 +354,7 @@ MUTANTS = [
     Mutant('former-files-dropped', 'MR15', 'queue/mirror/mirrored_queue.cc',
            'if («on_disk» && copy_.retained',
            'false', SIM, of('mr15_')),
-    Mutant('retained-not-restored', 'MR15', 'queue/recovery.cc',
+    Mutant('retained-not-restored', 'MR15', 'queue/registry/recovery.cc',
            '«take_retained(queue->record(), stored);»',
            None, SIM, of('mr15_')),
     Mutant('rejoins-on-any-shard', 'MR15', VIEWS,
@@ -494,7 +494,7 @@ MUTANTS = [
     # --- what the random simulation found with more seeds ---
     Mutant('routes-without-lease', 'decision 0048', 'broker/session/publisher.cc',
            'leased_ = «context_.services.holds_lease()»;', 'true', *ABSENT),
-    Mutant('consumer-outlives-link', 'MR6', 'queue/queue_registry.cc',
+    Mutant('consumer-outlives-link', 'MR6', 'queue/registry/queue_registry.cc',
            '(!own && «mirror_ended(record)»)', 'false', *ABSENT),
     Mutant('replica-passes-for-master', 'decision 0041', 'broker/shard/broker_shard.cc',
            '  const auto own = view.node(«self»);', 'self = record.home', *ABSENT),
@@ -585,7 +585,7 @@ MUTANTS = [
     Mutant('catch-up-asks-anew', 'MR21', 'queue/replica/sync_request.cc',
            'if (own_.now_ms() >= sent_ms_ + wait_ms) «repeat()»;',
            'expected_ == Answer::kBulk ? send(expected_, Make(make_)) : repeat()', *EVERYTHING),
-    Mutant('quorum-forgets-transient', 'decision 0069', 'queue/persistence.h',
+    Mutant('quorum-forgets-transient', 'decision 0069', 'queue/common/persistence.h',
            'if («message->traits().persistent») return;', 'true', *EVERYTHING),
     Mutant('purge-answered-early', 'purges', 'queue/classic/queue_process.cc',
            '«purge_replies_.add(letter.from, std::move(reply))»;',

@@ -19,7 +19,7 @@
 
 #include "broker/runtime/sim/sim_env.h"
 #include "queue/mirror/letters.h"
-#include "queue/recovery.h"
+#include "queue/registry/recovery.h"
 #include "queue/stream/letters.h"
 #include "tests/sim/plain_stream_codec.h"
 #include "tests/unit/queue/queue_fixture.h"

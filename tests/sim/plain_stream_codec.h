@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "queue/stream_codec.h"
+#include "queue/common/stream_codec.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace ringtail::queue::test {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "broker/codec/amqp091/field_table.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 #include "tests/sim/sim_broker.h"
 
 namespace ringtail::sim {

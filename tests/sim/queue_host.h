@@ -11,9 +11,9 @@
 #include "broker/runtime/sim/sim_env.h"
 #include "broker/runtime/sim/sim_shard.h"
 #include "cluster/metadata/store.h"
-#include "queue/letters.h"
-#include "queue/queue_registry.h"
-#include "queue/recovery.h"
+#include "queue/common/letters.h"
+#include "queue/registry/queue_registry.h"
+#include "queue/registry/recovery.h"
 #include "queue/store/store_shard.h"
 
 namespace ringtail::sim {

@@ -10,7 +10,7 @@
 #include "broker/control_options.h"
 #include "broker/session/connection/client_connection.h"
 #include "broker/shard/letters_codec.h"
-#include "queue/letters_codec.h"
+#include "queue/registry/letters_codec.h"
 
 namespace ringtail::sim {
 

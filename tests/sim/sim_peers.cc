@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "broker/shard/letters_codec.h"
-#include "queue/letters_codec.h"
+#include "queue/registry/letters_codec.h"
 
 namespace ringtail::sim {
 

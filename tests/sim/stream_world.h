@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "queue/common/stream_batch.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/stream/log/directory.h"
-#include "queue/stream_batch.h"
 #include "tests/sim/mirror_world.h"
 
 namespace ringtail::queue::test {

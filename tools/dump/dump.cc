@@ -10,13 +10,13 @@
 
 #include "broker/runtime/bytes.h"
 #include "queue/classic/features/key_window.h"
+#include "queue/common/return_counts.h"
+#include "queue/common/stream_batch.h"
 #include "queue/mirror/cut_tails.h"
-#include "queue/return_counts.h"
 #include "queue/store/directory_name.h"
 #include "queue/store/index_format.h"
 #include "queue/store/journal/journal_format.h"
 #include "queue/store/segment_format.h"
-#include "queue/stream_batch.h"
 #include "tools/ctl/offline/stream_segment_walk.h"
 
 namespace ringtail::dump {

@@ -5,7 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "queue/message_counts.h"
+#include "queue/common/message_counts.h"
 
 namespace ringtail::broker::http {
 

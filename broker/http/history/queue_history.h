@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "broker/http/views/queue_rows.h"
-#include "queue/message_counts.h"
+#include "queue/common/message_counts.h"
 
 namespace ringtail::broker::http {
 

@@ -12,7 +12,7 @@
 #include "broker/http/views/queue_rows.h"
 #include "broker/queue_client/traffic.h"
 #include "broker/session/connection/connection_info.h"
-#include "queue/queue_registry.h"
+#include "queue/registry/queue_registry.h"
 #include "queue/store/deleted/deleted_queues.h"
 #include "queue/store/store_shard.h"
 

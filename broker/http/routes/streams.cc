@@ -11,7 +11,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/stream_rows.h"
-#include "queue/stream_batch.h"
+#include "queue/common/stream_batch.h"
 
 namespace ringtail::broker::http {
 

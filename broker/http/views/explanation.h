@@ -10,8 +10,8 @@
 
 #include "broker/http/views/replica_status.h"
 #include "cluster/metadata/queue_options.h"
-#include "queue/flow_facts.h"
-#include "queue/queue_actor.h"
+#include "queue/common/flow_facts.h"
+#include "queue/common/queue_actor.h"
 
 namespace ringtail::broker::http {
 

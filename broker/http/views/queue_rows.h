@@ -10,7 +10,7 @@
 
 #include "broker/http/call.h"
 #include "broker/message/json_table.h"
-#include "queue/queue_actor.h"
+#include "queue/common/queue_actor.h"
 
 namespace ringtail::broker::http {
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "queue/flow_facts.h"
+#include "queue/common/flow_facts.h"
 
 namespace ringtail::broker::http {
 

@@ -11,7 +11,7 @@
 #include "broker/http/views/erlang_hash.h"
 #include "broker/runtime/text/base64.h"
 #include "broker/runtime/text/digest.h"
-#include "queue/message_counts.h"
+#include "queue/common/message_counts.h"
 
 namespace ringtail::broker::http {
 

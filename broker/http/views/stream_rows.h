@@ -7,7 +7,7 @@
 
 #include "broker/http/call.h"
 #include "broker/http/views/queue_rows.h"
-#include "queue/stream_types.h"
+#include "queue/common/stream_types.h"
 
 namespace ringtail::broker::http {
 

@@ -4,7 +4,7 @@
 #include <cstdint>
 
 #include "broker/protocol/amqp10/client.h"
-#include "queue/stream_types.h"
+#include "queue/common/stream_types.h"
 
 namespace ringtail::broker {
 

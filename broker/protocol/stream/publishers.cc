@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "queue/stream_batch.h"
+#include "queue/common/stream_batch.h"
 
 namespace ringtail::broker {
 

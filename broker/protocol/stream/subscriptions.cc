@@ -6,7 +6,7 @@
 
 #include "broker/protocol/stream/super_stream.h"
 #include "broker/runtime/text/parse_number.h"
-#include "queue/stream_batch.h"
+#include "queue/common/stream_batch.h"
 
 namespace ringtail::broker {
 

@@ -11,7 +11,7 @@
 #include "broker/runtime/ids.h"
 #include "broker/runtime/net.h"
 #include "broker/runtime/rates.h"
-#include "queue/message_counts.h"
+#include "queue/common/message_counts.h"
 
 namespace ringtail::broker {
 

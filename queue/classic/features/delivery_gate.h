@@ -16,8 +16,8 @@
 #include "broker/runtime/timer.h"
 #include "queue/classic/head_dropper.h"
 #include "queue/classic/queue_core.h"
+#include "queue/common/return_counts.h"
 #include "queue/delivery/unacked.h"
-#include "queue/return_counts.h"
 
 namespace ringtail::queue {
 

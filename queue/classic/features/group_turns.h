@@ -7,7 +7,7 @@
 #include <cstdint>
 
 #include "queue/classic/features/number_map.h"
-#include "queue/entry.h"
+#include "queue/common/entry.h"
 
 namespace ringtail::queue {
 

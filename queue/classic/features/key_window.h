@@ -12,8 +12,8 @@
 
 #include "queue/classic/features/key_digest.h"
 #include "queue/classic/features/number_map.h"
-#include "queue/gauged_size.h"
-#include "queue/side_tables.h"
+#include "queue/common/gauged_size.h"
+#include "queue/common/side_tables.h"
 
 namespace ringtail::queue {
 

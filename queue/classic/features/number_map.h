@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <vector>
 
-#include "queue/gauged_size.h"
+#include "queue/common/gauged_size.h"
 
 namespace ringtail::queue {
 

@@ -12,8 +12,8 @@
 
 #include "queue/classic/features/group_turns.h"
 #include "queue/classic/features/sorted_list.h"
-#include "queue/entry.h"
-#include "queue/terms.h"
+#include "queue/common/entry.h"
+#include "queue/common/terms.h"
 
 namespace ringtail::queue {
 

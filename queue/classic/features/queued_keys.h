@@ -8,7 +8,7 @@
 
 #include "queue/classic/features/key_digest.h"
 #include "queue/classic/features/number_map.h"
-#include "queue/side_tables.h"
+#include "queue/common/side_tables.h"
 
 namespace ringtail::queue {
 

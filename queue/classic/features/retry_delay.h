@@ -5,7 +5,7 @@
 #include <cmath>
 #include <cstdint>
 
-#include "queue/features.h"
+#include "queue/common/features.h"
 
 namespace ringtail::queue {
 

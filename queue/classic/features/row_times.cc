@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "queue/classic/features/key_window.h"
-#include "queue/return_counts.h"
+#include "queue/common/return_counts.h"
 
 namespace ringtail::queue {
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "queue/side_tables.h"
+#include "queue/common/side_tables.h"
 
 namespace ringtail::queue {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "broker/runtime/check.h"
-#include "queue/gauged_size.h"
+#include "queue/common/gauged_size.h"
 
 namespace ringtail::queue {
 

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "queue/classic/pager.h"
-#include "queue/requests.h"
+#include "queue/common/requests.h"
 
 namespace ringtail::queue {
 

@@ -16,7 +16,7 @@
 #include "queue/classic/due_index.h"
 #include "queue/classic/queue_backing.h"
 #include "queue/classic/queue_core.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 #include "queue/store/scattered_reader.h"
 
 namespace ringtail::queue {

@@ -10,7 +10,7 @@
 
 #include "broker/runtime/disk_calls.h"
 #include "broker/runtime/status.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 #include "queue/store/deleted/deletion_format.h"
 #include "queue/store/index_format.h"
 #include "queue/store/message_codec.h"

@@ -34,7 +34,7 @@ struct DeletedContents {
 
 // One per shard, owned by its StoreShard. It writes one entry at a time, off the loop. Until an
 // entry is complete the journal keeps the queue's records, so that a start can write it again
-// (queue/missed_deletions.h).
+// (queue/registry/missed_deletions.h).
 class DeletionWriter {
  public:
   explicit DeletionWriter(StoreShard& stores) : stores_(stores) {}

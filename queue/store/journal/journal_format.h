@@ -36,9 +36,9 @@
 
 #include "broker/runtime/ids.h"
 #include "broker/runtime/status.h"
-#include "queue/entry.h"
-#include "queue/outbox_marks.h"
-#include "queue/side_tables.h"
+#include "queue/common/entry.h"
+#include "queue/common/outbox_marks.h"
+#include "queue/common/side_tables.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/store/message_codec.h"
 #include "queue/store/range_set.h"

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "queue/stream_batch.h"
+#include "queue/common/stream_batch.h"
 
 namespace ringtail::sim::product {
 

@@ -8,7 +8,7 @@
 #include "broker/session/alarms.h"
 #include "broker/session/direct_reply.h"
 #include "broker/shard/peer_calls.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 namespace ringtail::broker::letters_codec_test {
 namespace {

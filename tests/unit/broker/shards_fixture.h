@@ -19,7 +19,7 @@
 #include "broker/runtime/mailbox.h"
 #include "broker/runtime/sim/sim_world.h"
 #include "cluster/metadata/store.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 
 namespace ringtail::broker {
 

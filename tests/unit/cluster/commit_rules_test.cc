@@ -1,7 +1,7 @@
 // The slack of a direct view, and the elections that follow from it.
 #include <doctest/doctest.h>
 
-#include "cluster/metadata/former_replicas.h"
+#include "cluster/metadata/views/former_replicas.h"
 #include "tests/unit/cluster/quorum_group_fixture.h"
 
 namespace ringtail::cluster::metadata::commit_rules_test {

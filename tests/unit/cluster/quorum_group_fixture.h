@@ -6,7 +6,7 @@
 #include <memory>
 #include <string>
 
-#include "cluster/metadata/view_rules.h"
+#include "cluster/metadata/views/view_rules.h"
 
 namespace ringtail::cluster::metadata::quorum_group_fixture {
 

@@ -1,9 +1,9 @@
 // MR17: which reports of former replicas record a loss, and which withdraw it.
 #include <doctest/doctest.h>
 
-#include "cluster/metadata/former_replicas.h"
 #include "cluster/metadata/records.pb.h"
 #include "cluster/metadata/records_codec.h"
+#include "cluster/metadata/views/former_replicas.h"
 #include "tests/unit/cluster/quorum_group_fixture.h"
 
 namespace ringtail::cluster::metadata::stale_master_test {

@@ -1,5 +1,5 @@
 // The rules for the views of mirrored queues, applied without a store.
-#include "cluster/metadata/view_rules.h"
+#include "cluster/metadata/views/view_rules.h"
 
 #include <doctest/doctest.h>
 

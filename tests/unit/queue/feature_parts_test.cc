@@ -13,7 +13,7 @@
 #include "queue/classic/features/retry_delay.h"
 #include "queue/classic/features/row_times.h"
 #include "queue/classic/features/sorted_list.h"
-#include "queue/return_counts.h"
+#include "queue/common/return_counts.h"
 #include "tests/unit/queue/store_fixture.h"
 
 namespace feature_parts_test {

@@ -1,5 +1,5 @@
 // Letters that cross to another node come out as they went in, and no bytes make trouble.
-#include "queue/letters_codec.h"
+#include "queue/registry/letters_codec.h"
 
 #include <doctest/doctest.h>
 
@@ -13,10 +13,10 @@
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/memory_gauge.h"
-#include "queue/letters.h"
+#include "queue/common/letters.h"
+#include "queue/common/requests.h"
+#include "queue/common/return_counts.h"
 #include "queue/mirror/letters.h"
-#include "queue/requests.h"
-#include "queue/return_counts.h"
 #include "queue/stream/letters.h"
 #include "queue/stream/sealer.h"
 

@@ -1,4 +1,4 @@
-#include "queue/message.h"
+#include "queue/common/message.h"
 
 #include <doctest/doctest.h>
 

@@ -6,8 +6,8 @@
 #include <random>
 
 #include "broker/runtime/memory_gauge.h"
+#include "queue/common/return_counts.h"
 #include "queue/mirror/changes.h"
-#include "queue/return_counts.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace mirror_changes_test {

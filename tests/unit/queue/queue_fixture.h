@@ -15,8 +15,8 @@
 #include "broker/runtime/memory_gauge.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/store.h"
-#include "queue/letters.h"
-#include "queue/queue_registry.h"
+#include "queue/common/letters.h"
+#include "queue/registry/queue_registry.h"
 #include "tests/unit/queue/manual_time.h"
 
 namespace ringtail::queue::test {

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "broker/runtime/memory_gauge.h"
-#include "queue/queue_actor.h"
+#include "queue/common/queue_actor.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace ringtail::queue::queue_lifetime_test {

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "queue/queue_actor.h"
+#include "queue/common/queue_actor.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace ringtail::queue::queue_peers_test {

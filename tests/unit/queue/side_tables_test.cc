@@ -1,4 +1,4 @@
-#include "queue/side_tables.h"
+#include "queue/common/side_tables.h"
 
 #include <doctest/doctest.h>
 
@@ -6,7 +6,7 @@
 
 #include "broker/runtime/limits.h"
 #include "broker/runtime/memory_gauge.h"
-#include "queue/return_counts.h"
+#include "queue/common/return_counts.h"
 #include "queue/store/message_codec.h"
 #include "tests/unit/queue/queue_fixture.h"
 

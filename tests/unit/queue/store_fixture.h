@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "broker/runtime/bytes.h"
-#include "queue/message.h"
+#include "queue/common/message.h"
 #include "queue/store/byte_buffer.h"
 #include "queue/store/message_codec.h"
 

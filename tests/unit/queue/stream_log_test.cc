@@ -6,10 +6,10 @@
 
 #include "broker/runtime/sim/sim_env.h"
 #include "broker/runtime/sim/sim_shard.h"
+#include "queue/common/stream_batch.h"
 #include "queue/stream/log/block_cache.h"
 #include "queue/stream/log/directory.h"
 #include "queue/stream/sealer.h"
-#include "queue/stream_batch.h"
 
 namespace ringtail::queue::stream {
 namespace {

@@ -5,7 +5,7 @@
 #include <memory>
 #include <string>
 
-#include "queue/letters.h"
+#include "queue/common/letters.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace ringtail::queue::take_test {

@@ -3,8 +3,8 @@
 
 #include <numeric>
 
-#include "queue/letters.h"
-#include "queue/letters_codec.h"
+#include "queue/common/letters.h"
+#include "queue/registry/letters_codec.h"
 
 namespace ringtail::queue::withdraw_codec_test {
 

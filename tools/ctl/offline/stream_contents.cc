@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "broker/message/stream_entry.h"
-#include "queue/stream_batch.h"
+#include "queue/common/stream_batch.h"
 #include "tools/ctl/message_json.h"
 #include "tools/ctl/offline/stream_segment_walk.h"
 

@@ -1,0 +1,90 @@
+// What a queue knows about why its messages do not move. These are copies that any thread may use.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "broker/runtime/burst.h"
+#include "queue/common/letters.h"
+
+namespace ringtail::queue {
+
+// Why a client is not sent another message.
+enum class HolderState : std::uint8_t {
+  kReady,       // it can take one
+  kAtPrefetch,  // of the consumer or of its channel
+  kNoCredit,    // its client has granted none
+  kNotReading,  // earlier deliveries have not been written to its socket
+  kStandby,     // it waits behind the single active consumer
+  kCancelled,   // it has been cancelled, and still holds messages
+  kGetting,     // no consumer: a channel that holds messages from basic.get
+  kMoving,      // no consumer: an operator's move
+};
+
+// A consumer, or a channel that holds messages without one.
+struct ConsumerStats {
+  runtime::Address channel;
+  ConsumerId id = 0;
+  std::string tag;
+  bool ack_required = true;
+  bool exclusive = false;
+  bool active = true;  // false: waits behind the single active consumer
+  std::int32_t priority = 0;
+  std::uint32_t prefetch = 0;
+  HolderState state = HolderState::kReady;
+  std::uint32_t unacked = 0;
+  // The age of its oldest unacknowledged delivery. Empty if it has none, or if that is too far
+  // behind those of other consumers on its channel to be found quickly.
+  std::optional<std::uint64_t> oldest_ms;
+  std::optional<StreamProgress> stream = {};  // of a stream's consumer
+
+  bool is_consumer() const { return state < HolderState::kCancelled; }
+};
+
+// A dead-letter target that does not take what it is sent.
+struct BlockedTarget {
+  enum class Reason : std::uint8_t { kNoRoute, kFull, kDown };
+  Reason reason = Reason::kNoRoute;
+  std::string queue;  // empty with kNoRoute
+  std::uint64_t waiting = 0;
+  runtime::Burst::Summary dropped;  // because it was full
+};
+
+// How far a mirror is behind its master, or how long the master's own disk takes.
+struct ReplicaLag {
+  enum class Cause : std::uint8_t {
+    kNone,          // it keeps up with the other replicas
+    kNetwork,       // entries reach it late, or its node is slow
+    kDisk,          // it receives entries in time and writes them late
+    kUnresponsive,  // it has not acknowledged an entry for a second
+  };
+  runtime::NodeId node;
+  // How long it took to receive and write a recent entry; 0 once the queue has been idle for a
+  // while.
+  std::uint64_t delay_ms = 0;
+  std::uint64_t bytes = 0;  // that the master keeps because this replica has not received them
+  Cause cause = Cause::kNone;
+};
+
+struct FlowFacts {
+  // For how long it has had messages and none was consumed. It starts again with a new master.
+  std::uint64_t stalled_ms = 0;
+  std::uint64_t confirm_wait_ms = 0;  // of the oldest publish that is not settled
+  bool full = false;                  // a length limit rejects the next publish
+  bool expiring = false;              // ready messages have a time to live
+  bool had_consumer = false;
+  bool damaged = false;
+  bool stopped = false;              // it delivers nothing until its dead letters can leave
+  runtime::Burst::Summary rejected;  // by a length limit
+  runtime::Burst::Summary dropped;   // from the head, by a length limit
+  runtime::Burst::Summary unrouted;  // dead letters that were dropped for want of a target
+  std::vector<BlockedTarget> blocked_targets;
+  // Of every replica but those that still fetch older messages, the master first. Empty below
+  // runtime::kMajorityConfirmLevel, and for a queue without mirrors.
+  std::vector<ReplicaLag> replicas;
+  std::optional<StreamStatus> stream = {};  // of a stream
+};
+
+}  // namespace ringtail::queue

@@ -1,0 +1,400 @@
+#include "queue/registry/queue_registry.h"
+
+#include <algorithm>
+#include <type_traits>
+#include <utility>
+
+#include "queue/common/requests.h"
+#include "queue/mirror/mirrored_queue.h"
+#include "queue/registry/missed_deletions.h"
+#include "queue/stream/stream_queue.h"
+
+namespace ringtail::queue {
+
+using cluster::metadata::DeletionCause;
+using cluster::metadata::QueueRecord;
+using runtime::letter_cast;
+
+namespace {
+
+// They share the threads for the disk with more pressing work.
+constexpr int kDirectoriesAtOnce = 4;
+
+// Whether the node's copy, which has no membership now, may have one in the node's next life.
+bool comes_back(const QueueRecord& record, const cluster::metadata::View& view,
+                runtime::NodeId node) {
+  const auto self = view.node(node);
+  return self == nullptr || !self->up || record.view->former_on(node) != nullptr ||
+         std::any_of(record.view->members.begin(), record.view->members.end(),
+                     [node](const auto& one) { return one.node == node && one.ended; });
+}
+
+// What a queue that is gone answers; null where nothing is owed.
+runtime::LetterPtr answer_of_missing(runtime::Letter& letter) {
+  if (letter.kind == kPublish) {
+    const auto& publish = letter_cast<Publish>(letter);
+    auto settled = std::make_unique<Settled>(publish.qid);
+    settled->missing = true;
+    if (publish.waits) {
+      settled->held_from = publish.first_number;
+    } else {
+      settled->up_to = publish.first_number + publish.messages.size() - 1;
+    }
+    return settled;
+  }
+  runtime::LetterPtr answer;
+  with_request_kind(letter.kind, [&](auto kind) {
+    using Kind = decltype(kind);
+    if constexpr (!std::is_void_v<typename Kind::Reply>) {
+      auto reply = reply_to<typename Kind::Reply>(letter_cast<typename Kind::Request>(letter));
+      if constexpr (requires { reply->answer; }) reply->answer = Answer::kNotFound;
+      answer = std::move(reply);
+    }
+  });
+  return answer;
+}
+
+}  // namespace
+
+QueueRegistry::QueueRegistry(runtime::Shard& shard, cluster::metadata::View& view,
+                             RemoveQueue proposer, DeadLetterRouter& dead_letters,
+                             store::StoreShard* stores, ProposeView propose_view,
+                             std::function<bool()> holds_lease, const gm::MemberOptions& ring)
+    : shard_(shard),
+      view_(view),
+      removals_(shard, std::move(proposer)),
+      discard_(shard),
+      outboxes_(shard, view, dead_letters, holds_lease),
+      stores_(stores),
+      cut_tails_(stores == nullptr ? nullptr : std::make_unique<CutTails>(*stores)),
+      replica_services_{shard, view, stores, std::move(propose_view), std::move(holds_lease), ring},
+      streams_(stores == nullptr
+                   ? nullptr
+                   : std::make_unique<stream::StreamShard>(replica_services_, removals_)) {
+  if (!replica_services_.propose) replica_services_.propose = [](const auto&, const auto&) {};
+  QueueRegistry::feature_level_changed(view.feature_level());
+  view.add_observer(*this);
+  shard_.set_fallback(this);
+}
+
+QueueRegistry::~QueueRegistry() { shard_.set_fallback(nullptr); }
+
+void QueueRegistry::set_stream_codec(const StreamCodec& codec) { streams_->set_codec(codec); }
+
+void QueueRegistry::remove_unused_streams() { streams_->remove_unused(); }
+
+ServedQueue* QueueRegistry::find(Qid qid) {
+  const auto at = queues_.find(qid);
+  return at == queues_.end() ? nullptr : at->second->served();
+}
+
+QueueProcess* QueueRegistry::find_process(Qid qid) {
+  return dynamic_cast<QueueProcess*>(find(qid));
+}
+
+ReplicatedQueue* QueueRegistry::find_mirrored(Qid qid) {
+  const auto at = queues_.find(qid);
+  return at == queues_.end() ? nullptr : dynamic_cast<ReplicatedQueue*>(at->second.get());
+}
+
+void QueueRegistry::add_replica(const RecordPtr& record, const gm::MemberId& self,
+                                std::unique_ptr<QueueProcess> process, ReplicaOrigin origin) {
+  if (record->type().is_log) {
+    queues_.emplace(record->qid,
+                    std::make_unique<stream::StreamQueue>(*streams_, record, self, origin));
+  } else {
+    queues_.emplace(record->qid, std::make_unique<MirroredQueue>(mirror_services_, record, self,
+                                                                 std::move(process), origin));
+  }
+}
+
+std::unique_ptr<QueueProcess> QueueRegistry::take_process(const RecordPtr& record) {
+  auto taken = queues_.extract(record->qid);
+  if (taken.empty()) return nullptr;
+  std::unique_ptr<QueueProcess> process(&dynamic_cast<QueueProcess&>(*taken.mapped().release()));
+  process->changed(record);
+  return process;
+}
+
+Qid QueueRegistry::visit_some(Qid after, std::size_t limit,
+                              const std::function<void(ServedQueue&)>& visit) {
+  auto at = queues_.upper_bound(after);
+  Qid last{0};
+  for (; limit > 0 && at != queues_.end(); --limit, ++at) {
+    if (ServedQueue* const queue = at->second->served()) visit(*queue);
+    last = at->first;
+  }
+  return at == queues_.end() ? Qid{0} : last;
+}
+
+std::uint64_t QueueRegistry::octets_kept_aside() const {
+  return cut_tails_ == nullptr ? 0 : cut_tails_->octets();
+}
+
+void QueueRegistry::serve() {
+  for (auto& [qid, queue] : queues_) queue->serve();
+}
+
+std::vector<Qid> QueueRegistry::stalled_syncs() const {
+  std::vector<Qid> stalled;
+  for (const auto& [qid, queue] : queues_) {
+    if (queue->is_sync_stalled()) stalled.push_back(qid);
+  }
+  return stalled;
+}
+
+void QueueRegistry::peer_down(runtime::NodeId peer) {
+  for (auto& [qid, queue] : queues_) queue->peer_down(peer);
+  for (auto& [qid, letters] : early_) {
+    std::erase_if(letters, [peer](const auto& letter) { return letter->from.node == peer; });
+  }
+  removals_.peer_down(peer);
+  outboxes_.peer_changed(peer, false);
+}
+
+void QueueRegistry::peer_up(runtime::NodeId peer) {
+  for (auto& [qid, queue] : queues_) queue->peer_up(peer);
+  outboxes_.peer_changed(peer, true);
+}
+
+void QueueRegistry::feature_level_changed(runtime::FeatureLevel level) {
+  for (auto& [qid, queue] : queues_) {
+    ServedQueue* const served = level >= runtime::kQueueFeaturesLevel ? queue->served() : nullptr;
+    if (served != nullptr) served->feature_level_changed();
+  }
+  if (stores_ == nullptr) return;
+  stores_->set_feature_level(level);
+  if (level >= runtime::kDiskFaultLevel) stores_->journal().use_checkpoints();
+  if (level >= kTaggedRowsLevel) stores_->journal().use_tagged_rows();
+}
+
+void QueueRegistry::node_changed(
+    const std::shared_ptr<const cluster::metadata::NodeRecord>& record) {
+  for (auto& [qid, queue] : queues_) {
+    queue->nodes_changed();
+    // It may have been left out while this node was down.
+    const ReplicatedQueue* const copy = record->id == shard_.node() ? find_mirrored(qid) : nullptr;
+    if (copy == nullptr || own_member(copy->latest_record())) continue;
+    if (comes_back(copy->latest_record(), view_, shard_.node())) continue;
+    leaving_.insert(qid);
+    shard_.flush_batches_at_turn_end(*this);
+  }
+}
+
+void QueueRegistry::node_removed(const cluster::metadata::NodeRecord&) {
+  for (auto& [qid, queue] : queues_) queue->nodes_changed();
+}
+
+// Letters of any kind come here: only those to queues are more than Letters.
+void QueueRegistry::receive(runtime::LetterPtr letter) noexcept {
+  if (is_for_queue(letter->kind)) {
+    const Qid to = static_cast<const QueueLetter&>(*letter).qid;
+    if (to >= view_.next_qid()) return early_[to].push_back(std::move(letter));
+  }
+  // It has a copy elsewhere, or will have one here again: its master is another one than the sender
+  // knows, who will hear of that. But who ended when it had no mirrors hears of nothing.
+  const bool hears = is_for_queue(letter->kind) &&
+                     (letter->kind != kChannelGone || letter_cast<ChannelGone>(*letter).epoch != 0);
+  if (hears && elsewhere_.contains(static_cast<const QueueLetter&>(*letter).qid)) return;
+  if (letter->kind == kChannelGone) {
+    const auto& gone = letter_cast<ChannelGone>(*letter);
+    if (!gone.wants_notice) return;
+    shard_.post(address_of(gone.qid), gone.notify, std::make_unique<ChannelForgotten>(gone));
+    return;
+  }
+  runtime::LetterPtr answer = answer_of_missing(*letter);
+  if (answer == nullptr) return;
+  const Qid qid = static_cast<const QueueLetter&>(*letter).qid;
+  shard_.post(address_of(qid), letter->from, std::move(answer));
+}
+
+runtime::Address QueueRegistry::address_of(Qid qid) const {
+  return {shard_.node(), shard_.id(), runtime::ActorId{qid.value}};
+}
+
+std::optional<gm::MemberId> QueueRegistry::own_member(const QueueRecord& record) const {
+  for (const auto& member : record.view->members) {
+    if (member.node != shard_.node() || member.shard != shard_.id() || member.ended) continue;
+    return gm::MemberId{member.node, member.life, member.joined};
+  }
+  return std::nullopt;
+}
+
+// A start: this node had a whole copy when its life ended, which may be all that there is.
+void QueueRegistry::mirror_dormant(const RecordPtr& record) {
+  const bool starting = stores_ != nullptr && stores_->starting() && record->durable;
+  for (const auto& member : record->view->members) {
+    if (!starting || member.node != shard_.node() || member.shard != shard_.id()) continue;
+    const gm::MemberId self{member.node, member.life, member.joined};
+    return add_replica(record, self, nullptr, ReplicaOrigin::kDormant);
+  }
+  elsewhere_.insert(record->qid);
+}
+
+// A start restores the replica that was in sync, not an unfinished replacement.
+bool QueueRegistry::mirror_former(const RecordPtr& record) {
+  const auto* former = record->view->former_on(shard_.node());
+  if (stores_ == nullptr || !stores_->starting() || !record->durable || former == nullptr ||
+      former->shard != shard_.id()) {
+    return false;
+  }
+  elsewhere_.erase(record->qid);
+  const gm::MemberId self{former->node, 0, former->joined};
+  add_replica(record, self, nullptr, ReplicaOrigin::kDormant);
+  return true;
+}
+
+// The queue gained mirrors while this node was down. Its channels give it up as they would any
+// master that has ended, so its process must forget them in the same way.
+bool QueueRegistry::mirror_ended(const RecordPtr& record) {
+  const auto* member = record->view->member_on(shard_.node());
+  if (member == nullptr || (stores_ != nullptr && stores_->starting())) return false;
+  std::unique_ptr<QueueProcess> process = take_process(record);
+  if (process == nullptr) return false;
+  const gm::MemberId self{member->node, member->life, member->joined};
+  add_replica(record, self, std::move(process), ReplicaOrigin::kEnded);
+  return true;
+}
+
+void QueueRegistry::mirror_anew(const RecordPtr& record, const gm::MemberId& self) {
+  elsewhere_.erase(record->qid);
+  std::unique_ptr<QueueProcess> process = take_process(record);
+  const bool starting = stores_ != nullptr && stores_->starting() && record->durable;
+  const bool joins = std::none_of(
+      record->view->members.begin(), record->view->members.end(),
+      [this](const auto& member) { return member.node == shard_.node() && member.in_sync; });
+  const auto origin =
+      starting && joins && process == nullptr ? ReplicaOrigin::kReturning : ReplicaOrigin::kMember;
+  add_replica(record, self, std::move(process), origin);
+}
+
+// Makes this shard's copy of a mirrored queue what the record says.
+void QueueRegistry::mirror(const RecordPtr& record) {
+  const auto own = own_member(*record);
+  ReplicatedQueue* const found = find_mirrored(record->qid);
+  if (found == nullptr) {
+    if (mirror_former(record) || (!own && mirror_ended(record))) return mirror(record);
+    return own ? mirror_anew(record, *own) : mirror_dormant(record);
+  }
+  ReplicatedQueue& copy = *found;
+  leaving_.erase(record->qid);
+  if (own) {
+    if (copy.is_member(*own)) return copy.changed(record);
+    return copy.renew(record, *own);
+  }
+  copy.suspend(record);
+  if (comes_back(*record, view_, shard_.node())) return;
+  leaving_.insert(record->qid);
+  shard_.flush_batches_at_turn_end(*this);
+}
+
+void QueueRegistry::end_mirrors_that_left() {
+  for (const Qid qid : std::exchange(leaving_, {})) {
+    find_mirrored(qid)->leave();
+    queues_.erase(qid);
+    elsewhere_.insert(qid);
+  }
+}
+
+void QueueRegistry::queue_added(const std::shared_ptr<const QueueRecord>& record) {
+  if (record->view != nullptr) {
+    mirror(record);
+    return release(record->qid);
+  }
+  if (record->home != shard_.node() || record->shard != shard_.id()) return release(record->qid);
+  queues_.emplace(record->qid, std::make_unique<QueueProcess>(queue_services_, record));
+  release(record->qid);
+  if (stores_ != nullptr && record->durable && !record->exclusive()) {
+    without_directory_.push_back(record->qid);
+    shard_.flush_batches_at_turn_end(*this);
+  }
+}
+
+void QueueRegistry::release(Qid qid) {
+  const auto found = early_.find(qid);
+  if (found == early_.end()) return;
+  std::vector<runtime::LetterPtr> letters = std::move(found->second);
+  early_.erase(found);
+  for (runtime::LetterPtr& letter : letters) {
+    const runtime::Address from = letter->from;
+    shard_.post(from, address_of(qid), std::move(letter));
+  }
+}
+
+void QueueRegistry::state_restored() {
+  while (!early_.empty() && early_.begin()->first < view_.next_qid()) {
+    release(early_.begin()->first);
+  }
+}
+
+void QueueRegistry::turn_end() noexcept {
+  end_mirrors_that_left();
+  for (; making_directories_ < kDirectoriesAtOnce && !without_directory_.empty();
+       without_directory_.pop_front()) {
+    const ServedQueue* queue = find(without_directory_.front());
+    if (queue == nullptr) continue;
+    const QueueRecord& record = queue->record();
+    ++making_directories_;
+    stores_->make_directory({record.qid, record.vhost, record.name}, alive_, [this] {
+      --making_directories_;
+      shard_.flush_batches_at_turn_end(*this);
+    });
+  }
+}
+
+void QueueRegistry::queue_changed(const std::shared_ptr<const QueueRecord>& record) {
+  outboxes_.queue_changed(*record);
+  if (record->view != nullptr) return mirror(record);
+  elsewhere_.erase(record->qid);
+  leaving_.erase(record->qid);
+  if (auto* const mirrored = dynamic_cast<MirroredQueue*>(find_mirrored(record->qid))) {
+    std::unique_ptr<QueueProcess> process = mirrored->release(*record);
+    queues_.erase(record->qid);
+    if (process == nullptr) return;
+    process->set_ring(nullptr);
+    if (stores_ == nullptr || !stores_->starting()) process->serve();
+    queues_.emplace(record->qid, std::move(process));
+  }
+  if (const auto at = queues_.find(record->qid); at != queues_.end()) at->second->changed(record);
+}
+
+// Null: this shard has nothing of the queue on the disk.
+store::QueueStore* QueueRegistry::store_of(const QueueRecord& record) {
+  if (ServedQueue* const queue = find(record.qid)) return queue->store();
+  if (record.view == nullptr || !queues_.contains(record.qid)) return nullptr;
+  const Qid stored = store::qid_of_copy(record.qid, record.view->member_on(shard_.node())->joined);
+  for (const auto& [id, one] : stores_->stores()) {
+    if (one->qid() == stored) return one;
+  }
+  return nullptr;
+}
+
+void QueueRegistry::keep_messages(const QueueRecord& deleted) {
+  if (stores_ == nullptr || !stores_->keeps_deleted()) return;
+  DeletionCause cause = view_.deletion_cause();
+  if (cause == DeletionCause::kUnknown) cause = removals_.cause(deleted.qid);
+  if (!keeps_deleted(deleted, cause, shard_.node())) return;
+  // A node that was cut off may learn of the deletion from a snapshot. Then the record is old, and
+  // another master may have delivered the messages.
+  const auto& holds_lease = replica_services_.holds_lease;
+  if (cause == DeletionCause::kUnknown && deleted.view != nullptr && !deleted.view->vacant() &&
+      deleted.view->has_replica_beside(shard_.node()) && holds_lease && !holds_lease()) {
+    return;
+  }
+  if (store::QueueStore* const files = store_of(deleted)) {
+    files->keep_deleted(store::describe_deletion(deleted, cause, shard_.env().clock().wall_ms()));
+  }
+}
+
+void QueueRegistry::queue_removed(const QueueRecord& record) {
+  keep_messages(record);
+  outboxes_.queue_removed(record.qid);
+  elsewhere_.erase(record.qid);
+  leaving_.erase(record.qid);
+  const auto at = queues_.find(record.qid);
+  if (at == queues_.end()) return;
+  at->second->removed();
+  queues_.erase(at);
+}
+
+}  // namespace ringtail::queue
