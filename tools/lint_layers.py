@@ -52,6 +52,7 @@ LAYERS = [
 # For each layer what it may include: a path that ends in "/" stands for all below it that is not a
 # layer of its own, any other path for that one header.
 METADATA_READING = ["cluster/metadata/view.h", "cluster/metadata/records.h",
+                    "cluster/metadata/views/queue_view.h",
                     "cluster/metadata/queue_options.h", "cluster/metadata/queue_type.h"]
 QUEUE_FOR_BROKER = ["queue/classic/features/delivered_messages.h", "queue/classic/queue_process.h",
                     "queue/common/annotations.h", "queue/common/dead_letters.h",
@@ -104,10 +105,13 @@ EXTRA = {
     # A restore must choose among policies exactly as a node does.
     "tools/ctl/backup/onward_routes.h": ["cluster/metadata/policies.h"],
     "tools/ctl/backup/onward_routes.cc": ["cluster/metadata/policy_rules.h"],
+    # The table of settings says which of them RabbitMQ accepts.
+    "tools/ctl/migrate/portable.cc": ["cluster/metadata/queue_settings.h"],
     # The mark that such a node is to start alone.
     "tools/ctl/commands/cluster_commands.cc": ["cluster/data_directory.h"],
 }
 
+GENERATED = (".pb.h", "broker/codec/amqp091/methods.h")
 ROOT_FOLDERS = ("broker/", "gm/", "cluster/", "queue/", "tools/", "tests/")
 INCLUDE = re.compile(r'^[ \t]*#[ \t]*include[ \t]*([<"])([^>"\n]+)[>"]', re.MULTILINE)
 
@@ -209,7 +213,7 @@ def check_includes(root, path, text, report):
             if bracket == '"':
                 report.add(path, line, f'"{target}": include paths start at the repo root')
             continue
-        if not target.endswith(".pb.h") and not os.path.isfile(os.path.join(root, target)):
+        if not target.endswith(GENERATED) and not os.path.isfile(os.path.join(root, target)):
             report.add(path, line, f"{target}: there is no such header")
         elif layer != "anything" and not allowed(path, layer, target):
             report.add(path, line, f"{layer} may not include {target}")
