@@ -79,11 +79,6 @@ AmqpError not_found_queue_damaged(std::string_view vhost, std::string_view queue
       {queue_text(vhost, queue), " is damaged on disk (ringtailctl salvage_queue recovers it)"});
 }
 
-AmqpError not_found_queue_timeout(std::string_view vhost, std::string_view queue) {
-  return error(ReplyCode::kNotFound,
-               {"failed to perform operation on ", queue_text(vhost, queue), " due to timeout"});
-}
-
 AmqpError resource_locked(std::string_view vhost, std::string_view queue) {
   return error(ReplyCode::kResourceLocked,
                {"cannot obtain exclusive access to locked ", queue_text(vhost, queue),
@@ -267,11 +262,6 @@ AmqpError user_channel_limit(std::string_view user, std::uint64_t limit) {
                 "' has reached the maximum allowed user limit of (", number(limit), ")"});
 }
 
-AmqpError vhost_down(std::string_view vhost, std::string_view user) {
-  return error(ReplyCode::kInternalError, {"access to vhost '", vhost, "' refused for user '", user,
-                                           "': vhost '", vhost, "' is down"});
-}
-
 AmqpError consumer_tag_in_use(std::string_view tag) {
   return error(ReplyCode::kNotAllowed, {"attempt to reuse consumer tag '", tag, "'"});
 }
@@ -327,10 +317,6 @@ AmqpError unexpected_method(std::string_view state) {
 
 AmqpError unimplemented_method() {
   return error(ReplyCode::kCommandInvalid, {"unimplemented method"});
-}
-
-AmqpError unknown_auth_mechanism(std::string_view mechanism) {
-  return error(ReplyCode::kCommandInvalid, {"unknown authentication mechanism '", mechanism, "'"});
 }
 
 AmqpError frame_error(std::string text) { return error(ReplyCode::kFrameError, std::move(text)); }

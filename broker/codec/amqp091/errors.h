@@ -27,7 +27,6 @@ AmqpError not_found_home_node_down(std::string_view vhost, std::string_view queu
 // What it has on the disk cannot be read; RabbitMQ's text for a queue whose process has crashed has
 // no reason either, the node's log has it.
 AmqpError not_found_queue_damaged(std::string_view vhost, std::string_view queue);
-AmqpError not_found_queue_timeout(std::string_view vhost, std::string_view queue);
 // queue.bind of a pair of which one side or both are missing takes the two above.
 
 // --- 405 ---
@@ -82,7 +81,6 @@ AmqpError vhost_connection_limit(std::string_view vhost, std::string_view user,
 AmqpError user_connection_limit(std::string_view user, std::uint64_t limit);
 AmqpError node_connection_limit(std::uint64_t limit);
 AmqpError user_channel_limit(std::string_view user, std::uint64_t limit);
-AmqpError vhost_down(std::string_view vhost, std::string_view user);  // 541
 AmqpError consumer_tag_in_use(std::string_view tag);
 AmqpError too_many_consumers(std::uint64_t max);
 AmqpError too_many_channels(std::uint64_t open, std::uint64_t channel_max);
@@ -99,15 +97,14 @@ AmqpError not_for_streams(std::string_view what, std::string_view vhost, std::st
 AmqpError prefetch_size_not_implemented(std::uint32_t prefetch_size);
 
 // --- the connection's own ---
-AmqpError second_channel_open();                               // 504
-AmqpError expected_channel_open();                             // 504
-AmqpError unexpected_method(std::string_view state);           // 504
-AmqpError unimplemented_method();                              // 503
-AmqpError unknown_auth_mechanism(std::string_view mechanism);  // 503
-AmqpError frame_error(std::string text);                       // 501
-AmqpError syntax_error(std::string text);                      // 502
-AmqpError unexpected_frame(std::string text);                  // 505
-AmqpError connection_forced(std::string text);                 // 320
+AmqpError second_channel_open();                      // 504
+AmqpError expected_channel_open();                    // 504
+AmqpError unexpected_method(std::string_view state);  // 504
+AmqpError unimplemented_method();                     // 503
+AmqpError frame_error(std::string text);              // 501
+AmqpError syntax_error(std::string text);             // 502
+AmqpError unexpected_frame(std::string text);         // 505
+AmqpError connection_forced(std::string text);        // 320
 // The metadata could not be changed: no majority of the cluster has agreed in time.
 inline constexpr std::string_view kNoMajority =
     "the cluster has not agreed in time: this node reaches no majority of it";

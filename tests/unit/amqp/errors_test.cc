@@ -92,8 +92,6 @@ TEST_CASE("texts: 404, 405 and 403") {
       {not_found_home_node_down("/", "q", "n@h", true),
        "NOT_FOUND - home node 'n@h' of durable queue 'q' in vhost '/' is down or inaccessible, and "
        "no majority of the cluster is reached"},
-      {not_found_queue_timeout("/", "q"),
-       "NOT_FOUND - failed to perform operation on queue 'q' in vhost '/' due to timeout"},
       {resource_locked("/", "q"),
        "RESOURCE_LOCKED - cannot obtain exclusive access to locked queue 'q' in vhost '/'. It "
        "could be originally declared on another connection or the exclusive property value does "
@@ -166,8 +164,6 @@ TEST_CASE("texts: of the connection") {
        "NOT_ALLOWED - connection refused for user 'u': user connection limit (3) is reached"},
       {node_connection_limit(3),
        "NOT_ALLOWED - connection refused: node connection limit (3) is reached"},
-      {vhost_down("v", "u"),
-       "INTERNAL_ERROR - access to vhost 'v' refused for user 'u': vhost 'v' is down"},
       {consumer_tag_in_use("t"), "NOT_ALLOWED - attempt to reuse consumer tag 't'"},
       {too_many_consumers(4), "NOT_ALLOWED - reached maximum (4) of consumers per channel"},
       {too_many_channels(10, 10),
@@ -187,7 +183,6 @@ TEST_CASE("texts: of the connection") {
       {unknown_exchange_type("x"), "COMMAND_INVALID - unknown exchange type 'x'"},
       {unknown_exchange_type(""), "COMMAND_INVALID - invalid exchange type ''"},
       {unimplemented_method(), "COMMAND_INVALID - unimplemented method"},
-      {unknown_auth_mechanism("X"), "COMMAND_INVALID - unknown authentication mechanism 'X'"},
       {frame_error("x"), "FRAME_ERROR - x"},
       {syntax_error("x"), "SYNTAX_ERROR - x"},
       {unexpected_frame("x"), "UNEXPECTED_FRAME - x"},
