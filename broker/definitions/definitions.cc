@@ -13,11 +13,11 @@
 #include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/definitions_item.h"
 #include "broker/federation/upstream.h"
-#include "broker/routing/queue_features.h"
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/text/base64.h"
 #include "broker/topology/argument_warnings.h"
 #include "cluster/metadata/policy_rules.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker {
 
@@ -85,40 +85,6 @@ constexpr std::array<std::string_view, 12> kRemarks = {"rabbit_version",
                                                        "description",
                                                        "limits",  // repeated among the parameters
                                                        "bunny_version"};
-
-// Keys of policies that something here acts on, or that ask for what is so anyway.
-constexpr std::array<std::string_view, 32> kActing = {"message-ttl",
-                                                      "max-age",
-                                                      "initial-cluster-size",
-                                                      "stream-max-segment-size-bytes",
-                                                      "stream-filter-size-bytes",
-                                                      "expires",
-                                                      "max-length",
-                                                      "max-length-bytes",
-                                                      "overflow",
-                                                      "delivery-limit",
-                                                      "requeue-order",
-                                                      "dead-letter-exchange",
-                                                      "dead-letter-routing-key",
-                                                      "alternate-exchange",
-                                                      "consumer-timeout",
-                                                      "queue-mode",
-                                                      "queue-version",
-                                                      "queue-master-locator",
-                                                      "queue-leader-locator",
-                                                      "target-group-size",
-                                                      "dead-letter-strategy",
-                                                      "federation-upstream",
-                                                      "federation-upstream-set",
-                                                      "federation-upstream-pattern",
-                                                      "ha-mode",
-                                                      "ha-params",
-                                                      "ha-sync-mode",
-                                                      "ha-sync-batch-size",
-                                                      "ha-promote-on-failure",
-                                                      "ha-promote-on-shutdown",
-                                                      "ha-confirm",
-                                                      "ha-min-in-sync"};
 
 // A problem is one line, whatever a name holds.
 std::string one_line(std::string line) {
@@ -593,8 +559,8 @@ void Import::read_policy(DefinitionItem& item, PolicyRecord record) {
   if (const auto fault = fault_of_policy(record)) item.fail(*fault);
   std::vector<std::string_view> idle;
   for (const auto& [key, value] : record.definition) {
-    if (is_feature_argument("x-" + key)) continue;
-    if (std::find(kActing.begin(), kActing.end(), key) == kActing.end()) idle.push_back(key);
+    const auto* const setting = cluster::metadata::find_policy_key(key);
+    if (setting != nullptr && setting->policy.ignored) idle.push_back(key);
   }
   if (item.fault().empty() && !idle.empty()) {
     remark(fmt::format("kept, but nothing here acts on {}", fmt::join(idle, ", ")));

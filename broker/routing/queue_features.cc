@@ -13,13 +13,14 @@
 #include "broker/message/header_text.h"
 #include "broker/runtime/bytes.h"
 #include "cluster/metadata/policy_rules.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker {
 
 using cluster::metadata::EffectivePolicy;
-using cluster::metadata::FeatureKey;
 using cluster::metadata::PolicyDefinition;
 using cluster::metadata::PolicyValue;
+using cluster::metadata::QueueSetting;
 
 namespace {
 
@@ -54,27 +55,29 @@ std::string shown_feature_value(const amqp::ValueView& argument) {
   return fmt::format("a value of type {}", amqp::type_name(argument.type));
 }
 
-FeatureSettings feature_settings(FeatureKey::Feature feature,
-                                 std::span<const std::uint8_t> arguments,
-                                 const EffectivePolicy* policy) {
+FeatureSettings feature_settings(std::string_view feature, std::span<const std::uint8_t> arguments,
+                                 const EffectivePolicy* policy, runtime::FeatureLevel level) {
   FeatureSettings settings;
-  for (const FeatureKey& known : cluster::metadata::feature_keys()) {
-    if (known.feature != feature) continue;
-    if (const auto argument = amqp::find_in_table(arguments, known.argument)) {
+  for (const QueueSetting& known : cluster::metadata::queue_settings()) {
+    if (known.feature != feature || known.level > level || !known.is_supported()) continue;
+    if (const auto argument = amqp::find_in_table(arguments, known.name)) {
       auto value = feature_value_of(*argument);
-      if (!value || !known.accepts(*value)) {
+      if (!value || !known.argument_values().accepts(*value)) {
         return {{},
-                fmt::format("{} must be {}, got {}", known.argument, known.rule(),
+                fmt::format("{} must be {}, got {}", known.name, known.argument_values().describe(),
                             shown_feature_value(*argument)),
                 true};
       }
       settings.values.emplace(known.key(), std::move(*value));
       settings.has_argument = true;
-    } else if (policy != nullptr) {
-      const auto found = policy->definition.find(known.key());
-      if (found != policy->definition.end() && known.accepts(found->second)) {
-        settings.values.insert(*found);
-      }
+    }
+    if (policy == nullptr) continue;
+    const auto found = policy->definition.find(known.key());
+    if (found == policy->definition.end() || !known.values.accepts(found->second)) continue;
+    PolicyValue& own = settings.values.insert(*found).first->second;
+    // Precedence differs only for streams, which have no features.
+    if (known.policy_wins(cluster::metadata::QueueType::kClassic, own, found->second)) {
+      own = found->second;
     }
   }
   // Two sources may each be valid and still disagree. A policy must not make declarations fail.
@@ -129,17 +132,26 @@ std::optional<queue::DeduplicationSettings> deduplication_settings_of(
 }  // namespace
 
 bool is_feature_argument(std::string_view name) {
-  return name == kCachePersistenceArgument ||
-         std::ranges::count(cluster::metadata::feature_keys(), name, &FeatureKey::argument) != 0;
+  const QueueSetting* const setting = cluster::metadata::find_queue_argument(name);
+  return setting != nullptr && setting->is_feature_argument();
 }
 
 std::optional<std::string_view> first_feature_argument(std::span<const std::uint8_t> arguments) {
+  const QueueSetting* const setting = first_argument_above(arguments, runtime::kBaseLevel);
+  return setting == nullptr ? std::nullopt : std::optional(setting->name);
+}
+
+const QueueSetting* first_argument_above(std::span<const std::uint8_t> arguments,
+                                         runtime::FeatureLevel level) {
   amqp::TableWalk walk(arguments);
   std::string_view name;
   for (amqp::ValueView value; walk.next(name, value);) {
-    if (is_feature_argument(name)) return name;
+    const QueueSetting* const setting = cluster::metadata::find_queue_argument(name);
+    if (setting != nullptr && setting->is_feature_argument() && setting->level > level) {
+      return setting;
+    }
   }
-  return std::nullopt;
+  return nullptr;
 }
 
 std::optional<PolicyValue> feature_value_of(const amqp::ValueView& argument) {
@@ -154,14 +166,17 @@ std::optional<PolicyValue> feature_value_of(const amqp::ValueView& argument) {
 }
 
 std::vector<std::string> feature_argument_faults(std::span<const std::uint8_t> arguments,
-                                                 const EffectivePolicy* policy) {
-  using enum FeatureKey::Feature;
+                                                 const EffectivePolicy* policy,
+                                                 runtime::FeatureLevel level) {
   std::vector<std::string> faults;
-  for (const FeatureKey::Feature feature : {kRetry, kGroups, kDeduplication}) {
-    const FeatureSettings settings = feature_settings(feature, arguments, policy);
+  for (const QueueSetting& known : cluster::metadata::queue_settings()) {
+    if (!known.is_argument() || !known.enables_feature()) continue;
+    const FeatureSettings settings = feature_settings(known.feature, arguments, policy, level);
     if (!settings.has_argument) continue;
     std::string fault = settings.fault;
-    if (fault.empty()) fault = feature_combination_fault(settings.values, feature, "x-");
+    if (fault.empty()) {
+      fault = cluster::metadata::feature_combination_fault(settings.values, known.feature, "x-");
+    }
     if (!fault.empty()) faults.push_back(std::move(fault));
   }
   if (amqp::find_in_table(arguments, kCachePersistenceArgument)) {
@@ -178,7 +193,6 @@ bool is_mqtt_session_queue(const cluster::metadata::QueueRecord& queue) {
 
 queue::QueueFeatures features_in_force(const cluster::metadata::QueueRecord& queue,
                                        runtime::FeatureLevel level) {
-  using enum FeatureKey::Feature;
   queue::QueueFeatures features;
   if (level < runtime::kQueueFeaturesLevel || queue.internal() || queue.type().is_log) {
     return features;
@@ -188,10 +202,14 @@ queue::QueueFeatures features_in_force(const cluster::metadata::QueueRecord& que
   const auto arguments = runtime::as_bytes(queue.arguments);
   const EffectivePolicy* const policy = queue.policy.get();
   if (policy == nullptr && !first_feature_argument(arguments)) return features;
-  features.retry = retry_settings_of(feature_settings(kRetry, arguments, policy));
-  features.groups = group_settings_of(feature_settings(kGroups, arguments, policy));
-  features.deduplication =
-      deduplication_settings_of(feature_settings(kDeduplication, arguments, policy));
+  const auto read = [&](std::string_view enabling_argument) {
+    const QueueSetting& setting = *cluster::metadata::find_queue_argument(enabling_argument);
+    if (!setting.types.has(queue.options.type)) return FeatureSettings();
+    return feature_settings(setting.feature, arguments, policy, level);
+  };
+  features.retry = retry_settings_of(read("x-delayed-retry-type"));
+  features.groups = group_settings_of(read("x-message-group-header"));
+  features.deduplication = deduplication_settings_of(read("x-message-deduplication"));
   return features;
 }
 

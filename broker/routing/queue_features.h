@@ -1,6 +1,6 @@
 // Reads the settings of retry back-off, message groups and deduplication from a queue's arguments
 // and policies. Records hold no decoded form of them, so queues of earlier releases have them too.
-// For each key, the argument wins. The free functions are pure.
+// Their rows in the table of settings name a `feature`. The free functions are pure.
 #pragma once
 
 #include <cstdint>
@@ -14,21 +14,28 @@
 #include "cluster/metadata/view.h"
 #include "queue/common/features.h"
 
+namespace ringtail::cluster::metadata {
+struct QueueSetting;
+}
+
 namespace ringtail::broker {
 
 // An argument of the deduplication plug-in that has no meaning here.
 inline constexpr std::string_view kCachePersistenceArgument = "x-cache-persistence";
 
 bool is_feature_argument(std::string_view name);
-// The name points into the table.
 std::optional<std::string_view> first_feature_argument(std::span<const std::uint8_t> arguments);
+// The first argument of a feature that needs more than `level`; null: none.
+const cluster::metadata::QueueSetting* first_argument_above(std::span<const std::uint8_t> arguments,
+                                                            runtime::FeatureLevel level);
 // None: no setting takes a value of that type.
 std::optional<cluster::metadata::PolicyValue> feature_value_of(const amqp::ValueView& argument);
 
 // A sentence for each argument that is invalid, or has no effect together with the other arguments
-// and the policy (null: none).
-std::vector<std::string> feature_argument_faults(std::span<const std::uint8_t> arguments,
-                                                 const cluster::metadata::EffectivePolicy* policy);
+// and the policy (null: none). Settings above `level` are not checked.
+std::vector<std::string> feature_argument_faults(
+    std::span<const std::uint8_t> arguments, const cluster::metadata::EffectivePolicy* policy,
+    runtime::FeatureLevel level = runtime::kSupportedLevel);
 
 // MQTT derives packet ids and the state of QoS 2 from the order of a session's queue, so such a
 // queue can only be paused. The queues of shared subscriptions do not count.

@@ -33,4 +33,18 @@ inline constexpr FeatureLevel kDeliverySafetyLevel = 10;
 // The highest level that this build supports.
 inline constexpr FeatureLevel kSupportedLevel = kDeliverySafetyLevel;
 
+// By level, the feature flag that enables it.
+inline constexpr const char* kLevelFlags[kSupportedLevel + 1] = {"",
+                                                                 "disk_fault_recovery",
+                                                                 "policy_syntax",
+                                                                 "relocation",
+                                                                 "message_containers",
+                                                                 "modified_annotations",
+                                                                 "loss_protection",
+                                                                 "majority_confirms",
+                                                                 "stream_queue",
+                                                                 "queue_features",
+                                                                 "delivery_safety"};
+static_assert(kLevelFlags[kSupportedLevel] != nullptr);
+
 }  // namespace ringtail::runtime

@@ -4,9 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
-#include <array>
 #include <cstddef>
-#include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -18,6 +16,7 @@
 #include "broker/topology/queue_arguments.h"
 #include "broker/topology/services.h"
 #include "cluster/metadata/policy_rules.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker {
 
@@ -26,30 +25,13 @@ using cluster::metadata::QueueRecord;
 namespace {
 
 constexpr std::size_t kFormerArgumentsMax = 8;
-constexpr std::array<std::string_view, 12> kChangeableArguments = {"x-message-ttl",
-                                                                   "x-expires",
-                                                                   "x-max-length",
-                                                                   "x-max-length-bytes",
-                                                                   "x-overflow",
-                                                                   "x-dead-letter-exchange",
-                                                                   "x-dead-letter-routing-key",
-                                                                   "x-dead-letter-strategy",
-                                                                   "x-delivery-limit",
-                                                                   kHaPolicyArgument,
-                                                                   kHaPolicyParams,
-                                                                   "x-ha-min-in-sync"};
-constexpr std::array<std::string_view, 3> kChangeableOfStream = {"x-max-age", "x-max-length-bytes",
-                                                                 "x-stream-max-segment-size-bytes"};
 
-std::span<const std::string_view> changeable_arguments(const QueueRecord& queue) {
-  if (queue.type().is_log) return kChangeableOfStream;
-  static const std::vector<std::string_view> kWithFeatures = [] {
-    std::vector<std::string_view> names(kChangeableArguments.begin(), kChangeableArguments.end());
-    for (const auto& known : cluster::metadata::feature_keys()) names.push_back(known.argument);
-    names.push_back(kCachePersistenceArgument);  // it can only be removed
-    return names;
-  }();
-  return kWithFeatures;
+std::vector<std::string_view> changeable_arguments(const QueueRecord& queue) {
+  std::vector<std::string_view> names;
+  for (const auto* setting : queue_settings(cluster::metadata::SettingOrder::kListing)) {
+    if (setting->argument.changeable_on.has(queue.options.type)) names.push_back(setting->name);
+  }
+  return names;
 }
 
 Refusal refuse_argument_name(const Declarer& who, const QueueRecord& queue, std::string_view name) {
@@ -57,15 +39,14 @@ Refusal refuse_argument_name(const Declarer& who, const QueueRecord& queue, std:
     return amqp::precondition_failed(
         fmt::format("argument '{}' cannot be changed: {}", name.substr(0, 255), why));
   };
-  const auto changeable = changeable_arguments(queue);
-  if (std::count(changeable.begin(), changeable.end(), name) == 0) {
-    std::vector<std::string_view> settable(changeable.begin(), changeable.end());
-    std::erase(settable, kCachePersistenceArgument);
+  const auto* const setting = cluster::metadata::find_queue_argument(name);
+  if (setting == nullptr || !setting->argument.changeable_on.has(queue.options.type)) {
+    std::vector<std::string_view> settable = changeable_arguments(queue);
+    std::erase(settable, kCachePersistenceArgument);  // it can only be removed
     return refusal(fmt::format("only {} can", fmt::join(settable, ", ")));
   }
-  if (is_feature_argument(name) &&
-      who.services.view.feature_level() < runtime::kQueueFeaturesLevel) {
-    return refusal("it needs the feature flag queue_features: run enable_feature_flag all");
+  if (who.services.view.feature_level() < setting->level) {
+    return refusal(cluster::metadata::flag_needed("it", setting->level));
   }
   if (name != kHaPolicyArgument && name != kHaPolicyParams) return std::nullopt;
   if (queue.type().replicates_by_default) {

@@ -15,6 +15,8 @@
 #include "broker/runtime/bytes.h"
 #include "broker/runtime/log/log.h"
 #include "cluster/metadata/policies.h"
+#include "cluster/metadata/policy_rules.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker {
 
@@ -82,9 +84,14 @@ void log_once(Warning& warning, std::string_view kind, std::string_view vhost,
 }
 
 bool is_for_streams(const PolicyRecord& policy) {
-  const auto& keys = policy.definition;
-  return policy.apply_to == PolicyTarget::kStreams || keys.contains("max-age") ||
-         keys.contains("stream-max-segment-size-bytes") || keys.contains("initial-cluster-size");
+  for (const auto& [key, value] : policy.definition) {
+    const auto* const setting = cluster::metadata::find_policy_key(key);
+    if (setting != nullptr && setting->policy.skipped_by.has(QueueType::kClassic) &&
+        setting->policy.skipped_by.has(QueueType::kQuorum)) {
+      return true;
+    }
+  }
+  return policy.apply_to == PolicyTarget::kStreams;
 }
 
 bool applies_to_type(const PolicyRecord& policy, QueueType type) {
@@ -133,8 +140,8 @@ struct SkipWarning {
 };
 
 bool is_for_exchanges(std::string_view key) {
-  return key == "alternate-exchange" || key.starts_with("federation-upstream") ||
-         key == "shards-per-node" || key == "routing-key";
+  const auto* const setting = cluster::metadata::find_policy_key(key);
+  return setting != nullptr && setting->policy.for_exchanges;
 }
 
 // Keys for queues in a policy for exchanges, and the reverse.
@@ -179,6 +186,9 @@ void warn_of_features(const QueueRecord& queue, runtime::FeatureLevel level) {
   if (!first_feature_argument(arguments)) return;
   if (level < runtime::kQueueFeaturesLevel) {
     log_once(features_below_level, "queue", queue.vhost, queue.name);
+  } else if (const auto* const early = first_argument_above(arguments, level)) {
+    log_once(ineffective_feature, "queue", queue.vhost, queue.name,
+             cluster::metadata::flag_needed(early->name, early->level));
   }
   const auto faults = feature_argument_faults(arguments, queue.policy.get());
   if (faults.empty()) return;
@@ -194,8 +204,9 @@ void warn_of_redeclaration(const QueueRecord& queue, std::string_view arguments)
   amqp::TableWalk walk(runtime::as_bytes(arguments));
   std::string_view name;
   for (amqp::ValueView value; walk.next(name, value);) {
-    if (!is_feature_argument(name) ||
-        std::ranges::count(queue.type().compared_arguments, name) != 0) {
+    const auto* const setting = cluster::metadata::find_queue_argument(name);
+    if (setting == nullptr || !setting->is_feature_argument() ||
+        setting->argument.compared_by.has(queue.options.type)) {
       continue;
     }
     const auto own = amqp::find_in_table(runtime::as_bytes(queue.arguments), name);

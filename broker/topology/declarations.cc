@@ -222,7 +222,8 @@ Refusal refuse_feature_arguments(const cluster::metadata::View& view, const Queu
     return amqp::invalid_argument(*first, amqp::queue_text(queue.vhost, queue.name),
                                   "it does not apply to the queue of an MQTT session");
   }
-  const auto faults = feature_argument_faults(arguments, view.effective_policy(queue).get());
+  const auto faults =
+      feature_argument_faults(arguments, view.effective_policy(queue).get(), view.feature_level());
   if (faults.empty()) return std::nullopt;
   // The fault comes first, because a long name would push it out of the reply text.
   return amqp::precondition_failed(fmt::format("invalid arguments: {}, for {}", faults.front(),

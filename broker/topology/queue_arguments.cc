@@ -3,35 +3,31 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 #include <optional>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/codec/amqp091/utf8.h"
 #include "broker/routing/queue_features.h"
 #include "broker/runtime/bytes.h"
 #include "broker/topology/channel_names.h"
 #include "broker/topology/generated_name.h"
 #include "broker/topology/mirror_arguments.h"
 #include "cluster/metadata/placement/quorum_group.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker {
 
 using amqp::AmqpError;
 using amqp::ValueView;
-using cluster::metadata::Overflow;
+using cluster::metadata::PolicyValue;
 using cluster::metadata::QueueOptions;
 using cluster::metadata::QueueRecord;
+using cluster::metadata::QueueSetting;
 using cluster::metadata::QueueType;
+using cluster::metadata::SettingValues;
 using cluster::metadata::VhostRecord;
 
 namespace {
-
-// RabbitMQ 3.10's longest time to live of a queue: ten years of 365 days.
-constexpr std::int64_t kExpiryMaxMs = 315'360'000'000;
-constexpr std::int64_t kPriorityMax = 255;
-constexpr std::int64_t kSegmentBytesMax = 3'000'000'000;
-constexpr std::int64_t kFilterBytesMin = 16;
-constexpr std::int64_t kFilterBytesMax = 255;
 
 constexpr std::string_view kTypeArgument = "x-queue-type";
 // Some RabbitMQ releases export this for a queue without a type.
@@ -43,271 +39,79 @@ Detail unacceptable(const ValueView& value) {
   return fmt::format("{{unacceptable_type,{}}}", amqp::type_name(value.type));
 }
 
-Detail not_an_integer(const ValueView& value) {
-  return fmt::format("\"expected integer, got {}\"", amqp::type_name(value.type));
-}
-
-Detail take_count(const ValueView& value, std::int64_t& out) {
+Detail integer_fault(const QueueSetting& setting, const ValueView& value) {
+  const SettingValues& values = setting.argument_values();
   const auto number = value.as_int();
-  if (!number) return not_an_integer(value);
-  if (*number < 0) return fmt::format("{{value_negative,{}}}", *number);
-  out = *number;
-  return {};
-}
-
-Detail take_milliseconds(const ValueView& value, std::int64_t& out) {
-  if (auto fault = take_count(value, out)) return fault;
-  if (out > kExpiryMaxMs) return fmt::format("{{value_too_large,{}}}", out);
-  return {};
-}
-
-template <std::size_t kSize>
-bool one_of(std::string_view text, const std::array<std::string_view, kSize>& known) {
-  return std::find(known.begin(), known.end(), text) != known.end();
-}
-
-// --- one function per argument ------------------------------------------------------------------
-
-struct Decoding {
-  const QueueArgumentsContext& context;
-  QueueOptions& options;
-  std::span<const std::uint8_t> arguments;
-};
-
-Detail expires(Decoding& decoding, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_milliseconds(value, number)) return fault;
-  if (number == 0) return "{value_zero,0}";
-  decoding.options.expires_ms = static_cast<std::uint64_t>(number);
-  return {};
-}
-
-Detail message_ttl(Decoding& decoding, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_milliseconds(value, number)) return fault;
-  decoding.options.message_ttl_ms = static_cast<std::uint64_t>(number);
-  return {};
-}
-
-Detail ha_policy(Decoding& decoding, const ValueView& value) {
-  if (!decoding.context.honor_ha_policy) return {};
-  return decode_ha_policy(decoding.arguments, value, decoding.options.mirrors);
-}
-
-Detail min_in_sync(Decoding& decoding, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_count(value, number)) return fault;
-  if (number == 0) return "{value_zero,0}";
-  decoding.options.min_in_sync = static_cast<std::uint64_t>(number);
-  return {};
-}
-
-Detail dead_letter_exchange(Decoding& decoding, const ValueView& value) {
-  const auto text = value.as_text();
-  if (!text) return unacceptable(value);
-  decoding.options.dead_letter_exchange = std::string(*text);
-  return {};
-}
-
-Detail dead_letter_routing_key(Decoding& decoding, const ValueView& value) {
-  const auto text = value.as_text();
-  if (!text) return unacceptable(value);
-  if (!amqp::find_in_table(decoding.arguments, "x-dead-letter-exchange")) {
-    return "routing_key_but_no_dlx_defined";
+  if (!number) return fmt::format("\"expected integer, got {}\"", amqp::type_name(value.type));
+  if (values.accepts(*number)) return {};
+  if (*number < 0 && values.min <= 1) return fmt::format("{{value_negative,{}}}", *number);
+  if (!setting.argument.fault.empty()) {
+    return fmt::format(fmt::runtime(setting.argument.fault), *number);
   }
-  decoding.options.dead_letter_routing_key = std::string(*text);
-  return {};
+  if (*number == 0) return "{value_zero,0}";
+  return fmt::format("{{{},{}}}", values.milliseconds ? "value_too_large" : "max_value_exceeded",
+                     *number);
 }
 
-// DeadLetters::is_at_least_once() reads it.
-Detail dead_letter_strategy(Decoding&, const ValueView& value) {
+Detail argument_fault(const QueueSetting& setting, const ValueView& value) {
+  using Type = SettingValues::Type;
+  const SettingValues& values = setting.argument_values();
+  if (values.type == Type::kInteger) return integer_fault(setting, value);
+  if (values.type == Type::kBoolean) return value.as_bool() ? Detail() : unacceptable(value);
   const auto text = value.as_text();
   if (!text) return unacceptable(value);
-  static constexpr std::array<std::string_view, 2> kKnown = {"at-most-once", "at-least-once"};
-  if (!one_of(*text, kKnown)) return "invalid_dlx_strategy";
-  return {};
-}
-
-Detail max_length(Decoding& decoding, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_count(value, number)) return fault;
-  decoding.options.max_length = static_cast<std::uint64_t>(number);
-  return {};
-}
-
-Detail max_length_bytes(Decoding& decoding, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_count(value, number)) return fault;
-  decoding.options.max_length_bytes = static_cast<std::uint64_t>(number);
-  return {};
-}
-
-// Where messages lie is not the client's to say: checked and forgotten.
-Detail max_in_memory(Decoding&, const ValueView& value) {
-  std::int64_t number = 0;
-  return take_count(value, number);
-}
-
-Detail max_priority(Decoding& decoding, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_count(value, number)) return fault;
-  if (number > kPriorityMax) return fmt::format("{{max_value_exceeded,{}}}", number);
-  decoding.options.max_priority = static_cast<std::uint8_t>(number);
-  return {};
-}
-
-Detail overflow(Decoding& decoding, const ValueView& value) {
-  const auto text = value.as_text();
-  if (!text) return unacceptable(value);
-  if (*text == "drop-head") {
-    decoding.options.overflow = Overflow::kDropHead;
-  } else if (*text == "reject-publish") {
-    decoding.options.overflow = Overflow::kRejectPublish;
-  } else if (*text == "reject-publish-dlx") {
-    decoding.options.overflow = Overflow::kRejectPublishDlx;
-  } else {
-    return "invalid_overflow";
+  if (values.type == Type::kAge && !cluster::metadata::parse_age_ms(*text)) {
+    return fmt::format("invalid_max_age: '{}' is not {}", amqp::utf8_prefix(*text, 40),
+                       values.describe());
   }
-  return {};
+  if (values.accepts(std::string(*text))) return {};
+  return fmt::format(fmt::runtime(setting.argument.fault), *text);
 }
 
-Detail queue_mode(Decoding&, const ValueView& value) {
-  const auto text = value.as_text();
-  if (!text) return unacceptable(value);
-  static constexpr std::array<std::string_view, 2> kKnown = {"default", "lazy"};
-  if (!one_of(*text, kKnown)) return fmt::format("\"unsupported queue mode '{}'\"", *text);
-  return {};
-}
-
-Detail queue_version(Decoding&, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_count(value, number)) return fault;
-  if (number != 1 && number != 2) return fmt::format("\"unsupported queue version '{}'\"", number);
-  return {};
-}
-
-Detail single_active_consumer(Decoding& decoding, const ValueView& value) {
-  const auto on = value.as_bool();
-  if (!on) return unacceptable(value);
-  decoding.options.single_active_consumer = *on;
-  return {};
-}
-
-Detail queue_type(Decoding& decoding, const ValueView& value) {
-  const auto text = value.as_text();
-  if (!text) return unacceptable(value);
-  if (*text == "quorum" && !decoding.context.accept_quorum) {
+// Checks one argument, if it is present, and stores it. The rules that depend on another argument
+// or on the node's configuration are here; all others are in the setting's row.
+Detail decode_argument(const QueueSetting& setting, std::span<const std::uint8_t> arguments,
+                       const QueueArgumentsContext& context, QueueOptions& options) {
+  const auto value = amqp::find_in_table(arguments, setting.name);
+  if (!value) return {};
+  if (setting.name == kHaPolicyArgument) {
+    if (!context.honor_ha_policy) return {};
+    return decode_ha_policy(arguments, *value, options.mirrors);
+  }
+  if (Detail fault = argument_fault(setting, *value)) {
+    if (setting.argument.unchecked_by.has(options.type)) return {};
+    return fault;
+  }
+  if (setting.name == kTypeArgument && value->as_text() == "quorum" && !context.accept_quorum) {
     return "\"queue type 'quorum' is refused by the configuration of this node\"";
   }
-  if (cluster::metadata::find_queue_type(*text) == nullptr && *text != kNoType) {
-    return fmt::format("\"unsupported queue type '{}'\"", *text);
+  if (setting.name == "x-dead-letter-routing-key" &&
+      !amqp::find_in_table(arguments, "x-dead-letter-exchange")) {
+    return "routing_key_but_no_dlx_defined";
+  }
+  if (const std::optional<PolicyValue> given = feature_value_of(*value)) {
+    store_argument(setting, *given, options);
   }
   return {};
 }
 
-Detail initial_group_size(Decoding& decoding, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_count(value, number)) return fault;
-  if (number == 0) return "{value_zero,0}";
-  decoding.options.group_size =
-      static_cast<std::uint32_t>(std::min<std::int64_t>(number, UINT32_MAX));
-  return {};
-}
-
-Detail delivery_limit(Decoding& decoding, const ValueView& value) {
-  const auto number = value.as_int();
-  if (!number) return not_an_integer(value);
-  if (*number >= 0) decoding.options.delivery_limit = static_cast<std::uint64_t>(*number);
-  return {};
-}
-
-// placed() reads it.
-Detail locator(Decoding&, const ValueView& value) {
-  const auto text = value.as_text();
-  if (!text) return unacceptable(value);
-  static constexpr std::array<std::string_view, 5> kKnown = {"client-local", "balanced", "random",
-                                                             "least-leaders", "min-masters"};
-  if (!one_of(*text, kKnown)) return "invalid_queue_locator_arg";
-  return {};
-}
-
-// RabbitMQ 3.10 stores it and looks at nothing.
-Detail consumer_timeout(Decoding& decoding, const ValueView& value) {
-  const auto number = value.as_int();
-  if (number && *number > 0) {
-    decoding.options.consumer_timeout_ms = static_cast<std::uint64_t>(*number);
+// Null: the type takes all of the arguments. Those of features come last, in the client's order.
+const QueueSetting* first_refused_argument(std::span<const std::uint8_t> arguments,
+                                           QueueType type) {
+  for (const QueueSetting& setting : cluster::metadata::queue_settings()) {
+    if (setting.feature.empty() && setting.argument.refused_by.has(type) &&
+        amqp::find_in_table(arguments, setting.name)) {
+      return &setting;
+    }
   }
-  return {};
-}
-
-Detail max_age(Decoding& decoding, const ValueView& value) {
-  const auto text = value.as_text();
-  if (!text) return unacceptable(value);
-  const auto ms = cluster::metadata::parse_age_ms(*text);
-  if (!ms) {
-    return fmt::format("invalid_max_age: '{}' is not a positive number with Y, M, D, h, m or s",
-                       amqp::utf8_prefix(*text, 40));
-  }
-  decoding.options.stream->max_age_ms = *ms;
-  return {};
-}
-
-Detail segment_size(Decoding& decoding, const ValueView& value) {
-  std::int64_t number = 0;
-  if (auto fault = take_count(value, number)) return fault;
-  if (number > kSegmentBytesMax) return fmt::format("{{max_value_exceeded,{}}}", number);
-  decoding.options.stream->segment_bytes = static_cast<std::uint64_t>(number);
-  return {};
-}
-
-// Other types of queue store it and do not look at it.
-Detail filter_size(Decoding& decoding, const ValueView& value) {
-  if (!decoding.options.stream) return {};
-  const auto number = value.as_int();
-  if (!number) return not_an_integer(value);
-  if (*number < kFilterBytesMin || *number > kFilterBytesMax) {
-    return fmt::format("\"expected {} to {}, got {}\"", kFilterBytesMin, kFilterBytesMax, *number);
-  }
-  decoding.options.stream->filter_bytes = static_cast<std::uint32_t>(*number);
-  return {};
-}
-
-// --- the table ----------------------------------------------------------------------------------
-
-struct Argument {
+  amqp::TableWalk walk(arguments);
   std::string_view name;
-  Detail (*decode)(Decoding&, const ValueView&);
-};
-
-// In RabbitMQ's order of checks; what a type does not take comes last, in the order of the table.
-constexpr std::array<Argument, 26> kArguments = {{
-    {"x-expires", expires},
-    {"x-message-ttl", message_ttl},
-    {kHaPolicyArgument, ha_policy},
-    {"x-dead-letter-exchange", dead_letter_exchange},
-    {"x-dead-letter-routing-key", dead_letter_routing_key},
-    {"x-dead-letter-strategy", dead_letter_strategy},
-    {"x-max-length", max_length},
-    {"x-max-length-bytes", max_length_bytes},
-    {"x-max-priority", max_priority},
-    {"x-overflow", overflow},
-    {"x-queue-mode", queue_mode},
-    {"x-queue-master-locator", locator},
-    {"x-queue-version", queue_version},
-    {"x-single-active-consumer", single_active_consumer},
-    {kTypeArgument, queue_type},
-    {"x-delivery-limit", delivery_limit},
-    {"x-max-in-memory-length", max_in_memory},
-    {"x-max-in-memory-bytes", max_in_memory},
-    {"x-quorum-initial-group-size", initial_group_size},
-    {"x-queue-leader-locator", locator},
-    {"x-consumer-timeout", consumer_timeout},
-    {"x-ha-min-in-sync", min_in_sync},
-    {"x-max-age", max_age},
-    {"x-stream-max-segment-size-bytes", segment_size},
-    {"x-stream-filter-size-bytes", filter_size},
-    {"x-initial-cluster-size", initial_group_size},
-}};
+  for (ValueView value; walk.next(name, value);) {
+    const QueueSetting* const setting = cluster::metadata::find_queue_argument(name);
+    if (setting != nullptr && setting->argument.refused_by.has(type)) return setting;
+  }
+  return nullptr;
+}
 
 AmqpError not_for_type(std::string_view argument, const std::string& resource, QueueType type) {
   return amqp::precondition_failed(fmt::format("invalid arg '{}' for {} of queue type {}", argument,
@@ -319,10 +123,6 @@ QueueType type_of(std::span<const std::uint8_t> arguments) {
   const auto* const known =
       cluster::metadata::find_queue_type(value ? value->as_text().value_or("") : "");
   return known == nullptr ? QueueType::kClassic : known->type;
-}
-
-bool taken_by(const Argument& argument, QueueType type) {
-  return std::ranges::count(type_info(type).refused_arguments, argument.name) == 0;
 }
 
 // Federation needs a queue that removes what it has delivered.
@@ -341,39 +141,31 @@ bool decode_queue_arguments(std::span<const std::uint8_t> arguments,
   const std::string resource = amqp::queue_text(context.vhost, context.queue);
   options.type = type_of(arguments);
   if (type_info(options.type).is_log) options.stream = cluster::metadata::StreamOptions{};
-  Decoding decoding{context, options, arguments};
+  const auto decodes = [&](const QueueSetting& setting) {
+    const Detail fault = decode_argument(setting, arguments, context, options);
+    if (fault) error = amqp::invalid_argument(setting.name, resource, *fault);
+    return !fault;
+  };
   // Which queue it is to be comes before everything else.
-  if (const auto type = amqp::find_in_table(arguments, kTypeArgument)) {
-    if (const Detail fault = queue_type(decoding, *type)) {
-      error = amqp::invalid_argument(kTypeArgument, resource, *fault);
-      return false;
-    }
+  if (!decodes(*cluster::metadata::find_queue_argument(kTypeArgument))) return false;
+  for (const QueueSetting& setting : cluster::metadata::queue_settings()) {
+    // refuse_feature_arguments() checks those of features, together with the queue's policy.
+    if (!setting.is_argument() || setting.is_feature_argument()) continue;
+    if (!setting.argument.refused_by.has(options.type) && !decodes(setting)) return false;
   }
-  for (const Argument& argument : kArguments) {
-    if (argument.name == kTypeArgument || !taken_by(argument, options.type)) continue;
-    const auto value = amqp::find_in_table(arguments, argument.name);
-    if (!value) continue;
-    if (const Detail fault = argument.decode(decoding, *value)) {
-      error = amqp::invalid_argument(argument.name, resource, *fault);
-      return false;
-    }
-  }
-  for (const Argument& argument : kArguments) {
-    if (taken_by(argument, options.type) || !amqp::find_in_table(arguments, argument.name)) {
-      continue;
-    }
-    error = not_for_type(argument.name, resource, options.type);
-    return false;
-  }
-  if (const auto feature = first_feature_argument(arguments); feature && options.stream) {
-    error = not_for_type(*feature, resource, options.type);
-    return false;
-  }
-  return true;
+  const QueueSetting* const refused = first_refused_argument(arguments, options.type);
+  if (refused != nullptr) error = not_for_type(refused->name, resource, options.type);
+  return refused == nullptr;
 }
 
-std::span<const std::string_view> compared_queue_arguments(QueueType type) {
-  return type_info(type).compared_arguments;
+std::vector<std::string_view> compared_queue_arguments(QueueType type) {
+  const auto settings = queue_settings(cluster::metadata::SettingOrder::kRedeclaration);
+  std::vector<std::string_view> names;
+  names.reserve(settings.size());
+  for (const QueueSetting* setting : settings) {
+    if (setting->argument.compared_by.has(type)) names.push_back(setting->name);
+  }
+  return names;
 }
 
 void settle_queue_type(const VhostRecord* vhost, const QueueRecord* current, QueueRecord& wanted,

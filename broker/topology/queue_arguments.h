@@ -18,6 +18,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "broker/codec/amqp091/errors.h"
 #include "broker/runtime/config/config.h"
@@ -42,7 +43,7 @@ bool decode_queue_arguments(std::span<const std::uint8_t> arguments,
 
 // The arguments that a redeclaration of a queue of that type compares; others are stored and not
 // looked at.
-std::span<const std::string_view> compared_queue_arguments(cluster::metadata::QueueType type);
+std::vector<std::string_view> compared_queue_arguments(cluster::metadata::QueueType type);
 
 // Brings the type into a declaration, before it is compared or decoded. One that names none takes
 // the default type of the vhost (null: none), or else of the node, where it is set: the type of the

@@ -1,19 +1,12 @@
 #include "cluster/metadata/policies.h"
 
 #include <algorithm>
-#include <array>
+
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::cluster::metadata {
 
 namespace {
-
-constexpr std::array<std::string_view, 7> kSmallerCounts = {
-    "delivery-limit", "expires",          "max-in-memory-bytes", "max-in-memory-length",
-    "max-length",     "max-length-bytes", "message-ttl"};
-
-bool smaller_counts(std::string_view key) {
-  return std::find(kSmallerCounts.begin(), kSmallerCounts.end(), key) != kSmallerCounts.end();
-}
 
 // How many mirrors ha-mode promises.
 int width_of(const PolicyValue& mode) {
@@ -31,8 +24,7 @@ std::pair<bool, std::int64_t> extent_of(const PolicyValue& params) {
 
 bool promises_more(std::string_view key, const PolicyValue& mine, const PolicyValue& theirs) {
   if (key == "ha-mode") return width_of(mine) > width_of(theirs);
-  if (key == "target-group-size") return extent_of(mine) > extent_of(theirs);
-  return key == "ha-params" && extent_of(mine) > extent_of(theirs);
+  return extent_of(mine) > extent_of(theirs);
 }
 
 struct Rank {
@@ -71,16 +63,12 @@ bool suits(const PolicyRecord& policy, const PolicySubject& subject, std::string
 
 std::string_view excluding_key(const PolicyRecord& policy, QueueType queue_type,
                                std::string_view despite) {
-  const PolicyDefinition& definition = policy.definition;
-  const QueueTypeInfo& type = type_info(queue_type);
-  // The key is for quorum queues. RabbitMQ keeps users' policies with it from classic queues too,
-  // but earlier releases have applied those.
-  if ((type.is_log || (policy.of_operator && !type.replicates_by_default)) &&
-      definition.contains("target-group-size")) {
-    return "target-group-size";
-  }
-  for (const std::string_view key : type.unknown_policy_keys) {
-    if (key != despite && definition.contains(key)) return key;
+  for (const QueueSetting* setting : queue_settings(SettingOrder::kSkippedPolicy)) {
+    const bool skips = setting->policy.skipped_by.has(queue_type) ||
+                       (policy.of_operator && setting->policy.operator_skipped_by.has(queue_type));
+    if (skips && setting->key() != despite && policy.definition.contains(setting->key())) {
+      return setting->key();
+    }
   }
   return {};
 }
@@ -93,11 +81,15 @@ PolicyDefinition merged_definition(const PolicyDefinition& user,
     if (added) continue;
     const auto* mine = std::get_if<std::int64_t>(&place->second);
     const auto* theirs = std::get_if<std::int64_t>(&value);
-    if (smaller_counts(key) && mine != nullptr && theirs != nullptr) {
+    const QueueSetting* const setting = find_policy_key(key, true);
+    const Precedence rule = setting == nullptr ? Precedence::kPolicy : setting->precedence;
+    const bool smallest =
+        rule == Precedence::kSmallest || rule == Precedence::kSmallestOrStreamPolicy;
+    if (smallest && mine != nullptr && theirs != nullptr) {
       // A negative number is no limit.
       place->second =
           *mine < 0 || *theirs < 0 ? std::max(*mine, *theirs) : std::min(*mine, *theirs);
-    } else if (!promises_more(key, place->second, value)) {
+    } else if (rule != Precedence::kMostReplicas || !promises_more(key, place->second, value)) {
       place->second = value;
     }
   }

@@ -5,9 +5,7 @@
 // with `ha-mode`, `ha-params` and `ha-sync-mode`, as later 3.x have them.
 #pragma once
 
-#include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 
@@ -24,36 +22,18 @@ std::string policy_fault(const PolicyRecord& policy);
 std::optional<std::string> policy_level_fault(const PolicyRecord& policy,
                                               runtime::FeatureLevel level);
 
-// The settings of retry back-off, message groups and deduplication. Each is a policy key, and a
-// queue argument with "x-" before it.
-struct FeatureKey {
-  enum class Feature : std::uint8_t { kRetry, kGroups, kDeduplication };
-  enum class Kind : std::uint8_t { kRetryType, kInteger, kNumber, kHeaderName, kBoolean };
-
-  std::string_view argument;
-  Feature feature;
-  Kind kind;
-  std::uint64_t min = 0;  // of kInteger and kNumber
-  std::uint64_t max = 0;
-
-  std::string_view key() const { return argument.substr(2); }
-  bool accepts(const PolicyValue& value) const;
-  std::string rule() const;  // such as "an integer from 1 to 100"
-};
-std::span<const FeatureKey> feature_keys();
-
-// For valid values of those keys: the first that has no effect without another key, or contradicts
-// one; empty: none. The text names each key with `prefix` before it.
-std::string feature_combination_fault(const PolicyDefinition& settings, FeatureKey::Feature feature,
+// For valid values of a QueueSetting::feature's keys: the first that has no effect without another
+// key, or contradicts one; empty: none. The text names each key with `prefix` before it.
+std::string feature_combination_fault(const PolicyDefinition& settings, std::string_view feature,
                                       std::string_view prefix);
+
+// "<subject> needs the feature flag ...", with the remedy.
+std::string flag_needed(std::string_view subject, runtime::FeatureLevel level);
 
 // For input that does not fit into a PolicyRecord: the line (ending in a newline) for each part;
 // join them in this order behind kValidationFailed. Empty: no fault.
 inline constexpr std::string_view kValidationFailed = "Validation failed\n\n";
 std::string definition_fault(const PolicyDefinition& definition, bool of_operator);
-// A value of no type that PolicyValue has (null, an object, a list with other things than strings,
-// a number too large), printed as Erlang prints it: never valid.
-std::string unusable_value_fault(std::string_view key, std::string_view term, bool of_operator);
 std::string target_fault(std::string_view apply_to);  // what policy_target() does not know
 std::string pattern_fault(std::string_view pattern);
 std::string pattern_type_fault(std::string_view term);   // a pattern that is no string

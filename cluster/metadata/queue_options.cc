@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "cluster/metadata/queue_settings.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::cluster::metadata {
@@ -52,19 +53,6 @@ std::optional<Mirrors> mirrors_of(const EffectivePolicy& policy) {
   return wish;
 }
 
-void apply_stream_policy(const EffectivePolicy& policy, QueueOptions& options) {
-  if (const auto bytes = policy.number("max-length-bytes")) options.max_length_bytes = *bytes;
-  StreamOptions stream = options.stream.value_or({});
-  if (const std::string* age = policy.text("max-age")) {
-    stream.max_age_ms = parse_age_ms(*age).value_or(stream.max_age_ms);
-  }
-  stream.segment_bytes =
-      policy.number("stream-max-segment-size-bytes").value_or(stream.segment_bytes);
-  stream.filter_bytes = static_cast<std::uint32_t>(
-      policy.number("stream-filter-size-bytes").value_or(stream.filter_bytes));
-  options.stream = stream;
-}
-
 }  // namespace
 
 std::optional<std::uint64_t> parse_age_ms(std::string_view text) {
@@ -108,34 +96,7 @@ bool confirms_on_majority(const QueueOptions& arguments, const EffectivePolicy* 
 QueueOptions merged(const QueueOptions& arguments, const EffectivePolicy* policy) {
   QueueOptions options = arguments;
   options.mirrors = wanted_mirrors(arguments, policy);
-  if (policy == nullptr) return options;
-  const auto smaller = [policy](Rare<std::uint64_t>& mine, std::string_view key) {
-    const auto theirs = policy->number(key);
-    if (theirs) mine = mine ? std::min(*mine, *theirs) : *theirs;
-  };
-  const auto unless_set = [policy](Rare<std::string>& mine, std::string_view key) {
-    const std::string* theirs = policy->text(key);
-    if (!mine && theirs != nullptr) mine = *theirs;
-  };
-  smaller(options.message_ttl_ms, "message-ttl");
-  smaller(options.expires_ms, "expires");
-  smaller(options.max_length, "max-length");
-  smaller(options.max_length_bytes, "max-length-bytes");
-  smaller(options.delivery_limit, "delivery-limit");
-  smaller(options.consumer_timeout_ms, "consumer-timeout");
-  if (!options.min_in_sync) options.min_in_sync = policy->number("ha-min-in-sync");
-  unless_set(options.dead_letter_exchange, "dead-letter-exchange");
-  unless_set(options.dead_letter_routing_key, "dead-letter-routing-key");
-  if (type_info(options.type).is_log) apply_stream_policy(*policy, options);
-  if (const std::string* overflow = policy->text("overflow"); overflow && !options.overflow) {
-    if (*overflow == "reject-publish") {
-      options.overflow = Overflow::kRejectPublish;
-    } else if (*overflow == "reject-publish-dlx") {
-      options.overflow = Overflow::kRejectPublishDlx;
-    } else {
-      options.overflow = Overflow::kDropHead;
-    }
-  }
+  if (policy != nullptr) merge_policy_fields(policy->definition, options);
   return options;
 }
 

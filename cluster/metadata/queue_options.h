@@ -1,9 +1,7 @@
 // What the arguments of a queue and the policies that match it ask for, decoded: the queue works by
 // these, whoever set them.
 //
-// The names, ranges and the rule of merging are RabbitMQ's: of numbers the smaller counts, of
-// everything else the argument before the operator policy before the policy. For a stream, a policy
-// overrides the argument.
+// queue_settings.h has the names, ranges and rules of merging.
 #pragma once
 
 #include <cstdint>

@@ -4,7 +4,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <span>
 #include <string_view>
 
 namespace ringtail::cluster::metadata {
@@ -24,15 +23,10 @@ enum class PolicyTarget : std::uint8_t {
 };
 
 struct QueueTypeInfo {
-  using Names = std::span<const std::string_view>;
-
   QueueType type;
   std::string_view name;    // in x-queue-type and in listings
   std::string_view module;  // in RabbitMQ's error texts
   PolicyTarget policy_target;
-  Names refused_arguments;
-  Names compared_arguments;   // when the queue is declared again
-  Names unknown_policy_keys;  // a policy with one of them does not match the queue
   // It is durable and has a group of replicas of its own, whatever the policies say.
   bool replicates_by_default = false;
   // It stores every message, whatever delivery mode the publisher set (queue/common/persistence.h).

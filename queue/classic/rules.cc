@@ -6,7 +6,7 @@ namespace ringtail::queue {
 
 using cluster::metadata::Overflow;
 
-void Rules::set(cluster::metadata::QueueOptions asked, const QueueFeatures& features) {
+void Rules::set(cluster::metadata::QueueOptions asked, const QueueFeatures& enabled) {
   options = std::move(asked);
   ttl_ms = options.message_ttl_ms.value_or(kNone);
   max_length = options.max_length.value_or(kNone);
@@ -16,9 +16,10 @@ void Rules::set(cluster::metadata::QueueOptions asked, const QueueFeatures& feat
   const bool limited = max_length != kNone || max_bytes != kNone;
   drops_head = limited && options.overflow.value_or(Overflow::kDropHead) == Overflow::kDropHead;
   refuses = limited && !drops_head;
-  retry = features.retry;
-  counts_returns = options.delivery_limit || retry || type_info(options.type).counts_deliveries;
-  reads_keys = features.groups || features.deduplication;
+  features = enabled;
+  counts_returns =
+      options.delivery_limit || features.retry || type_info(options.type).counts_deliveries;
+  features_look = features.look_at_publishes();
   paused = features.paused;
 }
 

@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <limits>
-#include <optional>
 
 #include "broker/runtime/burst.h"
 #include "broker/runtime/shard.h"
@@ -22,10 +21,10 @@ struct Rules {
   static constexpr std::uint64_t kNone = std::numeric_limits<std::uint64_t>::max();
 
   // Takes over what is asked for now.
-  void set(cluster::metadata::QueueOptions asked, const QueueFeatures& features);
+  void set(cluster::metadata::QueueOptions asked, const QueueFeatures& enabled);
 
   cluster::metadata::QueueOptions options;
-  std::optional<RetrySettings> retry;
+  QueueFeatures features;
   // The same, ready for use; kNone: no limit.
   std::uint64_t ttl_ms = kNone;
   std::uint64_t max_length = kNone;
@@ -35,12 +34,11 @@ struct Rules {
   bool drops_head = false;      // above a limit
   bool refuses = false;         // what would go above a limit
   bool counts_returns = false;  // consumers are told, so the counts are replicated and stored
-  bool reads_keys = false;      // of groups or for deduplication
+  bool features_look = false;   // at every publish
   bool paused = false;
   // Every message is looked at when it comes.
   bool looks_at_publishes() const {
-    return ttl_ms != kNone || drops_head || refuses || options.max_priority != 0 || reads_keys ||
-           paused;
+    return ttl_ms != kNone || drops_head || refuses || options.max_priority != 0 || features_look;
   }
 
   // See FlowFacts.

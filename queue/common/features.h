@@ -1,6 +1,6 @@
 // The settings and figures of retry back-off, message groups and deduplication
-// (docs/QUEUE-FEATURES.md). The queue layer reads neither arguments nor headers, so the broker
-// implements FeatureSource.
+// (docs/develop/retries-and-ordering.md). The queue layer reads neither arguments nor headers, so
+// the broker implements FeatureSource.
 #pragma once
 
 #include <cstdint>
@@ -52,6 +52,9 @@ struct QueueFeatures {
   std::optional<GroupSettings> groups;
   std::optional<DeduplicationSettings> deduplication;
   bool paused = false;
+
+  // True if a feature must see every publish, which rules out the fast path.
+  bool look_at_publishes() const { return groups || deduplication || paused; }
   bool operator==(const QueueFeatures&) const = default;
 };
 

@@ -42,7 +42,7 @@ def registered_routes():
             if not prefixes:
                 raise Wrong(f'{file.name}: cannot read the path in {call}')
             routes.update(f'{method} {prefix}{rest}' for prefix in prefixes)
-    return routes
+    return {re.sub(r'\{\w+\}', '*', route) for route in routes}
 
 
 def row(request, body=None, *, note='', undo=(), also=(), **more):
@@ -281,7 +281,7 @@ CHANGES = [
 ]
 
 
-# --- routes that RabbitMQ 4.2.5 does not have; docs/HTTP.md states these rules ---
+# --- routes that RabbitMQ 4.2.5 does not have; docs/reference/http-api.md states these rules ---
 
 def everybody(_user, _rabbitmq):
     return True
@@ -376,6 +376,7 @@ OWN = [
              POST federation-upstreams/<%2F>/<home-unused>/pause
              POST federation-upstreams/<%2F>/<home-unused>/start''',
           rule=like('DELETE parameters/federation-upstream/%2F/spare')),
+    row('GET queue-settings', rule=managers),
     row('GET flow-problems', rule=managers),
     *rows('''GET flow-problems/<%2F>
              GET queues/<%2F>/<home-queue>/explanation''', rule=like('GET queues/%2F')),

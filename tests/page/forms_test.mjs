@@ -245,6 +245,26 @@ async function testAddForms() {
   }
 }
 
+async function testSettings() {
+  await test("a form waits for the node's table of settings, and shows its fields", async () => {
+    const row = { key: 'expires', kind: 'integer', label: 'Idle', add: [], edit: [], policy: true };
+    let answer = { status: 404, json: { error: 'Object Not Found', reason: 'Not Found' } };
+    await page.route('**/api/queue-settings', (route) => route.fulfill(answer));
+    await visit('policies');
+    const add = page.getByRole('button', { name: 'Add a policy' });
+    assert.ok(await add.isDisabled());
+    answer = { json: [row] };
+    await add.click();
+    await page.unroute('**/api/queue-settings');
+    await dialog.getByLabel('Name', { exact: true }).fill('idle');
+    await dialog.getByLabel('Virtual host').selectOption('shop');
+    await dialog.getByLabel('Pattern').fill('^unused$');
+    await dialog.getByLabel('Idle').fill('5000');
+    await save();
+    assert.deepEqual((await read('policies/shop/idle')).definition, { expires: 5000 });
+  });
+}
+
 async function main() {
   const browser = await launch();
   page = await browser.newPage();
@@ -257,6 +277,7 @@ async function main() {
   await testUntouchedForms();
   await testEdits();
   await testAddForms();
+  await testSettings();
 
   await ask('DELETE', 'vhosts/shop');
   for (const path of Object.keys(USERS)) await ask('DELETE', path);

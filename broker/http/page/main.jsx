@@ -17,6 +17,7 @@ import { Policies } from './policies.jsx';
 import { Queue } from './queue.jsx';
 import { Queues } from './queues.jsx';
 import { href, useRoute } from './lib/route.js';
+import { useSettings } from './settings.jsx';
 import { Notices } from './ui.jsx';
 import { Users } from './users.jsx';
 import { Vhosts } from './vhosts.jsx';
@@ -129,6 +130,7 @@ function Page({ me }) {
   const page = PAGES.find((one) => one.path === path) ?? PAGES[0];
   const one = page.one && names.length === page.names;
   const Content = one ? page.one : page.list;
+  const ready = useSettings();
   const main = useRef();
   useEffect(() => {
     main.current.focus({ preventScroll: true });
@@ -140,7 +142,7 @@ function Page({ me }) {
       <Side me={me} current={page.path} />
       <main ref={main} tabIndex="-1">
         <Notices />
-        <Content key={[path, ...names].join('\n')} me={me} names={names} query={query} />
+        {ready && <Content key={[path, ...names].join('\n')} me={me} names={names} query={query} />}
       </main>
     </div>
   );

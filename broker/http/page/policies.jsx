@@ -5,8 +5,8 @@ import {
   api, ask, isAdministrator, isPolicymaker, readExactly, useNodes, usePoll,
 } from './lib/api.js';
 import { argumentsOf, linesOf, refuseExisting, withEdits } from './lib/forms.js';
-import { FEATURE_KEYS, FeatureFields, featuresIn } from './queue_features.jsx';
 import { VhostSelect } from './queues.jsx';
+import { hasSettings, policyFields, SettingFields, valuesIn } from './settings.jsx';
 import {
   Area,
   Arguments,
@@ -39,6 +39,7 @@ const APPLY_TO = [
   ['quorum_queues', 'Quorum queues'],
   ['streams', 'Streams'],
 ];
+// The fields of these keys depend on the mode, so they do not come from the table of settings.
 const FORM_KEYS = [
   'ha-mode',
   'ha-params',
@@ -47,7 +48,6 @@ const FORM_KEYS = [
   'ha-sync-mode',
   'ha-promote-on-failure',
   'ha-promote-on-shutdown',
-  'requeue-order',
 ];
 
 function definitionOf(form) {
@@ -64,7 +64,7 @@ function definitionOf(form) {
   const given = Object.entries(definition).filter(([, value]) => value !== '');
   return {
     ...Object.fromEntries(given),
-    ...featuresIn(form, ''),
+    ...valuesIn(form, policyFields()),
     ...argumentsOf(form.get('others')),
   };
 }
@@ -186,8 +186,9 @@ function Mirrors({ definition, nodes }) {
 function Edit({ me, kind, policy, label, done }) {
   const { data: nodes } = useNodes(me, 60);
   const definition = policy?.definition ?? {};
+  const shown = [...FORM_KEYS, ...policyFields().map(({ name }) => name)];
   const others = Object.fromEntries(
-    Object.entries(definition).filter(([key]) => ![...FORM_KEYS, ...FEATURE_KEYS].includes(key)),
+    Object.entries(definition).filter(([key]) => !shown.includes(key)),
   );
   const submit = async (form, initial) => {
     await (policy ? update(kind, policy, form, initial) : add(kind, form));
@@ -200,6 +201,7 @@ function Edit({ me, kind, policy, label, done }) {
       quiet={Boolean(policy)}
       title={policy ? `Policy ${policy.name}` : label}
       submit="Save"
+      disabled={!hasSettings()}
       onSubmit={submit}
     >
       {!policy && <Field label="Name" name="name" required autofocus />}
@@ -227,17 +229,7 @@ function Edit({ me, kind, policy, label, done }) {
         hint="Only the matching policy with the highest priority applies."
       />
       <Mirrors definition={definition} nodes={(nodes ?? []).map(({ name }) => name)} />
-      <Select
-        label="Requeued messages of quorum queues"
-        name="requeue-order"
-        defaultValue={definition['requeue-order'] ?? ''}
-        options={[
-          ['', 'default (relaxed)'],
-          ['relaxed', 'relaxed: go to the back after 20 returns'],
-          ['strict', 'strict: always keep their place'],
-        ]}
-      />
-      <FeatureFields prefix="" current={definition} />
+      <SettingFields fields={policyFields()} current={definition} />
       <Area
         label="Definition (other keys)"
         name="others"

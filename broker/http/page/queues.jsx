@@ -6,8 +6,7 @@ import { Features } from './features.jsx';
 import { argumentsOf, TYPES_HINT } from './lib/forms.js';
 import { Listing } from './listing.jsx';
 import { href } from './lib/route.js';
-import { RetentionFields } from './stream.jsx';
-import { FeatureFields, featuresIn } from './queue_features.jsx';
+import { argumentFields, hasSettings, SettingFields, valuesIn } from './settings.jsx';
 import { Area, Check, DialogButton, Field, notify, Select, Status } from './ui.jsx';
 import { count, nodeName, rate } from './lib/words.js';
 import './styles/queues.css';
@@ -51,24 +50,13 @@ function TypeFields() {
   return (
     <>
       <Select label="Type" name="type" options={TYPES} onChange={(e) => setType(e.target.value)} />
-      {type === 'stream' ? (
-        <>
-          <RetentionFields />
-          <Field
-            label="Number of replicas"
-            hint="3 unless set, or every node of a smaller cluster."
-            name="x-initial-cluster-size"
-            type="number"
-            min="1"
-          />
-        </>
-      ) : (
+      {type !== 'stream' && (
         <>
           <Check label="Durable (survives a restart)" name="durable" defaultChecked />
           <Check label="Auto-delete (when its last consumer is cancelled)" name="auto_delete" />
-          <FeatureFields prefix="x-" />
         </>
       )}
+      <SettingFields fields={argumentFields('add', type)} />
     </>
   );
 }
@@ -76,17 +64,12 @@ function TypeFields() {
 function Add({ vhost, done }) {
   const submit = async (form) => {
     const type = form.get('type');
-    const features = featuresIn(form, 'x-');
-    const fields = [...form].filter(
-      ([name, text]) => name.startsWith('x-') && text !== '' && !(name in features),
-    );
     await ask('PUT', api`queues/${form.get('vhost')}/${form.get('name')}`, {
       durable: type === 'stream' || form.has('durable'),
       auto_delete: form.has('auto_delete'),
       arguments: {
         ...argumentsOf(form.get('arguments')),
-        ...argumentsOf(fields.map((field) => field.join(': ')).join('\n')),
-        ...features,
+        ...valuesIn(form, argumentFields('add', type)),
         ...(type !== 'classic' && { 'x-queue-type': type }),
       },
     });
@@ -94,7 +77,7 @@ function Add({ vhost, done }) {
     done();
   };
   return (
-    <DialogButton label="Add a queue" submit="Add" onSubmit={submit}>
+    <DialogButton label="Add a queue" submit="Add" disabled={!hasSettings()} onSubmit={submit}>
       <Field label="Name" name="name" required autofocus />
       <VhostSelect initial={vhost} />
       <TypeFields />

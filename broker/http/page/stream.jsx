@@ -1,33 +1,11 @@
-// What only a stream has: its offsets, the names that it tracks, and its retention arguments.
+// What only a stream has: its offsets, the names that it tracks, and its retention.
 import { api, usePoll } from './lib/api.js';
-import { Facts, Field, PollState, Section, Table } from './ui.jsx';
+import { Facts, PollState, Section, Table } from './ui.jsx';
 import { bytes, count } from './lib/words.js';
 
 const NAMES_SHOWN = 100;
 
 export const isStream = (queue) => queue.type === 'stream';
-
-export function RetentionFields({ current = {} }) {
-  const bound = (name) => ({ name, defaultValue: current[name] });
-  return (
-    <>
-      <Field
-        label="Maximum age"
-        hint="A number and Y, M, D, h, m or s, such as 7D."
-        pattern="[0-9]+[YMDhms]"
-        {...bound('x-max-age')}
-      />
-      <Field label="Maximum size (bytes)" type="number" min="0" {...bound('x-max-length-bytes')} />
-      <Field
-        label="Segment size (bytes)"
-        hint="Retention deletes whole segments, of at most 16 MiB."
-        type="number"
-        min="0"
-        {...bound('x-stream-max-segment-size-bytes')}
-      />
-    </>
-  );
-}
 
 // A policy overrides the argument.
 function retentionOf(queue) {

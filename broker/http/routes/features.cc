@@ -18,6 +18,10 @@ struct FeatureFlag {
   runtime::FeatureLevel level = runtime::kBaseLevel;
 };
 
+constexpr FeatureFlag level_flag(runtime::FeatureLevel level, const char* description) {
+  return {runtime::kLevelFlags[level], description, level};
+}
+
 // Those of RabbitMQ 3.10 that say what this node can do. Then one for each feature level.
 constexpr std::array kFlags = {
     FeatureFlag{"drop_unroutable_metric", "Count unroutable publishes to be dropped in stats"},
@@ -27,29 +31,23 @@ constexpr std::array kFlags = {
     FeatureFlag{"quorum_queue", "Support queues of type `quorum`"},
     FeatureFlag{"user_limits", "Limits of connections and channels for a user"},
     FeatureFlag{"virtual_host_metadata", "Descriptions and tags of virtual hosts"},
-    FeatureFlag{"disk_fault_recovery",
-                "Recovery from disk faults; quorum queues need a majority in sync",
-                runtime::kDiskFaultLevel},
-    FeatureFlag{"policy_syntax", "Policies take RabbitMQ's patterns and negative delivery limits",
-                runtime::kPolicySyntaxLevel},
-    FeatureFlag{"relocation",
-                "Shovels, federation, browsing, queue argument changes, replica moves, zones and "
-                "witness nodes",
-                runtime::kRelocationLevel},
-    FeatureFlag{"message_containers", "Messages keep their format; needed by MQTT and AMQP 1.0",
-                runtime::kContainerLevel},
-    FeatureFlag{"modified_annotations", "AMQP 1.0 consumers can annotate messages",
-                runtime::kAnnotationLevel},
-    FeatureFlag{"loss_protection", "Further protection against the loss of confirmed messages",
-                runtime::kLossProtectionLevel},
-    FeatureFlag{"majority_confirms", "A slow replica does not delay a queue's confirms",
-                runtime::kMajorityConfirmLevel},
-    FeatureFlag{"stream_queue", "Support queues of type `stream`", runtime::kStreamLevel},
-    FeatureFlag{"queue_features", "Retry back-off, message groups, deduplication and paused queues",
-                runtime::kQueueFeaturesLevel},
-    FeatureFlag{"delivery_safety",
-                "Incremental catch-up of deduplication keys, and further protection of deliveries",
-                runtime::kDeliverySafetyLevel},
+    level_flag(runtime::kDiskFaultLevel,
+               "Recovery from disk faults; quorum queues need a majority in sync"),
+    level_flag(runtime::kPolicySyntaxLevel,
+               "Policies take RabbitMQ's patterns and negative delivery limits"),
+    level_flag(runtime::kRelocationLevel,
+               "Shovels, federation, browsing, queue argument changes, replica moves, zones and "
+               "witness nodes"),
+    level_flag(runtime::kContainerLevel, "Messages keep their format; needed by MQTT and AMQP 1.0"),
+    level_flag(runtime::kAnnotationLevel, "AMQP 1.0 consumers can annotate messages"),
+    level_flag(runtime::kLossProtectionLevel,
+               "Further protection against the loss of confirmed messages"),
+    level_flag(runtime::kMajorityConfirmLevel, "A slow replica does not delay a queue's confirms"),
+    level_flag(runtime::kStreamLevel, "Support queues of type `stream`"),
+    level_flag(runtime::kQueueFeaturesLevel,
+               "Retry back-off, message groups, deduplication and paused queues"),
+    level_flag(runtime::kDeliverySafetyLevel,
+               "Incremental catch-up of deduplication keys, and further protection of deliveries"),
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {
@@ -127,8 +125,12 @@ Response enable_feature_flag(Call& call) {
 }  // namespace
 
 void add_feature_routes(Router& router) {
-  router.add({"GET", "/api/feature-flags", Access::kAdministrator, feature_flags});
-  router.add({"PUT", "/api/feature-flags/*/enable", Access::kAdministrator, enable_feature_flag});
+  router.add(
+      {"GET", "/api/feature-flags", Access::kAdministrator, feature_flags,
+       rabbit_route("Lists feature flags",
+                    "Includes the supported flags of RabbitMQ 3.10, which are always enabled.")});
+  router.add({"PUT", "/api/feature-flags/{name}/enable", Access::kAdministrator,
+              enable_feature_flag, rabbit_route("Enables a feature flag")});
 }
 
 }  // namespace ringtail::broker::http

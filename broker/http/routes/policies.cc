@@ -56,31 +56,34 @@ Response get_policy(Call& call) {
   return rows.empty() ? not_found() : object_response(call.request(), rows.front());
 }
 
-std::string invalid(const std::string& why) { return "Validation failed\n\n" + why + "\n"; }
+// `line` ends in a newline.
+std::string validation_failure(const std::string& line) {
+  return std::string(cluster::metadata::kValidationFailed) + line;
+}
+
+std::string invalid(const std::string& why) { return validation_failure(why + "\n"); }
 
 void read_target(Body& body, PolicyRecord& policy) {
   const std::string target = body.text("apply-to", "all");
   if (const auto known = cluster::metadata::policy_target(target)) {
     policy.apply_to = *known;
   } else {
-    body.fail(std::string(cluster::metadata::kValidationFailed) +
-              cluster::metadata::target_fault(target));
+    body.fail(validation_failure(cluster::metadata::target_fault(target)));
   }
 }
 
 void read_priority(Body& body, PolicyRecord& policy) {
   const Json* value = body.find("priority");
   if (body.is_null("priority"))
-    body.fail(invalid("priority should be a number, actually was null"));
+    body.fail(validation_failure(cluster::metadata::priority_type_fault("null")));
   if (value == nullptr) return;
   if (value->is_number()) {
     const auto whole = whole_number(*value);
     if (!whole) body.fail(invalid("priority should be a whole number, not " + json_text(*value)));
     policy.priority = whole.value_or(0);
   } else {
-    body.fail(invalid(
-        "priority should be a number, actually was " +
-        (value->is_string() ? "<<\"" + value->get<std::string>() + "\">>" : json_text(*value))));
+    body.fail(validation_failure(cluster::metadata::priority_type_fault(
+        value->is_string() ? "<<\"" + value->get<std::string>() + "\">>" : json_text(*value))));
   }
 }
 
@@ -93,7 +96,7 @@ Response put_policy(Call& call) {
   policy.of_operator = of_operator(call);
   const Json* pattern = body.find("pattern");
   if (pattern != nullptr && !pattern->is_string()) {
-    body.fail(invalid("pattern should be a binary but was " + json_text(*pattern)));
+    body.fail(validation_failure(cluster::metadata::pattern_type_fault(json_text(*pattern))));
   }
   policy.pattern = body.text("pattern", "");
   read_target(body, policy);
@@ -130,16 +133,26 @@ Response delete_policy(Call& call) {
 }  // namespace
 
 void add_policy_routes(Router& router) {
-  router.add({"GET", "/api/policies", Access::kManagement, list_policies});
-  router.add({"GET", "/api/policies/*", Access::kVhostVisible, policies_of_vhost});
-  router.add({"GET", "/api/policies/*/*", Access::kPolicymaker, get_policy});
-  router.add({"PUT", "/api/policies/*/*", Access::kPolicymaker, put_policy});
-  router.add({"DELETE", "/api/policies/*/*", Access::kPolicymaker, delete_policy});
-  router.add({"GET", "/api/operator-policies", Access::kManagement, list_policies});
-  router.add({"GET", "/api/operator-policies/*", Access::kVhostVisible, policies_of_vhost});
-  router.add({"GET", "/api/operator-policies/*/*", Access::kAdministrator, get_policy});
-  router.add({"PUT", "/api/operator-policies/*/*", Access::kAdministrator, put_policy});
-  router.add({"DELETE", "/api/operator-policies/*/*", Access::kAdministrator, delete_policy});
+  router.add(
+      {"GET", "/api/policies", Access::kManagement, list_policies, rabbit_route("Lists policies")});
+  router.add({"GET", "/api/policies/{vhost}", Access::kVhostVisible, policies_of_vhost,
+              rabbit_route("Lists the policies of a virtual host")});
+  router.add({"GET", "/api/policies/{vhost}/{name}", Access::kPolicymaker, get_policy,
+              rabbit_route("Shows a policy")});
+  router.add({"PUT", "/api/policies/{vhost}/{name}", Access::kPolicymaker, put_policy,
+              rabbit_route("Sets a policy")});
+  router.add({"DELETE", "/api/policies/{vhost}/{name}", Access::kPolicymaker, delete_policy,
+              rabbit_route("Deletes a policy")});
+  router.add({"GET", "/api/operator-policies", Access::kManagement, list_policies,
+              rabbit_route("Lists operator policies")});
+  router.add({"GET", "/api/operator-policies/{vhost}", Access::kVhostVisible, policies_of_vhost,
+              rabbit_route("Lists the operator policies of a virtual host")});
+  router.add({"GET", "/api/operator-policies/{vhost}/{name}", Access::kAdministrator, get_policy,
+              rabbit_route("Shows an operator policy")});
+  router.add({"PUT", "/api/operator-policies/{vhost}/{name}", Access::kAdministrator, put_policy,
+              rabbit_route("Sets an operator policy")});
+  router.add({"DELETE", "/api/operator-policies/{vhost}/{name}", Access::kAdministrator,
+              delete_policy, rabbit_route("Deletes an operator policy")});
 }
 
 }  // namespace ringtail::broker::http

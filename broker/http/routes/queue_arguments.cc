@@ -1,4 +1,4 @@
-// Changes the arguments of a queue that exists.
+// Changes the arguments of a queue that exists, and lists the form fields for arguments.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -15,10 +15,10 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/queue_rows.h"
-#include "broker/routing/queue_features.h"
-#include "broker/shard/broker_shard.h"
+#include "broker/http/views/setting_forms.h"
 #include "broker/topology/argument_changes.h"
 #include "broker/topology/channel_names.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker::http {
 
@@ -34,20 +34,22 @@ ArgumentChange read_argument_change(Body& body) {
   return change;
 }
 
-// Of an argument and a policy, the smaller number applies. For a stream, the policy does.
+// Warns of each argument of a valid change over which a policy takes precedence.
 void warn_of_lower_policy(const cluster::metadata::QueueRecord& queue, const ArgumentChange& change,
                           std::vector<std::string>& warnings) {
+  using cluster::metadata::Precedence;
   if (queue.policy == nullptr) return;
   for (const amqp::FieldEntry& entry : change.set.entries()) {
-    const std::string_view key = std::string_view(entry.name).substr(2);
-    if (queue.type().is_log && queue.policy->definition.contains(key)) {
+    const auto& setting = *cluster::metadata::find_queue_argument(entry.name);
+    const std::string_view key = setting.key();
+    const Precedence rule = setting.precedence_on(queue.options.type);
+    if (rule == Precedence::kPolicy && queue.policy->definition.contains(key)) {
       warnings.push_back(fmt::format("a policy sets {}, which applies instead", key));
       continue;
     }
     const auto theirs = queue.policy->number(key);
     const auto ours = entry.value.as_int();
-    if (is_feature_argument(entry.name)) continue;  // the argument wins
-    if (key == "ha-min-in-sync" || !theirs || !ours || std::cmp_less_equal(*ours, *theirs))
+    if (rule != Precedence::kSmallest || !theirs || !ours || std::cmp_less_equal(*ours, *theirs))
       continue;
     warnings.push_back(
         fmt::format("a policy sets {} to {}, which is lower and applies instead", key, *theirs));
@@ -95,10 +97,21 @@ Response change_arguments(Call& call) {
   return failure(409, "conflict", "other requests keep changing the queue's arguments; try again");
 }
 
+Response list_setting_forms(Call&) { return json_response(setting_forms_json()); }
+
 }  // namespace
 
 void add_queue_argument_routes(Router& router) {
-  router.add({"POST", "/api/queues/*/*/arguments", Access::kVhost, change_arguments});
+  router.add({"GET", "/api/queue-settings", Access::kManagement, list_setting_forms,
+              own_route("Lists the form fields of queue arguments and policy keys",
+                        "For the management UI. The fields may change between releases.")});
+  router.add(
+      {"POST", "/api/queues/{vhost}/{queue}/arguments", Access::kVhost, change_arguments,
+       own_route("Changes a queue's arguments",
+                 "Needs the configure permission; to set a dead-letter exchange or key, also read "
+                 "on the queue and write on that exchange. Body, each optional: the object `set`, "
+                 "the array `unset` and the boolean `forget_former`. Returns `arguments` and "
+                 "`former_arguments`, which the queue then has too.")});
 }
 
 }  // namespace ringtail::broker::http

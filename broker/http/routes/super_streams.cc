@@ -16,6 +16,7 @@
 #include "broker/http/routes/routes.h"
 #include "broker/runtime/text/parse_number.h"
 #include "broker/topology/channel_names.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker::http {
 
@@ -61,19 +62,17 @@ std::vector<std::string> read_partition_keys(Body& body, std::uint64_t limit) {
 
 // As in the stream protocol, the names lack "x-" and numbers may be text.
 std::string read_partition_arguments(Body& body) {
-  static constexpr std::array<std::string_view, 6> kKnown = {"max-age",
-                                                             "max-length-bytes",
-                                                             "stream-max-segment-size-bytes",
-                                                             "stream-filter-size-bytes",
-                                                             "initial-cluster-size",
-                                                             "queue-leader-locator"};
+  std::vector<std::string_view> known;
+  for (const auto* setting : queue_settings(cluster::metadata::SettingOrder::kListing)) {
+    if (setting->argument.stream_protocol) known.push_back(setting->key());
+  }
   amqp::FieldTable table;
   table.set("x-queue-type", "stream");
   const amqp::FieldTable given = decoded(body.arguments("arguments"));
   for (const amqp::FieldEntry& entry : given.entries()) {
-    if (std::ranges::count(kKnown, entry.name) == 0) {
+    if (std::ranges::count(known, entry.name) == 0) {
       body.fail(fmt::format("unknown argument '{}': the arguments are {}", entry.name,
-                            fmt::join(kKnown, ", ")));
+                            fmt::join(known, ", ")));
       break;
     }
     std::int64_t number = 0;
@@ -243,8 +242,18 @@ Response delete_super_stream(Call& call) {
 }  // namespace
 
 void add_super_stream_routes(Router& router) {
-  router.add({"PUT", "/api/stream/super-streams/*/*", Access::kVhost, put_super_stream});
-  router.add({"DELETE", "/api/stream/super-streams/*/*", Access::kVhost, delete_super_stream});
+  router.add(
+      {"PUT", "/api/stream/super-streams/{vhost}/{name}", Access::kVhost, put_super_stream,
+       rabbit_route(
+           "Creates a super stream",
+           "Needs the same permissions as over AMQP. Body: either the number of `partitions` or "
+           "comma-separated `binding-keys`, and optionally `node` and the partitions' `arguments` "
+           "without `x-`. Returns 204, or 400 if the exchange or a partition exists. A refused "
+           "request leaves nothing behind, but one that fails with 503 may.")});
+  router.add({"DELETE", "/api/stream/super-streams/{vhost}/{name}", Access::kVhost,
+              delete_super_stream,
+              own_route("Deletes a super stream's exchange and partitions",
+                        "Needs the same permissions as over AMQP.")});
 }
 
 }  // namespace ringtail::broker::http

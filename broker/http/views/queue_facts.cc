@@ -5,7 +5,12 @@
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/replica_lag.h"
 #include "broker/routing/queue_features.h"
+#include "broker/routing/route_table.h"
+#include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
+#include "cluster/metadata/queue_settings.h"
+#include "cluster/metadata/store.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -65,10 +70,11 @@ QueueFacts FactReader::declared(const QueueRecord& queue) const {
   facts.mqtt_session = queue.name.starts_with(cluster::metadata::kMqttSubscriptionPrefix);
   facts.features = features_in_force(queue, level_);
   const auto arguments = runtime::as_bytes(queue.arguments);
-  if (const auto name = first_feature_argument(arguments)) {
+  if (first_feature_argument(arguments)) {
     facts.feature_faults = feature_argument_faults(arguments, queue.policy.get());
-    if (level_ < runtime::kQueueFeaturesLevel) {
-      facts.feature_faults.push_back(std::string(*name) + " needs the feature flag queue_features");
+    if (const auto* const early = first_argument_above(arguments, level_)) {
+      facts.feature_faults.push_back(std::string(early->name) + " needs the feature flag " +
+                                     runtime::kLevelFlags[early->level]);
     }
   }
   facts.replicas = replicas_of(queue);

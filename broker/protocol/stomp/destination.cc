@@ -10,6 +10,7 @@
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/text/base64.h"
 #include "broker/runtime/text/digest.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker {
 
@@ -26,29 +27,6 @@ constexpr std::array<Prefix, 6> kPrefixes = {{{"/temp-queue", "temp_queue"},
                                               {"/queue", "queue"},
                                               {"/amq/queue", "amqqueue"},
                                               {"/reply-queue", "reply_queue"}}};
-
-constexpr std::array<std::string_view, 12> kNumberArguments = {"x-expires",
-                                                               "x-max-length",
-                                                               "x-max-length-bytes",
-                                                               "x-max-priority",
-                                                               "x-message-ttl",
-                                                               "x-delivery-limit",
-                                                               "x-stream-max-segment-size-bytes",
-                                                               "x-stream-filter-size-bytes",
-                                                               "x-delayed-retry-min",
-                                                               "x-delayed-retry-max",
-                                                               "x-message-group-look-ahead",
-                                                               "x-cache-size"};
-constexpr std::array<std::string_view, 8> kTextArguments = {"x-dead-letter-exchange",
-                                                            "x-dead-letter-routing-key",
-                                                            "x-max-age",
-                                                            "x-queue-type",
-                                                            "x-overflow",
-                                                            "x-ha-policy",
-                                                            "x-delayed-retry-type",
-                                                            "x-message-group-header"};
-constexpr std::array<std::string_view, 2> kFractionArguments = {"x-delayed-retry-multiplier",
-                                                                "x-delayed-retry-jitter"};
 
 std::string_view without_spaces(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
@@ -79,38 +57,38 @@ void append_erlang_string(std::string& out, std::string_view text) {
   out += text;
 }
 
-StompRefusal read_fraction_headers(const stomp::Frame& frame, amqp::FieldTable& arguments) {
-  for (const std::string_view name : kFractionArguments) {
-    const std::optional<std::string_view> given = frame.find(name);
-    if (!given) continue;
-    const std::string_view text = without_spaces(*given);
+// Converts the header, if the frame has it, to the argument's type. The declaration checks its
+// range.
+StompRefusal read_argument_header(const stomp::Frame& frame,
+                                  const cluster::metadata::QueueSetting& setting,
+                                  amqp::FieldTable& arguments) {
+  using Type = cluster::metadata::SettingValues::Type;
+  const std::string_view name = setting.name;
+  const std::optional<std::string_view> given = frame.find(name);
+  if (!given) return std::nullopt;
+  const std::string_view text = without_spaces(*given);
+  const auto must_be = [&](std::string_view what) {
+    return StompError{"Invalid header",
+                      fmt::format("'{}' must be {}, not '{}'\n", name, what, *given)};
+  };
+  if (setting.values.type == Type::kInteger) {
+    std::optional<std::int64_t> number;
+    if (StompRefusal refusal = read_number_header(frame, name, 0, INT64_MAX, number))
+      return refusal;
+    if (number) arguments.set(name, *number);
+  } else if (setting.values.type == Type::kNumber) {
     double value = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (error != std::errc() || end != text.data() + text.size()) {
-      return StompError{"Invalid header",
-                        fmt::format("'{}' must be a number, not '{}'\n", name, *given)};
-    }
+    if (error != std::errc() || end != text.data() + text.size()) return must_be("a number");
     arguments.set(name, value);
+  } else if (setting.values.type == Type::kBoolean) {
+    const std::optional<bool> enabled = frame.flag(name);
+    if (!enabled) return must_be("true or false");
+    arguments.set(name, *enabled);
+  } else {
+    arguments.set(name, text);
   }
   return std::nullopt;
-}
-
-// On SEND, x-deduplication-header is the message's key, so it is never an argument. x-cache-ttl is
-// one only beside x-message-deduplication.
-StompRefusal read_deduplication_headers(const stomp::Frame& frame, amqp::FieldTable& arguments) {
-  constexpr std::string_view kName = "x-message-deduplication";
-  const std::optional<std::string_view> given = frame.find(kName);
-  if (!given) return std::nullopt;
-  const std::optional<bool> enabled = frame.flag(kName);
-  if (!enabled) {
-    return StompError{"Invalid header",
-                      fmt::format("'{}' must be true or false, not '{}'\n", kName, *given)};
-  }
-  arguments.set(kName, *enabled);
-  std::optional<std::int64_t> ttl_ms;
-  StompRefusal refusal = read_number_header(frame, "x-cache-ttl", 0, INT64_MAX, ttl_ms);
-  if (ttl_ms) arguments.set("x-cache-ttl", *ttl_ms);
-  return refusal;
 }
 
 }  // namespace
@@ -195,17 +173,12 @@ StompRefusal read_number_header(const stomp::Frame& frame, std::string_view name
 StompRefusal read_queue_headers(const StompDestination& destination, const stomp::Frame& frame,
                                 QueueDeclaration& queue) {
   amqp::FieldTable arguments;
-  for (const std::string_view name : kNumberArguments) {
-    std::optional<std::int64_t> number;
-    if (StompRefusal refusal = read_number_header(frame, name, 0, INT64_MAX, number))
-      return refusal;
-    if (number) arguments.set(name, *number);
+  for (const auto* setting : queue_settings(cluster::metadata::SettingOrder::kStompHeaders)) {
+    if (!setting->argument.stomp) continue;
+    // On its own, x-cache-ttl is a header of the message.
+    if (setting->name == "x-cache-ttl" && !frame.find("x-message-deduplication")) continue;
+    if (StompRefusal refusal = read_argument_header(frame, *setting, arguments)) return refusal;
   }
-  for (const std::string_view name : kTextArguments) {
-    if (const auto text = frame.find(name)) arguments.set(name, without_spaces(*text));
-  }
-  if (StompRefusal refusal = read_fraction_headers(frame, arguments)) return refusal;
-  if (StompRefusal refusal = read_deduplication_headers(frame, arguments)) return refusal;
   queue.arguments = arguments.encode();
   const bool own = destination.has_own_queue();
   queue.durable = own ? is_durable_subscription(frame) : frame.flag("durable").value_or(true);

@@ -10,18 +10,9 @@
 #include "broker/codec/amqp091/utf8.h"
 #include "broker/protocol/stream/super_stream.h"
 #include "broker/runtime/text/parse_number.h"
+#include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker {
-
-namespace {
-
-// The queue arguments without "x-".
-constexpr std::array<std::string_view, 4> kCreateNumbers = {
-    "max-length-bytes", "stream-max-segment-size-bytes", "stream-filter-size-bytes",
-    "initial-cluster-size"};
-constexpr std::array<std::string_view, 2> kCreateTexts = {"max-age", "queue-leader-locator"};
-
-}  // namespace
 
 QueueRecordPtr StreamTopology::find_stream(std::string_view name) const {
   QueueRecordPtr queue = client_.services().view.queue(client_.vhost(), name);
@@ -67,13 +58,14 @@ std::optional<std::string> StreamTopology::read_arguments(const stream::Command&
     arguments.set("x-queue-leader-locator", "balanced");
   for (const auto& [key, value] : command.properties) {
     std::int64_t number = 0;
-    if (std::ranges::count(kCreateTexts, key) != 0) {
-      arguments.set(fmt::format("x-{}", key), value);
-    } else if (std::ranges::count(kCreateNumbers, key) == 0) {
+    const auto* const setting = cluster::metadata::find_queue_argument(fmt::format("x-{}", key));
+    if (setting == nullptr || !setting->argument.stream_protocol) {
       client_.warn(fmt::format("the argument '{}' of stream '{}' is unknown and has no effect", key,
                                command.stream));
+    } else if (setting->values.type != cluster::metadata::SettingValues::Type::kInteger) {
+      arguments.set(setting->name, value);
     } else if (runtime::parse_number(value, number)) {
-      arguments.set(fmt::format("x-{}", key), number);
+      arguments.set(setting->name, number);
     } else {
       client_.refuse(stream::Code::kPreconditionFailed,
                      fmt::format("the argument '{}' must be a whole number, not '{}'", key, value));
@@ -125,7 +117,7 @@ void StreamTopology::metadata(const stream::Command& command) {
     if (queue == nullptr || !client_.is_available(*queue)) {
       frame.code(queue == nullptr ? stream::Code::kNoStream : stream::Code::kStreamUnavailable);
       frame.u16(kNoNode).count(0);
-    } else if (queue->view == nullptr || queue->view->members.size() < 2) {
+    } else if (queue->member_nodes().size() < 2) {
       frame.code(stream::Code::kOk).u16(kOwnNode).count(0);
     } else {
       frame.code(stream::Code::kOk).u16(kOwnNode).count(1).u16(kOwnNode);

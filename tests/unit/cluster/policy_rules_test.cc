@@ -138,11 +138,6 @@ TEST_CASE("a whole policy, and what does not fit into one") {
   CHECK(priority_type_fault("<<\"x\">>") ==
         "priority should be a number, actually was <<\"x\">>\n");
   CHECK(pattern_type_fault("1") == "pattern should be a binary but was 1\n");
-  CHECK(unusable_value_fault("message-ttl", "null", false) == "null is not a valid message TTL\n");
-  CHECK(unusable_value_fault("zz", "#{}", false) ==
-        "[{<<\"zz\">>,#{}}] are not recognised policy settings\n");
-  CHECK(unusable_value_fault("ha-params", "[1]", false) ==
-        "ha-mode=\"nodes\" takes a list of strings, [1] was not a string\n");
 }
 
 }  // namespace policy_rules_test

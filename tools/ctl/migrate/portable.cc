@@ -1,57 +1,31 @@
 #include "tools/ctl/migrate/portable.h"
 
-#include <algorithm>
-#include <array>
-#include <string_view>
-
+#include "cluster/metadata/queue_settings.h"
 #include "tools/ctl/migrate/management.h"
 
 namespace ringtail::ctl::migrate {
 
 namespace {
 
-// The first releases that accept a key in a policy and in an operator policy.
-struct NewerKey {
-  std::string_view key;
-  Version in_policy;
-  Version in_operator_policy;
-};
-
-constexpr std::array kNewerKeys = {
-    NewerKey{"consumer-timeout", {3, 12, 0}, {3, 12, 0}},
-    NewerKey{"target-group-size", {3, 13, 0}, {3, 13, 0}},
-    NewerKey{"stream-filter-size-bytes", {3, 13, 0}, {3, 13, 0}},
-    NewerKey{"queue-version", {3, 10, 0}, {3, 13, 0}},
-    NewerKey{"overflow", {}, {4, 0, 0}},
-    NewerKey{"ha-mode", {}, {3, 12, 0}},
-    NewerKey{"ha-params", {}, {3, 12, 0}},
-    NewerKey{"ha-sync-mode", {}, {3, 12, 0}},
-};
-
-// The policy keys of retry back-off, message groups and deduplication.
-bool is_queue_feature_key(std::string_view key) {
-  return key.starts_with("delayed-retry-") || key.starts_with("message-group-") ||
-         key.starts_with("cache-") || key == "message-deduplication" ||
-         key == "deduplication-header";
-}
-
 bool accepts_key(const std::string& key, const Json& value, bool operator_policy,
                  const BrokerSnapshot& rabbitmq) {
   const Version version = *rabbitmq.rabbitmq;
-  if (key == "ha-min-in-sync" || key == "ha-confirm" || key == "requeue-order") return false;
-  if (key == "delayed-retry-type" || key == "delayed-retry-min" || key == "delayed-retry-max") {
-    return !operator_policy && version >= Version{4, 3, 0};
-  }
-  if (is_queue_feature_key(key)) return false;
   if (key.starts_with("ha-") && version >= kRabbitMq4) return false;
   // RabbitMQ 3 has no limit by default, and no value that says so.
   if (key == "delivery-limit") return version >= kRabbitMq4 || value >= 0;
-  if (key.starts_with("federation-upstream")) return rabbitmq.has_plugin("federation");
-  if (key == "routing-key" || key == "shards-per-node") return rabbitmq.has_plugin("sharding");
-  return std::none_of(kNewerKeys.begin(), kNewerKeys.end(), [&](const NewerKey& newer) {
-    return newer.key == key &&
-           version < (operator_policy ? newer.in_operator_policy : newer.in_policy);
-  });
+  const auto* const setting = cluster::metadata::find_policy_key(key);
+  if (setting == nullptr) return true;
+  const auto& support = setting->rabbitmq;
+  if (!support.plugin.empty() && !rabbitmq.has_plugin(support.plugin)) return false;
+  return version >= (operator_policy ? support.operator_policy : support.policy);
+}
+
+// RabbitMQ 3 accepts such an argument on a stream and ignores it, but Ringtail refuses it.
+bool is_ignored_on_stream(const std::string& name) {
+  if (name.starts_with("x-ha-")) return true;
+  const auto* const setting = cluster::metadata::find_queue_argument(name);
+  return setting != nullptr &&
+         (setting->rabbitmq.ignored_on_stream || setting->is_feature_argument());
 }
 
 template <typename Predicate>
@@ -78,11 +52,8 @@ std::vector<std::string> remove_unsupported_arguments(Json& queue_arguments,
                                                       const BrokerSnapshot& destination) {
   if (!queue_arguments.is_object()) return {};
   if (text_at(queue_arguments, "x-queue-type") == "stream") {
-    // RabbitMQ 3 accepts these on a stream, and ignores them.
     return keep_members(queue_arguments, [](const std::string& key, const Json&) {
-      return !key.starts_with("x-dead-letter-") && !key.starts_with("x-ha-") &&
-             key != "x-max-length" && key != "x-single-active-consumer" &&
-             !(key.starts_with("x-") && is_queue_feature_key(std::string_view(key).substr(2)));
+      return !is_ignored_on_stream(key);
     });
   }
   if (!destination.rabbitmq) return {};
