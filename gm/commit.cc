@@ -62,27 +62,11 @@ Number Commit::reached(Number Progress::*of, std::uint32_t slack) const {
   return reached;
 }
 
-// GM10. One that has what its left neighbour has handed on keeps nobody waiting, however little it
-// has: the one before it does.
-void Commit::note_behind(Number last, Number stored, std::uint64_t now_ms) {
-  Number handed_on = last;
-  for (const RingMember& member : view_.members) {
-    Progress& progress = at(member.id);
-    const bool behind = progress.matched < handed_on || progress.stored < stored;
-    if (!progress.behind) progress.moved_ms = now_ms;
-    progress.behind = behind;
-    if (!view_.rule.direct) handed_on = std::min(handed_on, progress.matched);
-  }
-}
-
-const MemberId* Commit::laggard(std::uint64_t now_ms, std::uint64_t lag_ms) const {
-  for (std::size_t at = 1; at < view_.members.size(); ++at) {
-    const RingMember& member = view_.members[at];
-    const Progress& progress = *find(member.id);
-    const bool silent = now_ms >= progress.moved_ms + lag_ms;
-    if (silent && progress.behind && counts(member)) return &member.id;
-  }
-  return nullptr;
+void Commit::note_behind(const MemberId& member, Number offered, Number stored,
+                         std::uint64_t now_ms) {
+  Progress& progress = at(member);
+  if (!progress.behind) progress.moved_ms = now_ms;
+  progress.behind = progress.matched < offered || progress.stored < stored;
 }
 
 }  // namespace ringtail::gm

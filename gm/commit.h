@@ -21,6 +21,10 @@ class Commit {
     bool complete = false;       // it lacks nothing older either
     std::uint64_t moved_ms = 0;  // when it last had more than before, or owed nothing
     bool behind = false;
+
+    bool is_stalled(std::uint64_t now_ms, std::uint64_t limit_ms) const {
+      return behind && now_ms >= moved_ms + limit_ms;
+    }
   };
 
   // `view`: the origin's, which outlives it.
@@ -47,11 +51,9 @@ class Commit {
   // disks.
   Number committed(std::uint32_t slack) const { return reached(&Progress::matched, slack); }
   Number kept(std::uint32_t slack) const { return reached(&Progress::stored, slack); }
-  // The first of the ring that keeps others waiting and has not moved for `lag_ms`.
-  const MemberId* laggard(std::uint64_t now_ms, std::uint64_t lag_ms) const;
-  // Notes which members are behind, and starts their clocks: idle time is not lag. `stored`: what
-  // the origin's own disk has, so that disks which are slow together blame no member.
-  void note_behind(Number last, Number stored, std::uint64_t now_ms);
+  // Notes whether the member lacks entries up to `offered`, and starts its clock: idle time is not
+  // lag. `stored`: what the master's disk has, so that disks which are all slow blame no member.
+  void note_behind(const MemberId& member, Number offered, Number stored, std::uint64_t now_ms);
 
  private:
   struct Known {
@@ -62,9 +64,6 @@ class Commit {
   // Made now if there was none.
   Progress& at(const MemberId& member);
   Number reached(Number Progress::*of, std::uint32_t slack) const;
-  bool counts(const RingMember& member) const {
-    return member.standing == Standing::kInSync || counts_too(member.id);
-  }
 
   const RingView& view_;
   std::vector<Known> known_;  // of all members, and of some that are about to be

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "broker/runtime/check.h"
+#include "gm/chain_replication.h"
+#include "gm/direct_replication.h"
 #include "gm/feed.h"
 #include "gm/origin.h"
 #include "gm/takeover.h"
@@ -12,8 +14,6 @@ namespace ringtail::gm {
 namespace {
 
 constexpr std::uint64_t kTakeoverTickMs = 250;
-// The master's window bounds their bytes; beyond this count they are asked for again.
-constexpr std::size_t kPostponedFramesMax = 1024;
 
 }  // namespace
 
@@ -39,19 +39,18 @@ void Member::set_view(const RingView& view, std::uint64_t now_ms) {
   if (view.revision <= view_.revision) return;
   RT_CHECK(view.trouble().empty(), "an invalid view");
   const bool new_epoch = view.epoch != view_.epoch;
-  const bool new_left = view.rule.direct
-                            ? !view_.rule.direct
-                            : view.left_of(options_.self) != view_.left_of(options_.self);
+  const bool starts_over = new_epoch || view.rule.direct != view_.rule.direct;
   view_ = view;
-  if (new_epoch || new_left || waits_for_view_) left_session_ = 0;
+  if (starts_over) choose_replication();
+  const std::optional<MemberId> source = replication_->source();
+  if (starts_over || source != source_ || waits_for_view_) left_session_ = 0;
+  source_ = source;
   waits_for_view_ = false;
-  applies_early_ = view_.rule.direct && view_.in_sync(options_.self) && !is_master();
-  right_.reset();
+  applies_early_ = replication_->applies_early();
   if (new_epoch) {
     // GM5: what is matched is matched with the log of one origin.
     matched_.reset();
     asks_.reset();
-    postponed_.clear();
     can_supply_ = true;
     supplied_.reset();
     takeover_.reset();
@@ -61,11 +60,21 @@ void Member::set_view(const RingView& view, std::uint64_t now_ms) {
   if (!takes_part()) return;
   if (origin_ != nullptr) {
     origin_->view_changed(now_ms);
+    replication_->lead(*origin_, now_ms);
   } else if (is_master() && new_epoch) {
     lead(now_ms);
   }
-  meet_right();
+  replication_->view_changed();
   report_due_ = true;
+}
+
+void Member::choose_replication() {
+  const MemberContext context{options_, view_, log_, matched_, owner_, directory_, last_session_};
+  if (view_.rule.direct) {
+    replication_ = std::make_unique<DirectReplication>(context);
+  } else {
+    replication_ = std::make_unique<ChainReplication>(context);
+  }
 }
 
 void Member::lead(std::uint64_t now_ms) {
@@ -80,21 +89,14 @@ void Member::start_epoch(std::uint64_t now_ms) {
   entry.begins_epoch = true;
   epoch_start_ = append(std::move(entry)).number;
   led_epoch_ = view_.epoch;
-  origin_ = std::make_unique<Origin>(options_, view_, log_, owner_, directory_, last_session_,
-                                     committed_);
+  origin_ = std::make_unique<Origin>(options_.self, view_, log_, committed_, now_ms);
   origin_->view_changed(now_ms);
-}
-
-void Member::meet_right() {
-  const auto right = view_.right_of(options_.self);
-  if (!right.has_value() || view_.rule.direct) return;
-  right_ = std::make_unique<Feed>(*right, ++last_session_);
+  replication_->lead(*origin_, now_ms);
 }
 
 void Member::connected(const MemberId& other) {
-  if (right_ != nullptr && right_->id() == other) meet_right();
   if (takeover_ != nullptr) takeover_->connected(other);
-  if (origin_ != nullptr) origin_->connected(other);
+  if (replication_ != nullptr) replication_->connected(other);
   supplied_.reset();
   report_due_ = true;
 }
@@ -113,20 +115,14 @@ Position Member::append(Entry entry) {
 
 // --- receiving entries ---------------------------------------------------------------------------
 
-// GM2, GM13
-bool Member::accepts_from(const MemberId& from) const {
-  if (view_.rule.direct) return view_.find(from) != nullptr;
-  return view_.left_of(options_.self) == from;
-}
-
 void Member::receive(const MemberId& from, HandOn frame) {
   // GM1
-  if (!takes_part() || frame.epoch != view_.epoch || !accepts_from(from)) return;
+  if (!takes_part() || frame.epoch != view_.epoch || !replication_->accepts_from(from)) return;
   if (is_master()) return adopt(std::move(frame));
   if (frame.collects) return supply(frame.previous);
-  if (view_.rule.direct && !frame.route.empty()) relay(frame);
+  replication_->relay(frame);
   if (waits_for_view_) return;
-  if (!view_.rule.direct || view_.is_master(from)) {
+  if (from == source_) {
     left_session_ = frame.session;
   } else if (frame.entries.empty() || frame.begins_here || !matched_.has_value()) {
     return;  // only the master asks, and restarts a log
@@ -135,16 +131,7 @@ void Member::receive(const MemberId& from, HandOn frame) {
     dropped_ = true;
     return;
   }
-  if (postpone(frame)) return;
-  take_frame(std::move(frame));
-  take_postponed();
-}
-
-// GM13
-void Member::relay(const HandOn& frame) {
-  HandOn onward = frame;
-  onward.route.erase(onward.route.begin());
-  owner_.send(frame.route.front(), std::move(onward));
+  take_in_order(std::move(frame));
 }
 
 // GM15. The report that follows says where the log ends.
@@ -180,40 +167,27 @@ void Member::adopt(HandOn frame) {
   }
 }
 
-// GM13. A frame that took the direct way may overtake one that is being relayed, or the other way
-// round.
-bool Member::postpone(HandOn& frame) {
-  if (!view_.rule.direct || frame.entries.empty() || frame.begins_here || !matched_.has_value() ||
-      frame.previous.number <= *matched_) {
-    return false;
+void Member::take_in_order(HandOn&& frame) {
+  const Replication::Arrival arrival = replication_->order(frame);
+  if (arrival == Replication::Arrival::kDropped) return request_dropped();
+  if (arrival == Replication::Arrival::kPostponed) return;
+  take_frame(std::move(frame));
+  while (!broken_ && !held_) {
+    std::optional<HandOn> next = replication_->next_postponed();
+    if (!next.has_value()) return;
+    take_frame(std::move(*next));
   }
-  if (postponed_.size() == kPostponedFramesMax) {
-    postponed_.clear();
-    asks_ = log_.position_at(*matched_);
-    report_due_ = true;
-    return true;
-  }
-  const auto behind = std::upper_bound(
-      postponed_.begin(), postponed_.end(), frame.previous.number,
-      [](Number number, const HandOn& one) { return number < one.previous.number; });
-  postponed_.insert(behind, std::move(frame));
-  return true;
 }
 
-void Member::take_postponed() {
-  while (!postponed_.empty() && !broken_ && !held_ && matched_.has_value() &&
-         postponed_.front().previous.number <= *matched_) {
-    HandOn frame = std::move(postponed_.front());
-    postponed_.erase(postponed_.begin());
-    take_frame(std::move(frame));
-  }
+void Member::request_dropped() {
+  asks_ = matched_.has_value() ? log_.position_at(*matched_) : log_.last();
+  report_due_ = true;
 }
 
 void Member::take_frame(HandOn frame) {
   report_due_ = true;
   if (!join_up(frame)) return;
-  // A request for dropped entries stands, whatever else arrives.
-  if (!view_.rule.direct || !matched_.has_value()) asks_.reset();
+  if (asks_.has_value() && !replication_->keeps_request()) asks_.reset();
   Number last = frame.previous.number;
   for (Entry& entry : frame.entries) {
     if (entry.at.number != last + 1) return;
@@ -233,11 +207,7 @@ bool Member::has_of_origin(const Position& at) const {
 
 // Whether the frame's entries follow something that is here.
 bool Member::join_up(const HandOn& frame) {
-  // A new master's log may start again at 1. Then nothing that is here is of it.
-  const bool replaced = view_.rule.direct && frame.begins_here && frame.previous.number == 0 &&
-                        log_.last().number > 0 && !frame.entries.empty() &&
-                        !log_.has(frame.entries.front().at);
-  if (!replaced && has_of_origin(frame.previous)) return true;
+  if (!replication_->replaces_log(frame) && has_of_origin(frame.previous)) return true;
   if (!frame.begins_here) {
     asks_ = log_.candidate(frame.previous);
     return false;
@@ -250,10 +220,9 @@ bool Member::join_up(const HandOn& frame) {
   }
   log_.restart(frame.previous);
   matched_.reset();
-  postponed_.clear();
   complete_ = false;
   committed_ = applied_ = stable_ = stored_ = frame.previous.number;
-  meet_right();
+  replication_->log_restarted();
   owner_.restarted(frame.previous);
   dropped_ = dropped_ || held_;
   return !held_;
@@ -279,14 +248,13 @@ bool Member::take(Entry entry) {
 }
 
 void Member::cut_above(Number number) {
-  if (right_ != nullptr && right_->next() > number + 1) meet_right();
+  replication_->log_cut(number);
   owner_.cut(number, log_.cut(number));
 }
 
 // GM7
 void Member::diverge(const Position& at) {
   broken_ = true;
-  right_.reset();
   owner_.diverged(at);
 }
 
@@ -311,9 +279,7 @@ void Member::completed() {
 
 void Member::hold(bool held) {
   held_ = held;
-  if (held || !std::exchange(dropped_, false)) return;
-  asks_ = matched_.has_value() ? log_.position_at(*matched_) : log_.last();
-  report_due_ = true;
+  if (!held && std::exchange(dropped_, false)) request_dropped();
 }
 
 // --- reports -------------------------------------------------------------------------------------
@@ -322,12 +288,7 @@ void Member::receive(const MemberId& from, const Report& frame, std::uint64_t no
   // GM1
   if (!takes_part() || frame.epoch != view_.epoch) return;
   if (takeover_ != nullptr && frame.end.has_value()) takeover_->answered(from, *frame.end);
-  // It is asked when this member has matched itself.
-  if (frame.to_left && right_ != nullptr && from == right_->id() && matched_.has_value()) {
-    if (const auto next = right_->answered(frame, log_, *matched_, now_ms))
-      ask_right(*next, now_ms);
-  }
-  if (origin_ != nullptr) origin_->receive(from, frame, now_ms);
+  replication_->receive(from, frame, now_ms);
 }
 
 void Member::send_report() {
@@ -339,15 +300,10 @@ void Member::send_report() {
   const std::optional<Position> asks = std::exchange(asks_, std::nullopt);
   report.matched = matched_.has_value() && !asks.has_value();
   report.at = report.matched ? log_.position_at(*matched_) : asks.value_or(log_.last());
-  const MemberId& master = view_.members.front().id;
-  const MemberId left = view_.rule.direct ? master : *view_.left_of(options_.self);
-  if (view_.rule.direct && !matched_.has_value()) {
-    report.end = {log_.last(), led_epoch_ != 0 && led_epoch_ + 1 == view_.epoch, can_supply_};
-  }
-  if (left != master && report.matched) owner_.send(master, report);
   report.to_left = true;
   report.session = left_session_;
-  owner_.send(left, report);
+  const bool led_previous = led_epoch_ != 0 && led_epoch_ + 1 == view_.epoch;
+  replication_->send_report(report, {log_.last(), led_previous, can_supply_});
 }
 
 // --- turns ---------------------------------------------------------------------------------------
@@ -361,56 +317,32 @@ void Member::turn_end(std::uint64_t now_ms) {
     start_epoch(now_ms);
   }
   if (origin_ != nullptr) {
-    origin_->count({stored_, held_}, now_ms);
+    origin_->note_own_progress({stored_, held_}, now_ms);
+    replication_->commit(now_ms);
     committed_ = origin_->committed();
     apply_up_to(committed_);
     if (origin_->kept() > kept_) owner_.kept(kept_ = origin_->kept());
-    origin_->act(now_ms);
-    stable_ = view_.rule.direct ? origin_->unneeded() : committed_;
+    stable_ = replication_->act(now_ms);
   }
-  hand_on(now_ms);
+  const Number unneeded = replication_->forward(committed_, stable_, now_ms);
   send_report();
-  release();
+  release(unneeded);
 }
 
 void Member::tick(std::uint64_t now_ms) {
-  if (takes_part() && origin_ != nullptr) origin_->tick(now_ms);
+  if (!takes_part() || origin_ == nullptr) return;
+  origin_->note_busy_links(owner_);
+  replication_->tick(now_ms);
 }
 
 std::uint64_t Member::tick_ms() const {
   if (takeover_ != nullptr) return kTakeoverTickMs;
-  return origin_ == nullptr ? 0 : origin_->tick_ms();
-}
-
-void Member::ask_right(const Position& whether, std::uint64_t now_ms) {
-  HandOn question = right_->question(whether, now_ms);
-  question.epoch = view_.epoch;
-  owner_.send(right_->id(), std::move(question));
-}
-
-// GM3: only what is of the origin's log.
-void Member::hand_on(std::uint64_t now_ms) {
-  if (right_ == nullptr || !matched_.has_value()) return;
-  if (right_->is_unasked()) return ask_right(log_.position_at(*matched_), now_ms);
-  while (right_->is_met()) {
-    if (right_->has_gap(log_, *matched_)) right_->begin_behind(log_.first_kept() - 1);
-    HandOn frame = right_->next_frame(log_, *matched_, options_.window_bytes);
-    const bool news = frame.begins_here || committed_ != right_->told_committed();
-    if (frame.entries.empty() && !news) return;
-    // GM8. The log of one that joins may begin later, behind a gap, or with another origin's.
-    if (frame.previous.number == 0 && !view_.in_sync(right_->id())) frame.begins_here = true;
-    frame.epoch = view_.epoch;
-    frame.committed = committed_;
-    right_->sent(frame, false, now_ms);
-    owner_.send(right_->id(), std::move(frame));
-  }
+  return origin_ == nullptr ? 0 : replication_->tick_ms();
 }
 
 // Committed entries are kept for the members that lack them, unless they take too much memory.
-void Member::release() {
-  Number up_to = stable_;
-  if (right_ != nullptr && !view_.in_sync(right_->id())) up_to = std::min(up_to, right_->has());
-  log_.release(std::min(up_to, applied_));
+void Member::release(Number unneeded) {
+  log_.release(std::min(unneeded, applied_));
   if (log_.kept_bytes() > keep_bytes_) log_.release(std::min(committed_, applied_));
 }
 
@@ -423,7 +355,7 @@ std::optional<std::uint32_t> Member::lower_slack() const {
 }
 
 std::vector<MemberLag> Member::lag(std::uint64_t now_ms) const {
-  return origin_ == nullptr ? std::vector<MemberLag>() : origin_->lag(now_ms);
+  return origin_ == nullptr ? std::vector<MemberLag>() : replication_->lag(now_ms);
 }
 
 }  // namespace ringtail::gm

@@ -20,8 +20,8 @@
 
 namespace ringtail::gm {
 
-class Feed;
 class Origin;
+class Replication;
 class Takeover;
 
 // What a member tells the copy that it keeps alike with the others.
@@ -133,16 +133,14 @@ class Member {
   std::vector<MemberLag> lag(std::uint64_t now_ms) const;
 
  private:
-  bool accepts_from(const MemberId& from) const;
+  void choose_replication();
   void lead(std::uint64_t now_ms);
   void start_epoch(std::uint64_t now_ms);
-  void meet_right();
   // --- receiving ---
-  void relay(const HandOn& frame);
   void supply(const Position& behind);
   void adopt(HandOn frame);
-  bool postpone(HandOn& frame);
-  void take_postponed();
+  void take_in_order(HandOn&& frame);
+  void request_dropped();
   void take_frame(HandOn frame);
   bool has_of_origin(const Position& at) const;
   bool join_up(const HandOn& frame);
@@ -151,10 +149,8 @@ class Member {
   void diverge(const Position& at);
   void apply_up_to(Number number);
   // --- sending ---
-  void ask_right(const Position& whether, std::uint64_t now_ms);
-  void hand_on(std::uint64_t now_ms);
   void send_report();
-  void release();
+  void release(Number unneeded);
 
   const MemberOptions options_;
   MemberOwner& owner_;
@@ -176,11 +172,11 @@ class Member {
   bool waits_for_view_ = false;
   bool can_supply_ = true;
   std::optional<Position> supplied_;  // the new master was last sent the entries after this one
-  std::unique_ptr<Feed> right_;       // not in a direct view
+  std::unique_ptr<Replication> replication_;  // null before the first view
   std::uint64_t last_session_ = 0;
-  std::uint64_t left_session_ = 0;  // the left neighbour's; 0: none yet
-  std::optional<Position> asks_;    // its left neighbour, whether that has this one
-  std::vector<HandOn> postponed_;   // frames that have overtaken others, in log order
+  std::optional<MemberId> source_;  // see Replication::source()
+  std::uint64_t left_session_ = 0;  // the source's; 0: none yet
+  std::optional<Position> asks_;    // the next report asks the source for the entries after it
   // --- of a master: first the one, then the other ---
   std::unique_ptr<Takeover> takeover_;
   std::unique_ptr<Origin> origin_;
