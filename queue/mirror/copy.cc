@@ -90,10 +90,13 @@ void Copy::release_retained() {
   retained.reset();
 }
 
+bool Copy::continues_former(const gm::MemberId& id) const {
+  const cluster::metadata::FormerReplica* const replica = view().former_on(id.node);
+  return view().rule.direct && replica != nullptr && replica->joined == id.joined;
+}
+
 bool Copy::resumes() const {
-  const cluster::metadata::FormerReplica* const replica = view().former_on(self.node);
-  return view().rule.direct && record->durable && services.stores != nullptr &&
-         replica != nullptr && replica->joined == self.joined && joins();
+  return continues_former(self) && record->durable && services.stores != nullptr && joins();
 }
 
 void Copy::set_rest_aside() {

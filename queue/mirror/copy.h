@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/mirror/contents.h"
 #include "queue/mirror/former.h"
 #include "queue/mirror/letters.h"
@@ -37,6 +38,8 @@ struct Copy final : Membership, ContentsOwner, FormerOwner {
   void release_retained();
   // MR20. It joins with the files of this node's former replica.
   bool resumes() const;
+  // MR20. Whether the view lets member `id` keep the files of its node's former replica.
+  bool continues_former(const gm::MemberId& id) const;
   // MR9. Numbers that the master has never given.
   void set_rest_aside();
   // MR11. Of a copy that leads before it has compared what it had with what there was.

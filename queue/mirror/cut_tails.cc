@@ -134,9 +134,8 @@ void CutTails::Folder::make_room(runtime::Disk& disk, std::uint64_t octets) {
     kept_.pop_front();
     octets_ -= oldest.octets;
     const Status status = disk.remove(oldest.path);
-    log(LogLevel::kWarning, "mirror",
-        "{}: more than {} bytes of uncommitted messages are not kept{}", oldest.path, limit_,
-        status.ok() ? "" : "; it could not be removed: " + status.text());
+    log(LogLevel::kWarning, "mirror", "{}: more than {} bytes of diverged messages are not kept{}",
+        oldest.path, limit_, status.ok() ? "" : "; it could not be removed: " + status.text());
   }
 }
 
@@ -174,10 +173,13 @@ void CutTails::keep(const cluster::metadata::QueueRecord& record,
       [this, path, total, what](const Status& added) {
         octets_ = *total;
         if (!added.ok()) {
-          return log(LogLevel::kError, "mirror", "{} uncommitted messages could not be saved: {}",
+          return log(LogLevel::kError, "mirror", "{} diverged messages could not be saved: {}",
                      what, added.text());
         }
-        log(LogLevel::kWarning, "mirror", "{} uncommitted messages were saved in {}", what, path);
+        log(LogLevel::kWarning, "mirror",
+            "{} diverged messages were saved in {}; they may include confirmed messages if the "
+            "queue reports a possible loss",
+            what, path);
       });
 }
 

@@ -1,7 +1,7 @@
 // What copies of queues had that is not of the queue's history: publishes that were never committed
 // and are not of the new master's log, and what a disk has that the master never had. It is never
 // merged, and kept aside for who wants to look: a file for each cut, which nothing but
-// `ringtail-dump` reads (docs/MIRRORING.md; docs/FORMATS.md, "Cut tails").
+// `ringtail-dump` reads (docs/operate/queue-recovery.md; docs/FORMATS.md, "Cut tails").
 //
 //   cut = "RTCUTTL1" version:long epoch:longlong time:longlong vhost-size:short vhost
 //         name-size:short name crc:long journal

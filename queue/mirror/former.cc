@@ -150,7 +150,7 @@ void Former::add(std::unique_ptr<Contents> contents) {
   last_ = 0;
   Source& source = sources_.emplace_front();
   source.on_disk_up_to = contents->on_disk().up_to;
-  const std::uint64_t up_to = contents->stored().up_to;
+  const std::uint64_t up_to = contents->stored_up_to();
   contents->drain([&](KeptMessage& one) {
     if (number_of(one.position) <= up_to) source.messages.push_back(std::move(one));
   });

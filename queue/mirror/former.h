@@ -65,7 +65,7 @@ class Former {
   Former& operator=(const Former&) = delete;
   ~Former();
 
-  // It had all that is alive up to contents->stored().up_to. What was here already, of an earlier
+  // It had all that is alive up to contents->stored_up_to(). What was here already, of an earlier
   // beginning, lies behind that.
   void add(std::unique_ptr<Contents> contents);
   // The only source: contents that stay unchanged and outlive this object.

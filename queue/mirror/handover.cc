@@ -97,7 +97,8 @@ void move_to_master(Contents& contents, QueueProcess& process, std::uint64_t del
     queue.backing.adopt(std::move(files));
     store::QueueStore& adopted = *queue.backing.store();
     adopted.delivered_elsewhere(delivered, state.lanes());
-    for (const auto& [lane, count] : on_disk.lanes) adopted.paged_from(store::position_at(lane, 1));
+    for (const auto& [lane, count] : on_disk.lanes)
+      adopted.loader().paged_from(store::position_at(lane, 1));
   }
   for (const KeptMessage& one : dead)
     queue.dead_letters.resume(one.message, one.position, one.terms);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/classic/features/row_times.h"
 #include "queue/mirror/withdrawal_gate.h"
 
@@ -22,9 +23,10 @@ Terms terms_of(std::uint64_t expires_at_ms, const store::StoreShard* stores) {
 
 // From this number on the replica's messages may not be of the master's history; 0: all are.
 std::uint64_t shared_with_master(const cluster::metadata::FormerReplica& replica) {
-  if (replica.common_below <= 1) return replica.shared_below;
-  return replica.shared_below == 0 ? replica.common_below
-                                   : std::min(replica.shared_below, replica.common_below);
+  if (replica.common_below <= 1) return replica.comparison.shared_below();
+  return replica.comparison.shared_below() == 0
+             ? replica.common_below
+             : std::min(replica.comparison.shared_below(), replica.common_below);
 }
 
 // Whether the master has sent the very same.
@@ -139,15 +141,15 @@ void Joining::go_on(Contents& contents) {
     if (!store_all(contents)) return copy_.ask_turn();
     at_.step = Step::kStored;
   }
-  if (contents.kept() < at_.position) return contents.await_disk();
+  if (contents.disk().kept() < at_.position) return contents.disk().await();
   slot_.reset();
   // Admission drops the record of the former replica, so its fate is settled first.
   const auto* before = copy_.view().former_on(copy_.self.node);
-  if (before != nullptr && before->unchecked) return;
+  if (before != nullptr && before->comparison.pending()) return;
   if (before != nullptr && copy_.is_superseded(before->joined)) copy_.release_retained();
   if (copy_.services.stores != nullptr && copy_.services.stores->quarantines()) return;
   runtime::log(runtime::LogLevel::kInfo, "mirror",
-               "the mirror of queue '{}' in vhost '{}' is synchronised and has everything: {} "
+               "the mirror of queue '{}' in vhost '{}' is synchronised: {} "
                "messages; {} were local, {} were transferred ({} bytes)",
                copy_.record->name, copy_.record->vhost, contents.size(), at_.kept_messages,
                at_.sent_messages, at_.sent_octets);
@@ -169,22 +171,22 @@ bool Joining::acquire_slot(Contents& contents) {
 // False: the rest another time.
 bool Joining::store_all(Contents& contents) {
   const bool more = contents.store_some();
-  at_.position = std::max(at_.position, contents.take_published());
+  at_.position = std::max(at_.position, contents.disk().take_published());
   if (more) return false;
   end_resumption();
-  contents.note_delivered(copy_.mark);
+  contents.disk().note_delivered(copy_.mark);
   store_letters(contents);
   contents.store_rows();
   await_removals(contents.store());
-  at_.position = std::max(at_.position, contents.take_published());
+  at_.position = std::max(at_.position, contents.disk().take_published());
   return true;
 }
 
 // Its disk has the messages: which are on their way to other queues, and which came from others.
 void Joining::store_letters(Contents& contents) const {
-  for (const OutboxRun& run : copy_.outbox.runs()) contents.outbox(run);
+  for (const OutboxRun& run : copy_.outbox.runs()) contents.disk().outbox(run);
   for (const auto& [producer, state] : copy_.producers.all()) {
-    if (producer.is_queue()) contents.know_source(producer.queue(), state.applied);
+    if (producer.is_queue()) contents.disk().know_source(producer.queue(), state.applied);
   }
 }
 
@@ -193,7 +195,7 @@ bool Joining::make_do(Contents& contents) {
   end_resumption();
   if (contents.next() == 0) contents.set_next(at_.above + 1);
   if (at_.step < Step::kFetched && contents.new_from() != 0) {
-    contents.tables().messages_removed(contents.stored().up_to + 1, contents.new_from() - 1);
+    contents.tables().messages_removed(contents.stored_up_to() + 1, contents.new_from() - 1);
   }
   // It may know the keys of messages that it lacks. Their publishers must be able to resend them.
   if (at_.step < Step::kFetched && contents.tables().first_window_number() != 0) {
@@ -299,7 +301,7 @@ void Joining::take_older(Older& letter, Contents& contents) {
   const std::uint64_t up_to =
       lacks && at_.from != 0 ? std::min(letter.up_to, at_.from - 1) : letter.up_to;
   contents.came_up_to(up_to);
-  at_.position = std::max(at_.position, contents.take_published());
+  at_.position = std::max(at_.position, contents.disk().take_published());
   at_.above = up_to;
   if (letter.last && (!lacks || contents.forgotten_up_to() <= up_to)) take_last(letter, contents);
 }

@@ -6,6 +6,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/mirror/handover.h"
 
 namespace ringtail::queue {
@@ -26,7 +27,7 @@ void log_in_sync_change(const QueueRecord& before, const QueueRecord& after, run
                  "the mirror of queue '{}' in vhost '{}' lags and has left the in-sync set; "
                  "ringtailctl explain_queue shows the cause",
                  after.name, after.vhost);
-  } else if (after.view->rule.direct && before.view->former_on(node) != nullptr) {
+  } else if (before.view->former_on(node) != nullptr) {
     runtime::log(runtime::LogLevel::kInfo, "mirror",
                  "the mirror of queue '{}' in vhost '{}' is in the in-sync set again", after.name,
                  after.vhost);
@@ -132,7 +133,7 @@ bool MirroredQueue::take_former_files(const gm::MemberId& self) {
 bool MirroredQueue::is_reinstated_by(const cluster::metadata::QueueView& next) const {
   const QueueMember* const own = next.member_on(copy_.self.node);
   return copy_.member != nullptr && !copy_.member->complete() && copy_.resumes() && next.elects &&
-         own != nullptr && own->in_sync && next.lossy_epoch != next.epoch;
+         own != nullptr && own->in_sync && next.loss.epoch() != next.epoch;
 }
 
 void MirroredQueue::changed(RecordPtr record) {
@@ -161,7 +162,7 @@ void MirroredQueue::promote() {
   slave_.reset();
   Promotions& promotions = copy_.mirrors.promotions;
   ++promotions.all;
-  if (copy_.view().lossy_epoch == copy_.view().epoch) {
+  if (copy_.view().loss.epoch() == copy_.view().epoch) {
     ++promotions.lossy;
     runtime::log(
         runtime::LogLevel::kWarning, "mirror",
@@ -226,9 +227,7 @@ void MirroredQueue::renew(RecordPtr record, const gm::MemberId& self) {
   }
   if (master_ != nullptr && !dormant) demote();
   stop_resuming();
-  const auto* const former = copy_.view().former_on(self.node);
-  const bool resumes = copy_.view().rule.direct && former != nullptr &&
-                       former->joined == self.joined && !copy_.view().member_on(self.node)->in_sync;
+  const bool resumes = copy_.continues_former(self) && !copy_.view().member_on(self.node)->in_sync;
   if (resumes && !take_former_files(self)) return;
   const std::uint64_t had = dormant ? master_->process().found_copy() : copy_.self.joined;
   const bool same = copy_.view().member_on(self.node)->in_sync &&
@@ -422,21 +421,19 @@ std::uint64_t MirroredQueue::length() const {
   return master_ != nullptr ? master_->queue().next_number() : slave_->length();
 }
 
-std::uint64_t MirroredQueue::transient_tail() const {
-  return master_ != nullptr ? 0 : slave_->transient_tail();
-}
-
-bool MirroredQueue::has_window_keys() const {
+ReplicaCondition MirroredQueue::condition(bool damaged) {
+  if (copy_.retained != nullptr) {
+    Contents& kept = *copy_.retained->contents;
+    return {copy_.retained->joined, !kept.store()->damage().ok(), kept.next(), kept.store(),
+            kept.tables().first_window_number() != 0};
+  }
+  ReplicaCondition own{copy_.self.joined, damaged, length(), store()};
+  if (copy_.view().former.empty()) return own;
   const SideTables& tables =
       master_ != nullptr ? master_->queue().side_tables() : slave_->contents().tables();
-  return tables.first_window_number() != 0;
-}
-
-std::optional<ReplicaCondition> MirroredQueue::retained_condition() {
-  if (copy_.retained == nullptr) return std::nullopt;
-  Contents& kept = *copy_.retained->contents;
-  return ReplicaCondition{copy_.retained->joined, !kept.store()->damage().ok(), kept.next(),
-                          kept.store(), kept.tables().first_window_number() != 0};
+  own.has_window_keys = tables.first_window_number() != 0;
+  own.transient_tail = master_ != nullptr ? 0 : slave_->transient_tail();
+  return own;
 }
 
 }  // namespace ringtail::queue

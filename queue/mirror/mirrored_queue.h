@@ -98,9 +98,7 @@ class MirroredQueue final : public ReplicatedQueue,
   void tick() override;
   store::ReplicaStore* store() override;
   std::uint64_t length() const override;
-  bool has_window_keys() const override;
-  std::uint64_t transient_tail() const override;
-  std::optional<ReplicaCondition> retained_condition() override;
+  ReplicaCondition condition(bool damaged) override;
 
   Copy copy_;
   // One of them is there, never both.

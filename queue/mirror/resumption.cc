@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::queue {
 
@@ -110,7 +111,7 @@ void Resumption::verify() {
   if (former == nullptr || former->fault > ReplicaFault::kOutdated) {
     return fail("its files are damaged or superseded");
   }
-  if (!former->reported || former->unchecked || !copy_.member->takes_part()) return;
+  if (!former->reported || former->comparison.pending() || !copy_.member->takes_part()) return;
   ask(Missing::Purpose::kMayResume);
 }
 

@@ -37,7 +37,7 @@ void Slave::apply(const gm::Entry& entry) {
   const store::Journal::Atomic atomic(stores == nullptr ? nullptr : &stores->journal());
   if (read_changes(entry, *this)) {
     if (std::exchange(removals_awaited_, false)) await_removals(contents_->store());
-    return copy_.applied.await(contents_->take_published());
+    return copy_.applied.await(contents_->disk().take_published());
   }
   runtime::log(runtime::LogLevel::kError, "mirror",
                "queue '{}' in vhost '{}': entry {} of the replication log is invalid; this mirror "
@@ -49,7 +49,7 @@ void Slave::apply(const gm::Entry& entry) {
 void Slave::begins(std::uint64_t next, std::uint64_t mark, std::uint64_t sure) {
   if (mark > copy_.mark) {
     copy_.mark = mark;
-    if (joining_.is_stored()) contents_->note_delivered(mark);
+    if (joining_.is_stored()) contents_->disk().note_delivered(mark);
   }
   Resumption* const resumption = joining_.resumption();
   if (resumption != nullptr && next < resumption->length()) {
@@ -69,9 +69,9 @@ void Slave::published(Published& published) {
   copy_.producers.took(published.producer, published.up_to, published.refused);
   copy_.producers.applied(published.producer, published.up_to);
   // Not yet of a copy that leads before it had everything.
-  const bool in_order = joining_.is_stored() && contents_->stored().up_to + 1 >= contents_->next();
+  const bool in_order = joining_.is_stored() && contents_->stored_up_to() + 1 >= contents_->next();
   if (in_order && published.producer.is_queue()) {
-    contents_->begin_source(published.producer.queue(), published.up_to);
+    contents_->disk().begin_source(published.producer.queue(), published.up_to);
   }
   for (PublishedMessage& one : published.messages) {
     one.expires_at_ms = copy_.master_clock.to_local(one.expires_at_ms);
@@ -106,7 +106,7 @@ void Slave::purged(std::uint64_t up_to, const std::vector<MessageRun>& kept) {
 
 void Slave::producer_gone(const Producer& producer) {
   copy_.producers.forget(producer);
-  if (producer.is_queue()) contents_->forget_source(producer.queue());
+  if (producer.is_queue()) contents_->disk().forget_source(producer.queue());
 }
 
 void Slave::side_row(SideRow& row) {
@@ -117,7 +117,7 @@ void Slave::side_row(SideRow& row) {
 
 void Slave::outbox(const OutboxRun& run) {
   copy_.outbox.add(run);
-  if (joining_.is_stored()) contents_->outbox(run);
+  if (joining_.is_stored()) contents_->disk().outbox(run);
 }
 
 }  // namespace ringtail::queue

@@ -22,11 +22,11 @@ class Slave final : private ChangesReader {
   Joining& joining() { return joining_; }
   // The number behind its last message, or behind the last one before a gap that it is filling.
   std::uint64_t length() const {
-    return joining_.resumption() == nullptr ? contents_->next() : contents_->stored().up_to + 1;
+    return joining_.resumption() == nullptr ? contents_->next() : contents_->stored_up_to() + 1;
   }
   std::uint64_t transient_tail() const {
-    const Contents::Stored stored = contents_->stored();
-    return joining_.resumption() == nullptr ? 0 : stored.up_to - stored.persistent_up_to;
+    const MirrorDisk& disk = contents_->disk();
+    return joining_.resumption() == nullptr ? 0 : disk.stored_up_to() - disk.persistent_up_to();
   }
   bool holds_entries() const {
     return joining_.resumption() != nullptr && joining_.resumption()->holds_entries();

@@ -1,5 +1,7 @@
 #include "queue/mirror/withdrawal_gate.h"
 
+#include "cluster/metadata/views/queue_view.h"
+
 namespace ringtail::queue {
 
 void WithdrawalGate::release(Withdrawals& withdrawals) {

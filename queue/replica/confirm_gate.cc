@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/replica/candidacy.h"
 
 namespace ringtail::queue {
@@ -58,14 +59,14 @@ bool ConfirmGate::is_provisional() const {
   if (!own_.view().led()) return true;
   const auto& former = own_.view().former;
   return std::any_of(former.begin(), former.end(), [](const auto& replica) {
-    return has_all_confirmed(replica) && replica.unchecked;
+    return has_all_confirmed(replica) && replica.comparison.pending();
   });
 }
 
 bool ConfirmGate::awaits_comparison() const {
   const auto& former = own_.view().former;
   return std::any_of(former.begin(), former.end(), [&](const auto& replica) {
-    return has_all_confirmed(replica) && replica.unchecked &&
+    return has_all_confirmed(replica) && replica.comparison.pending() &&
            is_awaited(own_, replica.node, led_since_ms_);
   });
 }

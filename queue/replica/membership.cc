@@ -5,6 +5,7 @@
 
 #include "broker/runtime/check.h"
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/common/letters.h"
 
 namespace ringtail::queue {
@@ -75,13 +76,13 @@ gm::RingView Membership::ring_view() const {
 }
 
 void Membership::take_record(QueueRecordPtr next) {
-  const std::uint64_t before = view().lossy_epoch;
+  const std::uint64_t before = view().loss.epoch();
   record = std::move(next);
-  if (view().lossy_epoch > before) {
+  if (view().loss.epoch() > before) {
     runtime::log(runtime::LogLevel::kWarning, "mirror",
                  "queue '{}' in vhost '{}' may lack confirmed messages since epoch {}",
-                 record->name, record->vhost, view().lossy_epoch);
-  } else if (view().lossy_epoch < before) {
+                 record->name, record->vhost, view().loss.epoch());
+  } else if (view().loss.epoch() < before) {
     runtime::log(runtime::LogLevel::kWarning, "mirror",
                  "queue '{}' in vhost '{}' lost no confirmed messages in epoch {}; do not import "
                  "the files that were set aside for that report",

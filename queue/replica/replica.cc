@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/common/letters.h"
 
 namespace ringtail::queue {
@@ -200,14 +201,7 @@ void Replica::check_replica() {
     if (state_.is_master()) state_.demote();
     own_.join_anew(Membership::State::kBroken);
   }
-  const std::optional<ReplicaCondition> retained = state_.retained_condition();
-  if (retained) return reporter_.update(*retained);
-  ReplicaCondition own{own_.self.joined, damaged, state_.length(), state_.store()};
-  if (!own_.view().former.empty()) {
-    own.has_window_keys = state_.has_window_keys();
-    own.transient_tail = state_.transient_tail();
-  }
-  reporter_.update(own);
+  reporter_.update(state_.condition(damaged));
 }
 
 // The journal notifies once, so it is asked again while applied entries are not on the disk.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/runtime/timer.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "gm/member.h"
 #include "queue/replica/candidacy.h"
 #include "queue/replica/kept_entries.h"

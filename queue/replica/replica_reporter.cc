@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/replica/candidacy.h"
 
 namespace ringtail::queue {
@@ -22,7 +23,7 @@ void ReplicaReporter::update(const ReplicaCondition& replica) {
     if (known_damaged && former->reported) return retry_.reset();
     return send(Kind::kDamaged, {.joined = former->joined});
   }
-  if (view.elects || !own_.record->durable || (former->reported && !former->unchecked)) {
+  if (view.elects || !own_.record->durable || (former->reported && !former->comparison.pending())) {
     return retry_.reset();
   }
   // The report would make it promotable again.
@@ -32,7 +33,8 @@ void ReplicaReporter::update(const ReplicaCondition& replica) {
   // Transient messages prove no loss. The report still counts them, because MR20 may cut them.
   const std::uint64_t length = replica.length - (complete ? 0 : replica.transient_tail);
   const bool ahead =
-      former->unchecked && length > former->shared_below && replica.store != nullptr &&
+      former->comparison.pending() && length > former->comparison.shared_below() &&
+      replica.store != nullptr &&
       (replica.store->persistent().messages > 0 || (complete && replica.has_window_keys));
   if (ahead && !complete && awaits_complete_replica(*former)) return;
   send(ahead ? Kind::kAhead : Kind::kReport, replica);
@@ -41,7 +43,7 @@ void ReplicaReporter::update(const ReplicaCondition& replica) {
 // MR17. Its report would record a loss and set its files aside, although a complete replica is
 // about to replace the master.
 bool ReplicaReporter::awaits_complete_replica(const cluster::metadata::FormerReplica& outdated) {
-  if (std::exchange(deferred_for_, outdated.unchecked_since) != outdated.unchecked_since) {
+  if (std::exchange(deferred_for_, outdated.comparison.since()) != outdated.comparison.since()) {
     deferred_since_ms_ = own_.now_ms();
   }
   const auto& former = own_.view().former;

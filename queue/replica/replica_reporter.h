@@ -17,8 +17,8 @@ struct ReplicaCondition {
   std::uint64_t length = 0;              // the number of its next message
   store::ReplicaStore* store = nullptr;  // null: it has nothing on disk
   // These matter only for a former replica.
-  bool has_window_keys = false;
-  std::uint64_t transient_tail = 0;  // see ReplicatedState
+  bool has_window_keys = false;      // it has deduplication keys, which outlive their messages
+  std::uint64_t transient_tail = 0;  // while it resumes: unwritten numbers at the end of `length`
 };
 
 // Lives with its copy, which calls update() in every turn.
@@ -36,7 +36,7 @@ class ReplicaReporter {
   Membership& own_;
   gm::Epoch sent_epoch_ = 0;
   gm::ViewChange::Kind sent_kind_ = gm::ViewChange::Kind::kReport;
-  std::uint64_t deferred_for_ = 0;  // the FormerReplica::unchecked_since of deferred_since_ms_
+  std::uint64_t deferred_for_ = 0;  // the MasterComparison::since of deferred_since_ms_
   std::uint64_t deferred_since_ms_ = 0;
   std::unique_ptr<runtime::Timer> retry_;  // null: no report is outstanding
 };

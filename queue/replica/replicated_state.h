@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 #include "broker/runtime/letter.h"
@@ -17,52 +16,55 @@ class ReplicatedState {
  public:
   // --- roles ---
   virtual bool is_master() const = 0;
-  // It is the master, and has begun to serve clients in this epoch.
+  // True if this replica is the master and has begun to serve clients in the current epoch.
   virtual bool serves() const = 0;
-  // The replica leads, and all earlier entries are committed and applied. False: a mirror needs
-  // another turn before it can be promoted.
+  // Makes this replica serve as the master. Called when it leads the ring and all earlier entries
+  // are committed and applied. Returns false if it needs another turn; the call is then repeated.
   virtual bool begin_to_serve() = 0;
-  // The master becomes a mirror.
+  // Turns the master into a mirror.
   virtual void demote() = 0;
-  // The ring has a new view. `alone`: this is the only replica, or was until now.
+  // The ring has a new view. `alone`: this view or the previous one has no other member.
   virtual void view_changed(bool new_epoch, bool alone) = 0;
 
   // --- the ring's entries ---
-  // The next entry is committed.
+  // Applies the next entry of the ring's log. The entry may be uncommitted: an in-sync mirror
+  // applies entries on arrival (GM14), and a new master applies those that it takes over (GM15). A
+  // serving master and a joining mirror get only committed entries. The ring never withdraws an
+  // applied entry; a replica whose entry the next master lacks must rejoin (GM7).
   virtual void apply(gm::Number entry) = 0;
-  // These will never be committed, or it will never be known.
+  // MR9. This replica will never apply these entries: the ring has truncated them, or the
+  // membership ended before they were known to be committed.
   virtual void set_aside(const std::vector<const gm::Entry*>& entries) = 0;
-  // A joining mirror has missed entries, and starts again behind them. False: it cannot, and must
-  // rejoin.
+  // GM8. This joining mirror has missed entries, and its log continues after the gap. Returns false
+  // if the mirror cannot catch up from there and must rejoin.
   virtual bool restart_behind_gap() = 0;
-  // It cannot apply entries at present. They are sent again afterwards.
+  // True while this replica cannot apply entries. The ring then drops them, and asks the master to
+  // resend once this returns false.
   virtual bool holds_entries() const = 0;
 
   // --- messages ---
-  // A client's request, once it serves().
+  // Handles a client's request. Called only while serves() is true.
   virtual void handle(runtime::LetterPtr request) = 0;
-  // Another replica's message that is not a frame of the ring, for catching up.
+  // Handles a catch-up request or reply from another replica.
   virtual void handle_sync(runtime::LetterPtr letter) = 0;
 
   // --- time ---
-  // Before and after the ring sends what the turn has gathered.
+  // Called at the end of a turn, before and after the ring sends its frames.
   virtual void begin_turn_end() = 0;
   virtual void end_turn() = 0;
-  // How soon it wants tick(); 0: never.
+  // The time until this replica needs tick(), or 0 if it needs none.
   virtual std::uint64_t tick_ms() const = 0;
   virtual void tick() = 0;
 
   // --- the disk ---
-  // Null: it has nothing on disk.
+  // The replica's files, or null if it has nothing on disk.
   virtual store::ReplicaStore* store() = 0;
-  // The number that its next message gets. Elections compare it.
+  // The number that the replica's next message gets. Elections compare these numbers.
   virtual std::uint64_t length() const = 0;
-  // Its deduplication window has keys, which outlive their messages.
-  virtual bool has_window_keys() const = 0;
-  // Of a replica that resumes: how many numbers at the end of length() it has not written.
-  virtual std::uint64_t transient_tail() const = 0;
-  // Of the former replica that it keeps intact while it joins (MR15), if there is one.
-  virtual std::optional<ReplicaCondition> retained_condition() = 0;
+  // What this node reports to the metadata (MR14, MR17). While the node joins and retains a former
+  // replica (MR15), the result describes that one. Otherwise it describes the current replica,
+  // which the caller has found to be `damaged` or not.
+  virtual ReplicaCondition condition(bool damaged) = 0;
 
  protected:
   ~ReplicatedState() = default;

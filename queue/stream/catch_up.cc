@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::queue::stream {
 
@@ -56,7 +57,7 @@ bool CatchUp::may_change_log() const {
   const auto* const former = own_.view().former_on(own_.self.node);
   if (former == nullptr) return true;
   const bool is_intact = log_.damage().ok() && log_.failure().ok();
-  return former->reported && !former->unchecked &&
+  return former->reported && !former->comparison.pending() &&
          (is_intact || former->fault >= ReplicaFault::kDamaged);
 }
 

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/metadata/views/queue_view.h"
+
 namespace ringtail::queue::stream {
 
 namespace {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/common/requests.h"
 #include "queue/store/format_parts.h"
 

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/common/requests.h"
 
 namespace ringtail::queue::stream {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/store/journal/journal_reader.h"
 
 namespace ringtail::queue::stream {
@@ -94,8 +95,8 @@ void StreamQueue::take_latest() {
 // An operator has promoted this replica with whatever it has. False: its log is being cut.
 bool StreamQueue::accept_loss() {
   const QueueView& view = *latest_.record->view;
-  const bool is_promoted = latest_.self && view.lossy_epoch == view.epoch &&
-                           view.lossy_joined == latest_.self->joined &&
+  const bool is_promoted = latest_.self && view.loss.epoch() == view.epoch &&
+                           view.loss.promotion().joined == latest_.self->joined &&
                            view.members.front().node == own_.self.node;
   if (!is_promoted || accepted_epoch_ == view.epoch) return true;
   if (log_.is_writable()) {
@@ -250,11 +251,10 @@ store::ReplicaStore* StreamQueue::store() {
 }
 
 // ST4. One log serves as the former replica and as its replacement.
-std::optional<ReplicaCondition> StreamQueue::retained_condition() {
+ReplicaCondition StreamQueue::condition(bool damaged) {
   const auto* const former = own_.view().former_on(own_.self.node);
-  if (former == nullptr || !own_.joins()) return std::nullopt;
-  return ReplicaCondition{former->joined, !log_.damage().ok() || !log_.failure().ok(), length(),
-                          &log_};
+  if (former == nullptr || !own_.joins()) return {own_.self.joined, damaged, length(), store()};
+  return {former->joined, !log_.damage().ok() || !log_.failure().ok(), length(), &log_};
 }
 
 }  // namespace ringtail::queue::stream

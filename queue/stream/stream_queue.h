@@ -98,9 +98,7 @@ class StreamQueue final : public ReplicatedQueue,
   void tick() override {}  // a turn follows
   store::ReplicaStore* store() override;
   std::uint64_t length() const override { return log_.state().end + 1; }
-  bool has_window_keys() const override { return false; }
-  std::uint64_t transient_tail() const override { return 0; }
-  std::optional<ReplicaCondition> retained_condition() override;
+  ReplicaCondition condition(bool damaged) override;
 
   StreamShard& shard_;
   Membership own_;

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/store/disk_retry.h"
 #include "queue/stream/log/chunk_log.h"
 
