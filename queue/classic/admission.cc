@@ -22,7 +22,7 @@ bool Admission::hold_back(Publish& letter, std::uint64_t mark, InFlight in_fligh
   for (; open && taken < letter.messages.size(); ++taken) {
     if (letter.first_number + taken <= mark) continue;
     const Message& message = *letter.messages[taken];
-    if (refuses(letter, message, in_flight)) break;
+    if (reason_against({letter}, message, Key::kNew, in_flight) != Reason::kNone) break;
     ++in_flight.messages;
     in_flight.bytes += message.body_size();
   }
@@ -88,13 +88,19 @@ bool Admission::is_full() const {
   return core_.rules != nullptr && core_.rules->refuses && exceeds_limit(Qid{}, {1, 1});
 }
 
-void Admission::refuse(ChannelLink& link, std::uint64_t number, const Message* message) {
-  link.rejected.push_back(number);
+void Admission::refuse(ChannelLink& link, std::uint64_t number, const Message& message,
+                       Reason reason) {
   Rules* const rules = core_.rules.get();
-  if (message == nullptr || rules == nullptr) return;
+  if (reason == Reason::kKeyInQueue && rules->options.dead_letter_exchange) {
+    dead_letters_.send_refused(message);
+  }
+  link.rejected.push_back(number);
+  const bool counts_as_overflow =
+      reason == Reason::kDiskFailed || reason == Reason::kOverLimit || reason == Reason::kFiltered;
+  if (!counts_as_overflow || rules == nullptr) return;
   if (rules->refuses) rules->rejected.add(core_.now_ms());
   if (rules->options.overflow == cluster::metadata::Overflow::kRejectPublishDlx) {
-    dead_letters_.send_refused(*message);
+    dead_letters_.send_refused(message);
   }
 }
 
@@ -116,23 +122,6 @@ void Admission::tables_replaced() {
   if (deduplicator_ != nullptr) deduplicator_->reload();
 }
 
-Admission::Duplicate Admission::screen_key(const Publish& letter, const Message& message,
-                                           ChannelLink& link, std::uint64_t number) {
-  switch (deduplicator_->check(letter, message)) {
-    case Deduplicator::Verdict::kNew:
-      return Duplicate::kNo;
-    case Deduplicator::Verdict::kInWindow:
-      return Duplicate::kConfirmed;
-    case Deduplicator::Verdict::kInQueue:
-      if (core_.rules->options.dead_letter_exchange) dead_letters_.send_refused(message);
-      break;
-    case Deduplicator::Verdict::kOverLimit:
-      break;
-  }
-  refuse(link, number, nullptr);
-  return Duplicate::kRejected;
-}
-
 // --- other queues that send their dead letters here ---------------------------------------------
 
 std::uint64_t Admission::mark_of(Qid source) const {
@@ -148,12 +137,12 @@ void Admission::know_source(Qid source, std::uint64_t up_to) {
 
 void Admission::begin_source(Qid source, std::uint64_t up_to) {
   know_source(source, up_to);
-  if (core_.keeps) backing_.make_store().begin_source(source, up_to);
+  if (core_.keeps) backing_.make_store().journal().begin_source(source, up_to);
 }
 
 void Admission::forget_source(Qid source) {
   sources_.erase(source);
-  if (backing_.store() != nullptr) backing_.store()->forget_source(source);
+  if (backing_.store() != nullptr) backing_.store()->journal().forget_source(source);
 }
 
 // A source that is deleted says so, unless it cannot reach this node then.

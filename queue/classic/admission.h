@@ -38,9 +38,7 @@ class Admission {
 
   // Whether any rule or fault can make it reject a publish.
   bool may_refuse() const {
-    return (core_.rules != nullptr && core_.rules->refuses) || has_filter() ||
-           core_.queued_keys != nullptr || core_.record->single_writer() ||
-           backing_.refuses_writes();
+    return first_reason([](Reason) { return true; }) != Reason::kNone;
   }
 
   // --- a whole request ---
@@ -54,31 +52,41 @@ class Admission {
   bool screen(Publish& letter, ChannelLink& link);
 
   // --- one message ---
-  // By a length limit or by the filter.
-  bool refuses(const Publish& letter, const Message& message, InFlight in_flight) const {
-    return (core_.rules != nullptr && core_.rules->refuses &&
-            is_over_limit(letter, message, in_flight)) ||
-           (filter_ && !filter_(message));
+  // A request, and what holds for all its messages. The defaults suit one that passed screen().
+  struct Request {
+    const Publish& letter;
+    bool replicated = false;     // a failed disk then refuses transient messages too
+    bool fenced = false;         // the result of is_fenced()
+    bool below_minimum = false;  // the master has too few replicas in sync
+  };
+  enum class Verdict : std::uint8_t {
+    kAccepted,   // the caller passes the message to Deduplicator::accept() and enqueues it
+    kDuplicate,  // the caller drops the message, and confirms it once the original is safe
+    kRefused  // the message has been rejected on `link`, and dead-lettered if the queue wants that
+  };
+  // Decides on the message at index `at`. Call it once for each message, in order.
+  Verdict judge(const Request& request, std::size_t at, ChannelLink& link, InFlight in_flight) {
+    const Message& message = *request.letter.messages[at];
+    Reason reason = Reason::kBelowMinimum;
+    if (!request.below_minimum) {
+      const Key key = deduplicator_ == nullptr || request.fenced
+                          ? Key::kNew
+                          : deduplicator_->check(request.letter, message);
+      if (key == Key::kInWindow) return Verdict::kDuplicate;
+      reason = reason_against(request, message, key, in_flight);
+      if (reason == Reason::kNone) return Verdict::kAccepted;
+    }
+    refuse(link, request.letter.first_number + at, message, reason);
+    return Verdict::kRefused;
   }
-  // The same, or because the queue's disk has failed.
-  bool refuses_ahead(const Publish& letter, const Message& message, InFlight in_flight) const {
-    return backing_.refuses_writes() || refuses(letter, message, in_flight);
-  }
-  // Rejects the channel's publish of that number. With its message, it may become a dead letter.
-  void refuse(ChannelLink& link, std::uint64_t number, const Message* message);
   // A length limit would refuse the next publish.
   bool is_full() const;
 
   // --- deduplication ---
-  enum class Duplicate : std::uint8_t { kNo, kConfirmed, kRejected };
   void set_deduplication(const std::optional<DeduplicationSettings>& settings);
   void tables_replaced();
   // Null: the queue has never deduplicated.
   Deduplicator* deduplicator() const { return deduplicator_.get(); }
-  // Before the other checks of a message, and only with a deduplicator(). A message that is kNo and
-  // is then accepted goes to Deduplicator::accept(). One that is kRejected was refused here.
-  Duplicate screen_key(const Publish& letter, const Message& message, ChannelLink& link,
-                       std::uint64_t number);
 
   // --- other queues that send their dead letters here ---
   // For each, up to which number this queue has them.
@@ -91,6 +99,55 @@ class Admission {
   void forget_source(Qid source);
 
  private:
+  using Key = Deduplicator::Verdict;
+  enum class Reason : std::uint8_t {
+    kNone,
+    kBelowMinimum,
+    kFenced,
+    kKeyInQueue,
+    kTooManyKeys,
+    kDiskFailed,
+    kOverLimit,
+    kFiltered
+  };
+
+  // The only list of the queue's reasons to refuse a message, in order of precedence. Returns the
+  // first one that is in force and that `applies`. Each line has its cheaper test first.
+  template <typename Applies>
+  Reason first_reason(const Applies& applies) const {
+    using enum Reason;
+    if (applies(kFenced) && core_.record->single_writer()) return kFenced;
+    if (applies(kKeyInQueue) && core_.queued_keys != nullptr) return kKeyInQueue;
+    if (applies(kTooManyKeys) && core_.queued_keys != nullptr) return kTooManyKeys;
+    if (applies(kDiskFailed) && backing_.refuses_writes()) return kDiskFailed;
+    if (core_.rules != nullptr && core_.rules->refuses && applies(kOverLimit)) return kOverLimit;
+    if (has_filter() && applies(kFiltered)) return kFiltered;
+    return kNone;
+  }
+  Reason reason_against(const Request& request, const Message& message, Key key,
+                        InFlight in_flight) const {
+    return first_reason([&](Reason reason) {
+      switch (reason) {
+        case Reason::kFenced:
+          return request.fenced;
+        case Reason::kKeyInQueue:
+          return key == Key::kInQueue;
+        case Reason::kTooManyKeys:
+          return key == Key::kOverLimit;
+        case Reason::kDiskFailed:
+          return request.replicated;
+        case Reason::kOverLimit:
+          return is_over_limit(request.letter, message, in_flight);
+        case Reason::kFiltered:
+          return !filter_(message);
+        case Reason::kNone:
+        case Reason::kBelowMinimum:
+          break;
+      }
+      return false;
+    });
+  }
+  void refuse(ChannelLink& link, std::uint64_t number, const Message& message, Reason reason);
   bool is_over_limit(const Publish& letter, const Message& message, InFlight in_flight) const;
   bool exceeds_limit(Qid source, InFlight added) const;
   // True: nothing is left.

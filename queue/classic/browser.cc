@@ -113,7 +113,8 @@ bool Browser::list_paged(Request& request, std::uint8_t lane) {
   if (state_.paged(lane) == 0) return true;
   BrowsePage& page = request.reply->page;
   const store::QueueStore& files = *owner_.store();
-  const std::uint64_t first = std::max(store::number_of(page.last) + 1, files.next_to_load(lane));
+  const std::uint64_t first =
+      std::max(store::number_of(page.last) + 1, files.loader().next_to_load(lane).value_or(0));
   std::uint64_t last = files.written();
   state_.visit_tail(store::position_at(lane, 0), [&last](const Entry& entry, Terms) {
     last = std::min(last, store::number_of(entry.position()) - 1);

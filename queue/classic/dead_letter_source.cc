@@ -157,7 +157,7 @@ bool DeadLetterSource::note_outbox(const OutboxRun& run) {
   if (core_.ring != nullptr && core_.ring->note_outbox(run)) return true;
   if (!core_.keeps) return false;
   store::QueueStore& files = backing_.make_store();
-  const store::JournalPosition position = files.outbox(run);
+  const store::JournalPosition position = files.journal().outbox(run);
   if (!files.failure().ok()) return false;  // a failed store records no removal either
   unwritten_.push_back({position, run.first});
   return true;

@@ -67,7 +67,7 @@ RetryTime Dispatcher::retry_time_of(const Unacked::Held& held, Return how,
     if (asked_ms > wall_ms) return {std::min(asked_ms, wall_ms + runtime::kRetryDelayMaxMs), true};
   }
   if (core_.rules == nullptr) return {};
-  const std::optional<RetrySettings>& retry = core_.rules->retry;
+  const std::optional<RetrySettings>& retry = core_.rules->features.retry;
   if (!retry || !delays_requeue(*retry, how.failed)) return {};
   const ReturnCount count = return_count(core_.tables, position, held.terms);
   const int failures = count.times - count.released - (how.released ? 1 : 0);
@@ -374,7 +374,10 @@ bool has_older_ready(const QueueState& state, const store::QueueStore* store,
                      std::uint64_t number) {
   for (std::size_t at = 0; at < state.lanes(); ++at) {
     const auto lane = static_cast<std::uint8_t>(at);
-    if (state.paged(lane) > 0 && (number == 0 || store->next_to_load(lane) < number)) return true;
+    if (state.paged(lane) > 0 &&
+        (number == 0 || store->loader().next_to_load(lane).value_or(0) < number)) {
+      return true;
+    }
   }
   bool found = false;
   state.visit_above(0, [&](const Entry& entry, Terms, Whereabouts) {

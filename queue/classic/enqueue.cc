@@ -80,23 +80,7 @@ void end_batch(QueueParts& queue) {
   queue.dispatcher.dispatch();
 }
 
-bool admits(QueueParts& queue, const Publish& letter, ChannelLink& link, std::size_t at) {
-  Admission& admission = queue.admission;
-  const Message& message = *letter.messages[at];
-  const std::uint64_t number = letter.first_number + at;
-  const auto duplicate = admission.deduplicator() == nullptr
-                             ? Admission::Duplicate::kNo
-                             : admission.screen_key(letter, message, link, number);
-  if (duplicate == Admission::Duplicate::kConfirmed && queue.backing.store() != nullptr) {
-    queue.backing.store()->published_again();
-  }
-  if (duplicate != Admission::Duplicate::kNo) return false;
-  if (!admission.refuses(letter, message, {})) return true;
-  admission.refuse(link, number, &message);
-  return false;
-}
-
-void admit_each(QueueParts& queue, Publish& letter, ChannelLink& link, std::size_t from) {
+void enqueue_each(QueueParts& queue, Publish& letter, ChannelLink& link, std::size_t from) {
   QueueCore& core = queue.core;
   core.make_rules();
   begin_batch(queue, letter.messages.size() - from);
@@ -107,7 +91,11 @@ void admit_each(QueueParts& queue, Publish& letter, ChannelLink& link, std::size
   const store::Journal::Atomic atomic(keys == nullptr ? nullptr : core.journal());
   for (std::size_t at = from; at < letter.messages.size(); ++at) {
     MessageRef& message = letter.messages[at];
-    if (!admits(queue, letter, link, at)) {
+    const Admission::Verdict verdict = queue.admission.judge({letter}, at, link, {});
+    if (verdict == Admission::Verdict::kDuplicate && queue.backing.store() != nullptr) {
+      queue.backing.store()->published_again();
+    }
+    if (verdict != Admission::Verdict::kAccepted) {
       --core.counts[MessageEvent::kPublish];
       continue;
     }
@@ -146,7 +134,7 @@ void publish(QueueParts& queue, Publish& letter) {
       }
     }
     if (done < letter.messages.size()) [[unlikely]]
-      admit_each(queue, letter, link, done);
+      enqueue_each(queue, letter, link, done);
   }
   queue.backing.settle_publishes(link, from, up_to);
 }

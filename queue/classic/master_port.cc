@@ -25,7 +25,7 @@ void MasterPort::resume() {
 void MasterPort::store_run(const OutboxRun& run) {
   if (!queue_.core.keeps) return;
   store::QueueStore& files = queue_.backing.make_store();
-  files.outbox(run);
+  files.journal().outbox(run);
   files.published_again();
 }
 

@@ -180,7 +180,7 @@ Outbox::Line& Outbox::line_to(const QueueRecord& target) {
 }
 
 void Outbox::follow(Line& line, const QueueRecord& target) {
-  line.vacant = target.view != nullptr && target.view->vacant();
+  line.vacant = target.vacant();
   if (line.address == target.address() && line.epoch == target.epoch()) return;
   line.address = target.address();
   line.epoch = target.epoch();

@@ -45,7 +45,7 @@ bool Pager::page_out_tail(std::uint8_t lane, HeadLimit keep, bool urgent) {
   store_.write_tail(mean_ready_size(state_), urgent ? 0 : 2 * keep.bytes);
   const bool first = state_.paged(lane) == 0;
   EntryFifo out = state_.page_out(lane, store_.written(), options_.paged_out_messages);
-  if (first && !out.empty()) store_.paged_from(out.front().position());
+  if (first && !out.empty()) store_.loader().paged_from(out.front().position());
   const bool more = out.size() == options_.paged_out_messages;
   discard_.add(std::move(out));
   return more;
@@ -60,18 +60,19 @@ void Pager::page_head(std::uint8_t lane, HeadLimit keep, bool over_allowance,
   if (over_allowance && state_.head_bytes(lane) > 2 * head.bytes) {
     if (state_.head_end(lane) > store_.written()) return store_.write_some();
     EntryFifo out = state_.page_out_head(lane, head);
-    store_.paged_from(out.front().position());
+    store_.loader().paged_from(out.front().position());
     head_evicted_ = true;
     return discard_.add(std::move(out));
   }
-  if (state_.paged(lane) == 0 || store_.loading(lane)) return;
+  if (state_.paged(lane) == 0 || store_.loader().loading(lane)) return;
   const bool low =
       state_.head_size(lane) <= keep.messages / 2 && state_.head_bytes(lane) <= keep.bytes / 2;
   const bool read_ahead = !head_evicted_ && mean_ready_size(state_) <= keep.bytes;
   if (!outbox_waits && !(low && (needed || read_ahead))) return;
   constexpr std::uint64_t kLoadBytesMin = 4096;
   const std::uint64_t bytes = std::max(keep.bytes / 2, kLoadBytesMin);
-  store_.load(lane, std::min<std::uint64_t>(options_.load_bytes, bytes), state_.paged(lane));
+  store_.loader().load(lane, std::min<std::uint64_t>(options_.load_bytes, bytes),
+                       state_.paged(lane));
 }
 
 bool Pager::release_bodies(std::uint64_t allowance, Position keep_up_to) {

@@ -19,7 +19,7 @@ namespace ringtail::queue {
 inline std::uint64_t budgeted_bytes(const QueueState& state, const Unacked& unacked,
                                     const store::QueueStore* store) {
   return state.waiting_bytes() + state.returned().releasable_bytes() + unacked.releasable_bytes() +
-         (store == nullptr ? 0 : store->loading_bytes());
+         (store == nullptr ? 0 : store->loader().loading_bytes());
 }
 
 // In memory, with a message's overhead.

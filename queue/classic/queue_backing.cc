@@ -97,7 +97,7 @@ void QueueBacking::write_row(SideRow row) {
 
 const SideRow& QueueBacking::keep_row(SideRow row) {
   const SideRow& current = core_.tables.apply(std::move(row));
-  if (core_.keeps && current.persistent) make_store().side_row(current);
+  if (core_.keeps && current.persistent) make_store().journal().side_row(current);
   return current;
 }
 

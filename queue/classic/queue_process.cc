@@ -35,7 +35,7 @@ std::uint64_t write_window_of(const QueueCore& core, std::uint64_t granted) {
   return kBurstFactor * std::min<std::uint64_t>(granted, runtime::kDeliverWindowBytes);
 }
 
-Status check_lanes(const store::QueueStore::Restored& restored, std::size_t lanes) {
+Status check_lanes(const store::RestoredQueue& restored, std::size_t lanes) {
   std::uint8_t highest = 0;
   for (const auto& [lane, found] : restored.lanes) {
     if (found.count > 0) highest = std::max(highest, lane);
@@ -270,13 +270,13 @@ void QueueProcess::restore(Qid stored, store::JournaledQueue journaled,
                            std::function<void(const Status&)> done) {
   parts_.backing.open(stored).restore(
       std::move(journaled), takes_any_files(),
-      [this, done = std::move(done)](store::QueueStore::Restored& restored) {
+      [this, done = std::move(done)](store::RestoredQueue& restored) {
         take_restored(restored);
         done(restored.damage);
       });
 }
 
-void QueueProcess::take_restored(store::QueueStore::Restored& restored) {
+void QueueProcess::take_restored(store::RestoredQueue& restored) {
   QueueCore& core = parts_.core;
   DeadLetterSource& dead_letters = parts_.dead_letters;
   const store::QueueStore& files = *store();
@@ -293,7 +293,7 @@ void QueueProcess::take_restored(store::QueueStore::Restored& restored) {
   }
   core.tables = std::move(restored.tables);
   dead_letters.restore(restored.outbox);
-  parts_.admission.restore_sources(files.sources());
+  parts_.admission.restore_sources(files.journal().sources());
   for (store::StoredMessage& one : restored.messages) {
     const Terms terms = parts_.backing.terms_of(one);
     if (terms.expires()) core.make_rules();
@@ -304,7 +304,8 @@ void QueueProcess::take_restored(store::QueueStore::Restored& restored) {
   dead_letters.end_restore(files.written());
   if (core.state.ready() == 0 && dead_letters.outbox() == nullptr) {
     core.tables.messages_removed(1, store::kNumberMask);
-    if (files.empty() && !files.is_salvaged() && files.sources().empty() && core.tables.empty()) {
+    if (files.empty() && !files.is_salvaged() && files.journal().sources().empty() &&
+        core.tables.empty()) {
       parts_.backing.mark_idle();
     }
   }
@@ -373,7 +374,7 @@ void QueueProcess::set_ring(MasterRing* ring) {
 }
 
 bool QueueProcess::has_other_replicas() const {
-  return record().view != nullptr && record().view->has_replica_beside(parts_.core.address.node);
+  return record().has_replica_beside(parts_.core.address.node);
 }
 
 // --- deletion -----------------------------------------------------------------------------------

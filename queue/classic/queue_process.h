@@ -95,7 +95,7 @@ class QueueProcess final : public QueueActor,
 
   // --- the queue as a whole ---
   void apply_options();
-  void take_restored(store::QueueStore::Restored& restored);
+  void take_restored(store::RestoredQueue& restored);
   void note_use();
   // The channels, none twice, have ended.
   void forget(std::span<ChannelLink* const> channels);

@@ -32,11 +32,9 @@ SideRow as_stored(SideRow row, bool persists_all) {
 Contents::Contents(runtime::Shard& shard, std::uint64_t joined, store::StoreShard* stores,
                    ContentsOwner& owner)
     : shard_(shard),
-      joined_(joined),
       stores_(stores),
-      owner_(&owner),
-      keeps_(stores != nullptr && owner.queue().durable && !owner.queue().exclusive()),
-      persists_all_(owner.queue().type().persists_all) {}
+      persists_all_(owner.queue().type().persists_all),
+      disk_(joined, stores, owner, messages_, tables_) {}
 
 Contents::~Contents() {
   if (stores_ != nullptr) stores_->memory().report(*this, 0, false);
@@ -49,61 +47,24 @@ std::uint8_t lane_in(const cluster::metadata::QueueRecord& record, const Message
                                    priority_level(record.options, message));
 }
 
-Contents::Slot* Contents::find(std::uint64_t number) {
-  const std::uint64_t at = number / kBlockSlots * kBlockSlots;
-  if (last_block_ == nullptr || last_block_at_ != at) {
-    const auto found = blocks_.find(at);
-    if (found == blocks_.end()) return nullptr;
-    last_block_ = found->second.get();
-    last_block_at_ = at;
-  }
-  Slot& slot = last_block_->slots[number - at];
-  return slot.message ? &slot : nullptr;
-}
-
-Contents::Slot& Contents::make(std::uint64_t number) {
-  const std::uint64_t at = number / kBlockSlots * kBlockSlots;
-  if (last_block_ == nullptr || last_block_at_ != at) {
-    std::unique_ptr<Block>& block = blocks_[at];
-    if (block == nullptr) block = std::make_unique<Block>();
-    last_block_ = block.get();
-    last_block_at_ = at;
-  }
-  ++last_block_->used;
-  return last_block_->slots[number - at];
-}
-
 void Contents::add(std::uint64_t number, MessageRef message, Terms terms, std::uint8_t lane) {
   if (persists_all_) make_persistent(message);
-  ++size_;
-  bytes_ += message->budgeted_size();
-  make(number) = {std::move(message), terms, lane};
-}
-
-void Contents::take_out(std::uint64_t number, Slot& slot) {
-  --size_;
-  bytes_ -= slot.message->budgeted_size();
-  slot = {};
-  const std::uint64_t at = number / kBlockSlots * kBlockSlots;
-  Block& block = last_block_ != nullptr && last_block_at_ == at ? *last_block_ : *blocks_.at(at);
-  if (--block.used > 0) return;
-  last_block_ = nullptr;
-  blocks_.erase(at);
+  messages_.add(number, std::move(message), terms, lane);
 }
 
 void Contents::push(PublishedMessage message, bool in_order) {
   const std::uint64_t number = next_++;
   // One that joins may have got it from its donor already.
-  if (find(number) == nullptr && (gone_.empty() || !gone_.contains(number))) {
-    const std::uint8_t lane = lane_in(owner_->queue(), *message.message);
+  if (messages_.find(number) == nullptr && (gone_.empty() || !gone_.contains(number))) {
+    const std::uint8_t lane = lane_in(disk_.owner().queue(), *message.message);
     const Terms terms = message.expires_at_ms == kNoExpiration || stores_ == nullptr
                             ? Terms()
                             : Terms::expiring_at(stores_->monotonic_of(message.expires_at_ms));
     add(number, std::move(message.message), terms, lane);
-    if (in_order) store(number, *find(number));
+    if (in_order) disk_.publish(number, *messages_.find(number));
   }
   if (in_order) {
-    stored_up_to_ = number;
+    disk_.set_stored_up_to(number);
   } else if (!whole_ && !has_room()) {
     forget_new();
   }
@@ -111,18 +72,18 @@ void Contents::push(PublishedMessage message, bool in_order) {
 
 // They are the master's, and come again when what is older has come.
 void Contents::forget_new() {
-  if (next_ <= stored_up_to_ + 1) return;
+  if (next_ <= disk_.stored_up_to() + 1) return;
   forgotten_up_to_ = next_ - 1;
-  remove_from_memory({stored_up_to_ + 1, forgotten_up_to_});
+  remove_from_memory({disk_.stored_up_to() + 1, forgotten_up_to_});
 }
 
 void Contents::roll_back() {
-  const NumberRange unstored{stored_up_to_ + 1, store::kNumberMask};
+  const NumberRange unstored{disk_.stored_up_to() + 1, store::kNumberMask};
   remove_from_memory(unstored);
   forget(unstored);
   tables_.truncate(unstored.first);
   next_ = unstored.first;
-  sure_up_to_ = std::min(sure_up_to_, stored_up_to_);
+  sure_up_to_ = std::min(sure_up_to_, disk_.stored_up_to());
   new_from_ = forgotten_up_to_ = 0;
   whole_ = false;
   gone_.clear();
@@ -131,25 +92,29 @@ void Contents::roll_back() {
 }
 
 bool Contents::has_room() const {
-  if (store_ == nullptr) return true;
+  if (store() == nullptr) return true;
   const store::StoreOptions& options = stores_->options();
-  if (bytes_ > options.unwritten_bytes) return false;
-  return bytes_ <= options.write_bytes || bytes_ <= stores_->memory().allowance(*this);
+  if (messages_.bytes() > options.unwritten_bytes) return false;
+  return messages_.bytes() <= options.write_bytes ||
+         messages_.bytes() <= stores_->memory().allowance(*this);
 }
 
 bool Contents::is_paging_out() const {
-  return store_ != nullptr && store_->writing() && store_->failure().ok() &&
-         bytes_ > stores_->memory().allowance(*this);
+  return store() != nullptr && store()->writing() && store()->failure().ok() &&
+         messages_.bytes() > stores_->memory().allowance(*this);
 }
 
 void Contents::insert(KeptMessage message) {
   const std::uint64_t number = store::number_of(message.position);
-  if (number <= stored_up_to_ || find(number) != nullptr || gone_.contains(number)) return;
+  if (number <= disk_.stored_up_to() || messages_.find(number) != nullptr ||
+      gone_.contains(number)) {
+    return;
+  }
   add(number, std::move(message.message), message.terms, store::lane_of(message.position));
 }
 
 void Contents::came_up_to(std::uint64_t number) {
-  store_range(number, SIZE_MAX);
+  disk_.store_range(number, SIZE_MAX);
   sure_up_to_ = std::max(sure_up_to_, number);
 }
 
@@ -171,22 +136,20 @@ void Contents::forget(NumberRange numbers) {
 }
 
 void Contents::remove_from_memory(NumberRange numbers) {
-  auto block = blocks_.lower_bound(numbers.first / kBlockSlots * kBlockSlots);
-  while (block != blocks_.end() && block->first <= numbers.last) {
+  auto block = messages_.block_from(numbers.first);
+  while (block && block->first <= numbers.last) {
     const std::uint64_t first = std::max(numbers.first, block->first);
-    const std::uint64_t last = std::min(numbers.last, block->first + kBlockSlots - 1);
-    // Its last message takes the block with it.
-    const std::uint64_t at = block->first;
+    const std::uint64_t last = std::min(numbers.last, block->last);
     for (std::uint64_t number = first; number <= last; ++number) {
-      Slot* slot = find(number);
+      Slot* slot = messages_.find(number);
       if (slot == nullptr) continue;
-      if (store_ != nullptr && number <= stored_up_to_) {
-        store_->removed(store::position_at(slot->lane, number),
-                        store::facts_of(*slot->message, slot->terms));
+      if (store() != nullptr && number <= disk_.stored_up_to()) {
+        store()->removed(store::position_at(slot->lane, number),
+                         store::facts_of(*slot->message, slot->terms));
       }
-      take_out(number, *slot);
+      messages_.erase(number, *slot);
     }
-    block = blocks_.upper_bound(at);
+    block = messages_.block_from(block->last + 1);
   }
 }
 
@@ -196,7 +159,7 @@ void Contents::remove_from_disk(const MessageRun& run) {
     // What had left before is in no segment, though perhaps between two that are.
     if (has_left(number)) continue;
     const Position position = store::position_at(run.lane, number);
-    if (!store_->removed(position, stored_facts(run, persists_all_))) continue;
+    if (!store()->removed(position, stored_facts(run, persists_all_))) continue;
     --on_disk_.count;
     --on_disk_.lanes[run.lane];
     on_disk_.bytes -= run.facts.body_size;
@@ -206,7 +169,9 @@ void Contents::remove_from_disk(const MessageRun& run) {
 
 void Contents::apply_row(SideRow row, bool stored) {
   const SideRow& current = tables_.apply(as_stored(std::move(row), persists_all_));
-  if (stored && current.persistent && is_kept()) make_store().side_row(current);
+  if (stored && current.persistent && disk_.is_kept()) {
+    disk_.make_store().journal().side_row(current);
+  }
 }
 
 void Contents::restore_row(const SideRow& row) {
@@ -216,15 +181,15 @@ void Contents::restore_row(const SideRow& row) {
 }
 
 void Contents::store_rows() {
-  if (tables_.empty() || !is_kept()) return;
+  if (tables_.empty() || !disk_.is_kept()) return;
   // A start drops keys whose numbers it does not know, and their messages may have left long ago.
   if (tables_.first_window_number() != 0) {
-    stores_->journal().checkpoint(make_store().qid(), {.next = next_});
+    stores_->journal().checkpoint(disk_.make_store().qid(), {.next = next_});
   }
   tables_.snapshot([this](const SideRow& row) {
-    if (row.persistent) make_store().side_row(row);
+    if (row.persistent) disk_.make_store().journal().side_row(row);
   });
-  if (store_ != nullptr) store_->published_again();
+  if (store() != nullptr) store()->published_again();
 }
 
 bool Contents::purge(std::uint64_t up_to, const std::vector<MessageRun>& kept, bool remember) {
@@ -277,97 +242,35 @@ void Contents::purge_disk(const std::vector<MessageRun>& kept) {
     }
   }
   // What is in memory may be in segments, too.
-  for (const auto& [at, block] : blocks_) {
-    for (std::uint64_t slot_at = 0; slot_at < kBlockSlots; ++slot_at) {
-      const Slot& slot = block->slots[slot_at];
-      if (!slot.message || at + slot_at > stored_up_to_) continue;
-      alive.push_back({store::position_at(slot.lane, at + slot_at),
-                       store::facts_of(*slot.message, slot.terms)});
-    }
-  }
-  store_->end_publish();  // of the same entry
-  store_->purged(stored_up_to_, lanes(), std::move(alive));
+  messages_.for_each(0, disk_.stored_up_to(), [&alive](std::uint64_t number, const Slot& slot) {
+    alive.push_back(
+        {store::position_at(slot.lane, number), store::facts_of(*slot.message, slot.terms)});
+    return true;
+  });
+  store()->end_publish();  // of the same entry
+  store()->purged(disk_.stored_up_to(), lanes(), std::move(alive));
 }
 
 void Contents::drain(const std::function<void(KeptMessage&)>& take) {
-  for (auto& [at, block] : blocks_) {
-    for (std::uint64_t slot_at = 0; slot_at < kBlockSlots; ++slot_at) {
-      Slot& slot = block->slots[slot_at];
-      if (!slot.message) continue;
-      KeptMessage one{std::move(slot.message), store::position_at(slot.lane, at + slot_at),
-                      slot.terms};
-      take(one);
-    }
-  }
-  blocks_.clear();
-  last_block_ = nullptr;
-  size_ = 0;
-  bytes_ = 0;
+  messages_.drain([&take](std::uint64_t number, Slot& slot) {
+    KeptMessage one{std::move(slot.message), store::position_at(slot.lane, number), slot.terms};
+    take(one);
+  });
   report_memory();
 }
 
 // --- the disk -----------------------------------------------------------------------------------
 
-void Contents::store(std::uint64_t number, const Slot& slot) {
-  if (!slot.message->traits().persistent || !is_kept()) return;
-  make_store().publish(store::position_at(slot.lane, number), *slot.message, slot.terms,
-                       number <= delivered_up_to_);
-  persistent_up_to_ = number;
-}
-
-QueueStore& Contents::make_store() {
-  if (store_ != nullptr) return *store_;
-  cluster::metadata::QueueRecord stored = owner_->queue();
-  stored.qid = store::qid_of_copy(stored.qid, joined_);
-  store::StoreOwner& owner = *this;
-  store_ = std::make_unique<QueueStore>(*stores_, stored, owner);
-  return *store_;
-}
-
-// About `limit` messages at most: a block is not divided.
-void Contents::store_range(std::uint64_t up_to, std::size_t limit) {
-  auto block = blocks_.lower_bound((stored_up_to_ + 1) / kBlockSlots * kBlockSlots);
-  for (; block != blocks_.end() && block->first <= up_to; ++block) {
-    if (limit == 0) {
-      stored_up_to_ = std::max(stored_up_to_, block->first - 1);
-      return;
-    }
-    for (std::uint64_t at = 0; at < kBlockSlots; ++at) {
-      const std::uint64_t number = block->first + at;
-      const Slot& slot = block->second->slots[at];
-      if (slot.message && number > stored_up_to_ && number <= up_to) store(number, slot);
-    }
-    limit -= std::min(limit, block->second->used);
-  }
-  stored_up_to_ = std::max(stored_up_to_, up_to);
-}
-
 bool Contents::store_some() {
   if (next_ == 0) return false;
-  if (stored_up_to_ + 1 < next_) store_range(next_ - 1, kStoredAtOnce);
-  return stored_up_to_ + 1 < next_;
-}
-
-store::JournalPosition Contents::take_published() {
-  if (store_ == nullptr) return 0;
-  store_->end_publish();
-  const store::JournalPosition position = store_->take_published();
-  if (position != 0) store_->await();
-  return position;
-}
-
-void Contents::note_delivered(std::uint64_t number) {
-  delivered_up_to_ = number;
-  if (store_ == nullptr || number == 0) return;
-  for (std::size_t lane = 0; lane < lanes(); ++lane) {
-    store_->may_deliver(store::position_at(static_cast<std::uint8_t>(lane), number));
-  }
+  if (disk_.stored_up_to() + 1 < next_) disk_.store_range(next_ - 1, kStoredAtOnce);
+  return disk_.stored_up_to() + 1 < next_;
 }
 
 void Contents::end_turn() {
-  if (store_ != nullptr) {
-    store_->end_publish();
-    store_->end_turn();
+  if (store() != nullptr) {
+    store()->end_publish();
+    store()->end_turn();
   }
   if (stores_ != nullptr) look_at_backlog();
 }
@@ -375,112 +278,77 @@ void Contents::end_turn() {
 // As the master does it (QueueBacking::page()), but for the head: nobody takes it here.
 void Contents::look_at_backlog() {
   report_memory();
-  if (size_ == 0 || (store_ == nullptr && !stores_->memory().memory_is_short())) return;
+  if (messages_.size() == 0 || (store() == nullptr && !stores_->memory().memory_is_short())) return;
   const std::uint64_t allowance = stores_->memory().allowance(*this);
-  const bool full = bytes_ > allowance || !has_room();
+  const bool full = messages_.bytes() > allowance || !has_room();
   const store::StoreOptions& options = stores_->options();
-  const bool is_long = size_ > 2 * options.head_messages_max || bytes_ > 2 * options.head_bytes_max;
+  const bool is_long = messages_.size() > 2 * options.head_messages_max ||
+                       messages_.bytes() > 2 * options.head_bytes_max;
   if (!full && !is_long && on_disk_.count == 0) return;
-  if (!make_store().failure().ok()) return;
-  store_->write_tail(bytes_ / size_, full ? 0 : allowance / 2);
-  page_out(std::min(store_->written(), sure_up_to_));
+  if (!disk_.make_store().failure().ok()) return;
+  store()->write_tail(messages_.bytes() / messages_.size(), full ? 0 : allowance / 2);
+  page_out(std::min(store()->written(), sure_up_to_));
   report_memory();
 }
 
 void Contents::report_memory() {
-  if (stores_ != nullptr) stores_->memory().report(*this, bytes_, store_ != nullptr);
+  if (stores_ != nullptr) stores_->memory().report(*this, messages_.bytes(), store() != nullptr);
 }
 
 // All up to there is in segments.
 void Contents::page_out(std::uint64_t up_to) {
   std::size_t left = stores_->options().paged_out_messages;
   while (on_disk_.up_to < up_to) {
-    const auto block = blocks_.begin();
-    if (block == blocks_.end() || block->first > up_to) {
+    const auto block = messages_.block_from(0);
+    if (!block || block->first > up_to) {
       on_disk_.up_to = up_to;
       return;
     }
-    if (left == 0) return owner_->contents_kept();  // the next turn goes on
+    if (left == 0) return disk_.owner().contents_kept();  // the next turn goes on
     const std::uint64_t at = block->first;
-    const std::uint64_t last = std::min(up_to, at + kBlockSlots - 1);
+    const std::uint64_t last = std::min(up_to, block->last);
     for (std::uint64_t number = std::max(at, on_disk_.up_to + 1); number <= last; ++number) {
-      Slot* slot = find(number);
+      Slot* slot = messages_.find(number);
       if (slot == nullptr) continue;
       ++on_disk_.count;
       ++on_disk_.lanes[slot->lane];
       on_disk_.bytes += slot->message->body_size();
       if (slot->terms.expires()) ++on_disk_.expiring;
-      take_out(number, *slot);
+      messages_.erase(number, *slot);
       if (left > 0) --left;
     }
     on_disk_.up_to = last;
   }
 }
 
-runtime::Status Contents::failure() const {
-  return store_ == nullptr ? runtime::Status() : store_->failure();
-}
-
-void Contents::store_failed(const runtime::Status& why) noexcept {
-  runtime::log(runtime::LogLevel::kError, "storage",
-               "the mirror of queue '{}' in vhost '{}' can no longer be stored: {}",
-               owner_->queue().name, owner_->queue().vhost, why.text());
-  owner_->contents_kept();
-}
-
-void Contents::visit_above(std::uint64_t above, const Visit& visit) const {
-  std::array<bool, 256> over{};
-  std::size_t lanes_left = lanes();
-  for (auto block = blocks_.lower_bound((above + 1) / kBlockSlots * kBlockSlots);
-       block != blocks_.end(); ++block) {
-    for (std::uint64_t at = 0; at < kBlockSlots; ++at) {
-      const Slot& slot = block->second->slots[at];
-      const std::uint64_t number = block->first + at;
-      if (!slot.message || number <= above || number > stored_up_to_ || over[slot.lane]) continue;
-      const Entry entry(slot.message, store::position_at(slot.lane, number));
-      over[slot.lane] = !visit(entry, slot.terms, Whereabouts::kWaiting);
-      if (over[slot.lane] && --lanes_left == 0) return;
-    }
-  }
-}
-
 std::unique_ptr<QueueStore> Contents::take_store() {
   on_disk_ = {};
-  return std::move(store_);
+  return disk_.take_store();
 }
 
 void Contents::set_store(std::unique_ptr<QueueStore> store, OnDisk on_disk,
                          std::uint64_t stored_up_to) {
-  store_ = std::move(store);
   on_disk_ = std::move(on_disk);
-  stored_up_to_ = persistent_up_to_ = stored_up_to;
-  store::StoreOwner& owner = *this;
-  if (store_ != nullptr) store_->set_owner(owner);
+  disk_.set_store(std::move(store), stored_up_to);
 }
 
 void Contents::retain(ContentsOwner& owner) {
-  owner_ = &owner;
-  make_store().retain();
+  disk_.set_owner(owner);
+  disk_.make_store().retain();
 }
 
 void Contents::reinstate(ContentsOwner& owner) {
-  owner_ = &owner;
-  store_->reinstate();
+  disk_.set_owner(owner);
+  store()->reinstate();
 }
 
 void Contents::quarantine() {
-  if (store_ == nullptr || (size() == 0 && store_->damage().ok())) return erase();
-  store_->quarantine();
+  if (store() == nullptr || (size() == 0 && store()->damage().ok())) return erase();
+  store()->quarantine();
 }
 
 void Contents::erase() {
-  if (store_ != nullptr) {
-    store_->erase();
-    store_.reset();
-  } else if (keeps_) {
-    const cluster::metadata::QueueRecord& queue = owner_->queue();
-    stores_->remove_directory(stores_->directory_of(queue.vhost, queue.name, true));
-  }
+  disk_.erase();
   drain([](KeptMessage&) {});
   gone_.clear();
   absent_.clear();
@@ -488,7 +356,6 @@ void Contents::erase() {
   tables_ = {};
   on_disk_ = {};
   next_ = 1;
-  stored_up_to_ = persistent_up_to_ = 0;
 }
 
 }  // namespace ringtail::queue

@@ -7,12 +7,11 @@
 // (queue/mirror/changes.h), so that nothing has to be read for that.
 //
 // A copy that joins gets older messages and, at the same time, those that are new. To the disk they
-// go in the order of their numbers: up to stored().up_to all that is alive is in the store, and
+// go in the order of their numbers: up to stored_up_to() all that is alive is in the store, and
 // what is above gets there when what lies before has come. New ones that find no room are forgotten
 // until then, and asked for like older ones.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -26,6 +25,8 @@
 #include "queue/common/side_tables.h"
 #include "queue/common/terms.h"
 #include "queue/mirror/changes.h"
+#include "queue/mirror/message_blocks.h"
+#include "queue/mirror/mirror_disk.h"
 #include "queue/store/queue_store.h"
 
 namespace ringtail::queue {
@@ -40,20 +41,8 @@ struct KeptMessage {
 // The lane of a message's priority.
 std::uint8_t lane_in(const cluster::metadata::QueueRecord& record, const Message& message);
 
-class ContentsOwner {
- public:
-  virtual const cluster::metadata::QueueRecord& queue() const = 0;
-  // More is on the disk, or nothing more ever will be.
-  virtual void contents_kept() noexcept = 0;
-  // As StoreOwner has it.
-  virtual void visit_outbox(const std::function<void(const OutboxRun&)>& visit) const = 0;
-
- protected:
-  ~ContentsOwner() = default;
-};
-
 // Owned by its mirrored queue, on its shard.
-class Contents final : private store::StoreOwner, private store::MemoryHolder {
+class Contents final : private store::MemoryHolder {
  public:
   // `stores`: null where nothing is kept on a disk. `joined`: which of the node's copies this is
   // (QueueMember::joined). One that began anew has files of its own, so that what a former one left
@@ -100,13 +89,9 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   std::uint64_t new_from() const {
     return forgotten_up_to_ == 0 ? new_from_ : forgotten_up_to_ + 1;
   }
-  // Puts some of what is above stored().up_to into the store; false: there is no more.
+  // Puts some of what is above stored_up_to() into the store; false: there is no more.
   bool store_some();
-  struct Stored {
-    std::uint64_t up_to = 0;
-    std::uint64_t persistent_up_to = 0;  // later messages are transient or have left
-  };
-  Stored stored() const { return {stored_up_to_, persistent_up_to_}; }
+  std::uint64_t stored_up_to() const { return disk_.stored_up_to(); }
   // MR20. Forgets all that is above, and what it knows of uncommitted removals.
   void roll_back();
   // Numbers that have left, of a copy that joins: to be remembered until completed().
@@ -116,40 +101,12 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
     gone_.clear();
   }
 
-  // What is pushed next are dead letters of another queue (QueueStore::begin_source).
-  void begin_source(runtime::Qid source, std::uint64_t up_to) {
-    if (is_kept()) make_store().begin_source(source, up_to);
-  }
-  // Such letters are among what the store has.
-  void know_source(runtime::Qid source, std::uint64_t up_to) {
-    if (is_kept()) make_store().know_source(source, up_to);
-  }
-  // Messages of this queue are on their way to others (QueueStore::outbox).
-  void outbox(const OutboxRun& run) {
-    if (!is_kept()) return;
-    make_store().outbox(run);
-    store_->published_again();
-  }
-  void forget_source(runtime::Qid source) {
-    if (store_ != nullptr) store_->forget_source(source);
-  }
-  // When what was pushed since the last call is on the disk; 0: nothing of it goes there.
-  store::JournalPosition take_published();
-  // All up to there is.
-  store::JournalPosition kept() const { return store_ == nullptr ? 0 : store_->kept(); }
-  // ContentsOwner::contents_kept() when more is.
-  void await_disk() {
-    if (store_ != nullptr) store_->await();
-  }
-  runtime::Status failure() const;
-  // Messages up to this number may have been delivered, or may be as soon as they come: for a
-  // restart.
-  void note_delivered(std::uint64_t number);
+  MirrorDisk& disk() { return disk_; }
   // Leaves the disk what need not be in memory, too.
   void end_turn();
 
-  std::size_t size() const { return size_ + on_disk_.count; }
-  std::size_t lanes() const { return owner_->queue().options.max_priority + std::size_t{1}; }
+  std::size_t size() const { return messages_.size() + on_disk_.count; }
+  std::size_t lanes() const { return disk_.lanes(); }
 
   // --- changing hands ---
   // What is on the disk alone.
@@ -163,7 +120,7 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   const OnDisk& on_disk() const { return on_disk_; }
   // All messages that are in memory, in the order of their numbers; takes them out.
   void drain(const std::function<void(KeptMessage&)>& take);
-  store::QueueStore* store() { return store_.get(); }
+  store::QueueStore* store() const { return disk_.store(); }
   // The store goes on under another owner; null: there is none. Only behind drain().
   std::unique_ptr<store::QueueStore> take_store();
   // A store that has everything up to `stored_up_to`, of what is here too. Only once.
@@ -189,24 +146,14 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   void reinstate(ContentsOwner& owner);
   // Like erase(), but files that hold messages are set aside. To be destroyed next.
   void quarantine();
-  void visit_above(std::uint64_t above, const Visit& visit) const override;
+  void visit_above(std::uint64_t above, const store::StoreOwner::Visit& visit) const {
+    disk_.visit_above(above, visit);
+  }
 
  private:
-  struct Slot {
-    MessageRef message;
-    Terms terms;
-    std::uint8_t lane = 0;
-  };
-  static constexpr std::uint64_t kBlockSlots = 64;
-  struct Block {
-    std::array<Slot, kBlockSlots> slots;
-    std::size_t used = 0;
-  };
+  using Slot = MessageBlocks::Slot;
 
-  Slot* find(std::uint64_t number);
-  Slot& make(std::uint64_t number);
   void add(std::uint64_t number, MessageRef message, Terms terms, std::uint8_t lane);
-  void take_out(std::uint64_t number, Slot& slot);
   void forget(NumberRange numbers);
   void remove_from_memory(NumberRange numbers);
   void remove_from_disk(const MessageRun& run);
@@ -214,53 +161,27 @@ class Contents final : private store::StoreOwner, private store::MemoryHolder {
   void end_purge(const std::vector<MessageRun>& kept);
   // It is not here any more, as absent() and purged() have it.
   bool has_left(std::uint64_t number) const;
-  bool is_kept() const { return keeps_ && failure().ok(); }
-  store::QueueStore& make_store();
-  void store(std::uint64_t number, const Slot& slot);
-  void store_range(std::uint64_t up_to, std::size_t limit);
   void look_at_backlog();
   void page_out(std::uint64_t up_to);
   void report_memory();
-  void memory_wanted() noexcept override { owner_->contents_kept(); }
-
-  // --- StoreOwner ---
-  bool has_other_replicas() const override { return true; }
-  std::uint64_t last_number() const override { return stored_up_to_; }
-  void visit_outbox(const std::function<void(const OutboxRun&)>& visit) const override {
-    owner_->visit_outbox(visit);
-  }
-  const SideTables& side_tables() const override { return tables_; }
-  void store_kept() noexcept override { owner_->contents_kept(); }
-  void store_moved() noexcept override { owner_->contents_kept(); }
-  void store_loaded(std::uint8_t, std::vector<store::StoredMessage>&) noexcept override {}
-  void store_failed(const runtime::Status& why) noexcept override;
+  void memory_wanted() noexcept override { disk_.owner().contents_kept(); }
 
   runtime::Shard& shard_;
-  const std::uint64_t joined_;
   store::StoreShard* const stores_;
-  ContentsOwner* owner_;
-  const bool keeps_;  // persistent messages go to the disk
   // A master of 0.3.0 or earlier sends transient messages even if the queue stores everything.
   const bool persists_all_;
-  std::map<std::uint64_t, std::unique_ptr<Block>> blocks_;  // by the first of their numbers
-  Block* last_block_ = nullptr;
-  std::uint64_t last_block_at_ = 0;
+  MessageBlocks messages_;
   std::uint64_t next_ = 1;
-  std::uint64_t stored_up_to_ = 0;
-  std::uint64_t persistent_up_to_ = 0;
   std::uint64_t sure_up_to_ = 0;
   std::uint64_t new_from_ = 0;
   std::uint64_t forgotten_up_to_ = 0;
-  bool whole_ = false;                 // completed()
-  std::uint64_t delivered_up_to_ = 0;  // at most
-  store::RangeSet gone_;               // numbers, of a copy that joins
+  bool whole_ = false;    // completed()
+  store::RangeSet gone_;  // numbers, of a copy that joins
   Absent absent_;
   Purge purged_;
   SideTables tables_;
-  std::size_t size_ = 0;     // in memory,
-  std::uint64_t bytes_ = 0;  // as the memory budget counts them
   OnDisk on_disk_;
-  std::unique_ptr<store::QueueStore> store_;
+  MirrorDisk disk_;
 };
 
 }  // namespace ringtail::queue

@@ -4,6 +4,7 @@
 #include <limits>
 #include <utility>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/classic/features/row_times.h"
 #include "queue/mirror/handover.h"
 #include "queue/mirror/resumption.h"
@@ -321,7 +322,7 @@ void Master::answer(std::unique_ptr<Missing> question) {
   }
   const auto* const former = copy_.view().former_on(question->sender.node);
   // MR17. Its position is about to be reported, and it will ask again.
-  if (former != nullptr && former->unchecked) return;
+  if (former != nullptr && former->comparison.pending()) return;
   if (question->purpose == Missing::Purpose::kMayResume) {
     auto answer = std::make_unique<Older>(copy_.record->qid.value);
     answer->refused =
@@ -335,7 +336,7 @@ void Master::answer(std::unique_ptr<Missing> question) {
   const bool intact =
       former != nullptr && former->fault <= cluster::metadata::ReplicaFault::kOutdated;
   donor_->ask(std::move(question), wish ? wish->sync_batch_size : 0,
-              intact ? std::min(former->length, former->shared_below) : 0);
+              intact ? std::min(former->length, former->comparison.shared_below()) : 0);
 }
 
 void Master::give_older() {

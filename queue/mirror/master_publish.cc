@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/common/persistence.h"
 #include "queue/common/requests.h"
 #include "queue/mirror/master.h"
@@ -134,7 +135,7 @@ std::size_t Master::take_repeats(const Publish& letter, const Producers::State& 
   const std::uint64_t up_to = letter.first_number + repeats - 1;
   for (const std::uint64_t number : known.refused) {
     if (number >= letter.first_number && number <= up_to) {
-      queue_.admission().refuse(link, number, nullptr);
+      link.rejected.push_back(number);
     }
   }
   const gm::Number last = copy_.member->log().last().number + (writer_.empty() ? 0 : 1);
@@ -157,26 +158,17 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
   change.messages.reserve(letter.messages.size() - skip);
   batch.messages.reserve(letter.messages.size() - skip);
   const store::StoreShard* const stores = copy_.services.stores;
-  const bool refuses_all = too_few_ || admission.is_fenced(letter);
-  Deduplicator* const keys = refuses_all ? nullptr : admission.deduplicator();
+  const Admission::Request request{.letter = letter,
+                                   .replicated = true,
+                                   .fenced = admission.is_fenced(letter),
+                                   .below_minimum = too_few_};
+  Deduplicator* const keys = admission.deduplicator();
   for (std::size_t at = skip; at < letter.messages.size(); ++at) {
+    const Admission::Verdict verdict = admission.judge(request, at, link, in_flight());
+    if (verdict == Admission::Verdict::kDuplicate) batch.has_duplicates = true;
+    if (verdict == Admission::Verdict::kRefused) change.refused.push_back(letter.first_number + at);
+    if (verdict != Admission::Verdict::kAccepted) continue;
     MessageRef& message = letter.messages[at];
-    const std::uint64_t number = letter.first_number + at;
-    const auto duplicate = keys == nullptr ? Admission::Duplicate::kNo
-                                           : admission.screen_key(letter, *message, link, number);
-    if (duplicate == Admission::Duplicate::kConfirmed) {
-      batch.has_duplicates = true;
-      continue;
-    }
-    if (duplicate == Admission::Duplicate::kRejected) {
-      change.refused.push_back(number);
-      continue;
-    }
-    if (refuses_all || admission.refuses_ahead(letter, *message, in_flight())) {
-      change.refused.push_back(number);
-      admission.refuse(link, number, refuses_all ? nullptr : &*message);
-      continue;
-    }
     if (keys != nullptr)
       keys->accept(*message, queue_.position_of(*message, under_way_.messages()));
     const Terms terms = queue_.terms_of_new(*message);

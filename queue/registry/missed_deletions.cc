@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <string>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/store/deleted/deleted_queues.h"
 #include "queue/store/deleted/deletion_writer.h"
 
@@ -102,7 +103,7 @@ void MissedDeletions::read_next() {
     store_ = std::make_unique<store::QueueStore>(stores_, next.queue, owner);
     store_->use_directory(std::move(staging));
     return store_->restore(std::move(next.journaled), false,
-                           [this](store::QueueStore::Restored& restored) {
+                           [this](store::RestoredQueue& restored) {
                              restored_ = std::move(restored);
                              pass_on_->start(0);
                            });

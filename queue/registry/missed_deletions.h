@@ -1,5 +1,5 @@
 // Keeps the messages of queues that were deleted while this node was down, or so shortly before it
-// stopped that their entries in deleted/ are incomplete (docs/DELETED-QUEUES.md).
+// stopped that their entries in deleted/ are incomplete (docs/operate/messages.md).
 #pragma once
 
 #include <functional>
@@ -64,7 +64,7 @@ class MissedDeletions final : private store::StoreOwner {
   store::StoreShard& stores_;
   std::vector<Missed> missed_;  // the last one is being read
   std::unique_ptr<store::QueueStore> store_;
-  store::QueueStore::Restored restored_;
+  store::RestoredQueue restored_;
   std::unique_ptr<runtime::Timer> pass_on_;  // a store cannot be destroyed in its own callback
   std::function<void()> done_;
 };

@@ -19,19 +19,18 @@ constexpr std::size_t kReadMin = 256;
 
 BacklogReader::BacklogReader(QueueStore& store, std::size_t lanes, std::uint64_t above,
                              std::function<void()> moved)
-    : store_(store), id_(++store.last_reader_), moved_(std::move(moved)), lanes_(lanes) {
+    : reader_(store.reader()), id_(reader_.add_client()), moved_(std::move(moved)), lanes_(lanes) {
   for (std::size_t lane = 0; lane < lanes; ++lane) {
     lanes_[lane].cursor.next = position_at(static_cast<std::uint8_t>(lane), above + 1);
     lanes_[lane].cursor.limit = std::numeric_limits<std::uint64_t>::max();
     lanes_[lane].through = above;
   }
-  store_.readers_.insert(id_);
-  store_.shared_.backlog_reader_began();
+  reader_.shared().backlog_reader_began();
 }
 
 BacklogReader::~BacklogReader() {
-  store_.readers_.erase(id_);
-  store_.shared_.backlog_reader_ended();
+  reader_.remove_client(id_);
+  reader_.shared().backlog_reader_ended();
 }
 
 void BacklogReader::skip(std::uint64_t up_to) {
@@ -74,7 +73,7 @@ StoredMessage BacklogReader::take() {
 void BacklogReader::read(std::size_t lane, std::uint64_t up_to) {
   Lane& one = lanes_[lane];
   if (one.cursor.loading) return;
-  const Segment* segment = store_.segment_of(one.cursor);
+  const Segment* segment = reader_.segment_of(one.cursor);
   if (segment != nullptr && one.cursor.offset == 0) {
     one.cursor.offset = segment->block_of(number_of(one.cursor.next)).begin;
   }
@@ -85,19 +84,16 @@ void BacklogReader::read(std::size_t lane, std::uint64_t up_to) {
   }
   one.cursor.loading = true;
   // Of all lanes together, but not so little of each that it is hardly worth it.
-  const std::size_t octets = store_.shared_.sync_share(store_.shared_.options().load_bytes);
+  const std::size_t octets = reader_.shared().sync_share(reader_.shared().options().load_bytes);
   const std::size_t wanted =
       std::max({octets / std::min<std::size_t>(lanes_.size(), 8), kReadMin, one.cursor.needs});
   const std::uint64_t left = segment->written - one.cursor.offset;
-  QueueStore& store = store_;
-  store.files_.read_segment(one.cursor.segment, one.cursor.offset,
-                            static_cast<std::size_t>(std::min<std::uint64_t>(wanted, left)),
-                            [this, &store, id = id_, lane, number = one.cursor.segment](
-                                const Status& status, std::vector<std::uint8_t>& bytes) {
-                              // It may have ended meanwhile.
-                              if (store.readers_.contains(id))
-                                read_done(lane, number, status, bytes);
-                            });
+  reader_.read(one.cursor, static_cast<std::size_t>(std::min<std::uint64_t>(wanted, left)),
+               [this, &reader = reader_, id = id_, lane, number = one.cursor.segment](
+                   const Status& status, std::vector<std::uint8_t>& bytes) {
+                 // It may have ended meanwhile.
+                 if (reader.has_client(id)) read_done(lane, number, status, bytes);
+               });
 }
 
 void BacklogReader::read_done(std::size_t lane, std::uint64_t number, const Status& status,
@@ -105,14 +101,14 @@ void BacklogReader::read_done(std::size_t lane, std::uint64_t number, const Stat
   Lane& one = lanes_[lane];
   one.cursor.loading = false;
   // One that has gone is looked for again: its messages may be in another one now.
-  if (Segment* segment = store_.segments_.find(number)) {
+  if (Segment* segment = reader_.segments().find(number)) {
     std::vector<StoredMessage> messages;
     Status result = status;
-    if (result.ok()) result = store_.take_records(one.cursor, *segment, bytes, messages);
-    if (store_.mends(result)) {
+    if (result.ok()) result = reader_.take_records(one.cursor, *segment, bytes, messages);
+    if (reader_.can_repair(result)) {
       one.cursor.loading = true;
-      store_.mend(number, [this, &store = store_, id = id_, lane] {
-        if (!store.readers_.contains(id)) return;
+      reader_.repair(number, [this, &reader = reader_, id = id_, lane] {
+        if (!reader.has_client(id)) return;
         lanes_[lane].cursor.loading = false;
         moved_();
       });
@@ -120,7 +116,7 @@ void BacklogReader::read_done(std::size_t lane, std::uint64_t number, const Stat
       runtime::log(runtime::LogLevel::kError, "storage",
                    "cannot read messages to synchronise a mirror: {}", result.text());
       failed_ = true;
-      if (store_.shared_.journal().uses_checkpoints()) store_.damaged(result);
+      if (reader_.shared().journal().uses_checkpoints()) reader_.damaged(result);
     }
     for (StoredMessage& message : messages) one.found.push_back(std::move(message));
     if (!messages.empty()) one.through = number_of(one.found.back().position);

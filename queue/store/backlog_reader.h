@@ -39,7 +39,7 @@ class BacklogReader {
 
  private:
   struct Lane {
-    QueueStore::Cursor cursor;  // `loading`: a read is under way
+    SegmentCursor cursor;       // `loading`: a read is under way
     std::uint64_t through = 0;  // all up to there was read
     std::deque<StoredMessage> found;
   };
@@ -48,7 +48,7 @@ class BacklogReader {
   void read_done(std::size_t lane, std::uint64_t segment, const runtime::Status& status,
                  std::vector<std::uint8_t>& bytes);
 
-  QueueStore& store_;
+  SegmentReader& reader_;
   const std::uint64_t id_;
   const std::function<void()> moved_;
   std::vector<Lane> lanes_;

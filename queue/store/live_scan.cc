@@ -33,7 +33,7 @@ LiveScan::Step LiveScan::step(std::uint64_t up_to, RangeSet& alive) {
 // The live messages are among the unremoved numbers, so the two are equal if their counts are.
 void LiveScan::take_from_table(std::uint64_t up_to, RangeSet& alive) {
   std::vector<const Segment*> segments;
-  store_.segments_.for_each([&](const Segment& one) {
+  store_.reader().segments().for_each([&](const Segment& one) {
     if (!one.dead() && one.state.last > reached_ && one.state.first <= up_to) {
       segments.push_back(&one);
     }

@@ -8,32 +8,29 @@
 namespace ringtail::queue::store {
 
 RangeReader::RangeReader(QueueStore& store, Position first, std::uint64_t last, Done done)
-    : store_(store),
-      id_(++store.last_reader_),
+    : reader_(store.reader()),
+      id_(reader_.add_client()),
       last_(last),
       cursor_{.next = first, .limit = std::numeric_limits<std::uint64_t>::max()},
-      done_(std::move(done)) {
-  store_.readers_.insert(id_);
-}
+      done_(std::move(done)) {}
 
-RangeReader::~RangeReader() { store_.readers_.erase(id_); }
+RangeReader::~RangeReader() { reader_.remove_client(id_); }
 
 bool RangeReader::start() {
-  const Segment* segment = store_.segment_of(cursor_);
+  const Segment* segment = reader_.segment_of(cursor_);
   if (segment == nullptr || segment->state.first > last_ || number_of(cursor_.next) > last_) {
     return false;
   }
   if (cursor_.offset == 0) cursor_.offset = segment->block_of(number_of(cursor_.next)).begin;
   const std::uint64_t end = segment->block_of(last_).end;
   if (cursor_.offset >= end) return false;
-  const std::size_t size = std::max(store_.shared_.options().load_bytes, cursor_.needs);
-  store_.files_.read_segment(
-      cursor_.segment, cursor_.offset,
-      static_cast<std::size_t>(std::min<std::uint64_t>(size, end - cursor_.offset)),
-      [this, &store = store_, id = id_](const runtime::Status& status,
-                                        std::vector<std::uint8_t>& bytes) {
-        if (store.readers_.contains(id)) part_read(status, bytes);
-      });
+  const std::size_t size = std::max(reader_.shared().options().load_bytes, cursor_.needs);
+  reader_.read(cursor_,
+               static_cast<std::size_t>(std::min<std::uint64_t>(size, end - cursor_.offset)),
+               [this, &reader = reader_, id = id_](const runtime::Status& status,
+                                                   std::vector<std::uint8_t>& bytes) {
+                 if (reader.has_client(id)) part_read(status, bytes);
+               });
   return true;
 }
 
@@ -41,8 +38,8 @@ void RangeReader::part_read(const runtime::Status& status, std::vector<std::uint
   std::vector<StoredMessage> messages;
   runtime::Status result;
   // If the segment has gone, start() looks for the one that compaction made of it.
-  if (Segment* segment = store_.segments_.find(cursor_.segment)) {
-    result = status.ok() ? store_.take_records(cursor_, *segment, bytes, messages) : status;
+  if (Segment* segment = reader_.segments().find(cursor_.segment)) {
+    result = status.ok() ? reader_.take_records(cursor_, *segment, bytes, messages) : status;
   }
   std::erase_if(messages, [&](const auto& one) { return number_of(one.position) > last_; });
   if (result.ok() && messages.empty() && start()) return;

@@ -30,10 +30,10 @@ class RangeReader {
  private:
   void part_read(const runtime::Status& status, std::vector<std::uint8_t>& bytes);
 
-  QueueStore& store_;
+  SegmentReader& reader_;
   const std::uint64_t id_;
   const std::uint64_t last_;
-  QueueStore::Cursor cursor_;
+  SegmentCursor cursor_;
   Done done_;
 };
 

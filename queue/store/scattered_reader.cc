@@ -18,11 +18,10 @@ constexpr std::size_t kReads = 8;
 
 }  // namespace
 
-ScatteredReader::ScatteredReader(QueueStore& store) : store_(store), id_(++store.last_reader_) {
-  store_.readers_.insert(id_);
-}
+ScatteredReader::ScatteredReader(QueueStore& store)
+    : reader_(store.reader()), loader_(store.loader()), id_(reader_.add_client()) {}
 
-ScatteredReader::~ScatteredReader() { store_.readers_.erase(id_); }
+ScatteredReader::~ScatteredReader() { reader_.remove_client(id_); }
 
 void ScatteredReader::survey(std::uint64_t up_to, std::function<void(std::span<const Found>)> found,
                              std::function<void()> done) {
@@ -44,14 +43,14 @@ void ScatteredReader::read(std::vector<Position> positions,
 void ScatteredReader::begin(std::size_t runs) {
   RT_CHECK(!is_busy(), "a reader that is asked twice at once");
   // Compaction need not wait for loads: a queue that delays has none.
-  if (store_.mends_) store_.cursors_.clear();
+  if (reader_.repairs_damage()) loader_.reset();
   runs_.assign(runs, {});
   planned_ = 0;
   go_on();
 }
 
 void ScatteredReader::turn_end() noexcept {
-  if (store_.shared_.closing()) return;
+  if (reader_.shared().closing()) return;
   bool reads = false;
   for (std::size_t at = 0; at < runs_.size(); ++at) {
     while (!runs_[at].cursor.loading && !read_on(at) && plan(runs_[at])) {
@@ -64,9 +63,9 @@ void ScatteredReader::turn_end() noexcept {
 // False: the run is over.
 bool ScatteredReader::read_on(std::size_t at) {
   Run& run = runs_[at];
-  QueueStore::Cursor& cursor = run.cursor;
+  SegmentCursor& cursor = run.cursor;
   if (cursor.limit == 0) return false;
-  const Segment* segment = store_.segment_of(cursor);
+  const Segment* segment = reader_.segment_of(cursor);
   if (segment != nullptr && cursor.offset == 0) {
     cursor.offset = segment->block_of(number_of(cursor.next)).begin;
   }
@@ -77,20 +76,18 @@ bool ScatteredReader::read_on(std::size_t at) {
   }
   cursor.loading = true;
   const std::size_t size = std::max(part_size(), cursor.needs);
-  store_.files_.read_segment(
-      cursor.segment, cursor.offset,
-      static_cast<std::size_t>(std::min<std::uint64_t>(size, end - cursor.offset)),
-      [this, &store = store_, id = id_, at, number = cursor.segment](
-          const Status& status, std::vector<std::uint8_t>& bytes) {
-        // It may have ended meanwhile.
-        if (store.readers_.contains(id)) part_read(at, number, status, bytes);
-      });
+  reader_.read(cursor, static_cast<std::size_t>(std::min<std::uint64_t>(size, end - cursor.offset)),
+               [this, &reader = reader_, id = id_, at, number = cursor.segment](
+                   const Status& status, std::vector<std::uint8_t>& bytes) {
+                 // It may have ended meanwhile.
+                 if (reader.has_client(id)) part_read(at, number, status, bytes);
+               });
   return true;
 }
 
 // The next of the wanted messages that lie close together. False: there are none.
 bool ScatteredReader::plan(Run& run) {
-  SegmentTable& segments = store_.segments_;
+  SegmentTable& segments = reader_.segments();
   while (planned_ < wanted_.size() && !segments.is_alive(wanted_[planned_])) {
     ++planned_;
   }
@@ -118,24 +115,24 @@ void ScatteredReader::part_read(std::size_t at, std::uint64_t number, const Stat
   run.cursor.loading = false;
   go_on();
   // One that has gone is looked for again: its messages may be in another one now.
-  Segment* segment = store_.segments_.find(number);
+  Segment* segment = reader_.segments().find(number);
   if (segment == nullptr) return;
   Status result = status;
   if (result.ok()) {
-    result = store_.walk(run.cursor, *segment, bytes, [&](const SegmentWalk& record) {
+    result = reader_.walk(run.cursor, *segment, bytes, [&](const SegmentWalk& record) {
       return survey_done_ ? look_at(run, *segment, record) : take(run, *segment, record);
     });
   }
-  if (store_.mends(result)) {
+  if (reader_.can_repair(result)) {
     run.cursor.loading = true;
-    store_.mend(number, [this, &store = store_, id = id_, at] {
-      if (!store.readers_.contains(id)) return;
+    reader_.repair(number, [this, &reader = reader_, id = id_, at] {
+      if (!reader.has_client(id)) return;
       runs_[at].cursor.loading = false;
       go_on();
     });
   } else if (!result.ok()) {
     run.cursor.loading = true;  // for ever
-    store_.damaged(result);
+    reader_.damaged(result);
     return;
   }
   if (portion_.empty()) return;
@@ -161,7 +158,7 @@ Status ScatteredReader::look_at(Run& run, const Segment& segment, const SegmentW
 Status ScatteredReader::take(Run& run, const Segment& segment, const SegmentWalk& record) {
   while (run.next < run.end && wanted_[run.next] < record.position()) ++run.next;
   if (run.next < run.end && wanted_[run.next] == record.position()) {
-    RT_TRY(store_.take_record(segment, record, messages_[run.next]));
+    RT_TRY(reader_.take_record(segment, record, messages_[run.next]));
     ++run.next;
   }
   if (run.next == run.end) {

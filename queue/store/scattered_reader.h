@@ -46,7 +46,7 @@ class ScatteredReader final : private runtime::TurnTask {
   // Reads a part of a segment after the other, up to the number `last`. For read() these parts are
   // of one segment and hold some of the wanted messages.
   struct Run {
-    QueueStore::Cursor cursor;  // `loading`: a read is under way; `limit` 0: all was found
+    SegmentCursor cursor;  // `loading`: a read is under way; `limit` 0: all was found
     std::uint64_t last = 0;
     std::size_t next = 0;  // of the wanted ones
     std::size_t end = 0;
@@ -54,10 +54,10 @@ class ScatteredReader final : private runtime::TurnTask {
 
   // What is read at once; a quarter where there are several runs.
   std::size_t part_size() const {
-    return store_.shared_.options().load_bytes / (runs_.size() > 1 ? 4 : 1);
+    return reader_.shared().options().load_bytes / (runs_.size() > 1 ? 4 : 1);
   }
   void begin(std::size_t runs);
-  void go_on() { store_.shared_.shard().flush_batches_at_turn_end(*this); }
+  void go_on() { reader_.shared().shard().flush_batches_at_turn_end(*this); }
   void turn_end() noexcept override;
   bool read_on(std::size_t at);
   bool plan(Run& run);
@@ -67,7 +67,8 @@ class ScatteredReader final : private runtime::TurnTask {
   runtime::Status take(Run& run, const Segment& segment, const SegmentWalk& record);
   void finish();
 
-  QueueStore& store_;
+  SegmentReader& reader_;
+  BacklogLoader& loader_;
   const std::uint64_t id_;
   std::vector<Run> runs_;
 

@@ -9,40 +9,39 @@ namespace ringtail::queue::store {
 
 using runtime::Status;
 
-SegmentCheck::SegmentCheck(QueueStore& store, Scope scope) : store_(store) {
-  store_.segments_.for_each([&](const Segment& segment) {
+SegmentCheck::SegmentCheck(QueueStore& store, Scope scope) : reader_(store.reader()) {
+  reader_.segments().for_each([&](const Segment& segment) {
     if (scope == Scope::kAll || segment.restored) waiting_.push_back(segment.state.number);
   });
 }
 
 bool SegmentCheck::check_next(const Done& done) {
-  const Segment* segment = store_.segments_.find(cursor_.segment);
+  const Segment* segment = reader_.segments().find(cursor_.segment);
   while (segment == nullptr || segment->dead() || cursor_.offset >= segment->written) {
     if (waiting_.empty()) return false;
     cursor_ = {.segment = waiting_.back(), .limit = UINT64_MAX};
     waiting_.pop_back();
-    segment = store_.segments_.find(cursor_.segment);
+    segment = reader_.segments().find(cursor_.segment);
   }
   const std::uint64_t wanted =
-      std::max({store_.shared_.options().load_bytes, 2 * kSegmentHeaderSize, cursor_.needs});
-  store_.files_.open(store_.files_.segment_path(cursor_.segment), runtime::OpenMode::kRead, alive_,
-                     [this, done, size = std::min(wanted, segment->written - cursor_.offset)](
-                         const Status& status, const runtime::FileRef& file) {
-                       if (status.ok()) return read(file, size, done);
-                       done(store_.segments_.find(cursor_.segment) == nullptr ? Status() : status,
-                            0);
-                     });
+      std::max({reader_.shared().options().load_bytes, 2 * kSegmentHeaderSize, cursor_.needs});
+  reader_.open(cursor_.segment, alive_,
+               [this, done, size = std::min(wanted, segment->written - cursor_.offset)](
+                   const Status& status, const runtime::FileRef& file) {
+                 if (status.ok()) return read(file, size, done);
+                 done(reader_.segments().find(cursor_.segment) == nullptr ? Status() : status, 0);
+               });
   return true;
 }
 
 void SegmentCheck::read(const runtime::FileRef& file, std::uint64_t size, const Done& done) {
-  runtime::DiskCall& call = store_.shared_.calls().make(
+  runtime::DiskCall& call = reader_.shared().calls().make(
       file, alive_, [this, done](const Status& status, runtime::DiskCall& read) {
         read.read.resize(static_cast<std::size_t>(read.request.transferred));
-        Segment* checked = store_.segments_.find(cursor_.segment);
+        Segment* checked = reader_.segments().find(cursor_.segment);
         Status result = checked == nullptr ? Status() : status;
         if (checked != nullptr && status.ok()) {
-          result = store_.walk(cursor_, *checked, read.read, [](const auto&) { return Status(); });
+          result = reader_.walk(cursor_, *checked, read.read, [](const auto&) { return Status(); });
         }
         done(result, read.read.size());
       });

@@ -25,9 +25,9 @@ class SegmentCheck {
  private:
   void read(const runtime::FileRef& file, std::uint64_t size, const Done& done);
 
-  QueueStore& store_;
+  SegmentReader& reader_;
   std::vector<std::uint64_t> waiting_;  // segment numbers
-  QueueStore::Cursor cursor_;
+  SegmentCursor cursor_;
   const runtime::Alive alive_;
 };
 

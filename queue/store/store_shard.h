@@ -39,7 +39,7 @@ class DeletionWriter;
 class QueueStore;
 struct JournaledQueue;
 
-// The node's limits for the messages of deleted queues (docs/DELETED-QUEUES.md).
+// The node's limits for the messages of deleted queues (docs/operate/messages.md).
 struct DeletedQueueOptions {
   std::uint64_t retention_ms = 0;  // 0: nothing is kept
   std::uint64_t max_bytes = 0;

@@ -12,6 +12,7 @@ Mutant = namedtuple('Mutant', 'name rules path where instead program tests')
 
 SIM, CLUSTER = 'sim_tests', 'unit_cluster'
 MEMBER, ORIGIN, COMMIT = 'gm/member.cc', 'gm/origin.cc', 'gm/commit.cc'
+CHAIN, DIRECT, LEADER = 'gm/chain_replication.cc', 'gm/direct_replication.cc', 'gm/direct_master.cc'
 FANOUT, TAKEOVER, LAG = 'gm/fanout.cc', 'gm/takeover.cc', 'gm/lag_watch.cc'
 RESUME, RULES = 'queue/mirror/resumption.cc', 'cluster/metadata/views/commit_rules.cc'
 MIRRORED, REPLICA = 'queue/mirror/mirrored_queue.cc', 'queue/replica/replica.cc'
@@ -19,6 +20,8 @@ MASTER, PUBLISH = 'queue/mirror/master.cc', 'queue/mirror/master_publish.cc'
 JOIN, HEIRS = 'queue/mirror/joining.cc', 'queue/replica/candidacy.cc'
 CLIENT = 'broker/queue_client/queue_client.cc'
 VIEWS, FORMERS = 'cluster/metadata/views/view_rules.cc', 'cluster/metadata/views/former_replicas.cc'
+LOSSES = 'cluster/metadata/views/loss_record.cc'
+COMPARISON = 'cluster/metadata/views/master_comparison.cc'
 REPORTER = 'queue/replica/replica_reporter.cc'
 GATE, KEYS = 'queue/classic/features/delivery_gate.cc', 'queue/classic/features/deduplicator.cc'
 ENGINE, SENDER = 'cluster/raft/raft_engine.cc', 'cluster/raft/entry_sender.cc'
@@ -36,7 +39,7 @@ PRODUCT = ('sim_product', ('-tc=500 seeds*', '--no-skip', '--abort-after=1'))
 EVERYTHING = ('sim_product', ('-tc=300 seeds*', '--no-skip', '--abort-after=1'))
 FEATURES = ('sim_product', ('-tc=*with queue features', '--no-skip', '--abort-after=1'))
 ABSENT = ('sim_product', ('-sf=*absent_node_test*',))
-RING = ('-tc=a ring keeps*',)
+RING = ('-tc=a direct ring keeps*',)
 
 MUTANTS = [
     # --- the ring ---
@@ -44,14 +47,15 @@ MUTANTS = [
            'if (!takes_part() || «frame.epoch != view_.epoch») return;\n'
            '  if (takeover_ != nullptr &&',
            'false', SIM, of('gm1_')),
-    Mutant('any-neighbour', 'GM2 4a.2', MEMBER,
-           'return «view_.left_of(options_.self) == from»;', 'true', SIM, of('gm2_')),
-    Mutant('hands-on-unmatched', 'GM3', MEMBER,
-           'right_->next_frame(log_, «*matched_», options_', 'log_.last().number', SIM,
+    Mutant('any-neighbour', 'GM2 4a.2', CHAIN,
+           'return «source() == sender»;', 'true', SIM, of('gm2_')),
+    Mutant('hands-on-unmatched', 'GM3', CHAIN,
+           'right_->next_frame(log, «matched», member_', 'log.last().number', SIM,
            of('gm3_')),
     Mutant('no-beginning', 'GM4 4a.5', MEMBER,
            'epoch_start_ = «append(std::move(entry)).number»;',
-           '(matched_ = log_.last().number).value()', SIM, of('gm4_')),
+           '(matched_ = log_.last().number).value()', SIM,
+           ('-tc=in a direct view, a new epoch*',)),
     Mutant('matched-of-former-epoch', 'GM5 4a.5', MEMBER,
            'log of one origin.\n    «matched_.reset();»', None, SIM, of('gm5_')),
     Mutant('last-member-not-asked', 'GM6', COMMIT,
@@ -61,29 +65,33 @@ MUTANTS = [
            of('gm7_')),
     Mutant('in-sync-behind-a-gap', 'GM8 4a.8', MEMBER,
            'if («view_.in_sync(options_.self)») {', 'false', SIM, of('gm8_')),
-    Mutant('admission-not-counted', 'GM9 4a.4', ORIGIN, '«commit_.count_too(member.id);»', None,
+    Mutant('admission-not-counted', 'GM9 4a.4', CHAIN, '«progress.count_too(one.id);»', None,
            SIM, of('gm9_')),
-    Mutant('admitted-without-disk', 'GM9 4a.8', ORIGIN,
-           'if («progress->stored < disk_.stored») continue;', 'false', SIM, of('gm9_')),
-    Mutant('innocent-evicted', 'GM10 4a.11', COMMIT,
-           '«handed_on = std::min(handed_on, progress.matched);»', None, SIM, of('gm10_')),
+    Mutant('admitted-without-disk', 'GM9 4a.8', CHAIN,
+           'if («known->stored < origin_->disk().stored») continue;', 'false', SIM, of('gm9_')),
+    Mutant('innocent-evicted', 'GM10 4a.11', CHAIN,
+           '«handed_on = std::min(handed_on, progress.find(one.id)->matched);»', None, SIM,
+           of('gm10_')),
     Mutant('commits-with-ended', 'GM11 4a.3', ORIGIN, '// GM11\n  if («!view_.led») return;',
            'false', SIM, of('gm11_')),
-    Mutant('idle-ring-is-silent', '4a.15', MEMBER,
-           'begins_here || «committed_ != right_->told_committed()»;', 'false', SIM, of('gm6_')),
+    Mutant('idle-ring-is-silent', '4a.15', CHAIN,
+           'begins_here || «committed != right_->told_committed()»;', 'false', SIM,
+           ('-tc=a ring keeps*',)),
     # --- direct views ---
+    Mutant('stranger-heard', 'GM2 4a.2', DIRECT,
+           'return «member_.view.find(sender) != nullptr»;', 'true', SIM, of('gm2_')),
     Mutant('slack-of-the-view', 'GM12', ORIGIN,
            'commit_.committed(«slack()»);', 'std::min<std::uint32_t>(view_.rule.slack, '
-           'static_cast<std::uint32_t>(in_sync_ - 1))', SIM, of('gm12_')),
+           'static_cast<std::uint32_t>(view_.in_sync_count() - 1))', SIM, of('gm12_')),
     Mutant('congested-master-confirms', 'GM12', ORIGIN,
-           'std::max(kept_, «disk.congested» ?', 'false', SIM, of('gm12_')),
+           'std::max(kept_, «disk_.congested» ?', 'false', SIM, of('gm12_')),
     Mutant('no-bypass', 'GM13', FANOUT, '«bypass_if_late(at, now_ms);»', None, SIM, of('gm13_')),
-    Mutant('overtaken-frame-dropped', 'GM13', MEMBER,
-           'if («postpone(frame)») return;', 'false', SIM, of('gm13_')),
+    Mutant('overtaken-frame-dropped', 'GM13', DIRECT,
+           'if («!overtook» ||', 'true', SIM, of('gm13_')),
     Mutant('mirrors-keep-nothing', 'GM13', FANOUT,
            'frame.unstable = «committed_ - stable_»;', 'Number{0}', SIM, of('gm13_')),
-    Mutant('demoted-applies-early', 'GM14', MEMBER,
-           'view_.rule.direct && «view_.in_sync(options_.self)» && !is', 'true', SIM, of('gm14_')),
+    Mutant('demoted-applies-early', 'GM14', DIRECT,
+           'return «member_.view.in_sync(self)» &&', 'true', SIM, of('gm14_')),
     Mutant('postponed-entry-dropped', 'GM14', MIRRORED, '«replica_.apply_postponed();»', None, SIM,
            of('gm14_')),
     Mutant('postponed-for-ever', 'GM14', REPLICA,
@@ -96,9 +104,9 @@ MUTANTS = [
            'if («silent != nullptr») {', 'false', SIM, of('gm15_')),
     Mutant('slack-lowered-at-once', 'GM16', ORIGIN,
            'committed_ || «commit_.kept(lower) < kept_»)', 'false', SIM, of('gm16_')),
-    Mutant('admitted-uncounted', 'GM16', ORIGIN, 'if («!raises») {', 'false', SIM, of('gm16_')),
-    Mutant('admitted-unmatched', 'GM16', ORIGIN,
-           'std::max(«first_», feed.passed())', 'Number{0}', SIM, of('gm16_')),
+    Mutant('admitted-uncounted', 'GM16', LEADER, 'if («!raises») {', 'false', SIM, of('gm16_')),
+    Mutant('admitted-unmatched', 'GM16', LEADER,
+           'std::max(«origin_.first()», feed.passed())', 'Number{0}', SIM, of('gm16_')),
     Mutant('admission-keeps-the-slack', 'GM16', VIEWS,
            '«raise_slack(view);»', None, CLUSTER, of('commit_rules')),
     Mutant('outdates-with-excess-slack', 'GM16 MR16', VIEWS,
@@ -108,11 +116,11 @@ MUTANTS = [
     Mutant('late-by-itself', 'GM17', LAG,
            'return «std::max(reference + kLateByMs, reference * kLateFactor)»;', 'kLateByMs', SIM,
            of('gm17_')),
-    Mutant('demoted-below-the-minimum', 'GM17', ORIGIN,
+    Mutant('demoted-below-the-minimum', 'GM17', LEADER,
            'slack() == 0 && «can_spare_member()»;', 'true', SIM, of('gm17_')),
-    Mutant('flaps', 'GM17', ORIGIN,
+    Mutant('flaps', 'GM17', LEADER,
            '(optional && «lag_.holds_back(member.node, !raises)»)', 'false', SIM, of('gm17_')),
-    Mutant('isolated-master-stays', 'GM17', ORIGIN,
+    Mutant('isolated-master-stays', 'GM17', LEADER,
            'if («unreached >= 2» &&', 'false', SIM, of('gm17_')),
     Mutant('elects-with-too-few', 'MR19', RULES,
            'if («running <= view.rule.slack») return false;', 'running == 0', CLUSTER,
@@ -125,7 +133,7 @@ MUTANTS = [
     Mutant('majority-stays-down', 'MR19', RULES,
            '&& «!formers_are_majority(view, nodes)»)', 'true', CLUSTER, of('commit_rules')),
     Mutant('start-not-recorded', 'MR20', VIEWS,
-           '«limit_common(view, request.length);»', None, SIM, of('mr20_')),
+           '«limit_common(view, start.position);»', None, SIM, of('mr20_')),
     Mutant('start-not-inherited', 'MR20', FORMERS,
            '«limit_common(view, own->common_below);»', None, CLUSTER, of('commit_rules')),
     Mutant('resumes-with-a-gap', 'MR20', RESUME,
@@ -140,7 +148,7 @@ MUTANTS = [
     Mutant('takeover-supplied-twice', 'GM15', MEMBER,
            '«std::exchange(supplied_, behind) == behind»', 'false', SIM, of('gm15_')),
     Mutant('slow-entry-is-silence', 'GM17', ORIGIN,
-           '«commit_.note_progress(one.id, owner_.link_busy_ms(one.id));»', None, SIM, of('gm17_')),
+           '«commit_.note_progress(one.id, owner.link_busy_ms(one.id));»', None, SIM, of('gm17_')),
     Mutant('repeat-answered-again', 'MR21', 'queue/replica/sync_reply.cc',
            'if («repeated» && number', 'false', SIM, of('mr21_')),
     Mutant('catch-ups-without-window', 'MR21', 'queue/replica/sync_reply.cc',
@@ -226,7 +234,7 @@ MUTANTS = [
     Mutant('leads-without-waiting', 'MR11 4a.10', REPLICA,
            'look_again_in(«Candidacy::kReturnMs»);', '1', SIM, of('mr11_')),
     Mutant('loss-not-said', 'MR11', VIEWS,
-           '«record_loss(view, view.epoch + 1, level_);»\n  view.lossy_revision', None, SIM,
+           '«record_loss(view, view.epoch + 1, level_);»\n  view.loss.set_promotion', None, SIM,
            of('mr11_')),
     Mutant('confirms-without-lease', 'MR11 4a.9', PUBLISH,
            'if (settling_.empty() || «(is_sole_ && !lease_.holds())») return;', 'false', SIM,
@@ -339,8 +347,8 @@ MUTANTS = [
     Mutant('silent-consumer-loss', 'MR6', CLIENT, 'if («unnotified != nullptr») return', 'false',
            SIM, of('session_failover')),
     # --- disk faults and convergence ---
-    Mutant('stale-index-trusted', 'MR14', 'queue/store/queue_store_restore.cc',
-           'if («covered_ < journaled.checkpoint.covered»)',
+    Mutant('stale-index-trusted', 'MR14', 'queue/store/parts/store_recovery.cc',
+           'if («parts_.checkpointer.covered() < journaled_.checkpoint.covered»)',
            'false', SIM, of('mr14_')),
     Mutant('lost-journal-end-ignored', 'MR14', 'queue/store/journal/journal_reader.cc',
            'if («found_ends[name] < expected»)',
@@ -373,26 +381,26 @@ MUTANTS = [
            '&& «replica.fault <= ReplicaFault::kOutdated»)',
            'false', SIM, of('mr17_')),
     Mutant('complete-replica-vouches-for-none', 'MR17', FORMERS,
-           'std::max(other.shared_below, «complete.length»)', 'other.shared_below', SIM,
+           'std::max(other.comparison.shared_below(), «complete.length»)', 'std::uint64_t{0}', SIM,
            of('mr17_')),
     Mutant('any-replica-vouches', 'MR17', FORMERS,
            'if («complete.covers(other)»)', 'true', CLUSTER, of('stale_master')),
     Mutant('loss-is-never-withdrawn', 'MR17', FORMERS,
-           'if («needed == 0» ||', 'true', SIM, of('mr17_')),
-    Mutant('acknowledged-loss-is-withdrawn-too', 'MR17', FORMERS,
-           'view.loss_acknowledged ? «runtime::kMajorityConfirmLevel»', '1000U', CLUSTER,
+           'if («complete.comparison.refutes_loss(complete.length)»)', 'false', SIM, of('mr17_')),
+    Mutant('acknowledged-loss-is-withdrawn-too', 'MR17', LOSSES,
+           'loss.acknowledged ? «runtime::kMajorityConfirmLevel»', '1000U', CLUSTER,
            of('stale_master')),
-    Mutant('shorter-replica-withdraws-loss', 'MR17', FORMERS,
-           '|| «complete.length < needed») return;', 'false', CLUSTER, of('stale_master')),
+    Mutant('shorter-replica-withdraws-loss', 'MR17', COMPARISON,
+           '&& «length >= stored_.refutes_loss_at»;', 'true', CLUSTER, of('stale_master')),
     Mutant('unwritten-messages-are-a-loss', 'MR17', FORMERS,
-           '«std::min(replica.length, replica.settled_length)»', 'replica.length', SIM,
+           '«std::min(replica.length, replica.comparison.settled_length())»', 'replica.length', SIM,
            of('mr17_')),
     Mutant('transient-messages-are-a-loss', 'MR17', REPORTER,
            '(«complete» ? 0 :', 'true', SIM, of('mr17_')),
     Mutant('transient-messages-not-reported', 'MR20', REPORTER,
            'Kind::kAhead : Kind::kReport, «replica»);',
            'ReplicaCondition({replica.joined, replica.damaged, length})', SIM, of('mr17_')),
-    Mutant('resumed-messages-are-no-evidence', 'MR17', 'queue/mirror/contents.cc',
+    Mutant('resumed-messages-are-no-evidence', 'MR17', 'queue/mirror/mirror_disk.cc',
            '«persistent_up_to_ = number;»', None, SIM, of('mr17_')),
     Mutant('orderly-stop-hides-loss', 'MR17', VIEWS,
            '&& «view.in_sync_count() == 0») settle_formers', 'false', CLUSTER, of('stale_master')),

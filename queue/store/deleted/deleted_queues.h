@@ -1,4 +1,4 @@
-// The deleted queues whose messages this node keeps in deleted/ (docs/DELETED-QUEUES.md): their
+// The deleted queues whose messages this node keeps in deleted/ (docs/operate/messages.md): their
 // list, their limits and their restores.
 #pragma once
 

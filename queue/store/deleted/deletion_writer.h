@@ -1,4 +1,4 @@
-// Turns the files of a deleted queue into an entry of deleted/ (docs/DELETED-QUEUES.md). Segments
+// Turns the files of a deleted queue into an entry of deleted/ (docs/operate/messages.md). Segments
 // are moved, not copied. Messages that are only in memory and in the journal go to new segments.
 #pragma once
 

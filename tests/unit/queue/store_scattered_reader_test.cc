@@ -186,7 +186,7 @@ class Life final : public StoreOwner {
   }
 
   std::unique_ptr<ScatteredReader> reader;
-  QueueStore::Restored restored;
+  RestoredQueue restored;
   int portions = 0;
   runtime::Status failure;
 
@@ -201,7 +201,7 @@ class Life final : public StoreOwner {
     await([&] { return journals.has_value(); });
     bool ready = false;
     run([&] {
-      store_->restore(std::move(journals->queues[{7}]), false, [&](QueueStore::Restored& found) {
+      store_->restore(std::move(journals->queues[{7}]), false, [&](RestoredQueue& found) {
         restored = std::move(found);
         ready = true;
       });
