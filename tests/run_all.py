@@ -1,124 +1,86 @@
-#!/usr/bin/env python3
-"""Runs the tests of a build and adds them up: `make test`, `make unit`, `make asan`, `make tsan`.
+#!/usr/bin/python3
+"""Runs ctest on a build, and adds up the cases of all tests.
 
-The last line is "N passed, N failed" (", N skipped" where some were), also written to
-test-summary.txt in the build directory. Every child has a deadline and a process group of its own;
-whatever a child leaves running is ended and counts as a failure, as does an ASan or TSan report of
-any process.
+Other options go to ctest: -R NAME and -L GROUP select by regular expression, --rerun-failed repeats
+the last failures, -N lists the tests, and -j1 runs one at a time. A run without cases fails.
+
+The last line is "N passed, N failed" (", N skipped" where some were). It is also written to
+test-summary.txt in the build directory, and the time of each test to test-times.txt.
 """
 
 import argparse
-import json
 import os
-import shlex
-import shutil
 import subprocess
 import sys
 import tempfile
+import time
+from pathlib import Path
 
-from runner.discovery import GROUPS, Build, tests_of
-from runner.results import Tally
-from runner.supervisor import Supervisor, become_subreaper, say
+from runner import timings
+from runner.discovery import CORES, GROUPS
+from runner.results import Result, Tally
 
-# Clusters wait more than they work: these lanes go on at the same time.
-SIDE_BY_SIDE = (("cluster", "auth", "protocols"), ("outages", "access", "page"))
-
-
-def divide(groups):
-    """The groups that run first, one after another, and the lanes that then run side by side."""
-    lanes = [[group for group in lane if group in groups] for lane in SIDE_BY_SIDE]
-    if [] in lanes:
-        return groups, []
-    return [group for group in groups if not any(group in lane for lane in lanes)], lanes
-
-
-def run_side_by_side(supervisor, build, lanes):
-    """Each lane is a process of its own, which ends what its tests leave and prints as it goes."""
-    with tempfile.TemporaryDirectory(prefix="ringtail-lanes-") as directory:
-        running = []
-        for number, lane in enumerate(lanes):
-            name, result = ",".join(lane), f"{directory}/{number}.json"
-            running.append((name, result, subprocess.Popen(
-                [sys.executable, os.path.abspath(__file__), "--build", build.path, "--only", name,
-                 "--lane", result])))
-        for name, result, child in running:
-            if child.wait() == 0:
-                with open(result, encoding="utf-8") as file:
-                    counts, failures = json.load(file)
-            else:
-                counts, failures = {"failed": 1}, [f"{name}: exit code {child.returncode}"]
-            supervisor.total.add(Tally(**counts))
-            supervisor.failures += failures
-
-
-def list_tests(build, lanes):
-    for number, lane in enumerate(lanes):
-        for group in lane:
-            for test in tests_of(group, build):
-                print(number, group, test.seconds, shlex.join(test.command) or test.obstacle,
-                      sep="\t")
-
-
-def without_address_randomisation():
-    """g++ 12's ThreadSanitizer refuses to start where the kernel randomises more address bits than
-    it knows of; so this script starts itself again under setarch -R, if that works here."""
-    if os.environ.get("RINGTAIL_TESTS_SETARCH"):
-        return
-    os.environ["RINGTAIL_TESTS_SETARCH"] = "1"
-    setarch = shutil.which("setarch")
-    if setarch and subprocess.run([setarch, "-R", "true"], check=False,
-                                  stderr=subprocess.DEVNULL).returncode == 0:
-        os.execv(setarch, [setarch, "-R", sys.executable, *sys.argv])
+PROGRESS_SECONDS = 50  # between two lines about the tests that are running
 
 
 def parse_arguments():
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--build", default="build", metavar="DIR")
-    parser.add_argument("--only", default=",".join(GROUPS), metavar="GROUP,...",
-                        help="of " + ", ".join(GROUPS))
-    parser.add_argument("--list", action="store_true",
-                        help="run nothing; print each test's lane (0: before the lanes), group, "
-                             "deadline in seconds and command")
-    parser.add_argument("--lane", metavar="FILE",
-                        help="a part of a run: writes its result there, and no summary")
-    arguments = parser.parse_args()
-    arguments.only = arguments.only.split(",")
-    for group in arguments.only:
-        if group not in GROUPS:
-            parser.error(f"'{group}' is not one of the groups {', '.join(GROUPS)}")
-    return arguments
+    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False,
+                                     formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("--build", default="build", metavar="DIR", type=Path)
+    parser.add_argument("--only", metavar="GROUP,...", help="of " + ", ".join(GROUPS))
+    parser.add_argument("--case", default="", metavar="TEXT",
+                        help="run only the cases that have this in their name")
+    parser.add_argument("--no-build", action="store_true",
+                        help="use the C++ test programs as they are")
+    arguments, options = parser.parse_known_args()
+    if not (arguments.build / "CTestTestfile.cmake").is_file():
+        parser.error(f"{arguments.build} is not a build directory: run 'make' first")
+    if arguments.only is not None:
+        for group in arguments.only.split(","):
+            if group not in GROUPS:
+                parser.error(f"'{group}' is not one of the groups {', '.join(GROUPS)}")
+        options += ["-L", f"^({arguments.only.replace(',', '|')})$"]
+    return arguments, options
+
+
+def await_exit(ctest, results):
+    start = time.monotonic()
+    while True:
+        try:
+            return ctest.wait(PROGRESS_SECONDS)
+        except subprocess.TimeoutExpired:
+            running = ", ".join(one.name for one in Result.load_all(results) if not one.timing)
+            print(f"... running after {time.monotonic() - start:.0f} s: {running}", flush=True)
+
+
+def summarize(results, ctest_code, build):
+    total = Tally()
+    for result in results:
+        total.add(result.tally)
+        for line in result.failures:  # where a log that keeps only its end still has them
+            print(f"failed: {result.name}: {line}")
+    if not total.failed and (ctest_code != 0 or not total.passed):
+        print(f"failed: ctest exited with {ctest_code}" if total.passed else "failed: no case ran")
+        total.failed = 1
+    timings.write(build / "test-times.txt", {one.name: one.timing for one in results if one.timing})
+    (build / "test-summary.txt").write_text(total.text() + "\n", encoding="utf-8")
+    print(total.text())
+    return 1 if total.failed else 0
 
 
 def main():
-    arguments = parse_arguments()
-    build = Build(arguments.build)
-    first, lanes = (arguments.only, []) if arguments.lane else divide(arguments.only)
-    if arguments.list:
-        list_tests(build, [first, *lanes])
-        return 0
-    if build.sanitizer == "thread":
-        without_address_randomisation()
-    become_subreaper()
-
-    supervisor = Supervisor()
-    for group in first:
-        say(f"== {group}")
-        for test in tests_of(group, build):
-            supervisor.run(test)
-    total = supervisor.total
-    if arguments.lane:
-        with open(arguments.lane, "w", encoding="utf-8") as file:
-            json.dump([vars(total), supervisor.failures], file)
-        return 0
-    run_side_by_side(supervisor, build, lanes)
-    if total.passed == 0:
-        total.failed = max(total.failed, 1)  # no tests is no success
-    for line in supervisor.failures:  # where a log that keeps only its end still has them
-        say(f"failed: {line}")
-    if build.path.is_dir():
-        (build.path / "test-summary.txt").write_text(total.text() + "\n", encoding="utf-8")
-    say(total.text())
-    return 1 if total.failed else 0
+    arguments, options = parse_arguments()
+    # The resources of runner/registration.py set the real limit on parallel tests.
+    command = ["ctest", "--no-tests=error", "--output-on-failure", f"-j{4 * CORES}", *options]
+    with tempfile.TemporaryDirectory(prefix="ringtail-results-") as results:
+        environment = dict(os.environ, RINGTAIL_TEST_RESULTS=results,
+                           RINGTAIL_TEST_CASE=arguments.case,
+                           RINGTAIL_TEST_NO_BUILD="1" if arguments.no_build else "")
+        with subprocess.Popen(command, cwd=arguments.build, env=environment) as ctest:
+            code = await_exit(ctest, results)
+        if any(option.startswith(("-N", "--show-only", "--print-labels")) for option in options):
+            return code
+        return summarize(Result.load_all(results), code, arguments.build)
 
 
 if __name__ == "__main__":

@@ -16,6 +16,7 @@ from people import ROOT
 from differences import STRICTER
 import http_rows
 import protocol_rows
+from support.cases import selected
 from support.checks import Wrong
 from support.cluster import arguments_of, run_cases
 from support.ports import free_ports
@@ -109,9 +110,8 @@ def record(arguments):
     with RabbitCluster(arguments.record, plugins=PLUGINS, slow=arguments.slow) as rabbit:
         scene = rabbitmq_scene(rabbit)
         scene.populate()
-        for section in SECTIONS:
-            if arguments.only in section:
-                record_section(scene, section)
+        for section in selected(SECTIONS, arguments.only):
+            record_section(scene, section)
 
 
 def wanted_table(section, found):

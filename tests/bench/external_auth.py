@@ -16,6 +16,7 @@ from collections.abc import Callable
 
 from support.auth import chain, start_login
 from support.bridging import Ringtail
+from support.cases import selected
 from support.cluster import arguments_of
 from support.directory import GROUPS, Directory, password_of, query_settings
 from support.issuer import Issuer
@@ -92,13 +93,14 @@ def main() -> None:
                     issuer.settings() + service.settings())
         logins = {'internal': ('guest', 'guest'), 'oauth2': ('token', issuer.token()),
                   'ldap': ('admin', password_of('admin')), 'http': ('web', 'p')}
-        for kind, route in ROUTES.items() if arguments.only in 'instructions' else ():
+        parts = selected(('instructions', 'hung'), arguments.only)
+        for kind, route in ROUTES.items() if 'instructions' in parts else ():
             counts = {name: instructions(arguments, settings, login, route)
                       for name, login in logins.items()}
             print(f'{kind}, instructions per message:', ', '.join(
                 f'{name} {count:.0f} ({count / counts["internal"]:.3f})'
                 for name, count in counts.items()), flush=True)
-        if arguments.only not in 'hung':
+        if 'hung' not in parts:
             return
         with Ringtail(arguments, settings=settings) as node:
             rate_while_hung(node, logins['http'], service, False)

@@ -7,6 +7,7 @@ import re
 import statistics
 
 from support.backlogs import Backlogs
+from support.cases import selected
 from support.cluster import arguments_of
 
 ACKNOWLEDGED = '--size 1024 --durable --persistent --confirm 1000 --prefetch 1000'
@@ -48,9 +49,8 @@ def add_options(parser):
 def main():
     arguments = arguments_of(__doc__, add_options)
     binaries = arguments.broker_binary, os.path.abspath(arguments.old_binary)
-    for name, (nodes, messages, options) in WORKLOADS.items():
-        if arguments.only not in name:
-            continue
+    for name in selected(WORKLOADS, arguments.only):
+        nodes, messages, options = WORKLOADS[name]
         medians = []
         for arguments.broker_binary in binaries:
             start_and_stop = count(arguments, nodes, 1, options)

@@ -7,6 +7,7 @@ import pathlib
 import resource
 from collections.abc import Callable, Iterator
 
+from support.cases import selected
 from support.checks import expect
 from support.cluster import arguments_of
 from support.mqtt_wire import CONNACK, SUBACK, UNSUBACK, Mqtt, connect_packet, packet
@@ -119,9 +120,7 @@ def main() -> None:
         '--counts', type=int, nargs='+', default=[1000, 10_000]))
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     print('%-32s' % 'µs of CPU each' + ''.join('%10d' % count for count in arguments.counts))
-    for scenario in (filters, members, sessions):
-        if arguments.only not in scenario.__name__:
-            continue
+    for scenario in selected((filters, members, sessions), arguments.only, lambda f: f.__name__):
         columns = [measure(arguments, scenario, count) for count in arguments.counts]
         for phase in columns[0]:
             print('%-32s' % ('%s: %s' % (scenario.__name__, phase))

@@ -14,6 +14,7 @@ import amqp
 
 from comparison import system
 from support.backlogs import Backlogs
+from support.cases import selected
 from support.cluster import arguments_of
 
 MIRRORED = '--durable --persistent --confirm 1000 --queue-arg x-ha-policy=all'
@@ -116,9 +117,11 @@ def add_options(parser: argparse.ArgumentParser) -> None:
 
 def main() -> None:
     arguments = arguments_of(__doc__, add_options)
+    rows = selected([*(f'rate, {name}' for name in RATES), *(f'scale, {name}' for name in STATES)],
+                    arguments.only)
     compare_rates(arguments)
     for name in STATES:
-        if arguments.only in f'scale, {name}':
+        if f'scale, {name}' in rows:
             for size in arguments.sizes:
                 measure_state(arguments, name, size)
 

@@ -18,6 +18,7 @@ import statistics
 import subprocess
 import time
 
+from support.cases import selected
 from support.checks import Wrong
 from support.cluster import Cluster, arguments_of
 from support.ports import free_ports
@@ -110,11 +111,10 @@ def main():
         parser.add_argument('--every', type=int, default=1, help='seconds for each scrape')
         parser.add_argument('--rate', type=int, default=2000, help='messages a second')
     arguments = arguments_of(__doc__, more)
-    for name, size in (('one', 1), ('three', 3)):
-        if arguments.only in name:
-            with Scraped(arguments.broker_binary, size, arguments.slow, arguments.keep) as cluster:
-                cluster.fill(arguments.queues)
-                compare(cluster, arguments)
+    for _, size in selected((('one', 1), ('three', 3)), arguments.only, lambda row: row[0]):
+        with Scraped(arguments.broker_binary, size, arguments.slow, arguments.keep) as cluster:
+            cluster.fill(arguments.queues)
+            compare(cluster, arguments)
 
 
 if __name__ == '__main__':

@@ -11,8 +11,9 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 
 from support import stream_replicas
+from support.cases import passes, selected, summarize
 from support.checks import Wrong, expect, expect_in
-from support.cluster import ERRORS, arguments_of
+from support.cluster import arguments_of
 from support.queue_files import directory_name
 from support.replicated import MIRRORED, QUORUM, Replicated, body_of, flip
 from support.stream_replicas import STREAM, read_stream
@@ -194,21 +195,14 @@ def main():
     streams = list(itertools.product(STREAM_FILES, DAMAGES, ROLES, MOMENTS, THIRD_REPLICA))
     single = list(itertools.product(STREAM_FILES, DAMAGES, ['single'], ['stopped', 'killed']))
     sample = cells[6::53] + streams[76::75] + single[1::21]
-    cells = [cell for cell in (cells + streams + single if arguments.all else sample)
-             if arguments.only in ' '.join(cell)]
+    cells = selected(cells + streams + single if arguments.all else sample, arguments.only,
+                     ' '.join)
 
-    def passes(cell):
-        try:
-            (run_single_cell if 'single' in cell else run_cell)(arguments, *cell)
-        except (Wrong, *ERRORS) as error:
-            print('not ok %s: %r' % (' '.join(cell), error), flush=True)
-            return False
-        print('ok ' + ' '.join(cell), flush=True)
-        return True
+    def cell_passes(cell):
+        return passes(' '.join(cell), run_single_cell if 'single' in cell else run_cell,
+                      arguments, *cell)
     with ThreadPoolExecutor(arguments.jobs) as pool:
-        passed = sum(pool.map(passes, cells))
-    print('%d passed, %d failed' % (passed, len(cells) - passed))
-    return 0 if passed == len(cells) else 1
+        return summarize(list(pool.map(cell_passes, cells)))
 
 
 if __name__ == '__main__':

@@ -397,7 +397,7 @@ def a_copy_that_lacks_messages_leads_where_it_may(arguments):
         if drained(cluster, 1, 'q') != list(range(10, 20)):
             raise Wrong('the queue has something else than the mirror had')
         cluster.await_that('what was lost is kept aside',
-                           lambda: 'uncommitted messages were saved' in cluster.log(1))
+                           lambda: 'diverged messages were saved' in cluster.log(1))
 
 
 def what_a_former_copy_has_outlives_starts_without_a_master(arguments):

@@ -59,6 +59,9 @@ class WornCluster(CutCluster):
                 process.kill()
                 process.wait()
         for number in self.addresses:
+            if reason[0] is not None or self.keep:  # the small disk goes with its mount
+                subprocess.run(['cp', '-a', self.path('data%d' % number),
+                                self.path('disk%d' % number)], check=False)
             subprocess.run(['umount', self.path('data%d' % number)], check=False)
         super().__exit__(*reason)
 

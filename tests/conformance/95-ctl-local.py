@@ -7,10 +7,10 @@ import resource
 import signal
 import stat
 import subprocess
-import tempfile
 import threading
 
 from lasting import wait_for
+from support.evidence import Scratch
 from support.node import Node, free_port
 from support.raw import *
 
@@ -26,7 +26,7 @@ class Local:
     """A data directory, and the nodes that were started on it."""
 
     def __init__(self, name='ringtail-data'):
-        self._home = tempfile.TemporaryDirectory(prefix='ringtail-local-')
+        self._home = Scratch('ringtail-local-')
         self.home = self._home.name
         self.data = os.path.join(self.home, name)
         self.socket = self.data + '/ctl.sock'

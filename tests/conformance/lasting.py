@@ -1,7 +1,7 @@
 """A data directory that outlives its nodes, for scripts that stop a node and start the next one."""
 import os
-import tempfile
 
+from support.evidence import Scratch
 from support.node import Node
 from support.queue_files import directory_name
 from support.raw import BINARY, DEADLINE, SLOW, close_all, connect, equal, properties
@@ -15,7 +15,7 @@ class Lasting:
     """`with Lasting() as kept:` starts a node; kept.again() ends it and starts another."""
 
     def __init__(self, *flags, **options):
-        self._dir = tempfile.TemporaryDirectory(prefix='ringtail-lasting-')
+        self._dir = Scratch('ringtail-lasting-')
         self.flags, self.options = flags, options
         self.path = self._dir.name + '/data'
         self.node = None

@@ -10,6 +10,8 @@ its own. `skip NAME: why` is a case that cannot run here. The last line is `N pa
 `, N skipped` where some were; the exit code is 1 when something failed.
 """
 # run_all: seconds=600 arguments="--broker-binary {broker} --build-dir {build} --slow {slow}"
+# Cases time TTLs, delays and heartbeats to within half a second, and four scripts run at once.
+# run_all: schedule=alone
 import argparse
 import concurrent.futures
 import os
@@ -18,6 +20,8 @@ import subprocess
 import sys
 import time
 
+from support.cases import selected
+from support.evidence import note_failure
 from support.node import Node
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -42,13 +46,14 @@ def arguments():
     parser.add_argument('--timeout', type=float, default=180, help='seconds for one script')
     parser.add_argument('--slow', type=float, default=1, help='factor for all deadlines')
     parser.add_argument('--log', metavar='FILE', help='output of the node, appended')
-    parser.add_argument('only', nargs='*', help='parts of script names')
+    parser.add_argument('--only', action='append', default=[], help='part of a script name')
+    parser.add_argument('names', nargs='*', help='the same')
     return parser.parse_args()
 
 
 def scripts(only):
     found = sorted(f for f in os.listdir(HERE) if re.match(r'\d\d-[a-z0-9-]+\.(py|mjs)$', f))
-    return [f for f in found if not only or any(part in f for part in only)]
+    return sorted({name for part in only or [''] for name in selected(found, part)})
 
 
 def run_script(name, environment, seconds):
@@ -86,7 +91,7 @@ def run_all(options, url, management, pid):
     passed = failed = skipped = 0
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
         jobs = [pool.submit(run_script, name, environment, options.timeout * options.slow)
-                for name in scripts(options.only)]
+                for name in scripts(options.only + options.names)]
         for job in concurrent.futures.as_completed(jobs):
             good, bad, unfit, text = job.result()
             passed, failed, skipped = passed + good, failed + bad, skipped + unfit
@@ -111,6 +116,8 @@ def run_node(options):
         else:
             print('not ok the node outlives all scripts: exit code %d' % node.process.returncode)
             failed += 1
+        if failed:
+            note_failure()
         if failed and not options.log:
             print('# last lines of the node\n%s' % node.log()[-4000:])
     return passed, failed, skipped

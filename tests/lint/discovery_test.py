@@ -3,13 +3,15 @@
 import contextlib
 import io
 import subprocess
-import sys
 import tempfile
 import unittest
 from pathlib import Path
 from unittest import mock
 
-from runner import discovery, supervisor
+import mock_build
+import run_all
+from runner import discovery
+from runner.results import Result, Tally
 
 GUARD = "if __name__ == '__main__':\n    pass\n"
 
@@ -20,12 +22,17 @@ class Discovery(unittest.TestCase):
             script = Path(directory, "tests", name)
             script.parent.mkdir(parents=True)
             script.write_text(source, encoding="utf-8")
-            return list(discovery.scripts(group, discovery.Build(directory), Path(directory)))
+            return [test for test in discovery.scripts(discovery.Build(directory), Path(directory))
+                    if test.group == group]
 
     def test_a_new_script_runs_in_the_group_of_its_folder(self):
         test, = self.found("auth", GUARD, "auth/new.py")
         self.assertEqual(test.command[1], "tests/auth/new.py")
-        self.assertIn("no ringtail in", test.obstacle)
+        self.assertEqual(test.needs, ["ringtail"])
+
+    def test_a_pytest_suite_needs_no_guard(self):
+        test, = self.found("auth", "", "auth/test_new.py")
+        self.assertEqual(test.command[1:4], ["-m", "pytest", "tests/auth/test_new.py"])
 
     def test_a_script_in_a_new_folder_runs_with_the_clusters(self):
         self.assertEqual(len(self.found("cluster", GUARD, "streams/new.py")), 1)
@@ -46,17 +53,18 @@ class Discovery(unittest.TestCase):
 
     def test_the_makefile_runs_every_script_of_the_soak(self):
         makefile = (discovery.ROOT / "Makefile").read_text(encoding="utf-8")
-        tests = list(discovery.scripts("soak", discovery.Build("build")))
+        tests = [test for test in discovery.scripts(discovery.Build("build"))
+                 if test.group == "soak"]
         self.assertTrue(tests)
-        self.assertEqual([test.name for test in tests if test.command[1] not in makefile], [])
+        self.assertEqual([test.name for test in tests if f"tests/{test.name}.py" not in makefile],
+                         [])
 
     def test_unit_programs_have_time_for_the_slowdown_of_a_sanitizer(self):
         def deadline(sanitizer):
             with tempfile.TemporaryDirectory() as directory:
                 Path(directory, "CMakeCache.txt").write_text(
                     f"RINGTAIL_SANITIZE:STRING={sanitizer}\n", encoding="utf-8")
-                Path(directory, "unit_new").touch(mode=0o755)
-                test, = discovery.unit_programs(discovery.Build(directory))
+                test, = discovery.unit_programs(discovery.Build(directory, ["unit_new"]))
             return test.seconds
 
         for sanitizer in ("address", "thread"):
@@ -64,25 +72,31 @@ class Discovery(unittest.TestCase):
 
 
 class Progress(unittest.TestCase):
-    def test_a_long_test_is_reported_while_it_runs_and_ended_at_its_deadline(self):
-        runner, output = supervisor.Supervisor(), io.StringIO()
-        with mock.patch.object(supervisor, "PROGRESS_SECONDS", 0.01), \
-                contextlib.redirect_stdout(output):
-            runner.run(discovery.Test("endless", ["tail", "-f", "/dev/null"], 1))
-        self.assertGreater(output.getvalue().count("running for"), 1)
-        self.assertIn("endless: not done after 1 s", output.getvalue())
-        self.assertEqual(runner.total.text(), "0 passed, 1 failed")
+    def setUp(self):
+        self.build = discovery.Build(self.enterContext(tempfile.TemporaryDirectory()))
 
-    def test_the_failures_of_both_lanes_are_counted_and_repeated(self):
-        with tempfile.TemporaryDirectory() as empty:
-            count = sum(len(discovery.tests_of(group, discovery.Build(empty)))
-                        for group in ("auth", "page"))
-            done = subprocess.run([sys.executable, discovery.ROOT / "tests/run_all.py", "--build",
-                                   empty, "--only", "auth,page"],
-                                  capture_output=True, text=True, check=False)
-        self.assertEqual(done.stdout.splitlines()[-2:],
-                         [f"failed: page/run: no ringtail in {empty}", f"0 passed, {count} failed"])
-        self.assertEqual(done.returncode, 1)
+    def test_a_long_test_is_reported_while_it_runs(self):
+        Result("endless", Tally()).save(self.build.path)
+        Result("done", Tally(), timing=(1, 1)).save(self.build.path)
+        ctest = mock.Mock(**{"wait.side_effect": [subprocess.TimeoutExpired("ctest", 1), 8]})
+        with contextlib.redirect_stdout(io.StringIO()) as output:
+            self.assertEqual(run_all.await_exit(ctest, self.build.path), 8)
+        self.assertRegex(output.getvalue(), r"running after \d+ s: endless\n")
+
+    def test_a_long_test_is_ended_at_its_deadline(self):
+        mock_build.register(self.build,
+                            [discovery.Test("endless", "unit", ["tail", "-f", "/dev/null"], 1)])
+        last, _, output = mock_build.run_all(self.build)
+        self.assertIn("endless: not done after 1 s", output)
+        self.assertEqual(last, "0 passed, 1 failed")
+
+    def test_the_failures_of_parallel_tests_are_counted_and_repeated(self):
+        tests = discovery.all_tests(self.build)
+        mock_build.register(self.build, tests)
+        last, code, output = mock_build.run_all(self.build, "--only", "crash,page")
+        count = sum(test.group in ("crash", "page") for test in tests)
+        self.assertEqual((last, code), (f"0 passed, {count} failed", 1))
+        self.assertIn(f"failed: crash/kill_node: ERROR: no ringtail in {self.build.path}", output)
 
 
 if __name__ == "__main__":

@@ -36,7 +36,7 @@ class Case(unittest.TestCase):
         self.environment = {"PATH": f"{self.root}/bin:{BUILD}:{os.environ['PATH']}",
                             "HOSTNAME": "mq.example", "RABBITMQ_NODE_PORT": "0"}
         self.environment.update({name: value for name, value in os.environ.items()
-                                 if name.endswith("SAN_OPTIONS")})
+                                 if name.endswith(("SAN_OPTIONS", "RINGTAIL_DEBUG_CHECKS"))})
 
     def path(self, name):
         return pathlib.Path(self.root + name)

@@ -18,7 +18,9 @@ import threading
 
 import pika
 
+from support.cases import selected
 from support.cluster import DURABLE, Publisher, arguments_of
+from support.evidence import note_failure
 from support.npm_packages import installed_packages
 from support.operated import Operated
 
@@ -130,6 +132,8 @@ def run_browser(cluster, arguments, script, totals):
                 totals.append((int(tally[1]), int(tally[2])))
             else:
                 print(line, end='', flush=True)
+    if browser.returncode != 0:
+        note_failure()
     return browser.returncode
 
 
@@ -140,6 +144,8 @@ def add_options(parser):
 
 def main():
     arguments = arguments_of(__doc__, add_options)
+    scripts = arguments.script or (['screens.mjs'] if arguments.screens else TESTS)
+    scripts = selected(scripts, arguments.only)
     with Operated(arguments.broker_binary, SIZE, arguments.slow, arguments.keep) as cluster:
         for number in cluster.addresses:
             cluster.start(number)
@@ -149,7 +155,6 @@ def main():
         publisher = Publisher(cluster, 2, 'emails')
         publisher.start()
         Consumer(cluster, 2, 'emails').start()
-        scripts = arguments.script or (['screens.mjs'] if arguments.screens else TESTS)
         totals = [(0, 0)]
         codes = [run_browser(cluster, arguments, script, totals) for script in scripts]
         publisher.finish()

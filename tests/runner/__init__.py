@@ -1,1 +1,1 @@
-"""The parts of tests/run_all.py."""
+"""Finds the tests, registers them with CTest and supervises each one."""

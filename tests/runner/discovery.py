@@ -1,8 +1,8 @@
-"""Finds the tests of a group: linters, the programs of a build, and the scripts in tests/*/.
+"""Finds the tests: linters, the programs of a build, and the scripts in tests/*/.
 
-A script is a file that has a `__main__` guard. Its folder gives it default settings, and a comment
-line such as `# run_all: group=outages rounds=3` overrides them. docs/internals/TESTING.md lists
-the settings.
+A script is a pytest suite named test_*.py, or a file that has a `__main__` guard. Its folder gives
+it default settings, and a comment line such as `# run_all: group=outages rounds=3` overrides them.
+docs/internals/TESTING.md lists the settings.
 """
 
 import dataclasses
@@ -10,37 +10,46 @@ import os
 import re
 import shlex
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from pathlib import Path
 
-from runner.results import tally_of_doctest, tally_of_exit, tally_of_last_line, tally_of_unittest
-
 ROOT = Path(__file__).resolve().parents[2]
+CORES = len(os.sched_getaffinity(0))
 
 GROUPS = ("lint", "unit", "formats", "packaging", "sim", "fuzz", "conformance", "crash", "cluster",
           "outages", "auth", "protocols", "access", "page")
 # The Makefile runs the scripts of the first, and developers those of the second.
 OTHER_GROUPS = ("soak", "manual")
 # Their scripts have targets or commands of their own.
-OTHER_FOLDERS = ("bench", "container", "fuzz", "mutants", "soak")
+OTHER_FOLDERS = ("bench", "container", "fuzz", "mutants", "runner", "soak")
 # In these, only *_test.py is a test. The values are the default arguments.
 UNITTEST_FOLDERS = {"lint": "", "formats": "--build {build}", "packaging": "--build {build}"}
 BROKER_ARGUMENTS = "--broker-binary {broker} --rounds {rounds} --slow {twice_slow}"
-NEEDED_BY_FOLDER = {"formats": "make_queue_files ringtail-dump"}
+NEEDED_BY_FOLDER = {"formats": "make_queue_files ringtail-dump", "lint": "", "packaging": ""}
+# The CMake target of the C++ test programs, and the CTest fixture that builds it.
+FIXTURE = "test_programs"
+# Long doctest programs run as so many tests, so that all cores can work on them.
+PARTS = {"sim_tests": 8}
 
 
 @dataclasses.dataclass
 class Test:
     name: str
+    group: str
     command: Sequence[str] = ()
     seconds: float = 0
-    tally_of: Callable = tally_of_exit
+    kind: str = "command"  # a key of selection.KINDS
+    needs: Sequence[str] = ()  # files in the build directory
+    schedule: str = "shared"  # or "alone", or "background"
+    part: int = 1
+    parts: int = 1
     obstacle: str = ""  # why it cannot run, which counts as a failure
 
 
 class Build:
-    def __init__(self, directory):
+    def __init__(self, directory, doctest_programs=()):
         self.path = Path(os.path.abspath(directory))
+        self.test_programs = [*doctest_programs, "fuzz_replay", "make_queue_files"]
         try:
             cache = (self.path / "CMakeCache.txt").read_text(encoding="utf-8")
         except OSError:
@@ -49,27 +58,35 @@ class Build:
         self.sanitizer = match[1] if match else ""
         self.slow = 5 if self.sanitizer else 1  # the factor for all deadlines
 
-    def programs(self, pattern):
-        return sorted(path for path in self.path.glob(pattern)
-                      if path.is_file() and os.access(path, os.X_OK))
+    def programs(self, prefix):
+        return sorted(name for name in self.test_programs if name.startswith(prefix))
 
 
-def settings_of(path):
-    """The settings of a script, or None if the file is not a test."""
-    folder, source = path.parent.name, path.read_text(encoding="utf-8")
+def kind_of(path, source):
+    """The kind of a script, or None if the file is not a test."""
+    folder = path.parent.name
+    if path.name.startswith("test_"):
+        return "pytest"
     if folder in OTHER_FOLDERS or not re.search(r"^if __name__ == .__main__.:", source, re.M):
         return None
     if folder == "conformance" and path.name[0].isdigit():
         return None  # tests/conformance/run.py runs it
-    settings = {"group": folder if folder in GROUPS else "cluster", "rounds": "1",
-                "seconds": "300", "arguments": BROKER_ARGUMENTS, "needs": "ringtail",
-                "sanitizers": "yes"}
     if folder in UNITTEST_FOLDERS:
-        if not path.name.endswith("_test.py"):
-            return None
-        settings.update(arguments=UNITTEST_FOLDERS[folder], needs=NEEDED_BY_FOLDER.get(folder, ""))
+        return "unittest" if path.name.endswith("_test.py") else None
+    return "rounds" if folder == "crash" else "script"
+
+
+def settings_of(path, source, kind):
+    folder = path.parent.name
+    settings = {"group": folder if folder in GROUPS else "cluster", "rounds": "1",
+                "seconds": "300", "arguments": UNITTEST_FOLDERS.get(folder, BROKER_ARGUMENTS),
+                "needs": NEEDED_BY_FOLDER.get(folder, "ringtail"), "sanitizers": "yes",
+                "schedule": "shared"}
+    if kind == "pytest":
+        settings["arguments"] = "-q --build={build} --slow={twice_slow}"
     allowed = {"group": "|".join(GROUPS + OTHER_GROUPS), "rounds": "[0-9]+", "seconds": "[0-9]+",
-               "arguments": ".*", "needs": ".*", "sanitizers": "yes|no"}
+               "arguments": ".*", "needs": ".*", "sanitizers": "yes|no",
+               "schedule": "shared|alone|background"}
     for word in shlex.split(" ".join(re.findall(r"^# run_all:(.*)", source, re.M))):
         key, equals, value = word.partition("=")
         if not equals or key not in allowed:
@@ -80,61 +97,76 @@ def settings_of(path):
     return settings
 
 
-def scripts(group, build, root=ROOT):
+def scripts(build, root=ROOT):
     for path in sorted(root.glob("tests/*/*.py")):
-        settings = settings_of(path)
-        if not settings or settings["group"] != group:
+        source = path.read_text(encoding="utf-8")
+        kind = kind_of(path, source)
+        if not kind:
             continue
+        settings = settings_of(path, source, kind)
         if build.sanitizer and settings["sanitizers"] == "no":
             continue
         arguments = [word.format(build=build.path, broker=build.path / "ringtail", slow=build.slow,
                                  twice_slow=2 * build.slow, rounds=settings["rounds"])
                      for word in settings["arguments"].split()]
-        missing = [file for file in settings["needs"].split() if not (build.path / file).is_file()]
-        yield Test(f"{path.parent.name}/{path.stem}",
-                   [sys.executable, str(path.relative_to(root)), *arguments],
-                   int(settings["seconds"]) * build.slow,
-                   tally_of_unittest if path.parent.name in UNITTEST_FOLDERS
-                   else tally_of_last_line,
-                   f"no {missing[0]} in {build.path}" if missing else "")
+        module = ["-m", "pytest"] if kind == "pytest" else []
+        yield Test(f"{path.parent.name}/{path.stem}", settings["group"],
+                   [sys.executable, *module, str(path.relative_to(root)), *arguments],
+                   int(settings["seconds"]) * build.slow, kind, settings["needs"].split(),
+                   settings["schedule"])
+
+
+def fixture(build):
+    command = ["cmake", "--build", str(build.path), "--target", FIXTURE, "--parallel",
+               os.environ.get("JOBS") or str(CORES)]
+    # It stays in the list either way, because --rerun-failed remembers tests by their numbers.
+    return Test(FIXTURE, "build", ["true"] if os.environ.get("RINGTAIL_TEST_NO_BUILD") else command,
+                3600 * build.slow, "build", schedule="background")
 
 
 def linters(build):
     """Debian 13's clang-tidy takes more than three times as long as Debian 12's."""
-    for tool, seconds in (("lint_layers", 900), ("lint_style", 900), ("lint_new_code", 2400)):
-        yield Test(tool, [sys.executable, f"tools/{tool}.py"], seconds * build.slow)
-    yield Test("gen_amqp10", [sys.executable, "tools/gen_amqp10.py", "--check"], 60 * build.slow)
+    for tool, seconds in (("lint_layers", 1800), ("lint_style", 1800), ("lint_new_code", 3600)):
+        yield Test(tool, "lint", [sys.executable, f"tools/{tool}.py"], seconds * build.slow,
+                   schedule="background")
+    yield Test("gen_amqp10", "lint", [sys.executable, "tools/gen_amqp10.py", "--check"],
+               60 * build.slow)
 
 
 def unit_programs(build):
     """They compute rather than wait, so a sanitizer can slow them by a factor of 20 or more."""
-    for program in build.programs("unit_*"):
-        yield Test(program.name, [str(program), "--no-colors=true"],
-                   (600 if build.sanitizer else 120) * build.slow, tally_of_doctest)
+    for name in build.programs("unit_"):
+        yield Test(name, "unit", [str(build.path / name), "--no-colors=true"],
+                   (1200 if build.sanitizer else 240) * build.slow, "doctest", [name])
 
 
 def simulations(build):
-    """Sanitizers slow the simulator far more than the tests that wait for real processes."""
-    # It has one thread, so further seeds show ThreadSanitizer nothing new.
+    # The simulator has one thread, so further seeds show ThreadSanitizer nothing new.
     one_seed = ["env", "RINGTAIL_SIM_FACTOR=0"] if build.sanitizer == "thread" else []
-    for program in build.programs("sim_*"):
-        yield Test(program.name, [*one_seed, str(program), "--no-colors=true"],
-                   (1800 if build.sanitizer else 600) * build.slow, tally_of_doctest)
+    for name in build.programs("sim_"):
+        parts = PARTS.get(name, 1)
+        for part in range(1, parts + 1):
+            yield Test(f"{name}/{part}" if parts > 1 else name, "sim",
+                       [*one_seed, str(build.path / name), "--no-colors=true"], 1800 * build.slow,
+                       "doctest", [name], "background", part, parts)
 
 
 def fuzz_replays(build):
     """Each target over its corpus: one test a target."""
-    for program in build.programs("*_fuzz"):
-        corpus = f"tests/fuzz/corpus/{program.name}"
-        inputs = len(list((ROOT / corpus).glob("[!.]*")))
-        yield Test(f"{program.name}, {inputs} inputs", [str(program), corpus], 120 * build.slow,
-                   obstacle="" if inputs else f"no inputs in {corpus}")
+    for source in sorted(ROOT.glob("tests/fuzz/*_fuzz.cc")):
+        corpus = f"tests/fuzz/corpus/{source.stem}"
+        inputs = sorted(f"{corpus}/{path.name}" for path in (ROOT / corpus).glob("[!.]*"))
+        yield Test(f"fuzz/{source.stem}", "fuzz",
+                   [str(build.path / "fuzz_replay"), source.stem, *inputs], 120 * build.slow,
+                   needs=["fuzz_replay"], obstacle="" if inputs else f"no inputs in {corpus}")
 
 
-PROGRAMS = {"lint": linters, "unit": unit_programs, "sim": simulations, "fuzz": fuzz_replays}
-
-
-def tests_of(group, build):
-    """A group without tests is a failure: they were not built, or are no longer found."""
-    found = [*(PROGRAMS[group](build) if group in PROGRAMS else ()), *scripts(group, build)]
-    return found or [Test(group, obstacle=f"no {group} tests in {build.path} or tests/")]
+def all_tests(build):
+    """A group without tests is a failure: they are no longer found."""
+    found = [test for find in (linters, unit_programs, simulations, fuzz_replays, scripts)
+             for test in find(build)]
+    tests = [fixture(build)]
+    for group in GROUPS:
+        tests += ([test for test in found if test.group == group]
+                  or [Test(group, group, obstacle=f"no {group} tests were found")])
+    return tests

@@ -1,13 +1,20 @@
 """Counts passed and failed cases in the output of a test."""
 
+import dataclasses
+import json
+import os
 import re
+from collections.abc import Sequence
+from pathlib import Path
 
 FAILURES_SHOWN = 20  # lines of a failing test's output that are repeated at the end
 
 
+@dataclasses.dataclass
 class Tally:
-    def __init__(self, passed=0, failed=0, skipped=0):
-        self.passed, self.failed, self.skipped = passed, failed, skipped
+    passed: int = 0
+    failed: int = 0
+    skipped: int = 0
 
     def add(self, other):
         self.passed += other.passed
@@ -17,6 +24,27 @@ class Tally:
     def text(self):
         skipped = f", {self.skipped} skipped" if self.skipped else ""
         return f"{self.passed} passed, {self.failed} failed{skipped}"
+
+
+@dataclasses.dataclass
+class Result:
+    """What a test's supervisor tells run_all.py, through a file in a shared folder."""
+
+    name: str
+    tally: Tally
+    failures: Sequence[str] = ()
+    timing: Sequence[float] = ()  # empty while the test runs
+
+    def save(self, folder):
+        if folder:
+            draft = Path(folder, f"{self.name.replace('/', '-')}-{os.getpid()}.draft")
+            draft.write_text(json.dumps(dataclasses.astuple(self)), encoding="utf-8")
+            draft.replace(draft.with_suffix(".json"))
+
+    @classmethod
+    def load_all(cls, folder):
+        rows = [json.loads(path.read_bytes()) for path in sorted(Path(folder).glob("*.json"))]
+        return [cls(name, Tally(*counts), *rest) for name, counts, *rest in rows]
 
 
 def tally_of_exit(output, code):
@@ -44,8 +72,20 @@ def tally_of_unittest(output, code):
     return Tally(int(ran[1]) - failed - skipped, failed or (1 if code else 0), skipped)
 
 
+def tally_of_pytest(output, code):
+    summaries = re.findall(r"^\d+ \w+.* in [\d.]+s", output, re.MULTILINE)
+    if not summaries:
+        return Tally(failed=1)
+
+    def count(outcomes):
+        return sum(map(int, re.findall(rf"(\d+) (?:{outcomes})", summaries[-1])))
+    return Tally(count("passed|xpassed"), count("failed|error") or int(code != 0),
+                 count("skipped|xfailed"))
+
+
 def tally_of_last_line(output, code):
-    lines = output.strip().splitlines()
+    """The last line with counts: a cluster that the cases shared may print more as it ends."""
+    lines = re.findall(r"^\d+ passed, .*", output, re.MULTILINE)
     match = re.match(r"(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", lines[-1] if lines else "")
     if not match:
         return Tally(failed=1)
@@ -57,5 +97,5 @@ def tally_of_last_line(output, code):
 
 def failing_lines(output):
     """The lines that name what failed, of any of the kinds of child."""
-    return re.findall(r"^(?:not ok .*|.*\bERROR: .*|(?:FAIL|ERROR): .*|\S+:\d+: .*)$", output,
+    return re.findall(r"^(?:not ok |.*\bERROR: |FAIL: |FAILED:? |\S+:\d+: ).*$", output,
                       re.MULTILINE)[:FAILURES_SHOWN]

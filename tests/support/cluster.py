@@ -4,9 +4,6 @@ import argparse
 import os
 import random
 import signal
-import subprocess
-import sys
-import tempfile
 import threading
 import time
 
@@ -15,8 +12,10 @@ import kombu
 import kombu.exceptions
 import pika
 
+from support.cases import passes, selected, summarize
 from support.checks import Wrong
-from support.ports import free_ports
+from support.evidence import Scratch
+from support.ports import free_network, free_ports
 from support.processes import end, exit_code, launch, read_log
 from support.waiting import poll, wait
 
@@ -35,7 +34,7 @@ class Cluster:
         self.addresses = self.make_addresses()
         self.port, self.cluster_port = self.make_ports()
         self.processes = {}
-        self._dir = tempfile.mkdtemp(prefix='ringtail-cluster-')
+        self._dir = Scratch('ringtail-cluster-', keep)
         with open(self.path('cookie'), 'w', encoding='ascii') as out:
             os.fchmod(out.fileno(), 0o600)
             out.write(COOKIE)
@@ -44,7 +43,7 @@ class Cluster:
                 out.write('cluster_formation.classic_config.nodes.%d = n@%s\n' % (i, address))
 
     def make_addresses(self):
-        net = '127.%d.%d.' % (random.randrange(1, 250), random.randrange(1, 250))
+        net = free_network()
         return {i: net + str(i) for i in range(1, self.size + 1)}
 
     def make_ports(self):
@@ -59,7 +58,7 @@ class Cluster:
         return ['--shards', str(2 + number % 2)]
 
     def path(self, name):
-        return os.path.join(self._dir, name)
+        return os.path.join(self._dir.name, name)
 
     def name(self, number):
         return 'n@' + self.addresses[number]
@@ -170,11 +169,10 @@ class Cluster:
         for process in self.processes.values():
             if process is not None:
                 end(process)
-        if kind is not None or self.keep:
+        if kind not in (None, SystemExit) or self.keep:
             for number in self.processes:
                 print('--- node %d\n%s' % (number, self.log(number)[-3000:]))
-        if not self.keep:
-            subprocess.run(['rm', '-rf', self._dir], check=True)
+        self._dir.cleanup()
 
 
 class Worker(threading.Thread):
@@ -357,18 +355,5 @@ def arguments_of(what, more=None):
 
 def run_cases(cases, arguments):
     """One line each, and `N passed, N failed` at the end."""
-    passed = failed = 0
-    for case in cases:
-        if arguments.only and arguments.only not in case.__name__:
-            continue
-        begin = time.monotonic()
-        try:
-            case(arguments)
-            passed += 1
-            print('ok %s (%.1f s)' % (case.__name__, time.monotonic() - begin))
-        except (Wrong, *ERRORS) as error:
-            failed += 1
-            print('not ok %s: %s: %s' % (case.__name__, type(error).__name__, error))
-        sys.stdout.flush()
-    print('%d passed, %d failed' % (passed, failed))
-    return 1 if failed else 0
+    return summarize([passes(case.__name__, case, arguments)
+                      for case in selected(cases, arguments.only, lambda case: case.__name__)])

@@ -2,9 +2,9 @@
 import re
 import signal
 import socket
-import tempfile
 import time
 
+from support.evidence import Scratch
 from support.ports import free_ports
 from support.processes import end, exit_code, launch, read_log
 from support.waiting import poll
@@ -33,7 +33,7 @@ class Node:
     def __init__(self, binary, *flags, port=None, config='', slow=1.0, logs_to=None,
                  data_dir=None):
         self.port, self.slow = port or free_port(), slow
-        self._dir = tempfile.TemporaryDirectory(prefix='ringtail-conformance-')
+        self._dir = Scratch('ringtail-conformance-')
         # Two, so that letters cross between threads whatever the machine has.
         shards = () if '--shards' in flags else ('--shards', '2')
         command = [binary, *shards, '--amqp-port', str(self.port), '--management-port', '0',

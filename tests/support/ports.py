@@ -40,3 +40,8 @@ def free_ports(addresses, count, candidates=CANDIDATES):
             return found
     raise LookupError('only %d of %d ports are free on %s'
                       % (len(found), count, ', '.join(addresses)))
+
+
+def free_network():
+    """A prefix such as '127.80.9.' for loopback addresses that no other test has."""
+    return '127.%d.%d.' % divmod(free_ports((), 1)[0], 256)

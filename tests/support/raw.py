@@ -25,6 +25,9 @@ import time
 import traceback
 from urllib.parse import urlsplit, unquote
 
+from support.cases import selected
+from support.evidence import note_failure
+
 URL = os.environ.get('CONFORMANCE_URL', 'amqp://guest:guest@127.0.0.1:5672')
 BROKER = os.environ.get('CONFORMANCE_BROKER', 'ringtail')
 MANAGEMENT = os.environ.get('CONFORMANCE_MANAGEMENT', '')
@@ -734,9 +737,10 @@ def run_cases():
     failed = 0
     if not _cases:
         print('# nothing here is for this broker')
-    for function in _cases:
-        title = function.__name__.replace('_', ' ')
-        if sys.argv[1:] and not any(a in title for a in sys.argv[1:]):
+    titles = {function: function.__name__.replace('_', ' ') for function in _cases}
+    wanted = [title for part in sys.argv[1:] for title in selected(titles.values(), part)]
+    for function, title in titles.items():
+        if wanted and title not in wanted:
             continue
         if function.lacks:
             print('skip %s: %s' % (title, function.lacks), flush=True)
@@ -748,6 +752,7 @@ def run_cases():
             print('ok %s' % title, flush=True)
         except Exception as error:  # whatever it was, the case failed
             failed += 1
+            note_failure()
             print('not ok %s: %s' % (title, _why(error)), flush=True)
         finally:
             signal.setitimer(signal.ITIMER_REAL, 0)
