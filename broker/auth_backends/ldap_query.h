@@ -1,4 +1,4 @@
-// RabbitMQ's LDAP queries (docs/AUTHENTICATION.md#queries), checked and ready to evaluate.
+// RabbitMQ's LDAP queries (docs/operate/authentication.md#queries), checked and ready to evaluate.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Splits an SQL filter into tokens. docs/STREAM-FILTERS.md has the syntax.
+// Splits an SQL filter into tokens. docs/develop/stream-filters.md has the syntax.
 #pragma once
 
 #include <cstddef>

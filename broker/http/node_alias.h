@@ -14,7 +14,7 @@ namespace ringtail::broker::http {
 // "ringtail@HOST" for "rabbit@HOST", and empty for any other name.
 std::string aliased_node_name(std::string_view name);
 
-// If the path of the call's request names a node by its alias, returns the request with the real
+// If the request has an alias in the route's part "{node}", returns the request with the real
 // name and corrects `parts`, the open parts of `route`. Other nodes are then asked by that name.
 std::optional<Request> with_real_node_name(Call& call, std::string_view route,
                                            std::vector<std::string>& parts);

@@ -9,6 +9,7 @@
 #include "broker/http/app_control.h"
 #include "broker/http/audit.h"
 #include "broker/http/node_alias.h"
+#include "broker/routing/event_exchange.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/text/gzip.h"
@@ -95,7 +96,17 @@ std::optional<Response> refuse_restricted(const Route& route, const Call& call) 
 void Router::add(const Route& route) {
   Request pattern;
   read_target(route.path, pattern);
+  for (std::string& segment : pattern.segments) {
+    if (segment.starts_with('{') && segment.ends_with('}')) segment.assign(1, '*');
+  }
   routes_.push_back({route, std::move(pattern.segments)});
+}
+
+std::vector<Route> Router::routes() const {
+  std::vector<Route> all;
+  all.reserve(routes_.size());
+  for (const Compiled& compiled : routes_) all.push_back(compiled.route);
+  return all;
 }
 
 // A route that names a part comes before one that leaves it open, whatever the order of adding.

@@ -30,11 +30,28 @@ enum class Access : unsigned char {
 
 using Handler = Response (*)(Call&);
 
+// A route's entry in docs/reference/http-api.md, in Markdown.
+struct RouteHelp {
+  const char* summary;
+  const char* details;  // whole sentences
+  bool in_rabbitmq;
+};
+
+// Describes a route that RabbitMQ has too. `details` gives the differences.
+constexpr RouteHelp rabbit_route(const char* summary, const char* details = "") {
+  return {summary, details, true};
+}
+// Describes a route that RabbitMQ lacks. `details` gives all of its parameters and body fields.
+constexpr RouteHelp own_route(const char* summary, const char* details = "") {
+  return {summary, details, false};
+}
+
 struct Route {
   const char* method;  // GET also answers HEAD
-  std::string path;    // "/api/queues/*/*": "*" is an open part
+  std::string path;    // "/api/queues/{vhost}/{queue}": a name in braces is an open part
   Access access;
   Handler handler;
+  RouteHelp help;
   std::size_t body_limit = kBodyMax;
 };
 
@@ -44,6 +61,7 @@ class Router {
   Router(Gateway& gateway, const NodeFacts& facts) : gateway_(gateway), facts_(facts) {}
 
   void add(const Route& route);
+  std::vector<Route> routes() const;
   // Of a node whose app is stopped: these are all users that there are, and what it has no route
   // for is answered with 503.
   void set_stopped(std::vector<Call::UserPtr> users) {

@@ -1,4 +1,4 @@
-// Publishes the messages of a deleted queue that is being restored (docs/DELETED-QUEUES.md).
+// Publishes the messages of a deleted queue that is being restored (docs/operate/messages.md).
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,5 @@
-// Publishes what happens at this node to the exchange amq.rabbitmq.event (docs/EVENTS.md).
+// Publishes what happens at this node to the exchange amq.rabbitmq.event
+// (docs/operate/monitoring.md).
 //
 // Nobody waits for an event. Events are dropped, and the log says so, while their queues are too
 // far behind. One per shard, on its thread.

@@ -1,6 +1,6 @@
 // RabbitMQ's "firehose": while a vhost is traced (VhostRecord::tracing), a copy of every message
 // that a client publishes or is given there goes to its exchange amq.rabbitmq.trace, with the key
-// publish.<exchange> or deliver.<queue>. Headers say who and where (docs/ROUTING.md).
+// publish.<exchange> or deliver.<queue>. Headers say who and where (docs/develop/routing.md).
 //
 // Nobody waits for copies, so nothing slows their source: they are left out, and the log says so,
 // while kTraceBytesMax of them are under way or an alarm is on.

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""The limits of docs/LIMITS.md on external back ends. Each case exceeds one, and then another user
-must still be able to log in."""
+"""The limits of docs/reference/limits.md on external back ends. Each case exceeds one, and then
+another user must still be able to log in."""
 # run_all: group=access
 import contextlib
 import sys

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The limits of docs/LIMITS.md on metadata changes, moves and redrives, on a node with a low memory
-watermark."""
+"""The limits of docs/reference/limits.md on metadata changes, moves and redrives, on a node with a
+low memory watermark."""
 # run_all: group=access
 
 import sys

@@ -64,10 +64,11 @@ def encodings_and_line_ends_give_the_same_result():
 
 @case(only=HAVE)
 def the_key_reference_is_that_of_the_parser():
-    page = os.path.join(os.path.dirname(os.path.abspath(__file__)), '../../docs/CONFIG-KEYS.md')
+    page = os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                        '../../docs/reference/configuration.md')
     with open(page, 'rb') as written:
         assert subprocess.check_output([raw.BINARY, '--list-config-keys']) == written.read(), \
-            'run: build/ringtail --list-config-keys > docs/CONFIG-KEYS.md'
+            'run: make reference'
 
 
 @case(only=HAVE)

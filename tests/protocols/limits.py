@@ -1,7 +1,7 @@
 #!/usr/bin/python3
-"""The rows of docs/LIMITS.md for AMQP 0-9-1, AMQP 1.0 and STOMP. Each case exceeds a limit on a
-node with a low memory watermark. Afterwards another client must still be able to publish, and the
-node's resident memory must have stayed within a bound."""
+"""The rows of docs/reference/limits.md for AMQP 0-9-1, AMQP 1.0 and STOMP. Each case exceeds a
+limit on a node with a low memory watermark. Afterwards another client must still be able to
+publish, and the node's resident memory must have stayed within a bound."""
 # run_all: group=access
 import contextlib
 import functools

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""The limits of docs/LIMITS.md on the memory of definitions and of connections. Each case has a
-node of its own, with a low memory watermark and three shards."""
+"""The limits of docs/reference/limits.md on the memory of definitions and of connections. Each case
+has a node of its own, with a low memory watermark and three shards."""
 # run_all: group=access
 import base64
 import contextlib

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
-"""The limits of docs/LIMITS.md on what waits for another node. That node is frozen, so nothing that
-waits is released. Another client must be served meanwhile, and nothing may be lost afterwards."""
+"""The limits of docs/reference/limits.md on what waits for another node. That node is frozen, so
+nothing that waits is released. Another client must be served meanwhile, and nothing may be lost
+afterwards."""
 # run_all: group=access
 import contextlib
 import sys

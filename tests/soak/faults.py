@@ -120,7 +120,7 @@ def kill_during_partition(run):
 
 
 def restart_node(run, number):
-    """docs/UPGRADING.md, "Rolling restart"."""
+    """docs/operate/upgrades.md, "Rolling restart"."""
     run.ledger.disturb(number)
     run.cluster.run_ctl(number, 'await_online_synchronized_mirror', '-t', '50')
     run.cluster.run_ctl(number, 'check_if_node_is_quorum_critical')
@@ -155,7 +155,7 @@ def unmirrored_queues(cluster, number):
 
 @fault()
 def replace_disk(run):
-    """docs/RECOVERY.md, "Replace a disk"."""
+    """docs/operate/node-recovery.md, "Replace a disk"."""
     victim, = pick(run)
     run.ledger.disk_lost(unmirrored_queues(run.cluster, victim))
     run.chance.choice((run.cluster.stop, run.cluster.kill))(victim)
@@ -178,7 +178,7 @@ def stop_all_and_lose_disk(run):
 
 @fault()
 def replace_node(run):
-    """docs/CLUSTERING.md, "Adding a node" and "Removing a node"."""
+    """docs/operate/nodes.md, "Adding a node" and "Removing a node"."""
     cluster = run.cluster
     victim, = pick(run)
     spare, = set(cluster.addresses) - set(cluster.members)

@@ -181,6 +181,13 @@ std::vector<const Command*> all_commands(std::string_view program = {});
 // Null when there is none.
 const Command* find_command(std::string_view name, std::string_view program = {});
 
+// A command of RabbitMQ's tools that this tool lacks, and what to use instead.
+struct Absent {
+  std::string_view name;
+  std::string_view instead;
+};
+std::span<const Absent> absent_commands();
+
 // Of a command of RabbitMQ's tools that is not in this version: what does instead. Otherwise empty.
 std::string_view instead_of(std::string_view name);
 

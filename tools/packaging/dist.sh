@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Makes the relocatable tarball from the programs in BUILD, and prints its path:
 #   tools/packaging/dist.sh BUILD
-# Every shared library except glibc's is bundled. Licences are taken from dpkg's packages.
+# Every shared library is bundled, except glibc's and libgcc_s, which glibc itself needs. Licences
+# are taken from dpkg's packages.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 export LC_ALL=C
@@ -13,8 +14,8 @@ name=ringtail-$version-linux-$(uname -m)
 root=$build/dist/$name
 libraries=$root/lib/ringtail
 licenses=$root/share/doc/ringtail/licenses
-portable_glibc=2.36
-glibc_files='^(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so'
+portable_glibc=2.34
+glibc_files='^(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|gcc_s))\.so'
 # Compiled into the programs, so ldd does not list them.
 compiled_in=(libraft-dev nlohmann-json3-dev libcxxopts-dev)
 defaults=libringtail-openssl-defaults.so
@@ -73,6 +74,14 @@ for package in "$package" "${compiled_in[@]}"; do
   add_license "$package" "${package%%:*}"
 done
 
+# Debian 12's libstdc++ needs glibc 2.36 for one function, so it is linked again without that need.
+archive=$(cc -print-file-name=libstdc++_pic.a)
+if [[ -f $archive ]]; then
+  cc -shared -shared-libgcc -fPIC -O2 -s -o "$libraries/libstdc++.so.6" \
+    -Wl,-soname,libstdc++.so.6,--no-undefined,--version-script="${archive%.a}.map" \
+    tools/packaging/arc4random.c -Wl,--whole-archive "$archive" -Wl,--no-whole-archive -lm
+fi
+
 install --strip --mode=644 "$build/$defaults" "$libraries"
 for program in "$root"/bin/*; do
   strip --strip-debug "$program"
@@ -80,6 +89,9 @@ for program in "$root"/bin/*; do
   # RPATH, unlike RUNPATH, also applies to the libraries' own dependencies.
   patchelf --force-rpath --set-rpath "\$ORIGIN/../lib/ringtail" "$program"
 done
+if ldd -r "$root"/bin/* 2>&1 | grep -E 'undefined symbol|not found' >&2; then
+  fail "the bundled libraries lack symbols that the programs need"
+fi
 
 glibc=$(readelf --version-info --wide "$root"/bin/* "$libraries"/* |
   sed -n 's/.*Name: GLIBC_\([0-9.]*\) .*/\1/p; s/.*Name: GLIBC_ABI_DT_RELR .*/2.36/p' |
@@ -91,7 +103,7 @@ This directory can be anywhere. To start a node on 127.0.0.1:5672:
 
   bin/ringtail --data-dir DIRECTORY
 
-To install it as a service, see "The tarball" in share/doc/ringtail/INSTALLING.md.
+To install it as a service, see "The tarball" in share/doc/ringtail/start/install.md.
 
 The libraries in lib/ringtail, including OpenSSL, get no updates from your distribution.
 share/doc/ringtail/licenses has their licences. Its INDEX names the Debian source package and

@@ -12,7 +12,7 @@ namespace ringtail::broker::http {
 inline constexpr std::uint64_t kHistoryStepMs = 5000;
 
 // The message events in their order, seven counters of churn, two of the journals, and the ready
-// and unacknowledged messages. Nodes exchange them in this order (docs/HTTP.md).
+// and unacknowledged messages. Nodes exchange them in this order (docs/internals/MANAGEMENT.md).
 inline constexpr std::size_t kHistorySeries = queue::kChannelEvents + 11;
 
 // What a node uses or has left. These are not summed over the cluster.

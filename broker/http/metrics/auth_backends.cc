@@ -27,9 +27,11 @@ FiguresByBackend sample_auth_backends(Call& call) {
 }
 
 void write_backend_requests(MetricsText& text, const FiguresByBackend& sample) {
-  text.begin_detailed("ringtail_auth_backend_requests_total",
-                      "Requests to an authentication back end that have ended",
-                      prometheus::MetricType::Counter);
+  text.begin_detailed(
+      "ringtail_auth_backend_requests_total",
+      "Finished requests to an authentication back end, by kind (login, vhost, resource, topic) "
+      "and result (allowed, denied, failed); checks of a token's scopes need no request",
+      prometheus::MetricType::Counter);
   for (const auto& [backend, figures] : sample) {
     for (std::size_t kind = 0; kind < kBackendRequestKinds.size(); ++kind) {
       for (std::size_t result = 0; result < kBackendResults.size(); ++result) {

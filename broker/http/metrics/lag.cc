@@ -47,7 +47,9 @@ void write_lag_totals(MetricsText& text, const LagTotals& totals) {
       }
     }
   };
-  write("ringtail_replicas_lagging", "Lagging replicas of queues with their master on this node",
+  write("ringtail_replicas_lagging",
+        "Lagging replicas of queues with their master on this node; the cause none counts mirrors "
+        "that have recovered and are not yet back in sync",
         [](const LagTotal& total) { return static_cast<double>(total.replicas); });
   write("ringtail_replicas_lag_max_seconds", "The longest delay of those lagging replicas",
         [](const LagTotal& total) { return lag_seconds(total.longest_delay_ms); });

@@ -11,7 +11,7 @@
 #include "broker/http/views/cluster_nodes.h"
 #include "broker/http/views/machine_facts.h"
 #include "broker/runtime/version.h"
-#include "broker/shard/broker_shard.h"
+#include "cluster/metadata/views/view_invariants.h"
 
 namespace ringtail::broker::http {
 
@@ -200,28 +200,39 @@ const std::vector<NodeFamily> kNodeFamilies = {
      [](const Figures& one) { return static_cast<double>(one.node.promotions.lossy); }},
     {kOwn, "ringtail_dead_letters_unroutable_total", "Dead letters that reached no queue",
      MetricType::Counter, total<&Traffic::dead_letters_unroutable>},
-    {kOwn, "ringtail_kept_aside_bytes", "Bytes of uncommitted messages set aside in cut/",
+    {kOwn, "ringtail_kept_aside_bytes", "Bytes of messages set aside in cut/ after a failover",
      MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.octets_kept_aside); }},
-    {kOwn, "ringtail_queues_needing_promotion", "Queues that are down until promote_replica",
-     MetricType::Gauge, troubled<QueueTrouble::kNeedsPromotion>},
-    {kOwn, "ringtail_queues_down", "Queues that are down until a node returns", MetricType::Gauge,
-     troubled<QueueTrouble::kDown>},
+    {kOwn, "ringtail_queues_needing_promotion",
+     "Queues in the cluster that are down until promote_replica", MetricType::Gauge,
+     troubled<QueueTrouble::kNeedsPromotion>},
+    {kOwn, "ringtail_queues_down", "Queues in the cluster that are down until a node returns",
+     MetricType::Gauge, troubled<QueueTrouble::kDown>},
     {kOwn, "ringtail_queues_damaged", "Queues whose only replica, on this node, is damaged",
      MetricType::Gauge, troubled<QueueTrouble::kDamaged>},
-    {kOwn, "ringtail_queues_sync_stalled", "Queues with a synchronisation that makes no progress",
+    {kOwn, "ringtail_queues_sync_stalled",
+     "Queues with a synchronisation that makes no progress, as far as this node knows",
      MetricType::Gauge, troubled<QueueTrouble::kSyncStalled>},
-    {kOwn, "ringtail_queues_under_repair", "Queues whose damaged replica is being replaced",
-     MetricType::Gauge, troubled<QueueTrouble::kUnderRepair>},
+    {kOwn, "ringtail_queues_under_repair",
+     "Queues in the cluster whose damaged replica is being replaced", MetricType::Gauge,
+     troubled<QueueTrouble::kUnderRepair>},
     {kOwn, "ringtail_queues_with_possible_loss",
-     "Queues that may have lost messages, until acknowledge_loss", MetricType::Gauge,
+     "Queues in the cluster that may have lost messages, until acknowledge_loss", MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.unacknowledged_losses); }},
+    {kOwn, "ringtail_replication_invariant_failures_total",
+     "Changes of a queue's replicas that broke an invariant, counted by each shard; report as a "
+     "bug",
+     MetricType::Counter,
+     [](const Figures&) {
+       return static_cast<double>(cluster::metadata::broken_view_invariants());
+     }},
     {kOwn, "ringtail_bridges", "Shovels and federation links that this node owns",
      MetricType::Gauge, [](const Figures& one) { return static_cast<double>(one.node.bridges); }},
     {kOwn, "ringtail_bridges_stalled", "Shovels and federation links that are down or blocked",
      MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.stalled_bridges); }},
-    {kOwn, "ringtail_counted_memory_bytes", "Memory that counts towards the memory alarm",
+    {kOwn, "ringtail_counted_memory_bytes",
+     "Memory that counts towards the memory alarm: messages, and clients' input and output",
      MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.counted_bytes); }},
     {kOwn, "ringtail_definitions_memory_bytes",
@@ -233,12 +244,14 @@ const std::vector<NodeFamily> kNodeFamilies = {
     {kOwn, "ringtail_connections_memory_bytes", "Estimated memory of connections and channels",
      MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.connection_bytes); }},
-    {kOwn, "ringtail_connections_memory_limit_bytes", "Above it, new connections are refused",
+    {kOwn, "ringtail_connections_memory_limit_bytes",
+     "Above it, new connections are refused; from three quarters on, each gets at most 8 channels",
      MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.connection_limit); }},
     {kOwn, "ringtail_disk_failed", "1 while the disk hangs or fails", MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.disk_failed); }},
-    {kOwn, "ringtail_clock_skew_seconds", "Largest difference to the clock of another node",
+    {kOwn, "ringtail_clock_skew_seconds",
+     "Largest difference to the clock of another node; above 2 s the node logs a warning",
      MetricType::Gauge,
      [](const Figures& one) { return static_cast<double>(one.node.clock_skew_ms) / 1000; }},
     {kOwn, "ringtail_disk_damage_total", "Times that damage was found in queue files",
@@ -257,7 +270,8 @@ const std::vector<NodeFamily> kNodeFamilies = {
      [](const Figures& one) {
        return static_cast<double>(one.node.deleted.evicted + one.node.deleted_not_kept);
      }},
-    {kOwn, "ringtail_feature_levels_pending", "Supported feature levels that are not enabled",
+    {kOwn, "ringtail_feature_levels_pending",
+     "Supported feature levels that are not enabled; above 0 until an upgrade is completed",
      MetricType::Gauge,
      [](const Figures& one) {
        return static_cast<double>(runtime::kSupportedLevel - one.node.feature_level);
@@ -268,8 +282,8 @@ const std::vector<NodeFamily> kNodeFamilies = {
 void write_links(MetricsText& text, const ClusterNodes& nodes) {
   constexpr double kPending = 1;
   constexpr double kUp = 3;
-  text.begin("erlang_vm_dist_node_state", "3: this other node is reached, 1: it is not",
-             MetricType::Gauge);
+  text.begin("erlang_vm_dist_node_state",
+             "3: the node in the label peer is reachable, 1: it is not", MetricType::Gauge);
   for (const ClusterNode& node : nodes.all()) {
     if (!node.own) text.add(node.running ? kUp : kPending, {{"peer", node.name}});
   }
@@ -480,7 +494,7 @@ void write_cluster(MetricsText& text, Call& call) {
     }
   }
   if (text.wants("exchange_names")) {
-    text.begin("rabbitmq_cluster_exchange_name", "An exchange that there is", MetricType::Gauge);
+    text.begin("rabbitmq_cluster_exchange_name", "1 for each exchange", MetricType::Gauge);
     for (const Exchange& one : exchanges) text.add(1, one.labels);
   }
 }

@@ -13,6 +13,7 @@
 #include "broker/shard/disk_monitor.h"
 #include "broker/topology/definition_budget.h"
 #include "cluster/metadata/placement/quorum_group.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -101,8 +102,8 @@ NodeSample sample_node(Call& call) {
     if (shard.shard().id().value == 0) {
       sample.counted_bytes =
           static_cast<std::uint64_t>(std::max<std::int64_t>(runtime::MemoryGauge::total(), 0));
-      sample.definition_bytes = shard.services().definitions.used();
-      sample.definition_limit = shard.services().definitions.limit();
+      sample.definition_bytes = shard.definitions().used();
+      sample.definition_limit = shard.definitions().limit();
       sample.connection_bytes = shard.services().connection_budget.used();
       sample.connection_limit = shard.services().connection_budget.limit();
     }

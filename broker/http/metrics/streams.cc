@@ -25,15 +25,17 @@ constexpr std::array kStreamGauges = {
     StreamGauge{"queue_metrics", "rabbitmq_stream_segments", "Segment files of streams",
                 stream_figure<&queue::StreamStatus::segments>},
     StreamGauge{"stream_consumer_metrics", "rabbitmq_stream_consumer_max_offset_lag",
-                "Messages that the slowest consumer of a stream has yet to receive",
+                "Messages that the slowest consumer of any protocol has yet to receive",
                 stream_figure<&queue::StreamStatus::max_consumer_lag>, true},
     StreamGauge{"queue_coarse_metrics", "ringtail_stream_messages",
-                "Messages in streams; rabbitmq_queue_messages_ready includes them",
+                "Messages in streams; rabbitmq_queue_messages_ready includes them, so subtract "
+                "them in an alert on backlogs",
                 [](const QueueSample& sample) { return sample.row.stats.messages_ready; }},
     StreamGauge{"queue_metrics", "ringtail_stream_disk_bytes", "Bytes of streams on each replica",
                 stream_figure<&queue::StreamStatus::bytes>},
     StreamGauge{"queue_metrics", "ringtail_stream_evicted_names",
-                "Publisher names and stored offsets that the current master has dropped for room",
+                "Publisher names and stored offsets that the current master has dropped for room; "
+                "such a publisher loses its deduplication, and such a consumer its place",
                 stream_figure<&queue::StreamStatus::evicted_names>},
 };
 

@@ -24,7 +24,8 @@ void write_tls(MetricsText& text) {
   const std::vector<runtime::TlsInUse> all = runtime::tls_in_use();
   if (all.empty() || !text.wants("node_metrics")) return;
   text.begin_detailed("ringtail_tls_certificate_expiry_timestamp_seconds",
-                      "When the first certificate of a file in use expires, in seconds since 1970",
+                      "When the first certificate of a file in use expires, in seconds since 1970; "
+                      "settings is the prefix of its keys, and file is certfile or cacertfile",
                       prometheus::MetricType::Gauge);
   for (const runtime::TlsInUse& one : all) {
     add_first_expiry(text, one.config->keys, "certfile", one.certificates);

@@ -11,6 +11,7 @@
 #include "broker/http/losses.h"
 #include "broker/http/router.h"
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -26,7 +27,7 @@ Response acknowledge_losses_of(Call& call, const std::vector<Call::QueuePtr>& qu
   commands.reserve(queues.size());
   for (const Call::QueuePtr& queue : queues) {
     commands.emplace_back(cluster::metadata::AcknowledgeLoss{queue->vhost, queue->name, queue->qid,
-                                                             queue->view->lossy_epoch});
+                                                             queue->view->loss.epoch()});
   }
   const auto outcomes = call.propose_all(commands);
   Json acknowledged = Json::array();
@@ -35,9 +36,9 @@ Response acknowledge_losses_of(Call& call, const std::vector<Call::QueuePtr>& qu
     const cluster::metadata::QueueRecord& queue = *queues[at];
     runtime::log(runtime::LogLevel::kInfo, "cluster",
                  "the possible loss of messages of {} in epoch {} was acknowledged",
-                 amqp::queue_text(queue.vhost, queue.name), queue.view->lossy_epoch);
+                 amqp::queue_text(queue.vhost, queue.name), queue.view->loss.epoch());
     acknowledged.push_back(
-        {{"vhost", queue.vhost}, {"name", queue.name}, {"lossy_epoch", queue.view->lossy_epoch}});
+        {{"vhost", queue.vhost}, {"name", queue.name}, {"lossy_epoch", queue.view->loss.epoch()}});
   }
   return json_response(acknowledged);
 }
@@ -46,7 +47,7 @@ Response acknowledge_loss(Call& call) {
   Call::QueuePtr queue;
   call.read([&](const auto& view) { queue = view.queue(call.part(0), call.part(1)); });
   if (queue == nullptr) return not_found();
-  const std::uint64_t epoch = queue->view == nullptr ? 0 : queue->view->lossy_epoch;
+  const std::uint64_t epoch = queue->view == nullptr ? 0 : queue->view->loss.epoch();
   Body body(call.request());
   const std::int64_t seen = body.integer("lossy_epoch", static_cast<std::int64_t>(epoch));
   if (!body.ok()) return body.fault();
@@ -69,8 +70,14 @@ Response acknowledge_all_losses(Call& call) {
 
 void add_loss_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"POST", "/api/queues/*/*/acknowledge-loss", kAdmin, acknowledge_loss});
-  router.add({"POST", "/api/queues/acknowledge-losses", kAdmin, acknowledge_all_losses});
+  router.add({"POST", "/api/queues/{vhost}/{queue}/acknowledge-loss", kAdmin, acknowledge_loss,
+              own_route("Acknowledges a queue's possible loss of messages",
+                        "Body: optionally `lossy_epoch`; 409 if the queue has another. Lists the "
+                        "queues that changed.")});
+  router.add(
+      {"POST", "/api/queues/acknowledge-losses", kAdmin, acknowledge_all_losses,
+       own_route(
+           "Acknowledges the possible losses of all queues, and lists the queues that changed")});
 }
 
 }  // namespace ringtail::broker::http

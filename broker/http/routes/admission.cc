@@ -1,4 +1,5 @@
 // Whether a node takes new clients, and who has tried to log in.
+#include "broker/auth/login_attempts.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/cluster_nodes.h"
@@ -111,15 +112,25 @@ Response track_sources(Call& call) {
 
 void add_admission_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"POST", "/api/app/listeners/suspend", kAdmin, suspend_listeners});
-  router.add({"POST", "/api/app/listeners/resume", kAdmin, resume_listeners});
-  router.add({"PUT", "/api/app/plugins", kAdmin, set_plugins});
-  router.add({"GET", "/api/auth/attempts/*", Access::kMonitoring, get_attempts});
-  router.add({"GET", "/api/auth/attempts/*/source", Access::kMonitoring, get_attempts_by_source});
-  router.add({"DELETE", "/api/auth/attempts/*", kAdmin, reset_attempts});
-  router.add({"DELETE", "/api/auth/attempts/*/source", kAdmin, reset_attempts});
-  router.add({"PUT", "/api/app/login-sources", kAdmin, track_sources});
-  router.add({"DELETE", "/api/app/login-sources", kAdmin, track_sources});
+  router.add({"POST", "/api/app/listeners/suspend", kAdmin, suspend_listeners,
+              own_route("Closes the client listeners of all protocols")});
+  router.add({"POST", "/api/app/listeners/resume", kAdmin, resume_listeners,
+              own_route("Opens the client listeners again")});
+  router.add({"PUT", "/api/app/plugins", kAdmin, set_plugins,
+              own_route("Opens and closes the plug-ins' default listeners until the next start",
+                        "Body: an array of the enabled plug-ins' names. Returns all listeners.")});
+  router.add({"GET", "/api/auth/attempts/{node}", Access::kMonitoring, get_attempts,
+              rabbit_route("Counts the logins of a node's messaging clients")});
+  router.add({"GET", "/api/auth/attempts/{node}/source", Access::kMonitoring,
+              get_attempts_by_source, rabbit_route("Counts those logins by address and user")});
+  router.add({"DELETE", "/api/auth/attempts/{node}", kAdmin, reset_attempts,
+              rabbit_route("Resets a node's login counts")});
+  router.add({"DELETE", "/api/auth/attempts/{node}/source", kAdmin, reset_attempts,
+              rabbit_route("Resets a node's login counts")});
+  router.add({"PUT", "/api/app/login-sources", kAdmin, track_sources,
+              own_route("Enables login counts by address and user")});
+  router.add({"DELETE", "/api/app/login-sources", kAdmin, track_sources,
+              own_route("Disables login counts by address and user")});
 }
 
 }  // namespace ringtail::broker::http

@@ -10,6 +10,8 @@
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
 #include "cluster/metadata/placement/mirror_placement.h"
+#include "cluster/metadata/store.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -144,16 +146,35 @@ Response revive(Call& call) {
 }  // namespace
 
 void add_app_routes(Router& router) {
-  router.add({"GET", "/api/app", Access::kManagement, show});
-  router.add({"POST", "/api/app/stop", Access::kAdministrator, stop});
-  router.add({"POST", "/api/app/start", Access::kAdministrator, start});
-  router.add({"POST", "/api/app/quit", Access::kAdministrator, quit});
-  router.add({"POST", "/api/app/reset", Access::kAdministrator, reset});
-  router.add({"POST", "/api/app/force-reset", Access::kAdministrator, force_reset});
-  router.add({"POST", "/api/app/force-boot", Access::kAdministrator, force_boot});
-  router.add({"POST", "/api/app/join", Access::kAdministrator, join});
-  router.add({"POST", "/api/app/drain", Access::kAdministrator, drain});
-  router.add({"POST", "/api/app/revive", Access::kAdministrator, revive});
+  router.add({"GET", "/api/app", Access::kManagement, show,
+              own_route("Shows whether the broker application runs",
+                        "Returns `state` (`running`, `stopping`, `stopped` or `starting`), the "
+                        "`last_error` of the last start, and the `awaited` nodes.")});
+  router.add({"POST", "/api/app/stop", Access::kAdministrator, stop,
+              own_route("Begins `stop_app`", "Returns 202. The port closes briefly.")});
+  router.add({"POST", "/api/app/start", Access::kAdministrator, start,
+              own_route("Begins `start_app`", "Returns 202. The port closes briefly.")});
+  router.add({"POST", "/api/app/quit", Access::kAdministrator, quit,
+              own_route("Begins a graceful exit", "Returns 202.")});
+  router.add({"POST", "/api/app/reset", Access::kAdministrator, reset,
+              own_route("Leaves the cluster and deletes the node's data, like `reset`",
+                        "400 unless the app is stopped.")});
+  router.add({"POST", "/api/app/force-reset", Access::kAdministrator, force_reset,
+              own_route("Deletes the node's data without any check, like `force_reset`",
+                        "400 unless the app is stopped.")});
+  router.add({"POST", "/api/app/force-boot", Access::kAdministrator, force_boot,
+              own_route("Lets the node start alone, like `force_boot`",
+                        "400 unless the app is stopped.")});
+  router.add({"POST", "/api/app/join", Access::kAdministrator, join,
+              own_route("Deletes the node's data and joins a cluster, like `join_cluster`",
+                        "Body: `member`, such as `ringtail@host1`. 400 unless the app is stopped; "
+                        "503 with the reason if the node cannot join.")});
+  router.add({"POST", "/api/app/drain", Access::kAdministrator, drain,
+              own_route("Begins maintenance mode",
+                        "Returns `node`, `drained`, and the remaining masters as `queues_led`. "
+                        "`/api/nodes` shows `being_drained`.")});
+  router.add({"POST", "/api/app/revive", Access::kAdministrator, revive,
+              own_route("Ends maintenance mode", "Returns `node`, `drained` and `queues_led`.")});
   add_log_routes(router);
   add_process_routes(router);
 }

@@ -1,5 +1,5 @@
-// What `ringtailctl backup` and `restore_backup` ask of a node (docs/BACKUP.md). The node keeps
-// nothing between two requests, and each of them can be repeated.
+// What `ringtailctl backup` and `restore_backup` ask of a node (docs/operate/backup.md). The node
+// keeps nothing between two requests, and each of them can be repeated.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -18,8 +18,10 @@
 #include "broker/mqtt_cluster/will_record.h"
 #include "broker/runtime/text/base64.h"
 #include "broker/runtime/text/parse_number.h"
+#include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/placement.h"
+#include "cluster/metadata/store.h"
 #include "queue/store/backup_page.h"
 
 namespace ringtail::broker::http {
@@ -50,7 +52,7 @@ std::optional<Response> refuse_backup(Call& call) {
   bool leased = false;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     enabled = shard.view().feature_level() >= runtime::kLossProtectionLevel;
-    leased = shard.services().holds_lease();
+    leased = shard.holds_lease();
   });
   if (!leased) return backup_unavailable("the node is not in contact with a majority of nodes");
   if (enabled) return std::nullopt;
@@ -201,14 +203,14 @@ Response declare_mqtt_queue(Call& call) {
   std::optional<cluster::metadata::DeclareQueue> command;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     if (shard.view().queue(wanted.vhost, wanted.name) != nullptr) return;
-    wanted.home = shard.services().shard.node();
-    refusal = refuse_new_queue({shard.services(), call.user().name, wanted.vhost, true}, wanted);
+    wanted.home = shard.shard().node();
+    refusal = refuse_new_queue({shard.topology(), call.user().name, wanted.vhost, true}, wanted);
     const std::uint64_t replicas = call.config().mqtt.session_replicas;
     if (replicas > 1 && !wanted.type().replicates_by_default) {
       wanted.options.mirrors =
           cluster::metadata::Mirrors{cluster::metadata::MirrorMode::kExactly, replicas};
     }
-    if (!refusal) command = placed(shard.services(), wanted);
+    if (!refusal) command = placed(shard.topology(), wanted);
   });
   if (refusal) return bad_request(refusal->text);
   if (!command) return no_content();
@@ -379,14 +381,36 @@ Response restore_stream_offsets(Call& call) {
 
 void add_backup_routes(Router& router) {
   constexpr Access kAccess = Access::kAdministrator;
-  router.add({"GET", "/api/backup/queues", kAccess, list_backup_queues});
-  router.add({"GET", "/api/backup/queues/*/*", kAccess, get_restore_state});
-  router.add({"PUT", "/api/backup/queues/*/*", kAccess, declare_mqtt_queue});
-  router.add({"GET", "/api/backup/queues/*/*/messages", kAccess, get_backup_page});
-  router.add({"POST", "/api/backup/queues/*/*/messages", kAccess, restore_backup_page,
-              queue::store::kBackupPageBytesMax});
-  router.add({"GET", "/api/backup/queues/*/*/stream", kAccess, get_stream_offsets});
-  router.add({"PUT", "/api/backup/queues/*/*/stream", kAccess, restore_stream_offsets});
+  router.add({"GET", "/api/backup/queues", kAccess, list_backup_queues,
+              own_route("Lists the `nodes`, and the `queues` that a backup reads",
+                        "Every backup request can be repeated, and returns 503 while the queue is "
+                        "down or the node has no majority.")});
+  router.add({"GET", "/api/backup/queues/{vhost}/{queue}", kAccess, get_restore_state,
+              own_route("Shows the progress of a restore",
+                        "Parameter: `source`, which identifies the backup. Returns `messages`, and "
+                        "as `restored` the highest number that the queue has from that source.")});
+  router.add({"PUT", "/api/backup/queues/{vhost}/{queue}", kAccess, declare_mqtt_queue,
+              own_route("Creates a queue for MQTT state, unless it exists",
+                        "Body: `mqtt_arguments`, in Base64.")});
+  router.add({"GET", "/api/backup/queues/{vhost}/{queue}/messages", kAccess, get_backup_page,
+              own_route("Returns a cursor and a page of messages, in binary",
+                        "Parameters: `after` and `up_to` from the previous cursor, and `above`, "
+                        "the `up_to` of the previous pass, which all default to 0; the queue's "
+                        "`id` (404 if it has another).")});
+  router.add(
+      {"POST", "/api/backup/queues/{vhost}/{queue}/messages", kAccess, restore_backup_page,
+       own_route("Appends the page of messages in the body",
+                 "Parameters: `source`, `elapsed_ms`, and `first`, the number of the first "
+                 "message. Returns `restored`; 409 if the queue has not taken all messages."),
+       queue::store::kBackupPageBytesMax});
+  router.add({"GET", "/api/backup/queues/{vhost}/{queue}/stream", kAccess, get_stream_offsets,
+              own_route("Shows a stream's offsets",
+                        "Returns `next_offset`, the number of named `publishers`, and the stored "
+                        "`offsets`, each with a `name` in Base64 and an `offset`.")});
+  router.add({"PUT", "/api/backup/queues/{vhost}/{queue}/stream", kAccess, restore_stream_offsets,
+              own_route("Prepares a stream for its restored messages",
+                        "Parameters: `source`, and the `first_offset` at which an empty stream "
+                        "continues. Body: the `offsets` to store. Returns `offsets_kept`.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -7,7 +7,6 @@
 #include "broker/http/views/binding_rows.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/http/views/shapes.h"
-#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -164,19 +163,37 @@ Response of_destination(Call& call) {
 
 void add_binding_routes(Router& router) {
   constexpr Access kSee = Access::kVhostVisible;
-  router.add({"GET", "/api/bindings", Access::kManagement, list_bindings});
-  router.add({"GET", "/api/bindings/*", kSee, list_of_vhost});
-  router.add({"GET", "/api/bindings/*/e/*/q/*", kSee, list_between});
-  router.add({"GET", "/api/bindings/*/e/*/e/*", kSee, list_between});
-  router.add({"POST", "/api/bindings/*/e/*/q/*", Access::kVhost, post_binding});
-  router.add({"POST", "/api/bindings/*/e/*/e/*", Access::kVhost, post_binding});
-  router.add({"GET", "/api/bindings/*/e/*/q/*/*", kSee, with_binding<get_binding>});
-  router.add({"GET", "/api/bindings/*/e/*/e/*/*", kSee, with_binding<get_binding>});
-  router.add({"DELETE", "/api/bindings/*/e/*/q/*/*", Access::kVhost, with_binding<delete_binding>});
-  router.add({"DELETE", "/api/bindings/*/e/*/e/*/*", Access::kVhost, with_binding<delete_binding>});
-  router.add({"GET", "/api/queues/*/*/bindings", kSee, of_queue});
-  router.add({"GET", "/api/exchanges/*/*/bindings/source", kSee, of_source});
-  router.add({"GET", "/api/exchanges/*/*/bindings/destination", kSee, of_destination});
+  router.add(
+      {"GET", "/api/bindings", Access::kManagement, list_bindings, rabbit_route("Lists bindings")});
+  router.add({"GET", "/api/bindings/{vhost}", kSee, list_of_vhost,
+              rabbit_route("Lists the bindings of a virtual host")});
+  router.add({"GET", "/api/bindings/{vhost}/e/{exchange}/q/{queue}", kSee, list_between,
+              rabbit_route("Lists the bindings from an exchange to a queue")});
+  router.add({"GET", "/api/bindings/{vhost}/e/{source}/e/{destination}", kSee, list_between,
+              rabbit_route("Lists the bindings between two exchanges")});
+  router.add({"POST", "/api/bindings/{vhost}/e/{exchange}/q/{queue}", Access::kVhost, post_binding,
+              rabbit_route("Binds a queue")});
+  router.add({"POST", "/api/bindings/{vhost}/e/{source}/e/{destination}", Access::kVhost,
+              post_binding, rabbit_route("Binds an exchange")});
+  router.add(
+      {"GET", "/api/bindings/{vhost}/e/{exchange}/q/{queue}/{key}", kSee, with_binding<get_binding>,
+       rabbit_route(
+           "Shows the binding with that `properties_key`",
+           "The key has a short hash of the arguments. If two bindings share one, any request with "
+           "it returns 409 and names a longer key for each. Those keys always work.")});
+  router.add({"GET", "/api/bindings/{vhost}/e/{source}/e/{destination}/{key}", kSee,
+              with_binding<get_binding>,
+              rabbit_route("Shows the binding with that `properties_key`")});
+  router.add({"DELETE", "/api/bindings/{vhost}/e/{exchange}/q/{queue}/{key}", Access::kVhost,
+              with_binding<delete_binding>, rabbit_route("Unbinds a queue")});
+  router.add({"DELETE", "/api/bindings/{vhost}/e/{source}/e/{destination}/{key}", Access::kVhost,
+              with_binding<delete_binding>, rabbit_route("Unbinds an exchange")});
+  router.add({"GET", "/api/queues/{vhost}/{queue}/bindings", kSee, of_queue,
+              rabbit_route("Lists the bindings to a queue")});
+  router.add({"GET", "/api/exchanges/{vhost}/{exchange}/bindings/source", kSee, of_source,
+              rabbit_route("Lists the bindings from an exchange")});
+  router.add({"GET", "/api/exchanges/{vhost}/{exchange}/bindings/destination", kSee, of_destination,
+              rabbit_route("Lists the bindings to an exchange")});
 }
 
 }  // namespace ringtail::broker::http

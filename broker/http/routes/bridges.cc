@@ -313,22 +313,35 @@ std::string missing_upstream(Call& call, const cluster::metadata::PolicyRecord& 
 void add_bridge_routes(Router& router) {
   constexpr Access kMonitor = Access::kMonitoring;
   constexpr Access kMaker = Access::kPolicymaker;
-  const std::string shovel = "/api/shovels/vhost/*/*";
-  const std::string upstream = "/api/federation-upstreams/*/*";
-  router.add({"GET", "/api/shovels", kMonitor, list_shovels});
-  router.add({"GET", "/api/shovels/*", kMonitor, shovels_of_vhost});
-  router.add({"GET", shovel, kMonitor, get_shovel});
-  router.add({"DELETE", shovel, kMaker, control_shovel<BridgeAction::kDelete>});
-  router.add({"DELETE", shovel + "/restart", kMaker, control_shovel<BridgeAction::kRestart>});
-  router.add({"POST", shovel + "/start", kMaker, control_shovel<BridgeAction::kStart>});
-  router.add({"POST", shovel + "/pause", kMaker, control_shovel<BridgeAction::kPause>});
-  router.add({"POST", upstream + "/start", kMaker, control_upstream<BridgeAction::kStart>});
-  router.add({"POST", upstream + "/pause", kMaker, control_upstream<BridgeAction::kPause>});
-  router.add({"GET", "/api/federation-links", kMonitor, list_links<false>});
-  router.add({"GET", "/api/federation-links/state/down", kMonitor, list_links<true>});
-  router.add({"GET", "/api/federation-links/*", kMonitor, links_of_vhost<false>});
-  router.add({"GET", "/api/federation-links/*/state/down", kMonitor, links_of_vhost<true>});
-  router.add({"DELETE", "/api/federation-links/vhost/*/*/*/restart", kMaker, restart_link});
+  const std::string shovel = "/api/shovels/vhost/{vhost}/{name}";
+  const std::string upstream = "/api/federation-upstreams/{vhost}/{name}";
+  router.add({"GET", "/api/shovels", kMonitor, list_shovels,
+              rabbit_route("Lists the shovels in the user's virtual hosts")});
+  router.add({"GET", "/api/shovels/{vhost}", kMonitor, shovels_of_vhost,
+              rabbit_route("Lists the shovels of a virtual host")});
+  router.add({"GET", shovel, kMonitor, get_shovel, rabbit_route("Shows a shovel's status")});
+  router.add({"DELETE", shovel, kMaker, control_shovel<BridgeAction::kDelete>,
+              rabbit_route("Deletes a shovel", "Also needs the tag `monitoring`.")});
+  router.add({"DELETE", shovel + "/restart", kMaker, control_shovel<BridgeAction::kRestart>,
+              rabbit_route("Reconnects a shovel", "Also needs the tag `monitoring`.")});
+  router.add({"POST", shovel + "/start", kMaker, control_shovel<BridgeAction::kStart>,
+              own_route("Starts a paused shovel")});
+  router.add({"POST", shovel + "/pause", kMaker, control_shovel<BridgeAction::kPause>,
+              own_route("Stops a shovel and keeps its definition")});
+  router.add({"POST", upstream + "/start", kMaker, control_upstream<BridgeAction::kStart>,
+              own_route("Starts a paused upstream")});
+  router.add({"POST", upstream + "/pause", kMaker, control_upstream<BridgeAction::kPause>,
+              own_route("Stops the links of an upstream and keeps its queues")});
+  router.add({"GET", "/api/federation-links", kMonitor, list_links<false>,
+              rabbit_route("Lists the federation links in the user's virtual hosts")});
+  router.add({"GET", "/api/federation-links/state/down", kMonitor, list_links<true>,
+              rabbit_route("Lists the links that are down")});
+  router.add({"GET", "/api/federation-links/{vhost}", kMonitor, links_of_vhost<false>,
+              rabbit_route("Lists the links of a virtual host")});
+  router.add({"GET", "/api/federation-links/{vhost}/state/down", kMonitor, links_of_vhost<true>,
+              rabbit_route("Lists a virtual host's links that are down")});
+  router.add({"DELETE", "/api/federation-links/vhost/{vhost}/{id}/{node}/restart", kMaker,
+              restart_link, rabbit_route("Reconnects a link", "Also needs the tag `monitoring`.")});
 }
 
 }  // namespace ringtail::broker::http

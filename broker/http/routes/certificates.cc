@@ -153,9 +153,14 @@ Response list_certificates(Call& call) {
 }  // namespace
 
 void add_certificate_routes(Router& router) {
-  router.add({"GET", "/api/health/checks/certificate-expiration/*/*", Access::kManagement,
-              certificate_expiration});
-  router.add({"GET", "/api/app/certificates", Access::kAdministrator, list_certificates});
+  router.add({"GET", "/api/health/checks/certificate-expiration/{count}/{unit}",
+              Access::kManagement, certificate_expiration,
+              rabbit_route("Fails if a certificate is not yet valid or expires within that time",
+                           "The unit is `days`, `weeks`, `months` or `years`. Covers TLS listeners "
+                           "and the links between nodes, on disk and in use.")});
+  router.add(
+      {"GET", "/api/app/certificates", Access::kAdministrator, list_certificates,
+       own_route("Lists the certificates in use, with `refused` while newer files are unusable")});
 }
 
 }  // namespace ringtail::broker::http

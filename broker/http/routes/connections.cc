@@ -8,7 +8,6 @@
 #include "broker/http/views/queue_rows.h"
 #include "broker/http/views/shapes.h"
 #include "broker/session/connection/client_connection.h"
-#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -209,18 +208,30 @@ Response consumers_of_vhost(Call& call) {
 
 void add_connection_routes(Router& router) {
   constexpr Access kAny = Access::kManagement;
-  router.add({"GET", "/api/connections", kAny, list_connections});
-  router.add({"GET", "/api/connections/username/*", kAny, connections_of_user});
-  router.add({"DELETE", "/api/connections/username/*", kAny, delete_connections_of_user});
-  router.add({"GET", "/api/connections/*", kAny, get_connection});
-  router.add({"DELETE", "/api/connections/*", kAny, delete_connection});
-  router.add({"GET", "/api/connections/*/channels", kAny, channels_of_connection});
-  router.add({"GET", "/api/vhosts/*/connections", Access::kVhostVisible, connections_of_vhost});
-  router.add({"GET", "/api/channels", kAny, list_channels});
-  router.add({"GET", "/api/channels/*", kAny, get_channel});
-  router.add({"GET", "/api/vhosts/*/channels", Access::kVhostVisible, channels_of_vhost});
-  router.add({"GET", "/api/consumers", kAny, list_consumers});
-  router.add({"GET", "/api/consumers/*", Access::kVhostTotals, consumers_of_vhost});
+  router.add({"GET", "/api/connections", kAny, list_connections,
+              rabbit_route("Lists connections",
+                           "On all routes for connections, channels and consumers, users see their "
+                           "own, and the tag `monitoring` shows all. Only an administrator may "
+                           "close another user's connection.")});
+  router.add({"GET", "/api/connections/username/{user}", kAny, connections_of_user,
+              rabbit_route("Lists a user's connections")});
+  router.add({"DELETE", "/api/connections/username/{user}", kAny, delete_connections_of_user,
+              rabbit_route("Closes a user's connections")});
+  router.add(
+      {"GET", "/api/connections/{name}", kAny, get_connection, rabbit_route("Shows a connection")});
+  router.add({"DELETE", "/api/connections/{name}", kAny, delete_connection,
+              rabbit_route("Closes a connection")});
+  router.add({"GET", "/api/connections/{name}/channels", kAny, channels_of_connection,
+              rabbit_route("Lists a connection's channels")});
+  router.add({"GET", "/api/vhosts/{vhost}/connections", Access::kVhostVisible, connections_of_vhost,
+              rabbit_route("Lists the connections to a virtual host")});
+  router.add({"GET", "/api/channels", kAny, list_channels, rabbit_route("Lists channels")});
+  router.add({"GET", "/api/channels/{name}", kAny, get_channel, rabbit_route("Shows a channel")});
+  router.add({"GET", "/api/vhosts/{vhost}/channels", Access::kVhostVisible, channels_of_vhost,
+              rabbit_route("Lists the channels of a virtual host")});
+  router.add({"GET", "/api/consumers", kAny, list_consumers, rabbit_route("Lists consumers")});
+  router.add({"GET", "/api/consumers/{vhost}", Access::kVhostTotals, consumers_of_vhost,
+              rabbit_route("Lists the consumers of a virtual host")});
 }
 
 }  // namespace ringtail::broker::http

@@ -120,10 +120,18 @@ Response cancel_decommission(Call& call) { return change_decommission(call, 0, t
 }  // namespace
 
 void add_decommission_routes(Router& router) {
-  constexpr const char* kPath = "/api/nodes/*/decommission";
-  router.add({"GET", kPath, Access::kMonitoring, show_decommission});
-  router.add({"PUT", kPath, Access::kAdministrator, start_decommission});
-  router.add({"DELETE", kPath, Access::kAdministrator, cancel_decommission});
+  constexpr const char* kPath = "/api/nodes/{node}/decommission";
+  router.add({"GET", kPath, Access::kMonitoring, show_decommission,
+              own_route("Shows the progress of a decommissioning",
+                        "Returns `being_decommissioned`, `safe_to_forget`, the numbers of "
+                        "`remaining` and `blocked` queues, the `running` moves, and up to 100 "
+                        "`blocked_queues` with `advice` and a `reason`: `exclusive`, "
+                        "`named_nodes`, `too_few_nodes`, `down` or `sync_paused`.")});
+  router.add({"PUT", kPath, Access::kAdministrator, start_decommission,
+              own_route("Begins to move all queues off a node",
+                        "Body: optionally `concurrency`. Returns the progress.")});
+  router.add({"DELETE", kPath, Access::kAdministrator, cancel_decommission,
+              own_route("Cancels a decommissioning", "Returns the progress.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -20,7 +20,6 @@
 #include "broker/message/container.h"
 #include "broker/runtime/feature_level.h"
 #include "broker/runtime/limits.h"
-#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -282,9 +281,19 @@ Response cancel_delayed_messages(Call& call) {
 }  // namespace
 
 void add_delayed_message_routes(Router& router) {
-  router.add({"GET", "/api/exchanges/*/*/delayed", Access::kVhost, list_delayed_messages});
+  router.add({"GET", "/api/exchanges/{vhost}/{exchange}/delayed", Access::kVhost,
+              list_delayed_messages,
+              own_route("Lists [delayed messages](#delayed-messages)",
+                        "Needs the read permission. Parameters: `count` (default 20, at most "
+                        "1,000), `message_id` and `after`. Returns `messages`, `next`, and the "
+                        "exchange's total as `messages_delayed`.")});
   router.add(
-      {"POST", "/api/exchanges/*/*/delayed/cancel", Access::kVhost, cancel_delayed_messages});
+      {"POST", "/api/exchanges/{vhost}/{exchange}/delayed/cancel", Access::kVhost,
+       cancel_delayed_messages,
+       own_route(
+           "Cancels delayed messages",
+           "Needs the configure permission. Body: up to 1,000 listed `ids`, or a `message_id` with "
+           "an optional `after`. Returns the ids as `cancelled` and `not_waiting`, and `next`.")});
 }
 
 }  // namespace ringtail::broker::http

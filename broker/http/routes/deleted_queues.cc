@@ -1,4 +1,4 @@
-// Lists, restores and discards deleted queues whose messages are kept (docs/DELETED-QUEUES.md).
+// Lists, restores and discards deleted queues whose messages are kept (docs/operate/messages.md).
 // Each node has its own list. Several nodes may have a copy of one mirrored queue.
 #include "queue/store/deleted/deleted_queues.h"
 
@@ -19,6 +19,8 @@
 #include "broker/move/restore_destination.h"
 #include "broker/runtime/text/parse_number.h"
 #include "broker/shard/broker_shard.h"
+#include "cluster/metadata/store.h"
+#include "queue/store/store_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -169,7 +171,7 @@ std::optional<Response> declare_deleted_again(Call& call, const DeletionRecord& 
   Refusal refusal = refuse_queue_name(wanted.name);
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     if (refusal) return;
-    refusal = refuse_new_queue({shard.services(), call.user().name, wanted.vhost, true}, wanted);
+    refusal = refuse_new_queue({shard.topology(), call.user().name, wanted.vhost, true}, wanted);
   });
   if (refusal) return restore_conflict(fmt::format("{}; {}", refusal->text, kAdvice));
   const auto result =
@@ -268,12 +270,21 @@ Response restore_deleted(Call& call) {
 
 // The vhost may have been deleted too, so the routes cannot leave its check to the router.
 void add_deleted_queue_routes(Router& router) {
-  router.add({"GET", "/api/deleted-queues", Access::kManagement, list_all_deleted});
-  router.add({"GET", "/api/deleted-queues/*", Access::kManagement, list_deleted_of_vhost});
-  router.add({"GET", "/api/deleted-queues/*/*/*", Access::kManagement, get_deleted});
-  router.add({"DELETE", "/api/deleted-queues/*/*/*", Access::kAdministrator, discard_deleted});
   router.add(
-      {"POST", "/api/deleted-queues/*/*/*/restore", Access::kAdministrator, restore_deleted});
+      {"GET", "/api/deleted-queues", Access::kManagement, list_all_deleted,
+       own_route(
+           "Lists the [deleted queues](#deleted-queues) of all running nodes, newest first")});
+  router.add({"GET", "/api/deleted-queues/{vhost}", Access::kManagement, list_deleted_of_vhost,
+              own_route("Lists the deleted queues of a virtual host")});
+  router.add({"GET", "/api/deleted-queues/{vhost}/{queue}/{id}", Access::kManagement, get_deleted,
+              own_route("Shows a deleted queue, also for a while after its restore has finished")});
+  router.add({"DELETE", "/api/deleted-queues/{vhost}/{queue}/{id}", Access::kAdministrator,
+              discard_deleted, own_route("Discards a deleted queue's messages")});
+  router.add({"POST", "/api/deleted-queues/{vhost}/{queue}/{id}/restore", Access::kAdministrator,
+              restore_deleted,
+              own_route("Begins to restore a deleted queue's messages",
+                        "Body: optionally the `destination` queue. Returns 202 with the entry, or "
+                        "409 if the restore cannot start.")});
 }
 
 }  // namespace ringtail::broker::http

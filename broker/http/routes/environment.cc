@@ -3,7 +3,9 @@
 #include "broker/http/body.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
+#include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
+#include "queue/store/store_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -102,8 +104,11 @@ Response put_log_level(Call& call) {
 
 void add_environment_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"GET", "/api/nodes/*/environment", kAdmin, environment});
-  router.add({"PUT", "/api/nodes/*/log-level", kAdmin, put_log_level});
+  router.add({"GET", "/api/nodes/{node}/environment", kAdmin, environment,
+              own_route("Shows the configuration under RabbitMQ's keys, without passwords")});
+  router.add(
+      {"PUT", "/api/nodes/{node}/log-level", kAdmin, put_log_level,
+       own_route("Sets the log level until the node stops", "Body: `level`, such as `debug`.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -13,6 +13,7 @@
 #include "broker/http/views/binding_rows.h"
 #include "broker/http/views/cluster_listing.h"
 #include "broker/http/views/shapes.h"
+#include "broker/routing/route_table.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
 
@@ -215,11 +216,16 @@ Response delete_exchange(Call& call) {
 }  // namespace
 
 void add_exchange_routes(Router& router) {
-  router.add({"GET", "/api/exchanges", Access::kManagement, list_exchanges});
-  router.add({"GET", "/api/exchanges/*", Access::kVhostVisible, exchanges_of_vhost});
-  router.add({"GET", "/api/exchanges/*/*", Access::kVhostVisible, get_exchange});
-  router.add({"PUT", "/api/exchanges/*/*", Access::kVhost, put_exchange});
-  router.add({"DELETE", "/api/exchanges/*/*", Access::kVhost, delete_exchange});
+  router.add({"GET", "/api/exchanges", Access::kManagement, list_exchanges,
+              rabbit_route("Lists exchanges")});
+  router.add({"GET", "/api/exchanges/{vhost}", Access::kVhostVisible, exchanges_of_vhost,
+              rabbit_route("Lists the exchanges of a virtual host")});
+  router.add({"GET", "/api/exchanges/{vhost}/{exchange}", Access::kVhostVisible, get_exchange,
+              rabbit_route("Shows an exchange")});
+  router.add({"PUT", "/api/exchanges/{vhost}/{exchange}", Access::kVhost, put_exchange,
+              rabbit_route("Declares an exchange")});
+  router.add({"DELETE", "/api/exchanges/{vhost}/{exchange}", Access::kVhost, delete_exchange,
+              rabbit_route("Deletes an exchange")});
 }
 
 }  // namespace ringtail::broker::http

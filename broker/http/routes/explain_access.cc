@@ -111,7 +111,12 @@ Response explain_access(Call& call) {
 }  // namespace
 
 void add_explain_routes(Router& router) {
-  router.add({"POST", "/api/auth/explain", Access::kAdministrator, explain_access});
+  router.add(
+      {"POST", "/api/auth/explain", Access::kAdministrator, explain_access,
+       own_route(
+           "Shows which back end allows or refuses a login or a permission",
+           "Body: `username` and, optionally, `password`, `http`, `vhost`, `permission`, `queue` "
+           "or `exchange`, and `routing_key`. Returns `allowed`, `user`, `tags` and `checks`.")});
 }
 
 }  // namespace ringtail::broker::http

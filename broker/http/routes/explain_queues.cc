@@ -17,6 +17,7 @@
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/unroutable_rows.h"
 #include "broker/runtime/text/parse_number.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -273,9 +274,16 @@ Response flow_problems_of_vhost(Call& call) { return problems_response(call, cal
 }  // namespace
 
 void add_queue_explanation_routes(Router& router) {
-  router.add({"GET", "/api/queues/*/*/explanation", Access::kVhostVisible, get_explanation});
-  router.add({"GET", "/api/flow-problems", Access::kManagement, list_flow_problems});
-  router.add({"GET", "/api/flow-problems/*", Access::kVhostVisible, flow_problems_of_vhost});
+  router.add({"GET", "/api/queues/{vhost}/{queue}/explanation", Access::kVhostVisible,
+              get_explanation,
+              own_route("[Explains](#explanations) why a queue is stuck",
+                        "Parameter: `stalled_after`, in seconds.")});
+  router.add({"GET", "/api/flow-problems", Access::kManagement, list_flow_problems,
+              own_route("Lists [stuck queues and unroutable publishes](#explanations)",
+                        "Parameter: `stalled_after`, in seconds.")});
+  router.add({"GET", "/api/flow-problems/{vhost}", Access::kVhostVisible, flow_problems_of_vhost,
+              own_route("Lists the flow problems of a virtual host",
+                        "Parameter: `stalled_after`, in seconds.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -17,9 +17,12 @@
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/runtime/text/pattern.h"
+#include "broker/session/alarms.h"
+#include "broker/session/connection/connection_registry.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
 #include "cluster/metadata/placement/mirror_placement.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -64,7 +67,7 @@ std::optional<Response> failed_disk(Call& call) {
 bool holds_lease(Call& call) {
   bool leased = false;
   call.on_shard(runtime::ShardId{0},
-                [&leased](BrokerShard& shard) { leased = shard.services().holds_lease(); });
+                [&leased](BrokerShard& shard) { leased = shard.holds_lease(); });
   return leased;
 }
 
@@ -388,29 +391,54 @@ Response legacy_node(Call& call) {
 
 void add_health_routes(Router& router) {
   constexpr Access kAny = Access::kManagement;
-  router.add({"GET", "/api/health/checks/alarms", kAny, alarms});
-  router.add({"GET", "/api/health/checks/local-alarms", kAny, local_alarms});
-  router.add({"GET", "/api/health/checks/queues", Access::kMonitoring, queue_health});
-  router.add({"GET", "/api/health/checks/virtual-hosts", kAny, virtual_hosts});
-  router.add({"GET", "/api/health/checks/port-listener/*", kAny, port_listener});
-  router.add({"GET", "/api/health/checks/protocol-listener/*", kAny, protocol_listener});
-  router.add(
-      {"GET", "/api/health/checks/node-is-mirror-sync-critical", kAny, mirror_sync_critical});
-  router.add({"GET", "/api/health/checks/node-is-quorum-critical", kAny, quorum_critical});
+  router.add({"GET", "/api/health/checks/alarms", kAny, alarms,
+              rabbit_route("Fails if any node has an alarm")});
+  router.add({"GET", "/api/health/checks/local-alarms", kAny, local_alarms,
+              rabbit_route("Fails if this node has an alarm")});
+  router.add({"GET", "/api/health/checks/queues", Access::kMonitoring, queue_health,
+              own_route("Fails if a queue is down, damaged or under repair, or has an "
+                        "unacknowledged possible loss")});
+  router.add({"GET", "/api/health/checks/virtual-hosts", kAny, virtual_hosts,
+              rabbit_route("Fails if a shard does not reply")});
+  router.add({"GET", "/api/health/checks/port-listener/{port}", kAny, port_listener,
+              rabbit_route("Fails if no listener has that port")});
+  router.add({"GET", "/api/health/checks/protocol-listener/{protocols}", kAny, protocol_listener,
+              rabbit_route("Fails if one of the comma-separated protocols has no listener")});
+  router.add({"GET", "/api/health/checks/node-is-mirror-sync-critical", kAny, mirror_sync_critical,
+              rabbit_route("Fails if a mirrored classic queue depends on this node",
+                           "`queues` names those that have their master here and no synchronised "
+                           "mirror online, and those with `ha-confirm: majority` that would lose "
+                           "their majority (`loses_majority`).")});
+  router.add({"GET", "/api/health/checks/node-is-quorum-critical", kAny, quorum_critical,
+              rabbit_route("Fails if the cluster, a quorum queue or a stream would lose its "
+                           "majority without this node",
+                           "Also fails if a quorum queue has its master here and no synchronised "
+                           "mirror online. `queues` names the queues.")});
   constexpr Access kProbe = Access::kProbe;
-  router.add({"GET", "/api/health/checks/is-in-service", kProbe, probe<in_service>});
+  router.add({"GET", "/api/health/checks/is-in-service", kProbe, probe<in_service>,
+              rabbit_route("Fails if the node is drained")});
   router.add({"GET", "/api/health/checks/below-node-connection-limit", kProbe,
-              probe<below_connection_limit>});
-  router.add(
-      {"GET", "/api/health/checks/ready-to-serve-clients", kProbe, probe<ready_for_clients>});
+              probe<below_connection_limit>,
+              rabbit_route("Fails if the node has `connection_max` connections")});
+  router.add({"GET", "/api/health/checks/ready-to-serve-clients", kProbe, probe<ready_for_clients>,
+              rabbit_route("Fails if the node is drained, is at its connection limit, has a failed "
+                           "disk or reaches no majority")});
   router.add({"GET", "/api/health/checks/reached-target-cluster-size", Access::kEverybody,
-              reached_target_size});
-  router.add({"GET", "/api/health/checks/metadata-store/initialized", kAny, virtual_hosts});
-  router.add(
-      {"GET", "/api/health/checks/metadata-store/initialized/with-data", kAny, virtual_hosts});
-  router.add({"GET", "/api/aliveness-test/*", Access::kVhost, aliveness});
-  router.add({"GET", "/api/healthchecks/node", kAny, legacy_node});
-  router.add({"GET", "/api/healthchecks/node/*", kAny, legacy_node});
+              reached_target_size,
+              rabbit_route("Fails if the cluster has fewer members, running or not, than "
+                           "`cluster_formation.target_cluster_size_hint`")});
+  router.add({"GET", "/api/health/checks/metadata-store/initialized", kAny, virtual_hosts,
+              rabbit_route("Fails if a shard does not reply")});
+  router.add({"GET", "/api/health/checks/metadata-store/initialized/with-data", kAny, virtual_hosts,
+              rabbit_route("Fails if a shard does not reply")});
+  router.add({"GET", "/api/aliveness-test/{vhost}", Access::kVhost, aliveness,
+              rabbit_route("Sends a message through the queue `aliveness-test`",
+                           "Declares and keeps the queue. Needs configure and read permission on "
+                           "it, and write permission on the default exchange.")});
+  router.add({"GET", "/api/healthchecks/node", kAny, legacy_node,
+              rabbit_route("Reports this node's alarms, always with status 200")});
+  router.add({"GET", "/api/healthchecks/node/{node}", kAny, legacy_node,
+              rabbit_route("Reports a node's alarms, or `nodedown`, always with status 200")});
 }
 
 }  // namespace ringtail::broker::http

@@ -9,7 +9,9 @@
 #include "broker/message/expiration.h"
 #include "broker/message/exported_payload.h"
 #include "broker/runtime/text/base64.h"
+#include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
+#include "cluster/metadata/store.h"
 
 namespace ringtail::broker::http {
 
@@ -134,7 +136,12 @@ Response import_messages(Call& call) {
 }  // namespace
 
 void add_import_routes(Router& router) {
-  router.add({"POST", "/api/queues/*/*/import", Access::kAdministrator, import_messages});
+  router.add(
+      {"POST", "/api/queues/{vhost}/{queue}/import", Access::kAdministrator, import_messages,
+       own_route(
+           "Appends messages to a queue",
+           "Body: up to 1,000 `messages` in the format of `export_messages`. Returns `imported`. "
+           "An incomplete message gives 400 with its `index`, and none is imported.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -31,8 +31,13 @@ Response post_reopen_log(Call&) {
 }  // namespace
 
 void add_log_routes(Router& router) {
-  router.add({"GET", "/api/app/log", Access::kAdministrator, get_log});
-  router.add({"POST", "/api/app/log/reopen", Access::kAdministrator, post_reopen_log});
+  router.add(
+      {"GET", "/api/app/log", Access::kAdministrator, get_log,
+       own_route(
+           "Returns the last `lines` of the log",
+           "Parameters: `count`, and `from`, which takes the `next` of an earlier response.")});
+  router.add({"POST", "/api/app/log/reopen", Access::kAdministrator, post_reopen_log,
+              own_route("Reopens the log file")});
 }
 
 }  // namespace ringtail::broker::http

@@ -248,8 +248,10 @@ Response get(Call& call) {
 }  // namespace
 
 void add_message_routes(Router& router) {
-  router.add({"POST", "/api/exchanges/*/*/publish", Access::kVhost, publish});
-  router.add({"POST", "/api/queues/*/*/get", Access::kVhost, get});
+  router.add({"POST", "/api/exchanges/{vhost}/{exchange}/publish", Access::kVhost, publish,
+              rabbit_route("[Publishes](#publishing-and-getting-messages) a message")});
+  router.add({"POST", "/api/queues/{vhost}/{queue}/get", Access::kVhost, get,
+              rabbit_route("[Gets](#publishing-and-getting-messages) messages")});
 }
 
 }  // namespace ringtail::broker::http

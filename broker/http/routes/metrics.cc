@@ -68,9 +68,12 @@ Response metrics_detailed(Call& call) { return scrape(call, Detail::kDetailed); 
 void add_metrics_routes(Router& router, const runtime::HttpConfig& config) {
   const std::string& path = config.metrics_path;
   const Access access = config.metrics_need_login ? Access::kMonitoring : Access::kEverybody;
-  router.add({"GET", path + "/", access, metrics});
-  router.add({"GET", path + "/per-object", access, metrics_per_object});
-  router.add({"GET", path + "/detailed", access, metrics_detailed});
+  router.add({"GET", path + "/", access, metrics,
+              rabbit_route("Returns the metrics, by default summed over objects")});
+  router.add({"GET", path + "/per-object", access, metrics_per_object,
+              rabbit_route("Returns a sample for each object")});
+  router.add({"GET", path + "/detailed", access, metrics_detailed,
+              rabbit_route("Returns the chosen families for each object")});
 }
 
 }  // namespace ringtail::broker::http

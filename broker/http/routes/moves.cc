@@ -194,11 +194,22 @@ Response start_redrive(Call& call) {
 }  // namespace
 
 void add_move_routes(Router& router) {
-  router.add({"POST", "/api/queues/*/*/move", Access::kVhost, start_move});
-  router.add({"POST", "/api/queues/*/*/redrive", Access::kVhost, start_redrive});
-  router.add({"GET", "/api/queues/*/*/moves", Access::kVhost, list_moves});
-  router.add({"GET", "/api/queues/*/*/moves/*", Access::kVhost, get_move});
-  router.add({"DELETE", "/api/queues/*/*/moves/*", Access::kVhost, cancel_move});
+  router.add({"POST", "/api/queues/{vhost}/{queue}/move", Access::kVhost, start_move,
+              own_route("Begins to move ready messages to another queue",
+                        "Needs read permission on the queue and write permission on `amq.default`. "
+                        "Body: `destination` and, optionally, `limit`. Returns 202 with the "
+                        "[move](#browsing-and-moves), or 409 if one is running.")});
+  router.add(
+      {"POST", "/api/queues/{vhost}/{queue}/redrive", Access::kVhost, start_redrive,
+       own_route("Begins to return dead letters to their queues",
+                 "Body: optionally `limit`. Permissions and responses are those of `move`.")});
+  router.add({"GET", "/api/queues/{vhost}/{queue}/moves", Access::kVhost, list_moves,
+              own_route("Lists running and recent moves from a queue, newest first",
+                        "Needs the read permission.")});
+  router.add({"GET", "/api/queues/{vhost}/{queue}/moves/{id}", Access::kVhost, get_move,
+              own_route("Shows a move", "Needs the read permission.")});
+  router.add({"DELETE", "/api/queues/{vhost}/{queue}/moves/{id}", Access::kVhost, cancel_move,
+              own_route("Stops a move after its current batch", "Needs the read permission.")});
 }
 
 }  // namespace ringtail::broker::http

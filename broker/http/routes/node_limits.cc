@@ -8,6 +8,7 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/runtime/os/machine.h"
+#include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_monitor.h"
 #include "broker/shard/memory_monitor.h"
@@ -48,7 +49,7 @@ Response put_limit(Call& call, const char* size_key, const char* times_key, doub
   const Json* const times = body.find(times_key);
   const auto bytes = wanted_bytes(body.find(size_key), times, times_max);
   if (!bytes.ok()) return bad_request(bytes.status().text());
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
+  call.change_setting([&](BrokerShard& shard) {
     apply(shard, bytes.value(), times == nullptr ? 0 : times->get<double>());
   });
   return no_content();
@@ -95,10 +96,15 @@ Response get_memory_high_watermark(Call& call) {
 
 void add_node_limit_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"PUT", "/api/nodes/*/disk-free-limit", kAdmin, put_disk_free_limit});
-  router.add({"PUT", "/api/nodes/*/vm-memory-high-watermark", kAdmin, put_memory_high_watermark});
-  router.add({"GET", "/api/nodes/*/vm-memory-high-watermark", Access::kMonitoring,
-              get_memory_high_watermark});
+  router.add({"PUT", "/api/nodes/{node}/disk-free-limit", kAdmin, put_disk_free_limit,
+              own_route("Sets the disk alarm's limit until the node stops",
+                        "Body: `absolute`, such as `2GB`, or `mem_relative`, such as 1.5.")});
+  router.add({"PUT", "/api/nodes/{node}/vm-memory-high-watermark", kAdmin,
+              put_memory_high_watermark,
+              own_route("Sets the memory alarm's limit until the node stops",
+                        "Body: `absolute`, such as `2GB`, or `relative`, such as 0.6.")});
+  router.add({"GET", "/api/nodes/{node}/vm-memory-high-watermark", Access::kMonitoring,
+              get_memory_high_watermark, own_route("Shows the memory alarm's limit")});
 }
 
 }  // namespace ringtail::broker::http

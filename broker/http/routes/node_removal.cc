@@ -182,8 +182,18 @@ Response forget_node(Call& call) {
 }  // namespace
 
 void add_node_removal_routes(Router& router) {
-  router.add({"GET", "/api/nodes/*/removal", Access::kMonitoring, show_removal});
-  router.add({"DELETE", "/api/nodes/*", Access::kAdministrator, forget_node});
+  router.add(
+      {"GET", "/api/nodes/{node}/removal", Access::kMonitoring, show_removal,
+       own_route("Shows what forgetting a node would do",
+                 "Returns `needs_force`, `unfinished_decommission`, and `queues` with `vhost`, "
+                 "`name`, `mirrored` and a `consequence`: `deleted`, `needs_promotion`, or "
+                 "`promotes_unsynchronised`, which is always refused.")});
+  router.add(
+      {"DELETE", "/api/nodes/{node}", Access::kAdministrator, forget_node,
+       own_route(
+           "Forgets a stopped node and deletes its unmirrored queues",
+           "404 if the node is unknown, and 400 if it runs. 409 with the fields of `removal` if a "
+           "mirrored queue would lose messages; the parameter `force=true` accepts that.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -19,7 +19,6 @@
 #include "broker/runtime/config/plugins.h"
 #include "broker/runtime/log/log_output.h"
 #include "broker/runtime/version.h"
-#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -224,13 +223,21 @@ Response reset_samples_of_node(Call& call) {
 }  // namespace
 
 void add_node_routes(Router& router) {
-  router.add({"GET", "/api/nodes", Access::kMonitoring, list_nodes});
-  router.add({"GET", "/api/nodes/*", Access::kMonitoring, get_node});
-  router.add({"GET", "/api/nodes/*/memory", Access::kMonitoring, get_node_memory<memory_in_bytes>});
-  router.add({"GET", "/api/nodes/*/memory/relative", Access::kMonitoring,
-              get_node_memory<memory_in_percent>});
-  router.add({"DELETE", "/api/reset", Access::kAdministrator, reset_all_samples});
-  router.add({"DELETE", "/api/reset/*", Access::kAdministrator, reset_samples_of_node});
+  router.add({"GET", "/api/nodes", Access::kMonitoring, list_nodes,
+              rabbit_route("Lists the [nodes](#clusters)")});
+  router.add({"GET", "/api/nodes/{node}", Access::kMonitoring, get_node,
+              rabbit_route("Shows a node",
+                           "Unless a node has that name, `rabbit@HOST` means `ringtail@HOST`.")});
+  router.add({"GET", "/api/nodes/{node}/memory", Access::kMonitoring,
+              get_node_memory<memory_in_bytes>,
+              rabbit_route("Shows the parts of a node's memory in bytes")});
+  router.add({"GET", "/api/nodes/{node}/memory/relative", Access::kMonitoring,
+              get_node_memory<memory_in_percent>,
+              rabbit_route("Shows the parts of a node's memory in percent")});
+  router.add({"DELETE", "/api/reset", Access::kAdministrator, reset_all_samples,
+              rabbit_route("Discards the samples of all nodes, but no counters")});
+  router.add({"DELETE", "/api/reset/{node}", Access::kAdministrator, reset_samples_of_node,
+              rabbit_route("Discards the samples of one node")});
   add_node_removal_routes(router);
 }
 

@@ -14,7 +14,6 @@
 #include "broker/http/views/shapes.h"
 #include "broker/runtime/text/parse_number.h"
 #include "broker/runtime/version.h"
-#include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {
 
@@ -164,12 +163,19 @@ Response extensions(Call&) {
 
 void add_overview_routes(Router& router) {
   constexpr Access kAny = Access::kManagement;
-  router.add({"GET", "/api/overview", kAny, overview});
-  router.add({"GET", "/api/overview/samples", Access::kMonitoring, overview_samples});
-  router.add({"GET", "/api/version", Access::kEverybody, rabbitmq_version});
-  router.add({"GET", "/api/extensions", kAny, extensions});
-  router.add({"GET", "/api/deprecated-features", Access::kAdministrator, empty_list});
-  router.add({"GET", "/api/deprecated-features/used", Access::kAdministrator, empty_list});
+  router.add({"GET", "/api/overview", kAny, overview,
+              rabbit_route("Shows the cluster's versions, totals and rates")});
+  router.add({"GET", "/api/overview/samples", Access::kMonitoring, overview_samples,
+              own_route("Returns the samples that nodes exchange",
+                        "Parameter: `after`, in milliseconds since 1970.")});
+  router.add({"GET", "/api/version", Access::kEverybody, rabbitmq_version,
+              rabbit_route("Names the RabbitMQ release whose API this is")});
+  router.add({"GET", "/api/extensions", kAny, extensions,
+              rabbit_route("Lists the management extensions")});
+  router.add({"GET", "/api/deprecated-features", Access::kAdministrator, empty_list,
+              rabbit_route("Returns an empty list")});
+  router.add({"GET", "/api/deprecated-features/used", Access::kAdministrator, empty_list,
+              rabbit_route("Returns an empty list")});
 }
 
 void add_routes(Router& router) {

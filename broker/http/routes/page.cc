@@ -129,9 +129,11 @@ Response login_settings(Call& call) {
 }  // namespace
 
 void add_page_routes(Router& router) {
-  router.add({"GET", "/api/auth/login-settings", Access::kEverybody, login_settings});
-  router.add({"GET", "/", Access::kEverybody, index});
-  router.add({"GET", "/page/*", Access::kEverybody, part});
+  router.add({"GET", "/api/auth/login-settings", Access::kEverybody, login_settings,
+              own_route("Tells the management UI how users log in")});
+  router.add({"GET", "/", Access::kEverybody, index, rabbit_route("Serves the management UI")});
+  router.add({"GET", "/page/{file}", Access::kEverybody, part,
+              own_route("Serves a file of the management UI")});
 }
 
 }  // namespace ringtail::broker::http

@@ -223,19 +223,35 @@ std::string cluster_name(Call& call) {
 
 void add_parameter_routes(Router& router) {
   constexpr Access kAny = Access::kManagement;
-  router.add({"GET", "/api/parameters", kAny, list_parameters});
-  router.add({"GET", "/api/parameters/*", kAny, parameters_of_component});
-  router.add({"GET", "/api/parameters/*/*", kAny, parameters_of_vhost});
-  router.add({"GET", "/api/parameters/*/*/*", kAny, get_parameter});
-  router.add({"PUT", "/api/parameters/*/*/*", kAny, put_parameter});
-  router.add({"DELETE", "/api/parameters/*/*/*", kAny, delete_parameter});
+  router.add({"GET", "/api/parameters", kAny, list_parameters,
+              rabbit_route("Lists runtime parameters",
+                           "All routes below `/api/parameters` need the tag `policymaker`, and may "
+                           "[hide passwords](../operate/access.md#stored-passwords).")});
+  router.add({"GET", "/api/parameters/{component}", kAny, parameters_of_component,
+              rabbit_route("Lists the parameters of a component")});
+  router.add({"GET", "/api/parameters/{component}/{vhost}", kAny, parameters_of_vhost,
+              rabbit_route("Lists a component's parameters in a virtual host")});
+  router.add({"GET", "/api/parameters/{component}/{vhost}/{name}", kAny, get_parameter,
+              rabbit_route("Shows a parameter")});
+  router.add(
+      {"PUT", "/api/parameters/{component}/{vhost}/{name}", kAny, put_parameter,
+       rabbit_route("Sets a parameter", "Only an administrator may change `vhost-limits`.")});
+  router.add(
+      {"DELETE", "/api/parameters/{component}/{vhost}/{name}", kAny, delete_parameter,
+       rabbit_route("Deletes a parameter", "Only an administrator may change `vhost-limits`.")});
   add_bridge_routes(router);
-  router.add({"GET", "/api/global-parameters", kAny, list_global});
-  router.add({"GET", "/api/global-parameters/*", kAny, get_global});
-  router.add({"PUT", "/api/global-parameters/*", Access::kAdministrator, put_global});
-  router.add({"DELETE", "/api/global-parameters/*", Access::kAdministrator, delete_global});
-  router.add({"GET", "/api/cluster-name", kAny, get_cluster_name});
-  router.add({"PUT", "/api/cluster-name", Access::kAdministrator, put_cluster_name});
+  router.add({"GET", "/api/global-parameters", kAny, list_global,
+              rabbit_route("Lists global parameters", "Needs the tag `policymaker`.")});
+  router.add({"GET", "/api/global-parameters/{name}", kAny, get_global,
+              rabbit_route("Shows a global parameter", "Needs the tag `policymaker`.")});
+  router.add({"PUT", "/api/global-parameters/{name}", Access::kAdministrator, put_global,
+              rabbit_route("Sets a global parameter")});
+  router.add({"DELETE", "/api/global-parameters/{name}", Access::kAdministrator, delete_global,
+              rabbit_route("Deletes a global parameter")});
+  router.add({"GET", "/api/cluster-name", kAny, get_cluster_name,
+              rabbit_route("Shows the cluster's name")});
+  router.add({"PUT", "/api/cluster-name", Access::kAdministrator, put_cluster_name,
+              rabbit_route("Sets the cluster's name")});
 }
 
 }  // namespace ringtail::broker::http

@@ -34,8 +34,12 @@ Response set_queue_paused(Call& call) {
 }  // namespace
 
 void add_pause_routes(Router& router) {
-  router.add({"PUT", "/api/queues/*/*/pause", Access::kVhost, set_queue_paused<true>});
-  router.add({"PUT", "/api/queues/*/*/resume", Access::kVhost, set_queue_paused<false>});
+  router.add({"PUT", "/api/queues/{vhost}/{queue}/pause", Access::kVhost, set_queue_paused<true>,
+              own_route("Stops a queue's deliveries",
+                        "Needs the configure permission. Returns 204, also if nothing changes.")});
+  router.add({"PUT", "/api/queues/{vhost}/{queue}/resume", Access::kVhost, set_queue_paused<false>,
+              own_route("Resumes a queue's deliveries",
+                        "Needs the configure permission. Returns 204, also if nothing changes.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -188,21 +188,36 @@ Response delete_topic_permission(Call& call) {
 
 void add_permission_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"GET", "/api/permissions", kAdmin, list_permissions});
-  router.add({"GET", "/api/permissions/*/*", kAdmin, get_permission});
-  router.add({"PUT", "/api/permissions/*/*", kAdmin, put_permission});
-  router.add({"DELETE", "/api/permissions/*/*", kAdmin, delete_permission});
-  router.add({"GET", "/api/users/*/permissions", kAdmin, permissions_of_user});
-  router.add({"GET", "/api/vhosts/*/permissions", kAdmin, permissions_of_vhost});
-  router.add({"GET", "/api/topic-permissions", kAdmin, list_topic_permissions});
-  router.add({"GET", "/api/topic-permissions/*/*", kAdmin, get_topic_permissions});
-  router.add({"PUT", "/api/topic-permissions/*/*", kAdmin, put_topic_permission});
-  router.add({"DELETE", "/api/topic-permissions/*/*", kAdmin, delete_topic_permissions});
-  router.add({"GET", "/api/topic-permissions/*/*/*", kAdmin, get_topic_permission});
-  router.add({"PUT", "/api/topic-permissions/*/*/*", kAdmin, put_topic_permission_of_exchange});
-  router.add({"DELETE", "/api/topic-permissions/*/*/*", kAdmin, delete_topic_permission});
-  router.add({"GET", "/api/users/*/topic-permissions", kAdmin, topic_permissions_of_user});
-  router.add({"GET", "/api/vhosts/*/topic-permissions", kAdmin, topic_permissions_of_vhost});
+  router.add(
+      {"GET", "/api/permissions", kAdmin, list_permissions, rabbit_route("Lists all permissions")});
+  router.add({"GET", "/api/permissions/{vhost}/{user}", kAdmin, get_permission,
+              rabbit_route("Shows a user's permissions in a virtual host")});
+  router.add({"PUT", "/api/permissions/{vhost}/{user}", kAdmin, put_permission,
+              rabbit_route("Sets a user's permissions in a virtual host")});
+  router.add({"DELETE", "/api/permissions/{vhost}/{user}", kAdmin, delete_permission,
+              rabbit_route("Revokes a user's access to a virtual host")});
+  router.add({"GET", "/api/users/{user}/permissions", kAdmin, permissions_of_user,
+              rabbit_route("Lists a user's permissions")});
+  router.add({"GET", "/api/vhosts/{vhost}/permissions", kAdmin, permissions_of_vhost,
+              rabbit_route("Lists the permissions in a virtual host")});
+  router.add({"GET", "/api/topic-permissions", kAdmin, list_topic_permissions,
+              rabbit_route("Lists all topic permissions")});
+  router.add({"GET", "/api/topic-permissions/{vhost}/{user}", kAdmin, get_topic_permissions,
+              rabbit_route("Lists a user's topic permissions in a virtual host")});
+  router.add({"PUT", "/api/topic-permissions/{vhost}/{user}", kAdmin, put_topic_permission,
+              rabbit_route("Sets the topic permission for the exchange in the body")});
+  router.add({"DELETE", "/api/topic-permissions/{vhost}/{user}", kAdmin, delete_topic_permissions,
+              rabbit_route("Deletes a user's topic permissions in a virtual host")});
+  router.add({"GET", "/api/topic-permissions/{vhost}/{user}/{exchange}", kAdmin,
+              get_topic_permission, rabbit_route("Shows a topic permission")});
+  router.add({"PUT", "/api/topic-permissions/{vhost}/{user}/{exchange}", kAdmin,
+              put_topic_permission_of_exchange, rabbit_route("Sets a topic permission")});
+  router.add({"DELETE", "/api/topic-permissions/{vhost}/{user}/{exchange}", kAdmin,
+              delete_topic_permission, rabbit_route("Deletes a topic permission")});
+  router.add({"GET", "/api/users/{user}/topic-permissions", kAdmin, topic_permissions_of_user,
+              rabbit_route("Lists a user's topic permissions")});
+  router.add({"GET", "/api/vhosts/{vhost}/topic-permissions", kAdmin, topic_permissions_of_vhost,
+              rabbit_route("Lists the topic permissions in a virtual host")});
 }
 
 }  // namespace ringtail::broker::http

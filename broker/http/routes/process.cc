@@ -97,11 +97,20 @@ Response get_shards(Call& call) {
 
 void add_process_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"GET", "/api/app/process", kAdmin, get_process});
-  router.add({"GET", "/api/app/resolver", kAdmin, get_resolver});
-  router.add({"GET", "/api/app/resolver/*/*", kAdmin, get_addresses});
-  router.add({"GET", "/api/app/cipher-suites", kAdmin, get_cipher_suites});
-  router.add({"GET", "/api/app/shards", kAdmin, get_shards});
+  router.add({"GET", "/api/app/process", kAdmin, get_process,
+              own_route("Shows the pid, the arguments and the environment, without secrets")});
+  router.add({"GET", "/api/app/resolver", kAdmin, get_resolver,
+              own_route("Shows the resolver's settings")});
+  router.add(
+      {"GET", "/api/app/resolver/{family}/{host}", kAdmin, get_addresses,
+       own_route(
+           "Resolves a host name",
+           "The family is `ipv4` or `ipv6`. Returns `addresses`, or the `reason` for a failure.")});
+  router.add({"GET", "/api/app/cipher-suites", kAdmin, get_cipher_suites,
+              own_route("Lists the listeners' cipher suites",
+                        "With the parameter `all=true`, lists the default ones.")});
+  router.add({"GET", "/api/app/shards", kAdmin, get_shards,
+              own_route("Shows each shard's liveness and CPU time")});
 }
 
 }  // namespace ringtail::broker::http

@@ -26,6 +26,7 @@
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/channel_names.h"
 #include "cluster/metadata/placement/quorum_group.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -112,9 +113,9 @@ void put_mirrors(Json& json, const QueueRecord& queue, const ClusterNodes& nodes
   json["epoch"] = queue.view->epoch;
   json["confirm_mode"] = confirm_mode_of(queue);
   if (queue.view->quorum > 0) json["members_required"] = queue.view->quorum;
-  if (queue.view->lossy_epoch != 0) {
-    json["lossy_epoch"] = queue.view->lossy_epoch;
-    json["loss_acknowledged"] = queue.view->loss_acknowledged;
+  if (queue.view->loss.epoch() != 0) {
+    json["lossy_epoch"] = queue.view->loss.epoch();
+    json["loss_acknowledged"] = queue.view->loss.acknowledged();
   }
   if (!queue.view->former.empty())
     json["former_replicas"] = former_replicas_json(*queue.view, nodes);
@@ -604,14 +605,30 @@ Response queue_action(Call& call) {
 }  // namespace
 
 void add_queue_routes(Router& router) {
-  router.add({"GET", "/api/queues", Access::kManagement, list_queues});
-  router.add({"GET", "/api/queues/detailed", Access::kManagement, detailed_queues});
-  router.add({"GET", "/api/queues/*", Access::kVhostVisible, queues_of_vhost});
-  router.add({"GET", "/api/queues/*/*", Access::kVhostVisible, get_queue});
-  router.add({"PUT", "/api/queues/*/*", Access::kVhost, put_queue});
-  router.add({"DELETE", "/api/queues/*/*", Access::kVhost, delete_queue});
-  router.add({"DELETE", "/api/queues/*/*/contents", Access::kVhost, purge_queue});
-  router.add({"POST", "/api/queues/*/*/actions", Access::kAdministrator, queue_action});
+  router.add({"GET", "/api/queues", Access::kManagement, list_queues,
+              rabbit_route("Lists [queues](#queues)")});
+  router.add({"GET", "/api/queues/detailed", Access::kManagement, detailed_queues,
+              rabbit_route("Lists queues, like `/api/queues`")});
+  router.add({"GET", "/api/queues/{vhost}", Access::kVhostVisible, queues_of_vhost,
+              rabbit_route("Lists the queues of a virtual host")});
+  router.add({"GET", "/api/queues/{vhost}/{queue}", Access::kVhostVisible, get_queue,
+              rabbit_route("Shows a queue")});
+  router.add({"PUT", "/api/queues/{vhost}/{queue}", Access::kVhost, put_queue,
+              rabbit_route("Declares a queue",
+                           "With `node` in the body, declares it on that node; 400 if that is "
+                           "down, drained, a witness or being decommissioned.")});
+  router.add(
+      {"DELETE", "/api/queues/{vhost}/{queue}", Access::kVhost, delete_queue,
+       rabbit_route("Deletes a queue",
+                    "Also works while the queue's node is down, but then returns 404 with "
+                    "`if-empty=true`. Only an administrator may delete an `amq.mqtt.` queue.")});
+  router.add({"DELETE", "/api/queues/{vhost}/{queue}/contents", Access::kVhost, purge_queue,
+              rabbit_route("Purges a queue")});
+  router.add({"POST", "/api/queues/{vhost}/{queue}/actions", Access::kAdministrator, queue_action,
+              rabbit_route(
+                  "Synchronises mirrors or transfers the master",
+                  "Body: the `action` `sync` or `cancel_sync` (204, even for an unmirrored queue), "
+                  "or `transfer` with the `node` of a synchronised mirror (204, or 400).")});
 }
 
 }  // namespace ringtail::broker::http

@@ -8,6 +8,7 @@
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/runtime/text/pattern.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -70,11 +71,18 @@ Response queues_without_leader(Call& call) {
 void add_quorum_status_routes(Router& router) {
   constexpr Access kAny = Access::kManagement;
   const std::string check = "/api/health/checks/quorum-queues-without-elected-leaders";
-  router.add({"GET", "/api/queues/quorum/*/*/status", Access::kVhostVisible, quorum_queue_status});
-  router.add({"GET", check + "/all-vhosts", kAny, queues_without_leader<false, false>});
-  router.add({"GET", check + "/all-vhosts/pattern/*", kAny, queues_without_leader<false, true>});
-  router.add({"GET", check + "/vhost/*", kAny, queues_without_leader<true, false>});
-  router.add({"GET", check + "/vhost/*/pattern/*", kAny, queues_without_leader<true, true>});
+  router.add({"GET", "/api/queues/quorum/{vhost}/{queue}/status", Access::kVhostVisible,
+              quorum_queue_status, rabbit_route("Lists the members of a quorum queue")});
+  router.add({"GET", check + "/all-vhosts", kAny, queues_without_leader<false, false>,
+              rabbit_route("Fails if a quorum queue is down")});
+  router.add({"GET", check + "/all-vhosts/pattern/{regex}", kAny,
+              queues_without_leader<false, true>,
+              rabbit_route("Fails if a matching quorum queue is down")});
+  router.add({"GET", check + "/vhost/{vhost}", kAny, queues_without_leader<true, false>,
+              rabbit_route("Fails if a quorum queue of the virtual host is down")});
+  router.add({"GET", check + "/vhost/{vhost}/pattern/{regex}", kAny,
+              queues_without_leader<true, true>,
+              rabbit_route("Fails if a matching quorum queue of the virtual host is down")});
 }
 
 }  // namespace ringtail::broker::http

@@ -13,7 +13,7 @@
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/cluster_nodes.h"
 #include "broker/runtime/text/pattern.h"
-#include "broker/shard/broker_shard.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -185,9 +185,16 @@ Response cancel_rebalance(Call& call) {
 }  // namespace
 
 void add_rebalance_routes(Router& router) {
-  router.add({"POST", "/api/rebalance/queues", Access::kAdministrator, rebalance});
-  router.add({"GET", "/api/rebalance/queues", Access::kMonitoring, show_rebalance});
-  router.add({"DELETE", "/api/rebalance/queues", Access::kAdministrator, cancel_rebalance});
+  router.add({"POST", "/api/rebalance/queues", Access::kAdministrator, rebalance,
+              rabbit_route("Spreads masters and replicas evenly",
+                           "Body, each optional: `type`, `vhost_pattern`, `queue_pattern`, "
+                           "`masters_only` and `concurrency`. Unlike RabbitMQ, returns each node's "
+                           "numbers of masters, `replicas` and `pending_moves`. Masters are handed "
+                           "over before the response; replica moves continue after it.")});
+  router.add({"GET", "/api/rebalance/queues", Access::kMonitoring, show_rebalance,
+              own_route("Shows the `running` moves and the number `waiting`")});
+  router.add({"DELETE", "/api/rebalance/queues", Access::kAdministrator, cancel_rebalance,
+              own_route("Cancels the moves")});
   add_decommission_routes(router);
 }
 

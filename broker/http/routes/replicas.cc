@@ -8,6 +8,7 @@
 #include "broker/http/views/queue_rows.h"
 #include "broker/runtime/text/pattern.h"
 #include "cluster/metadata/placement/quorum_group.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -80,7 +81,7 @@ Response promote_replica(Call& call) {
                        ", which is down: start it, or name another node");
   }
   return json_response({{"node", result.node->name},
-                        {"lossy_epoch", result.queue->view->lossy_epoch},
+                        {"lossy_epoch", result.queue->view->loss.epoch()},
                         {"former_replicas", former_replicas_json(*record->view, nodes)}});
 }
 
@@ -178,15 +179,27 @@ Response shrink_quorum_queues(Call& call) {
 
 void add_replica_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"POST", "/api/queues/*/*/promote", kAdmin, at_disk_fault_level<promote_replica>});
-  router.add({"POST", "/api/queues/quorum/*/*/replicas/add", kAdmin,
-              at_disk_fault_level<change_member<true>>});
-  router.add({"DELETE", "/api/queues/quorum/*/*/replicas/delete", kAdmin,
-              at_disk_fault_level<change_member<false>>});
-  router.add({"POST", "/api/queues/quorum/replicas/on/*/grow", kAdmin,
-              at_disk_fault_level<grow_quorum_queues>});
-  router.add({"DELETE", "/api/queues/quorum/replicas/on/*/shrink", kAdmin,
-              at_disk_fault_level<shrink_quorum_queues>});
+  router.add({"POST", "/api/queues/{vhost}/{queue}/promote", kAdmin,
+              at_disk_fault_level<promote_replica>,
+              own_route("Promotes a replica of a queue that is down, which may lose messages",
+                        "Body: an object with an optional `node`.")});
+  router.add({"POST", "/api/queues/quorum/{vhost}/{queue}/replicas/add", kAdmin,
+              at_disk_fault_level<change_member<true>>,
+              rabbit_route("Adds a replica of a quorum queue or a stream", "Body: `node`.")});
+  router.add({"DELETE", "/api/queues/quorum/{vhost}/{queue}/replicas/delete", kAdmin,
+              at_disk_fault_level<change_member<false>>,
+              rabbit_route("Removes a replica of a quorum queue or a stream", "Body: `node`.")});
+  router.add(
+      {"POST", "/api/queues/quorum/replicas/on/{node}/grow", kAdmin,
+       at_disk_fault_level<grow_quorum_queues>,
+       rabbit_route("Adds replicas of quorum queues on a node",
+                    "Body: `strategy`, `vhost_pattern` and `queue_pattern`. With the parameter "
+                    "`type=stream`, changes streams instead. Returns a row for each queue.")});
+  router.add({"DELETE", "/api/queues/quorum/replicas/on/{node}/shrink", kAdmin,
+              at_disk_fault_level<shrink_quorum_queues>,
+              rabbit_route("Removes the replicas of quorum queues from a node",
+                           "With the parameter `type=stream`, changes streams instead. Returns a "
+                           "row for each queue.")});
   add_loss_routes(router);
 }
 

@@ -107,10 +107,19 @@ Response delete_stored_offset(Call& call) {
 }  // namespace
 
 void add_stream_routes(Router& router) {
-  router.add({"GET", "/api/stream/*/*/tracking", Access::kVhostVisible, get_tracking});
-  router.add({"PUT", "/api/stream/*/*/tracking/offsets/*", Access::kVhost, put_stored_offset});
   router.add(
-      {"DELETE", "/api/stream/*/*/tracking/offsets/*", Access::kVhost, delete_stored_offset});
+      {"GET", "/api/stream/{vhost}/{stream}/tracking", Access::kVhostVisible, get_tracking,
+       rabbit_route("Lists the stored `offsets` and the last publishing ids of `writers`, by name",
+                    "The parameter `type`, `offset` or `writer`, selects one kind.")});
+  router.add({"PUT", "/api/stream/{vhost}/{stream}/tracking/offsets/{name}", Access::kVhost,
+              put_stored_offset,
+              own_route("Changes a stored offset",
+                        "Needs the read permission. Body: `offset`, from -1 (before the first "
+                        "message) to the stream's last offset. 404 if the name has no offset.")});
+  router.add({"DELETE", "/api/stream/{vhost}/{stream}/tracking/offsets/{name}", Access::kVhost,
+              delete_stored_offset,
+              own_route("Deletes a stored offset",
+                        "Needs the read permission. 404 if the name has no offset.")});
   add_super_stream_routes(router);
 }
 

@@ -134,16 +134,25 @@ Response auth_settings(Call& call) {
 }  // namespace
 
 void add_user_routes(Router& router) {
-  router.add({"GET", "/api/whoami", Access::kManagement, whoami});
-  router.add({"GET", "/api/users", Access::kAdministrator, list_users});
+  router.add({"GET", "/api/whoami", Access::kManagement, whoami,
+              rabbit_route("Shows the user, and the `node` that serves the request")});
   router.add(
-      {"GET", "/api/users/without-permissions", Access::kAdministrator, users_without_permissions});
-  router.add({"POST", "/api/users/bulk-delete", Access::kAdministrator, delete_users});
-  router.add({"GET", "/api/users/*", Access::kAdministrator, get_user});
-  router.add({"PUT", "/api/users/*", Access::kAdministrator, put_user});
-  router.add({"DELETE", "/api/users/*", Access::kAdministrator, delete_user});
-  router.add({"GET", "/api/auth/hash_password/*", Access::kAdministrator, hash_of_password});
-  router.add({"GET", "/api/auth", Access::kManagement, auth_settings});
+      {"GET", "/api/users", Access::kAdministrator, list_users, rabbit_route("Lists users")});
+  router.add({"GET", "/api/users/without-permissions", Access::kAdministrator,
+              users_without_permissions,
+              rabbit_route("Lists the users that have no virtual host")});
+  router.add({"POST", "/api/users/bulk-delete", Access::kAdministrator, delete_users,
+              rabbit_route("Deletes the `users` in the body")});
+  router.add(
+      {"GET", "/api/users/{user}", Access::kAdministrator, get_user, rabbit_route("Shows a user")});
+  router.add({"PUT", "/api/users/{user}", Access::kAdministrator, put_user,
+              rabbit_route("Creates or changes a user")});
+  router.add({"DELETE", "/api/users/{user}", Access::kAdministrator, delete_user,
+              rabbit_route("Deletes a user")});
+  router.add({"GET", "/api/auth/hash_password/{password}", Access::kAdministrator, hash_of_password,
+              rabbit_route("Returns a salted hash of a password")});
+  router.add({"GET", "/api/auth", Access::kManagement, auth_settings,
+              rabbit_route("Shows whether OAuth 2 is enabled")});
 }
 
 }  // namespace ringtail::broker::http

@@ -378,22 +378,40 @@ Response delete_user_limit(Call& call) {
 
 void add_vhost_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"GET", "/api/vhosts", Access::kManagement, list_vhosts});
-  router.add({"GET", "/api/vhosts/*", kAdmin, get_vhost});
-  router.add({"PUT", "/api/vhosts/*", kAdmin, put_vhost});
-  router.add({"DELETE", "/api/vhosts/*", kAdmin, delete_vhost});
-  constexpr const char* kProtection = "/api/vhosts/*/deletion/protection";
-  router.add({"POST", kProtection, kAdmin, set_deletion_protection<true>});
-  router.add({"DELETE", kProtection, kAdmin, set_deletion_protection<false>});
-  router.add({"POST", "/api/vhosts/*/start/*", kAdmin, start_vhost});
-  router.add({"GET", "/api/vhost-limits", Access::kManagement, list_vhost_limits});
-  router.add({"GET", "/api/vhost-limits/*", Access::kVhostTotals, get_vhost_limits});
-  router.add({"PUT", "/api/vhost-limits/*/*", kAdmin, put_vhost_limit});
-  router.add({"DELETE", "/api/vhost-limits/*/*", kAdmin, delete_vhost_limit});
-  router.add({"GET", "/api/user-limits", Access::kManagement, list_user_limits});
-  router.add({"GET", "/api/user-limits/*", Access::kManagement, get_user_limits});
-  router.add({"PUT", "/api/user-limits/*/*", kAdmin, put_user_limit});
-  router.add({"DELETE", "/api/user-limits/*/*", kAdmin, delete_user_limit});
+  router.add({"GET", "/api/vhosts", Access::kManagement, list_vhosts,
+              rabbit_route("Lists the user's virtual hosts, or all with the tag `monitoring`")});
+  router.add(
+      {"GET", "/api/vhosts/{vhost}", kAdmin, get_vhost, rabbit_route("Shows a virtual host")});
+  router.add({"PUT", "/api/vhosts/{vhost}", kAdmin, put_vhost,
+              rabbit_route("Creates or changes a virtual host",
+                           "Unlike in RabbitMQ, also acts on `protected_from_deletion`, at the top "
+                           "of the body or in `metadata`; 400 if the two differ.")});
+  router.add(
+      {"DELETE", "/api/vhosts/{vhost}", kAdmin, delete_vhost,
+       rabbit_route("Deletes a virtual host and everything in it", "412 if it is protected.")});
+  constexpr const char* kProtection = "/api/vhosts/{vhost}/deletion/protection";
+  router.add({"POST", kProtection, kAdmin, set_deletion_protection<true>,
+              rabbit_route("Protects a virtual host from deletion")});
+  router.add({"DELETE", kProtection, kAdmin, set_deletion_protection<false>,
+              rabbit_route("Removes the protection from deletion")});
+  router.add({"POST", "/api/vhosts/{vhost}/start/{node}", kAdmin, start_vhost,
+              rabbit_route("Has no effect: virtual hosts always run")});
+  router.add({"GET", "/api/vhost-limits", Access::kManagement, list_vhost_limits,
+              rabbit_route("Lists the limits of virtual hosts")});
+  router.add({"GET", "/api/vhost-limits/{vhost}", Access::kVhostTotals, get_vhost_limits,
+              rabbit_route("Shows the limits of a virtual host")});
+  router.add({"PUT", "/api/vhost-limits/{vhost}/{name}", kAdmin, put_vhost_limit,
+              rabbit_route("Sets a limit of a virtual host")});
+  router.add({"DELETE", "/api/vhost-limits/{vhost}/{name}", kAdmin, delete_vhost_limit,
+              rabbit_route("Removes a limit of a virtual host")});
+  router.add({"GET", "/api/user-limits", Access::kManagement, list_user_limits,
+              rabbit_route("Lists the limits of users")});
+  router.add({"GET", "/api/user-limits/{user}", Access::kManagement, get_user_limits,
+              rabbit_route("Shows the limits of a user")});
+  router.add({"PUT", "/api/user-limits/{user}/{name}", kAdmin, put_user_limit,
+              rabbit_route("Sets a limit of a user")});
+  router.add({"DELETE", "/api/user-limits/{user}/{name}", kAdmin, delete_user_limit,
+              rabbit_route("Removes a limit of a user")});
 }
 
 }  // namespace ringtail::broker::http

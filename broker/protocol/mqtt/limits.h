@@ -1,4 +1,4 @@
-// Limits on what one MQTT client can make a node hold (docs/MQTT.md, "Limits").
+// Limits on what one MQTT client can make a node hold (docs/reference/limits.md).
 #pragma once
 
 #include <cstddef>

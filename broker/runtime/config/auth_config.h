@@ -1,4 +1,4 @@
-// The settings of the authentication and authorisation back ends (docs/AUTHENTICATION.md).
+// The settings of the authentication and authorisation back ends (docs/operate/authentication.md).
 #pragma once
 
 #include <cstdint>

@@ -35,8 +35,8 @@ struct PeerAddress {
 // "host:port", "[::1]:port", "host", "name@host"; without a port the usual one.
 bool parse_peer(std::string_view text, PeerAddress& out);
 
-// What partitions mean in RabbitMQ. Here a minority never changes metadata; docs/CLUSTERING.md says
-// what is left of each.
+// What partitions mean in RabbitMQ. Here a minority never changes metadata;
+// docs/concepts/partitions.md says what is left of each.
 enum class PartitionHandling : unsigned char {
   kIgnore,
   kPauseMinority,

@@ -134,7 +134,8 @@ constexpr std::array kAccessKeys = {
             "hashing algorithm for new passwords: `rabbit_password_hashing_sha256` (default), "
             "`..._sha512` or `..._md5`"),
     applied("event_exchange.enabled", apply_event_exchange,
-            "`true` publishes [events](EVENTS.md) to `amq.rabbitmq.event` (default: whether "
+            "`true` publishes [events](../operate/monitoring.md#events) to `amq.rabbitmq.event` "
+            "(default: whether "
             "the plug-in `rabbitmq_event_exchange` is enabled)"),
     applied("event_exchange.vhost", apply_event_vhost,
             "virtual host of that exchange (default: `default_vhost`)"),

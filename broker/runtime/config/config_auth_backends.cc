@@ -193,7 +193,8 @@ constexpr std::array kAuthBackendKeys = {
             "TLS versions to use: `tlsv1.2`, `tlsv1.3` (default: both); older versions are "
             "skipped with a warning"),
     applied("auth_ldap.refusal_delay", apply_ldap_refusal_delay,
-            "milliseconds before a [refused password](AUTHENTICATION.md#account-lockout) is sent "
+            "milliseconds before a [refused "
+            "password](../operate/authentication.md#account-lockout) is sent "
             "to the directory again; 0 sends it at every login (default: 30000)"),
     applied("auth_ldap.timeout", set_auth_timeout<kLdapKeys, &LdapConfig::timeout_ms>,
             "milliseconds for one login or permission check (default: 5000; at most 60000)"),
@@ -223,7 +224,7 @@ constexpr std::array kAuthBackendKeys = {
             apply_ldap_bind<&LdapConfig::other_bind>,
             "identity for queries: `as_user` (default), `anon` or an account"),
     applied("auth_ldap.queries.vhost_access", set_auth<kLdapKeys, &LdapConfig::vhost_query>,
-            "[query](AUTHENTICATION.md#queries) for virtual hosts (default: allow all)"),
+            "[query](../operate/authentication.md#queries) for virtual hosts (default: allow all)"),
     applied("auth_ldap.queries.resource_access", set_auth<kLdapKeys, &LdapConfig::resource_query>,
             "query for queues and exchanges (default: allow all)"),
     applied("auth_ldap.queries.topic_access", set_auth<kLdapKeys, &LdapConfig::topic_query>,

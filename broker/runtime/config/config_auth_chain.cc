@@ -90,7 +90,8 @@ Result<AuthChain> resolve_chain(ConfigDraft& draft, const std::string& key,
 
 constexpr std::array kAuthChainKeys = {
     applied("auth_backends.* auth_backends.*.authn auth_backends.*.authz", apply_backend,
-            "[back ends](AUTHENTICATION.md) in the order in which they are tried: `internal` "
+            "[back ends](../operate/authentication.md) in the order in which they are tried: "
+            "`internal` "
             "(default), `ldap`, `oauth2`, `http` or `cache`"),
     applied("http_dispatch.auth_backends.* http_dispatch.auth_backends.*.authn "
             "http_dispatch.auth_backends.*.authz",

@@ -143,10 +143,11 @@ std::string apply_node_tag(ConfigDraft& draft, std::string_view value) {
 
 constexpr std::array kClusterKeys = {
     applied("node_tags.zone", apply_node_tag,
-            "the node's [zone](CLUSTERING.md#zones); replicas are spread across zones"),
+            "the node's [zone](../operate/nodes.md#zones); replicas are spread across zones"),
     applied("node_tags.**", apply_node_tag, "shown in `/api/overview`"),
     applied("cluster_formation.peer_discovery_backend", apply_discovery,
-            "[peer discovery](CLUSTERING.md) backend: `classic_config` (default), `dns` or `k8s`"),
+            "[peer discovery](../start/cluster.md#peer-discovery) backend: `classic_config` "
+            "(default), `dns` or `k8s`"),
     applied("cluster_formation.classic_config.nodes.**", apply_listed_node,
             "name of a cluster member, as `name@host`"),
     applied("cluster_formation.dns.hostname", apply_discovery_host,
@@ -174,7 +175,7 @@ constexpr std::array kClusterKeys = {
             "same as `queue_master_locator`; both apply to all queue types"),
     applied("disk_timeout_ms", apply_disk_timeout,
             "milliseconds without a completed write after which the disk is [treated as "
-            "failed](RECOVERY.md) (default: 4000)"),
+            "failed](../operate/node-recovery.md#a-disk-hangs-or-fails) (default: 4000)"),
     refused("cluster_ssl_options.verify", "nodes always verify each other", "verify_peer"),
     refused("cluster_ssl_options.fail_if_no_peer_cert", "nodes always verify each other", "true"),
 };

@@ -134,7 +134,7 @@ constexpr std::array kHttpKeys = {
     applied("management.listener.ssl", apply_legacy_tls,
             "`true` makes the legacy listener serve HTTPS"),
     applied("management.path_prefix", apply_path<&HttpConfig::path_prefix>,
-            "URL path prefix of the management UI and the [HTTP API](HTTP.md)"),
+            "URL path prefix of the management UI and the [HTTP API](http-api.md)"),
     applied("management.cors.allow_origins.**", apply_cors_origin,
             "an origin allowed by CORS, or `*` for any origin"),
     applied("management.cors.allow_origins", apply_no_origins,

@@ -1,5 +1,5 @@
-// The table of configuration keys. It drives the parser and docs/CONFIG-KEYS.md; each section
-// stands in the file that implements its keys.
+// The table of configuration keys. It drives the parser and docs/reference/configuration.md; each
+// section stands in the file that implements its keys.
 #pragma once
 
 #include <span>
@@ -69,7 +69,7 @@ struct GroupedKey {
 // For cacertfile, certfile, keyfile and verify of a back end.
 std::string apply_client_tls(ClientTlsConfig& tls, ConfigDraft& draft, std::string_view value);
 
-// The text of docs/CONFIG-KEYS.md.
+// The text of docs/reference/configuration.md.
 std::string key_reference();
 
 }  // namespace ringtail::runtime

@@ -182,7 +182,8 @@ constexpr std::array kNodeKeys = {
             "maximum number of connections waiting to be accepted, capped by `net.core.somaxconn` "
             "(default: 1024)"),
     applied("proxy_protocol", apply_proxy_protocol,
-            "`true` requires a [PROXY protocol header](CONFIGURATION.md) on every AMQP connection"),
+            "`true` requires a [PROXY protocol header](../operate/configuration.md#load-balancers) "
+            "on every AMQP connection"),
     applied("handshake_timeout", apply_handshake_timeout,
             "time limit for the AMQP handshake and login, in milliseconds (default: 10000)"),
     applied("initial_frame_max", apply_initial_frame_max,
@@ -194,7 +195,8 @@ constexpr std::array kNodeKeys = {
             "`version` in the server properties (default: 3.10.8, and 4.2.5 on AMQP 1.0)"),
     applied("message_interceptors.incoming.set_header_timestamp.overwrite",
             apply_interceptor<&InterceptorConfig::timestamp>,
-            "[adds the time](PROTOCOLS.md#message-interceptors) to each published message; `true` "
+            "[adds the time](../develop/protocols.md#message-interceptors) to each published "
+            "message; `true` "
             "replaces the publisher's"),
     applied("message_interceptors.incoming.set_header_routing_node.overwrite",
             apply_interceptor<&InterceptorConfig::routing_node>,
@@ -208,10 +210,10 @@ constexpr std::array kNodeKeys = {
     applied("max_channels_per_connection", apply_channel_max, "same as `--channel-max`"),
     applied("consumer_max_per_channel", apply_count_limit<&Config::consumer_max_per_channel>,
             "maximum number of consumers per channel (default: no limit)"),
-    applied(
-        "consumer_timeout_response", apply_timeout_response,
-        "effect of a queue's or the node's [consumer timeout](CONFIGURATION.md#consumer-timeout): "
-        "`close_channel` or `notify_consumer` (default: `close_channel`)"),
+    applied("consumer_timeout_response", apply_timeout_response,
+            "effect of a queue's or the node's [consumer "
+            "timeout](../develop/retries-and-ordering.md#consumer-timeouts): "
+            "`close_channel` or `notify_consumer` (default: `close_channel`)"),
     applied("vhost_max", apply_count_limit<&Config::vhost_max>,
             "maximum number of virtual hosts (default: no limit)"),
     applied("cluster_queue_limit", apply_count_limit<&Config::cluster_queue_limit>,
@@ -230,19 +232,21 @@ constexpr std::array kNodeKeys = {
             "disk; a value above 1 disables this paging (default: 0.5)"),
     applied(
         "queue_memory_budget", apply_queue_memory_budget,
-        "[memory](CONFIGURATION.md#memory) shared by all queues of the node for messages that can "
+        "[memory](../concepts/memory.md) shared by all queues of the node for messages that can "
         "be paged to disk; at least 1MB, capped at a quarter of the watermark (default: 64MiB)"),
     applied("disk_free_limit.absolute", apply_disk_limit_absolute,
             "disk alarm threshold as a size; overrides the relative limit (default: 50MB)"),
     applied("disk_free_limit.relative", apply_disk_limit_relative,
             "disk alarm threshold as a multiple of available memory"),
     applied("scrub.interval", apply_scrub_interval,
-            "seconds between [scrubs](RECOVERY.md), the background checks of queue files; 0 "
+            "seconds between [scrubs](../operate/queue-recovery.md#the-scrub), the background "
+            "checks of queue files; 0 "
             "disables them (default: 86400)"),
     applied("scrub.rate", apply_scrub_rate,
             "bytes that a scrub reads per second, at least 100kB (default: 8MB)"),
     applied("deleted_queues.retention", apply_deleted_retention,
-            "seconds for which the messages of [deleted queues](DELETED-QUEUES.md) are kept; 0 "
+            "seconds for which the messages of [deleted "
+            "queues](../operate/messages.md#deleted-queues) are kept; 0 "
             "keeps none (default: 86400)"),
     applied("deleted_queues.max_size", apply_deleted_size,
             "disk space per node for the messages of deleted queues, at least 1MB (default: 2GB)"),

@@ -192,7 +192,7 @@ constexpr std::array kOAuth2Keys = {
             apply_audience_text<&TokenAudience::id>, "audience that tokens must name"),
     applied("auth_oauth2.resource_servers.*.oauth_provider_id",
             apply_audience_text<&TokenAudience::provider>,
-            "the [provider](AUTHENTICATION.md#several-providers-and-resource-servers) that signs "
+            "the [provider](../operate/oauth2.md#several-providers) that signs "
             "this resource server's tokens"),
     applied("auth_oauth2.default_oauth_provider", apply_default_provider,
             "the provider of all other resource servers (default: the settings directly under "
@@ -220,7 +220,7 @@ constexpr std::array kOAuth2Keys = {
             apply_provider_endpoint<&TokenProvider::issuer>,
             "URL for OpenID Connect discovery, which tokens must name in `iss`"),
     applied("auth_oauth2.accepted_issuers.* auth_oauth2.oauth_providers.*.accepted_issuers.*",
-            apply_accepted_issuer, "further [values of `iss`](AUTHENTICATION.md#the-issuer)"),
+            apply_accepted_issuer, "further [values of `iss`](../operate/oauth2.md#the-issuer)"),
     applied("auth_oauth2.verify_issuer auth_oauth2.oauth_providers.*.verify_issuer",
             apply_verify_issuer, "`false` accepts any `iss`"),
     applied("auth_oauth2.discovery_endpoint_path "

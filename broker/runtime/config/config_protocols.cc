@@ -171,13 +171,14 @@ template <auto kField, std::uint64_t kLeast, std::uint64_t kMost>
 constexpr ApplyValue kStreamNumber = apply_section_number<&Config::stream, kField, kLeast, kMost>;
 
 constexpr std::array kProtocolKeys = {
-    applied("mqtt.listeners.tcp.** mqtt.listeners.ssl.** stomp.listeners.tcp.** "
-            "stomp.listeners.ssl.** web_mqtt.tcp.listener web_mqtt.ssl.listener "
-            "web_stomp.tcp.listener web_stomp.ssl.listener web_amqp.tcp.listener "
-            "web_amqp.ssl.listener",
-            apply_service_listener,
-            "opens a [listener](PROTOCOLS.md#listeners): `port` (on every `bind` address), "
-            "`address:port` or `none`"),
+    applied(
+        "mqtt.listeners.tcp.** mqtt.listeners.ssl.** stomp.listeners.tcp.** "
+        "stomp.listeners.ssl.** web_mqtt.tcp.listener web_mqtt.ssl.listener "
+        "web_stomp.tcp.listener web_stomp.ssl.listener web_amqp.tcp.listener "
+        "web_amqp.ssl.listener",
+        apply_service_listener,
+        "opens a [listener](../develop/protocols.md#listeners): `port` (on every `bind` address), "
+        "`address:port` or `none`"),
     applied("mqtt.listeners.tcp mqtt.listeners.ssl stomp.listeners.tcp stomp.listeners.ssl",
             apply_no_service_listener, "`none`: enabling the plug-in opens no such listener"),
     applied("web_mqtt.tcp.port web_mqtt.ssl.port web_stomp.port web_stomp.tcp.port "
@@ -195,7 +196,7 @@ constexpr std::array kProtocolKeys = {
             apply_service_proxy, "`true` requires a PROXY protocol header on these listeners"),
 
     applied("mqtt.vhost", kMqttText<&MqttConfig::vhost>,
-            "virtual host of [MQTT](MQTT.md) clients that select none (default: `/`)"),
+            "virtual host of [Mqtt](../develop/mqtt.md) clients that select none (default: `/`)"),
     applied("mqtt.exchange", kMqttText<&MqttConfig::exchange>,
             "topic exchange that carries MQTT messages (default: `amq.topic`)"),
     applied("mqtt.allow_anonymous", kMqttSwitch<&MqttConfig::allow_anonymous>,
@@ -254,7 +255,8 @@ constexpr std::array kProtocolKeys = {
             "MQTT clients receive Sparkplug topics unchanged; routing keys contain `spBv1.0`"),
 
     applied("stomp.default_vhost", kStompText<&StompConfig::default_vhost>,
-            "virtual host of [STOMP](STOMP.md) clients without a `host` header (default: `/`)"),
+            "virtual host of [Stomp](../develop/stomp.md) clients without a `host` header "
+            "(default: `/`)"),
     applied("stomp.default_user", kStompText<&StompConfig::default_user>,
             "user of clients without a `login` header (default: `guest`)"),
     applied("stomp.default_pass", kStompText<&StompConfig::default_pass>,
@@ -281,7 +283,7 @@ constexpr std::array kProtocolKeys = {
 
     applied("session_max_per_connection",
             apply_section_number<&Config::amqp10, &Amqp10Config::session_max, 1, 65535>,
-            "[AMQP 1.0](AMQP10.md) sessions per connection (default: 64)"),
+            "[AMQP 1.0](../develop/amqp10.md) sessions per connection (default: 64)"),
     applied("link_max_per_session",
             apply_section_number<&Config::amqp10, &Amqp10Config::link_max, 1, 65535>,
             "AMQP 1.0 links per session (default: 256)"),
@@ -294,15 +296,17 @@ constexpr std::array kProtocolKeys = {
 };
 
 constexpr std::array kStreamKeys = {
-    applied("stream.listeners.tcp.** stream.listeners.ssl.**", apply_service_listener,
-            "opens a [listener](PROTOCOLS.md#listeners): `port` (on every `bind` address), "
-            "`address:port` or `none`"),
+    applied(
+        "stream.listeners.tcp.** stream.listeners.ssl.**", apply_service_listener,
+        "opens a [listener](../develop/protocols.md#listeners): `port` (on every `bind` address), "
+        "`address:port` or `none`"),
     applied("stream.listeners.tcp stream.listeners.ssl", apply_no_service_listener,
             "`none`: enabling the plug-in opens no such listener"),
     applied("stream.proxy_protocol", apply_service_proxy,
             "`true` requires a PROXY protocol header on these listeners"),
     applied("stream.advertised_host", kStreamText<&StreamProtocolConfig::advertised_host>,
-            "host that clients of the [stream protocol](STREAM-PROTOCOL.md#load-balancers) are "
+            "host that clients of the [stream "
+            "protocol](../develop/stream-protocol.md#load-balancers) are "
             "told to connect to"),
     applied("stream.advertised_port",
             kStreamNumber<&StreamProtocolConfig::advertised_port, 1, UINT16_MAX>,

@@ -66,6 +66,7 @@ struct Setting {
   const char* help;
   const char* fallback;  // the default as --help shows it
   ApplyValue apply;
+  const char* details = "";  // continues `help` on the reference page, in Markdown
 };
 
 std::span<const Setting> settings();

@@ -161,7 +161,8 @@ constexpr std::array kTlsKeys = {
     applied("TLS.reuse_sessions", apply_tls_switch<&TlsConfig::reuse_sessions>,
             "`true` enables session tickets, except with `verify_peer` (default: `true`)"),
     applied("TLS.crl_check", apply_crl_check,
-            "[certificate revocation](CONFIGURATION.md) checks: `false` (default), `true`, `peer` "
+            "[certificate revocation](../operate/tls.md#revocation) checks: `false` (default), "
+            "`true`, `peer` "
             "or `best_effort`"),
     applied("TLS.crl_sources.*", apply_crl_source,
             "type of the CRL source; only `dir` is supported"),

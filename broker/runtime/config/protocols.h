@@ -105,7 +105,7 @@ struct Amqp10Config {
 };
 
 struct StreamProtocolConfig {
-  // What clients are told to connect to. Empty or 0: see docs/STREAM-PROTOCOL.md.
+  // What clients are told to connect to. Empty or 0: see docs/develop/stream-protocol.md.
   std::string advertised_host = {};
   std::string advertised_tls_host = {};
   std::uint64_t advertised_port = 0;

@@ -10,7 +10,8 @@
 
 namespace ringtail::sim::product {
 
-// Reads the queue, and reports to the ledger what docs/BACKUP.md promises and the backup lacks.
+// Reads the queue, and reports to the ledger what docs/operate/backup.md promises and the backup
+// lacks.
 void check_backup(Scenario& scenario, const QueueHistory& queue);
 
 // Restores new messages with that route into the queue, repeating requests as the command does.

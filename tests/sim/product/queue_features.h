@@ -1,5 +1,5 @@
-// Retries, message groups, deduplication and the other features of docs/QUEUE-FEATURES.md in the
-// whole-product simulation.
+// Retries, message groups, deduplication and the other features of
+// docs/develop/retries-and-ordering.md in the whole-product simulation.
 #pragma once
 
 #include "tests/sim/product/workload.h"

@@ -1,4 +1,4 @@
-// backup, verify_backup and restore_backup (docs/BACKUP.md).
+// backup, verify_backup and restore_backup (docs/operate/backup.md).
 #include <fmt/format.h>
 
 #include <array>

@@ -8,11 +8,6 @@ namespace ringtail::ctl {
 
 namespace {
 
-struct Absent {
-  std::string_view name;
-  std::string_view instead;
-};
-
 constexpr std::string_view kRename =
     "a node keeps its name; let one with the new name join (join_cluster), and have the old one "
     "forgotten (forget_cluster_node)";
@@ -31,8 +26,7 @@ constexpr std::array kAbsent = {
            "the tool needs no cookie; erlang_cookie_hash compares those of nodes"},
     Absent{"eval_file", kNoErlang},
     Absent{"exec", kNoErlang},
-    Absent{"list_ciphers",
-           "encode and decode, which would use them, are not; cipher_suites lists those of TLS"},
+    Absent{"list_ciphers", "encode and decode are not supported; cipher_suites lists those of TLS"},
     Absent{"list_network_interfaces", "ask the machine: it has 'ip address'"},
     Absent{"observer", "runtime_thread_stats says how busy the node is, and so does its page"},
     Absent{"peek", "export_messages prints the messages of a queue whose node does not run"},
@@ -46,6 +40,8 @@ constexpr std::array kAbsent = {
 };
 
 }  // namespace
+
+std::span<const Absent> absent_commands() { return kAbsent; }
 
 std::string_view instead_of(std::string_view name) {
   const auto found = std::find_if(kAbsent.begin(), kAbsent.end(),

@@ -64,14 +64,16 @@ std::span<const Command> admission_commands() {
               "Tracking stays enabled until the node stops."},
       Command{kGroup, "list_node_auth_attempt_stats", "[--by-source]",
               "Displays the number of successful and failed client logins", 0, 0, "by-source",
-              list_attempts},
+              list_attempts,
+              "--by-source lists the first 1,000 pairs of address and user of each shard."},
       Command{kGroup, "reset_node_auth_attempt_metrics", "", "Resets the login attempt counters", 0,
               0, "", reset_attempts},
       Command{kGroup, "resume_listeners", "", "Resumes accepting client connections", 0, 0, "",
               resume_listeners},
       Command{kGroup, "suspend_listeners", "",
               "Stops accepting client connections; existing ones stay open", 0, 0, "",
-              suspend_listeners},
+              suspend_listeners,
+              "Closes the client ports of all protocols. The HTTP API stays open."},
   };
   return kCommands;
 }

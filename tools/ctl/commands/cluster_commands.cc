@@ -345,11 +345,16 @@ std::span<const Command> cluster_commands() {
   static constexpr std::array kCommands = {
       Command{kGroup, "await_online_nodes", "<count> [--timeout <timeout>]",
               "Waits until at least <count> cluster nodes are running", 1, 1, "",
-              await_online_nodes},
+              await_online_nodes,
+              "Retries if the node is not up yet. A returning node may open its listeners\n"
+              "slightly later; await_startup waits for those."},
       Command{kGroup, "change_cluster_node_type", "<disc|ram>",
               "Has no effect: every node is a disc node", 1, 1, "", change_cluster_node_type},
       Command{kGroup, "cluster_status", "", "Displays the cluster's nodes, alarms and partitions",
-              0, 0, "", cluster_status},
+              0, 0, "", cluster_status,
+              "Shows the cluster as one node sees it, with any witnesses, zones and nodes being\n"
+              "decommissioned. A node that reaches no majority is reported as cut off (cut_off\n"
+              "in JSON). While the node waits for its peers, names them and exits with 69."},
       Command{kGroup, "decommission", "<node> [--concurrency <moves>] [--no-wait] [--cancel]",
               "Moves all queues off a node, so that it can be removed", 1, 1,
               "concurrency no-wait cancel", decommission,
@@ -376,23 +381,33 @@ std::span<const Command> cluster_commands() {
           "Removes a stopped node from the cluster", 1, 1, "offline force", forget_cluster_node,
           "Unmirrored queues on that node are listed, and deleted with their messages. To keep\n"
           "them, run decommission first. If a mirrored queue would lose messages, the command\n"
-          "names it and exits with 69; --force accepts the loss."},
+          "names it and exits with 69; --force accepts the loss.\n"
+          "Also exits with 69 if the node is running. --offline is not supported."},
       Command{kGroup, "join_cluster", "<node>",
               "Deletes the node's data and joins the cluster of <node>", 1, 1, "disc disk ram",
-              join_cluster, "Run stop_app first. The node joins at the next start_app or restart."},
+              join_cluster,
+              "Run stop_app first. The node joins at the next start_app or restart.\n"
+              "<node> may also be host:port. Reset a member of another cluster first. If <node>\n"
+              "is unreachable, has another cookie or cannot reach this node, nothing is\n"
+              "deleted. --ram has no effect."},
       Command{
           kGroup, "reset", "", "Removes the node from its cluster and deletes all of its data", 0,
           0, "", reset,
           "Run stop_app first. The node's unmirrored queues are deleted with their messages; to\n"
-          "keep them, run decommission before. Refuses if a mirrored queue would lose messages."},
+          "keep them, run decommission before. Refuses if a mirrored queue would lose messages.\n"
+          "That refusal exits with 70. Keeps the cookie. Needs a majority of the other\n"
+          "nodes, unless they have already forgotten this one."},
       Command{kGroup, "set_cluster_name", "<name>", "Sets the cluster name", 1, 1, "",
               set_cluster_name},
       Command{kGroup, "start_app", "", "Starts the broker application after stop_app", 0, 0, "",
-              start_app},
+              start_app,
+              "Waits until the node is ready. If the node still waits for its peers at the\n"
+              "timeout, names them and exits with 75. stop_app or shutdown aborts that wait."},
       Command{kGroup, "stop_app", "", "Stops the broker application but leaves the process running",
               0, 0, "", stop_app,
               "Clients are disconnected. The HTTP API stays up for commands such as start_app and "
-              "reset."},
+              "reset.\n"
+              "It admits existing administrators, and returns 503 for other commands."},
   };
   return kCommands;
 }

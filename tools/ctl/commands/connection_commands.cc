@@ -117,7 +117,9 @@ std::span<const Command> connection_commands() {
       Command{kGroup, "close_all_user_connections", "<username> <explanation>",
               "Closes all connections of a user", 2, 2, "", close_all_user_connections},
       Command{kGroup, "close_connection", "<connection pid or name> <explanation>",
-              "Closes one connection", 2, 2, "", close_connection},
+              "Closes one connection", 2, 2, "", close_connection,
+              "Pids are synthetic values of the form <node.1.2.3>. An unknown pid succeeds with\n"
+              "a warning; an unknown name exits with 69."},
   };
   return kCommands;
 }

@@ -374,12 +374,26 @@ std::span<const Command> data_commands() {
   static constexpr std::string_view kGroup = "Data directory";
   static constexpr std::array kCommands = {
       Command{kGroup, "check_data", "<data directory>",
-              "Checks a stopped node's data directory for damage", 1, 1, "", check_data},
+              "Checks a stopped node's data directory for damage", 1, 1, "", check_data,
+              "Verifies the metadata, the journals, each durable queue's index and segments,\n"
+              "and every record of a stream. Prints the file and offset of each finding, then\n"
+              "totals. A finding is 'damage:', or 'note:' for something that a start handles,\n"
+              "such as an interrupted last write or an unused file."},
       Command{kGroup, "export_messages",
               "<data directory> [--vhost <vhost>] <queue> | <data directory> --directory <name>",
               "Exports a queue's messages from a stopped node's data directory", 1, 2,
               "vhost directory", export_messages,
-              "Prints one JSON object per message, one per line."},
+              "Prints one JSON object per message, one per line.\n"
+              "The fields are number, redelivered, exchange, routing_key, properties,\n"
+              "properties_base64 (the exact bytes, which import_messages prefers),\n"
+              "payload_bytes, payload, payload_encoding (string, or base64 if not UTF-8) and,\n"
+              "if set, expires_at and bcc. An MQTT or AMQP 1.0 message also has format,\n"
+              "head_base64 and annotations_base64, from which import_messages restores it.\n"
+              "Times are in milliseconds since 1970.\n"
+              "For a damaged queue, prints the readable messages and reports the damage on\n"
+              "standard error. For a stream, prints offset and stored_at instead of number,\n"
+              "unpacks sub-entry batches, and may include a few last messages that were never\n"
+              "confirmed."},
       Command{kGroup, "salvage_queue", "<data directory> [--vhost <vhost>] <queue>",
               "Rebuilds a stopped node's damaged queue from its readable records", 2, 2, "vhost",
               salvage_queue},

@@ -91,7 +91,8 @@ std::span<const Command> definition_commands() {
       Command{kGroup, "import_definitions",
               "[--vhost <vhost>] <file_path | \"-\"> [--format json] [--skip-if-unchanged]",
               "Imports definitions from a JSON file; never deletes anything", 0, 1,
-              "vhost format skip-if-unchanged", import_definitions},
+              "vhost format skip-if-unchanged", import_definitions,
+              "Imports the valid objects, and fails if any are invalid."},
   };
   return kCommands;
 }

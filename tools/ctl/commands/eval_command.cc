@@ -121,7 +121,8 @@ std::span<const Command> eval_commands() {
               "  rabbit_mnesia:cluster_nodes(running).\n"
               "  rabbit_nodes:list_running().\n"
               "  rabbit_nodes:reached_target_cluster_size().\n"
-              "  rabbit_access_control:check_user_pass_login(<<\"user\">>, <<\"password\">>).",
+              "  rabbit_access_control:check_user_pass_login(<<\"user\">>, <<\"password\">>).\n"
+              "Other expressions exit with 70.",
               "'rabbit_mnesia:cluster_nodes(running).'"},
   };
   return kCommands;

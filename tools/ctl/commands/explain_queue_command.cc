@@ -87,7 +87,8 @@ std::span<const Command> explain_queue_commands() {
       explain_queue,
       "Without a queue, it lists the queues of the virtual host that have a problem, and recent\n"
       "publishes that reached no queue. A queue counts as stalled when none of its messages has\n"
-      "been consumed for --stalled-after seconds (default: 60).",
+      "been consumed for --stalled-after seconds (default: 60).\n"
+      "Exits with 0 whatever it finds; scripts should use --formatter json.",
       "invoices"}};
   return kCommands;
 }

@@ -417,7 +417,12 @@ std::span<const Command> list_commands() {
               "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column> "
               "...] [--timeout <timeout>]",
               "Lists queues in a virtual host and their message counts", 0, kAnyNumber,
-              "vhost online offline local", list_queues},
+              "vhost online offline local", list_queues,
+              "A queue whose node is down has the state down and no statistics. Columns that\n"
+              "RabbitMQ lacks include master, slave_nodes, synchronised_slave_nodes,\n"
+              "recoverable_slaves, epoch, delayed_exchange, messages_dlx, message_bytes_dlx,\n"
+              "paused, confirm_mode, replica_lag and those for retries, groups and\n"
+              "deduplication. replica_lag waits for every running node."},
       Command{kGroup, "list_stomp_connections", kOfNode, "Lists STOMP connections", 0, kAnyNumber,
               "", list_stomp_connections},
       Command{kGroup, "list_unresponsive_queues", kInVhost,

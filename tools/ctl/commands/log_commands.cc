@@ -79,7 +79,8 @@ std::span<const Command> log_commands() {
       Command{
           kGroup, "log_tail", "[--number|-N <number>]", "Displays the last lines of the log", 0, 0,
           "number", log_tail,
-          "Displays 50 lines by default. The node buffers the last 1000 lines since it started.",
+          "Displays 50 lines by default. The node buffers the last 1000 lines since it started.\n"
+          "This command and log_tail_stream also work while the app is stopped.",
           "-N 200"},
       Command{kGroup, "log_tail_stream", "[--duration|-d <seconds>]",
               "Streams new log lines as they are written", 0, 0, "duration", log_tail_stream},

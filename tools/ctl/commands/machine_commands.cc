@@ -197,10 +197,11 @@ std::span<const Command> machine_commands() {
               "Displays a hash of the cluster cookie, to compare between nodes", 0, 0, "",
               erlang_cookie_hash},
       Command{kGroup, "maybe_stuck", "", "Fails if a shard (event loop thread) does not respond", 0,
-              0, "", maybe_stuck},
+              0, "", maybe_stuck, "A shard has 10 seconds to reply."},
       Command{kGroup, "os_env", "",
               "Lists the node's RABBITMQ_* and RINGTAIL_* environment variables", 0, 0, "", os_env,
-              "Values that may be secrets are masked."},
+              "Values that may be secrets are masked.\n"
+              "Only files, directories, ports and names are shown."},
       Command{kGroup, "resolve_hostname", "<hostname> [--address-family <ipv4|ipv6>] [--offline]",
               "Resolves a hostname on the node and displays its addresses", 1, 1,
               "address-family offline", resolve_hostname,

@@ -265,8 +265,8 @@ std::span<const Command> mirror_commands() {
       Command{kGroup, "post_upgrade", "", "Rebalances queues; same as 'rebalance all'", 0, 0, "",
               post_upgrade},
       Command{kGroup, "quorum_status", "[--vhost <vhost>] <queue>",
-              "Displays the members and the leader of a quorum queue", 1, 1, "vhost",
-              quorum_status},
+              "Displays the members and the leader of a quorum queue", 1, 1, "vhost", quorum_status,
+              "Shows the epoch as the term, and leaves the Raft log columns empty."},
       Command{kGroup, "rebalance",
               "<all|classic|quorum|stream> [--vhost-pattern <pattern>] [--queue-pattern <pattern>] "
               "[--masters-only] [--concurrency <moves>] [--no-wait] [--cancel]",

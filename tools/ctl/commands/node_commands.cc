@@ -231,7 +231,7 @@ std::span<const Command> node_commands() {
               "The limit is a fraction of the available memory or a size. It lasts until the node "
               "stops."},
       Command{kGroup, "status", "[--unit <unit>]", "Displays the status of the node", 0, 0, "unit",
-              status},
+              status, "While the node waits for its peers, names them and exits with 69."},
   };
   return kCommands;
 }

@@ -149,15 +149,20 @@ std::span<const Command> process_commands() {
       Command{kGroup, "await_startup", "[--timeout <timeout>]", "Waits until the node has started",
               0, 0, "", await_startup},
       Command{kGroup, "shutdown", "[--wait | --no-wait]", "Shuts the node down gracefully", 0, 0,
-              "wait no-wait", shutdown, "Waits for the process to exit unless --no-wait is given."},
+              "wait no-wait", shutdown,
+              "Waits for the process to exit unless --no-wait is given.\n"
+              "For a node on another machine, returns when the node stops replying."},
       Command{kGroup, "stop", "[--idempotent] [<pidfile>]",
               "Shuts the node down gracefully and waits for its process to exit", 0, 1,
-              "idempotent", stop, "With --idempotent, succeeds if the node cannot be reached."},
+              "idempotent", stop,
+              "With --idempotent, succeeds if the node cannot be reached.\n"
+              "For a node on another machine, returns when the node stops replying."},
       Command{kGroup, "wait", "<pidfile> | --pid|-P <pid> [--timeout <timeout>]",
               "Waits until the node has started; fails if its process exits", 0, 1, "pid",
               wait_for_process,
               "The node writes its pid to the file named by the RABBITMQ_PID_FILE environment "
-              "variable."},
+              "variable.\n"
+              "Waits for the pid file first. Exits with 69 as soon as the process ends."},
   };
   return kCommands;
 }

@@ -117,14 +117,17 @@ std::span<const Command> queue_commands() {
   static constexpr std::string_view kGroup = "Queues";
   static constexpr std::array kCommands = {
       Command{kGroup, "delete_queue", "[--vhost <vhost>] <queue> [--if-empty|-e] [--if-unused|-u]",
-              "Deletes a queue", 1, 1, "vhost if-empty if-unused", delete_queue},
+              "Deletes a queue", 1, 1, "vhost if-empty if-unused", delete_queue,
+              "Over HTTP, needs permissions in the virtual host."},
       Command{kGroup, "purge_queue", "[--vhost <vhost>] <queue>",
-              "Removes all ready messages from a queue", 1, 1, "vhost", purge_queue},
+              "Removes all ready messages from a queue", 1, 1, "vhost", purge_queue,
+              "Over HTTP, needs permissions in the virtual host."},
       Command{kGroup, "pause_queue", "[--vhost <vhost>] <queue>", "Stops the deliveries of a queue",
               1, 1, "vhost", set_queue_paused<true>,
               "Consumers stay subscribed and can settle what they hold. Publishing, expiry, "
               "limits, purging, browsing and moves continue. The pause lasts until resume_queue, "
-              "also across restarts.",
+              "also across restarts.\n"
+              "Over HTTP, this command and resume_queue need the configure permission.",
               "orders"},
       Command{kGroup, "resume_queue", "[--vhost <vhost>] <queue>",
               "Resumes the deliveries of a paused queue", 1, 1, "vhost", set_queue_paused<false>},
@@ -167,7 +170,8 @@ std::span<const Command> queue_commands() {
               R"(orders '{"x-max-length": 10000}' --unset x-message-ttl)"},
       Command{kGroup, "queue_directory", "[--vhost <vhost>] <queue> | --find <directory>",
               "Prints the name of a queue's storage directory", 0, 1, "vhost find", queue_directory,
-              "With --find, prints the queue that is stored in the given directory."},
+              "With --find, prints the queue that is stored in the given directory.\n"
+              "Only --find contacts a node. It exits with 65 if there is no such queue."},
   };
   return kCommands;
 }

@@ -270,7 +270,9 @@ std::span<const Command> stream_commands() {
   static constexpr std::string_view kGroup = "Streams";
   static constexpr std::array kCommands = {
       Command{kGroup, "stream_status", "[--vhost <vhost>] <stream>",
-              "Displays the replicas and offsets of a stream", 1, 1, "vhost", stream_status},
+              "Displays the replicas and offsets of a stream", 1, 1, "vhost", stream_status,
+              "A replica's state is in_sync, behind or down. Only the master, the writer, has\n"
+              "offsets and readers."},
       Command{kGroup, "add_replica", "[--vhost <vhost>] <stream> <node>",
               "Adds a stream replica on a node", 2, 2, "vhost", change_stream_replica<true>},
       Command{kGroup, "delete_replica", "[--vhost <vhost>] <stream> <node>",
@@ -281,7 +283,9 @@ std::span<const Command> stream_commands() {
       Command{kGroup, "restart_stream",
               "[--vhost <vhost>] <stream> [--preferred-leader-node <node>]",
               "Gives a stream a new master", 1, 1, "vhost preferred-leader-node", restart_stream,
-              "Needs a second in-sync replica. Clients stay connected and lose nothing."},
+              "Needs a second in-sync replica. Clients stay connected and lose nothing.\n"
+              "If --preferred-leader-node names the master's node, the stream is handed back to\n"
+              "it."},
       Command{kGroup, "add_super_stream",
               "[--vhost <vhost>] <name> [--partitions <n> | --binding-keys <key,...>] [options]",
               "Creates a super stream", 1, 1,
@@ -296,20 +300,20 @@ std::span<const Command> stream_commands() {
               "--initial-cluster-size           the number of replicas",
               "invoices --partitions 6 --max-age 7D"},
       Command{kGroup, "delete_super_stream", "[--vhost <vhost>] <name>",
-              "Deletes a super stream and its partitions", 1, 1, "vhost", delete_super_stream},
+              "Deletes a super stream and its partitions", 1, 1, "vhost", delete_super_stream,
+              "Other queues that are bound to its exchange stay."},
       Command{kGroup, "list_stream_tracking",
               "[--vhost <vhost>] <stream> [--all | --offset | --writer]",
               "Lists a stream's stored offsets and publishing ids", 1, 1, "vhost all offset writer",
               list_stream_tracking},
-      Command{
-          kGroup, "reset_offset",
-          "[--vhost <vhost>] --stream <stream> --reference <name> [--to <offset> | --forget]",
-          "Changes the offset that is stored under a name", 0, 0,
-          "vhost stream reference to forget", reset_offset,
-          "Sets it to 0, or to --to; a consumer continues behind that offset. --forget deletes\n"
-          "it, and --to -1 replays everything. Stop the consumer first, or it stores its own\n"
-          "offset again.",
-          "--stream events --reference billing --to 1200"},
+      Command{kGroup, "reset_offset",
+              "[--vhost <vhost>] --stream <stream> --reference <name> [--to <offset> | --forget]",
+              "Changes the offset that is stored under a name", 0, 0,
+              "vhost stream reference to forget", reset_offset,
+              "Sets it to 0, or to --to; a consumer continues after that offset. --forget deletes\n"
+              "it, and --to -1 replays everything. Stop the consumer first, or it stores its own\n"
+              "offset again.",
+              "--stream events --reference billing --to 1200"},
   };
   return kCommands;
 }

@@ -228,7 +228,7 @@ std::span<const Command> user_commands() {
               1, "", delete_user},
       Command{kGroup, "hash_password", "[<password>]",
               "Prints a salted password hash for use in a definitions file", 0, 1, "",
-              hash_password},
+              hash_password, "The algorithm is SHA-256."},
       Command{kGroup, "list_user_limits", "[--user <username>] [--global]",
               "Lists per-user connection and channel limits", 0, 0, "user global",
               list_user_limits},

@@ -1,4 +1,4 @@
-# A three-node cluster on one machine. See docs/INSTALLING.md.
+# A three-node cluster on one machine. See docs/start/containers.md.
 name: ringtail
 
 x-node: &node

@@ -4,7 +4,7 @@
 #   rabbitmq-server                             runs the node
 #   ringtailctl, rabbitmqctl, rabbitmq-*        runs that tool on this container's node
 # The node reads /etc/rabbitmq itself. This script chooses its data directory, name, cookie and
-# user, and translates the environment variables of RabbitMQ's image (docs/INSTALLING.md).
+# user, and translates the environment variables of RabbitMQ's image (docs/start/containers.md).
 set -euo pipefail
 shopt -s nullglob
 
@@ -70,7 +70,7 @@ refuse_foreign_data() {
       [[ -e $directory$marker ]] || continue
       refuse "${directory%/} holds RabbitMQ's data, which Ringtail cannot read. Nothing was" \
         "changed. Give this container an empty volume, run RabbitMQ on the old one, and move" \
-        "the definitions and messages with 'ringtailctl migrate': see FROM-RABBITMQ.md"
+        "the definitions and messages with 'ringtailctl migrate': see docs/start/migration.md"
     done
   done
 }

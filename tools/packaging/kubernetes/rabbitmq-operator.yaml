@@ -1,4 +1,4 @@
-# A three-node cluster run by RabbitMQ's cluster operator. See docs/INSTALLING.md.
+# A three-node cluster run by RabbitMQ's cluster operator. See docs/start/containers.md.
 apiVersion: rabbitmq.com/v1beta1
 kind: RabbitmqCluster
 metadata:

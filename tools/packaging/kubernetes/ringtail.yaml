@@ -1,4 +1,4 @@
-# A three-node cluster. See docs/INSTALLING.md for prerequisites and usage.
+# A three-node cluster. See docs/start/containers.md for prerequisites and usage.
 # The Secret `ringtail` must contain `cookie`, `username` and `password`.
 apiVersion: v1
 kind: ConfigMap
