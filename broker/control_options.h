@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/runtime/config/config.h"
-#include "cluster/control_plane.h"
+#include "cluster/control/options.h"
 #include "cluster/data_directory.h"
 
 namespace ringtail::broker {

@@ -8,12 +8,12 @@
 #include "broker/runtime/log/log.h"
 #include "cluster/control_kinds.h"
 #include "cluster/data_directory.h"
-#include "cluster/metadata/placement/node_removal.h"
+#include "cluster/link/link_limits.h"
+#include "cluster/metadata/commands_codec.h"
 #include "cluster/raft_files.h"
 
 namespace ringtail::cluster {
 
-using metadata::NodeDown;
 using metadata::NodeRecord;
 using runtime::Code;
 using runtime::log;
@@ -26,6 +26,9 @@ namespace {
 
 // A node that has begun its life is given its vote in so long.
 constexpr std::uint64_t kVoteMs = 1000;
+// So long after its start a node suspects that its log may be stale.
+constexpr std::uint64_t kSuspectOwnLogMs = 5000;
+constexpr std::uint64_t kUpgradeReminderMs = 3'600'000;
 
 raft::RaftNodeOptions raft_options(const ControlPlaneOptions& options) {
   raft::RaftNodeOptions raft;
@@ -62,18 +65,20 @@ ControlPlane::ControlPlane(runtime::Shard& control, ControlPlaneOptions options)
       hub_(control, options_.data_shards, options_.cookie, control_options(options_.times), *this,
            options_.tls),
       owner_(control, options_.data_shards, *this, *this),
-      raft_(control.env(), *this, raft_transport_, raft_options(options_),
+      machine_(owner_, [this](const Status& why) { fail(why); }),
+      raft_(control.env(), machine_, raft_transport_, raft_options(options_),
             {[this](const Status& why) { raft_failed(why); },
              [this](NodeId leader, raft::Term) { leader_changed(leader); }, [](raft::Index) {},
              [this] { shard_.flush_batches_at_turn_end(raft_turn_); }}),
-      lease_(options_.lease != nullptr ? options_.lease : &own_lease_),
-      watch_(options_.times),
-      led_ms_(now_ms()),
-      led_before_ms_(led_ms_) {
+      changes_(self_, members_, succession_, [this](std::function<void()> saved) {
+        identity_.shares_vote = false;
+        save_own_later(std::move(saved));
+      }) {
   RT_CHECK(control.id().value == options_.data_shards, "the control shard comes behind the others");
   owner_.store().add_observer(*this);
-  hub_.set_control_admission(
-      [this](const LinkHello& hello, std::string& reason) { return admit_control(hello, reason); });
+  hub_.set_control_admission([this](const LinkHello& hello, std::string& reason) {
+    return members_.admit_control(hello, reason);
+  });
   timer_ = control.env().timers().make([this] { tick(); });
   if (options_.tls == nullptr) return;
   certificate_timer_ = control.env().timers().make([this] { reload_certificate(); });
@@ -201,9 +206,9 @@ void ControlPlane::restore_raft(const Status& why) {
   }
   if (!status.ok()) return fail(status);
   state_ = State::kRestoring;
-  if (const auto member = succession_.rejoins_through()) keep_links({*member});
+  if (const auto member = succession_.rejoins_through()) members_.keep_links({*member});
   reopens_raft_ = !why.ok();
-  next_awaited_ms_ = now_ms() + kAwaitedMs;
+  next_awaited_ms_ = self_.now_ms() + kAwaitedMs;
   timer_->start(1, tick_ms());
 }
 
@@ -212,11 +217,11 @@ void ControlPlane::restore_step() {
     timer_->stop();
     return open_raft();
   }
-  tell_own_address();
-  const std::optional<RecoveryPoint> point = statuses_.recovery_point(identity_.node);
+  members_.announce_address();
+  const std::optional<RecoveryPoint> point = statuses_.peers().recovery_point(identity_.node);
   if (!point) {
-    if (now_ms() < next_awaited_ms_) return;
-    next_awaited_ms_ = now_ms() + 5 * kAwaitedMs;
+    if (self_.now_ms() < next_awaited_ms_) return;
+    next_awaited_ms_ = self_.now_ms() + 5 * kAwaitedMs;
     return log(LogLevel::kWarning, "cluster",
                "waiting for the other voters, to restore the Raft log; if this node was the only "
                "voter, run force_boot on the node that stopped last before it");
@@ -253,7 +258,7 @@ void ControlPlane::form() {
   FormationOptions options = options_.formation;
   options.again = identity_.has_cluster();
   formation_ =
-      std::make_unique<Formation>(shard_, hub_.control(), own_member(), std::move(options),
+      std::make_unique<Formation>(shard_, hub_.control(), self_.own_member(), std::move(options),
                                   [this](const Formation::Outcome& outcome) { formed(outcome); });
   hub_.listener().set_member_called([this](const std::string& name) {
     if (formation_ != nullptr) formation_->member_called(name);
@@ -341,14 +346,12 @@ void ControlPlane::save_own() {
 void ControlPlane::begin(const std::vector<MemberAddress>& members) {
   if (failed_) return;
   state_ = State::kComing;
-  began_ms_ = now_ms();
-  loaded_index_ = raft_.loaded_end().index;
+  began_ms_ = self_.now_ms();
+  if (retirement_) retirement_->log_loaded(raft_.loaded_end().index);
   if (const Status status = raft_.start(); !status.ok()) return fail(status);
   if (failed_) return;  // its own snapshot says that it is forgotten
-  keep_links(members);
-  keep_links_to_servers();
-  next_awaited_ms_ = now_ms() + kAwaitedMs;
-  next_look_ms_ = now_ms() + kLookAgainMs;
+  members_.start(members);
+  next_awaited_ms_ = self_.now_ms() + kAwaitedMs;
   timer_->start(1, tick_ms());
   ask_for_life();
 }
@@ -386,19 +389,19 @@ bool ControlPlane::announce_zone() {
 }
 
 void ControlPlane::life_begun(const NodeRecord& record) {
-  log(LogLevel::kInfo, "cluster", "node {} begins its life: it is up (incarnation {})", record.name,
+  log(LogLevel::kInfo, "cluster", "node {} has started: it is up (incarnation {})", record.name,
       record.life);
   life_ = record.life;
-  life_began_ms_ = now_ms();
+  life_began_ms_ = self_.now_ms();
   hub_.set_own(link_identity());
-  next_heartbeat_ms_ = 0;
+  leases_.renew_soon();
   timer_->start(1, tick_ms());  // its lease, at once
 }
 
 void ControlPlane::life_ended() {
   life_ = 0;
-  lease_->revoke();
-  reach_.clear();  // sessions begin anew
+  leases_.revoke();
+  members_.life_ended();
   hub_.set_own(link_identity());
   if (state_ == State::kLeaving) timer_->start(1, tick_ms());  // it may have left with that
   if (state_ == State::kLeaving || state_ == State::kClosed) return;
@@ -421,7 +424,7 @@ void ControlPlane::serve_if_possible() {
       std::any_of(servers.begin(), servers.end(), [this](const raft::Server& one) {
         return one.role == raft::Role::kVoter && owner_.store().is_forgotten(one.id);
       });
-  if ((!votes || dead_vote) && now_ms() < life_began_ms_ + kVoteMs) return;
+  if ((!votes || dead_vote) && self_.now_ms() < life_began_ms_ + kVoteMs) return;
   if (owner_.store().feature_level() < identity_.level) {  // it has founded the cluster
     if (std::exchange(enabling_, true)) return;
     return owner_.propose(
@@ -458,9 +461,9 @@ Succession::Options ControlPlane::succession_options() {
     own.has_leader = raft_.leader().value != 0;
     own.holds_lease = holds_lease();
     if (!restoring_up_to_) own.log_end = raft_.log_end();
-    own.voters = voters();
+    own.voters = self_.voters();
     for (const raft::Server& server : raft_.members()) {
-      const auto address = server_address(server.id);
+      const auto address = members_.server_address(server.id);
       if (address && server.id != identity_.node) own.others.push_back(*address);
     }
     return own;
@@ -484,41 +487,220 @@ LinkIdentity ControlPlane::link_identity() const {
           options_.data_shards, options_.tls != nullptr};
 }
 
-MemberAddress ControlPlane::own_member() const {
-  return {
-      identity_.node, options_.name, {options_.host, const_cast<LinkHub&>(hub_).listener().port()}};
+// --- periodic work -------------------------------------------------------------------------------
+
+void ControlPlane::tick() {
+  if (failed_) return;
+  const std::uint64_t now = self_.now_ms();
+  statuses_.expire(now);
+  if (state_ == State::kRestoring) return restore_step();
+  watch_disk();
+  if (failed_) return;
+  statuses_.send_if_due(now, watchdog_.responds(), restoring_up_to_.has_value());
+  if (withdrawn_ && state_ != State::kLeaving) return leases_.check_cut_off(now);
+  guard_elections(now);
+  if (state_ == State::kServing && identity_.level < runtime::kSupportedLevel &&
+      now >= next_reminder_ms_) {
+    next_reminder_ms_ = now + kUpgradeReminderMs;
+    log(LogLevel::kWarning, "cluster",
+        "{}: when all nodes are upgraded, run 'ringtailctl enable_feature_flag all'",
+        identity_.level < runtime::kDiskFaultLevel ? "recovery from disk faults is off"
+                                                   : "some feature flags are disabled");
+  }
+  members_.keep_links_to_servers();
+  members_.check_reachability(now);
+  owner_.prepare_snapshot();
+  if (state_ == State::kComing || state_ == State::kServing) members_.announce_address();
+  if (raft_.leads()) {
+    lead_tick(now);
+  } else {
+    leases_.follow_tick(now);
+  }
+  leases_.check_cut_off(now);
+  serve_if_possible();
+  if (state_ == State::kServing) announce_zone();
+  tell_what_is_awaited(now);
+  members_.look_for_members(now);
+  succession_.tick(now, state_ == State::kComing && raft_.leader().value == 0);
+  leave_.tick();
+  if (!retirement_ || started_ == nullptr) return;
+  if (const Status status = retirement_->tick(); !status.ok()) fail(status);
+}
+
+void ControlPlane::lead_tick(std::uint64_t now) {
+  leases_.lead_tick(now);
+  changes_.change_members();
+}
+
+void ControlPlane::tell_what_is_awaited(std::uint64_t now) {
+  if (state_ != State::kComing || options_.retires || now < next_awaited_ms_) return;
+  next_awaited_ms_ = now + kAwaitedAgainMs;
+  log(LogLevel::kWarning, "cluster", "waiting for {}", awaited());
+}
+
+std::string ControlPlane::awaited() const {
+  if (state_ == State::kForming && formation_ != nullptr) return formation_->awaited();
+  if (state_ != State::kComing) return {};
+  return members_.awaited(succession_.advice());
+}
+
+// CL19. The others see a silent node, and do what they do for any other.
+void ControlPlane::watch_disk() {
+  const bool has_peers = !members_.linked().empty();
+  const bool settled =
+      life_ != 0 && !changes_.in_progress() && raft_.commit_index() == raft_.log_end().index;
+  if (settled && !disk_failed_)
+    record_peers(has_peers, self_.voters() != std::vector{identity_.node});
+  if (!has_peers && !disk_failed_) return;
+  watchdog_.tick();
+  if (watchdog_.wants_restart()) {
+    return fail({runtime::Code::kUnavailable, "the disk works again after a failed write"});
+  }
+  const bool failed = !watchdog_.fault().ok();
+  if (std::exchange(disk_failed_, failed) != failed && options_.disk_changed) {
+    options_.disk_changed(failed);
+  }
+  const bool withdraws =
+      failed &&
+      (withdrawn_ || (!watchdog_.recovers() && statuses_.peers().healthy_majority(self_.voters())));
+  if (std::exchange(withdrawn_, withdraws) == withdraws) return;
+  log(LogLevel::kWarning, "cluster", "{}",
+      withdraws ? "this node gives up its masters and its part in Raft until its disk works"
+                : "this node rejoins the cluster");
+}
+
+void ControlPlane::record_peers(bool clustered, bool shares_vote) {
+  if (identity_.level == runtime::kBaseLevel) return;
+  if (identity_.clustered == clustered && identity_.shares_vote == shares_vote) return;
+  identity_.clustered = clustered;
+  identity_.shares_vote = shares_vote;
+  save_own_later();
+}
+
+// CL20. The node's incarnation begins with an entry that follows all earlier commits.
+void ControlPlane::guard_elections(std::uint64_t now) {
+  if (restoring_up_to_ && life_ != 0) {
+    restoring_up_to_.reset();
+    disk_calls_.run(
+        shard_.env().disk(), raft::kRaftLane, alive_,
+        [data_dir = options_.data_dir](auto& disk) { return end_raft_restore(disk, data_dir); },
+        [this](const runtime::Status& ended) {
+          if (!ended.ok()) return fail(ended);
+          log(LogLevel::kInfo, "cluster", "the Raft log is restored");
+        });
+  }
+  const bool suspect = life_began_ms_ == 0 && now < began_ms_ + kSuspectOwnLogMs;
+  raft_.set_election_floor(
+      restoring_up_to_.value_or(suspect ? statuses_.peers().longest_log() : raft::LogEnd()));
+}
+
+// --- events --------------------------------------------------------------------------------------
+
+void ControlPlane::leader_changed(NodeId leader) {
+  const std::uint64_t now = self_.now_ms();
+  leases_.leader_changed(leader, now);
+  changes_.leader_changed();
+  if (raft_.leads()) lead_tick(now);
+  log(LogLevel::kInfo, "cluster", "{} in term {}",
+      leader.value == 0 ? "no cluster leader is known"
+                        : "node " + members_.name_of(leader) + " leads",
+      raft_.term());
+  owner_.leader_changed();
+  if (leader.value != 0 && !raft_.leads()) leases_.ask_for_lease(now);
+}
+
+void ControlPlane::control_received(NodeId from, NodeLife, ControlKind kind,
+                                    std::string_view header,
+                                    std::span<const std::uint8_t> body) noexcept {
+  if (failed_ || state_ == State::kForming || state_ == State::kClosed) return;
+  if (kind == kPeerStatus) return statuses_.received(from, header);
+  if (withdrawn_ || state_ == State::kRestoring) return;
+  switch (kind) {
+    case kRaftMessage:
+      if (from == raft_.leader()) leases_.leader_heard();
+      return raft_.received(from, header, runtime::as_text(body));
+    case kProposal: {
+      // If this node is not the leader, the sender submits it again to the next one.
+      const auto read = metadata::decode_proposal(header);
+      if (!read.ok()) {
+        return log(LogLevel::kError, "cluster", "a proposal of {} is refused: it {}",
+                   members_.name_of(from), read.status().text());
+      }
+      // A node that still receives the log would be declared down before it learns that it is up.
+      if (read.value().life == 0 && hub_.control().is_transferring(from)) return;
+      raft_.propose({std::string(header)}, [](raft::Proposed, raft::Index) {});
+      return;
+    }
+    case kLeaseAnswer:
+      if (leases_.lease_answered(from, header)) serve_if_possible();
+      return;
+    case kOwnAddress:
+      return members_.address_received(from, header);
+    default:
+      return leases_.received(from, kind, header);
+  }
+}
+
+void ControlPlane::control_connected(NodeId node) noexcept {
+  leases_.connected(node);
+  statuses_.send_soon();
+}
+
+void ControlPlane::control_disconnected(NodeId node, LinkEnd end, std::uint64_t tried_ms,
+                                        const Status& why) noexcept {
+  if (end == LinkEnd::kForgotten) return own_node_forgotten();
+  if (end == LinkEnd::kRejected) succession_.link_rejected();
+  if (end == LinkEnd::kDuplicate) return refused_as_duplicate(why.text());
+  if (end != LinkEnd::kRefused) return;
+  log(LogLevel::kDebug, "cluster", "node {} does not run: {}", members_.name_of(node), why.text());
+  leases_.connection_refused(node, tried_ms);
+}
+
+// CL24. A process that a majority accepts is the member, whatever a single peer says. The mark
+// keeps a service manager from restarting the copy until it finds the member down.
+void ControlPlane::refused_as_duplicate(const std::string& reason) {
+  if (failed_ || state_ >= State::kLeaving || (holds_lease() && self_.voters().size() > 1)) return;
+  disk_calls_.run(
+      shard_.env().disk(), raft::kRaftLane, alive_,
+      [data_dir = options_.data_dir, reason](runtime::Disk& disk) -> Status {
+        RT_TRY(mark_duplicate(disk, data_dir, reason));
+        return check_not_duplicate(disk, data_dir);
+      },
+      [this](const Status& refusal) {
+        if (state_ < State::kLeaving) fail({runtime::Code::kInvalid, refusal.text()});
+      });
+}
+
+void ControlPlane::control_asked(QuestionId id, const LinkIdentity& from,
+                                 std::string_view question) noexcept {
+  changes_.question_received(id, from, question);
+}
+
+void ControlPlane::node_changed(const std::shared_ptr<const NodeRecord>& record) {
+  leases_.nodes_changed();
+  changes_.node_changed(record->id);
+  members_.node_changed(*record);
+}
+
+void ControlPlane::node_removed(const NodeRecord& record) {
+  leases_.nodes_changed();
+  changes_.node_removed(record.id);
+  members_.node_removed(record);
+}
+
+void ControlPlane::state_restored() {
+  owner_.store().for_each_forgotten([this](NodeId id) { hub_.control().end_inbound(id); });
 }
 
 // --- being forgotten -----------------------------------------------------------------------------
 
 void ControlPlane::retire(std::function<void(const Status&)> done) {
   RT_CHECK(options_.retires, "a node that retires begins no life");
-  retire_deadline_ms_ = now_ms() + runtime::kRetireTimeoutMs;
+  retirement_.emplace(self_);
   // Whoever knows nothing is known by nobody.
   if (!identity_.has_cluster()) return done({});
   start([done = std::move(done)](const Started& started) { done(started.status); },
         [](const Status&) {});
-}
-
-// Asked for again and again: it may be lost, and is refused while the former life has not ended.
-void ControlPlane::retire_step() {
-  if (!options_.retires || started_ == nullptr) return;
-  const std::uint64_t now = now_ms();
-  const bool late = now >= retire_deadline_ms_;
-  const bool replayed = raft_.last_applied() >= std::min(loaded_index_, raft_.log_end().index);
-  if (!late && (raft_.leader().value == 0 || !replayed || now < next_retire_ms_)) return;
-  // The node's metadata gets a moment to catch up before it counts against the reset.
-  constexpr std::uint64_t kCatchUpMs = 2000;
-  const bool waited = now + runtime::kRetireTimeoutMs >= retire_deadline_ms_ + kCatchUpMs;
-  const bool loses = metadata::assess_removal(owner_.store(), identity_.node).needs_force;
-  if (waited && loses) {
-    return fail({Code::kInvalid,
-                 "it has the only complete replica of mirrored queues, which check_queues lists on "
-                 "the other nodes. Run start_app and decommission it first"});
-  }
-  if (late) return fail({Code::kTimeout, "no majority of the cluster answers"});
-  next_retire_ms_ = now + options_.times.heartbeat_ms;
-  if (!loses) owner_.forget(identity_.node);
 }
 
 // From the log, or from another member. Whoever wished it is content; whoever stops has stopped.
@@ -526,15 +708,12 @@ void ControlPlane::retire_step() {
 void ControlPlane::own_node_forgotten() {
   if (state_ == State::kClosed || failed_) return;
   life_ = 0;
-  lease_->revoke();
+  leases_.revoke();
   if (options_.retires) {
     if (started_) std::exchange(started_, nullptr)({{}, false});
     return;
   }
-  if (state_ == State::kLeaving) {
-    if (left_) std::exchange(left_, nullptr)();
-    return;
-  }
+  if (state_ == State::kLeaving) return leave_.finish();
   fail({Code::kInvalid,
         options_.name + " was forgotten by its cluster (forget_cluster_node), or another node " +
             "has taken its place: empty the data directory " + options_.data_dir +
@@ -554,65 +733,17 @@ void ControlPlane::submit(std::string proposal, bool transient) {
   }
 }
 
-void ControlPlane::apply(raft::Index index, raft::Term term, std::string_view payload) {
-  const Status status = index > owner_.index()
-                            ? owner_.commit(index, term, payload)
-                            : Status(Code::kCorrupt, "the snapshot before it claims to contain it");
-  if (!status.ok())
-    fail(status.within("entry " + std::to_string(index) + " of the metadata's log"));
-}
-
-void ControlPlane::snapshot(std::function<void(runtime::BytesChain)> done) {
-  done(owner_.snapshot());
-}
-
-Status ControlPlane::restore(std::string_view bytes) { return owner_.restore(bytes); }
-
 // --- ending --------------------------------------------------------------------------------------
 
 void ControlPlane::leave(std::function<void()> done) {
   if (failed_ || withdrawn_ || state_ != State::kServing) return done();
   state_ = State::kLeaving;
-  left_ = std::move(done);
-  leave_deadline_ms_ = now_ms() + runtime::kLeaveTimeoutMs;
-  leave_step();
-}
-
-// Another leads, then the log says that this node has stopped, then its vote is gone, or of use.
-void ControlPlane::leave_step() {
-  if (left_ == nullptr || transferring_) return;
-  const raft::Configuration servers = raft_.members();
-  const auto votes = [&](NodeId id) {
-    return std::any_of(servers.begin(), servers.end(), [id](const raft::Server& server) {
-      return server.id == id && server.role == raft::Role::kVoter;
-    });
-  };
-  NodeId heir;  // one that has stopped may vote, too
-  owner_.store().for_each_node([&](const auto& node) {
-    if (!node->up || node->id == identity_.node || !votes(node->id)) return;
-    if (heir.value == 0 || hub_.control().is_connected(node->id)) heir = node->id;
-  });
-  const bool others = heir.value != 0;
-  if (others && raft_.leads() && now_ms() < leave_deadline_ms_) {
-    transferring_ = true;
-    raft_.transfer_leadership(heir, [this](const Status&) { transferring_ = false; });
-    return;
-  }
-  if (!said_down_) {
-    said_down_ = true;
-    owner_.propose(
-        NodeDown{identity_.node, life_, true}, [](const auto&) {}, true);
-  }
-  const bool over = life_ == 0 && (!others || !votes(identity_.node) ||
-                                   stopped_keep_votes(servers, owner_.store()));
-  // CL14: the last witness has no majority to record its stop, and no queue depends on the record.
-  const bool last_witness = options_.formation.witness && !others && voters().size() > 1;
-  if (over || last_witness || now_ms() >= leave_deadline_ms_) std::exchange(left_, nullptr)();
+  leave_.start(std::move(done));
 }
 
 void ControlPlane::close(std::function<void()> done) {
   const bool last = state_ == State::kLeaving && identity_.clustered && !failed_ &&
-                    voters() == std::vector{identity_.node};
+                    self_.voters() == std::vector{identity_.node};
   state_ = State::kClosed;
   timer_->stop();
   formation_.reset();
