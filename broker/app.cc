@@ -5,6 +5,8 @@
 #include <future>
 #include <utility>
 
+#include "broker/http/server.h"
+#include "broker/node.h"
 #include "broker/runtime/log/log_output.h"
 #include "broker/runtime/uv/uv_service.h"
 #include "broker/runtime/uv/uv_side_env.h"

@@ -14,12 +14,16 @@
 
 #include "broker/http/app_control.h"
 #include "broker/http/local_door.h"
-#include "broker/http/server.h"
-#include "broker/node.h"
 #include "broker/runtime/config/config.h"
 #include "broker/runtime/uv/uv_signals.h"
 
 namespace ringtail::broker {
+
+class Gateway;
+class Node;
+namespace http {
+class HttpServer;
+}
 
 // As sysexits.h and RabbitMQ's tools have it: the configuration is wrong.
 inline constexpr int kExitConfig = 78;

@@ -5,8 +5,13 @@
 #include "broker/auth/passwords.h"
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/message/json_table.h"
+#include "broker/routing/event_exchange.h"
 #include "broker/runtime/log/log.h"
 #include "broker/topology/cluster_name.h"
+#include "cluster/metadata/service.h"
+#include "cluster/metadata/store.h"
+#include "queue/registry/recovery.h"
+#include "queue/store/store_shard.h"
 
 namespace ringtail::broker {
 

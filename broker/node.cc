@@ -3,16 +3,32 @@
 #include <cstdlib>
 
 #include "broker/auth/passwords.h"
+#include "broker/auth_backends/backend_workers.h"
+#include "broker/boot.h"
 #include "broker/control_options.h"
+#include "broker/http/history/traffic_history.h"
+#include "broker/http/server.h"
 #include "broker/http/transport/limits.h"
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/os/process.h"
 #include "broker/runtime/text/base64.h"
+#include "broker/runtime/uv/uv_shard.h"
 #include "broker/runtime/uv/uv_side_env.h"
 #include "broker/session/connection/connection_info.h"
+#include "broker/shard/broker_shard.h"
+#include "broker/shard/budget_tallies.h"
+#include "broker/shard/disk_monitor.h"
 #include "broker/shard/letters_codec.h"
+#include "broker/shard/listener.h"
+#include "broker/shard/memory_monitor.h"
+#include "broker/shard/peer_events.h"
+#include "broker/shard/shard_letters.h"
+#include "cluster/control_plane.h"
+#include "cluster/data_directory.h"
 #include "cluster/join_check.h"
+#include "cluster/link/message_bus.h"
 #include "queue/registry/letters_codec.h"
+#include "queue/store/store_shard.h"
 
 namespace ringtail::broker {
 
@@ -24,7 +40,7 @@ using runtime::Status;
 namespace {
 
 // As sysexits.h: an error while doing input or output.
-constexpr int kExitFailed = 1;  // of a start, too
+constexpr int kExitRefused = 1;  // as after a failed start
 constexpr int kExitDisk = 74;
 
 // Null without cluster_ssl_options.
@@ -94,12 +110,30 @@ Status on_own_shard(NodeId node, ShardId id,
 
 }  // namespace
 
+struct Node::PerShard {
+  std::unique_ptr<BrokerShard> broker_shard;
+  std::unique_ptr<cluster::MessageBus> bus;
+};
+
+// What all shards of the node use.
+struct Node::Shared {
+  explicit Shared(std::uint16_t shards) : node_memory{shards}, budget_tallies{shards} {}
+
+  cluster::DataDirectory data_directory;
+  std::unique_ptr<cluster::LinkTls> link_tls;  // null: links between nodes are not encrypted
+  runtime::LetterCodecs codecs;
+  cluster::Lease lease;
+  queue::store::NodeMemory node_memory;
+  BudgetTallies budget_tallies;
+};
+
 Node::Node(runtime::Config config, http::AppControl* app)
     : config_(std::move(config)),
       app_(app),
       shard_count_(static_cast<std::uint16_t>(config_.shards)),
       mailboxes_(shard_count_ + std::size_t{1}),
       per_shard_(shard_count_),
+      shared_(std::make_unique<Shared>(shard_count_)),
       gateway_(
           shard_count_,
           [this](ShardId shard, http::ShardGateway::ShardCall call) {
@@ -114,16 +148,16 @@ Status Node::read_data_directory() {
   auto opened =
       cluster::open_data_directory(side.env(), config_.data_dir, config_.cluster.cookie_file);
   if (!opened.ok()) return opened.status();
-  data_directory_ = std::move(opened).value();
-  const Status formation = check_formation(config_, data_directory_);
+  shared_->data_directory = std::move(opened).value();
+  const Status formation = check_formation(config_, shared_->data_directory);
   misconfigured_ = !formation.ok();
   RT_TRY(formation);
-  if (data_directory_.witness != config_.cluster.witness) {
+  if (shared_->data_directory.witness != config_.cluster.witness) {
     RT_TRY(cluster::set_witness(side.env().disk(), config_.data_dir, config_.cluster.witness));
   }
   auto tls = load_link_tls(config_);
   RT_TRY(tls.status());
-  link_tls_ = std::move(tls).value();
+  shared_->link_tls = std::move(tls).value();
   return {};
 }
 
@@ -141,9 +175,9 @@ Status Node::make_auth_backends() {
 }
 
 void Node::make_shards() {
-  const NodeId node = data_directory_.identity.node;
-  queue::add_codecs(codecs_);
-  add_codecs(codecs_);
+  const NodeId node = shared_->data_directory.identity.node;
+  queue::add_codecs(shared_->codecs);
+  add_codecs(shared_->codecs);
   for (std::uint16_t i = 0; i < shard_count_; ++i) {
     PerShard& mine = per_shard_[i];
     const bool first = i == 0;
@@ -151,15 +185,17 @@ void Node::make_shards() {
         node, ShardId{i}, mailboxes_,
         [this, &mine](Shard& shard) {
           mine.broker_shard = std::make_unique<BrokerShard>(
-              shard, config_, shard_count_, &lease_,
-              queue::store::StoreOptions{.node_memory = &node_memory_}, &budget_tallies_);
+              shard, config_, shard_count_, &shared_->lease,
+              queue::store::StoreOptions{.node_memory = &shared_->node_memory},
+              &shared_->budget_tallies);
           mine.broker_shard->authenticator().use(*auth_backends_);
           mine.bus = std::make_unique<cluster::MessageBus>(
-              shard, shard_count_, data_directory_.cookie, codecs_, link_tls_.get());
+              shard, shard_count_, shared_->data_directory.cookie, shared_->codecs,
+              shared_->link_tls.get());
           mine.broker_shard->stores().journal().on_failure([this](const Status& why) {
             shards_.back().call([this, why](Shard&) { control_->write_failed(why); });
           });
-          mine.bus->add_watcher(*mine.broker_shard);
+          mine.bus->add_watcher(mine.broker_shard->peer_watcher());
           shard.set_remote(mine.bus.get());
         },
         [this, &mine, first](Shard&) {
@@ -169,7 +205,7 @@ void Node::make_shards() {
             memory_monitor_.reset();
             boot_.reset();
           }
-          mine.bus->remove_watcher(*mine.broker_shard);
+          mine.bus->remove_watcher(mine.broker_shard->peer_watcher());
           mine.broker_shard.reset();
           mine.bus.reset();
         });
@@ -178,15 +214,12 @@ void Node::make_shards() {
       node, ShardId{shard_count_}, mailboxes_,
       [this](Shard& shard) {
         cluster::ControlPlaneOptions options =
-            control_options(config_, data_directory_, link_tls_.get());
-        options.lease = &lease_;
+            control_options(config_, shared_->data_directory, shared_->link_tls.get());
+        options.lease = &shared_->lease;
         options.disk_changed = [this](bool failed) { disk_failed_ = failed; };
         options.clock_skew_measured = [this](std::uint64_t skew_ms) { clock_skew_ms_ = skew_ms; };
         options.cut_off = [this, &shard](bool cut_off) {
-          for (std::uint16_t i = 0; i < shard_count_; ++i) {
-            shard.post(broker_address(shard.node(), shard.id()),
-                       broker_address(shard.node(), ShardId{i}), std::make_unique<CutOff>(cut_off));
-          }
+          post_to_shards<CutOff>(shard, shard_count_, cut_off);
         };
         control_ = std::make_unique<cluster::ControlPlane>(shard, std::move(options));
       },
@@ -219,7 +252,7 @@ Status Node::come_to_cluster() {
           // What clients were told is on the disk; nothing that they are told from here on would
           // be, so nobody may be told anything.
           runtime::log(runtime::LogLevel::kError, "node", "stopping at once: {}", why.text());
-          std::_Exit(why.code() == runtime::Code::kInvalid ? kExitFailed : kExitDisk);
+          std::_Exit(why.code() == runtime::Code::kInvalid ? kExitRefused : kExitDisk);
         });
   });
   return result;
@@ -267,7 +300,7 @@ Status Node::serve_http() {
   facts.disk_failed = &disk_failed_;
   facts.clock_skew_ms = &clock_skew_ms_;
   facts.cookie_hash = base64_encode(
-      hash_password(cluster::metadata::PasswordHashing::kMd5, data_directory_.cookie, ""));
+      hash_password(cluster::metadata::PasswordHashing::kMd5, shared_->data_directory.cookie, ""));
   const auto add_listener = [&facts](std::string protocol, const std::string& name) {
     HostPort where = split_host_port(name);
     facts.listeners.push_back({std::move(protocol), std::move(where.host), where.port});
@@ -318,13 +351,9 @@ void Node::hand_over() {
 
 void Node::shut_down(std::function<void()> done) {
   stop_http();
-  shards_[0].call([this, done = std::move(done)](Shard& shard) {
+  shards_[0].call([this, done = std::move(done)](Shard&) {
     listener_.reset();
-    per_shard_[0].broker_shard->set_shut_down_done(done);
-    for (std::uint16_t i = 0; i < shard_count_; ++i) {
-      shard.post(broker_address(shard.node(), shard.id()), broker_address(shard.node(), ShardId{i}),
-                 std::make_unique<ShutDown>());
-    }
+    per_shard_[0].broker_shard->shut_down(done);
   });
 }
 

@@ -7,25 +7,33 @@
 #include <string>
 #include <vector>
 
-#include "broker/auth_backends/backend_workers.h"
-#include "broker/boot.h"
-#include "broker/http/history/traffic_history.h"
-#include "broker/http/server.h"
 #include "broker/http/shard_gateway.h"
 #include "broker/runtime/config/config.h"
 #include "broker/runtime/mailbox.h"
 #include "broker/runtime/status.h"
-#include "broker/runtime/uv/uv_shard.h"
-#include "broker/shard/broker_shard.h"
-#include "broker/shard/budget_tallies.h"
-#include "broker/shard/disk_monitor.h"
-#include "broker/shard/listener.h"
-#include "broker/shard/memory_monitor.h"
-#include "cluster/control_plane.h"
-#include "cluster/data_directory.h"
-#include "cluster/link/message_bus.h"
+
+namespace ringtail::runtime {
+class UvShard;
+}
+
+namespace ringtail::cluster {
+class ControlPlane;
+}
+
+namespace ringtail::broker::http {
+class AppControl;
+class HttpServer;
+struct NodeFacts;
+class TrafficHistory;
+}  // namespace ringtail::broker::http
 
 namespace ringtail::broker {
+
+class BackendWorkers;
+class Boot;
+class DiskMonitor;
+class Listener;
+class MemoryMonitor;
 
 // Owned and used by the App (app.h), on one thread at a time.
 class Node {
@@ -80,10 +88,8 @@ class Node {
   runtime::Status make_auth_backends();
   void make_shards();
 
-  struct PerShard {
-    std::unique_ptr<BrokerShard> broker_shard;
-    std::unique_ptr<cluster::MessageBus> bus;
-  };
+  struct PerShard;
+  struct Shared;
 
   const runtime::Config config_;
   http::AppControl* const app_;
@@ -91,12 +97,7 @@ class Node {
   runtime::Mailboxes mailboxes_;
   std::vector<PerShard> per_shard_;       // each touched by its shard's thread alone
   std::vector<runtime::UvShard> shards_;  // the control shard is the last
-  cluster::DataDirectory data_directory_;
-  std::unique_ptr<cluster::LinkTls> link_tls_;  // null: links between nodes are not encrypted
-  runtime::LetterCodecs codecs_;
-  cluster::Lease lease_;
-  queue::store::NodeMemory node_memory_{shard_count_};
-  BudgetTallies budget_tallies_{shard_count_};
+  const std::unique_ptr<Shared> shared_;
   std::atomic<bool> disk_failed_ = false;
   std::atomic<std::uint64_t> clock_skew_ms_ = 0;
   std::unique_ptr<BackendWorkers> auth_backends_;

@@ -12,6 +12,7 @@
 #include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/routing/queue_features.h"
+#include "broker/routing/route_table.h"
 #include "broker/runtime/log/log.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/definition_budget.h"
@@ -31,7 +32,7 @@ constexpr std::size_t kImportLinesLogged = 1000;
 // The operator's permissions are not checked.
 Declarer importer_in(BrokerShard& shard, const std::string& vhost) {
   static const std::string kNoUser;
-  return {shard.services(), kNoUser, vhost, true};
+  return {shard.topology(), kNoUser, vhost, true};
 }
 
 // Some checks count what exists, so they must see each earlier command applied.
@@ -75,7 +76,7 @@ std::vector<PendingImport::Command> PendingImport::next_batch(BrokerShard& shard
       continue;
     }
     if (origin_ == Source::kClient) {
-      if (const Refusal refusal = shard.services().definitions.admit_command(command)) {
+      if (const Refusal refusal = shard.definitions().admit_command(command)) {
         reject(command, refusal->text);
         continue;
       }

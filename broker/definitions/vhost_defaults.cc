@@ -6,9 +6,11 @@
 #include "broker/auth/passwords.h"
 #include "broker/definitions/definitions_checks.h"
 #include "broker/runtime/log/log.h"
+#include "broker/runtime/shard.h"
 #include "broker/runtime/text/pattern.h"
 #include "broker/shard/broker_shard.h"
 #include "cluster/metadata/policy_rules.h"
+#include "cluster/metadata/store.h"
 
 namespace ringtail::broker {
 

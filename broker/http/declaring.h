@@ -25,7 +25,7 @@ template <typename Record>
 std::optional<Response> refusal_of_size(Call& call, const Record& record) {
   Refusal refusal;
   call.on_shard(runtime::ShardId{0},
-                [&](BrokerShard& shard) { refusal = shard.services().definitions.admit(record); });
+                [&](BrokerShard& shard) { refusal = shard.definitions().admit(record); });
   if (!refusal) return std::nullopt;
   return amqp_failure(*refusal);
 }

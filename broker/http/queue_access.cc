@@ -7,7 +7,6 @@
 
 #include "broker/http/views/cluster_nodes.h"
 #include "broker/runtime/feature_level.h"
-#include "broker/shard/broker_shard.h"
 #include "broker/topology/declarations.h"
 
 namespace ringtail::broker::http {

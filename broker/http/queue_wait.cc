@@ -23,7 +23,7 @@ struct QueueWait {
 
 // Returns whether the answer is still worth waiting for.
 bool begin_period(QueueWait& wait, BrokerShard& broker, const runtime::Address& home) {
-  runtime::Shard& shard = broker.services().shard;
+  runtime::Shard& shard = broker.shard();
   if (wait.wake.expired()) return false;
   if (shard.link_progress(home.node, home.shard).busy_ms <= wait.period_began_ms) return false;
   wait.period_began_ms = shard.env().clock().monotonic_ms();
@@ -40,7 +40,7 @@ runtime::Result<QueueAnswer> await_queue(Gateway& gateway, runtime::ShardId shar
       shard, [wait, queue, question](BrokerShard& broker, const WakeThread& done) {
         const auto wake = std::make_shared<WakeThread>(done);
         wait->wake = wake;
-        wait->period_began_ms = broker.services().shard.env().clock().monotonic_ms();
+        wait->period_began_ms = broker.shard().env().clock().monotonic_ms();
         broker.queue_calls().ask(queue, question, [wait, wake](const QueueAnswer& answer) {
           wait->answer = answer;
           wait->answered = true;

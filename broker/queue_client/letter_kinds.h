@@ -41,6 +41,9 @@ enum BrokerLetterKind : runtime::LetterKind {
   // The same header; from runtime::kLossProtectionLevel on.
   kWillRequest,
   kWillReply,
+  // shard/shard_barrier.h; only within a node.
+  kBarrier,
+  kBarrierPassed,
 };
 
 // Beside the metadata service's well-known id; invented ids have the highest bit, qids are small.

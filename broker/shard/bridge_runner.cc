@@ -10,6 +10,7 @@
 #include "broker/shovel/shovel.h"
 #include "broker/shovel/static_shovel.h"
 #include "broker/shovel/subscriber_shovel.h"
+#include "queue/registry/queue_registry.h"
 
 namespace ringtail::broker {
 

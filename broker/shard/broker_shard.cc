@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <unordered_map>
 
 #include "broker/auth/external_permissions.h"
 #include "broker/filter/broker_stream_codec.h"
@@ -10,17 +11,33 @@
 #include "broker/mqtt_cluster/client_ids.h"
 #include "broker/mqtt_cluster/retained_indexes.h"
 #include "broker/mqtt_cluster/will_keepers.h"
-#include "broker/runtime/log/log.h"
+#include "broker/queue_client/queue_calls.h"
+#include "broker/routing/dead_letters.h"
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/os/allocator.h"
+#include "broker/runtime/shard.h"
 #include "broker/runtime/stray_letter.h"
+#include "broker/runtime/tls/tls_stream.h"
+#include "broker/session/connection/connection_registry.h"
+#include "broker/session/services.h"
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/budget_tallies.h"
 #include "broker/shard/client_intake.h"
+#include "broker/shard/hand_over.h"
 #include "broker/shard/listener.h"
 #include "broker/shard/memory_monitor.h"
+#include "broker/shard/peer_calls.h"
+#include "broker/shard/peer_events.h"
+#include "broker/shard/shard_barrier.h"
+#include "broker/shard/shard_letters.h"
+#include "broker/shard/shard_shutdown.h"
 #include "broker/topology/argument_warnings.h"
 #include "broker/topology/definition_budget.h"
 #include "broker/topology/placement.h"
+#include "cluster/liveness.h"
+#include "cluster/metadata/service.h"
+#include "queue/registry/queue_registry.h"
+#include "queue/registry/recovery.h"
 
 namespace ringtail::broker {
 
@@ -30,7 +47,6 @@ using cluster::metadata::DeleteQueue;
 using cluster::metadata::DeletionCause;
 using cluster::metadata::Proposed;
 using cluster::metadata::QueueRecord;
-using runtime::NodeId;
 using runtime::Protocol;
 using runtime::ShardId;
 
@@ -95,148 +111,278 @@ DeleteQueue fenced_deletion(const QueueRecord& record, DeletionCause cause, runt
 
 }  // namespace
 
+// The shard's services, in the order of their construction, and the callbacks that connect them.
+struct BrokerShard::Parts {
+  Parts(runtime::Shard& own_shard, const runtime::Config& settings, std::uint16_t shard_count,
+        const cluster::Lease* node_lease, const queue::store::StoreOptions& sizes,
+        BudgetTallies* tallies);
+
+  TopologyServices topology_services(Protocol protocol = Protocol::kAmqp091);
+  SessionServices session_services(Protocol protocol);
+  void set_watermark(std::uint64_t watermark);
+  void propose(Command command, std::function<void(const CommandResult&)> done,
+               bool patient = false);
+  void alarm_changed();
+  void publish_alarm(const char* source, bool on, bool& published);
+  void link_added();
+
+  runtime::Shard& shard;
+  const runtime::Config& config;
+  const std::uint16_t shards;
+  const cluster::Lease* const lease;  // null: it acts without
+  Peers peers{shard.node()};
+  cluster::metadata::Service metadata;
+  std::array<Traffic, runtime::kProtocols> traffic_by_protocol;
+  Traffic& traffic = traffic_by_protocol[0];
+  std::map<std::string, VhostTraffic> vhost_traffic;
+  RouteTable routes;
+  AccessControl access;
+  Authenticator authenticator{shard, config, metadata.store(), access};
+  EventExchange events{shard, config, routes};
+  std::unique_ptr<ConnectionRegistry> registry;  // on shard 0
+  RecentHistory recent_history;
+  Chance chance{shard.env().rng().next()};
+  Alarms alarms;
+  std::unique_ptr<DefinitionBudget> definitions;
+  ConnectionBudget connection_budget;
+  Tracer tracer{topology_services(), alarms};
+  DeadLetters dead_letters;
+  BodyTurns body_turns{shard.env().timers()};
+  queue::store::StoreShard stores;
+  std::unique_ptr<BrokerStreamCodec> stream_codec;
+  queue::QueueRegistry queues;
+  queue::Recovery recovery;
+  QueueCalls queue_calls{shard};
+  PeerCalls peer_calls{shard, peers};
+  Departures departures{shard, metadata.store(), peers};
+  LinkIndex links{[this] { link_added(); }};
+  ReplyRouter replies{shard, shards, peers};
+  std::array<LoginAttempts, runtime::kProtocols> login_attempts;
+  std::unique_ptr<ClientIds> client_ids;  // on shard 0
+  std::unique_ptr<RetainedIndexes> retained;
+  HandOver hand_over;
+  std::uint64_t next_request = 1;
+  std::unordered_map<std::uint64_t, std::function<void(const cluster::metadata::CommandResult&)>>
+      proposals;
+  runtime::TlsHandshakes tls_handshakes;
+  ShardShutdown shutdown{shard, shards};
+  ShardBarrier barrier{shard, shards};
+  bool memory_alarm_published = false;
+  bool disk_alarm_published = false;
+  // Last: the connections use all of the above until they are destroyed.
+  const std::array<SessionServices, runtime::kProtocols> services_by_protocol;
+  const SessionServices& services = services_by_protocol[0];
+  std::unique_ptr<ClientIntake> intake;
+  std::unique_ptr<Moves> moves;
+  PeerEvents peer_events{services, peers, queues, queue_calls, peer_calls, *moves};
+  std::unique_ptr<WillKeepers> wills;
+  ConnectionSet connections{shard, [this] { shutdown.report_if_done(); }};
+  std::unique_ptr<BridgeRunner> bridges;  // they use connections
+};
+
+BrokerShard::Parts::Parts(runtime::Shard& own_shard, const runtime::Config& settings,
+                          std::uint16_t shard_count, const cluster::Lease* node_lease,
+                          const queue::store::StoreOptions& sizes, BudgetTallies* tallies)
+    : shard(own_shard),
+      config(settings),
+      shards(shard_count),
+      lease(node_lease),
+      metadata(shard, ShardId{shards}),
+      routes(metadata.store(), shard.node(), &shard.env().clock()),
+      access(metadata.store()),
+      recent_history(shard, metadata.store(), routes, shards),
+      alarms(shard, shards, peers, config.memory_high_watermark, [this] { alarm_changed(); }),
+      definitions(std::make_unique<DefinitionBudget>(
+          shard, shards, metadata.store(), tallies == nullptr ? nullptr : &tallies->definitions)),
+      connection_budget({tallies == nullptr ? nullptr : &tallies->connections, shard.id()}),
+      dead_letters(shard, metadata.store(), routes, recent_history, traffic),
+      stores(shard, config.data_dir, configured(sizes, config, shards, shard.env().disk())),
+      stream_codec(std::make_unique<BrokerStreamCodec>(config.mqtt.exchange)),
+      queues(
+          shard, metadata.store(),
+          [this](const std::shared_ptr<const QueueRecord>& record, DeletionCause cause,
+                 std::function<void()> done) {
+            propose(
+                fenced_deletion(*record, cause, shard.node(), metadata.store()),
+                [done = std::move(done)](const CommandResult&) { done(); }, true);
+          },
+          dead_letters, &stores,
+          [this](const QueueRecord& record, const gm::ViewChange& change) {
+            propose(view_command(record, change), [](const CommandResult&) {});
+          },
+          lease == nullptr ? std::function<bool()>()
+                           : [&clock = shard.env().clock(),
+                              node_lease] { return node_lease->valid(clock.boot_ms()); }),
+      recovery(shard, shards, metadata.store(), queues, stores),
+      tls_handshakes(shard.env(), config.tls.handshake_timeout_ms, runtime::kTlsHandshakesMax),
+      services_by_protocol{session_services(Protocol::kAmqp091), session_services(Protocol::kMqtt),
+                           session_services(Protocol::kStomp), session_services(Protocol::kAmqp10),
+                           session_services(Protocol::kStream)},
+      intake(std::make_unique<ClientIntake>(services_by_protocol, tls_handshakes, shards)),
+      moves(std::make_unique<Moves>(services, queue_calls)) {}
+
+TopologyServices BrokerShard::Parts::topology_services(Protocol protocol) {
+  Traffic& counters = traffic_by_protocol.at(index_of(protocol));
+  return {shard,  config,         metadata.store(), metadata, access,      routes,
+          events, recent_history, chance,           counters, *definitions};
+}
+
+SessionServices BrokerShard::Parts::session_services(Protocol protocol) {
+  const TopologyServices topology = topology_services(protocol);
+  return {topology,
+          protocol,
+          {shard, metadata.store(), peers, links, departures, topology.traffic},
+          alarms,
+          authenticator,
+          body_turns,
+          connections,
+          connection_budget,
+          login_attempts.at(index_of(protocol)),
+          replies,
+          tracer,
+          vhost_traffic,
+          [this] { return lease == nullptr || lease->valid(shard.env().clock().boot_ms()); }};
+}
+
+// Operators lower the watermark to pause publishers, which must not make the budgets refuse them.
+void BrokerShard::Parts::set_watermark(std::uint64_t watermark) {
+  constexpr std::uint64_t kBudgetMinBytes = std::uint64_t{64} * 1024 * 1024;
+  set_memory_limits(stores.memory(), config, watermark);
+  const std::uint64_t limit =
+      std::max(std::max(watermark, config.memory_high_watermark) / 2, kBudgetMinBytes);
+  definitions->set_limit(limit);
+  connection_budget.set_limit(limit);
+}
+
+void BrokerShard::Parts::propose(Command command, std::function<void(const CommandResult&)> done,
+                                 bool patient) {
+  auto letter = std::make_unique<cluster::metadata::Propose>();
+  letter->request = next_request++;
+  if (auto* declared = std::get_if<cluster::metadata::DeclareQueue>(&command)) {
+    ++traffic.queues_declared;
+    const bool spread = declared->fewest_queues;
+    *declared = placed(services, std::move(declared->record));
+    declared->fewest_queues |= spread;
+  }
+  letter->command = std::move(command);
+  letter->patient = patient;
+  proposals[letter->request] = std::move(done);
+  shard.post(broker_address(shard.node(), shard.id()), metadata.owner(), std::move(letter));
+}
+
+void BrokerShard::Parts::alarm_changed() {
+  connections.for_each([](ClientConnection& one) { one.alarm_changed(); });
+  publish_alarm("memory", alarms.memory(), memory_alarm_published);
+  publish_alarm("disk", alarms.disk(), disk_alarm_published);
+}
+
+void BrokerShard::Parts::publish_alarm(const char* source, bool on, bool& published) {
+  if (shard.id().value != 0 || std::exchange(published, on) == on) return;
+  amqp::FieldTable headers;
+  headers.set("source", source);
+  events.publish(on ? "alarm.set" : "alarm.cleared", std::move(headers), {});
+}
+
+// By letter: the session is in the middle of something.
+void BrokerShard::Parts::link_added() {
+  if (peers.is_cut_off()) post_to_shard(shard, shard.id(), std::make_unique<CutOff>(std::nullopt));
+}
+
 BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, std::uint16_t shards,
                          const cluster::Lease* lease, const queue::store::StoreOptions& sizes,
                          BudgetTallies* tallies)
     : shard_(shard),
       config_(config),
       shards_(shards),
-      lease_(lease),
-      metadata_(shard, ShardId{shards}),
-      routes_(metadata_.store(), shard.node(), &shard.env().clock()),
-      access_(metadata_.store()),
-      recent_history_(shard, metadata_.store(), routes_, shards),
-      alarms_(shard, shards, peers_, config.memory_high_watermark, [this] { alarm_changed(); }),
-      definitions_(std::make_unique<DefinitionBudget>(
-          shard, shards, metadata_.store(), tallies == nullptr ? nullptr : &tallies->definitions)),
-      connection_budget_({tallies == nullptr ? nullptr : &tallies->connections, shard.id()}),
-      dead_letters_(shard, metadata_.store(), routes_, recent_history_, traffic_),
-      stores_(shard, config.data_dir, configured(sizes, config, shards, shard.env().disk())),
-      stream_codec_(std::make_unique<BrokerStreamCodec>(config.mqtt.exchange)),
-      queues_(
-          shard, metadata_.store(),
-          [this](const std::shared_ptr<const QueueRecord>& record, DeletionCause cause,
-                 std::function<void()> done) {
-            propose(
-                fenced_deletion(*record, cause, shard_.node(), view()),
-                [done = std::move(done)](const CommandResult&) { done(); }, true);
-          },
-          dead_letters_, &stores_,
-          [this](const QueueRecord& record, const gm::ViewChange& change) {
-            propose(view_command(record, change), [](const CommandResult&) {});
-          },
-          lease == nullptr
-              ? std::function<bool()>()
-              : [&clock = shard.env().clock(), lease] { return lease->valid(clock.boot_ms()); }),
-      recovery_(shard, shards, metadata_.store(), queues_, stores_),
-      tls_handshakes_(shard.env(), config.tls.handshake_timeout_ms, runtime::kTlsHandshakesMax),
-      services_by_protocol_{session_services(Protocol::kAmqp091), session_services(Protocol::kMqtt),
-                            session_services(Protocol::kStomp), session_services(Protocol::kAmqp10),
-                            session_services(Protocol::kStream)},
-      intake_(std::make_unique<ClientIntake>(services_by_protocol_, tls_handshakes_, shards)),
-      moves_(std::make_unique<Moves>(services_, queue_calls_)) {
-  queues_.set_stream_codec(*stream_codec_);
-  set_watermark(alarms_.memory_limit());
-  if (config.cluster.witness) alarms_.keep_local();  // blocking publishers would not relieve it
+      parts_(std::make_unique<Parts>(shard, config, shards, lease, sizes, tallies)) {
+  parts_->queues.set_stream_codec(*parts_->stream_codec);
+  parts_->set_watermark(parts_->alarms.memory_limit());
+  // Blocking publishers would not relieve a witness.
+  if (config.cluster.witness) parts_->alarms.keep_local();
   shard_.add(kBrokerShardActor, *this);
-  peers_.set_name(shard_.node(), config.node_name);
-  metadata_.store().add_observer(*definitions_);
-  metadata_.store().add_observer(*this);
-  metadata_.store().add_observer(events_);
-  bridges_ = std::make_unique<BridgeRunner>(
-      *this, BridgeServices{services_, tls_handshakes_, services_.holds_lease});
-  metadata_.store().add_observer(*bridges_);
-  retained_ = std::make_unique<RetainedIndexes>(shard, queues_, alarms_);
-  metadata_.store().add_observer(*retained_);
-  wills_ = std::make_unique<WillKeepers>(services_, queues_);
-  metadata_.store().add_observer(*wills_);
+  parts_->peers.set_name(shard_.node(), config.node_name);
+  parts_->metadata.store().add_observer(*parts_->definitions);
+  parts_->metadata.store().add_observer(*this);
+  parts_->metadata.store().add_observer(parts_->events);
+  parts_->bridges = std::make_unique<BridgeRunner>(
+      *this,
+      BridgeServices{parts_->services, parts_->tls_handshakes, parts_->services.holds_lease});
+  parts_->metadata.store().add_observer(*parts_->bridges);
+  parts_->retained = std::make_unique<RetainedIndexes>(shard, parts_->queues, parts_->alarms);
+  parts_->metadata.store().add_observer(*parts_->retained);
+  parts_->wills = std::make_unique<WillKeepers>(parts_->services, parts_->queues);
+  parts_->metadata.store().add_observer(*parts_->wills);
   if (shard.id().value == 0) {
-    client_ids_ = std::make_unique<ClientIds>(shard, peers_);
-    registry_ = std::make_unique<ConnectionRegistry>(shard, config, metadata_.store());
+    parts_->client_ids = std::make_unique<ClientIds>(shard, parts_->peers);
+    parts_->registry =
+        std::make_unique<ConnectionRegistry>(shard, config, parts_->metadata.store());
   }
 }
 
-BrokerShard::~BrokerShard() { shard_.remove(kBrokerShardActor); }
-
-TopologyServices BrokerShard::topology_services(Protocol protocol) {
-  return {shard_,
-          config_,
-          metadata_.store(),
-          metadata_,
-          access_,
-          routes_,
-          events_,
-          recent_history_,
-          chance_,
-          traffic_by_protocol_.at(index_of(protocol)),
-          *definitions_};
+BrokerShard::~BrokerShard() {
+  shard_.remove(kBrokerShardActor);
+  parts_->bridges.reset();  // they reach the other parts through this object
 }
 
-SessionServices BrokerShard::session_services(Protocol protocol) {
-  const TopologyServices topology = topology_services(protocol);
-  return {topology,
-          protocol,
-          {shard_, metadata_.store(), peers_, links_, departures_, topology.traffic},
-          alarms_,
-          authenticator_,
-          body_turns_,
-          connections_,
-          connection_budget_,
-          login_attempts_.at(index_of(protocol)),
-          replies_,
-          tracer_,
-          vhost_traffic_,
-          [this] { return lease_ == nullptr || lease_->valid(shard_.env().clock().boot_ms()); }};
+const cluster::metadata::Store& BrokerShard::view() const { return parts_->metadata.store(); }
+cluster::metadata::Service& BrokerShard::metadata() { return parts_->metadata; }
+const SessionServices& BrokerShard::services() const { return parts_->services; }
+const TopologyServices& BrokerShard::topology() const { return parts_->services; }
+DefinitionBudget& BrokerShard::definitions() { return *parts_->definitions; }
+bool BrokerShard::holds_lease() const { return parts_->services.holds_lease(); }
+RouteTable& BrokerShard::routes() { return parts_->routes; }
+AccessControl& BrokerShard::access() { return parts_->access; }
+Authenticator& BrokerShard::authenticator() { return parts_->authenticator; }
+EventExchange& BrokerShard::events() { return parts_->events; }
+queue::QueueRegistry& BrokerShard::queues() { return parts_->queues; }
+queue::store::StoreShard& BrokerShard::stores() { return parts_->stores; }
+queue::Recovery& BrokerShard::recovery() { return parts_->recovery; }
+QueueCalls& BrokerShard::queue_calls() { return parts_->queue_calls; }
+Moves& BrokerShard::moves() { return *parts_->moves; }
+PeerCalls& BrokerShard::peer_calls() { return parts_->peer_calls; }
+Departures& BrokerShard::departures() { return parts_->departures; }
+const Peers& BrokerShard::peers() const { return parts_->peers; }
+const Alarms& BrokerShard::alarms() const { return parts_->alarms; }
+ConnectionSet& BrokerShard::connections() { return parts_->connections; }
+BridgeRunner& BrokerShard::bridges() { return *parts_->bridges; }
+std::array<LoginAttempts, runtime::kProtocols>& BrokerShard::login_attempts() {
+  return parts_->login_attempts;
+}
+const ConnectionRegistry* BrokerShard::registry() const { return parts_->registry.get(); }
+cluster::PeerWatcher& BrokerShard::peer_watcher() { return parts_->peer_events; }
+const std::array<Traffic, runtime::kProtocols>& BrokerShard::traffic() const {
+  return parts_->traffic_by_protocol;
+}
+const std::map<std::string, VhostTraffic>& BrokerShard::vhost_traffic() const {
+  return parts_->vhost_traffic;
 }
 
-// Operators lower the watermark to pause publishers, which must not make the budgets refuse them.
-void BrokerShard::set_watermark(std::uint64_t watermark) {
-  constexpr std::uint64_t kBudgetMinBytes = std::uint64_t{64} * 1024 * 1024;
-  set_memory_limits(stores_.memory(), config_, watermark);
-  const std::uint64_t limit =
-      std::max(std::max(watermark, config_.memory_high_watermark) / 2, kBudgetMinBytes);
-  definitions_->set_limit(limit);
-  connection_budget_.set_limit(limit);
+void BrokerShard::await_shards(std::function<void()> done) {
+  parts_->barrier.wait(std::move(done));
 }
 
-void BrokerShard::post_to(ShardId shard, runtime::LetterPtr letter) {
-  shard_.post(broker_address(shard_.node(), shard_.id()), broker_address(shard_.node(), shard),
-              std::move(letter));
-}
+void BrokerShard::shut_down(std::function<void()> done) { parts_->shutdown.start(std::move(done)); }
 
 void BrokerShard::propose(Command command, std::function<void(const CommandResult&)> done,
                           bool patient) {
-  auto letter = std::make_unique<cluster::metadata::Propose>();
-  letter->request = next_request_++;
-  if (auto* declared = std::get_if<cluster::metadata::DeclareQueue>(&command)) {
-    ++traffic_.queues_declared;
-    const bool spread = declared->fewest_queues;
-    *declared = placed(services_, std::move(declared->record));
-    declared->fewest_queues |= spread;
-  }
-  letter->command = std::move(command);
-  letter->patient = patient;
-  proposals_[letter->request] = std::move(done);
-  shard_.post(broker_address(shard_.node(), shard_.id()), metadata_.owner(), std::move(letter));
+  parts_->propose(std::move(command), std::move(done), patient);
 }
 
 void BrokerShard::propose_for(const std::string& user, Command command,
                               std::function<void(const CommandResult&)> done) {
-  if (!events_.enabled()) return propose(std::move(command), std::move(done));
+  if (!parts_->events.enabled()) return propose(std::move(command), std::move(done));
   propose(command, [this, user, command, done = std::move(done)](const CommandResult& result) {
-    events_.command_done(command, result.outcome, user);
+    parts_->events.command_done(command, result.outcome, user);
     done(result);
   });
 }
 
 void BrokerShard::start_bridges() {
-  for (std::uint16_t i = 0; i < shards_; ++i) {
-    post_to(ShardId{i}, std::make_unique<runtime::Letter>(kStartBridges));
-  }
+  post_to_shards<runtime::Letter>(shard_, shards_, kStartBridges);
 }
 
 void BrokerShard::hand_over(std::function<void()> done) {
-  hand_over_.start(
+  parts_->hand_over.start(
       shard_, view(),
       [this](Command command, std::function<void()> agreed) {
         propose(std::move(command), [agreed = std::move(agreed)](const auto&) { agreed(); });
@@ -247,9 +393,10 @@ void BrokerShard::hand_over(std::function<void()> done) {
 // --- changes of the metadata --------------------------------------------------------------------
 
 void BrokerShard::vhost_removed(const cluster::metadata::VhostRecord& record) {
-  connections_.close_if([&](const ClientConnection& one) { return one.vhost() == record.name; },
-                        fmt::format("vhost '{}' is deleted", record.name));
-  vhost_traffic_.erase(record.name);
+  parts_->connections.close_if(
+      [&](const ClientConnection& one) { return one.vhost() == record.name; },
+      fmt::format("vhost '{}' is deleted", record.name));
+  parts_->vhost_traffic.erase(record.name);
 }
 
 void BrokerShard::user_removed(const cluster::metadata::UserRecord& record) {
@@ -258,7 +405,7 @@ void BrokerShard::user_removed(const cluster::metadata::UserRecord& record) {
     return one.user() == record.name &&
            (external == nullptr || external->principal().authenticated_by.internal());
   };
-  connections_.close_if(is_that_user, fmt::format("user '{}' is deleted", record.name));
+  parts_->connections.close_if(is_that_user, fmt::format("user '{}' is deleted", record.name));
 }
 
 bool BrokerShard::is_here(const QueueRecord& record) const {
@@ -267,13 +414,13 @@ bool BrokerShard::is_here(const QueueRecord& record) const {
 
 // Here and not in the answer to the channel: the channel may be gone before its answer comes.
 void BrokerShard::queue_added(const std::shared_ptr<const QueueRecord>& record) {
-  if (is_here(*record) && !stores_.starting()) ++traffic_.queues_created;
+  if (is_here(*record) && !parts_->stores.starting()) ++parts_->traffic.queues_created;
   if (is_here(*record)) warn_of_queue(*record, view().feature_level());
   if (!record->exclusive() || record->home != shard_.node() ||
-      !connections_.is_local_id(record->exclusive_owner)) {
+      !parts_->connections.is_local_id(record->exclusive_owner)) {
     return;
   }
-  ClientConnection* owner = connections_.find(record->exclusive_owner);
+  ClientConnection* owner = parts_->connections.find(record->exclusive_owner);
   if (owner != nullptr && owner->own_queue(record)) return;
   propose(
       fenced_deletion(*record, DeletionCause::kSessionEnded, shard_.node(), view()),
@@ -281,32 +428,34 @@ void BrokerShard::queue_added(const std::shared_ptr<const QueueRecord>& record) 
 }
 
 void BrokerShard::queue_changed(const std::shared_ptr<const QueueRecord>& record) {
-  links_.for_each(record->qid, [&](QueueClient& client) { client.queue_changed(record->qid); });
+  parts_->links.for_each(record->qid,
+                         [&](QueueClient& client) { client.queue_changed(record->qid); });
   if (is_here(*record)) warn_of_queue(*record, view().feature_level());
-  departures_.queue_changed(*record);
-  queue_calls_.queue_changed(*record);
+  parts_->departures.queue_changed(*record);
+  parts_->queue_calls.queue_changed(*record);
 }
 
 void BrokerShard::queue_removed(const QueueRecord& record) {
-  if (is_here(record)) ++traffic_.queues_deleted;
-  if (events_.enabled() && is_here(record) && !stores_.starting() && !record.internal()) {
+  if (is_here(record)) ++parts_->traffic.queues_deleted;
+  if (parts_->events.enabled() && is_here(record) && !parts_->stores.starting() &&
+      !record.internal()) {
     amqp::FieldTable headers;
     headers.set("name", record.name).set("vhost", record.vhost);
-    events_.publish("queue.deleted", std::move(headers), {});
+    parts_->events.publish("queue.deleted", std::move(headers), {});
   }
-  links_.for_each(record.qid, [&](QueueClient& client) { client.queue_removed(record.qid); });
-  departures_.queue_removed(record.qid);
-  queue_calls_.queue_removed(record.qid);
+  parts_->links.for_each(record.qid,
+                         [&](QueueClient& client) { client.queue_removed(record.qid); });
+  parts_->departures.queue_removed(record.qid);
+  parts_->queue_calls.queue_removed(record.qid);
   if (!record.exclusive() || record.home != shard_.node()) return;
-  if (auto* owner = connections_.find(record.exclusive_owner)) owner->disown_queue(record.qid);
+  if (auto* owner = parts_->connections.find(record.exclusive_owner))
+    owner->disown_queue(record.qid);
 }
 
 void BrokerShard::node_changed(const std::shared_ptr<const cluster::metadata::NodeRecord>& record) {
-  // Of one that went before this node began nobody says so any more.
-  if (!peers_.knows(record->id) && !peers_.is_up(record->id)) peer_changed(record->id, false);
-  peers_.set_name(record->id, record->name);
+  parts_->peer_events.node_listed(record->id, record->name);
   if (record->id != shard_.node()) return;
-  connections_.for_each([](ClientConnection& one) { one.own_node_changed(); });
+  parts_->connections.for_each([](ClientConnection& one) { one.own_node_changed(); });
   use_changed(record->use);
 }
 
@@ -314,98 +463,13 @@ void BrokerShard::node_changed(const std::shared_ptr<const cluster::metadata::No
 void BrokerShard::use_changed(cluster::metadata::NodeUse use) {
   if (use == cluster::metadata::NodeUse::kStops) return;
   const bool drained = use == cluster::metadata::NodeUse::kDrained;
-  if (drained == connections_.drained()) return;
-  drained ? connections_.drain() : connections_.revive();
+  if (drained == parts_->connections.drained()) return;
+  drained ? parts_->connections.drain() : parts_->connections.revive();
   if (listener_ != nullptr) listener_->drain_changed();
 }
 
 void BrokerShard::node_removed(const cluster::metadata::NodeRecord& record) {
-  peers_.forget(record.id);
-}
-
-// --- other nodes --------------------------------------------------------------------------------
-
-// By letter: what has come from the node lies in the shard's line in front of it. Handled after
-// the end, a publish would make a place for a channel that never says goodbye.
-void BrokerShard::peer_down(NodeId node) {
-  post_to(shard_.id(), std::make_unique<PeerChanged>(kPeerDown, node));
-}
-
-void BrokerShard::peer_up(NodeId node) {
-  post_to(shard_.id(), std::make_unique<PeerChanged>(kPeerUp, node));
-}
-
-// By letter: it is said in the middle of whatever fills the link.
-void BrokerShard::peer_congested(NodeId node, bool congested) noexcept {
-  post_to(shard_.id(),
-          std::make_unique<PeerChanged>(congested ? kPeerCongested : kPeerRelieved, node));
-}
-
-void BrokerShard::peer_reached(NodeId node, bool reached) noexcept {
-  post_to(shard_.id(),
-          std::make_unique<PeerChanged>(reached ? kPeerReached : kPeerUnreached, node));
-}
-
-// Its consumers here, and what it has of ours, stay; what waits for it does so no longer.
-void BrokerShard::reach_changed(NodeId node, bool reached) {
-  if (node == shard_.node() || !peers_.set_reached(node, reached)) return;
-  queue_calls_.peer_reached(node, reached);
-  if (reached) {
-    departures_.peer_changed(node, true);
-  } else {
-    departures_.peer_unreached(node);
-    peer_calls_.peer_gone(node);
-  }
-  connections_.for_each([&](ClientConnection& one) { one.peer_reached(node, reached); });
-}
-
-// Who publishes to that node's queues is not read until there is room again.
-void BrokerShard::congestion_changed(NodeId node, bool congested) {
-  peers_.set_congested(node, congested);
-  connections_.for_each([&](ClientConnection& one) { one.peer_congested(node, congested); });
-}
-
-void BrokerShard::peer_changed(NodeId node, bool up) {
-  if (node == shard_.node()) return;
-  peers_.set_up(node, up);
-  alarms_.peer_changed(node, up);
-  recent_history_.peer_changed(node, up);
-  tracer_.peer_changed(node, up);
-  events_.peer_changed(node, up);
-  queue_calls_.peer_changed(node, up);
-  departures_.peer_changed(node, up);
-  moves_->peer_changed(node);
-  if (up) {
-    queues_.peer_up(node);
-  } else {
-    peer_calls_.peer_gone(node);
-    queues_.peer_down(node);
-  }
-  connections_.for_each([&](ClientConnection& one) { one.peer_changed(node, up); });
-}
-
-// Connections that use a mirrored queue are closed, so that their clients try another node.
-void BrokerShard::cut_off_changed(bool cut_off) {
-  peers_.set_cut_off(cut_off);
-  if (cut_off) connections_.for_each([](ClientConnection& one) { one.node_cut_off(); });
-}
-
-// By letter: the session is in the middle of something.
-void BrokerShard::link_added() {
-  if (peers_.is_cut_off()) post_to(shard_.id(), std::make_unique<CutOff>(std::nullopt));
-}
-
-void BrokerShard::alarm_changed() {
-  connections_.for_each([](ClientConnection& one) { one.alarm_changed(); });
-  publish_alarm("memory", alarms_.memory(), memory_alarm_published_);
-  publish_alarm("disk", alarms_.disk(), disk_alarm_published_);
-}
-
-void BrokerShard::publish_alarm(const char* source, bool on, bool& published) {
-  if (shard_.id().value != 0 || std::exchange(published, on) == on) return;
-  amqp::FieldTable headers;
-  headers.set("source", source);
-  events_.publish(on ? "alarm.set" : "alarm.cleared", std::move(headers), {});
+  parts_->peers.forget(record.id);
 }
 
 // --- letters ------------------------------------------------------------------------------------
@@ -413,45 +477,32 @@ void BrokerShard::publish_alarm(const char* source, bool on, bool& published) {
 void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
   switch (letter->kind) {
     case kAdopt:
-      return intake_->adopt(runtime::letter_cast<Adopt>(*letter));
+      return parts_->intake->adopt(runtime::letter_cast<Adopt>(*letter));
     case kUseCertificate:
-      return intake_->use_certificate(runtime::letter_cast<UseCertificate>(*letter));
+      return parts_->intake->use_certificate(runtime::letter_cast<UseCertificate>(*letter));
     case kConnectionEnded:
       if (count_ended_) count_ended_(letter->from.shard);
       break;
     case kMemoryAlarm:
-      set_watermark(runtime::letter_cast<MemoryAlarm>(*letter).limit);
-      return alarms_.handle(runtime::letter_cast<MemoryAlarm>(*letter));
+      parts_->set_watermark(runtime::letter_cast<MemoryAlarm>(*letter).limit);
+      return parts_->alarms.handle(runtime::letter_cast<MemoryAlarm>(*letter));
     case kDiskAlarm:
-      stores_.set_disk_free_limit(runtime::letter_cast<DiskAlarm>(*letter).limit);
-      return alarms_.handle(runtime::letter_cast<DiskAlarm>(*letter));
+      parts_->stores.set_disk_free_limit(runtime::letter_cast<DiskAlarm>(*letter).limit);
+      return parts_->alarms.handle(runtime::letter_cast<DiskAlarm>(*letter));
     case kPeerAlarm:
-      return alarms_.handle(runtime::letter_cast<PeerAlarm>(*letter));
+      return parts_->alarms.handle(runtime::letter_cast<PeerAlarm>(*letter));
     case kPeerQuestion:
-      peer_calls_.asked(runtime::letter_cast<PeerQuestion>(*letter));
+      parts_->peer_calls.asked(runtime::letter_cast<PeerQuestion>(*letter));
       break;
     case kDirectReply:
-      replies_.forward(std::move(letter));
+      parts_->replies.forward(std::move(letter));
       break;
     case kProbeReply:
-      replies_.answer(std::move(letter));
+      parts_->replies.answer(std::move(letter));
       break;
-    case kPeerDown:
-    case kPeerUp:
-      peer_changed(runtime::letter_cast<PeerChanged>(*letter).node, letter->kind == kPeerUp);
-      break;
-    case kPeerReached:
-    case kPeerUnreached:
-      reach_changed(runtime::letter_cast<PeerChanged>(*letter).node, letter->kind == kPeerReached);
-      break;
-    case kPeerCongested:
-    case kPeerRelieved:
-      congestion_changed(runtime::letter_cast<PeerChanged>(*letter).node,
-                         letter->kind == kPeerCongested);
-      break;
-    case kCutOff:
-      cut_off_changed(runtime::letter_cast<CutOff>(*letter).cut_off.value_or(peers_.is_cut_off()));
-      break;
+    case kBarrier:
+    case kBarrierPassed:
+      return parts_->barrier.handle(*letter);
     case kCheckMemory:
       if (memory_monitor_ != nullptr) memory_monitor_->raised_by(letter->from.shard);
       break;
@@ -459,39 +510,25 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
       runtime::release_free_memory();
       break;
     case kStartBridges:
-      return bridges_->serve();
+      return parts_->bridges->serve();
     case kShutDown:
-      return bridges_->shut_down([this] { shut_down(); });
+      return parts_->bridges->shut_down([this] {
+        parts_->connections.shut_down();
+        parts_->moves->cancel_all();
+        parts_->shutdown.wait_for(parts_->connections);
+      });
     case kShutDownDone:
-      if (++shards_shut_down_ == shards_ && shut_down_done_) shut_down_done_();
-      break;
+      return parts_->shutdown.shard_reported();
     case cluster::metadata::kProposed: {
       auto& answer = runtime::letter_cast<Proposed>(*letter);
-      auto proposal = proposals_.extract(answer.request);
+      auto proposal = parts_->proposals.extract(answer.request);
       if (!proposal.empty()) proposal.mapped()(answer.result);
       break;
     }
     default:
+      if (parts_->peer_events.handle(*letter)) return;
       runtime::report_stray(*letter, shard_.node(), "a shard");
   }
-}
-
-void BrokerShard::shut_down() {
-  connections_.shut_down();
-  moves_->cancel_all();
-  shut_down_timer_ = shard_.env().timers().make([this] {
-    runtime::log(runtime::LogLevel::kWarning, "node", "{} connections did not close in time",
-                 connections_.size());
-    post_to(ShardId{0}, std::make_unique<ShutDownDone>());
-  });
-  shut_down_timer_->start(runtime::kShutDownTimeoutMs);
-  report_shut_down_if_done();
-}
-
-void BrokerShard::report_shut_down_if_done() {
-  if (connections_.size() > 0 || shut_down_timer_ == nullptr) return;
-  shut_down_timer_.reset();
-  post_to(ShardId{0}, std::make_unique<ShutDownDone>());
 }
 
 }  // namespace ringtail::broker

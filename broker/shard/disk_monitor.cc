@@ -2,9 +2,12 @@
 
 #include <algorithm>
 
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/log/log.h"
+#include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
 #include "queue/store/deleted/deleted_queues.h"
+#include "queue/store/store_shard.h"
 
 namespace ringtail::broker {
 

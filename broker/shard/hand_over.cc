@@ -13,9 +13,7 @@ bool has_movable_master(const cluster::metadata::View& view, runtime::NodeId nod
   bool found = false;
   view.for_each_queue([&](const auto& queue) {
     if (found || queue->view == nullptr || queue->home != node) return;
-    const auto& members = queue->view->members;
-    found = std::count_if(members.begin(), members.end(),
-                          [](const auto& member) { return member.in_sync && !member.ended; }) > 1;
+    found = queue->in_sync_count() > 1;
   });
   return found;
 }

@@ -6,6 +6,7 @@
 
 #include "broker/mqtt_cluster/letters.h"
 #include "broker/runtime/letter_header.h"
+#include "broker/session/alarms.h"
 #include "broker/session/direct_reply.h"
 #include "broker/shard/letters.pb.h"
 #include "broker/shard/peer_calls.h"

@@ -2,10 +2,13 @@
 
 #include <algorithm>
 
+#include "broker/runtime/config/config.h"
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/memory_gauge.h"
 #include "broker/runtime/os/allocator.h"
+#include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
+#include "queue/store/store_shard.h"
 
 namespace ringtail::broker {
 
@@ -116,7 +119,7 @@ void MemoryMonitor::trim_next() {
   runtime::Shard& here = broker_shard_.shard();
   here.post(broker_address(here.node(), here.id()),
             broker_address(here.node(), runtime::ShardId{next_to_trim_++}),
-            std::make_unique<TrimMemory>());
+            std::make_unique<runtime::Letter>(kTrimMemory));
 }
 
 void MemoryMonitor::tell_shards(bool alarm) {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "broker/shard/broker_shard.h"
+#include "broker/queue_client/letter_kinds.h"
 
 namespace ringtail::broker {
 

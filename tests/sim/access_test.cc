@@ -6,6 +6,7 @@
 #include "broker/auth/passwords.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/session/connection/client_connection.h"
+#include "broker/session/connection/connection_registry.h"
 #include "tests/sim/sim_broker.h"
 
 namespace access_test {

@@ -5,6 +5,7 @@
 
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/runtime/sim/sim_disk.h"
+#include "broker/session/alarms.h"
 #include "cluster/metadata/commands.h"
 #include "tests/sim/sim_broker.h"
 

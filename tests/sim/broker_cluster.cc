@@ -5,8 +5,11 @@
 #include <algorithm>
 #include <optional>
 
+#include "broker/queue_client/peers.h"
+#include "cluster/control_plane.h"
 #include "cluster/data_directory.h"
 #include "cluster/metadata/commands_codec.h"
+#include "queue/registry/queue_registry.h"
 
 namespace ringtail::sim {
 

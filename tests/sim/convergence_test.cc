@@ -1,5 +1,7 @@
 // Races after which a cluster did not return to normal. Both need many things to happen within the
 // few microseconds that a letter takes from one shard to another, which random faults rarely give.
+#include "broker/queue_client/peers.h"
+#include "cluster/control_plane.h"
 #include "tests/sim/disk_world.h"
 
 namespace ringtail::sim::convergence_test {

@@ -5,6 +5,9 @@
 #include <vector>
 
 #include "broker/runtime/sim/sim_disk.h"
+#include "broker/session/alarms.h"
+#include "broker/shard/disk_monitor.h"
+#include "broker/shard/memory_monitor.h"
 #include "tests/sim/sim_broker.h"
 
 namespace ringtail::sim::disk_alarm_test {

@@ -5,6 +5,8 @@
 #include <string>
 #include <vector>
 
+#include "broker/queue_client/peers.h"
+#include "cluster/control_plane.h"
 #include "tests/sim/broker_cluster.h"
 #include "tests/sim/seeds.h"
 

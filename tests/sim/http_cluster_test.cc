@@ -7,6 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "broker/shard/peer_events.h"
+#include "cluster/link/peer_watcher.h"
 #include "tests/sim/sim_management.h"
 #include "tests/sim/sim_peers.h"
 
@@ -330,7 +332,7 @@ TEST_CASE("a lost majority shows: who is not reached, and that nobody can say mo
   CHECK(own()["cut_off"] == false);
   for (std::size_t i = 0; i < t.node.shards(); ++i) {
     t.node.run_on_shard(i, [&] {
-      t.node.shard(i).peer_reached(t.far.id(), false);
+      t.node.shard(i).peer_watcher().peer_reached(t.far.id(), false);
       t.node.shard(i).receive(std::make_unique<broker::CutOff>(true));
     });
   }

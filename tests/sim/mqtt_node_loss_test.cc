@@ -11,6 +11,7 @@
 #include "broker/codec/mqtt/properties.h"
 #include "broker/mqtt_cluster/will_record.h"
 #include "broker/runtime/sim/sim_client.h"
+#include "cluster/control_plane.h"
 #include "tests/sim/broker_cluster.h"
 #include "tests/sim/seeds.h"
 

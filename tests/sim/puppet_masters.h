@@ -11,6 +11,9 @@
 #include <vector>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "cluster/link/peer_watcher.h"
+#include "cluster/metadata/service.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/common/letters.h"
 #include "tests/sim/sim_broker.h"
 
@@ -52,7 +55,7 @@ class PuppetMasters final : public runtime::RemotePost {
     begin_links(id);
   }
   void begin_links(runtime::NodeId id) {
-    node.run_on_shard(0, [&] { shard().peer_up(id); });
+    node.run_on_shard(0, [&] { shard().peer_watcher().peer_up(id, {}); });
     settle();
   }
   // The metadata hears that the node's life has ended, and the links do: `both` in either order.
@@ -62,11 +65,11 @@ class PuppetMasters final : public runtime::RemotePost {
     settle();
   }
   void end_links(runtime::NodeId id) {
-    node.run_on_shard(0, [&] { shard().peer_down(id); });
+    node.run_on_shard(0, [&] { shard().peer_watcher().peer_down(id, {}); });
     settle();
   }
   void reach(runtime::NodeId id, bool reached) {
-    node.run_on_shard(0, [&] { shard().peer_reached(id, reached); });
+    node.run_on_shard(0, [&] { shard().peer_watcher().peer_reached(id, reached); });
     settle();
   }
   void kill(runtime::NodeId id, bool links_first = false) {

@@ -6,7 +6,9 @@
 #include <string>
 
 #include "broker/codec/amqp091/content_header.h"
+#include "broker/queue_client/queue_calls.h"
 #include "broker/routing/dead_letters.h"
+#include "cluster/link/peer_watcher.h"
 #include "tests/sim/sim_peers.h"
 
 namespace remote_queue_test {
@@ -311,8 +313,8 @@ void publish_to_congested(bool published_before, bool node_goes) {
   const auto record = sim.declare("q");
   const auto congest = [&sim](bool congested) {
     for (std::size_t at = 0; at < 2; ++at) {
-      sim.node.run_on_shard(at,
-                            [&] { sim.node.shard(at).peer_congested(sim.far.id(), congested); });
+      sim.node.run_on_shard(
+          at, [&] { sim.node.shard(at).peer_watcher().peer_congested(sim.far.id(), congested); });
     }
     sim.settle();
   };

@@ -5,17 +5,25 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/boot.h"
 #include "broker/codec/amqp091/content_header.h"
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/control_options.h"
 #include "broker/session/connection/client_connection.h"
+#include "broker/shard/disk_monitor.h"
 #include "broker/shard/letters_codec.h"
+#include "broker/shard/listener.h"
+#include "broker/shard/memory_monitor.h"
+#include "broker/shard/peer_events.h"
+#include "broker/shard/shard_letters.h"
+#include "cluster/control_plane.h"
+#include "cluster/link/message_bus.h"
 #include "queue/registry/letters_codec.h"
+#include "queue/registry/queue_registry.h"
 
 namespace ringtail::sim {
 
 using runtime::NodeId;
-using runtime::ShardId;
 
 // --- the node
 // -------------------------------------------------------------------------------------
@@ -65,7 +73,7 @@ BrokerNode::BrokerNode(runtime::SimHost& host, std::uint16_t shards, runtime::Co
           [this](const runtime::Status& why) { control_->write_failed(why); });
       buses_.push_back(
           std::make_unique<cluster::MessageBus>(on, shards, directory_.cookie, codecs_));
-      buses_.back()->add_watcher(*broker_shards_.back());
+      buses_.back()->add_watcher(broker_shards_.back()->peer_watcher());
       on.set_remote(buses_.back().get());
     });
   }
@@ -86,11 +94,8 @@ void BrokerNode::begin() {
     cluster::ControlPlaneOptions options = broker::control_options(config_, directory_);
     options.lease = &lease_;
     options.cut_off = [this, &control](bool cut_off) {
-      for (std::uint16_t i = 0; i < shards(); ++i) {
-        control.post(broker::broker_address(control.node(), control.id()),
-                     broker::broker_address(control.node(), runtime::ShardId{i}),
-                     std::make_unique<broker::CutOff>(cut_off));
-      }
+      broker::post_to_shards<broker::CutOff>(control, static_cast<std::uint16_t>(shards()),
+                                             cut_off);
     };
     control_ = std::make_unique<cluster::ControlPlane>(control, std::move(options));
     control_->start(
@@ -144,16 +149,10 @@ std::size_t BrokerNode::queues() {
 void BrokerNode::shut_down() {
   node_.driver(0).run([&] {
     listener_.reset();
-    shard(0).set_shut_down_done([this] {
+    shard(0).shut_down([this] {
       shut_down_done_ = true;
       if (stopping_) later(shards(), [this] { leave(); });
     });
-    runtime::Shard& here = node_.shard(0);
-    for (std::uint16_t i = 0; i < shards(); ++i) {
-      here.post(broker::broker_address(here.node(), here.id()),
-                broker::broker_address(here.node(), ShardId{i}),
-                std::make_unique<broker::ShutDown>());
-    }
   });
 }
 

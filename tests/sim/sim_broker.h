@@ -10,20 +10,27 @@
 #include <string_view>
 #include <vector>
 
-#include "broker/boot.h"
 #include "broker/codec/amqp091/frame_reader.h"
 #include "broker/codec/amqp091/frame_writer.h"
 #include "broker/codec/amqp091/methods.h"
 #include "broker/runtime/config/config.h"
+#include "broker/runtime/envelope.h"
 #include "broker/runtime/sim/sim_client.h"
 #include "broker/runtime/sim/sim_shard.h"
 #include "broker/shard/broker_shard.h"
-#include "broker/shard/disk_monitor.h"
-#include "broker/shard/listener.h"
-#include "broker/shard/memory_monitor.h"
-#include "cluster/control_plane.h"
 #include "cluster/data_directory.h"
-#include "cluster/link/message_bus.h"
+#include "cluster/liveness.h"
+#include "cluster/metadata/store.h"
+#include "queue/store/store_shard.h"
+
+namespace ringtail::broker {
+class Boot;
+}
+
+namespace ringtail::cluster {
+class ControlPlane;
+class MessageBus;
+}  // namespace ringtail::cluster
 
 namespace ringtail::sim {
 

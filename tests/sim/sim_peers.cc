@@ -4,7 +4,10 @@
 #include <utility>
 
 #include "broker/shard/letters_codec.h"
+#include "cluster/link/peer_watcher.h"
+#include "cluster/metadata/service.h"
 #include "queue/registry/letters_codec.h"
+#include "queue/registry/queue_registry.h"
 
 namespace ringtail::sim {
 
@@ -120,9 +123,9 @@ void SimPeers::each_shard(bool up) {
         for (const BrokerNode* other : nodes_) {
           if (other == node) continue;
           if (up) {
-            node->shard(at).peer_up(other->id());
+            node->shard(at).peer_watcher().peer_up(other->id(), {});
           } else {
-            node->shard(at).peer_down(other->id());
+            node->shard(at).peer_watcher().peer_down(other->id(), {});
           }
         }
       });

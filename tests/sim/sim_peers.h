@@ -12,6 +12,7 @@
 #include "broker/runtime/envelope.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/commands.h"
+#include "queue/common/queue_actor.h"
 #include "tests/sim/sim_broker.h"
 
 namespace ringtail::sim {

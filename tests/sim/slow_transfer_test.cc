@@ -3,6 +3,8 @@
 
 #include <string>
 
+#include "cluster/control_plane.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/store/backup_page.h"
 #include "tests/sim/broker_cluster.h"
 #include "tests/sim/sim_management.h"

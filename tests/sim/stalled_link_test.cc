@@ -5,6 +5,8 @@
 #include <algorithm>
 #include <string>
 
+#include "broker/queue_client/departures.h"
+#include "broker/queue_client/queue_calls.h"
 #include "tests/sim/puppet_masters.h"
 
 namespace stalled_link_test {

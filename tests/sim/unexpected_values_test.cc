@@ -1,5 +1,6 @@
 // Values from the log, from files and from other nodes that this release would not have written.
 #include "broker/message/delivery_count.h"
+#include "cluster/metadata/service.h"
 #include "tests/sim/disk_world.h"
 
 namespace ringtail::sim::unexpected_values_test {

@@ -7,6 +7,8 @@
 #include "broker/runtime/feature_level.h"
 #include "broker/runtime/text/gzip.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/peer_calls.h"
+#include "cluster/metadata/store.h"
 
 namespace ringtail::broker::http {
 

@@ -11,10 +11,13 @@
 #include "broker/http/views/machine_facts.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/http/views/shapes.h"
+#include "broker/queue_client/traffic.h"
 #include "broker/runtime/memory_gauge.h"
 #include "broker/runtime/rates.h"
 #include "broker/runtime/text/parse_number.h"
+#include "broker/session/connection/connection_set.h"
 #include "broker/shard/broker_shard.h"
+#include "queue/store/store_shard.h"
 
 namespace ringtail::broker::http {
 

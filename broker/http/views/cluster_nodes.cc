@@ -5,6 +5,7 @@
 
 #include "broker/http/node_alias.h"
 #include "broker/shard/broker_shard.h"
+#include "cluster/metadata/store.h"
 
 namespace ringtail::broker::http {
 

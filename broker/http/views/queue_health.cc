@@ -5,6 +5,8 @@
 
 #include "broker/http/views/queue_rows.h"
 #include "broker/shard/broker_shard.h"
+#include "cluster/metadata/views/queue_view.h"
+#include "queue/registry/queue_registry.h"
 #include "queue/store/queue_store.h"
 
 namespace ringtail::broker::http {

@@ -8,6 +8,9 @@
 #include "broker/http/views/cluster_nodes.h"
 #include "broker/http/views/shapes.h"
 #include "broker/shard/broker_shard.h"
+#include "cluster/metadata/store.h"
+#include "cluster/metadata/views/queue_view.h"
+#include "queue/registry/queue_registry.h"
 
 namespace ringtail::broker::http {
 

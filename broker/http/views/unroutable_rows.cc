@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "broker/http/views/explanation.h"
+#include "broker/queue_client/traffic.h"
 #include "broker/shard/broker_shard.h"
 
 namespace ringtail::broker::http {

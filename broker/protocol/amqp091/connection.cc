@@ -513,4 +513,6 @@ void Connection::heartbeat_tick() {
   close_stream();
 }
 
+void Connection::BuryTask::turn_end() noexcept { owner.ended_channels_.clear(); }
+
 }  // namespace ringtail::broker

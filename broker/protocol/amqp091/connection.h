@@ -119,7 +119,7 @@ class Connection final : public ClientConnection,
   // Destroys ended channels when nothing of them is on the stack any more.
   struct BuryTask : runtime::TurnTask {
     explicit BuryTask(Connection& connection) : owner(connection) {}
-    void turn_end() noexcept override { owner.ended_channels_.clear(); }
+    void turn_end() noexcept override;
     Connection& owner;
   };
 

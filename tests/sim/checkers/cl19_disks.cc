@@ -1,4 +1,5 @@
 // CL19: a node whose disk hangs leaves its work to the others, if their disks respond.
+#include "cluster/control_plane.h"
 #include "tests/sim/disk_world.h"
 
 namespace ringtail::sim::cl19_disks {

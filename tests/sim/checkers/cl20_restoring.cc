@@ -1,4 +1,5 @@
 // CL20: a node that has lost its Raft log helps to elect no leader that lacks what it acknowledged.
+#include "cluster/control_plane.h"
 #include "tests/sim/disk_world.h"
 
 namespace ringtail::sim::cl20_restoring {

@@ -7,6 +7,7 @@
 #include <optional>
 #include <vector>
 
+#include "broker/shard/memory_monitor.h"
 #include "tests/sim/product/resources.h"
 #include "tests/sim/product/scenario.h"
 

@@ -11,6 +11,8 @@
 
 #include "broker/mqtt_cluster/will_record.h"
 #include "broker/runtime/migration_names.h"
+#include "cluster/metadata/views/queue_view.h"
+#include "queue/registry/queue_registry.h"
 #include "tests/sim/product/backups.h"
 #include "tests/sim/product/queue_features.h"
 #include "tests/sim/product/workload.h"

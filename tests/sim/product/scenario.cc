@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "broker/mqtt_cluster/will_record.h"
+#include "cluster/control_plane.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::sim::product {
 
@@ -124,7 +126,7 @@ void Scenario::note_placement(const cluster::metadata::QueueRecord& record) {
 
 // The policy must allow the loss, and the queue must report it.
 void Scenario::accept_unsynchronised_promotion(const cluster::metadata::QueueRecord& record) {
-  const std::uint64_t epoch = record.view->lossy_epoch;
+  const std::uint64_t epoch = record.view->loss.epoch();
   if (std::exchange(lossy_epochs_[record.qid], epoch) >= epoch) return;
   const auto wish = cluster::metadata::wanted_mirrors(record.options, record.policy.get());
   if (!wish || !wish->promote_unsynced_on_failure) return;
