@@ -10,7 +10,9 @@
 #include "broker/http/transport/pace.h"
 #include "broker/runtime/text/gzip.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/peer_calls.h"
 #include "cluster/metadata/commands_codec.h"
+#include "cluster/metadata/store.h"
 
 namespace ringtail::broker::http {
 
@@ -99,7 +101,7 @@ Refusal Call::check(const std::string& vhost,
   while (true) {
     Refusal refusal;
     on_shard(ShardId{0}, [&](BrokerShard& shard) {
-      refusal = refuse({shard.services(), user_->name, vhost, may_all, permissions});
+      refusal = refuse({shard.topology(), user_->name, vhost, may_all, permissions});
     });
     const auto question = permissions == nullptr ? std::nullopt : permissions->take_unanswered();
     if (!question) return refusal;
@@ -137,6 +139,11 @@ bool Call::on_every_shard(const std::function<void(BrokerShard&)>& call) {
     if (!on_shard(ShardId{i}, call)) return false;
   }
   return true;
+}
+
+bool Call::change_setting(const std::function<void(BrokerShard&)>& change) {
+  if (!on_shard(ShardId{0}, change)) return false;
+  return keep(gateway_.on_shard_later(ShardId{0}, &BrokerShard::await_shards));
 }
 
 bool Call::read(const std::function<void(const View&)>& read) {

@@ -82,6 +82,9 @@ class Call {
   UserPtr user_named(const std::string& name);  // null: there is none
   bool on_shard(runtime::ShardId shard, const std::function<void(BrokerShard&)>& call);
   bool on_every_shard(const std::function<void(BrokerShard&)>& call);
+  // Runs `change` on shard 0, and waits until every shard has handled the letters that it sent.
+  // Use it for a setting of the node, which must be in force before the client is answered.
+  bool change_setting(const std::function<void(BrokerShard&)>& change);
   // Changes the metadata. Every shard has the change when it returns. Where no majority of the
   // cluster agrees in time the call has failed (503): the outcome is never kUnavailable. It also
   // fails (400) when the command is too large.
