@@ -67,7 +67,7 @@ Move::SourceLink Move::current_link() const {
   const auto queue = source();
   if (queue == nullptr) return {};
   const auto own = services_.view.node(address_.node);
-  const bool vacant = queue->view != nullptr && queue->view->vacant();
+  const bool vacant = queue->vacant();
   return {queue->address(), queue->epoch(), own == nullptr ? 0 : own->life,
           !vacant && services_.queues.peers.is_up(queue->home)};
 }
@@ -76,7 +76,7 @@ Move::SourceLink Move::current_link() const {
 bool Move::source_is_lost() const {
   const auto queue = source();
   if (queue == nullptr) return true;
-  if (queue->view != nullptr) return queue->view->vacant();
+  if (queue->view != nullptr) return queue->vacant();
   const auto home = services_.view.node(queue->home);
   return home == nullptr || !home->up;
 }

@@ -39,8 +39,8 @@ class RetainedIndexes final : public runtime::Actor, public cluster::metadata::O
 
   void update(const Record& queue, bool exists) {
     if (queue.name != cluster::metadata::kRetainedQueue) return;
-    const bool here = exists && queue.home == shard_.node() && queue.shard == shard_.id() &&
-                      (queue.view == nullptr || !queue.view->vacant());
+    const bool here =
+        exists && queue.home == shard_.node() && queue.shard == shard_.id() && !queue.vacant();
     if (const auto found = by_vhost_.find(queue.vhost); found != by_vhost_.end()) {
       if (here && found->second->follows(queue)) return;
       found->second->leave();

@@ -39,8 +39,7 @@ void WillKeepers::node_removed(const cluster::metadata::NodeRecord&) {
 
 void WillKeepers::update(const Record& queue, bool exists) {
   if (queue.name != kWillsQueue) return;
-  const bool here =
-      exists && address_for(queue) == address_ && (queue.view == nullptr || !queue.view->vacant());
+  const bool here = exists && address_for(queue) == address_ && !queue.vacant();
   if (const auto found = by_vhost_.find(queue.vhost); found != by_vhost_.end()) {
     WillLog& log = found->second->log();
     if (here && log.follows(queue) && !log.failed()) return;

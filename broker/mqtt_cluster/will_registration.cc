@@ -58,7 +58,7 @@ bool WillRegistration::is_keeper_available() const {
   const QueueRecordPtr queue = find_queue();
   if (peers.is_cut_off() || queue == nullptr) return !peers.is_cut_off();
   return queue->view == nullptr ? peers.is_up(queue->home)
-                                : !queue->view->vacant() && !peers.is_unreached(queue->home);
+                                : !queue->vacant() && !peers.is_unreached(queue->home);
 }
 
 void WillRegistration::finish(std::optional<std::uint32_t> delay_s) {

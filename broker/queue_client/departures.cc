@@ -91,7 +91,7 @@ void Departures::peer_changed(NodeId peer, bool up) {
   for (const Key& key : keys_at(peer)) {
     Line& line = lines_.at(key);
     if (up) {
-      if (line.waits && !lacks_master(*line.record)) send(key, line);
+      if (line.waits && !line.record->vacant()) send(key, line);
     } else if (line.record->view == nullptr) {
       done(key);
     } else {
@@ -110,12 +110,12 @@ void Departures::follow(const Key& key, std::shared_ptr<const QueueRecord> now) 
   if (now == nullptr) return done(key);
   Line& line = lines_.at(key);
   const auto former = std::exchange(line.record, std::move(now));
-  if (lacks_master(*line.record)) {
+  if (line.record->vacant()) {
     if (line.kept.has_sent()) drop_publishes(line);
     line.waits = true;
     return stall(key);
   }
-  if (line.record->epoch() == former->epoch() && !lacks_master(*former)) {
+  if (line.record->epoch() == former->epoch() && !former->vacant()) {
     if (peers_.is_unreached(line.record->home)) stall(key);
     return;
   }

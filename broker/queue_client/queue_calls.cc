@@ -29,7 +29,7 @@ QueueCalls::~QueueCalls() { shard_.remove(address_.actor); }
 
 void QueueCalls::ask(const cluster::metadata::QueueRecord& queue, const QueueQuestion& question,
                      Done done) {
-  if (down_.contains(queue.home) || (queue.view != nullptr && queue.view->vacant())) {
+  if (down_.contains(queue.home) || queue.vacant()) {
     done({.node_down = true});
     return;
   }
@@ -208,9 +208,8 @@ std::vector<queue::RequestId> QueueCalls::of_mirrored(runtime::Qid qid) const {
 void QueueCalls::queue_changed(const cluster::metadata::QueueRecord& queue) {
   for (const queue::RequestId former : of_mirrored(queue.qid)) {
     const auto at = waiting_.find(former);
-    if (at->second.queue->epoch() == queue.epoch() && !(queue.view && queue.view->vacant()))
-      continue;
-    if (queue.view == nullptr || queue.view->vacant() || down_.contains(queue.home)) {
+    if (at->second.queue->epoch() == queue.epoch() && !queue.vacant()) continue;
+    if (queue.view == nullptr || queue.vacant() || down_.contains(queue.home)) {
       answered(former, {.node_down = true});
       continue;
     }

@@ -20,7 +20,7 @@ bool is_superseded(const QueueLink& link, const QueueRecord& current) {
 }
 
 bool is_out_of_reach(const QueueRecord& queue, const Peers& peers) {
-  return lacks_master(queue) || peers.is_unreached(queue.home);
+  return queue.vacant() || peers.is_unreached(queue.home);
 }
 
 }  // namespace
@@ -96,7 +96,7 @@ void QueueClient::update_state(QueueLink& link) {
   }
   link.down = abandoned;
   if (link.down) return;
-  if (lacks_master(*link.record)) {
+  if (link.record->vacant()) {
     link.waits = QueueLink::Wait::kEpoch;
   } else if (!up) {
     link.waits = QueueLink::Wait::kNode;
@@ -129,10 +129,7 @@ bool QueueClient::has_unsettled_publishes() const {
 const QueueRecord* QueueClient::replicated_queue() const {
   for (const auto& [qid, link] : links_) {
     if (!link->mirrored()) continue;
-    const auto& members = link->record->view->members;
-    const auto replicas =
-        std::count_if(members.begin(), members.end(), [](const auto& one) { return one.in_sync; });
-    if (replicas > 1) return link->record.get();
+    if (link->record->has_in_sync_mirror()) return link->record.get();
   }
   return nullptr;
 }
@@ -298,8 +295,8 @@ void QueueClient::follow_master(QueueLink& link, Moves& moves) {
   }
   // An unmirrored queue moves when its node returns with an empty disk or with other shards.
   if (!link.mirrored() && current->view == nullptr && current->address() == link.address) return;
-  const bool awaits_master = link.waiting() && lacks_master(*link.record);
-  if (current->address() == link.address && lacks_master(*current) == awaits_master &&
+  const bool awaits_master = link.waiting() && link.record->vacant();
+  if (current->address() == link.address && current->vacant() == awaits_master &&
       (current->epoch() == link.epoch || !link.mirrored() || current->view == nullptr)) {
     // The same master. The queue may have gained or lost its mirrors.
     const bool lost = current->view == nullptr && link.mirrored() && link.waiting();
@@ -322,7 +319,7 @@ void QueueClient::follow_master(QueueLink& link, Moves& moves) {
 
 void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& moves) {
   if (link.kept.has_sent() &&
-      (lacks_master(*current) || may_have_forgotten_publishes(*link.record, *current))) {
+      (current->vacant() || may_have_forgotten_publishes(*link.record, *current))) {
     // ST3. Once a stream had later publishing ids, it would take the rejected ones for duplicates.
     if (current->type().is_log && link.publishes != nullptr) {
       link.mark_batch();
@@ -454,7 +451,7 @@ bool QueueClient::await_next_master(QueueLink& link) {
   const QueueRecordPtr current = current_record(*link.record);
   if (current == nullptr || current->view == nullptr) return false;
   link.down = false;
-  link.stalled = lacks_master(*current);
+  link.stalled = current->vacant();
   link.waits = QueueLink::Wait::kEpoch;
   pending_.each_unanswered([&](Request& request) {
     if (request.queue != nullptr && request.queue->qid == link.record->qid) request.waits = true;
@@ -468,7 +465,7 @@ void QueueClient::peer_reached(NodeId node, bool reached) {
   Moves moves;
   for (QueueLink* link : links_to(node)) {
     if (reached) {
-      link->stalled = link->stalled && lacks_master(*link->record);
+      link->stalled = link->stalled && link->record->vacant();
       if (link->waits == QueueLink::Wait::kNode) moves.attached.push_back(link);
       if (link->waits == QueueLink::Wait::kNode || link->down) update_state(*link);
     } else if (link->mirrored() && !link->down && !is_deleted(*link)) {

@@ -29,30 +29,10 @@
 
 namespace ringtail::broker {
 
-// The new master may not recognise a publish that is sent again: it, or a master between the two
-// records, had dropped out and may have read its messages from disk.
-inline bool may_have_forgotten_publishes(const cluster::metadata::QueueRecord& before,
-                                         const cluster::metadata::QueueRecord& now) {
-  if (before.view == nullptr || now.view == nullptr || before.view->elects) return false;
-  if (now.view->elected_epoch > before.view->epoch) return true;  // the winner may have lagged
-  const auto& master = now.view->members.front();
-  const auto* known = before.view->member_on(master.node);
-  const bool stayed = known != nullptr && !known->ended && known->life == master.life &&
-                      known->joined == master.joined;
-  return !stayed &&
-         (master.joined <= before.view->revision || now.view->epoch > before.view->epoch + 1);
-}
-
-inline bool lacks_master(const cluster::metadata::QueueRecord& queue) {
-  return queue.view != nullptr && queue.view->vacant();
-}
-
 // Whether the queue rejects publishes because of ha-min-in-sync. A stream delays them instead.
 inline bool is_below_minimum(const cluster::metadata::QueueRecord& queue) {
-  if (queue.view == nullptr || lacks_master(queue) || queue.type().is_log) return false;
-  const auto in_sync = std::ranges::count_if(
-      queue.view->members, [](const auto& one) { return one.in_sync && !one.ended; });
-  return std::cmp_less(in_sync, wanted_in_sync(queue.options, queue.policy.get()));
+  if (queue.view == nullptr || queue.vacant() || queue.type().is_log) return false;
+  return std::cmp_less(queue.in_sync_count(), wanted_in_sync(queue.options, queue.policy.get()));
 }
 
 struct QueueLink {

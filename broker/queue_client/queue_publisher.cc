@@ -44,7 +44,7 @@ void QueuePublisher::follow(Line& line, const cluster::metadata::QueueRecord& qu
   const bool same_master =
       !begins && line.address == queue.address() &&
       (line.epoch == queue.epoch() || line.epoch == 0 || queue.view == nullptr);
-  line.vacant = queue.view != nullptr && queue.view->vacant();
+  line.vacant = queue.vacant();
   line.epoch = queue.epoch();
   if (same_master) {
     if (line.epoch == 0) line.kept.clear();

@@ -65,9 +65,7 @@ struct RouteTable::State {
     if (record.kind == DestinationKind::kQueue) return where.queue(record.destination);
     return where.exchange(record.destination);
   }
-  bool is_local(const QueueRecord& record) const {
-    return record.home == node && (record.view == nullptr || !record.view->vacant());
-  }
+  bool is_local(const QueueRecord& record) const { return record.home == node && !record.vacant(); }
   static void match(const Exchange& exchange, const Routable& message, Matches& matches);
 };
 

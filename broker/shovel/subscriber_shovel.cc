@@ -192,8 +192,7 @@ bool SubscriberShovel::retries_rejected(const queue::Message& message) {
 }
 
 bool SubscriberShovel::is_down(const QueueRecord& queue) const {
-  return (queue.view != nullptr && queue.view->vacant()) ||
-         !services().queues.peers.is_up(queue.home);
+  return queue.vacant() || !services().queues.peers.is_up(queue.home);
 }
 
 queue::MessageRef SubscriberShovel::for_this_cluster(const queue::MessageRef& message) const {

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <variant>
 #include <vector>
 
@@ -221,7 +222,7 @@ struct SyncQueue {
   bool cancel = false;
 };
 
-// Brings back a queue that is down, accepting the loss of messages (QueueView::lossy_epoch). It
+// Brings back a queue that is down, accepting the loss of messages (QueueView::loss). It
 // takes the replica on `node`, or else the best: the readable former replica that was in sync last,
 // then one that was joining, then an empty one. CommandResult::node is the node chosen.
 // kUnchanged: the queue is not down. kNoNode: `node` is down or has no replica. kNotReady: no node
@@ -303,7 +304,7 @@ struct ForgetNode {
 
 // An operator has taken note of a possible loss. Needs runtime::kLossProtectionLevel. kUnchanged:
 // it is acknowledged already. kNoDestination: there is no such queue, or it has another
-// QueueView::lossy_epoch.
+// LossRecord::epoch.
 struct AcknowledgeLoss {
   std::string vhost;
   std::string name;
@@ -334,13 +335,36 @@ struct SetNodeZone {
   std::string zone;
 };
 
-using Command = std::variant<
+using CommandVariant = std::variant<
     PutVhost, DeleteVhost, SetVhostLimits, PutUser, DeleteUser, SetUserLimits, PutPermission,
     DeletePermission, PutTopicPermission, DeleteTopicPermission, PutPolicy, DeletePolicy,
     PutParameter, DeleteParameter, DeclareExchange, DeleteExchange, DeclareQueue, DeleteQueue, Bind,
     Unbind, NodeUp, NodeDown, ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
     PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments, MoveReplicas,
     DecommissionNode, SetNodeZone, AcknowledgeLoss, ProtectVhost, PauseQueue>;
+
+template <typename Kind, typename Variant>
+inline constexpr bool kIsAlternative = false;
+template <typename Kind, typename... Kinds>
+inline constexpr bool kIsAlternative<Kind, std::variant<Kinds...>> = (std::is_same_v<Kind, Kinds> ||
+                                                                      ...);
+
+template <typename Kind>
+concept CommandKind = kIsAlternative<Kind, CommandVariant>;
+
+// Any one command; read it with std::visit or std::get_if. The members are defined in commands.cc,
+// because compiling them for so large a variant takes seconds in every unit that uses them.
+class Command : public CommandVariant {
+ public:
+  Command();
+  template <CommandKind Kind>
+  Command(Kind command);
+  Command(const Command& other);
+  Command(Command&& other) noexcept;
+  Command& operator=(const Command& other);
+  Command& operator=(Command&& other) noexcept;
+  ~Command();
+};
 
 // Whether this is a verdict of a leader in an entry of another leader's term.
 inline bool is_void(const Command& command, std::uint64_t term) {

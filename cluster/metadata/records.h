@@ -15,7 +15,6 @@
 #include "broker/runtime/ids.h"
 #include "broker/runtime/message_format.h"
 #include "cluster/metadata/queue_options.h"
-#include "gm/directory.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -175,181 +174,9 @@ struct ExchangeRecord {
   std::string delay_queue() const { return std::string(kDelayedPrefix) + name; }
 };
 
-// One copy of a mirrored queue: on a node, in one of its lives.
-struct QueueMember {
-  NodeId node;
-  Life life = 0;
-  ShardId shard;  // of that node
-  // The revision of the first view that this copy was in; 1: the queue's first copies. A copy that
-  // goes on in another life of its node keeps it: it names the copy's files.
-  std::uint64_t joined = 0;
-  // It has all that is committed: nothing is committed without it, and it may lead. Otherwise it
-  // joins.
-  bool in_sync = false;
-  // Its life has ended. Only members that were in sync are kept then: such a one has all that is
-  // persistent on its disk, so that it may lead when its node is back and nobody better is there.
-  // Until a master that lives has it taken out (LeadQueues) nothing is committed.
-  bool ended = false;
-  // It joins and is brought nothing older before an operator asks for that (SyncQueue). When all
-  // that is older has left the queue it is in sync all the same.
-  bool waits = false;
-  // While its queue elects a master (QueueView::elects): the number that the next message would get
-  // by what is on its disk. 0: it has not said.
-  std::uint64_t length = 0;
-  friend bool operator==(const QueueMember&, const QueueMember&) = default;
-};
-
-// Why a former replica cannot become the master automatically.
-enum class ReplicaFault : std::uint8_t {
-  kNone,      // it has every confirmed persistent message
-  kOutdated,  // it is readable, but may lack confirmed messages
-  kDamaged,   // its files are missing or corrupt
-  // The queue continued from a replica that may lack messages of this one. Its files are set aside.
-  kSuperseded,
-};
-
-// A replica that was in sync. Its node keeps its files as long as this record exists.
-struct FormerReplica {
-  NodeId node = {};
-  ShardId shard = {};
-  std::uint64_t joined = 0;  // QueueMember::joined: identifies its files
-  std::uint64_t left = 0;    // the revision in which it stopped being in sync
-  ReplicaFault fault = ReplicaFault::kNone;
-  // Its position: the number that its next message would get. 0: it has not reported one.
-  std::uint64_t length = 0;
-  bool reported = false;  // in the present life of its node
-  // The lowest position from which a master has restarted since it left; 0: none has. From there on
-  // a message that the master lacks was not necessarily removed.
-  std::uint64_t shared_below = 0;
-  // That master was elected on the evidence of one disk, and this replica has not compared yet.
-  bool unchecked = false;
-
-  // In direct views: the lowest position at which an epoch has started since it left; 0: none has.
-  // Its messages below that are those of the master's history.
-  std::uint64_t common_below = 0;
-
-  // --- in direct views, for the comparison of MR17 ---
-  // While it is unchecked: the revision in which it became so; 0: the view was not direct.
-  std::uint64_t unchecked_since = 0;
-  // Its first report since it left, or since the last in-sync replica stopped in order; 0: none.
-  // Messages that it has received since may never have reached the master's disk.
-  std::uint64_t settled_length = 0;
-  // The view's last loss is withdrawn if this replica reports at least this length; 0: it is not.
-  std::uint64_t refutes_loss_at = 0;
-
-  // It has every confirmed message that `other` could show to be missing, and is still unchecked.
-  bool covers(const FormerReplica& other) const {
-    return fault == ReplicaFault::kNone && unchecked && other.unchecked && node != other.node &&
-           unchecked_since != 0 && unchecked_since <= other.unchecked_since;
-  }
-
-  friend bool operator==(const FormerReplica&, const FormerReplica&) = default;
-};
-
-// Who has the copies of a mirrored queue, and who leads. Only the metadata changes it.
-struct QueueView {
-  std::uint64_t epoch = 1;     // grows with each new master
-  std::uint64_t revision = 1;  // grows with every change
-  // In ring order: the master, those in sync by age, those that join. Those that have ended are
-  // where they were; one that has ended is first only while nobody can lead.
-  std::vector<QueueMember> members;
-  // While members have ended: the number of the mark (LeadQueues) that was set when the last of
-  // them did, or when the master became that.
-  std::uint64_t marked = 0;
-  // All who had everything have ended, and the master is the first of them that is back. Others
-  // that follow soon may have more on their disks; who has most of those leads, and nobody is led
-  // for certain before.
-  bool elects = false;
-  // When nobody in sync was left and a member led that was not: the epoch that began so (0: there
-  // was none), the revision in which it did, and that member's `joined`.
-  std::uint64_t lossy_epoch = 0;
-  std::uint64_t lossy_revision = 0;
-  std::uint64_t lossy_joined = 0;
-
-  // --- from runtime::kDiskFaultLevel on ---
-  // At most one for each node. That node may also have a member: the same replica while it is
-  // `ended` or stands for election, or the one that joins to replace it.
-  std::vector<FormerReplica> former = {};
-  // Messages below this number may have been delivered without the master's disk showing it.
-  std::uint64_t delivered_below = 0;
-  // Quorum queues: the replicas wanted, how many must have a message before it is confirmed, and
-  // the nodes that an operator has removed from the group. 0 for other queues, except that a
-  // classic queue that confirms_on_majority() has a quorum.
-  std::uint32_t group_size = 0;
-  std::uint32_t quorum = 0;
-  std::vector<NodeId> excluded = {};
-
-  // --- from runtime::kLossProtectionLevel on ---
-  bool loss_acknowledged = false;  // an operator has acknowledged `lossy_epoch`
-  // The `lossy_epoch` that the present one replaced; 0: none. It returns if the present one is
-  // withdrawn. An acknowledged one is kept only from runtime::kMajorityConfirmLevel on.
-  std::uint64_t earlier_lossy_epoch = 0;
-
-  // --- from runtime::kMajorityConfirmLevel on ---
-  // Its slack counts the electors: eligible members, and former replicas without a fault.
-  gm::CommitRule rule = {};
-  std::uint64_t elected_epoch = 0;  // the last epoch that belongs to an election
-  std::uint64_t started_epoch = 0;  // the last one whose start the former replicas have noted
-  bool earlier_loss_acknowledged = false;
-
-  // Null: there is none.
-  const QueueMember* member_on(NodeId node) const {
-    for (const QueueMember& member : members) {
-      if (member.node == node) return &member;
-    }
-    return nullptr;
-  }
-  const FormerReplica* former_on(NodeId node) const {
-    for (const FormerReplica& replica : former) {
-      if (replica.node == node) return &replica;
-    }
-    return nullptr;
-  }
-  bool has_replica_beside(NodeId node) const {
-    const auto elsewhere = [node](const auto& one) { return one.node != node; };
-    return std::any_of(members.begin(), members.end(), elsewhere) ||
-           std::any_of(former.begin(), former.end(), elsewhere);
-  }
-  ReplicaFault fault_on(NodeId node) const {
-    const FormerReplica* replica = former_on(node);
-    return replica == nullptr ? ReplicaFault::kNone : replica->fault;
-  }
-  // It has every confirmed message, as far as is known and unless the view has slack.
-  bool is_eligible(const QueueMember& member) const {
-    return member.in_sync && fault_on(member.node) == ReplicaFault::kNone;
-  }
-  bool has_eligible_member() const {
-    return std::any_of(members.begin(), members.end(),
-                       [this](const QueueMember& member) { return is_eligible(member); });
-  }
-  // The nodes whose replicas may take part in an election.
-  std::vector<NodeId> electors() const;
-  // Members that are in sync and have not ended.
-  std::size_t in_sync_count() const;
-  // The queue is down, and no returning node will bring it back: see PromoteReplica.
-  bool needs_promotion() const {
-    return !has_eligible_member() ||
-           (rule.slack > 0 && vacant() && electors().size() <= rule.slack);
-  }
-
-  // Whether messages of a former copy may have been lost with others of its age.
-  bool has_lost(std::uint64_t copy_joined) const {
-    return copy_joined < lossy_revision && copy_joined != lossy_joined;
-  }
-  bool has_unacknowledged_loss() const { return lossy_epoch != 0 && !loss_acknowledged; }
-  // Nobody can lead. From runtime::kLossProtectionLevel on, only joining members may be left after
-  // the node of the last in-sync one was forgotten.
-  bool vacant() const {
-    return members.empty() || members.front().ended || !members.front().in_sync;
-  }
-  // The master has said, since it became that and since a member in sync ended, that it lives.
-  bool led() const {
-    if (elects && !former.empty()) return false;
-    return std::none_of(members.begin(), members.end(),
-                        [](const QueueMember& member) { return member.ended; });
-  }
-  friend bool operator==(const QueueView&, const QueueView&) = default;
-};
+// Defined in views/queue_view.h. Most code needs only what QueueRecord says about its view.
+struct FormerReplica;
+struct QueueView;
 
 struct QueueRecord {
   Qid qid;
@@ -399,15 +226,31 @@ struct QueueRecord {
 
   // The broker has declared it for itself.
   bool internal() const { return delays || holds_mqtt_state(); }
-  std::uint64_t epoch() const { return view == nullptr ? 0 : view->epoch; }
-  // The current epoch, or the last one if the queue is no longer mirrored.
-  std::uint64_t latest_epoch() const { return view == nullptr ? last_epoch : view->epoch; }
   bool exclusive() const { return exclusive_owner != 0; }
   bool owned_by(NodeId node, ConnectionId connection) const {
     return exclusive_owner == connection && home == node;
   }
   runtime::Address address() const { return {home, shard, runtime::ActorId{qid.value}}; }
+
+  // --- what the view says; 0, false or empty if the queue has none ---
+  std::uint64_t epoch() const;
+  // The current epoch, or the last one if the queue is no longer mirrored.
+  std::uint64_t latest_epoch() const;
+  // No replica can be the master at present.
+  bool vacant() const;
+  // The number of running in-sync members.
+  std::size_t in_sync_count() const;
+  // A second member is in sync, or was when its node stopped.
+  bool has_in_sync_mirror() const;
+  // Another node has a member or a former replica.
+  bool has_replica_beside(NodeId node) const;
+  bool has_member_on(NodeId node) const;
+  std::vector<NodeId> member_nodes() const;
 };
+
+// The new master may not recognise a publish that is sent again: it, or a master between the two
+// records, had dropped out and may have read its messages from disk.
+bool may_have_forgotten_publishes(const QueueRecord& before, const QueueRecord& now);
 
 // The options by which a queue treats its messages: its arguments and policies, without those
 // about replicas, and without those that may not affect an internal queue.

@@ -3,6 +3,7 @@
 #include <variant>
 
 #include "cluster/metadata/records.pb.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -110,18 +111,18 @@ void encode(const QueueView& from, wire::QueueView& to) {
   to.set_revision(from.revision);
   to.set_marked(from.marked);
   to.set_elects(from.elects);
-  to.set_lossy_epoch(from.lossy_epoch);
-  to.set_lossy_revision(from.lossy_revision);
-  to.set_lossy_joined(from.lossy_joined);
-  to.set_loss_acknowledged(from.loss_acknowledged);
-  to.set_earlier_lossy_epoch(from.earlier_lossy_epoch);
+  to.set_lossy_epoch(from.loss.epoch());
+  to.set_lossy_revision(from.loss.promotion().revision);
+  to.set_lossy_joined(from.loss.promotion().joined);
+  to.set_loss_acknowledged(from.loss.acknowledged());
+  to.set_earlier_lossy_epoch(from.loss.earlier().epoch);
   to.set_direct(from.rule.direct);
   to.set_slack(from.rule.slack);
   to.set_slack_limit(from.rule.slack_limit);
   to.set_min_in_sync(from.rule.min_in_sync);
   to.set_elected_epoch(from.elected_epoch);
   to.set_started_epoch(from.started_epoch);
-  to.set_earlier_loss_acknowledged(from.earlier_loss_acknowledged);
+  to.set_earlier_loss_acknowledged(from.loss.earlier().acknowledged);
   for (const QueueMember& member : from.members) {
     wire::QueueMember& one = *to.add_members();
     one.set_node(member.node.value);
@@ -142,12 +143,13 @@ void encode(const QueueView& from, wire::QueueView& to) {
     one.set_fault(static_cast<wire::ReplicaFault>(replica.fault));
     one.set_length(replica.length);
     one.set_reported(replica.reported);
-    one.set_shared_below(replica.shared_below);
-    one.set_unchecked(replica.unchecked);
+    const MasterComparison::Stored& stored = replica.comparison.stored();
+    one.set_shared_below(stored.shared_below);
+    one.set_unchecked(stored.unchecked);
     one.set_common_below(replica.common_below);
-    one.set_unchecked_since(replica.unchecked_since);
-    one.set_settled_length(replica.settled_length);
-    one.set_refutes_loss_at(replica.refutes_loss_at);
+    one.set_unchecked_since(stored.unchecked_since);
+    one.set_settled_length(stored.settled_length);
+    one.set_refutes_loss_at(stored.refutes_loss_at);
   }
   to.set_delivered_below(from.delivered_below);
   to.set_group_size(from.group_size);
@@ -365,15 +367,12 @@ std::shared_ptr<const QueueView> view_of(const wire::QueueView& from) {
   to->revision = from.revision();
   to->marked = from.marked();
   to->elects = from.elects();
-  to->lossy_epoch = from.lossy_epoch();
-  to->lossy_revision = from.lossy_revision();
-  to->lossy_joined = from.lossy_joined();
-  to->loss_acknowledged = from.loss_acknowledged();
-  to->earlier_lossy_epoch = from.earlier_lossy_epoch();
+  to->loss = LossRecord({from.lossy_epoch(), from.loss_acknowledged()},
+                        {from.earlier_lossy_epoch(), from.earlier_loss_acknowledged()},
+                        {from.lossy_revision(), from.lossy_joined()});
   to->rule = {from.direct(), from.slack(), from.slack_limit(), from.min_in_sync()};
   to->elected_epoch = from.elected_epoch();
   to->started_epoch = from.started_epoch();
-  to->earlier_loss_acknowledged = from.earlier_loss_acknowledged();
   to->members.reserve(static_cast<std::size_t>(from.members_size()));
   for (const wire::QueueMember& one : from.members()) {
     to->members.push_back({NodeId{one.node()}, one.life(),
@@ -381,11 +380,11 @@ std::shared_ptr<const QueueView> view_of(const wire::QueueView& from) {
                            one.in_sync(), one.ended(), one.waits(), one.length()});
   }
   for (const wire::FormerReplica& one : from.former()) {
+    const MasterComparison comparison({one.shared_below(), one.unchecked(), one.unchecked_since(),
+                                       one.settled_length(), one.refutes_loss_at()});
     to->former.push_back({NodeId{one.node()}, ShardId{static_cast<std::uint16_t>(one.shard())},
                           one.joined(), one.left(), enum_of(one.fault(), ReplicaFault::kSuperseded),
-                          one.length(), one.reported(), one.shared_below(), one.unchecked(),
-                          one.common_below(), one.unchecked_since(), one.settled_length(),
-                          one.refutes_loss_at()});
+                          one.length(), one.reported(), one.common_below(), comparison});
   }
   to->delivered_below = from.delivered_below();
   to->group_size = from.group_size();

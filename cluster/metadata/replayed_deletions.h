@@ -24,9 +24,8 @@ class ReplayedDeletions final : public Observer {
   void state_restored() override { in_snapshot_ = false; }
 
   void queue_removed(const QueueRecord& record) override {
-    const bool had_files = record.view == nullptr
-                               ? record.home == node_
-                               : !in_snapshot_ && record.view->member_on(node_) != nullptr;
+    const bool had_files = record.view == nullptr ? record.home == node_
+                                                  : !in_snapshot_ && record.has_member_on(node_);
     if (!taken_ && had_files && record.durable && !record.exclusive()) {
       deletions_.emplace_back(record, view_.deletion_cause());
     }

@@ -4,6 +4,8 @@
 #include <set>
 #include <string>
 
+#include "cluster/metadata/views/queue_view.h"
+
 namespace ringtail::cluster::metadata {
 
 namespace {

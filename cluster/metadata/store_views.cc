@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "broker/runtime/check.h"
 #include "cluster/metadata/placement/mirror_placement.h"
 #include "cluster/metadata/store_state.h"
+#include "cluster/metadata/views/view_invariants.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -56,6 +58,13 @@ void Store::State::put_queue(Vhost& where, QueueEntry& entry, QueueRecord wanted
 void Store::State::set_view(Vhost& where, QueueEntry& entry, QueueView view) {
   ++view.revision;
   QueueRecord record = *entry.record;
+  const char* const broken =
+      record.view == nullptr ? check_view(view) : check_transition(*record.view, view);
+  if (broken != nullptr) {
+    report_broken_invariant(record, view, broken);
+    // In production an abort would repeat on every node, and at every replay of the log.
+    RT_CHECK(!runtime::debug_checks(), broken);
+  }
   record.home = view.members.front().node;
   record.shard = view.members.front().shard;
   record.last_epoch = 0;
@@ -232,8 +241,8 @@ CommandResult Store::State::apply(const ChangeView& command) {
     if (rules().tracks_formers()) place(*where, *entry);
     return {Outcome::kDone, entry->record, nullptr};
   }
-  if (command.kind >= ViewChangeKind::kDamaged) {
-    if (!rules().take_replica_state(view, command)) return unchanged;
+  if (const std::optional<ReplicaEvent> event = replica_event_of(command)) {
+    if (!rules().take_replica_state(view, *event)) return unchanged;
     fail_over(*where, *entry, std::move(view));
     drop_orphans();
     return {};
@@ -294,7 +303,7 @@ CommandResult Store::State::apply(const PromoteReplica& command) {
 CommandResult Store::State::apply(const AcknowledgeLoss& command) {
   Vhost* where = vhost(command.vhost);
   QueueEntry* entry = mirrored_queue(where, command.name, command.qid);
-  if (entry == nullptr || entry->record->view->lossy_epoch != command.lossy_epoch) {
+  if (entry == nullptr || entry->record->view->loss.epoch() != command.lossy_epoch) {
     return {Outcome::kNoDestination, nullptr, nullptr};
   }
   QueueView view = *entry->record->view;

@@ -4,6 +4,7 @@
 #include <type_traits>
 #include <utility>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/common/requests.h"
 #include "queue/mirror/mirrored_queue.h"
 #include "queue/registry/missed_deletions.h"

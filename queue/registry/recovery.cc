@@ -7,6 +7,7 @@
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/stray_letter.h"
 #include "broker/runtime/text/parse_number.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/registry/missed_deletions.h"
 #include "queue/store/deleted/deletion_writer.h"
 

@@ -42,10 +42,8 @@ bool retained_queue_is_available(const MqttClient& client) {
   const Peers& peers = client.services().queues.peers;
   if (queue == nullptr || !peers.is_up(queue->home) || peers.is_cut_off()) return false;
   if (queue->view == nullptr) return true;
-  const auto in_sync = std::ranges::count_if(
-      queue->view->members, [](const auto& one) { return one.in_sync && !one.ended; });
-  return !queue->view->vacant() &&
-         static_cast<std::uint64_t>(in_sync) >= wanted_in_sync(queue->options, queue->policy.get());
+  return !queue->vacant() &&
+         queue->in_sync_count() >= wanted_in_sync(queue->options, queue->policy.get());
 }
 
 }  // namespace

@@ -139,7 +139,7 @@ WritableStream StreamClient::writable(std::string_view name) {
 bool StreamClient::is_available(const cluster::metadata::QueueRecord& queue) const {
   const Peers& peers = services().queues.peers;
   if (queue.view == nullptr) return peers.is_up(queue.home);
-  return !queue.view->vacant() && !peers.is_unreached(queue.home);
+  return !queue.vacant() && !peers.is_unreached(queue.home);
 }
 
 StreamClient::SessionPtr StreamClient::make_session(QueueRecordPtr queue) {

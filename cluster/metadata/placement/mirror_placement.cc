@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/metadata/views/queue_view.h"
+
 namespace ringtail::cluster::metadata {
 
 namespace {

@@ -5,6 +5,8 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/metadata/views/queue_view.h"
+
 namespace ringtail::cluster::metadata {
 
 namespace {

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "cluster/metadata/placement/mirror_placement.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
 

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/metadata/views/queue_view.h"
+
 namespace ringtail::cluster::metadata {
 
 std::uint32_t replicas_of(const QueueView& view, std::size_t nodes) {

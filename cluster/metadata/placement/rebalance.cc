@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cluster/metadata/placement/move_rules.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
 

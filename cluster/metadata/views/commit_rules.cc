@@ -46,29 +46,14 @@ bool formers_are_majority(const QueueView& view, const NodeTable& nodes) {
 
 }  // namespace
 
-std::size_t QueueView::in_sync_count() const {
-  return static_cast<std::size_t>(std::count_if(
-      members.begin(), members.end(), [](const auto& one) { return one.in_sync && !one.ended; }));
-}
-
-std::vector<NodeId> QueueView::electors() const {
-  std::vector<NodeId> ids;
-  for (const QueueMember& member : members) {
-    if (is_eligible(member)) ids.push_back(member.node);
-  }
-  for (const FormerReplica& replica : former) {
-    const bool listed = std::find(ids.begin(), ids.end(), replica.node) != ids.end();
-    if (replica.fault == ReplicaFault::kNone && !listed) ids.push_back(replica.node);
-  }
-  return ids;
-}
-
 // No replica of a queue that is not durable survives its node, so it gets no slack: the failure of
 // two nodes would delete it.
 void set_commit_rule(const QueueRecord& record, QueueView& view, const NodeTable& nodes,
                      bool shrinks) {
   if (!view.rule.direct) {
-    for (FormerReplica& replica : view.former) replica.common_below = replica.shared_below;
+    for (FormerReplica& replica : view.former) {
+      replica.common_below = replica.comparison.shared_below();
+    }
   }
   view.rule.direct = true;
   const std::optional<Mirrors> wish = wish_of(record);

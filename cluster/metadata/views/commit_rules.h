@@ -7,7 +7,7 @@
 #include <cstdint>
 
 #include "cluster/metadata/node_table.h"
-#include "cluster/metadata/records.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
 

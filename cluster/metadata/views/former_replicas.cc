@@ -45,7 +45,7 @@ void supersede_formers(QueueView& view, NodeId kept) {
   }
   for (FormerReplica& replica : view.former) {
     replica.fault = replica.node == kept ? ReplicaFault::kNone : ReplicaFault::kSuperseded;
-    replica.unchecked = false;
+    replica.comparison.finish();
   }
 }
 
@@ -72,37 +72,21 @@ void reinstate_complete_formers(QueueView& view) {
 
 namespace {
 
-void keep_earlier_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel level) {
-  const bool kept = level >= (view.loss_acknowledged ? runtime::kMajorityConfirmLevel
-                                                     : runtime::kLossProtectionLevel);
-  view.earlier_lossy_epoch = kept ? epoch : 0;
-  view.earlier_loss_acknowledged = view.earlier_lossy_epoch != 0 && view.loss_acknowledged;
-}
-
-void restore_earlier_loss(QueueView& view) {
-  view.lossy_epoch = std::exchange(view.earlier_lossy_epoch, 0);
-  view.loss_acknowledged = std::exchange(view.earlier_loss_acknowledged, false);
-  for (FormerReplica& replica : view.former) replica.refutes_loss_at = 0;
+// The loss that former replicas could have refuted is no longer the view's last one.
+void forget_refutations(QueueView& view) {
+  for (FormerReplica& replica : view.former) replica.comparison.forget_loss();
 }
 
 }  // namespace
 
 void record_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel level) {
-  keep_earlier_loss(view, view.lossy_epoch, level);
-  view.lossy_epoch = epoch;
-  view.loss_acknowledged = false;
-  for (FormerReplica& replica : view.former) replica.refutes_loss_at = 0;
-}
-
-void record_acknowledgement(QueueView& view, runtime::FeatureLevel level) {
-  view.loss_acknowledged = true;
-  keep_earlier_loss(view, view.earlier_lossy_epoch, level);
+  view.loss.record(epoch, level);
+  forget_refutations(view);
 }
 
 void withdraw_loss(QueueView& view) {
-  restore_earlier_loss(view);
-  view.lossy_revision = 0;
-  view.lossy_joined = 0;
+  view.loss.withdraw();
+  forget_refutations(view);
 }
 
 // A disk can be stale without showing it. With one bad disk the winner is certain only if a second
@@ -118,14 +102,9 @@ void record_election(QueueView& view, const QueueMember& winner) {
   if (own != nullptr && own->common_below != 0) limit_common(view, own->common_below);
   forget_former(view, winner.node);
   for (FormerReplica& replica : view.former) {
-    // In a direct view a former replica may have advanced since an earlier election (MR20).
-    const bool advances = view.rule.direct && !replica.unchecked;
-    if (advances || replica.shared_below == 0 || winner.length < replica.shared_below) {
-      replica.shared_below = winner.length;
-    }
+    replica.comparison.master_restarted(winner.length, view.rule.direct);
     if (witnesses < 2 + std::int64_t{view.rule.slack} && replica.fault <= ReplicaFault::kOutdated) {
-      if (!replica.unchecked && view.rule.direct) replica.unchecked_since = view.revision + 1;
-      replica.unchecked = true;
+      replica.comparison.require(view.rule.direct ? view.revision + 1 : 0);
     }
   }
   view.delivered_below = std::min(view.delivered_below, winner.length);
@@ -151,23 +130,29 @@ namespace {
 // has each confirmed message below its length, or knows of its removal.
 void vouch(QueueView& view, FormerReplica& complete) {
   for (FormerReplica& other : view.former) {
-    if (complete.covers(other)) other.shared_below = std::max(other.shared_below, complete.length);
+    if (complete.covers(other)) {
+      other.comparison.set_shared_below(std::max(other.comparison.shared_below(), complete.length));
+    }
   }
-  const std::uint64_t needed = std::exchange(complete.refutes_loss_at, 0);
-  if (needed == 0 || complete.length < needed) return;
-  restore_earlier_loss(view);
+  if (complete.comparison.refutes_loss(complete.length)) withdraw_loss(view);
+  complete.comparison.forget_loss();
 }
 
 // A complete replica that is still away may yet show that nothing is lost.
 void report_loss(QueueView& view, const FormerReplica& outdated, runtime::FeatureLevel level) {
+  const auto may_refute_both = [&outdated](const FormerReplica& one) {
+    return one.comparison.state() == MasterComparison::State::kMayRefuteLoss &&
+           one.covers(outdated);
+  };
   const bool repeats = view.has_unacknowledged_loss() &&
-                       std::any_of(view.former.begin(), view.former.end(), [&](const auto& one) {
-                         return one.refutes_loss_at != 0 && one.covers(outdated);
-                       });
+                       std::any_of(view.former.begin(), view.former.end(), may_refute_both);
   if (!repeats) record_loss(view, view.epoch, level);
   for (FormerReplica& other : view.former) {
-    const bool refutes = other.covers(outdated) && (!repeats || other.refutes_loss_at != 0);
-    other.refutes_loss_at = refutes ? std::max(other.refutes_loss_at, outdated.settled_length) : 0;
+    if (repeats ? may_refute_both(other) : other.covers(outdated)) {
+      other.comparison.refute_loss_at(outdated.comparison.settled_length());
+    } else {
+      other.comparison.forget_loss();
+    }
   }
 }
 
@@ -179,13 +164,13 @@ void replace_master(QueueView& view, const FormerReplica complete) {
   }
   const auto distrust = [&complete](FormerReplica& stale) {
     stale.fault = std::max(stale.fault, ReplicaFault::kDamaged);
-    stale.shared_below = complete.shared_below;
+    stale.comparison.set_shared_below(complete.comparison.shared_below());
   };
   for (FormerReplica& other : view.former) {
     // It was in sync with the stale master.
-    if (complete.unchecked_since == 0 || other.left <= complete.unchecked_since) continue;
+    if (complete.comparison.since() == 0 || other.left <= complete.comparison.since()) continue;
     distrust(other);
-    other.unchecked = false;
+    other.comparison.finish();
   }
   for (QueueMember& member : view.members) {
     if (!member.in_sync || member.node == complete.node) continue;
@@ -198,14 +183,14 @@ void replace_master(QueueView& view, const FormerReplica complete) {
 
 bool compare_with_master(QueueView& view, FormerReplica& replica, bool ahead,
                          runtime::FeatureLevel level) {
-  if (view.rule.direct && replica.settled_length == 0) replica.settled_length = replica.length;
-  if (!replica.unchecked) return false;
+  if (view.rule.direct) replica.comparison.settle(replica.length);
+  if (!replica.comparison.pending()) return false;
   const bool complete = replica.fault == ReplicaFault::kNone;
   if (view.rule.direct) {
     // A master that crashes may have sent more than it had written, and has confirmed none of that.
     const std::uint64_t length =
-        complete ? replica.length : std::min(replica.length, replica.settled_length);
-    ahead = ahead && length > replica.shared_below;
+        complete ? replica.length : std::min(replica.length, replica.comparison.settled_length());
+    ahead = ahead && length > replica.comparison.shared_below();
   }
   if (complete) {
     vouch(view, replica);
@@ -213,7 +198,7 @@ bool compare_with_master(QueueView& view, FormerReplica& replica, bool ahead,
     report_loss(view, replica, level);
     replica.fault = ReplicaFault::kSuperseded;
   }
-  replica.unchecked = false;
+  replica.comparison.finish();
   if (!complete || !ahead) return false;
   replace_master(view, replica);
   return true;
@@ -221,7 +206,7 @@ bool compare_with_master(QueueView& view, FormerReplica& replica, bool ahead,
 
 void settle_formers(QueueView& view) {
   for (FormerReplica& replica : view.former) {
-    if (std::exchange(replica.settled_length, 0) != 0) replica.reported = false;
+    if (replica.comparison.unsettle()) replica.reported = false;
   }
 }
 

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <functional>
 
-#include "cluster/metadata/records.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -31,9 +31,7 @@ void reinstate_complete_formers(QueueView& view);
 
 // The queue may lack confirmed messages from that epoch on.
 void record_loss(QueueView& view, std::uint64_t epoch, runtime::FeatureLevel level);
-// An operator has acknowledged the last loss, and with it the earlier ones.
-void record_acknowledgement(QueueView& view, runtime::FeatureLevel level);
-// The promotion that the last record_loss() was for did not take place.
+// The last loss did not happen.
 void withdraw_loss(QueueView& view);
 
 // Records the outcome of an election. The members' offers must still be in the view.

@@ -32,6 +32,23 @@ bool removes_in_sync_member(const QueueView& view, const PlacementStep& step) {
   return step.kind == PlacementStepKind::kLeave && view.member_on(step.node)->in_sync;
 }
 
+bool has_direct_master(const QueueView& view) {
+  return view.rule.direct && !view.vacant() && !view.elects;
+}
+
+bool accepts_request(const QueueView& view, std::uint64_t revision) {
+  return has_direct_master(view) && view.revision == revision;
+}
+
+// The index of the node's member. None: it is not a running in-sync mirror.
+std::optional<std::size_t> in_sync_mirror_on(const QueueView& view, NodeId node) {
+  for (std::size_t at = 1; at < view.members.size(); ++at) {
+    const QueueMember& member = view.members[at];
+    if (member.node == node && member.in_sync && !member.ended) return at;
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 // --- choosing a master ---------------------------------------------------------------------------
@@ -157,8 +174,7 @@ void ViewRules::lead_with_loss(QueueView& view, std::size_t at) const {
   next.waits = false;
   view.rule.slack = 0;
   record_loss(view, view.epoch + 1, level_);
-  view.lossy_revision = view.revision + 1;
-  view.lossy_joined = next.joined;
+  view.loss.set_promotion({view.revision + 1, next.joined});
   for (QueueMember& member : view.members) {
     if (!member.in_sync) member.joined = view.revision + 1;
   }
@@ -302,7 +318,7 @@ std::optional<QueueView> ViewRules::without_unneeded_formers(const QueueRecord& 
   }
   QueueView view = *now;
   const auto released = std::erase_if(view.former, [&](const FormerReplica& one) {
-    const bool compared = !record.durable || (one.reported && !one.unchecked);
+    const bool compared = !record.durable || (one.reported && !one.comparison.pending());
     return compared && is_up(one.node) && node(one.node).use == NodeUse::kOpen;
   });
   if (released == 0) return std::nullopt;
@@ -350,8 +366,11 @@ bool ViewRules::end_membership(QueueView& view, NodeId id) const {
   if (member == view.members.end() || member->ended) return false;  // with a former life
   // Who was to lead with less than others had, and certainly never did, leaves it as it was.
   const bool nothing_lost =
-      view.revision == view.lossy_revision && view.lossy_joined == member->joined && !view.led();
-  if (nothing_lost) withdraw_loss(view);
+      view.loss.promotion() == LossRecord::Promotion{view.revision, member->joined} && !view.led();
+  if (nothing_lost) {
+    withdraw_loss(view);
+    view.loss.set_promotion({});
+  }
   if (member->in_sync && !nothing_lost) {
     member->ended = true;
     if (tracks_formers()) remember_former(view, *member);
@@ -422,54 +441,58 @@ void ViewRules::note_forced_boot(QueueView& view, NodeId forced) const {
 
 // --- damaged and former replicas -----------------------------------------------------------------
 
-bool ViewRules::take_replica_state(QueueView& view, const ChangeView& command) const {
+bool ViewRules::take_replica_state(QueueView& view, const ReplicaEvent& event) const {
   if (!tracks_formers()) return false;
-  if (command.kind >= ViewChangeKind::kDemote) return take_request_of_master(view, command);
-  if (command.kind == ViewChangeKind::kDamaged) return take_damage(view, command);
-  if (command.kind == ViewChangeKind::kOutdate) return may_outdate(view) && outdate_formers(view);
-  return take_report(view, command);
+  return std::visit([&](const auto& known) { return this->take(view, known); }, event);
 }
 
-bool ViewRules::take_request_of_master(QueueView& view, const ChangeView& request) const {
-  if (!view.rule.direct || view.vacant() || view.elects) return false;
-  if (request.kind == ViewChangeKind::kStart) {
-    if (view.started_epoch == view.epoch || request.length == 0) return false;
-    view.started_epoch = view.epoch;  // MR20
-    limit_common(view, request.length);
-    return true;
-  }
-  if (view.revision != request.revision) return false;
-  if (request.kind == ViewChangeKind::kLowerSlack) {  // GM16
-    if (!view.led() || request.length >= view.rule.slack) return false;
-    view.rule.slack = static_cast<std::uint32_t>(request.length);
-    outdate_formers(view);
-    return true;
-  }
-  if (request.kind == ViewChangeKind::kElect) {
-    if (view.rule.slack == 0) return false;
-    end_in_sync_members(view);
-    mark(view);
-    return true;
-  }
-  const auto member = member_on(view, request.node);
-  if (member == view.members.end() || member == view.members.begin() || !member->in_sync ||
-      member->ended) {
-    return false;
-  }
-  const auto at = static_cast<std::size_t>(member - view.members.begin());
-  if (request.kind == ViewChangeKind::kDemote) {
-    demote(view, at);
-    return true;
-  }
-  const bool steps_down = request.kind == ViewChangeKind::kStepDown;
-  if (!steps_down && !node(request.node).accepts_work()) return false;
-  lead(view, at);
-  if (steps_down) demote(view, 1);
+bool ViewRules::take(QueueView& view, const OutdateRequest&) {
+  return may_outdate(view) && outdate_formers(view);
+}
+
+// MR20
+bool ViewRules::take(QueueView& view, const EpochStart& start) {
+  if (!has_direct_master(view)) return false;
+  if (view.started_epoch == view.epoch || start.position == 0) return false;
+  view.started_epoch = view.epoch;
+  limit_common(view, start.position);
+  return true;
+}
+
+// GM16
+bool ViewRules::take(QueueView& view, const SlackRequest& request) {
+  if (!accepts_request(view, request.revision)) return false;
+  if (!view.led() || request.slack >= view.rule.slack) return false;
+  view.rule.slack = static_cast<std::uint32_t>(request.slack);
+  outdate_formers(view);
+  return true;
+}
+
+bool ViewRules::take(QueueView& view, const ElectionRequest& request) const {
+  if (!accepts_request(view, request.revision) || view.rule.slack == 0) return false;
+  end_in_sync_members(view);
+  mark(view);
+  return true;
+}
+
+bool ViewRules::take(QueueView& view, const DemotionRequest& request) {
+  const std::optional<std::size_t> at = in_sync_mirror_on(view, request.mirror);
+  if (!accepts_request(view, request.revision) || !at) return false;
+  demote(view, *at);
+  return true;
+}
+
+bool ViewRules::take(QueueView& view, const HandOverRequest& request) const {
+  const std::optional<std::size_t> at = in_sync_mirror_on(view, request.mirror);
+  if (!accepts_request(view, request.revision) || !at) return false;
+  if (!request.steps_down && !node(request.mirror).accepts_work()) return false;
+  lead(view, *at);
+  if (request.steps_down) demote(view, 1);
   return true;
 }
 
 // MR14
-bool ViewRules::take_damage(QueueView& view, const ChangeView& report) const {
+bool ViewRules::take(QueueView& view, const DamageReport& report) const {
   const auto member = member_on(view, report.node);
   if (member != view.members.end() && member->in_sync && member->joined == report.joined) {
     remember_former(view, *member);
@@ -482,14 +505,14 @@ bool ViewRules::take_damage(QueueView& view, const ChangeView& report) const {
   const FormerReplica before = *replica;
   replica->fault = std::max(replica->fault, ReplicaFault::kDamaged);
   replica->reported = true;
-  replica->unchecked = false;
+  replica->comparison.finish();
   return *replica != before;
 }
 
-bool ViewRules::take_report(QueueView& view, const ChangeView& report) const {
+bool ViewRules::take(QueueView& view, const LengthReport& report) const {
   FormerReplica* replica = former_on(view, report.node);
   if (view.elects || replica == nullptr || replica->joined != report.joined) return false;
-  if (replica->reported && !replica->unchecked) return false;
+  if (replica->reported && !replica->comparison.pending()) return false;
   replica->length = report.length;
   replica->reported = true;
   // MR20. All that it has is of the present history, and it may advance along that.
@@ -498,8 +521,7 @@ bool ViewRules::take_report(QueueView& view, const ChangeView& report) const {
   if (replica->fault == ReplicaFault::kDamaged && view.needs_promotion() && report.length > 1) {
     replica->fault = ReplicaFault::kOutdated;
   }
-  const bool ahead = report.kind == ViewChangeKind::kAhead;
-  if (compare_with_master(view, *replica, ahead, level_)) mark(view);
+  if (compare_with_master(view, *replica, report.ahead, level_)) mark(view);
   return true;
 }
 
@@ -553,7 +575,7 @@ Outcome ViewRules::transfer(QueueView& view, NodeId to) const {
 
 bool ViewRules::acknowledge_loss(QueueView& view) const {
   if (!guards_losses() || !view.has_unacknowledged_loss()) return false;
-  record_acknowledgement(view, level_);
+  view.loss.acknowledge(level_);
   return true;
 }
 

@@ -9,7 +9,8 @@
 #include "cluster/metadata/commands.h"
 #include "cluster/metadata/node_table.h"
 #include "cluster/metadata/placement/mirror_placement.h"
-#include "cluster/metadata/records.h"
+#include "cluster/metadata/views/queue_view.h"
+#include "cluster/metadata/views/replica_events.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -77,8 +78,8 @@ class ViewRules {
   bool change_member(const QueueRecord& record, QueueView& view, const ChangeView& command) const;
   // ViewChangeKind::kOffer.
   bool take_offer(QueueView& view, const ChangeView& offer) const;
-  // ViewChangeKind::kDamaged and the later kinds. After a change, fail_over() must follow.
-  bool take_replica_state(QueueView& view, const ChangeView& command) const;
+  // After a change, fail_over() must follow.
+  bool take_replica_state(QueueView& view, const ReplicaEvent& event) const;
 
   // --- operators' commands; the view is to be stored only after kDone or true ---
   // The view must be vacant. An empty `chosen` is set to the best candidate. After kDone,
@@ -105,10 +106,14 @@ class ViewRules {
   bool admit_or_evict(QueueView& view, std::size_t at, bool admit) const;
   // The disk of the last in-sync member is gone, but other nodes have a part of the queue.
   void await_promotion(QueueView& view, const NodeEntry* successor) const;
-  bool take_damage(QueueView& view, const ChangeView& report) const;
-  bool take_report(QueueView& view, const ChangeView& report) const;
-  // ViewChangeKind::kDemote and the later kinds.
-  bool take_request_of_master(QueueView& view, const ChangeView& request) const;
+  bool take(QueueView& view, const DamageReport& report) const;
+  bool take(QueueView& view, const LengthReport& report) const;
+  static bool take(QueueView& view, const OutdateRequest& request);
+  static bool take(QueueView& view, const EpochStart& start);
+  static bool take(QueueView& view, const SlackRequest& request);
+  bool take(QueueView& view, const ElectionRequest& request) const;
+  static bool take(QueueView& view, const DemotionRequest& request);
+  bool take(QueueView& view, const HandOverRequest& request) const;
 
   const NodeTable& nodes_;
   const runtime::FeatureLevel level_;

@@ -5,6 +5,7 @@
 #include <random>
 
 #include "cluster/metadata/placement/rebalance.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace http_rebalance_test {
 

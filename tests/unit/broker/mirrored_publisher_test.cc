@@ -8,6 +8,7 @@
 
 #include "broker/queue_client/queue_calls.h"
 #include "broker/queue_client/queue_publisher.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/unit/broker/shards_fixture.h"
 
 namespace ringtail::broker::mirrored_publisher_test {

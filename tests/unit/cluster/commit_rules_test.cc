@@ -16,7 +16,7 @@ TEST_CASE_FIXTURE(QuorumGroup, "commit rules: a former replica is outdated only 
   CHECK(view.electors().size() == 3);
   ChangeView late = request(ViewChangeKind::kLowerSlack, kA);
   --late.revision;
-  CHECK_FALSE(rules().take_replica_state(view, late));
+  CHECK_FALSE(rules().take_replica_state(view, *replica_event_of(late)));
   CHECK(ask(ViewChangeKind::kLowerSlack, kA));
   CHECK(view.rule.slack == 0);
   CHECK(view.fault_on(kC) == ReplicaFault::kOutdated);
@@ -59,7 +59,7 @@ TEST_CASE_FIXTURE(QuorumGroup, "commit rules: one elector of three does not lead
     end_election();
     CHECK(master() == other);
     CHECK(view.elected_epoch == view.epoch);
-    CHECK(view.former_on(kA)->unchecked);
+    CHECK(view.former_on(kA)->comparison.pending());
   }
   SUBCASE("nor if the second fails during the election") {
     crash(other);

@@ -177,7 +177,7 @@ TEST_CASE("the assessment predicts what forgetting does, after random histories 
       REQUIRE(c.forget(node, true) == Outcome::kDone);
       REQUIRE((c.queue() == nullptr) == (effect == RemovalEffect::kDeleted));
       if (c.queue() == nullptr) break;
-      CHECK((c.state().lossy_epoch != before->view->lossy_epoch) ==
+      CHECK((c.state().loss.epoch() != before->view->loss.epoch()) ==
             (effect == RemovalEffect::kPromotesUnsynchronised));
       if (effect == RemovalEffect::kNeedsPromotion) CHECK(c.state().needs_promotion());
       if (!before->view->needs_promotion() && effect == RemovalEffect::kNone) {
@@ -198,7 +198,7 @@ TEST_CASE("an acknowledgement covers one loss and survives a snapshot") {
   CHECK(c.acknowledge(2) == Outcome::kUnchanged);
   LevelledCluster restored(0);
   c.restart_from_snapshot(restored);
-  CHECK(restored.state().lossy_epoch == 2);
+  CHECK(restored.state().loss.epoch() == 2);
   CHECK_FALSE(restored.state().has_unacknowledged_loss());
   c.down(2);
   c.promote(NodeId{3});
@@ -213,11 +213,11 @@ TEST_CASE("a promotion that is undone does not erase an earlier loss") {
   c.policy({{"ha-mode", std::string("all")}, {"ha-promote-on-failure", std::string("always")}});
   c.down(2);
   REQUIRE(c.change(ViewChangeKind::kLead, 3) == Outcome::kDone);
-  REQUIRE(c.state().lossy_epoch == 3);
+  REQUIRE(c.state().loss.epoch() == 3);
   LevelledCluster restored(0);
   c.restart_from_snapshot(restored);
   restored.down(3);
-  CHECK(restored.state().lossy_epoch == 2);
+  CHECK(restored.state().loss.epoch() == 2);
   CHECK(restored.state().has_unacknowledged_loss());
 }
 
@@ -233,7 +233,7 @@ TEST_CASE("removing the mirroring policy does not erase a loss") {
   c.lead(1);
   c.no_policy();
   REQUIRE(c.view() == "2: a2");
-  CHECK(c.acknowledge(c.state().lossy_epoch) == Outcome::kDone);
+  CHECK(c.acknowledge(c.state().loss.epoch()) == Outcome::kDone);
   CHECK(c.view() == "on a");
 }
 

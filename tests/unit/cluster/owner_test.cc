@@ -13,6 +13,7 @@
 
 #include "broker/runtime/limits.h"
 #include "broker/runtime/sim/sim_shard.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/unit/cluster/saved_fixture.h"
 
 namespace owner_test {

@@ -43,7 +43,7 @@ struct QuorumGroup {
     return {"", "", {}, view.epoch, view.revision, kind, id, nodes.at(id).record->life, length, 1};
   }
   bool ask(ViewChangeKind kind, NodeId id, std::uint64_t length = 0) {
-    return rules().take_replica_state(view, request(kind, id, length));
+    return rules().take_replica_state(view, *replica_event_of(request(kind, id, length)));
   }
   void offer(NodeId id, std::uint64_t length) {
     REQUIRE(rules().take_offer(view, request(ViewChangeKind::kOffer, id, length)));

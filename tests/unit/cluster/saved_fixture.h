@@ -9,6 +9,7 @@
 #include "broker/runtime/bytes.h"
 #include "cluster/metadata/commands_codec.h"
 #include "cluster/metadata/store.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
 

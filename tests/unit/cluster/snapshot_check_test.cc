@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "cluster/metadata/store.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata::snapshot_check_test {
 

@@ -41,7 +41,8 @@ struct SoleMaster : QuorumGroup {
   void report(NodeId id, std::uint64_t length, bool has_messages = true) {
     if (!nodes[id].record->up) restart(id);
     const FormerReplica& replica = *view.former_on(id);
-    const bool ahead = replica.unchecked && length > replica.shared_below && has_messages;
+    const bool ahead =
+        replica.comparison.pending() && length > replica.comparison.shared_below() && has_messages;
     REQUIRE(ask(ahead ? ViewChangeKind::kAhead : ViewChangeKind::kReport, id, length));
     rules().fail_over(queue, view);
     if (view.elects) offer(id, length);
@@ -60,7 +61,7 @@ TEST_CASE_FIXTURE(SoleMaster, "stale master: a complete replica answers for an o
     report(kB, 78);
   }
   CHECK(master() == kB);
-  CHECK(view.lossy_epoch == 0);
+  CHECK(view.loss.epoch() == 0);
 }
 
 TEST_CASE_FIXTURE(SoleMaster, "stale master: a complete replica that is empty answers too") {
@@ -68,7 +69,7 @@ TEST_CASE_FIXTURE(SoleMaster, "stale master: a complete replica that is empty an
   report(kB, 78, false);
   report(kC, 60);
   CHECK(master() == kA);
-  CHECK(view.lossy_epoch == 0);
+  CHECK(view.loss.epoch() == 0);
 }
 
 TEST_CASE_FIXTURE(SoleMaster, "stale master: the loss stands if the outdated replica is longest") {
@@ -121,7 +122,7 @@ TEST_CASE_FIXTURE(SoleMaster, "stale master: only its own loss is withdrawn") {
     record_loss(view, 1, runtime::kSupportedLevel);
   }
   report(kB, 78);
-  CHECK(view.lossy_epoch == 1);
+  CHECK(view.loss.epoch() == 1);
   CHECK(view.has_unacknowledged_loss());
 }
 
@@ -137,10 +138,10 @@ TEST_CASE_FIXTURE(SoleMaster, "stale master: a withdrawal leaves an acknowledged
     report(kC, 78);
     REQUIRE(rules().acknowledge_loss(view));
   }
-  REQUIRE(view.lossy_epoch > 1);
+  REQUIRE(view.loss.epoch() > 1);
   report(kB, 78);
-  CHECK(view.lossy_epoch == 1);
-  CHECK(view.loss_acknowledged);
+  CHECK(view.loss.epoch() == 1);
+  CHECK(view.loss.acknowledged());
 }
 
 TEST_CASE("an undone promotion restores an acknowledged loss only from the level that stores it") {
@@ -148,12 +149,12 @@ TEST_CASE("an undone promotion restores an acknowledged loss only from the level
     const bool stores = level == runtime::kMajorityConfirmLevel;
     QueueView view;
     record_loss(view, 2, level);
-    record_acknowledgement(view, level);
+    view.loss.acknowledge(level);
     record_loss(view, 3, level);
-    CHECK(view.earlier_loss_acknowledged == stores);
+    CHECK(view.loss.earlier().acknowledged == stores);
     withdraw_loss(view);
-    CHECK(view.lossy_epoch == (stores ? 2 : 0));
-    CHECK(view.loss_acknowledged == stores);
+    CHECK(view.loss.epoch() == (stores ? 2 : 0));
+    CHECK(view.loss.acknowledged() == stores);
   }
 }
 
@@ -164,7 +165,7 @@ TEST_CASE_FIXTURE(SoleMaster,
   SUBCASE("of a master that crashed") {
     restart_master(45);
     report(kC, 51);
-    CHECK(view.lossy_epoch == 0);
+    CHECK(view.loss.epoch() == 0);
   }
   SUBCASE("but what it had before may not") {
     restart_master(39);
@@ -198,14 +199,12 @@ TEST_CASE("stale master: the stored form of the comparison's state does not chan
   stored.mutable_view()->add_members();
   const QueueRecord queue = decode(stored);
   REQUIRE(queue.view != nullptr);
-  const FormerReplica expected{.node = NodeId{2},
-                               .common_below = 5,
-                               .unchecked_since = 6,
-                               .settled_length = 7,
-                               .refutes_loss_at = 8};
+  const MasterComparison comparison(
+      {.unchecked_since = 6, .settled_length = 7, .refutes_loss_at = 8});
+  const FormerReplica expected{.node = NodeId{2}, .common_below = 5, .comparison = comparison};
   CHECK(queue.view->former == std::vector{expected});
-  CHECK(queue.view->earlier_lossy_epoch == 3);
-  CHECK(queue.view->earlier_loss_acknowledged);
+  CHECK(queue.view->loss.earlier().epoch == 3);
+  CHECK(queue.view->loss.earlier().acknowledged);
 }
 
 }  // namespace

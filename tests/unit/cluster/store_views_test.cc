@@ -457,7 +457,7 @@ TEST_CASE("one that joins leads where nobody in sync can, if that is allowed; th
   CHECK(lead(2) == Outcome::kDone);
   CHECK(cluster.view() == "2: b1 a1! c1?");
   const auto view = cluster.queue()->view;
-  CHECK(view->lossy_epoch == 2);
+  CHECK(view->loss.epoch() == 2);
   CHECK(view->members[0].joined == joined);
   // c may have had more than b has.
   CHECK(view->members[2].joined == view->revision);
@@ -469,12 +469,12 @@ TEST_CASE("one that joins leads where nobody in sync can, if that is allowed; th
     cluster.lead(2);
     cluster.up(1);
     CHECK(cluster.view() == "2: b1 c1? a2?");
-    CHECK(cluster.queue()->view->lossy_epoch == 2);
+    CHECK(cluster.queue()->view->loss.epoch() == 2);
   }
   SUBCASE("it dies before it has led: the former master has everything still") {
     cluster.down(2);
     CHECK(cluster.view() == "2: a1! c1?");
-    CHECK(cluster.queue()->view->lossy_epoch == 0);
+    CHECK(cluster.queue()->view->loss.epoch() == 0);
     cluster.up(2);
     cluster.up(1);
     CHECK(cluster.view() == "3: a2 c1? b2?");

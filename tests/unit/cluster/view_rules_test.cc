@@ -151,7 +151,7 @@ TEST_CASE("view rules: promoting a joining member records a loss that must be ac
   std::optional<NodeId> chosen = kSecond;
   REQUIRE(replicas.rules().promote(replicas.view, chosen) == Outcome::kDone);
   CHECK(replicas.master() == kSecond);
-  CHECK(replicas.view.lossy_epoch == replicas.view.epoch);
+  CHECK(replicas.view.loss.epoch() == replicas.view.epoch);
   CHECK_FALSE(replicas.rules().may_unmirror(replicas.view));
   CHECK(replicas.rules().acknowledge_loss(replicas.view));
   CHECK(replicas.rules().may_unmirror(replicas.view));

@@ -6,6 +6,7 @@
 
 #include "cluster/metadata/commands_codec.h"
 #include "cluster/metadata/store.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
 

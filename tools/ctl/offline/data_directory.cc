@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "cluster/offline.h"
 #include "queue/store/directory_name.h"
 #include "queue/store/index_format.h"
