@@ -8,6 +8,7 @@
 #include "broker/http/views/cluster_nodes.h"
 #include "broker/runtime/feature_level.h"
 #include "broker/topology/declarations.h"
+#include "broker/topology/services.h"
 
 namespace ringtail::broker::http {
 

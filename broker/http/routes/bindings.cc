@@ -7,6 +7,7 @@
 #include "broker/http/views/binding_rows.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/http/views/shapes.h"
+#include "broker/topology/services.h"
 
 namespace ringtail::broker::http {
 

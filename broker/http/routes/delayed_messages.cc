@@ -20,6 +20,7 @@
 #include "broker/message/container.h"
 #include "broker/runtime/feature_level.h"
 #include "broker/runtime/limits.h"
+#include "broker/topology/services.h"
 
 namespace ringtail::broker::http {
 

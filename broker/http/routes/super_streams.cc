@@ -16,6 +16,7 @@
 #include "broker/http/routes/routes.h"
 #include "broker/runtime/text/parse_number.h"
 #include "broker/topology/channel_names.h"
+#include "broker/topology/services.h"
 #include "cluster/metadata/queue_settings.h"
 
 namespace ringtail::broker::http {

@@ -5,6 +5,7 @@
 #include <array>
 
 #include "broker/routing/route_table.h"
+#include "broker/session/connection/connection_info.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
 
