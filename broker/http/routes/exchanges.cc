@@ -30,7 +30,7 @@ namespace {
 
 using ExchangePtr = std::shared_ptr<const ExchangeRecord>;
 
-struct Figures {
+struct ExchangeFigures {
   // What this node's clients have published to it.
   std::array<std::uint64_t, 2> totals{};
   runtime::Rates<2>::PerSecond rates{};
@@ -39,7 +39,7 @@ struct Figures {
 };
 
 void count_published(Call& call, const std::vector<ExchangePtr>& exchanges,
-                     std::vector<Figures>& all) {
+                     std::vector<ExchangeFigures>& all) {
   for (std::size_t from = 0; from < exchanges.size(); from += kPortion) {
     const std::size_t end = std::min(from + kPortion, exchanges.size());
     call.on_every_shard([&](BrokerShard& shard) {
@@ -60,7 +60,7 @@ void count_published(Call& call, const std::vector<ExchangePtr>& exchanges,
 
 // The queues in which they wait are asked, wherever these are led.
 void count_delayed(Call& call, const std::vector<ExchangePtr>& exchanges,
-                   std::vector<Figures>& all) {
+                   std::vector<ExchangeFigures>& all) {
   std::vector<std::size_t> rows;
   std::vector<Call::QueuePtr> queues;
   for (std::size_t from = 0; from < exchanges.size(); from += kPortion) {
@@ -83,7 +83,7 @@ void count_delayed(Call& call, const std::vector<ExchangePtr>& exchanges,
   }
 }
 
-Json published_json(const Figures& figures) {
+Json published_json(const ExchangeFigures& figures) {
   constexpr auto kIn = ExchangeTraffic::kIn;
   constexpr auto kOut = ExchangeTraffic::kOut;
   Json stats = Json::object();
@@ -97,7 +97,7 @@ Json published_json(const Figures& figures) {
 Json exchange_figures(Call& call, const std::vector<ExchangePtr>& exchanges) {
   Json own = Json::object();
   if (call.request().flag("disable_stats")) return own;
-  std::vector<Figures> all(exchanges.size());
+  std::vector<ExchangeFigures> all(exchanges.size());
   count_published(call, exchanges, all);
   if (!call.for_peer()) count_delayed(call, exchanges, all);
   for (std::size_t i = 0; i < all.size(); ++i) {
