@@ -186,7 +186,7 @@ MUTANTS = [
     Mutant('joined-without-producers', 'MR7 4a.8', JOIN,
            '  «copy_.producers.applied(producer, applied);»', None, SIM, of('mr7_')),
     Mutant('joined-without-disk', 'MR7 4a.8', JOIN,
-           'if («contents.kept() < at_.position») return', 'false', SIM, of('mr7_')),
+           'if («contents.disk().kept() < at_.position») return', 'false', SIM, of('mr7_')),
     Mutant('answers-of-old-taken', 'MR7 4a.2', MIRRORED,
            'if («own->receiver != copy_.self» || slave_ == nullptr)', 'false', SIM, of('mr7_')),
     Mutant('numbers-are-enough', 'MR8 4a.8', JOIN,
