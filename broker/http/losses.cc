@@ -12,6 +12,7 @@
 #include "broker/codec/amqp091/errors.h"
 #include "broker/http/views/queue_rows.h"
 #include "cluster/metadata/queue_options.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -46,7 +47,7 @@ struct QueueRisk {
 constexpr std::array kQueueRisks = {
     QueueRisk{starts_dropping, "a lower length limit now drops the oldest messages of"},
     QueueRisk{is_lowered<&QueueOptions::message_ttl_ms>,
-              "a shorter TTL now expires the messages of"},
+              "a shorter TTL now applies to new messages in"},
     QueueRisk{is_lowered<&QueueOptions::expires_ms>, "a shorter expiry now deletes, when unused,"},
     QueueRisk{loses_mirrors, "mirroring has ended for"},
 };

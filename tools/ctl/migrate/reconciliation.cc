@@ -23,8 +23,10 @@ void check_counts(const QueueMove& queue, const QueueLedger& ledger, bool outbou
     const char* place = outbound ? "at the destination" : "here";
     const char* limit = queue.may_overflow ? "; its length limit may have dropped them" : "";
     if (ledger.destination_drains) {
+      // RabbitMQ's counts lag by several seconds.
+      const char* fate = outbound ? "consumed, expired or not yet counted" : "consumed or expired";
       add_remark(balance, Outcome::kComplete,
-                 fmt::format("{} consumed or expired {}{}", grouped(missing), place, limit));
+                 fmt::format("{} {} {}{}", grouped(missing), fate, place, limit));
     } else {
       add_remark(balance, Outcome::kMismatch,
                  fmt::format("{} missing {}, although no consumer or TTL was seen{}",
