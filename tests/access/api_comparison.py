@@ -140,7 +140,8 @@ def answers_are_those_of_rabbitmq_4(node):
 
 def the_manual_lists_the_same_differences(_node):
     manual = (TESTS.parent / 'docs' / 'DIFFERENCES.md').read_text(encoding='utf-8')
-    items = set(re.findall(r'^\| HTTP API \| (.*?) \|', manual, re.M))
+    section = manual.split('\n## HTTP API\n')[1].partition('\n## ')[0]
+    items = set(re.findall(r'^\| (.*?) \|', section, re.M)[1:])
     expect(sorted(items ^ load(REASONS).keys()), [], f'items in only the manual or {REASONS}')
 
 

@@ -1,25 +1,23 @@
 #!/usr/bin/python3
-"""The example of each back end in docs/AUTHENTICATION.md, with only its addresses replaced."""
-import pathlib
-import re
+"""The example of each back end in the manual, with only its addresses replaced."""
 import sys
 
+from manual.pages import examples_of
 from support.auth import basic, explain, request
 from support.bridging import Ringtail
 from support.checks import expect, expect_in
 from support.cluster import arguments_of, run_cases
 from support.directory import Directory, password_of
 from support.issuer import Issuer
-from support.paths import TESTS
 from support.web_backend import WebBackend
 
-MANUAL = pathlib.Path(TESTS).parent / 'docs/AUTHENTICATION.md'
+PAGES = {'LDAP': 'operate/authentication', 'HTTP': 'operate/authentication',
+         'One provider': 'operate/oauth2'}
 WRITE = ('--permission', 'write', '--exchange', 'orders')
 
 
 def example(heading, authority, *replacements):
-    section = MANUAL.read_text(encoding='utf-8').split(f'\n## {heading}\n')[1]
-    text = re.search(r'```ini\n(.*?)```', section, re.DOTALL)[1]
+    text = examples_of(PAGES[heading], heading)[0].code
     for old, new in ('/etc/ringtail/ca.pem', authority.path('ca.pem')), *replacements:
         expect_in(old, text)
         text = text.replace(old, new)
@@ -41,7 +39,7 @@ def each_example_admits_a_writer_and_refuses_a_reader(arguments):
         for heading, secret_of, *replacements in (
                 ('LDAP', password_of, ('ldap.example.org', '127.0.0.1'),
                  ('389\n', f'{directory.port}\n')),
-                ('OAuth 2', token, ('https://login.example.org', issuer.url)),
+                ('One provider', token, ('https://login.example.org', issuer.url)),
                 ('HTTP', password_of, ('auth.example.org', f'127.0.0.1:{service.server_port}'))):
             settings = example(heading, issuer.authority, *replacements)
             with Ringtail(arguments, settings=settings) as node:

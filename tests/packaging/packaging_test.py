@@ -24,8 +24,8 @@ import yaml
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = "build"
-BOOKS = ("INSTALLING", "CLUSTERING", "MIRRORING", "OPERATING", "UPGRADING", "RECOVERY", "ROUTING",
-         "FROM-RABBITMQ", "CONFIGURATION", "monitoring/README")
+BOOKS = [page.removesuffix(".md") for part in ("start", "concepts", "develop", "operate")
+         for page in glob.glob(f"{part}/*.md", root_dir=os.path.join(ROOT, "docs"))]
 
 
 def run(*command, **options):
@@ -67,7 +67,8 @@ class Package(unittest.TestCase):
         folder = tempfile.TemporaryDirectory()
         cls.addClassCleanup(folder.cleanup)
         cls.root = folder.name
-        packages = run(os.path.join(ROOT, "tools/packaging/deb.sh"), BUILD).split()
+        packages = run(os.path.join(ROOT, "tools/packaging/deb.sh"), BUILD,
+                       env=dict(os.environ, DPKG_DEB_COMPRESSOR_LEVEL="0")).split()
         cls.names, cls.broker = sorted(packages, key=lambda path: "-names_" not in path)
         run("dpkg-deb", "--extract", cls.broker, cls.root)
         run("dpkg-deb", "--extract", cls.names, cls.root)
@@ -94,7 +95,7 @@ class Package(unittest.TestCase):
 
     def test_holds_every_manual(self):
         manuals = glob.glob("**/*.md", root_dir=os.path.join(ROOT, "docs"), recursive=True)
-        self.assertIn("MQTT.md", manuals)
+        self.assertIn("develop/mqtt.md", manuals)
         for manual in manuals:
             self.assertTrue(os.path.isfile(f"{self.root}/usr/share/doc/ringtail/{manual}"), manual)
 
@@ -150,7 +151,8 @@ class Kubernetes(unittest.TestCase):
 
     def test_applying_it_again_keeps_the_number_of_pods(self):
         self.assertNotIn("replicas", self.set)
-        self.assertIn("kubectl scale statefulset ringtail --replicas=3", read("docs/INSTALLING.md"))
+        self.assertIn("kubectl scale statefulset ringtail --replicas=3",
+                      read("docs/start/containers.md"))
 
     def test_the_list_names_the_first_pods_as_they_name_themselves(self):
         listed = re.findall(r"= (\S+)", self.parts["ConfigMap", "ringtail"]["data"]["cluster.conf"])
@@ -203,7 +205,7 @@ class Kubernetes(unittest.TestCase):
     def test_the_secret_is_made_as_the_book_says(self):
         keys = {one["valueFrom"]["secretKeyRef"]["key"] for one in self.container["env"]
                 if "secretKeyRef" in one.get("valueFrom", {})}
-        documented = re.findall(r"--from-literal=(\w+)=", read("docs/INSTALLING.md"))
+        documented = re.findall(r"--from-literal=(\w+)=", read("docs/start/containers.md"))
         self.assertEqual(keys, set(documented))
 
 
