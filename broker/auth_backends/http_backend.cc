@@ -85,12 +85,12 @@ class HttpBackend final : public AuthBackend {
 
 // What a service says about a login is not repeated, because it may quote the password.
 BackendReply read_http_verdict(std::string_view body, bool is_login) {
-  std::vector<std::string> words = words_of(lower_case(body));
+  std::vector<std::string> words = split_words(lower_case(body));
   const std::string first = words.empty() ? "" : words.front();
   if (first == "deny") {
     return {AuthVerdict::deny(
         fmt::format("the service answered '{}'",
-                    is_login ? first : fmt::to_string(fmt::join(words_of(body), " "))))};
+                    is_login ? first : fmt::to_string(fmt::join(split_words(body), " "))))};
   }
   if (first != "allow" || (!is_login && words.size() > 1)) {
     return {AuthVerdict::failure(

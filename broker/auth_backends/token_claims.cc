@@ -34,7 +34,7 @@ runtime::Status refused_claims(std::string why) {
 // A list of texts, or one text of words.
 void add_claim_texts(const Json& value, const std::string& prefix, Texts& texts) {
   if (value.is_string()) {
-    for (const std::string& word : words_of(value.get_ref<const std::string&>()))
+    for (const std::string& word : split_words(value.get_ref<const std::string&>()))
       texts.insert(prefix + word);
   } else if (value.is_array()) {
     for (const Json& item : value) {
@@ -62,9 +62,9 @@ Texts scopes_of_claims(const Json& claims, const runtime::TokenAudience& audienc
   Texts scopes;
   // The second is where Keycloak puts them.
   for (const std::string& key :
-       words_of("scope authorization.permissions.scopes " + audience.additional_scopes_key)) {
-    add_scopes_at(claims, claims.contains(key) ? std::vector{key} : words_of(key, "."), audience.id,
-                  scopes);
+       split_words("scope authorization.permissions.scopes " + audience.additional_scopes_key)) {
+    add_scopes_at(claims, claims.contains(key) ? std::vector{key} : split_words(key, "."),
+                  audience.id, scopes);
   }
   Texts expanded = scopes;
   for (const auto& [key, alias] : audience.scope_aliases) {

@@ -9,8 +9,8 @@
 namespace ringtail::broker {
 
 // Without empty ones.
-inline std::vector<std::string> words_of(std::string_view text,
-                                         std::string_view separators = " \t\r\n") {
+inline std::vector<std::string> split_words(std::string_view text,
+                                            std::string_view separators = " \t\r\n") {
   std::vector<std::string> words;
   while (!text.empty()) {
     const std::size_t end = std::min(text.find_first_of(separators), text.size());

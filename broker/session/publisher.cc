@@ -28,7 +28,7 @@ using queue::MessageEvent;
 
 namespace {
 
-constexpr std::string_view kCc = "CC";
+constexpr std::string_view kCcKey = "CC";
 constexpr std::string_view kBcc = "BCC";
 constexpr std::string_view kBelowMinimum =
     "fewer replicas are in sync than ha-min-in-sync requires";
@@ -247,7 +247,7 @@ queue::MessageRef Publisher::begin_rewritten(RouteView route,
 
 // Sender-selected distribution: the headers CC and BCC are arrays of routing keys.
 bool Publisher::read_extra_keys(RouteView route, std::span<const std::uint8_t> headers) {
-  for (const std::string_view name : {kCc, kBcc}) {
+  for (const std::string_view name : {kCcKey, kBcc}) {
     const auto value = amqp::find_in_table(headers, name);
     if (!value) continue;
     const auto items = value->as_array();
