@@ -1,6 +1,6 @@
 // Invariants of our own code. A failed check is a bug of ours: the process ends at once, with the
 // place and the reason on stderr, because nothing after it can be trusted (STYLE: "we are wrong").
-// RT_CHECK is on in every build, RT_DCHECK only where NDEBUG is not defined.
+// RT_CHECK is on in every build, RT_DCHECK only while debug_checks() is true.
 #pragma once
 
 namespace ringtail::runtime {
@@ -9,6 +9,11 @@ namespace ringtail::runtime {
 [[noreturn]] void check_failed(const char* file, int line, const char* condition,
                                const char* reason) noexcept;
 
+// True without NDEBUG, or with RINGTAIL_DEBUG_CHECKS=1 in the environment. Tests thus run the
+// release's own code with every check. Set it only before other threads start.
+extern bool debug_checks_enabled;
+inline bool debug_checks() { return __builtin_expect(debug_checks_enabled, 0); }
+
 }  // namespace ringtail::runtime
 
 #define RT_CHECK(condition, reason)                  \
@@ -16,8 +21,5 @@ namespace ringtail::runtime {
        ? static_cast<void>(0)                        \
        : ::ringtail::runtime::check_failed(__FILE__, __LINE__, #condition, (reason)))
 
-#ifdef NDEBUG
-#define RT_DCHECK(condition, reason) static_cast<void>(0)
-#else
-#define RT_DCHECK(condition, reason) RT_CHECK(condition, reason)
-#endif
+#define RT_DCHECK(condition, reason) \
+  (::ringtail::runtime::debug_checks() ? RT_CHECK(condition, reason) : static_cast<void>(0))
