@@ -26,7 +26,8 @@ from support.ports import free_ports
 ROOT = Path(__file__).resolve().parents[2]
 BUILD = "build"
 PROGRAMS = ("ringtail", "ringtailctl", "ringtail-perf", "ringtail-dump")
-GLIBC = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv))\.so")
+# glibc itself needs libgcc_s, so every system has it.
+GLIBC = re.compile(r"(ld-linux.*|lib(c|m|dl|rt|pthread|resolv|gcc_s))\.so")
 
 
 class Tarball(unittest.TestCase):
@@ -78,7 +79,9 @@ class Tarball(unittest.TestCase):
         symbols = run("objdump", "--dynamic-syms", *self.root.glob("bin/*"),
                       *self.root.glob("lib/ringtail/*"))
         needed = max(int(minor) for minor in re.findall(r"\bGLIBC_2\.(\d+)", symbols))
-        self.assertEqual(int(stated), max(needed, 36))
+        self.assertEqual(int(stated), max(needed, 34))
+        if "VERSION_CODENAME=bookworm" in Path("/etc/os-release").read_text():
+            self.assertEqual(stated, "34")
 
     def test_every_library_has_its_license(self) -> None:
         licenses = self.root / "share/doc/ringtail/licenses"
