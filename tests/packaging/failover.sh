@@ -15,8 +15,12 @@ clean_up() {
   local status=$? pid
   for pid in $(jobs -rp); do kill -KILL "$pid" || true; done
   wait 2>/dev/null
-  if [[ $status != 0 ]]; then tail -n 20 "$work"/*.log >&2; fi
-  rm -rf "$work"
+  if [[ $status != 0 ]]; then
+    tail -n 20 "$work"/*.log >&2
+    echo "failover: data and logs are kept in $work" >&2
+  else
+    rm -rf "$work"
+  fi
 }
 trap clean_up EXIT
 
