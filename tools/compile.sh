@@ -21,6 +21,7 @@ for argument in "$@"; do
 done
 if [[ ${RINGTAIL_WERROR:-} == 1 ]]; then set -- "$@" -Werror; fi
 if command -v ccache >/dev/null; then set -- ccache "$@"; fi
+export GLIBC_TUNABLES=${GLIBC_TUNABLES:-glibc.malloc.hugetlb=1}  # fewer page faults in the compiler
 
 mark=${object:?the compiler has no -o argument}.warned
 status=0

@@ -1,6 +1,6 @@
 # Finds the compiler's and the libraries' versions, and reports all that is missing or too old in
 # one message. The minimum versions are those of Debian 12, except libraft's.
-# tools/deps.sh installs the packages.
+# tools/deps.sh installs the packages. CMAKE_PREFIX_PATH names other places to search.
 
 set(missing)
 function(ringtail_require found what package)
@@ -34,12 +34,16 @@ endmacro()
 
 set(suitable TRUE)
 if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12) OR
-   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 14))
+   (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16))
   set(suitable FALSE)
 endif()
-ringtail_require(suitable "g++ 12 or clang 14, or later" g++)
+ringtail_require(suitable "g++ 12 or clang 16, or later" g++)
 
 find_package(Threads REQUIRED)
+# The tests need the modules that Debian installs for its own interpreter.
+find_program(PYTHON python3 PATHS /usr/bin NO_DEFAULT_PATH)
+find_program(PYTHON python3)
+ringtail_require(PYTHON "Python 3" python3)
 find_package(PkgConfig QUIET)
 ringtail_require(PKG_CONFIG_FOUND pkg-config pkgconf)
 ringtail_pkg_config(UV libuv 1.44 libuv1-dev)
@@ -51,11 +55,17 @@ ringtail_pkg_config(LZ4 liblz4 1.9 liblz4-dev)
 ringtail_pkg_config(SNAPPY snappy 1.1 libsnappy-dev)
 ringtail_pkg_config(ZSTD libzstd 1.5 libzstd-dev)
 find_library(WSLAY_LIBRARY wslay NO_CACHE)
-ringtail_require(WSLAY_LIBRARY wslay libwslay-dev)
+find_path(WSLAY_HEADERS wslay/wslay.h NO_CACHE)
+ringtail_require(WSLAY_LIBRARY "wslay's library" libwslay-dev)
+ringtail_require(WSLAY_HEADERS "wslay's headers" libwslay-dev)
 ringtail_cmake_package(OpenSSL 3.0 libssl-dev)
 ringtail_cmake_package(ZLIB 1.2 zlib1g-dev)
-ringtail_cmake_package(Protobuf 3.21 libprotobuf-dev)
-ringtail_require(Protobuf_PROTOC_EXECUTABLE protoc protobuf-compiler)
+# Protobuf 22 and later need Abseil, which only their own CMake package declares.
+find_package(Protobuf QUIET CONFIG)
+if(NOT Protobuf_FOUND OR Protobuf_VERSION VERSION_LESS 3.21)
+  ringtail_cmake_package(Protobuf 3.21 libprotobuf-dev MODULE)
+  ringtail_require(Protobuf_PROTOC_EXECUTABLE protoc protobuf-compiler)
+endif()
 ringtail_config_package(Boost 1.74 libboost-dev)
 ringtail_config_package(cxxopts 3.1 libcxxopts-dev)
 ringtail_config_package(doctest 2.4 doctest-dev)
@@ -75,7 +85,11 @@ endif()
 
 # Linked statically, so that the Debian 12 package does not depend on backports.
 set(raft_package "libraft-dev, on Debian 12 from bookworm-backports")
-ringtail_pkg_config(RAFT raft 0.22.1 ${raft_package})
+unset(RAFT_FOUND CACHE)
+if(PKG_CONFIG_FOUND)
+  pkg_check_modules(RAFT QUIET raft=0.22.1)  # tools/raft_check says why no other will do
+endif()
+ringtail_require(RAFT_FOUND "libraft 0.22.1 exactly" ${raft_package})
 if(RAFT_FOUND)
   find_library(RAFT_ARCHIVE libraft.a HINTS ${RAFT_LIBRARY_DIRS} NO_CACHE)
   ringtail_require(RAFT_ARCHIVE "the static library libraft.a" ${raft_package})
@@ -83,9 +97,13 @@ endif()
 
 if(missing)
   message(FATAL_ERROR "Ringtail cannot be built. Missing or too old:\n${missing}"
-                      "On Debian 12 and 13, 'tools/deps.sh build' installs them.")
+                      "On Debian 12 and 13, 'tools/deps.sh build' installs them. For other "
+                      "systems, see docs/start/building.md.")
 endif()
 
 add_library(raft::raft STATIC IMPORTED)
 set_target_properties(raft::raft PROPERTIES IMPORTED_LOCATION ${RAFT_ARCHIVE}
                                             INTERFACE_INCLUDE_DIRECTORIES "${RAFT_INCLUDE_DIRS}")
+add_library(wslay::wslay UNKNOWN IMPORTED)
+set_target_properties(wslay::wslay PROPERTIES IMPORTED_LOCATION ${WSLAY_LIBRARY}
+                                              INTERFACE_INCLUDE_DIRECTORIES ${WSLAY_HEADERS})

@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
 # Installs the packages of Debian 12 or 13 that are missing or too old; at once and without a
 # network when none is.
-#   tools/deps.sh [--check] build|page|test|soak|package|fuzz|model
+#   tools/deps.sh [--check] build|dev|page|test|soak|package|fuzz|model
 # build: what compiles and runs the node; page: what builds the page for browsers; test: both and
 # what `make test` needs; soak: that of test, libfaketime, mmdebstrap and RabbitMQ (not started);
 # package: what `make deb` and `make dist` need; fuzz: that of build and clang; model: what
-# `make model` needs.
+# `make model` needs; dev: that of build, ccache and mold.
+# Without dpkg, or with CMAKE_PREFIX_PATH, the check of the build's needs is left to CMake.
 # --check installs nothing and fails when something is missing.
 set -euo pipefail
 
 # package, package:command where any program of that name will do, or 'package>=version'
 build_packages=(
-  g++:g++ cmake:cmake make:make pkgconf:pkg-config python3:/usr/bin/python3
+  g++:g++ cmake:cmake make:make ninja-build:ninja pkgconf:pkg-config python3:/usr/bin/python3
   libuv1-dev libfmt-dev libspdlog-dev libboost-dev zlib1g-dev doctest-dev libcxxopts-dev
   nlohmann-json3-dev libmimalloc-dev libpcre2-dev libdeflate-dev libssl-dev
   libldap-dev libwslay-dev liblz4-dev libsnappy-dev libzstd-dev
@@ -22,16 +23,24 @@ test_packages=(
   python3-pika python3-amqp python3-kombu python3-celery amqp-tools clang-format:clang-format
   python3-yaml chromium:chromium ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
   shellcheck:shellcheck eslint haproxy iproute2 openssl:openssl jq:jq
-  slapd python3-jwt python3-cryptography
+  git:git python3-pytest slapd python3-jwt python3-cryptography
   python3-paho-mqtt python3-stomp python3-qpid-proton python3-websocket amqp-specs
 )
 soak_packages=(libfaketime mmdebstrap rabbitmq-server libcpp-jwt-dev)  # 0.2.0 needs the last
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
+dev_packages=(ccache:ccache mold:mold)
 model_packages=(spin gcc:gcc python3:/usr/bin/python3)
 
+# shellcheck disable=SC1091
+release=$(. /etc/os-release 2>/dev/null && echo "${VERSION_CODENAME:-}") || release=
+if [[ $release == bookworm ]]; then
+  package_packages+=(libstdc++-12-pic)
+  fuzz_packages=(clang-16 libclang-rt-16-dev)
+fi
+
 usage() {
-  echo "usage: tools/deps.sh [--check] build|page|test|soak|package|fuzz|model" >&2
+  echo "usage: tools/deps.sh [--check] build|dev|page|test|soak|package|fuzz|model" >&2
   exit 2
 }
 
@@ -125,6 +134,7 @@ if [[ ${1:-} == --check ]]; then
 fi
 case ${1:-} in
   build) wanted=("${build_packages[@]}") ;;
+  dev) wanted=("${build_packages[@]}" "${dev_packages[@]}") ;;
   page) wanted=("${page_packages[@]}") ;;
   test | soak)
     wanted=("${build_packages[@]}" "${page_packages[@]}" "${package_packages[@]}"
@@ -137,8 +147,9 @@ case ${1:-} in
   *) usage ;;
 esac
 
-# shellcheck disable=SC1091
-release=$(. /etc/os-release 2>/dev/null && echo "${VERSION_CODENAME:-}") || release=
+if ! command -v dpkg-query >/dev/null || [[ -n ${CMAKE_PREFIX_PATH:-} ]]; then
+  [[ $1 == build || $1 == dev ]] && exit 0
+fi
 
 missing=() packages=() by_hand=()
 for entry in "${wanted[@]}"; do

@@ -1,8 +1,7 @@
 #!/usr/bin/python3
 """Writes broker/codec/amqp091/methods.h and methods.cc from the table of methods below.
 
-  gen_methods.py            write both files
-  gen_methods.py --check    say whether they are current (exit 1 when not)
+  gen_methods.py DIRECTORY  write both files below it, as the build does
   gen_methods.py --against FILE
                             compare the table with a machine-readable protocol definition (JSON)
 
@@ -510,27 +509,19 @@ def compare(methods, path):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--check", action="store_true", help="only say whether they are current")
-    parser.add_argument("--against", metavar="FILE", help="compare with a JSON definition")
+    action = parser.add_mutually_exclusive_group(required=True)
+    action.add_argument("directory", nargs="?", type=pathlib.Path)
+    action.add_argument("--against", metavar="FILE", help="compare with a JSON definition")
     options = parser.parse_args()
     methods = parse_table()
     if options.against:
         return compare(methods, options.against)
-    root = pathlib.Path(__file__).resolve().parent.parent
-    stale = 0
     for path, lines in (("broker/codec/amqp091/methods.h", header(methods)),
                         ("broker/codec/amqp091/methods.cc", one_line_functions(source(methods)))):
-        text = "\n".join(lines) + "\n"
-        target = root / path
-        if target.exists() and target.read_text() == text:
-            continue
-        if options.check:
-            print(f"{path} is not what tools/gen_methods.py writes")
-            stale = 1
-        else:
-            target.write_text(text)
-            print(f"wrote {path}")
-    return stale
+        target = options.directory / path
+        target.parent.mkdir(parents=True, exist_ok=True)
+        target.write_text("\n".join(lines) + "\n")
+    return 0
 
 
 if __name__ == "__main__":

@@ -14,7 +14,9 @@
 #include "broker/shovel/shovel.h"
 #include "tests/sim/sim_broker.h"
 
-namespace ringtail::bridge_frames_fuzz {
+namespace bridge_frames_fuzz {
+
+using namespace ringtail;
 
 using broker::Bridge;
 using broker::Json;
@@ -199,10 +201,10 @@ class Downstream {
                                          [] { return true; }};
 };
 
-}  // namespace ringtail::bridge_frames_fuzz
+}  // namespace bridge_frames_fuzz
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  using namespace ringtail::bridge_frames_fuzz;
+  using namespace bridge_frames_fuzz;
   if (size < 2) return 0;
   ringtail::runtime::set_log_level(ringtail::runtime::LogLevel::kError);
   static auto* const downstream = new Downstream();  // never destroyed: it runs until the exit

@@ -3,6 +3,7 @@
 # run_all: arguments=""
 
 import os
+import shutil
 import subprocess
 import tempfile
 import unittest
@@ -65,6 +66,18 @@ class Build(unittest.TestCase):
         for package in ("libuv1-dev", "libfmt-dev", "libprotobuf-dev"):
             self.assertIn(package, done.stdout)
         self.assertNotIn("libssl-dev", done.stdout)
+
+    def test_libraft_is_taken_from_a_prefix_and_must_be_the_exact_release(self) -> None:
+        (self.build / "lib/pkgconfig").mkdir(parents=True)
+        (self.build / "lib/pkgconfig/raft.pc").write_text("Name: r\nDescription:\nVersion: 0.23\n")
+        done = run("make", "-C", ROOT, "configure", f"BUILD={self.build}",
+                   CMAKE_PREFIX_PATH=str(self.build))
+        self.assertIn("libraft 0.22.1 exactly", done.stdout)
+
+    def test_without_dpkg_the_libraries_are_left_to_cmake(self) -> None:
+        (self.build / "bash").symlink_to(str(shutil.which("bash")))
+        done = run(ROOT / "tools/deps.sh", "build", PATH=str(self.build))
+        self.assertEqual((done.returncode, done.stdout), (0, ""))
 
 
 if __name__ == "__main__":
