@@ -13,33 +13,49 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import lint_common
+from gen_fuzz_unit import unit_text
+from tidy_cache import TidyCache
 
 PROJECT = Path(__file__).resolve().parent.parent
 EXEMPT = "tools/lint_exempt.txt"
 
 
 def unit_of(name: str) -> str:
-    """Every fuzzer defines the same entry point, so each is a unit of its own."""
-    return Path(name).stem if name.endswith("_fuzz.cc") else name.split("/")[0]
+    """Few units, because the shared headers are most of the cost."""
+    folder = name.split("/")[0]
+    return folder if folder in ("tests", "tools") else "node"
 
 
-def tidy_commands(files: list[str], protos: list[str], scratch: str) -> list[list[str]]:
-    """One translation unit per top-level folder: parsing shared headers is most of the cost."""
-    if files and protos:
+def generate_headers(protos: list[str], scratch: str) -> None:
+    if protos:
         subprocess.run(["protoc", f"--cpp_out={scratch}", *protos], check=True)
-    commands = []
-    for folder in sorted({unit_of(name) for name in files}):
-        group = [name for name in files if unit_of(name) == folder]
-        unit = Path(scratch, f"{folder}.cc")
-        unit.write_text("".join(f'#include "{name}"\n' for name in group), encoding="utf-8")
-        commands.append(["clang-tidy", "--quiet", f"--config-file={PROJECT}/.clang-tidy",
-                         "--header-filter=(" + "|".join(map(re.escape, group)) + ")$", str(unit),
-                         "--", "-std=c++20", "-w", "-I.", "-isystem", scratch,
-                         '-DRINGTAIL_SOURCE_DIR="."'])
-    return commands
+    subprocess.run([sys.executable, PROJECT / "tools/gen_methods.py", scratch], check=True)
 
 
-def commands_for(new: list[str], protos: list[str], scratch: str) -> list[list[str]]:
+def tidy_settings() -> bytes:
+    """A system header is taken to be unchanged while its package is."""
+    versions = subprocess.run("clang-tidy --version; dpkg-query --show '*-dev'", shell=True,
+                              capture_output=True, check=False).stdout
+    return versions + (PROJECT / ".clang-tidy").read_bytes() + Path(__file__).read_bytes()
+
+
+def tidy_findings(files: list[str], cache: TidyCache, scratch: str) -> str:
+    """Checks those of the files together that have not passed in their present form."""
+    changed = [name for name in files if not cache.has_passed(name)]
+    if not changed:
+        return ""
+    unit = Path(scratch, f"{unit_of(files[0])}.cc")
+    unit.write_text(unit_text(changed), encoding="utf-8")
+    findings = findings_of(["clang-tidy", "--quiet", f"--config-file={PROJECT}/.clang-tidy",
+                            "--header-filter=(" + "|".join(map(re.escape, files)) + ")$", str(unit),
+                            "--", "-std=c++20", "-w", "-I.", "-isystem", scratch,
+                            '-DRINGTAIL_SOURCE_DIR="."'])
+    if not findings:
+        cache.record_pass(changed)
+    return findings
+
+
+def commands_for(new: list[str], scratch: str) -> list[list[str]]:
     def ending(*suffixes: str) -> list[str]:
         return [name for name in new if name.endswith(suffixes)]
 
@@ -52,8 +68,7 @@ def commands_for(new: list[str], protos: list[str], scratch: str) -> list[list[s
         (["eslint", "--no-eslintrc", "--format=unix", f"--config={PROJECT}/.eslintrc.json"],
          ending(".js", ".jsx", ".mjs")),
     ]
-    return (tidy_commands(ending(".cc", ".h"), protos, scratch)
-            + [command + files for command, files in linters if files])
+    return [command + files for command, files in linters if files]
 
 
 def findings_of(command: list[str]) -> str:
@@ -73,9 +88,17 @@ def main() -> int:
               if not line.startswith("#")}
     findings = [f"{EXEMPT}: {name} does not exist\n" for name in sorted(exempt - set(files))]
     new = [name for name in files if name not in exempt]
-    protos = [name for name in files if name.endswith(".proto")]
-    with tempfile.TemporaryDirectory() as scratch, ThreadPoolExecutor(os.cpu_count()) as pool:
-        findings += pool.map(findings_of, commands_for(new, protos, scratch))
+    units: dict[str, list[str]] = {}
+    for name in new:
+        if name.endswith(lint_common.CPP_SUFFIXES):
+            units.setdefault(unit_of(name), []).append(name)
+    jobs = int(os.environ.get("RINGTAIL_LINT_JOBS") or os.cpu_count() or 1)
+    with tempfile.TemporaryDirectory() as scratch, ThreadPoolExecutor(jobs) as pool:
+        generate_headers([name for name in files if name.endswith(".proto")], scratch)
+        cache = TidyCache(tidy_settings(), [Path(), Path(scratch)])
+        checks = [pool.submit(tidy_findings, unit, cache, scratch) for unit in units.values()]
+        checks += [pool.submit(findings_of, command) for command in commands_for(new, scratch)]
+        findings += [check.result() for check in checks]
     print("".join(findings) or "lint_new_code: ok")
     return 1 if any(findings) else 0
 
