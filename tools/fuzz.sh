@@ -6,7 +6,8 @@ set -euo pipefail
 
 build=$1
 seconds=$2
-mkdir -p "$build/findings"
+findings=${RINGTAIL_TEST_EVIDENCE:-$build}/findings
+mkdir -p "$findings"
 failed=()
 ran=0
 for program in "$build"/*_fuzz; do
@@ -19,7 +20,7 @@ for program in "$build"/*_fuzz; do
   ran=$((ran + 1))
   UBSAN_OPTIONS=print_stacktrace=1 "$program" -max_total_time="$seconds" -timeout=10 \
     -rss_limit_mb=1024 -max_len=65536 -print_final_stats=1 \
-    -artifact_prefix="$build/findings/$name-" "$build/corpus/$name" "${seeds[@]}" \
+    -artifact_prefix="$findings/$name-" "$build/corpus/$name" "${seeds[@]}" \
     >"$build/fuzz-$name.log" 2>&1 || failed+=("$name")
   grep -E 'stat::(number_of_executed_units|peak_rss_mb)|^Done' "$build/fuzz-$name.log" || true
 done
