@@ -24,7 +24,8 @@ std::vector<std::string> drained(MirrorWorld& world, const std::string& queue) {
   return bodies;
 }
 
-TEST_CASE("delayed messages go in the order of their times, from memory or from the disk") {
+TEST_CASE_IN(kEveryMode,
+             "delayed messages go in the order of their times, from memory or from the disk") {
   for (const auto& sizes : {MirrorWorld::store_options(), MirrorWorld::small_memory()}) {
     MirrorWorld world(MirrorWorld::Disks::kKept, 1, sizes);
     world.send_dead_letters_to("due");
@@ -60,7 +61,7 @@ TEST_CASE("delayed messages go in the order of their times, from memory or from 
 }
 
 // However many small ones wait longer, which make the average message look like nothing.
-TEST_CASE("large delayed messages wait on the disk") {
+TEST_CASE_IN(kEveryMode, "large delayed messages wait on the disk") {
   constexpr std::size_t kLarge = 100;
   constexpr std::size_t kBody = 20'000;
   store::StoreOptions sizes = MirrorWorld::store_options();
@@ -101,6 +102,7 @@ class DelayingByChance {
     if (below(4) == 0) options.max_length = 5 + below(20);
     world_.declare(kDelayed, options);
     publisher_ = std::make_unique<MirrorChannel>(world_, kDelayed);
+    publisher_->nacks_after_election = true;
     publisher_->persistent = true;
   }
 
@@ -150,13 +152,7 @@ class DelayingByChance {
     world_.settle_log();
     if (!world_.alive(id) || world_.cut.contains(id)) return;
     for (const char* queue : {kDelayed, "due"}) {
-      const auto& members = world_.record(queue)->view->members;
-      if (std::none_of(members.begin(), members.end(), [&](const auto& member) {
-            return member.in_sync && !member.ended && member.node.value != id &&
-                   world_.alive(member.node.value);
-          })) {
-        return;
-      }
+      if (!world_.can_spare(id, queue)) return;
     }
     if (below(3) == 0) return world_.cut_off(id, lives_[id]);
     world_.kill(id, below(2) == 0);
@@ -198,8 +194,9 @@ class DelayingByChance {
   std::map<std::uint32_t, std::uint64_t> lives_ = {{1, 1}, {2, 1}, {3, 1}};
 };
 
-TEST_CASE("delayed messages come once, under chance") {
-  for (std::uint64_t seed = sim::first_seed(); seed < sim::first_seed() + sim::seeds(120); ++seed) {
+TEST_CASE_IN(kEveryMode, "delayed messages come once, under chance") {
+  for (std::uint64_t seed = sim::first_seed(); seed < sim::first_seed() + sim::seeds_in_mode(120);
+       ++seed) {
     CAPTURE(seed);
     DelayingByChance(seed).run(400);
   }

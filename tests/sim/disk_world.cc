@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "broker/runtime/log/log.h"
+#include "cluster/identity.h"
 #include "tests/sim/seeds.h"
 
 namespace ringtail::sim {
@@ -25,7 +26,31 @@ DiskWorld::DiskWorld(std::uint64_t seed, std::uint64_t scrub_interval_s, Sizes s
       if (brokers.node(node) == &started) ids_[node] = started.id();
     }
   };
+  const ReplicationMode mode = current_mode();
+  if (mode.level != runtime::kSupportedLevel) found_at(mode.level);
   converge();
+  REQUIRE(brokers.node(1)->shard(0).view().feature_level() == mode.level);
+  if (!mode.majority) return;
+  cluster::metadata::PolicyRecord policy{.vhost = "/", .name = "confirm", .pattern = ""};
+  policy.definition["ha-confirm"] = "majority";
+  propose(cluster::metadata::PutPolicy{std::move(policy)});
+}
+
+// The founder of a cluster writes the level to its identity file, and enables it later. It is
+// stopped in between, and its file is given the level that an earlier release would have written.
+void DiskWorld::found_at(runtime::FeatureLevel level) {
+  brokers.start_all();
+  runtime::SimEnv env(brokers.host(1));
+  cluster::Identity identity;
+  REQUIRE(brokers.world.run_until([&] {
+    const auto read = cluster::read_identity(env.disk(), "/data");
+    if (read.ok()) identity = read.value();
+    return identity.has_cluster();
+  }));
+  brokers.kill(1);
+  identity.level = level;
+  runtime::SimEnv after_kill(brokers.host(1));
+  REQUIRE(cluster::save_identity(after_kill.disk(), "/data", identity).ok());
 }
 
 // --- clients -------------------------------------------------------------------------------------
@@ -298,7 +323,7 @@ std::string DiskWorld::why_not_converged() {
     }
     for (const auto& one : now.former) {
       why += fmt::format("; former {} joined {} fault {} unchecked {}", one.node.value, one.joined,
-                         static_cast<int>(one.fault), one.unchecked);
+                         static_cast<int>(one.fault), one.comparison.pending());
     }
     return why;
   }

@@ -9,7 +9,9 @@
 #include <string>
 #include <vector>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/broker_cluster.h"
+#include "tests/sim/replication_modes.h"
 
 namespace ringtail::sim {
 
@@ -79,6 +81,7 @@ class DiskWorld {
     std::set<std::uint64_t> delivered;
     bool deduplicates = false;
   };
+  void found_at(runtime::FeatureLevel level);
   void send(AmqpClient& client, const std::string& queue, std::uint64_t message);
   std::uint32_t serving_node();
   std::string why_not_converged();

@@ -18,10 +18,12 @@
 #include <vector>
 
 #include "broker/runtime/sim/sim_env.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/mirror/letters.h"
 #include "queue/registry/recovery.h"
 #include "queue/stream/letters.h"
 #include "tests/sim/plain_stream_codec.h"
+#include "tests/sim/replication_modes.h"
 #include "tests/unit/queue/queue_fixture.h"
 
 namespace ringtail::queue::test {
@@ -165,13 +167,16 @@ class MirrorWorld {
   }
 
   explicit MirrorWorld(Disks with = Disks::kNone, std::uint64_t seed = 1,
-                       const store::StoreOptions& sizes = store_options())
-      : disks(with), store(sizes), sim(seed) {
+                       const store::StoreOptions& sizes = store_options(),
+                       ringtail::sim::ReplicationMode in = ringtail::sim::current_mode())
+      : mode(in), disks(with), store(sizes), sim(seed) {
     for (std::uint32_t id = 1; id <= kNodes; ++id) {
       hosts.push_back(std::make_unique<runtime::SimHost>(sim));
       nodes.push_back(std::make_unique<Node>(*this, id));
       log.push_back(metadata::NodeUp{node_record(id)});
     }
+    if (mode.level != runtime::kBaseLevel) log.push_back(metadata::EnableFeatureLevel{mode.level});
+    if (mode.majority) confirm_on("majority");
     settle();
   }
   // A disk request may still be under way.
@@ -187,15 +192,15 @@ class MirrorWorld {
             .process = boots};
   }
 
-  // A world begins at the base level.
+  // Upgrades a world that has started at a lower level.
   void enable_all_features() {
     log.push_back(metadata::EnableFeatureLevel{runtime::kSupportedLevel});
     settle();
   }
   // A policy for all queues.
-  void confirm_on(const std::string& mode) {
+  void confirm_on(const std::string& rule) {
     metadata::PolicyRecord policy{.vhost = "/", .name = "confirm", .pattern = ""};
-    policy.definition["ha-confirm"] = mode;
+    policy.definition["ha-confirm"] = rule;
     log.push_back(metadata::PutPolicy{std::move(policy)});
   }
 
@@ -230,6 +235,8 @@ class MirrorWorld {
     metadata::PolicyRecord policy{.vhost = "/", .name = "ha", .pattern = ""};
     policy.definition["ha-mode"] = "nodes";
     policy.definition["ha-params"] = std::move(on);
+    policy.priority = 1;  // it replaces that of confirm_on()
+    if (mode.majority) policy.definition["ha-confirm"] = "majority";
     log.push_back(metadata::PutPolicy{std::move(policy)});
   }
   // What dies in any queue goes there.
@@ -257,6 +264,16 @@ class MirrorWorld {
     ServedQueue* found = node(master(name)).registry->find(record(name)->qid);
     REQUIRE(found != nullptr);
     return *found;
+  }
+  // Whether an in-sync replica runs on another node. Without disks, so many must run that no
+  // election is needed (MR19).
+  bool can_spare(std::uint32_t id, const std::string& name) {
+    const metadata::QueueView& view = *record(name)->view;
+    const auto others =
+        std::count_if(view.members.begin(), view.members.end(), [&](const auto& one) {
+          return one.in_sync && !one.ended && one.node.value != id && alive(one.node.value);
+        });
+    return others > (disks == Disks::kNone ? view.rule.slack : 0);
   }
   // "a b? c": who leads, who joins.
   std::string members(const std::string& name = "q") {
@@ -409,6 +426,10 @@ class MirrorWorld {
       settle();
     }
   }
+  // Loses all that node a has sent to nodes b and c.
+  void drop_to_mirrors() {
+    for (const std::uint32_t to : {2U, 3U}) links[{1, to}].clear();
+  }
   // One letter on each way to the nodes up to `last`.
   void deliver_each(std::uint32_t last = kNodes) {
     for (std::uint32_t from = 1; from <= kNodes; ++from) {
@@ -421,6 +442,7 @@ class MirrorWorld {
     log.push_back(metadata::SyncQueue{"/", "q", record()->qid, cancel});
   }
 
+  const ringtail::sim::ReplicationMode mode;  // at the start
   const Disks disks;
   const store::StoreOptions store;
   gm::MemberOptions ring;                    // sizes, of nodes to come
@@ -474,6 +496,9 @@ class MirrorChannel final : public runtime::Actor {
     const auto record = world_.record(queue_);
     if (record == nullptr || (record_ != nullptr && record->epoch() == record_->epoch())) return;
     const bool moved = record_ != nullptr;
+    if (moved && nacks_after_election && record->view->elected_epoch > record_->epoch()) {
+      for (const auto& one : std::exchange(unsettled, {})) rejected.push_back(one.second);
+    }
     record_ = record;
     if (!moved) return;
     held.clear();
@@ -562,6 +587,8 @@ class MirrorChannel final : public runtime::Actor {
   }
 
   std::deque<std::pair<std::uint64_t, std::string>> unsettled;
+  // As a real channel does, because the winner may not recognise a resent publish.
+  bool nacks_after_election = false;
   bool persistent = false;
   std::uint8_t priority = 0;
   std::uint32_t prefetch = 0;

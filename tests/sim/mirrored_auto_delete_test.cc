@@ -32,7 +32,8 @@ struct AutoDelete {
   MirrorChannel second;
 };
 
-TEST_CASE("an auto-delete queue goes when its consumers do not come back to another master") {
+TEST_CASE_IN(kEveryMode,
+             "an auto-delete queue goes when its consumers do not come back to another master") {
   AutoDelete queue;
   queue.first.consume();
   queue.world.settle();
@@ -44,7 +45,8 @@ TEST_CASE("an auto-delete queue goes when its consumers do not come back to anot
   CHECK(queue.world.record() == nullptr);
 }
 
-TEST_CASE("an auto-delete queue stays for who is still on his way, and goes with the last one") {
+TEST_CASE_IN(kEveryMode,
+             "an auto-delete queue stays for who is still on his way, and goes with the last one") {
   AutoDelete queue;
   queue.first.consume();
   queue.second.consume();
@@ -63,7 +65,8 @@ TEST_CASE("an auto-delete queue stays for who is still on his way, and goes with
   CHECK(queue.world.record() == nullptr);
 }
 
-TEST_CASE("a mirror that joined later knows that an auto-delete queue had consumers") {
+TEST_CASE_IN(kEveryMode,
+             "a mirror that joined later knows that an auto-delete queue had consumers") {
   AutoDelete queue;
   queue.world.kill(3);
   queue.world.declare_down(3, 1);
@@ -78,7 +81,8 @@ TEST_CASE("a mirror that joined later knows that an auto-delete queue had consum
   CHECK(queue.world.record() == nullptr);
 }
 
-TEST_CASE("an auto-delete queue that had consumers before it had mirrors goes like others") {
+TEST_CASE_IN(kEveryMode,
+             "an auto-delete queue that had consumers before it had mirrors goes like others") {
   MirrorWorld world;
   world.auto_delete = true;
   world.declare_plain("q");
@@ -99,7 +103,7 @@ TEST_CASE("an auto-delete queue that had consumers before it had mirrors goes li
   CHECK(world.record() == nullptr);
 }
 
-TEST_CASE("an auto-delete queue that nobody has consumed from stays") {
+TEST_CASE_IN(kEveryMode, "an auto-delete queue that nobody has consumed from stays") {
   AutoDelete queue;
   queue.lose_master();
   queue.pass_seconds(40);

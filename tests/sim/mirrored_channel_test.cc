@@ -6,6 +6,7 @@
 #include <string>
 
 #include "broker/session/connection/client_connection.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/puppet_masters.h"
 
 namespace mirrored_channel_test {

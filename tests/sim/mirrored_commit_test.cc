@@ -7,7 +7,7 @@ using namespace ringtail;
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE("acknowledgements that were awaited survive their master") {
+TEST_CASE_IN(kEveryMode, "acknowledgements that were awaited survive their master") {
   MirrorStageOnDisks stage;
   MirrorWorld& world = stage.world;
   stage.channel.publish("input");
@@ -31,7 +31,7 @@ TEST_CASE("acknowledgements that were awaited survive their master") {
   CHECK(world.process().stats().messages_ready == 0);
 }
 
-TEST_CASE("a commit that waits for the disk is answered however the wait ends") {
+TEST_CASE_IN(kEveryMode, "a commit that waits for the disk is answered however the wait ends") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   world.declare_plain("q");
   MirrorChannel channel(world, "q");

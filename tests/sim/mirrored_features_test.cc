@@ -19,7 +19,6 @@ using Names = std::vector<std::string>;
 class Stage {
  public:
   explicit Stage(const QueueFeatures& features, Names nodes = {"a", "b", "c"}) {
-    world.enable_all_features();
     world.keys.features = features;
     world.mirrors.nodes = std::move(nodes);
     world.declare("q");
@@ -227,7 +226,6 @@ TEST_CASE("retries keep their times and their groups under every new master") {
 TEST_CASE("while memory is short, a queue with many waiting retries delivers no new message") {
   constexpr std::size_t kRetries = runtime::kWaitingRetriesWhenMemoryIsShort * 3 / 2;
   MirrorWorld world(MirrorWorld::Disks::kKept, 1, store::StoreOptions());
-  world.enable_all_features();
   world.keys.features.retry = {.min_ms = 20'000, .max_ms = 20'000};
   metadata::QueueOptions options;
   options.max_priority = 1;
@@ -301,7 +299,6 @@ TEST_CASE("parked messages leave memory beyond their limit") {
 
 TEST_CASE("a dead letter in transit has given up its key") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
-  world.enable_all_features();
   world.keys.features = keys(false);
   world.at_least_once = true;
   world.send_dead_letters_to("missing");

@@ -20,7 +20,8 @@ void fail_over(MirrorWorld& world) {
 
 }  // namespace
 
-TEST_CASE("a message expires when its first master said so, and is dead-lettered once") {
+TEST_CASE_IN(kEveryMode,
+             "a message expires when its first master said so, and is dead-lettered once") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   metadata::QueueOptions options;
   options.dead_letter_exchange = "x";
@@ -42,7 +43,8 @@ TEST_CASE("a message expires when its first master said so, and is dead-lettered
   CHECK(world.node(3).dead_letters.text.empty());
 }
 
-TEST_CASE("what a former master has delivered takes nothing out of the next one's queue") {
+TEST_CASE_IN(kEveryMode,
+             "what a former master has delivered takes nothing out of the next one's queue") {
   MirrorWorld world;
   world.declare("q");
   MirrorChannel channel(world, "q");
@@ -70,7 +72,7 @@ TEST_CASE("what a former master has delivered takes nothing out of the next one'
   CHECK(world.process().stats().messages_unacknowledged == 3);
 }
 
-TEST_CASE("a mirrored queue that nobody uses has no timer and sends nothing") {
+TEST_CASE_IN(kEveryMode, "a mirrored queue that nobody uses has no timer and sends nothing") {
   MirrorWorld world;
   world.declare("q");
   MirrorChannel channel(world, "q");
@@ -92,7 +94,8 @@ TEST_CASE("a mirrored queue that nobody uses has no timer and sends nothing") {
   CHECK(count() == starts);
 }
 
-TEST_CASE("what has left a mirrored queue leaves nothing in the memory of its copies") {
+TEST_CASE_IN(kEveryMode,
+             "what has left a mirrored queue leaves nothing in the memory of its copies") {
   MirrorWorld world;
   world.declare("q");
   MirrorChannel channel(world, "q");
@@ -116,7 +119,8 @@ TEST_CASE("what has left a mirrored queue leaves nothing in the memory of its co
   CHECK(ringtail::runtime::MemoryGauge::total() <= before);
 }
 
-TEST_CASE("a copy that was left out while its node was cut off goes when that is back") {
+TEST_CASE_IN(kEveryMode,
+             "a copy that was left out while its node was cut off goes when that is back") {
   MirrorWorld world;
   world.declare_plain("q");
   world.mirror_all({"a", "b", "c"});
@@ -131,7 +135,7 @@ TEST_CASE("a copy that was left out while its node was cut off goes when that is
   CHECK(world.node(3).registry->size() == 0);
 }
 
-TEST_CASE("a mirrored queue is deleted whoever has just gone") {
+TEST_CASE_IN(kEveryMode, "a mirrored queue is deleted whoever has just gone") {
   for (const std::uint32_t gone : {2U, 3U}) {
     for (const bool known : {false, true}) {
       MirrorWorld world;

@@ -5,7 +5,8 @@
 
 namespace ringtail::queue::test {
 
-TEST_CASE("publishes are refused while fewer copies are in sync than the queue asks for") {
+TEST_CASE_IN(kEveryMode,
+             "publishes are refused while fewer copies are in sync than the queue asks for") {
   MirrorWorld world;
   metadata::QueueOptions options;
   options.min_in_sync = 2;
@@ -43,7 +44,8 @@ TEST_CASE("publishes are refused while fewer copies are in sync than the queue a
   CHECK(joined(consumer.delivered) == "1 2 5");
 }
 
-TEST_CASE("dead letters wait until as many copies are in sync as their queue asks for") {
+TEST_CASE_IN(kEveryMode,
+             "dead letters wait until as many copies are in sync as their queue asks for") {
   MirrorWorld world;
   world.send_dead_letters_to("dead");
   metadata::QueueOptions options;

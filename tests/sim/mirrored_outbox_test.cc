@@ -28,6 +28,7 @@ class DyingByChance {
     if (below(4) == 0) options.max_priority = 2;
     world_.declare("q", options);
     publisher_ = std::make_unique<MirrorChannel>(world_, "q");
+    publisher_->nacks_after_election = true;
     publisher_->persistent = disks == MirrorWorld::Disks::kKept;
     publisher_->priorities = options.max_priority == 0 ? 0 : 3;
     consumer_ = std::make_unique<MirrorChannel>(world_, "q");
@@ -114,13 +115,7 @@ class DyingByChance {
     if (!world_.alive(id) || world_.cut.contains(id)) return;
     for (const char* queue : {"q", "dead"}) {
       if (world_.record(queue) == nullptr) continue;
-      const auto& members = world_.record(queue)->view->members;
-      if (std::none_of(members.begin(), members.end(), [&](const auto& member) {
-            return member.in_sync && !member.ended && member.node.value != id &&
-                   world_.alive(member.node.value);
-          })) {
-        return;
-      }
+      if (!world_.can_spare(id, queue)) return;
     }
     if (below(3) == 0) return world_.cut_off(id, lives_[id]);
     world_.kill(id, below(2) == 0);
@@ -150,7 +145,8 @@ class DyingByChance {
     consumer_->end();
     world_.settle();
     // Each of them has everything: somebody else leads in the end.
-    for (std::uint32_t dying = below(3); dying > 0; --dying) {
+    // With majority confirms, the target needs two replicas to take dead letters (MR18).
+    for (std::uint32_t dying = below(world_.mode.majority ? 2 : 3); dying > 0; --dying) {
       const std::uint32_t master = world_.master(below(2) == 0 ? "q" : "dead");
       world_.kill(master);
       world_.declare_down(master, lives_[master]);
@@ -192,16 +188,19 @@ class DyingByChance {
   std::map<std::string, std::string> found_;  // bodies, and where
 };
 
-TEST_CASE("dead letters of mirrored queues are there once, under chance") {
-  for (std::uint64_t seed = sim::first_seed(); seed < sim::first_seed() + sim::seeds(60); ++seed) {
+TEST_CASE_IN(kEveryMode, "dead letters of mirrored queues are there once, under chance") {
+  for (std::uint64_t seed = sim::first_seed(); seed < sim::first_seed() + sim::seeds_in_mode(60);
+       ++seed) {
     CAPTURE(seed);
     DyingByChance(seed, MirrorWorld::Disks::kNone).run(400);
     DyingByChance(seed, MirrorWorld::Disks::kKept).run(400);
   }
 }
 
-TEST_CASE("at-least-once dead letters reach a late and short target once, under chance") {
-  for (std::uint64_t seed = sim::first_seed(); seed < sim::first_seed() + sim::seeds(30); ++seed) {
+TEST_CASE_IN(kEveryMode,
+             "at-least-once dead letters reach a late and short target once, under chance") {
+  for (std::uint64_t seed = sim::first_seed(); seed < sim::first_seed() + sim::seeds_in_mode(30);
+       ++seed) {
     CAPTURE(seed);
     DyingByChance(seed, MirrorWorld::Disks::kNone, true).run(900);
     DyingByChance(seed, MirrorWorld::Disks::kKept, true).run(900);

@@ -91,7 +91,7 @@ struct Stage {
   Names expected;
 };
 
-TEST_CASE("a slave with a backlog on its disk leads with all of it") {
+TEST_CASE_IN(kEveryMode, "a slave with a backlog on its disk leads with all of it") {
   Stage stage;
   stage.publish(300);
   CHECK(stage.segments(2) > 5);
@@ -107,7 +107,7 @@ TEST_CASE("a slave with a backlog on its disk leads with all of it") {
   CHECK(stage.segments(3) <= 1);
 }
 
-TEST_CASE("slaves page out the last publish of a queue that stays idle") {
+TEST_CASE_IN(kEveryMode, "slaves page out the last publish of a queue that stays idle") {
   constexpr std::int64_t kBodyBytes = 1'000'000;
   Stage stage;
   const auto memory_after_publish = [&stage](std::size_t bytes) {
@@ -133,7 +133,6 @@ TEST_CASE("near the watermark, confirms wait until a backlog is paged out") {
       CAPTURE(mirrored);
       CAPTURE(is_short);
       MirrorWorld world(MirrorWorld::Disks::kKept, 1, options);
-      world.enable_all_features();
       world.mirrored = mirrored;
       world.declare("q");
       REQUIRE((world.record()->view != nullptr) == mirrored);
@@ -164,7 +163,6 @@ TEST_CASE("a queue loses its mirrors while its confirms wait for paging") {
   store::StoreOptions options = MirrorWorld::small_memory();
   options.busy_files_max = 1;
   MirrorWorld world(MirrorWorld::Disks::kKept, 1, options);
-  world.enable_all_features();
   world.declare_plain("q");
   world.mirror_all({"a", "b", "c"});
   world.settle_for(600);
@@ -207,7 +205,6 @@ struct PagingStage {
   }
   PagingStage(const std::string& queue, bool mirrored, std::uint8_t max_priority = 0)
       : channel(world, queue) {
-    world.enable_all_features();
     world.mirrored = mirrored;
     metadata::QueueOptions arguments;
     if (max_priority != 0) arguments.max_priority = max_priority;
@@ -274,7 +271,8 @@ TEST_CASE("a backlog of low priority does not hold up the confirms of messages t
   CHECK(stage.world.process("q").stats().messages_ready == 51);
 }
 
-TEST_CASE("released bodies come back after a requeue, a transfer, a failover and a sync") {
+TEST_CASE_IN(kEveryMode,
+             "released bodies come back after a requeue, a transfer, a failover and a sync") {
   Stage stage;
   stage.padding.assign(1000, '.');
   stage.publish(60);
@@ -298,7 +296,8 @@ TEST_CASE("released bodies come back after a requeue, a transfer, a failover and
   stage.check_drained();
 }
 
-TEST_CASE("a purge takes what a slave has on its disk alone, but for what is handed out") {
+TEST_CASE_IN(kEveryMode,
+             "a purge takes what a slave has on its disk alone, but for what is handed out") {
   Stage stage;
   stage.publish(200);
   MirrorChannel consumer(stage.world, "q");
@@ -317,7 +316,9 @@ TEST_CASE("a purge takes what a slave has on its disk alone, but for what is han
   stage.check_drained();
 }
 
-TEST_CASE("a purge spares what was published behind it, and no slave has to join anew for that") {
+TEST_CASE_IN(
+    kEveryMode,
+    "a purge spares what was published behind it, and no slave has to join anew for that") {
   Stage stage;
   stage.publish(100);
   const std::uint64_t revision = stage.world.record()->view->revision;
@@ -343,7 +344,8 @@ TEST_CASE("a purge spares what was published behind it, and no slave has to join
   stage.check_drained();
 }
 
-TEST_CASE("what left a master and nobody else heard of leaves everywhere when it leads again") {
+TEST_CASE_IN(kEveryMode,
+             "what left a master and nobody else heard of leaves everywhere when it leads again") {
   Stage stage;
   stage.publish(100);
   stage.take(10);
@@ -351,7 +353,8 @@ TEST_CASE("what left a master and nobody else heard of leaves everywhere when it
   stage.world.deliver(4, 1);
   stage.lead(2);
   stage.end_consumer();
-  CHECK(stage.world.process().stats().messages_ready == 90);
+  // GM15. In a direct view the new master has fetched the change.
+  CHECK(stage.world.process().stats().messages_ready == (stage.world.mode.direct() ? 85 : 90));
   stage.lead(1);
   CHECK(stage.world.process().stats().messages_ready == 85);
   stage.expected.erase(stage.expected.begin(), stage.expected.begin() + 5);
@@ -360,7 +363,9 @@ TEST_CASE("what left a master and nobody else heard of leaves everywhere when it
 }
 
 // The purge leaves the queue of whoever did it, and of nobody else. Nobody is stuck with that.
-TEST_CASE("a purge that another master has not heard of happens when the first one leads again") {
+TEST_CASE_IN(
+    kEveryMode,
+    "a purge that another master has not heard of happens when the first one leads again") {
   Stage stage;
   stage.publish(100);
   MirrorChannel other(stage.world, "q");
@@ -369,7 +374,8 @@ TEST_CASE("a purge that another master has not heard of happens when the first o
   CHECK(stage.world.process().stats().messages_ready == 0);
   stage.lead(2);
   CHECK(stage.world.members() == "b a c");
-  CHECK(stage.world.process().stats().messages_ready == 100);
+  // GM15. In a direct view the new master has fetched the change.
+  CHECK(stage.world.process().stats().messages_ready == (stage.world.mode.direct() ? 0 : 100));
   stage.lead(1);
   CHECK(stage.world.process().stats().messages_ready == 0);
   stage.expected.clear();
@@ -380,7 +386,7 @@ TEST_CASE("a purge that another master has not heard of happens when the first o
   stage.check_drained();
 }
 
-TEST_CASE("a master hands over a queue that is on its disk, and stays in sync") {
+TEST_CASE_IN(kEveryMode, "a master hands over a queue that is on its disk, and stays in sync") {
   Stage stage;
   stage.publish(300);
   stage.take(10);
@@ -397,7 +403,7 @@ TEST_CASE("a master hands over a queue that is on its disk, and stays in sync") 
   stage.check_drained();
 }
 
-TEST_CASE("a copy joins a queue that is on the master's disk, while it serves") {
+TEST_CASE_IN(kEveryMode, "a copy joins a queue that is on the master's disk, while it serves") {
   Stage stage;
   stage.kill(3);
   stage.publish(300);
@@ -413,7 +419,8 @@ TEST_CASE("a copy joins a queue that is on the master's disk, while it serves") 
   stage.check_drained();
 }
 
-TEST_CASE("a copy that comes back with a backlog on its disk is sent what it lacks alone") {
+TEST_CASE_IN(kEveryMode,
+             "a copy that comes back with a backlog on its disk is sent what it lacks alone") {
   Stage stage;
   stage.publish(300);
   stage.kill(3);
@@ -429,7 +436,8 @@ TEST_CASE("a copy that comes back with a backlog on its disk is sent what it lac
 }
 
 // Also transient ones, of which a restart keeps none: here no node is restarted.
-TEST_CASE("all levels of a queue with priorities are on the disks of its copies, and join") {
+TEST_CASE_IN(kEveryMode,
+             "all levels of a queue with priorities are on the disks of its copies, and join") {
   MirrorWorld world(MirrorWorld::Disks::kKept, 1, MirrorWorld::small_memory());
   metadata::QueueOptions options;
   options.max_priority = 3;

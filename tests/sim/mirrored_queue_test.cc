@@ -31,7 +31,8 @@ class Chance {
         random_(seed),
         // Mostly most messages are on the disks alone.
         world_(disks, seed,
-               below(4) == 0 ? MirrorWorld::store_options() : MirrorWorld::small_memory()) {
+               below(4) == 0 ? MirrorWorld::store_options() : MirrorWorld::small_memory(),
+               {runtime::kBaseLevel}) {
     // Those that join often fall behind a gap.
     if (below(2) == 0) world_.ring.keep_bytes = 1 + below(300);
     // Nodes that have restarted treat every entry as a large one.
@@ -348,7 +349,8 @@ TEST_CASE("mirrored queues go on under chance where messages may be lost") {
 }
 
 }  // namespace
-TEST_CASE_FIXTURE(MirrorStage, "a ring resends what was lost when its link is established again") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "a ring resends what was lost when its link is established again") {
   channel.look();
   channel.publish("1");
   while (world.deliver(4, 1)) {

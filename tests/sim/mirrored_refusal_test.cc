@@ -9,12 +9,14 @@ namespace mirrored_refusal_test {
 using namespace ringtail;
 using namespace ringtail::queue::test;
 
-TEST_CASE("a mirror that joined after a refusal does not confirm the resent publish") {
+TEST_CASE_IN(kEveryMode,
+             "a mirror that joined after a refusal does not confirm the resent publish") {
   using Names = std::vector<std::string>;
   // With two nodes, the master is the only replica when it refuses.
   for (const Names& nodes : {Names{"a", "b", "c"}, Names{"a", "b"}}) {
     CAPTURE(nodes.size());
     MirrorWorld world;
+    if (world.mode.majority && nodes.size() == 2) continue;  // MR18: one replica settles nothing
     world.mirrors.nodes = nodes;
     metadata::QueueOptions options;
     options.max_length = 1;

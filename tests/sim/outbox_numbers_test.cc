@@ -58,7 +58,8 @@ TEST_CASE("a queue's numbers ascend without help from a target") {
   CHECK_FALSE(after.is_foreign(used, 0));
 }
 
-TEST_CASE("a mirrored target with a mark from a lost history gets all dead letters once") {
+TEST_CASE_IN(kEveryMode,
+             "a mirrored target with a mark from a lost history gets all dead letters once") {
   // The source's master dies after so many steps of the renumbering.
   for (int steps = 0; steps < 24; ++steps) {
     CAPTURE(steps);

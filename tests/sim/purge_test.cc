@@ -13,7 +13,6 @@ enum class Kind : std::uint8_t { kUnmirrored, kMirrored, kMajority };
 
 struct Stage {
   explicit Stage(Kind kind, std::uint64_t seed = 1) : world(MirrorWorld::Disks::kKept, seed) {
-    world.enable_all_features();
     if (kind == Kind::kMajority) world.confirm_on("majority");
     world.mirrored = kind != Kind::kUnmirrored;
     world.declare("q");

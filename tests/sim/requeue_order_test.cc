@@ -25,7 +25,6 @@ metadata::PolicyRecord order_policy(const std::string& order) {
 // Most of a backlog is paged out. The worker holds one message, and requeues those named "bad".
 struct Stage {
   Stage() {
-    world.enable_all_features();
     options.type = metadata::QueueType::kQuorum;
     options.max_priority = 1;
     publisher.persistent = true;

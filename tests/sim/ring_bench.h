@@ -12,8 +12,12 @@
 #include <vector>
 
 #include "gm/member.h"
+#include "tests/sim/replication_modes.h"
 
 namespace ringtail::sim {
+
+// The ring protocol of the current mode, without slack.
+inline gm::CommitRule current_rule() { return {.direct = current_mode().direct()}; }
 
 class RingBench : public gm::Directory {
  public:

@@ -202,9 +202,7 @@ struct StreamStage {
   explicit StreamStage(metadata::QueueOptions options = {}, std::uint64_t seed = 1,
                        const store::StoreOptions& sizes = small_segments(),
                        std::uint32_t level = runtime::kSupportedLevel)
-      : world(MirrorWorld::Disks::kKept, seed, sizes) {
-    world.log.push_back(metadata::EnableFeatureLevel{level});
-    world.settle();
+      : world(MirrorWorld::Disks::kKept, seed, sizes, {level}) {
     metadata::DeclareQueue command;
     command.record.vhost = "/";
     command.record.name = "s";

@@ -19,7 +19,6 @@ class CancellingStage final : public runtime::Actor {
   explicit CancellingStage(const store::StoreOptions& sizes, bool mirrored = true,
                            std::uint64_t seed = 1)
       : world(MirrorWorld::Disks::kKept, seed, sizes), address_(world.node(4).shard.add(*this)) {
-    world.enable_all_features();
     world.send_dead_letters_to("due");
     world.declare("due");
     world.mirrored = mirrored;

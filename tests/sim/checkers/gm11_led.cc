@@ -7,8 +7,9 @@ namespace gm11_led {
 
 using namespace ringtail::sim;
 
-TEST_CASE("nothing is committed as long as somebody who has ended may lead some day") {
-  RingBench ring(2);
+TEST_CASE_IN(kBothProtocols,
+             "nothing is committed as long as somebody who has ended may lead some day") {
+  RingBench ring(2, current_rule());
   ring.view.led = false;
   ring.change(false, {1, 2}, 2);
   ring.show();

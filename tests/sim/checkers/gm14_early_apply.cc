@@ -39,7 +39,6 @@ TEST_CASE("GM14: a demoted member applies only what is committed") {
 // Node 1 has confirmed a large transient message. No time has passed on the mirrors since.
 struct LargeEntry : ringtail::queue::test::MirrorStage {
   LargeEntry() {
-    world.enable_all_features();
     channel.publish(body);
     world.settle();
     REQUIRE(channel.confirmed.size() == 1);

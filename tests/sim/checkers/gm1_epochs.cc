@@ -7,8 +7,9 @@ namespace gm1_epochs {
 
 using namespace ringtail::sim;
 
-TEST_CASE("a former master is heard by nobody who knows of the next, and commits nothing") {
-  RingBench ring(3);
+TEST_CASE_IN(kBothProtocols,
+             "a former master is heard by nobody who knows of the next, and commits nothing") {
+  RingBench ring(3, current_rule());
   ring.run({1, 2, 3});
   for (std::uint32_t number = 1; number <= 3; ++number) ring.store(number);
   ring.run({1, 2, 3});
@@ -25,8 +26,10 @@ TEST_CASE("a former master is heard by nobody who knows of the next, and commits
   CHECK(ring.member(3).log().last() == ringtail::gm::Position{2, 2});
 }
 
-TEST_CASE("nor by its right neighbour that it still has, and what it heard then is no report now") {
-  RingBench ring(3);
+TEST_CASE_IN(
+    kBothProtocols,
+    "nor by its right neighbour that it still has, and what it heard then is no report now") {
+  RingBench ring(3, current_rule());
   ring.run({1, 2, 3});
   ring.change(true, {3, 1, 2}, 3);
   ring.show(2);
@@ -46,6 +49,29 @@ TEST_CASE("nor by its right neighbour that it still has, and what it heard then 
   ring.run({3});
   CHECK(ring.place(3).applied == 1);
   CHECK(ring.place(3).on_disks == 0);
+}
+
+TEST_CASE_IN(kBothProtocols, "a frame or report counts only if it has the current epoch") {
+  RingBench ring(2, current_rule());
+  ring.change(true, {1, 2}, 2);
+  ring.show();
+  ring.run({1, 2});
+  const ringtail::gm::Position entry = ring.append(1);
+  ring.turn(1);
+  auto frame = std::get<ringtail::gm::HandOn>(ring.under_way[{1, 2}].back().second);
+  --frame.epoch;
+  ring.member(2).receive(RingBench::id(1), frame);
+  CHECK(ring.member(2).log().last() < entry);
+
+  ring.deliver(1, 2);
+  ring.turn(2);
+  auto report = std::get<ringtail::gm::Report>(ring.under_way[{2, 1}].back().second);
+  --report.epoch;
+  ring.member(1).receive(RingBench::id(2), report, ring.now_ms);
+  ring.turn(1);
+  CHECK(ring.member(1).committed() < entry.number);
+  ring.run({1, 2});
+  CHECK(ring.member(1).committed() == entry.number);
 }
 
 }  // namespace gm1_epochs

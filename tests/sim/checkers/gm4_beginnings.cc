@@ -27,4 +27,20 @@ TEST_CASE("what a new master does not have is cut, and kept aside, without any n
   CHECK(ring.place(2).kept_aside == std::vector<Position>{{1, 2}, {1, 3}});
 }
 
+// The new master would adopt the entries of an in-sync member (GM15).
+TEST_CASE("in a direct view, a new epoch truncates what only a demoted member has") {
+  RingBench ring(4, {.direct = true});
+  ring.run({1, 2, 3, 4});
+  ring.change(false, {1, 3, 4, 2}, 3);
+  ring.show();
+  ring.append(1);
+  ring.run({1, 2});
+  REQUIRE(ring.member(2).log().last() == Position{1, 2});
+  ring.change(true, {3, 4, 2}, 2);
+  ring.show();
+  ring.run({2, 3, 4});
+  CHECK(ring.member(2).log().last() == Position{2, 2});
+  CHECK(ring.place(2).kept_aside == std::vector<Position>{{1, 2}});
+}
+
 }  // namespace gm4_beginnings

@@ -8,8 +8,8 @@ namespace gm5_reports {
 using namespace ringtail::sim;
 using ringtail::gm::Position;
 
-TEST_CASE("nothing that was matched in a former epoch is reported in the next") {
-  RingBench ring(3);
+TEST_CASE_IN(kBothProtocols, "nothing that was matched in a former epoch is reported in the next") {
+  RingBench ring(3, current_rule());
   ring.run({1, 2, 3});
   for (int i = 0; i < 5; ++i) ring.append(1);
   ring.turn(1);

@@ -7,8 +7,9 @@ namespace gm6_commit {
 
 using namespace ringtail::sim;
 
-TEST_CASE("an entry waits for every member, and for every disk before it is kept") {
-  RingBench ring(3);
+TEST_CASE_IN(kBothProtocols,
+             "an entry waits for every member, and for every disk before it is kept") {
+  RingBench ring(3, current_rule());
   ring.run({1, 2, 3});
   ring.append(1);
   ring.run({1, 2});

@@ -8,8 +8,9 @@ namespace gm7_divergence {
 using namespace ringtail::sim;
 using ringtail::gm::Position;
 
-TEST_CASE("a member whose committed entries are not the origin's says so and takes no more") {
-  RingBench ring(2);
+TEST_CASE_IN(kBothProtocols,
+             "a member whose committed entries are not the origin's says so and takes no more") {
+  RingBench ring(2, current_rule());
   ring.run({1, 2});
   ring.append(1);
   for (std::uint32_t number = 1; number <= 2; ++number) ring.store(number);

@@ -15,8 +15,8 @@ struct Gap {
     ring.add(1, RingBench::id(1), true);
     ring.show();
     for (int i = 0; i < 5; ++i) ring.append(1);
-    ring.store(1);
     ring.run({1});
+    ring.store(1);
     REQUIRE(ring.place(1).applied == 6);
     ring.add(2, RingBench::id(2, 2), false);
     ring.change(false, {1, 2}, 1);
@@ -24,10 +24,11 @@ struct Gap {
     ring.run({1, 2});
     CHECK(ring.place(2).restarts == std::vector<Position>{{1, 6}});
   }
-  RingBench ring{1};
+  RingBench ring{1, current_rule()};
 };
 
-TEST_CASE("one that joins begins where its left neighbour's log does, and is not complete") {
+TEST_CASE_IN(kBothProtocols,
+             "one that joins begins where its left neighbour's log does, and is not complete") {
   Gap gap;
   RingBench& ring = gap.ring;
   CHECK_FALSE(ring.member(2).complete());
@@ -49,7 +50,9 @@ TEST_CASE("one that joins begins where its left neighbour's log does, and is not
 }
 
 // After all in sync have ended a master is back with what its disk has, and with a new log.
-TEST_CASE("one that has begun behind a gap begins anew where a master's log begins with nothing") {
+TEST_CASE_IN(
+    kBothProtocols,
+    "one that has begun behind a gap begins anew where a master's log begins with nothing") {
   Gap gap;
   RingBench& ring = gap.ring;
   ring.add(1, RingBench::id(1, 3), true);
@@ -60,12 +63,14 @@ TEST_CASE("one that has begun behind a gap begins anew where a master's log begi
     while (ring.deliver(1, 2) || ring.deliver(2, 1)) {
     }
   }
-  CHECK(ring.place(2).restarts == std::vector<Position>{{1, 6}, {0, 0}});
+  // The master of a direct view skips its committed entries.
+  const Position base = current_mode().direct() ? Position{2, 1} : Position{0, 0};
+  CHECK(ring.place(2).restarts == std::vector<Position>{{1, 6}, base});
   CHECK(ring.member(2).matched() == 1);
 }
 
-TEST_CASE("what is kept for one that joins and says nothing has an end") {
-  RingBench ring(1);
+TEST_CASE_IN(kBothProtocols, "what is kept for one that joins and says nothing has an end") {
+  RingBench ring(1, current_rule());
   ring.keep_bytes = 500;
   ring.add(1, RingBench::id(1), true);
   ring.show();

@@ -8,7 +8,8 @@ namespace mr10_leases {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE_FIXTURE(MirrorStage, "a master without a lease delivers nothing until it has one again") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "a master without a lease delivers nothing until it has one again") {
   consumer.consume();
   channel.publish("1");
   world.settle();
@@ -24,7 +25,8 @@ TEST_CASE_FIXTURE(MirrorStage, "a master without a lease delivers nothing until 
   CHECK(joined(consumer.delivered) == "1 2");
 }
 
-TEST_CASE_FIXTURE(MirrorStage, "a master that is the only one in sync delivers without a lease") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "a master that is the only one in sync delivers without a lease") {
   for (const std::uint32_t id : {2U, 3U}) {
     world.lose(id);
   }
@@ -35,7 +37,8 @@ TEST_CASE_FIXTURE(MirrorStage, "a master that is the only one in sync delivers w
   world.pass(1);
   channel.publish("1");
   world.settle();
-  CHECK(joined(consumer.delivered) == "1");
+  // MR19. With majority confirms the former replicas may elect another master.
+  CHECK(joined(consumer.delivered) == (world.mode.majority ? "" : "1"));
 }
 
 }  // namespace mr10_leases

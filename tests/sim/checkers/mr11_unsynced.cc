@@ -26,7 +26,7 @@ struct Lacking {
     channel.publish("3");
     pass(300);
     CHECK(world.members() == "a b? c?");
-    CHECK(joined(channel.confirmed) == "1 2 3");
+    CHECK(joined(channel.confirmed) == (world.mode.majority ? "1 2" : "1 2 3"));  // MR18
   }
   void pass(std::uint64_t ms) {
     for (int round = 0; round < 10; ++round) {
@@ -45,32 +45,34 @@ struct Lacking {
   MirrorChannel channel;
 };
 
-TEST_CASE("where it is allowed a mirror that lacks something leads after a while") {
+TEST_CASE_IN(kEveryMode, "where it is allowed a mirror that lacks something leads after a while") {
   Lacking lacking(true);
   lacking.lose_master();
   lacking.channel.publish("4");
   lacking.pass(2000);
   CHECK(lacking.world.members() == "b c?");
-  CHECK(lacking.world.record()->view->lossy_epoch == 2);
+  CHECK(lacking.world.record()->view->loss.epoch() == 2);
   lacking.channel.look();
   lacking.pass(1000);
-  CHECK(joined(lacking.channel.confirmed) == "1 2 3 4");
+  CHECK(joined(lacking.channel.confirmed) == (lacking.world.mode.majority ? "1 2" : "1 2 3 4"));
   MirrorChannel drain(lacking.world, "q");
   drain.consume(true);
   lacking.pass(5000);
   CHECK(joined(drain.delivered) == "3 4");
   // All that is older has left the queue.
   CHECK(lacking.world.members() == "b c");
+  CHECK(joined(lacking.channel.confirmed) == "1 2 3 4");
 }
 
-TEST_CASE("where it is not allowed the queue waits for one who has everything") {
+TEST_CASE_IN(kEveryMode, "where it is not allowed the queue waits for one who has everything") {
   Lacking lacking(false);
   lacking.lose_master();
   lacking.pass(60'000);
   CHECK(lacking.world.members() == "a! b? c?");
 }
 
-TEST_CASE("a master that one may replace who lacks something confirms under a lease alone") {
+TEST_CASE_IN(kConfirmAll,
+             "a master that one may replace who lacks something confirms under a lease alone") {
   Lacking lacking(true);
   lacking.world.node(1).holds_lease = false;
   lacking.world.pass(1);
@@ -82,7 +84,9 @@ TEST_CASE("a master that one may replace who lacks something confirms under a le
   CHECK(joined(lacking.channel.confirmed) == "1 2 3 4");
 }
 
-TEST_CASE("a master that one may replace who lacks something lets dead letters go under a lease") {
+TEST_CASE_IN(
+    kEveryMode,
+    "a master that one may replace who lacks something lets dead letters go under a lease") {
   MirrorWorld world;
   world.mirrors.automatic_sync = false;
   world.mirrors.promote_unsynced_on_failure = true;

@@ -9,8 +9,8 @@ namespace mr12_elections {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE_FIXTURE(MirrorStageOnDisks,
-                  "of those that are back when all have died the one that has most leads") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStageOnDisks,
+                     "of those that are back when all have died the one that has most leads") {
   channel.publish("1");
   world.settle();
   // On the disks of b and c, and not on that of a.
@@ -28,8 +28,8 @@ TEST_CASE_FIXTURE(MirrorStageOnDisks,
   for (const std::uint32_t node : {1U, 2U, 3U}) world.declare_down(node, 1);
   world.come_back(1, 2);
   world.settle();
-  CHECK(world.master() == 1);
-  CHECK(world.record()->view->elects);
+  CHECK((world.mode.majority ? world.record()->view->vacant() : world.master() == 1));
+  CHECK(world.record()->view->elects == !world.mode.majority);  // MR19
   world.come_back(2, 2);
   world.settle_for(6000);
   CHECK(world.members() == "b a");
@@ -38,10 +38,12 @@ TEST_CASE_FIXTURE(MirrorStageOnDisks,
   MirrorChannel drain(world, "q");
   drain.consume(true);
   world.settle();
-  CHECK(joined(drain.delivered) == "1 2");
+  // From level 1, the winner does not trust its disk to show all that was delivered.
+  CHECK(joined(drain.delivered) == (world.mode.level == 0 ? "1 2" : "1* 2*"));
 }
 
-TEST_CASE_FIXTURE(MirrorStageOnDisks, "who is alone when all have died does not wait for ever") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStageOnDisks,
+                     "who is alone when all have died does not wait for ever, unless it may lag") {
   channel.publish("1");
   world.settle();
   for (const std::uint32_t id : {1U, 2U, 3U}) {
@@ -49,9 +51,13 @@ TEST_CASE_FIXTURE(MirrorStageOnDisks, "who is alone when all have died does not 
   }
   world.come_back(3, 2);
   world.settle();
-  CHECK(world.record()->view->elects);
+  CHECK(world.record()->view->elects == !world.mode.majority);  // MR19
   world.settle_for(2400);
-  CHECK(world.members() == "c");
+  if (world.mode.majority) {
+    CHECK(world.record()->view->vacant());
+  } else {
+    CHECK(world.members() == "c");
+  }
 }
 
 }  // namespace mr12_elections

@@ -85,7 +85,7 @@ struct Dying {
 
 }  // namespace
 
-TEST_CASE("dead letters are there once, whenever the master of both queues dies") {
+TEST_CASE_IN(kEveryMode, "dead letters are there once, whenever the master of both queues dies") {
   for (int steps = 0; steps < kSteps; ++steps) {
     CAPTURE(steps);
     Dying run;
@@ -96,7 +96,7 @@ TEST_CASE("dead letters are there once, whenever the master of both queues dies"
   }
 }
 
-TEST_CASE("dead letters are there once, whenever the master of either queue dies") {
+TEST_CASE_IN(kEveryMode, "dead letters are there once, whenever the master of either queue dies") {
   for (const std::uint32_t dying : {1U, 2U}) {
     for (int steps = 0; steps < kSteps; ++steps) {
       CAPTURE(dying);
@@ -113,7 +113,8 @@ TEST_CASE("dead letters are there once, whenever the master of either queue dies
   }
 }
 
-TEST_CASE("dead letters are there once after a hand-over to a copy that joined meanwhile") {
+TEST_CASE_IN(kEveryMode,
+             "dead letters are there once after a hand-over to a copy that joined meanwhile") {
   for (int steps = 0; steps < kSteps; ++steps) {
     CAPTURE(steps);
     Dying run;
@@ -132,7 +133,8 @@ TEST_CASE("dead letters are there once after a hand-over to a copy that joined m
   }
 }
 
-TEST_CASE("dead letters are there once when a slave has their messages on its disk alone") {
+TEST_CASE_IN(kEveryMode,
+             "dead letters are there once when a slave has their messages on its disk alone") {
   for (int steps = 0; steps < kSteps; ++steps) {
     CAPTURE(steps);
     Dying run(MirrorWorld::Disks::kKept, 60, MirrorWorld::small_memory());
@@ -153,7 +155,7 @@ TEST_CASE("dead letters are there once when a slave has their messages on its di
   }
 }
 
-TEST_CASE("dead letters are there once after all nodes have died at once") {
+TEST_CASE_IN(kEveryMode, "dead letters are there once after all nodes have died at once") {
   for (int steps = 0; steps < kSteps; ++steps) {
     CAPTURE(steps);
     Dying run(MirrorWorld::Disks::kKept);
@@ -171,12 +173,19 @@ TEST_CASE("dead letters are there once after all nodes have died at once") {
     const std::uint32_t first = steps % 3 + 1U;
     run.world.come_back(first, first == 3 ? 3 : 2);
     run.world.settle_for(2400);
-    REQUIRE(run.world.members() == std::string(1, static_cast<char>('a' + first - 1)));
+    if (run.world.mode.majority) {  // MR19
+      const std::uint32_t second = first % 3 + 1;
+      run.world.come_back(second, second == 3 ? 3 : 2);
+      run.world.settle_for(6000);
+      REQUIRE(run.world.record()->view->in_sync_count() == 2);
+    } else {
+      REQUIRE(run.world.members() == std::string(1, static_cast<char>('a' + first - 1)));
+    }
     run.judge();
   }
 }
 
-TEST_CASE("a dead letter leaves when the slowest disk knows of it") {
+TEST_CASE_IN(kEveryMode, "a dead letter leaves when the slowest disk knows of it") {
   for (const std::uint32_t slow : {1U, 2U, 3U}) {
     CAPTURE(slow);
     Dying run(MirrorWorld::Disks::kKept);

@@ -3,7 +3,8 @@
 
 namespace ringtail::sim::mr14_damaged {
 
-TEST_CASE("MR14: a replica with a hole loses the election although it reaches as far") {
+TEST_CASE_IN(kFromLevel5,
+             "MR14: a replica with a hole loses the election although it reaches as far") {
   for (const std::string part : {"/index", "/queues/", ".seg"}) {
     for (std::uint32_t victim = 1; victim <= 3; ++victim) {
       DiskWorld world(1);
@@ -18,7 +19,7 @@ TEST_CASE("MR14: a replica with a hole loses the election although it reaches as
   }
 }
 
-TEST_CASE("MR14: the scrub finds damage that no consumer has reached") {
+TEST_CASE_IN(kFromLevel5, "MR14: the scrub finds damage that no consumer has reached") {
   DiskWorld world(2, 5);
   world.declare("q");
   REQUIRE(world.publish("q", 200) == 200);
@@ -28,7 +29,7 @@ TEST_CASE("MR14: the scrub finds damage that no consumer has reached") {
   CHECK(world.lost("q") == 0);
 }
 
-TEST_CASE("MR14: the scrub rewrites a lost index of an unmirrored queue") {
+TEST_CASE_IN(kFromLevel5, "MR14: the scrub rewrites a lost index of an unmirrored queue") {
   DiskWorld world(3, 5);
   world.declare("q", 1, amqp::FieldTable().set("x-queue-type", "classic"));
   REQUIRE(world.publish("q", 200) == 200);
@@ -40,7 +41,7 @@ TEST_CASE("MR14: the scrub rewrites a lost index of an unmirrored queue") {
   CHECK(world.lost("q") == 0);
 }
 
-TEST_CASE("MR14: the last replica notices that its journal has lost its end") {
+TEST_CASE_IN(kFromLevel5All, "MR14: the last replica notices that its journal has lost its end") {
   DiskWorld world(4);
   world.declare("q");
   world.stop(3);

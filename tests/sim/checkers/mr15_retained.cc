@@ -3,7 +3,8 @@
 
 namespace ringtail::sim::mr15_retained {
 
-TEST_CASE("MR15: damage that shows while the others rejoin is repaired from their old files") {
+TEST_CASE_IN(kFromLevel5,
+             "MR15: damage that shows while the others rejoin is repaired from their old files") {
   for (const bool restart : {false, true}) {
     DiskWorld world(1);
     world.declare("q");
@@ -27,7 +28,8 @@ TEST_CASE("MR15: damage that shows while the others rejoin is repaired from thei
   }
 }
 
-TEST_CASE("MR15: damage that shows after the others continued in place is repaired from them") {
+TEST_CASE_IN(kDirect,
+             "MR15: damage that shows after the others continued in place is repaired from them") {
   DiskWorld world(1);
   world.declare("q");
   REQUIRE(world.publish("q", 600) == 600);
@@ -38,7 +40,7 @@ TEST_CASE("MR15: damage that shows after the others continued in place is repair
   CHECK(world.master_of("q") != 1);
 }
 
-TEST_CASE("MR15: a replica that rejoins stays on the shard that has its messages") {
+TEST_CASE_IN(kFromLevel5, "MR15: a replica that rejoins stays on the shard that has its messages") {
   DiskWorld world(2);
   for (const char* queue : {"a", "b", "c"}) world.declare(queue, 2);
   world.declare("d", 2);

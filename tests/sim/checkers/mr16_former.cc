@@ -3,7 +3,8 @@
 
 namespace ringtail::sim::mr16_former {
 
-TEST_CASE(
+TEST_CASE_IN(
+    kFromLevel5All,
     "MR16: after a confirm that only the damaged replica had, the queue waits for promotion") {
   DiskWorld world(1);
   world.declare("q");
@@ -22,7 +23,7 @@ TEST_CASE(
         cluster::metadata::Outcome::kDone);
   world.converge();
   CHECK(world.master_of("q") == 2);
-  CHECK(world.view("q").lossy_epoch != 0);
+  CHECK(world.view("q").loss.epoch() != 0);
   CHECK(world.lost("q") == 7);
   const auto files = world.files(1);
   CHECK(std::any_of(files.begin(), files.end(), [](const auto& one) {
@@ -30,7 +31,7 @@ TEST_CASE(
   }));
 }
 
-TEST_CASE("MR16: a restarted master reads its files before it confirms alone") {
+TEST_CASE_IN(kFromLevel5, "MR16: a restarted master reads its files before it confirms alone") {
   DiskWorld world(2);
   world.declare("q");
   REQUIRE(world.publish("q", 600) == 600);
@@ -42,7 +43,8 @@ TEST_CASE("MR16: a restarted master reads its files before it confirms alone") {
   CHECK(world.lost("q") == 0);
 }
 
-TEST_CASE("MR16: replacing the disk of the last in-sync replica keeps the former ones") {
+TEST_CASE_IN(kFromLevel5All,
+             "MR16: replacing the disk of the last in-sync replica keeps the former ones") {
   for (const bool confirms_alone : {false, true}) {
     DiskWorld world(3);
     amqp::FieldArray nodes;
@@ -61,11 +63,12 @@ TEST_CASE("MR16: replacing the disk of the last in-sync replica keeps the former
     world.propose(cluster::metadata::PromoteReplica{"/", "q", world.record("q")->qid});
     world.converge();
     CHECK(world.lost("q") == (confirms_alone ? 1 : 0));
-    CHECK((world.view("q").lossy_epoch != 0) == confirms_alone);
+    CHECK((world.view("q").loss.epoch() != 0) == confirms_alone);
   }
 }
 
-TEST_CASE("MR16: a publish that a restarted master may have is not enqueued a second time") {
+TEST_CASE_IN(kFromLevel5,
+             "MR16: a publish that a restarted master may have is not enqueued a second time") {
   DiskWorld world(4);
   amqp::FieldArray nodes;
   nodes.add(BrokerCluster::name_of(1)).add(BrokerCluster::name_of(2));

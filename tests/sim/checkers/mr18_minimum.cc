@@ -3,7 +3,8 @@
 
 namespace ringtail::sim::mr18_minimum {
 
-TEST_CASE("MR18: a quorum queue confirms on two of three, a classic queue on the last node") {
+TEST_CASE_IN(kFromLevel5All,
+             "MR18: a quorum queue confirms on two of three, a classic queue on the last node") {
   DiskWorld world(1);
   world.declare("quorum", 1, amqp::FieldTable().set("x-queue-type", "quorum"));
   world.declare("classic");
@@ -18,7 +19,7 @@ TEST_CASE("MR18: a quorum queue confirms on two of three, a classic queue on the
   CHECK(world.refused == 0);
 }
 
-TEST_CASE("MR18: a minority confirms no transient message either") {
+TEST_CASE_IN(kFromLevel5, "MR18: a minority confirms no transient message either") {
   DiskWorld world(1);
   world.declare("q", 1, amqp::FieldTable().set("x-queue-type", "quorum"));
   for (const std::uint32_t node : {3U, 2U}) world.stop(node);
@@ -35,7 +36,7 @@ TEST_CASE("MR18: a minority confirms no transient message either") {
   CHECK(world.await(confirmed));
 }
 
-TEST_CASE("MR18: publishes under way are refused when too few replicas remain") {
+TEST_CASE_IN(kFromLevel5, "MR18: publishes under way are refused when too few replicas remain") {
   DiskWorld world(2);
   world.declare("q", 1, amqp::FieldTable().set("x-ha-policy", "all").set("x-ha-min-in-sync", 3));
   world.converge();
@@ -46,7 +47,7 @@ TEST_CASE("MR18: publishes under way are refused when too few replicas remain") 
   CHECK(world.refused == 20);
 }
 
-TEST_CASE("MR18: a short pause after a long idle time evicts no replica") {
+TEST_CASE_IN(kFromLevel5, "MR18: a short pause after a long idle time evicts no replica") {
   DiskWorld world(3);
   // With a lower minimum the mirror would be demoted (GM17).
   world.declare("q", 1, amqp::FieldTable().set("x-ha-policy", "all").set("x-ha-min-in-sync", 3));

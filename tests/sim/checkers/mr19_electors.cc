@@ -24,7 +24,7 @@ void lose_power_while_second_lags(DiskWorld& world) {
 
 }  // namespace
 
-TEST_CASE("MR19: a replica that lagged does not win with a damaged one") {
+TEST_CASE_IN(kMajority, "MR19: a replica that lagged does not win with a damaged one") {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CAPTURE(seed);
     DiskWorld world(seed);
@@ -39,11 +39,12 @@ TEST_CASE("MR19: a replica that lagged does not win with a damaged one") {
     CHECK_FALSE(world.view("q").needs_promotion());
     world.converge();
     CHECK(world.lost("q") == 0);
-    CHECK(world.view("q").lossy_epoch == 0);
+    CHECK(world.view("q").loss.epoch() == 0);
   }
 }
 
-TEST_CASE("MR19: any two intact replicas elect a master with every confirmed message") {
+TEST_CASE_IN(kMajority,
+             "MR19: any two intact replicas elect a master with every confirmed message") {
   for (const std::uint32_t other : {1U, 3U}) {
     DiskWorld world(other);
     declare_quorum(world);
@@ -55,7 +56,7 @@ TEST_CASE("MR19: any two intact replicas elect a master with every confirmed mes
   }
 }
 
-TEST_CASE("MR19: a stale replica and one that lagged are compared with the third") {
+TEST_CASE_IN(kMajority, "MR19: a stale replica and one that lagged are compared with the third") {
   DiskWorld world(1);
   declare_quorum(world);
   const DiskWorld::Files before = world.files(1);
@@ -75,10 +76,10 @@ TEST_CASE("MR19: a stale replica and one that lagged are compared with the third
   }
   world.converge();
   CHECK(world.lost("q") == (confirms ? 20 : 0));
-  CHECK((world.view("q").lossy_epoch != 0) == confirms);
+  CHECK((world.view("q").loss.epoch() != 0) == confirms);
 }
 
-TEST_CASE("MR19: a running replica that lagged is not promoted on its own") {
+TEST_CASE_IN(kMajority, "MR19: a running replica that lagged is not promoted on its own") {
   DiskWorld world(2);
   declare_quorum(world);
   runtime::SimPaths& paths = world.brokers.world.network().paths();
@@ -94,7 +95,8 @@ TEST_CASE("MR19: a running replica that lagged is not promoted on its own") {
   CHECK(world.lost("q") == 0);
 }
 
-TEST_CASE("MR19: former replicas that are a majority replace a master that stays away") {
+TEST_CASE_IN(kMajority,
+             "MR19: former replicas that are a majority replace a master that stays away") {
   DiskWorld world(3);
   declare_quorum(world);
   world.brokers.kill(3);

@@ -8,7 +8,8 @@ namespace mr1_changes {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE_FIXTURE(MirrorStage, "a purge leaves what is handed out, on every mirror") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "a purge leaves what is handed out, on every mirror") {
   consumer.consume();
   channel.publish("1");
   channel.publish("2");
@@ -26,7 +27,8 @@ TEST_CASE_FIXTURE(MirrorStage, "a purge leaves what is handed out, on every mirr
   CHECK(joined(consumer.delivered) == "2*");
 }
 
-TEST_CASE("how often a message came back every mirror knows, also one that joined later") {
+TEST_CASE_IN(kEveryMode,
+             "how often a message came back every mirror knows, also one that joined later") {
   for (const std::uint32_t joins : {0U, 2U}) {
     CAPTURE(joins);
     MirrorWorld world;
@@ -63,8 +65,8 @@ TEST_CASE("how often a message came back every mirror knows, also one that joine
 }
 
 // What it has asked the metadata for is of a view that is not in force any more, too.
-TEST_CASE_FIXTURE(
-    MirrorStage,
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStage,
     "a mirror that cannot read a change joins anew, whatever else the view does meanwhile") {
   channel.publish("1");
   world.settle();

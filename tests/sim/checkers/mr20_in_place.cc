@@ -8,7 +8,6 @@ namespace {
 struct Backlog {
   explicit Backlog(int priorities = 0)
       : world(MirrorWorld::Disks::kKept, 1, MirrorWorld::small_memory()) {
-    world.enable_all_features();
     metadata::QueueOptions options;
     options.max_priority = priorities == 0 ? 0 : 2;
     world.declare("q", options);
@@ -61,7 +60,8 @@ struct Backlog {
   int published = 0;
 };
 
-TEST_CASE("MR20: a mirror that returns drops what has left and fetches only what is new") {
+TEST_CASE_IN(kDirect,
+             "MR20: a mirror that returns drops what has left and fetches only what is new") {
   for (const int priorities : {0, 3}) {
     for (const bool restarts : {false, true}) {
       CAPTURE(priorities);
@@ -79,7 +79,7 @@ TEST_CASE("MR20: a mirror that returns drops what has left and fetches only what
   }
 }
 
-TEST_CASE("MR20: a former master keeps its files") {
+TEST_CASE_IN(kDirect, "MR20: a former master keeps its files") {
   Backlog queue;
   queue.world.lose(1);
   queue.world.settle();
@@ -89,7 +89,8 @@ TEST_CASE("MR20: a former master keeps its files") {
   CHECK(queue.files_of(1) == 1);
 }
 
-TEST_CASE("MR20: messages that leave while the mirror compares are removed afterwards") {
+TEST_CASE_IN(kDirect,
+             "MR20: messages that leave while the mirror compares are removed afterwards") {
   for (int steps = 0; steps < 40; ++steps) {
     CAPTURE(steps);
     Backlog queue(3);
@@ -114,7 +115,7 @@ TEST_CASE("MR20: messages that leave while the mirror compares are removed after
   }
 }
 
-TEST_CASE("MR20: a mirror with messages that the next master never had is rebuilt") {
+TEST_CASE_IN(kDirectAll, "MR20: a mirror with messages that the next master never had is rebuilt") {
   Backlog queue;
   MirrorChannel lost(queue.world, "q");
   lost.persistent = true;
@@ -131,7 +132,7 @@ TEST_CASE("MR20: a mirror with messages that the next master never had is rebuil
   CHECK(queue.files_of(3) != 1);
 }
 
-TEST_CASE("MR20: a mirror that has lost transient messages is rebuilt") {
+TEST_CASE_IN(kDirect, "MR20: a mirror that has lost transient messages is rebuilt") {
   Backlog queue;
   queue.channel.persistent = false;
   queue.publish(1);

@@ -9,7 +9,6 @@ namespace {
 // Node c is away, and returns over a link whose letters the test delivers.
 struct Absence {
   explicit Absence(const QueueFeatures& features = {}) {
-    world.enable_all_features();
     world.keys.features = features;
     world.declare("q");
     channel.persistent = true;
@@ -71,7 +70,7 @@ struct MissedForty : Absence {
   }
 };
 
-TEST_CASE("MR21: answers that take 20 s are used, and each is sent once") {
+TEST_CASE_IN(kEveryMode, "MR21: answers that take 20 s are used, and each is sent once") {
   MissedForty queue;
   queue.catch_up(20'000);
   CHECK(queue.world.sent.size() == 40);
@@ -92,7 +91,7 @@ struct MeteredLink final : runtime::RemotePost {
   std::uint64_t posted = 0;
 };
 
-TEST_CASE("MR21: the catch-ups of many queues share one window") {
+TEST_CASE_IN(kEveryMode, "MR21: the catch-ups of many queues share one window") {
   Absence stage;
   MirrorWorld& world = stage.world;
   const MeteredLink link(world);
@@ -116,7 +115,7 @@ TEST_CASE("MR21: the catch-ups of many queues share one window") {
   CHECK(world.sent.size() == kQueues);
 }
 
-TEST_CASE("MR21: a lost answer is asked for again") {
+TEST_CASE_IN(kEveryMode, "MR21: a lost answer is asked for again") {
   MissedForty queue;
   bool lost = false;
   queue.catch_up(500,
@@ -124,7 +123,7 @@ TEST_CASE("MR21: a lost answer is asked for again") {
   CHECK(queue.world.sent.size() == 40);
 }
 
-TEST_CASE("MR21: a catch-up without progress is reported until it continues") {
+TEST_CASE_IN(kEveryMode, "MR21: a catch-up without progress is reported until it continues") {
   MissedForty queue;
   queue.pass_with_link_held(29'000);
   CHECK(queue.stalled().empty());
@@ -134,7 +133,7 @@ TEST_CASE("MR21: a catch-up without progress is reported until it continues") {
   CHECK(queue.stalled().empty());
 }
 
-TEST_CASE("MR21: a master reports a demoted mirror that receives nothing") {
+TEST_CASE_IN(kDirect, "MR21: a master reports a demoted mirror that receives nothing") {
   Absence queue;
   queue.publish(1);
   queue.channel.publish("missed");
@@ -144,7 +143,8 @@ TEST_CASE("MR21: a master reports a demoted mirror that receives nothing") {
   CHECK(queue.world.node(1).registry->stalled_syncs().empty());
 }
 
-TEST_CASE(
+TEST_CASE_IN(
+    kTop,
     "MR21: a returning mirror is sent only the deduplication keys that it missed, in batches") {
   for (const bool window : {false, true}) {
     for (const bool in_place : {false, true}) {

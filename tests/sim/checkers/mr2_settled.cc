@@ -8,8 +8,9 @@ namespace mr2_settled {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE_FIXTURE(MirrorStage,
-                  "what is published to a mirrored queue is confirmed when all mirrors have it") {
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStage,
+    "what is published to a mirrored queue is confirmed when all mirrors have it") {
   CHECK(world.members() == "a b c");
   channel.publish("1");
   world.deliver(4, 1);  // to the master, which hands it on
@@ -19,7 +20,7 @@ TEST_CASE_FIXTURE(MirrorStage,
   CHECK(world.process().stats().messages_ready == 1);
 }
 
-TEST_CASE_FIXTURE(MirrorStage, "a master that is cut off confirms nothing") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage, "a master that is cut off confirms nothing") {
   channel.publish("1");
   world.settle();
   // It hears of nothing that the others agree on.
@@ -40,8 +41,8 @@ TEST_CASE_FIXTURE(MirrorStage, "a master that is cut off confirms nothing") {
 }
 
 // The journal tells once; what came while it wrote is kept a moment later.
-TEST_CASE_FIXTURE(MirrorStageOnDisks,
-                  "what comes while the disks write is settled when they have it, too") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStageOnDisks,
+                     "what comes while the disks write is settled when they have it, too") {
   std::string all;
   for (int number = 1; number <= 20; ++number) {
     channel.publish(std::to_string(number));
@@ -56,7 +57,8 @@ TEST_CASE_FIXTURE(MirrorStageOnDisks,
   CHECK(world.members() == "a b c");
 }
 
-TEST_CASE("what waits for the disk when a queue loses its mirrors is settled all the same") {
+TEST_CASE_IN(kEveryMode,
+             "what waits for the disk when a queue loses its mirrors is settled all the same") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   world.declare_plain("q");
   world.mirror_all({"a"});
@@ -78,8 +80,8 @@ TEST_CASE("what waits for the disk when a queue loses its mirrors is settled all
 }
 
 // The line between them has begun anew.
-TEST_CASE_FIXTURE(
-    MirrorStage,
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStage,
     "what the master has taken already and comes again is not confirmed sooner for that") {
   channel.publish("1");
   world.deliver(4, 1);
@@ -93,7 +95,7 @@ TEST_CASE_FIXTURE(
   CHECK(world.process().stats().messages_ready == 1);
 }
 
-TEST_CASE("what is persistent is confirmed when the slowest disk has it") {
+TEST_CASE_IN(kConfirmAll, "what is persistent is confirmed when the slowest disk has it") {
   for (const std::uint32_t slow : {1U, 2U, 3U}) {
     CAPTURE(slow);
     MirrorWorld world(MirrorWorld::Disks::kKept);
@@ -111,6 +113,25 @@ TEST_CASE("what is persistent is confirmed when the slowest disk has it") {
     world.pass(1500);
     world.settle();
     CHECK(joined(channel.confirmed) == "2");
+  }
+}
+
+TEST_CASE_IN(kMajority, "a persistent message is confirmed when any two of three disks have it") {
+  for (const std::uint32_t first : {0U, 1U, 2U}) {
+    CAPTURE(first);
+    MirrorStageOnDisks stage;
+    auto& second = stage.world.hosts[(first + 1) % 3]->drive();
+    auto& third = stage.world.hosts[(first + 2) % 3]->drive();
+    second.set_hanging(true);
+    third.set_hanging(true);
+    stage.channel.publish("1");
+    stage.world.settle();
+    CHECK(stage.channel.confirmed.empty());
+    second.set_hanging(false);
+    stage.world.settle_for(300);
+    CHECK(joined(stage.channel.confirmed) == "1");
+    CHECK(stage.world.members() == "a b c");
+    third.set_hanging(false);
   }
 }
 

@@ -8,7 +8,7 @@ namespace mr3_repeats {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE("what was under way when the master died is enqueued once") {
+TEST_CASE_IN(kEveryMode, "what was under way when the master died is enqueued once") {
   for (int steps = 0; steps < 12; ++steps) {
     MirrorWorld world;
     world.declare("q");
@@ -35,13 +35,13 @@ TEST_CASE("what was under way when the master died is enqueued once") {
 }
 
 // A master that took something, lost its place before that was committed, and is master again.
-TEST_CASE("what was taken and never committed is taken when it comes again") {
+TEST_CASE_IN(kEveryMode, "what was taken and never committed is taken when it comes again") {
   MirrorWorld world;
   const Qid qid = world.declare("q");
   MirrorChannel channel(world, "q");
   channel.publish("1");
   world.deliver(4, 1);  // taken, and nobody else has it
-  world.links[{1, 2}].clear();
+  world.drop_to_mirrors();
   for (const std::uint32_t to : {2U, 1U}) {
     world.log.push_back(metadata::TransferQueue{"/", "q", qid, NodeId{to}});
     world.settle();
@@ -56,7 +56,7 @@ TEST_CASE("what was taken and never committed is taken when it comes again") {
   CHECK(joined(consumer.delivered) == "1");
 }
 
-TEST_CASE_FIXTURE(MirrorStage, "what its channel has refused is not waited for") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage, "what its channel has refused is not waited for") {
   channel.publish("1");
   world.settle();
   channel.refuse(3);
@@ -67,8 +67,8 @@ TEST_CASE_FIXTURE(MirrorStage, "what its channel has refused is not waited for")
 }
 
 // The processes live on: all nodes were cut off for a while.
-TEST_CASE_FIXTURE(MirrorStage,
-                  "a copy that goes on in another life of its node knows what it has") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "a copy that goes on in another life of its node knows what it has") {
   channel.publish("1");
   for (int round = 0; round < 10; ++round) {
     world.deliver_each(3);
@@ -91,7 +91,9 @@ TEST_CASE_FIXTURE(MirrorStage,
   CHECK(consumer.delivered.size() == 1);
 }
 
-TEST_CASE("a replica whose node learns of its next incarnation from a snapshot goes on in that") {
+TEST_CASE_IN(
+    kEveryMode,
+    "a replica whose node learns of its next incarnation from a snapshot goes on in that") {
   MirrorWorld world;
   world.declare_plain("q");
   world.mirror_all({"a"});
@@ -113,7 +115,7 @@ TEST_CASE("a replica whose node learns of its next incarnation from a snapshot g
   CHECK(joined(channel.confirmed) == "1 2");
 }
 
-TEST_CASE("what comes again is settled when the disk of the only copy has it") {
+TEST_CASE_IN(kEveryMode, "what comes again is settled when the disk of the only copy has it") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   world.mirrors.nodes = {"a"};
   world.declare("q");
@@ -131,8 +133,9 @@ TEST_CASE("what comes again is settled when the disk of the only copy has it") {
 }
 
 // Node d stood still for so long that the others declared it down.
-TEST_CASE_FIXTURE(MirrorStage,
-                  "a channel that outlives a life of its node repeats what the queue has already") {
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStage,
+    "a channel that outlives a life of its node repeats what the queue has already") {
   channel.publish("1");
   channel.publish("2");
   for (int round = 0; round < 10; ++round) {
@@ -153,8 +156,8 @@ TEST_CASE_FIXTURE(MirrorStage,
   CHECK(world.process().stats().messages_ready == 3);
 }
 
-TEST_CASE_FIXTURE(MirrorStage,
-                  "what a queue knows of a node's channels ends with that node's process") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "what a queue knows of a node's channels ends with that node's process") {
   channel.publish("1");
   world.settle();
   world.declare_down(4, 1);
@@ -173,7 +176,8 @@ TEST_CASE_FIXTURE(MirrorStage,
   CHECK(world.process().stats().messages_ready == 3);
 }
 
-TEST_CASE_FIXTURE(MirrorStage, "what a channel asks for comes behind what it has published") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "what a channel asks for comes behind what it has published") {
   channel.publish("1");
   channel.publish("2");
   channel.publish("3");
@@ -182,7 +186,10 @@ TEST_CASE_FIXTURE(MirrorStage, "what a channel asks for comes behind what it has
   channel.publish("4");
   channel.ask<Get>();
   world.settle();
-  CHECK(joined(channel.answers) == "3 4 3");  // the reply to the purge waits for the mirrors
+  // The get waits for a commit (MR5), and the purge until all mirrors have applied it. Only in a
+  // direct view without slack does the same report end both waits.
+  const bool together = world.mode.direct() && !world.mode.majority;
+  CHECK(joined(channel.answers) == (together ? "3 3 4" : "3 4 3"));
   CHECK(joined(channel.confirmed) == "1 2 3 4");
   CHECK(world.process().stats().messages_ready == 0);
   // The end of the channel, too: what it has got is there again.
@@ -193,8 +200,8 @@ TEST_CASE_FIXTURE(MirrorStage, "what a channel asks for comes behind what it has
   CHECK(world.process().stats().messages_ready == 2);
 }
 
-TEST_CASE_FIXTURE(MirrorStage,
-                  "a channel that has ended hears of it when its last publishes are committed") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "a channel that has ended hears of it when its last publishes are committed") {
   channel.publish("1");
   channel.end();
   // The master has both, and nobody has what it published.
@@ -206,7 +213,9 @@ TEST_CASE_FIXTURE(MirrorStage,
   CHECK(world.process().stats().messages_ready == 1);
 }
 
-TEST_CASE("a channel that has ended hears nothing of it from a master that is replaced meanwhile") {
+TEST_CASE_IN(
+    kEveryMode,
+    "a channel that has ended hears nothing of it from a master that is replaced meanwhile") {
   MirrorWorld world;
   const Qid qid = world.declare("q");
   MirrorChannel channel(world, "q");
@@ -215,7 +224,7 @@ TEST_CASE("a channel that has ended hears nothing of it from a master that is re
   channel.end();
   while (world.deliver(4, 1)) {
   }
-  world.links[{1, 2}].clear();  // nobody else has what was published
+  world.drop_to_mirrors();  // nobody else has what was published
   world.log.push_back(metadata::TransferQueue{"/", "q", qid, NodeId{2}});
   world.settle();
   REQUIRE(world.master() == 2);
@@ -227,7 +236,8 @@ TEST_CASE("a channel that has ended hears nothing of it from a master that is re
   CHECK(world.process().stats().messages_ready == 1);
 }
 
-TEST_CASE("what a channel has published last is enqueued once, though no answer came") {
+TEST_CASE_IN(kEveryMode,
+             "what a channel has published last is enqueued once, though no answer came") {
   MirrorWorld world;
   world.declare("q");
   MirrorChannel channel(world, "q");
@@ -250,7 +260,8 @@ TEST_CASE("what a channel has published last is enqueued once, though no answer 
   CHECK(world.process().stats().messages_ready == 1);
 }
 
-TEST_CASE_FIXTURE(MirrorStage, "nothing is given to a channel whose node has gone meanwhile") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "nothing is given to a channel whose node has gone meanwhile") {
   channel.publish("1");
   channel.ask<Get>();
   while (world.deliver(4, 1)) {

@@ -8,7 +8,8 @@ namespace mr4_new_masters {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE_FIXTURE(MirrorStage, "a new master serves when all have the first entry of its epoch") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "a new master serves when all have the first entry of its epoch") {
   consumer.consume();
   channel.publish("1");
   world.settle();

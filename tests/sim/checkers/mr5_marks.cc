@@ -10,8 +10,8 @@ using namespace ringtail::queue::test;
 
 void go_on(MirrorWorld& world) { world.settle_for(3000); }
 
-TEST_CASE_FIXTURE(
-    MirrorStage,
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStage,
     "a slave takes over with all that was confirmed, in its order, and marks what was out") {
   for (const char* body : {"1", "2", "3", "4"}) channel.publish(body);
   world.settle();
@@ -31,8 +31,8 @@ TEST_CASE_FIXTURE(
   CHECK(joined(channel.confirmed) == "1 2 3 4 5");
 }
 
-TEST_CASE_FIXTURE(MirrorStage,
-                  "what has waited for a consumer goes out when the slaves know that") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "what has waited for a consumer goes out when the slaves know that") {
   channel.publish("1");
   world.settle();
   consumer.consume();
@@ -44,7 +44,8 @@ TEST_CASE_FIXTURE(MirrorStage,
   CHECK(joined(consumer.delivered) == "1");
 }
 
-TEST_CASE("what was delivered before all nodes died is marked, whoever comes back first") {
+TEST_CASE_IN(kEveryMode,
+             "what was delivered before all nodes died is marked, whoever comes back first") {
   for (const std::uint32_t first : {1U, 2U}) {
     CAPTURE(first);
     const std::uint32_t second = 3 - first;
@@ -62,14 +63,17 @@ TEST_CASE("what was delivered before all nodes died is marked, whoever comes bac
     for (const std::uint32_t id : {1U, 2U, 3U}) world.declare_down(id, 1);
     world.come_back(first, 2);
     go_on(world);
-    REQUIRE(world.master() == first);
+    // MR19. With majority confirms the election waits for a second replica.
+    REQUIRE((world.mode.majority ? world.record()->view->vacant() : world.master() == first));
     world.come_back(second, 2);
     go_on(world);
     SUBCASE("") {}
     SUBCASE("and whoever follows") {
-      world.lose(first, 2);
+      const std::uint32_t winner = world.master();
+      world.settle_for(3000);  // until the slack is lowered
+      world.lose(winner, 2);
       go_on(world);
-      REQUIRE(world.master() == second);
+      REQUIRE(world.master() == 3 - winner);
     }
     consumer.delivered.clear();
     consumer.look();
@@ -78,7 +82,8 @@ TEST_CASE("what was delivered before all nodes died is marked, whoever comes bac
   }
 }
 
-TEST_CASE("what was delivered before the queue had mirrors is marked by whoever leads next") {
+TEST_CASE_IN(kEveryMode,
+             "what was delivered before the queue had mirrors is marked by whoever leads next") {
   MirrorWorld world;
   world.declare_plain("q");
   MirrorChannel channel(world, "q");
@@ -98,7 +103,8 @@ TEST_CASE("what was delivered before the queue had mirrors is marked by whoever 
   CHECK(joined(consumer.delivered) == "1* 2*");
 }
 
-TEST_CASE("what the only copy has delivered is marked by one that has joined since") {
+TEST_CASE_IN(kEveryMode,
+             "what the only copy has delivered is marked by one that has joined since") {
   MirrorWorld world;
   world.declare_plain("q");
   world.mirror_all({"a"});
@@ -121,7 +127,8 @@ TEST_CASE("what the only copy has delivered is marked by one that has joined sin
 }
 
 // The restart finds it with a second copy that joins: it has not been alone since.
-TEST_CASE("what was delivered before a restart is marked by one that has joined since") {
+TEST_CASE_IN(kEveryMode,
+             "what was delivered before a restart is marked by one that has joined since") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   world.declare_plain("q");
   world.mirror_all({"a"});
@@ -146,7 +153,7 @@ TEST_CASE("what was delivered before a restart is marked by one that has joined 
   CHECK(joined(consumer.delivered) == "1* 2*");
 }
 
-TEST_CASE("the only replica marks its deliveries after its node was declared down") {
+TEST_CASE_IN(kEveryMode, "the only replica marks its deliveries after its node was declared down") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   world.mirrors.nodes = {"a"};
   world.declare("q");

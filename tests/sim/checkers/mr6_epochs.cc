@@ -9,8 +9,8 @@ namespace mr6_epochs {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE_FIXTURE(MirrorStage,
-                  "what comes to a node that has no copy any more is not answered there") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "what comes to a node that has no copy any more is not answered there") {
   channel.look();
   world.lose(1);
   // It is back, and has no copy yet; the channel has heard of nothing.
@@ -29,7 +29,7 @@ TEST_CASE_FIXTURE(MirrorStage,
   CHECK(world.process().stats().messages_ready == 1);
 }
 
-TEST_CASE("what is under way of a ring that is no more harms nobody") {
+TEST_CASE_IN(kEveryMode, "what is under way of a ring that is no more harms nobody") {
   MirrorWorld world;
   world.declare_plain("q");
   world.mirror_all({"a", "b"});
@@ -53,7 +53,7 @@ TEST_CASE("what is under way of a ring that is no more harms nobody") {
   CHECK(world.process().stats().messages_ready == 2);
 }
 
-TEST_CASE("a queue that loses its mirrors behind a restart of its node is there") {
+TEST_CASE_IN(kEveryMode, "a queue that loses its mirrors behind a restart of its node is there") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   world.declare_plain("q");
   world.mirror_all({"a"});
@@ -76,7 +76,7 @@ TEST_CASE("a queue that loses its mirrors behind a restart of its node is there"
   CHECK(joined(consumer.delivered) == "1");
 }
 
-TEST_CASE("a slave that leads and loses its mirrors in one turn keeps what it has") {
+TEST_CASE_IN(kEveryMode, "a slave that leads and loses its mirrors in one turn keeps what it has") {
   MirrorWorld world;
   world.declare_plain("q");
   const Qid qid = world.record()->qid;
@@ -98,7 +98,8 @@ TEST_CASE("a slave that leads and loses its mirrors in one turn keeps what it ha
 }
 
 // Its process has lived on, and begins another life.
-TEST_CASE("a queue whose policy goes while its only copy's life has ended is there afterwards") {
+TEST_CASE_IN(kEveryMode,
+             "a queue whose policy goes while its only copy's life has ended is there afterwards") {
   MirrorWorld world;
   world.declare_plain("q");
   world.mirror_all({"a"});
@@ -116,7 +117,8 @@ TEST_CASE("a queue whose policy goes while its only copy's life has ended is the
   CHECK(world.process().stats().messages_ready == 2);
 }
 
-TEST_CASE("a channel that ends before it knows of the new master is forgotten by that one") {
+TEST_CASE_IN(kEveryMode,
+             "a channel that ends before it knows of the new master is forgotten by that one") {
   MirrorWorld world;
   const Qid qid = world.declare("q");
   MirrorChannel channel(world, "q");
@@ -137,7 +139,7 @@ TEST_CASE("a channel that ends before it knows of the new master is forgotten by
 }
 
 // It leads once more, two epochs later, and has heard of neither.
-TEST_CASE("a letter of an epoch to come waits for it") {
+TEST_CASE_IN(kEveryMode, "a letter of an epoch to come waits for it") {
   MirrorWorld world;
   const Qid qid = world.declare("q");
   MirrorChannel channel(world, "q");
@@ -155,7 +157,7 @@ TEST_CASE("a letter of an epoch to come waits for it") {
 }
 
 // Its former mirrors may not know yet. Any other unexpected kind from this sender would be fatal.
-TEST_CASE("a frame of the ring is not unexpected at a queue without mirrors") {
+TEST_CASE_IN(kEveryMode, "a frame of the ring is not unexpected at a queue without mirrors") {
   MirrorWorld world;
   world.declare_plain("q");
   const ringtail::runtime::Address queue = world.record()->address();

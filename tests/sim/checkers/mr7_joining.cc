@@ -10,8 +10,9 @@ namespace mr7_joining {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-TEST_CASE_FIXTURE(MirrorStage,
-                  "a mirror that comes back joins, and leads with everything when the others die") {
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStage,
+    "a mirror that comes back joins, and leads with everything when the others die") {
   for (const char* body : {"1", "2", "3"}) channel.publish(body);
   world.settle();
   world.lose(3);
@@ -75,7 +76,9 @@ struct Waiting {
   MirrorChannel consumer;
 };
 
-TEST_CASE("a mirror that waits is brought what is older when somebody wants it, and that alone") {
+TEST_CASE_IN(
+    kEveryMode,
+    "a mirror that waits is brought what is older when somebody wants it, and that alone") {
   Waiting waiting;
   waiting.world.sync();
   waiting.settle();
@@ -84,7 +87,8 @@ TEST_CASE("a mirror that waits is brought what is older when somebody wants it, 
   CHECK(waiting.of_last() == "1 2 3 4");
 }
 
-TEST_CASE("a mirror that waits is in sync when all that is older has left the queue") {
+TEST_CASE_IN(kEveryMode,
+             "a mirror that waits is in sync when all that is older has left the queue") {
   Waiting waiting;
   waiting.consumer.consume();
   waiting.settle();
@@ -98,7 +102,9 @@ TEST_CASE("a mirror that waits is in sync when all that is older has left the qu
   CHECK(waiting.of_last() == "4*");
 }
 
-TEST_CASE("synchronising is stopped and goes on where it was, in portions of ha-sync-batch-size") {
+TEST_CASE_IN(
+    kEveryMode,
+    "synchronising is stopped and goes on where it was, in portions of ha-sync-batch-size") {
   Waiting waiting(1);
   MirrorWorld& world = waiting.world;
   world.sync();
@@ -160,7 +166,8 @@ void await_older(MirrorWorld& world) {
 
 }  // namespace
 
-TEST_CASE_FIXTURE(MirrorStage, "who joined knows what was published before, should it come again") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "who joined knows what was published before, should it come again") {
   world.lose(3);
   world.settle();
   channel.publish("1");
@@ -175,14 +182,15 @@ TEST_CASE_FIXTURE(MirrorStage, "who joined knows what was published before, shou
   world.settle();
   REQUIRE(world.members() == "a b c");
   lose_others(world);
+  if (world.mode.majority) world.come_back(2, 2);  // MR18
   channel.look();
   world.settle();
   CHECK(joined(channel.confirmed) == "1");
   CHECK(world.process().stats().messages_ready == 1);
 }
 
-TEST_CASE_FIXTURE(
-    MirrorStage,
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStage,
     "what leaves the queue does not come back with a portion that was put together before") {
   consumer.consume();
   for (const char* body : {"1", "2"}) channel.publish(body);
@@ -203,8 +211,8 @@ TEST_CASE_FIXTURE(
   CHECK(joined(consumer.delivered) == "2*");
 }
 
-TEST_CASE_FIXTURE(
-    MirrorStage,
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStage,
     "an answer to one that joined before is none for who joins anew on the same node") {
   world.lose(3);
   channel.publish("1");
@@ -224,8 +232,8 @@ TEST_CASE_FIXTURE(
   CHECK(world.process().stats().messages_ready == 2);
 }
 
-TEST_CASE_FIXTURE(MirrorStageOnDisks,
-                  "who joins counts when all that is persistent is on its disk") {
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStageOnDisks,
+                     "who joins counts when all that is persistent is on its disk") {
   world.lose(3);
   world.settle();
   channel.publish("1");

@@ -76,7 +76,7 @@ struct Stage {
   Names expected;
 };
 
-TEST_CASE("a restarted mirror is sent what came while it was away") {
+TEST_CASE_IN(kEveryMode, "a restarted mirror is sent what came while it was away") {
   Stage stage(MirrorWorld::Disks::kKept, true);
   stage.world.kill(3);
   stage.down(3, 1);
@@ -89,7 +89,8 @@ TEST_CASE("a restarted mirror is sent what came while it was away") {
 }
 
 // Other queues write so much that no journal speaks of this one any more.
-TEST_CASE("a restarted mirror of a quiet queue is sent what came while it was away") {
+TEST_CASE_IN(kEveryMode,
+             "a restarted mirror of a quiet queue is sent what came while it was away") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   const auto publish = [&world](MirrorChannel& channel, const std::string& body) {
     channel.persistent = true;
@@ -116,7 +117,7 @@ TEST_CASE("a restarted mirror of a quiet queue is sent what came while it was aw
   }
 }
 
-TEST_CASE("a mirror that was restarted twice, the second time while it joined") {
+TEST_CASE_IN(kEveryMode, "a mirror that was restarted twice, the second time while it joined") {
   Stage stage(MirrorWorld::Disks::kKept, true);
   stage.world.kill(3);
   stage.down(3, 1);
@@ -139,11 +140,13 @@ TEST_CASE("a mirror that was restarted twice, the second time while it joined") 
   stage.world.sent.clear();
   stage.world.come_back(3, 3);
   stage.wait();
-  CHECK(joined(stage.world.sent) == "m24");
+  // MR15. At level 5 it offers only its retained files, and cannot add to them (MR20).
+  const bool starts_over = stage.world.mode.level != 0 && !stage.world.mode.direct();
+  CHECK(joined(stage.world.sent) == (starts_over ? "m21 m22 m23 m24" : "m24"));
   stage.check_alone();
 }
 
-TEST_CASE("a mirror whose process has lived on keeps transient messages, too") {
+TEST_CASE_IN(kEveryMode, "a mirror whose process has lived on keeps transient messages, too") {
   Stage stage(MirrorWorld::Disks::kNone, false);
   stage.world.cut_off(3, 1);
   stage.world.settle();
@@ -155,7 +158,7 @@ TEST_CASE("a mirror whose process has lived on keeps transient messages, too") {
   stage.check_alone();
 }
 
-TEST_CASE("a mirror whose machine lost power is sent what its disk has lost") {
+TEST_CASE_IN(kEveryMode, "a mirror whose machine lost power is sent what its disk has lost") {
   Stage stage(MirrorWorld::Disks::kKept, true);
   stage.world.hosts[2]->drive().options().crash_keeps = 0;
   stage.world.hosts[2]->drive().options().crash_forgets = 1;
@@ -180,8 +183,8 @@ TEST_CASE("a mirror whose machine lost power is sent what its disk has lost") {
 }
 
 // Two histories, and one number with a message in each of them.
-TEST_CASE_FIXTURE(MirrorStageOnDisks,
-                  "a message of another history is not taken for the one with its number") {
+TEST_CASE_FIXTURE_IN(kConfirmAll, MirrorStageOnDisks,
+                     "a message of another history is not taken for the one with its number") {
   for (const char* body : {"1", "2"}) channel.publish(body);
   world.settle();
   // On the disks of b and c, and not on that of a.
@@ -203,7 +206,7 @@ TEST_CASE_FIXTURE(MirrorStageOnDisks,
   MirrorChannel other(world, "q");
   other.persistent = true;
   other.publish("y");
-  world.settle();
+  world.settle_for(3000);  // MR17: the master first waits for the former replicas
   REQUIRE(joined(other.confirmed) == "y");
   world.come_back(2, 2);
   world.come_back(3, 2);

@@ -9,18 +9,8 @@ namespace mr9_kept_aside {
 using namespace ringtail::queue;
 using namespace ringtail::queue::test;
 
-// "number:body ..." of a file.
-std::string content_of(MirrorWorld& world, std::uint32_t node, const std::string& path) {
-  const auto content = world.hosts[node - 1]->drive().content(path);
-  REQUIRE(content.ok());
-  const std::span<const std::uint8_t> all = content.value();
-  std::size_t size = 0;
-  const auto header = read_cut_tail_header(all, path, size);
-  REQUIRE(header.ok());
-  CHECK(header.value().vhost == "/");
-  CHECK(header.value().name == "q");
+std::string messages_in(std::span<const std::uint8_t> journal, const std::string& path) {
   std::string text;
-  const auto journal = all.subspan(size);
   const auto scan = store::scan_journal(journal, path, [&](const store::JournalRecord& record) {
     std::vector<store::StoredMessage> messages;
     const auto status = store::read_publish(record, journal, messages);
@@ -35,8 +25,32 @@ std::string content_of(MirrorWorld& world, std::uint32_t node, const std::string
   return text;
 }
 
-TEST_CASE_FIXTURE(
-    MirrorStageOnDisks,
+// The messages in the journals of whole replicas that a node has set aside.
+std::string replicas_set_aside(MirrorWorld& world, std::uint32_t node) {
+  const auto& drive = world.hosts[node - 1]->drive();
+  std::string text;
+  for (const std::string& path : drive.paths()) {
+    if (!path.starts_with("/data/set_aside/") || !path.ends_with("/journal")) continue;
+    text += messages_in(drive.content(path).value(), path);
+  }
+  return text;
+}
+
+// "number:body ..." of a file.
+std::string content_of(MirrorWorld& world, std::uint32_t node, const std::string& path) {
+  const auto content = world.hosts[node - 1]->drive().content(path);
+  REQUIRE(content.ok());
+  const std::span<const std::uint8_t> all = content.value();
+  std::size_t size = 0;
+  const auto header = read_cut_tail_header(all, path, size);
+  REQUIRE(header.ok());
+  CHECK(header.value().vhost == "/");
+  CHECK(header.value().name == "q");
+  return messages_in(all.subspan(size), path);
+}
+
+TEST_CASE_FIXTURE_IN(
+    kEveryMode, MirrorStageOnDisks,
     "what a master had taken when it was cut off is kept aside, and not in the queue twice") {
   for (const char* body : {"1", "2"}) channel.publish(body);
   world.settle();
@@ -62,7 +76,7 @@ TEST_CASE_FIXTURE(
 }
 
 // The next master has less than others: they cut what it lacks.
-TEST_CASE("what the ring cuts is kept aside") {
+TEST_CASE_IN(kEveryMode, "what the ring cuts is kept aside") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   const Qid qid = world.declare("q");
   MirrorChannel channel(world, "q");
@@ -83,15 +97,42 @@ TEST_CASE("what the ring cuts is kept aside") {
   world.settle_for(3000);
   CHECK(joined(channel.confirmed) == "1 2");
   for (const std::uint32_t node : {1U, 2U}) {
+    // GM15. In a direct view the new master adopts the entry instead.
     const auto files = world.kept_aside(node);
-    REQUIRE(files.size() == 1);
-    CHECK(content_of(world, node, files.front()) == "2:2");
+    REQUIRE(files.size() == (world.mode.direct() ? 0 : 1));
+    for (const std::string& file : files) CHECK(content_of(world, node, file) == "2:2");
   }
   CHECK(world.kept_aside(3).empty());
 }
 
+TEST_CASE_FIXTURE_IN(kDirect, MirrorStageOnDisks,
+                     "an entry that only a demoted mirror has is truncated and set aside") {
+  channel.publish("1");
+  world.settle();
+  const auto record = world.record();
+  world.log.push_back(metadata::ChangeView{"/", "q", record->qid, record->view->epoch,
+                                           record->view->revision,
+                                           metadata::ViewChangeKind::kDemote, NodeId{2}, 1});
+  world.settle();
+  REQUIRE(world.members() == "a c b?");
+  channel.publish("2");
+  while (world.deliver(4, 1) || world.deliver(1, 2)) {
+  }
+  world.lose(1);
+  // Node b answers before the new master has committed and released its first entry.
+  for (const std::uint32_t id : {2U, 3U}) world.apply(id);
+  while (world.deliver(3, 2) || world.deliver(2, 3)) {
+  }
+  world.settle_for(3000);
+  CHECK(world.members() == "c b");
+  CHECK(world.process().stats().messages_ready == 1);
+  const auto files = world.kept_aside(2);
+  REQUIRE(files.size() == 1);
+  CHECK(content_of(world, 2, files.front()) == "2:2");
+}
+
 // MR11
-TEST_CASE("what was lost with a master is kept aside when it comes back") {
+TEST_CASE_IN(kEveryMode, "what was lost with a master is kept aside when it comes back") {
   for (const bool killed : {true, false}) {
     CAPTURE(killed);
     MirrorWorld world(MirrorWorld::Disks::kKept);
@@ -134,9 +175,14 @@ TEST_CASE("what was lost with a master is kept aside when it comes back") {
     REQUIRE(files.size() == 1);
     CHECK(content_of(world, 1, files.front()) == "1:1 2:2");
     // b had them, too, on its disk, when it came back.
-    const auto former = world.kept_aside(2);
-    REQUIRE(former.size() == 1);
-    CHECK(content_of(world, 2, former.front()) == "1:1 2:2");
+    if (world.mode.level == 0) {
+      const auto former = world.kept_aside(2);
+      REQUIRE(former.size() == 1);
+      CHECK(content_of(world, 2, former.front()) == "1:1 2:2");
+    } else {
+      // MR15. It had retained its files, and sets them aside whole.
+      CHECK(replicas_set_aside(world, 2) == "1:1 2:2");
+    }
     MirrorChannel drain(world, "q");
     drain.consume(true);
     pass(3);
@@ -144,7 +190,7 @@ TEST_CASE("what was lost with a master is kept aside when it comes back") {
   }
 }
 
-TEST_CASE("the oldest of what is kept aside goes when there is too much of it") {
+TEST_CASE_IN(kEveryMode, "the oldest of what is kept aside goes when there is too much of it") {
   MirrorWorld world(MirrorWorld::Disks::kKept);
   world.declare("q");
   const auto record = world.record();
