@@ -29,11 +29,11 @@ struct StaleMaster : DiskWorld {
     through = 1;
   }
   void await_loss_report() {
-    REQUIRE(await([this] { return view("q").lossy_epoch != 0; }));
+    REQUIRE(await([this] { return view("q").loss.epoch() != 0; }));
   }
   void check_nothing_lost() {
     converge();
-    CHECK(view("q").lossy_epoch == 0);
+    CHECK(view("q").loss.epoch() == 0);
     CHECK(lost("q") == 0);
     CHECK(resend_confirmed("q") == 0);
   }
@@ -41,7 +41,7 @@ struct StaleMaster : DiskWorld {
 
 // Node 1 is the only in-sync replica. Node 3 resumes, but its disk hangs so that it cannot finish.
 struct ResumingMirror : DiskWorld {
-  ResumingMirror() : DiskWorld(1) {
+  explicit ResumingMirror(std::uint64_t seed = 1) : DiskWorld(seed) {
     declare("q");
     through = 1;
     REQUIRE(publish("q", 5) == 5);
@@ -59,7 +59,9 @@ struct ResumingMirror : DiskWorld {
 
 }  // namespace
 
-TEST_CASE("MR17: a stale master is replaced, or the loss is reported if it has confirmed since") {
+TEST_CASE_IN(
+    kFromLevel5All,
+    "MR17: a stale master is replaced, or the loss is reported if it has confirmed since") {
   for (const bool confirms_alone : {false, true}) {
     DiskWorld world(1);
     world.declare("q");
@@ -76,11 +78,12 @@ TEST_CASE("MR17: a stale master is replaced, or the loss is reported if it has c
     if (confirms_alone) REQUIRE(world.publish("q", 1) == 1);
     world.converge();
     CHECK(world.lost("q") == (confirms_alone ? 50 : 0));
-    CHECK((world.view("q").lossy_epoch != 0) == confirms_alone);
+    CHECK((world.view("q").loss.epoch() != 0) == confirms_alone);
   }
 }
 
-TEST_CASE("MR17: no loss is reported while a complete replica can replace the stale master") {
+TEST_CASE_IN(kDirect,
+             "MR17: no loss is reported while a complete replica can replace the stale master") {
   for (const bool all_consumed : {false, true}) {
     for (const std::uint32_t first : {2U, 3U}) {
       CAPTURE(all_consumed);
@@ -95,7 +98,7 @@ TEST_CASE("MR17: no loss is reported while a complete replica can replace the st
   }
 }
 
-TEST_CASE("MR17: a loss report is withdrawn if a complete replica returns late") {
+TEST_CASE_IN(kDirect, "MR17: a loss report is withdrawn if a complete replica returns late") {
   StaleMaster world;
   world.brokers.start(3);
   world.await_loss_report();
@@ -115,7 +118,8 @@ TEST_CASE("MR17: a loss report is withdrawn if a complete replica returns late")
   }
 }
 
-TEST_CASE("MR17: what only a resuming mirror still has is a loss unless it is transient") {
+TEST_CASE_IN(kDirectAll,
+             "MR17: what only a resuming mirror still has is a loss unless it is transient") {
   for (const bool persistent : {false, true}) {
     CAPTURE(persistent);
     ResumingMirror world;
@@ -133,12 +137,12 @@ TEST_CASE("MR17: what only a resuming mirror still has is a loss unless it is tr
     }
     world.converge();
     CHECK(world.lost("q") == (persistent ? 20 : 0));
-    CHECK((world.view("q").lossy_epoch != 0) == persistent);
+    CHECK((world.view("q").loss.epoch() != 0) == persistent);
   }
 }
 
 // With a shorter report it could keep messages that the next master does not have.
-TEST_CASE("MR20: the report of a resuming mirror counts its transient messages") {
+TEST_CASE_IN(kDirectAll, "MR20: the report of a resuming mirror counts its transient messages") {
   ResumingMirror world;
   world.persistent = false;
   REQUIRE(world.publish("q", 20, 500) == 20);
@@ -149,25 +153,32 @@ TEST_CASE("MR20: the report of a resuming mirror counts its transient messages")
   world.through = 3;
   world.brokers.start(1);
   const auto mirror = [&] { return world.view("q").former_on(world.id(3)); };
-  REQUIRE(world.await([&] { return mirror() != nullptr && mirror()->unchecked; }));
-  REQUIRE(world.await([&] { return mirror() != nullptr && !mirror()->unchecked; }));
+  REQUIRE(world.await([&] { return mirror() != nullptr && mirror()->comparison.pending(); }));
+  REQUIRE(world.await([&] { return mirror() != nullptr && !mirror()->comparison.pending(); }));
   constexpr std::uint64_t kPublished = 30;
   CHECK(mirror()->length == kPublished + 1);
 }
 
-TEST_CASE("MR17: messages that a crashed master had sent but not written are no loss") {
-  ResumingMirror world;
-  world.brokers.host(1).drive().set_hanging(true);
-  REQUIRE(world.publish("q", 20, 500) == 0);
-  world.brokers.crash(1);
-  for (const std::uint32_t node : {1U, 3U}) world.brokers.host(node).drive().set_hanging(false);
-  world.converge();
-  CHECK(world.view("q").lossy_epoch == 0);
-  CHECK(world.lost("q") == 0);
-  CHECK(world.has_files(3, "/data/cut/"));
+TEST_CASE_IN(kDirectAll,
+             "MR17: messages that a crashed master had sent but not written are no loss") {
+  // The seed decides whether the mirror has caught up far enough to store the messages.
+  bool set_aside = false;
+  for (std::uint64_t seed = 1; seed <= 8 && !set_aside; ++seed) {
+    CAPTURE(seed);
+    ResumingMirror world(seed);
+    world.brokers.host(1).drive().set_hanging(true);
+    REQUIRE(world.publish("q", 20, 500) == 0);
+    world.brokers.crash(1);
+    for (const std::uint32_t node : {1U, 3U}) world.brokers.host(node).drive().set_hanging(false);
+    world.converge();
+    CHECK(world.view("q").loss.epoch() == 0);
+    CHECK(world.lost("q") == 0);
+    set_aside = world.has_files(3, "/data/cut/");
+  }
+  CHECK(set_aside);
 }
 
-TEST_CASE("MR17: a master that may still be replaced sends no dead letters") {
+TEST_CASE_IN(kFromLevel5, "MR17: a master that may still be replaced sends no dead letters") {
   DiskWorld world(1);
   world.declare("dead");
   amqp::FieldTable arguments;
@@ -194,7 +205,7 @@ TEST_CASE("MR17: a master that may still be replaced sends no dead letters") {
   CHECK(world.brokers.ready_in(*world.record("dead")) == 150);
 }
 
-TEST_CASE("MR17: messages that a stale master brings back are marked redelivered") {
+TEST_CASE_IN(kFromLevel5, "MR17: messages that a stale master brings back are marked redelivered") {
   for (std::uint64_t seed = 1; seed <= 4; ++seed) {
     CAPTURE(seed);
     DiskWorld world(seed);
