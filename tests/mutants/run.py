@@ -1,29 +1,33 @@
 #!/usr/bin/env python3
 """Breaks the product's rules one at a time, and sees whether the tests notice.
 
-usage: tests/mutants/run.py [--build build] [--list] [NAME ...]
+usage: tests/mutants/run.py [--build build] [--list] [--sample N [--seed TEXT]] [NAME ...]
 
 The table (table.py) says of each mutant which line it breaks and which tests have to catch it. All
-are built into the test programs at once, each behind a switch in the environment, so that there is
-one build for all of them; the sources are put back before the tests run, also on Ctrl-C. The next
-build makes the programs what they were. Not part of `make test`.
+chosen mutants are built into temporary copies of the test programs at once, each behind a switch in
+the environment. Tests run without the modes of released feature levels. Not part of `make test`.
 
 The last line is "N caught, N missed"; the exit code is 0 only if none was missed.
 """
 
 import argparse
 import os
-import signal
+import random
+import re
 import subprocess
 import sys
+import tempfile
+from pathlib import Path
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.dont_write_bytecode = True
 sys.path.insert(0, HERE)
+from overlay_build import build_programs  # noqa: E402
 from table import MUTANTS  # noqa: E402
 
 SECONDS = 300  # of one mutant's tests: one that hangs is caught
+TOP_LEVEL = '-sce=released level*'  # see tests/sim/replication_modes.h
 # Several files may be compiled as one.
 SWITCH = """#ifndef RINGTAIL_MUTANTS
 #define RINGTAIL_MUTANTS
@@ -52,79 +56,43 @@ def broken(mutant):
             mutant.where[:begin] + text + mutant.where[end + 1:])
 
 
-def mutate():
-    """path: what was there."""
-    former = {}
-    changed = {}
-    for mutant in MUTANTS:
-        path = os.path.join(ROOT, mutant.path)
-        if path not in former:
-            with open(path, encoding='utf-8') as file:
-                former[path] = changed[path] = file.read()
+def mutate(mutants):
+    """Returns the text of each file that has one of the mutants, by path."""
+    texts = {}
+    for mutant in mutants:
+        text = texts.get(mutant.path) or Path(ROOT, mutant.path).read_text(encoding='utf-8')
         here, instead = broken(mutant)
-        if changed[path].count(here) != 1:
-            raise SystemExit(f'{mutant.name}: {mutant.path} has its line '
-                             f'{changed[path].count(here)} times')
-        changed[path] = changed[path].replace(here, instead)
-    try:
-        for path, text in changed.items():
-            write(path, SWITCH + text)
-    except BaseException:
-        restore(former)
-        raise
-    return former
+        if text.count(here) != 1:
+            raise SystemExit(f'{mutant.name}: {mutant.path} has its line {text.count(here)} times')
+        texts[mutant.path] = text.replace(here, instead)
+    return {path: SWITCH + text for path, text in texts.items()}
 
 
-def write(path, text):
-    with open(path, 'w', encoding='utf-8') as file:
-        file.write(text)
-
-
-def restore(former):
-    for path, text in former.items():
-        write(path, text)
-
-
-def build(directory):
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-    former = mutate()
-    try:
-        targets = sorted({mutant.program for mutant in MUTANTS})
-        subprocess.run(['cmake', '--build', directory, '-j', str(os.cpu_count()), '--target',
-                        *targets], cwd=ROOT, check=True, stdout=subprocess.DEVNULL)
-    finally:
-        restore(former)
+def choose(names, sample, seed):
+    """Returns the table's entries with these names, or all; of these, `sample` mutants."""
+    known = {mutant.name for mutant in MUTANTS}
+    if unknown := set(names) - known:
+        raise SystemExit(f'no such mutant: {", ".join(sorted(unknown))}; see --list')
+    names = sorted(set(names) or known)
+    if sample is not None:
+        names = random.Random(seed).sample(names, min(sample, len(names)))
+    return [mutant for mutant in MUTANTS if mutant.name in names]
 
 
 def run(directory, mutant, name):
     environment = dict(os.environ, RINGTAIL_MUTANT=name)
-    command = [os.path.join(directory, mutant.program), *mutant.tests]
+    command = [os.path.join(directory, mutant.program), TOP_LEVEL, '--abort-after=1', *mutant.tests]
     try:
         done = subprocess.run(command, cwd=ROOT, env=environment, capture_output=True,
                               timeout=SECONDS, check=False)
     except subprocess.TimeoutExpired:
         return 'hangs'
-    if b'test cases: 0 ' in done.stdout.replace(b'  ', b' '):
+    if re.search(rb'test cases: +0 ', done.stdout):
         raise SystemExit(f'{mutant.name}: there are no such tests')
     return '' if done.returncode == 0 else 'fails'
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.split('\n', maxsplit=1)[0])
-    parser.add_argument('--build', default='build')
-    parser.add_argument('--list', action='store_true', help='the names')
-    parser.add_argument('--built', action='store_true', help='the programs have them already')
-    parser.add_argument('names', nargs='*')
-    arguments = parser.parse_args()
-    by_name = {one.name: one for one in MUTANTS}
-    chosen = [one for one in by_name.values() if not arguments.names or one.name in arguments.names]
-    if arguments.list:
-        for mutant in chosen:
-            print(f'{mutant.name:28} {mutant.rules}')
-        return 0
-    directory = os.path.abspath(arguments.build)
-    if not arguments.built:
-        build(directory)
+def judge(directory, chosen):
     missed = 0
     sound = set()
     for mutant in chosen:
@@ -138,6 +106,39 @@ def main():
               flush=True)
     print(f'{len(chosen) - missed} caught, {missed} missed')
     return 1 if missed else 0
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.split('\n', maxsplit=1)[0])
+    parser.add_argument('--build', default='build')
+    parser.add_argument('--list', action='store_true', help='the names')
+    parser.add_argument('--built', action='store_true', help='the test programs are up to date')
+    parser.add_argument('--sample', type=int, metavar='N', help='run N mutants, drawn at random')
+    parser.add_argument('--seed', default=str(random.randrange(10**6)), help='of the sample')
+    parser.add_argument('-O', dest='optimize', default='1', metavar='LEVEL',
+                        help='optimisation of the mutated units (default: 1)')
+    parser.add_argument('names', nargs='*')
+    arguments = parser.parse_args()
+    if arguments.sample is not None:
+        if arguments.sample < 1:
+            parser.error('--sample must be at least 1')
+        print(f'to repeat: --sample {arguments.sample} --seed {arguments.seed}', flush=True)
+    entries = choose(arguments.names, arguments.sample, arguments.seed)
+    chosen = {mutant.name: mutant for mutant in entries}.values()
+    if arguments.list:
+        for mutant in chosen:
+            print(f'{mutant.name:28} {mutant.rules}')
+        return 0
+    texts = mutate(entries)
+    build = Path(arguments.build).resolve()
+    programs = sorted({mutant.program for mutant in chosen})
+    if not arguments.built:
+        subprocess.run(['cmake', '--build', build, '-j', str(len(os.sched_getaffinity(0))),
+                        '--target', *programs], check=True)
+    with tempfile.TemporaryDirectory(prefix='mutants-', dir=build) as directory:
+        build_programs(Path(ROOT), build, texts, programs, Path(directory),
+                       [f'-O{arguments.optimize}', '-g0'])
+        return judge(directory, chosen)
 
 
 if __name__ == '__main__':
