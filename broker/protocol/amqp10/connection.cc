@@ -124,7 +124,7 @@ std::size_t Amqp10Connection::read_protocol_header(std::string_view input) {
   } else {
     stage_ = Stage::kSaslInit;
     std::vector<std::string> offered =
-        words_of(offered_mechanisms(services().config, stream().tls() != nullptr));
+        split_words(offered_mechanisms(services().config, stream().tls() != nullptr));
     // Qpid Proton does not find PLAIN if AMQPLAIN comes before it.
     std::stable_partition(offered.begin(), offered.end(),
                           [](const auto& name) { return name != "AMQPLAIN"; });
