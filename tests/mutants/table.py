@@ -39,6 +39,7 @@ PRODUCT = ('sim_product', ('-tc=500 seeds*', '--no-skip', '--abort-after=1'))
 EVERYTHING = ('sim_product', ('-tc=300 seeds*', '--no-skip', '--abort-after=1'))
 FEATURES = ('sim_product', ('-tc=*with queue features', '--no-skip', '--abort-after=1'))
 ABSENT = ('sim_product', ('-sf=*absent_node_test*',))
+SEARCH = (CLUSTER, ('-tc=view search*', '-tce=*corrected rules*', '--abort-after=1'))
 RING = ('-tc=a direct ring keeps*',)
 
 MUTANTS = [
@@ -402,6 +403,12 @@ MUTANTS = [
            'ReplicaCondition({replica.joined, replica.damaged, length})', SIM, of('mr17_')),
     Mutant('resumed-messages-are-no-evidence', 'MR17', 'queue/mirror/mirror_disk.cc',
            '«persistent_up_to_ = number;»', None, SIM, of('mr17_')),
+    Mutant('search-outdated-replica-proves-loss', 'MR17', FORMERS,
+           '«vouch(view, replica);»', None, *SEARCH),
+    Mutant('search-first-report-is-forgotten', 'MR17', COMPARISON,
+           'if («stored_.settled_length == 0»)', 'true', *SEARCH),
+    Mutant('search-acknowledged-loss-is-forgotten', 'MR11 MR17', LOSSES,
+           '&& «level >= needed» ?', '!loss.acknowledged && level >= needed', *SEARCH),
     Mutant('orderly-stop-hides-loss', 'MR17', VIEWS,
            '&& «view.in_sync_count() == 0») settle_formers', 'false', CLUSTER, of('stale_master')),
     Mutant('outdated-replica-reports-at-once', 'MR17', REPORTER,
