@@ -1,5 +1,6 @@
 """What the lints share: which files there are, and C++ with comments and strings blanked."""
 
+import functools
 import os
 import re
 import sys
@@ -53,9 +54,10 @@ _TOKEN = re.compile(
 
 
 def _blank(piece):
-    return re.sub(r"[^\n]", " ", piece)
+    return "\n".join(" " * len(line) for line in piece.split("\n"))
 
 
+@functools.lru_cache(maxsize=1)  # several checks in a row read the same file
 def strip_comments(text):
     """C++ with comments replaced by spaces; lines and columns stay where they are."""
     def replace(match):
@@ -63,6 +65,7 @@ def strip_comments(text):
     return _TOKEN.sub(replace, text)
 
 
+@functools.lru_cache(maxsize=1)
 def strip_comments_and_strings(text):
     """As strip_comments, and what stands inside quotes is blank too (the quotes stay)."""
     def replace(match):

@@ -15,7 +15,9 @@ export async function happens(what) {
   await answers.next();
 }
 
-export const launch = () => chromium.launch({ executablePath: process.env.PAGE_CHROMIUM });
+// Without --disable-gpu, Chromium emulates a GPU, which costs more than drawing in software.
+export const launch = () =>
+  chromium.launch({ executablePath: process.env.PAGE_CHROMIUM, args: ['--disable-gpu'] });
 
 export async function logIn(page, url = nodes[1].url, user = 'guest') {
   await page.goto(url);

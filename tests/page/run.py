@@ -5,7 +5,7 @@
 The browser is Chromium (PATH, or $CHROMIUM); Playwright comes from npm. The scripts in TESTS do
 the rest, and ask here for what happens to nodes. With --screens nothing is tested: pictures of all
 pages go to DIR. With --script too, that script saves the pictures."""
-# run_all: seconds=600 arguments="--broker-binary {broker} --slow {slow}"
+# run_all: seconds=600 parts=3
 # run_all: needs="ringtail share/page/index.html"
 import contextlib
 import json
@@ -113,7 +113,8 @@ def answer(cluster, order):
 
 def run_browser(cluster, arguments, script, totals):
     build = os.path.dirname(arguments.broker_binary)
-    chromium = os.environ.get('CHROMIUM') or shutil.which('chromium') or ''
+    chromium = (os.environ.get('CHROMIUM') or shutil.which('chromium-headless-shell')
+                or shutil.which('chromium') or '')
     packages = installed_packages(HERE, os.path.join(build, 'page-tests'))
     environment = dict(os.environ, PAGE_PACKAGES=packages, PAGE_CHROMIUM=chromium,
                        PAGE_SLOW=str(arguments.slow), PAGE_SCREENS=arguments.screens or '',
@@ -140,19 +141,23 @@ def run_browser(cluster, arguments, script, totals):
 def add_options(parser):
     parser.add_argument('--screens')
     parser.add_argument('--script', action='append', choices=TESTS, help='run only these')
+    parser.add_argument('--part', type=int, nargs=2, default=(1, 1), metavar=('K', 'N'),
+                        help='run the Kth of N shares of the scripts')
 
 
 def main():
     arguments = arguments_of(__doc__, add_options)
     scripts = arguments.script or (['screens.mjs'] if arguments.screens else TESTS)
-    scripts = selected(scripts, arguments.only)
+    part, parts = arguments.part
+    share = scripts[len(scripts) * (part - 1) // parts:len(scripts) * part // parts]
+    scripts = selected(share, arguments.only)
     with Operated(arguments.broker_binary, SIZE, arguments.slow, arguments.keep) as cluster:
         for number in cluster.addresses:
             cluster.start(number)
         cluster.await_ready()
         cluster.await_one()
         fill(cluster)
-        publisher = Publisher(cluster, 2, 'emails')
+        publisher = Publisher(cluster, 2, 'emails', pause=0.05)
         publisher.start()
         Consumer(cluster, 2, 'emails').start()
         totals = [(0, 0)]

@@ -81,12 +81,12 @@ def settings_of(path, source, kind):
     settings = {"group": folder if folder in GROUPS else "cluster", "rounds": "1",
                 "seconds": "300", "arguments": UNITTEST_FOLDERS.get(folder, BROKER_ARGUMENTS),
                 "needs": NEEDED_BY_FOLDER.get(folder, "ringtail"), "sanitizers": "yes",
-                "schedule": "shared"}
+                "schedule": "shared", "parts": "1"}
     if kind == "pytest":
         settings["arguments"] = "-q --build={build} --slow={twice_slow}"
     allowed = {"group": "|".join(GROUPS + OTHER_GROUPS), "rounds": "[0-9]+", "seconds": "[0-9]+",
                "arguments": ".*", "needs": ".*", "sanitizers": "yes|no",
-               "schedule": "shared|alone|background"}
+               "schedule": "shared|alone|background", "parts": "[1-9]"}
     for word in shlex.split(" ".join(re.findall(r"^# run_all:(.*)", source, re.M))):
         key, equals, value = word.partition("=")
         if not equals or key not in allowed:
@@ -113,7 +113,7 @@ def scripts(build, root=ROOT):
         yield Test(f"{path.parent.name}/{path.stem}", settings["group"],
                    [sys.executable, *module, str(path.relative_to(root)), *arguments],
                    int(settings["seconds"]) * build.slow, kind, settings["needs"].split(),
-                   settings["schedule"])
+                   settings["schedule"], parts=int(settings["parts"]))
 
 
 def fixture(build):
@@ -144,11 +144,8 @@ def simulations(build):
     # The simulator has one thread, so further seeds show ThreadSanitizer nothing new.
     one_seed = ["env", "RINGTAIL_SIM_FACTOR=0"] if build.sanitizer == "thread" else []
     for name in build.programs("sim_"):
-        parts = PARTS.get(name, 1)
-        for part in range(1, parts + 1):
-            yield Test(f"{name}/{part}" if parts > 1 else name, "sim",
-                       [*one_seed, str(build.path / name), "--no-colors=true"], 1800 * build.slow,
-                       "doctest", [name], "background", part, parts)
+        yield Test(name, "sim", [*one_seed, str(build.path / name), "--no-colors=true"],
+                   1800 * build.slow, "doctest", [name], "background", parts=PARTS.get(name, 1))
 
 
 def fuzz_replays(build):
@@ -161,10 +158,17 @@ def fuzz_replays(build):
                    needs=["fuzz_replay"], obstacle="" if inputs else f"no inputs in {corpus}")
 
 
+def parts_of(test):
+    if test.parts == 1:
+        return [test]
+    return [dataclasses.replace(test, name=f"{test.name}/{part}", part=part)
+            for part in range(1, test.parts + 1)]
+
+
 def all_tests(build):
     """A group without tests is a failure: they are no longer found."""
-    found = [test for find in (linters, unit_programs, simulations, fuzz_replays, scripts)
-             for test in find(build)]
+    found = [part for find in (linters, unit_programs, simulations, fuzz_replays, scripts)
+             for test in find(build) for part in parts_of(test)]
     tests = [fixture(build)]
     for group in GROUPS:
         tests += ([test for test in found if test.group == group]

@@ -1,4 +1,4 @@
-"""Narrows a test to some of its cases: by their names, or to one part of a doctest program."""
+"""Narrows a test to some of its cases: by their names, or to one of its parts."""
 
 import re
 import subprocess
@@ -29,8 +29,10 @@ class Selection:
             self.command.append(option.format(text))
         elif text not in test.name and test.kind != "build":
             self.command = None
-        if test.parts > 1:
+        if test.parts > 1 and test.kind == "doctest":
             self._select_part()
+        elif test.parts > 1 and self.command:
+            self.command += ["--part", str(test.part), str(test.parts)]
 
     def _select_part(self):
         listing = subprocess.run([*self.command, "--count"], capture_output=True, text=True,

@@ -1,6 +1,7 @@
 """Real nodes of one cluster, on loopback addresses of their own, and the load that tests put on
 them. Nodes are numbered from 1; what is started here is ended here, by pid."""
 import argparse
+import itertools
 import os
 import random
 import signal
@@ -19,6 +20,7 @@ from support.ports import free_network, free_ports
 from support.processes import end, exit_code, launch, read_log
 from support.waiting import poll, wait
 
+BATCH = 250
 COOKIE = 'SECRETOFTESTS'
 DURABLE = pika.BasicProperties(delivery_mode=2)
 ERRORS = (pika.exceptions.AMQPError, OSError)
@@ -210,15 +212,15 @@ class Worker(threading.Thread):
 class Publisher(Worker):
     """Publishes to one durable queue in confirm mode, and knows what was confirmed."""
 
-    def __init__(self, cluster, number, queue):
+    def __init__(self, cluster, number, queue, pause=0):
         super().__init__(cluster, number)
-        self.queue, self.next = queue, 0
+        self.queue, self.next, self._pause = queue, 0, pause
         self.confirmed = set()
 
     def work(self, connection):
         channel = connection.channel()
         channel.confirm_delivery()
-        while not self.ending.is_set():
+        while not self.ending.wait(self._pause):
             self.next += 1
             body = b'%s %d' % (self.queue.encode(), self.next)
             try:
@@ -246,7 +248,7 @@ class KombuPublisher(Publisher):
 
     def work(self, connection):
         producer = connection.Producer()
-        while not self.ending.is_set():
+        while not self.ending.wait(self._pause):
             self.next += 1
             body = b'%s %d' % (self.queue.encode(), self.next)
             producer.publish(body, routing_key=self.queue, delivery_mode=2, mandatory=True,
@@ -287,18 +289,33 @@ def check_declared(cluster, declarers):
                             from None
 
 
+def take_bodies(cluster, number, queue):
+    """Empties the queue. A consumer takes a backlog far faster than basic.get, but only basic.get
+    can tell that nothing is left."""
+    bodies = []
+    with cluster.connect(number) as connection:
+        channel = connection.channel()
+        while (got := channel.basic_get(queue, auto_ack=True))[0]:
+            bodies.append(got[2])
+            if got[0].message_count > BATCH:
+                bodies += take_batch(channel, queue)
+    return bodies
+
+
+def take_batch(channel, queue):
+    """The prefetch limit stops deliveries before the cancel, so no message is requeued."""
+    channel.basic_qos(prefetch_count=BATCH)
+    batch = list(itertools.islice(itertools.takewhile(
+        lambda got: got[0], channel.consume(queue, inactivity_timeout=10)), BATCH))
+    channel.cancel()
+    channel.basic_ack(0, multiple=True)
+    return [body for _, _, body in batch]
+
+
 def check_published(cluster, publishers):
     """Through a node that is not the queue's home."""
     for one in publishers:
-        found = set()
-        with cluster.connect(one.number) as connection:
-            channel = connection.channel()
-            while True:
-                method, _, body = channel.basic_get(one.queue, auto_ack=True)
-                if method is None:
-                    break
-                found.add(body)
-        missing = one.confirmed - found
+        missing = one.confirmed - set(take_bodies(cluster, one.number, one.queue))
         if missing:
             raise Wrong('of %d confirmed messages of %s %d are lost, one is %s' % (
                 len(one.confirmed), one.queue, len(missing), min(missing)))

@@ -4,7 +4,7 @@ import threading
 import time
 
 from support.checks import Wrong
-from support.cluster import DURABLE, ERRORS, Worker
+from support.cluster import DURABLE, ERRORS, Worker, take_bodies
 from support.waiting import wait
 
 QUEUE = 'mirrored'
@@ -107,14 +107,7 @@ def declare(cluster, number, queue=QUEUE, arguments=None):
 
 
 def drained(cluster, number, queue=QUEUE):
-    found = []
-    with cluster.connect(number) as connection:
-        channel = connection.channel()
-        while True:
-            method, _, body = channel.basic_get(queue, auto_ack=True)
-            if method is None:
-                return found
-            found.append(int(body))
+    return [int(body) for body in take_bodies(cluster, number, queue)]
 
 
 def check(found, stream, gone=()):
