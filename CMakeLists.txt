@@ -9,7 +9,7 @@ if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release)
 endif()
 # Release: -O2, frame pointers for profilers, NDEBUG (RT_DCHECK only on request).
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1 -DNDEBUG -fno-omit-frame-pointer")
+set(CMAKE_CXX_FLAGS_RELEASE "-O2 -DNDEBUG -fno-omit-frame-pointer")
 # Dev: quick to compile, with every debug check.
 set(CMAKE_CXX_FLAGS_DEV "-Og -g1")
 

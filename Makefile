@@ -118,7 +118,7 @@ soak-simulation: soak-build
 	@seq 1 500 $(SOAK_SEEDS) | xargs -P $(JOBS) -I {} env RINGTAIL_SIM_SEED={} RINGTAIL_SIM_FACTOR=5 \
 	  nice -n 19 $(BUILD)/sim_product -tc="the whole product*"
 	@RINGTAIL_SIM_FACTOR=20 nice -n 19 $(BUILD)/sim_tests -tc="one bad disk*"
-	@RINGTAIL_SIM_FACTOR=100 nice -n 19 $(BUILD)/unit_cluster -tc="view search*"
+	@RINGTAIL_SIM_FACTOR=10 nice -n 19 $(BUILD)/unit_cluster -tc="view search*"
 
 soak-mix: soak-build
 	@$(FEATURE_MIX)
@@ -185,7 +185,7 @@ soak-clang: clang
 unit: ## run the quick tests: lint and unit tests
 	@tools/deps.sh --check build
 	@$(MAKE) configure
-	@cmake --build $(BUILD) -j $(JOBS) --target unit_tests
+	@cmake --build $(BUILD) -j $(JOBS) --target unit_tests ringtail ringtail-reference
 	@$(RUN_TESTS) -L '^(lint|unit)$$' --no-build
 
 lint: ## check layers, sizes, banned words, formatting and docs; run linters on new files

@@ -6,7 +6,7 @@ add_dependencies(test_programs unit_tests sim_programs fuzz_targets)
 function(ringtail_test_program name group pattern)
   file(GLOB sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} ${pattern})
   ringtail_executable(${name} SOURCES ${sources} USES rt_simulator ZLIB::ZLIB ${ARGN})
-  target_compile_options(${name}_code PRIVATE ${test_options})
+  target_compile_options(${name}_code PRIVATE ${quick_options})
   # Where tests find the files they read.
   target_compile_definitions(${name}_code PRIVATE RINGTAIL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")
   add_dependencies(${group} ${name})

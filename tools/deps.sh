@@ -21,7 +21,8 @@ build_packages=(
 page_packages=(nodejs:node npm:npm)
 test_packages=(
   python3-pika python3-amqp python3-kombu python3-celery amqp-tools clang-format:clang-format
-  python3-yaml chromium:chromium ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
+  python3-yaml chromium-headless-shell:chromium-headless-shell
+  ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
   shellcheck:shellcheck eslint haproxy iproute2 openssl:openssl jq:jq
   git:git python3-pytest slapd python3-jwt python3-cryptography
   python3-paho-mqtt python3-stomp python3-qpid-proton python3-websocket amqp-specs

@@ -13,23 +13,22 @@ if(RINGTAIL_UNITY AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   add_compile_options(--param=ggc-min-heapsize=1500000 --param=ggc-min-expand=50)
 endif()
 
-# UNIT=PATTERN; the first match counts. A target's other files share one unit. Messages do not pass
-# through the code of a unit whose name begins with "cold_", so it is optimised less.
+# UNIT=PATTERN; the first match counts. A target's other files share one unit. A unit whose name
+# begins with "cold_" is outside the path from a publisher to a consumer, and is optimised less.
 set(unit_patterns
   "cold_http=^broker/http/"
-  "cold_startup=^broker/(auth_backends/|definitions/|[a-z_]+\\.cc)"
+  "cold_services=^broker/((auth_backends|definitions|federation|move|shovel|topology)/|[a-z_]+\\.cc)"
   "cold_config=^broker/runtime/config/"
   "cold_tools=^(broker/http_client|tools/(ctl|dump|raft_check|reference))/"
   "protocols=^broker/(filter|mqtt_cluster|protocol/(amqp10|mqtt|stomp|stream|websocket))/"
-  "sessions=^broker/(protocol/amqp091|queue_client|routing|session)/"
   "storage=^queue/(store|stream)/"
   "checkers=^tests/sim/checkers/")
 
 set(cold_options)
-set(test_options)
+set(quick_options)  # for tests, and for code that mostly waits or runs once
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
-  set(cold_options -O1 -g0)
-  set(test_options -Og -g0)
+  set(cold_options -O1)
+  set(quick_options -Og)
 endif()
 
 # `make dev` lists the files that are being edited here. Each is compiled alone.
@@ -83,7 +82,9 @@ function(ringtail_sources target)
     set(file ${CMAKE_BINARY_DIR}/units/${target}.${unit}.cc)
     file(CONFIGURE OUTPUT ${file} CONTENT "${includes_${unit}}" @ONLY)
     target_sources(${target} PRIVATE ${file})
-    if(unit MATCHES "^cold_")
+    if(unit MATCHES "^cold_(config|tools)")
+      set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS "${quick_options}")
+    elseif(unit MATCHES "^cold_")
       set_source_files_properties(${file} PROPERTIES COMPILE_OPTIONS "${cold_options}")
     endif()
   endforeach()

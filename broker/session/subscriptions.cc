@@ -28,9 +28,9 @@ std::size_t memory_of(const queue::StreamReading& reading) {
 
 // Notes where the consumer continues after a failover. Returns the number of messages.
 std::uint64_t advance(queue::StreamReading& reading, std::span<const queue::Delivery> run) {
-  using Kind = queue::StreamStart::Kind;
+  using StartKind = queue::StreamStart::Kind;
   // With a name, what it has not settled comes again.
-  if (reading.offset_name.empty()) reading.start = {Kind::kOffset, run.back().number};
+  if (reading.offset_name.empty()) reading.start = {StartKind::kOffset, run.back().number};
   if (!reading.chunks) return run.size();
   std::uint64_t messages = 0;
   for (const queue::Delivery& one : run) messages += queue::chunk_records(*one.message);
@@ -563,16 +563,16 @@ std::uint64_t Subscriptions::new_window(Consumer& consumer) {
 
 void Subscriptions::notified(const queue::StreamNotice& letter) {
   using What = queue::StreamNotice::What;
-  using Kind = queue::StreamStart::Kind;
+  using StartKind = queue::StreamStart::Kind;
   Consumer* const consumer = find(letter.consumer);
   if (consumer == nullptr || !consumer->stream) return;
   queue::StreamReading& reading = *consumer->stream;
   if (letter.what == What::kStarted) {
-    reading.start = {Kind::kOffset, letter.offset};
+    reading.start = {StartKind::kOffset, letter.offset};
     return;
   }
   reading.active = letter.what == What::kActivated;
-  reading.start = {Kind::kPending};
+  reading.start = {StartKind::kPending};
   context_.events.on_consumer_activity(consumer->tag, reading.active);
 }
 

@@ -14,8 +14,6 @@
 
 namespace ringtail::broker {
 
-using runtime::NodeId;
-
 namespace {
 
 struct PeerChanged : runtime::Letter {
@@ -34,23 +32,25 @@ PeerEvents::PeerEvents(const SessionServices& services, Peers& peers, queue::Que
       peer_calls_(peer_calls),
       moves_(moves) {}
 
-void PeerEvents::peer_down(NodeId node, cluster::NodeLife) noexcept { defer(kPeerDown, node); }
+void PeerEvents::peer_down(runtime::NodeId node, cluster::NodeLife) noexcept {
+  defer(kPeerDown, node);
+}
 
-void PeerEvents::peer_up(NodeId node, cluster::NodeLife) noexcept { defer(kPeerUp, node); }
+void PeerEvents::peer_up(runtime::NodeId node, cluster::NodeLife) noexcept { defer(kPeerUp, node); }
 
-void PeerEvents::peer_congested(NodeId node, bool congested) noexcept {
+void PeerEvents::peer_congested(runtime::NodeId node, bool congested) noexcept {
   defer(congested ? kPeerCongested : kPeerRelieved, node);
 }
 
-void PeerEvents::peer_reached(NodeId node, bool reached) noexcept {
+void PeerEvents::peer_reached(runtime::NodeId node, bool reached) noexcept {
   defer(reached ? kPeerReached : kPeerUnreached, node);
 }
 
-void PeerEvents::defer(BrokerLetterKind kind, NodeId node) {
+void PeerEvents::defer(BrokerLetterKind kind, runtime::NodeId node) {
   post_to_shard(services_.shard, services_.shard.id(), std::make_unique<PeerChanged>(kind, node));
 }
 
-void PeerEvents::node_listed(NodeId node, const std::string& name) {
+void PeerEvents::node_listed(runtime::NodeId node, const std::string& name) {
   // The links do not report a node that went down before this one started.
   if (!peers_.knows(node) && !peers_.is_up(node)) peer_changed(node, false);
   peers_.set_name(node, name);
@@ -79,7 +79,7 @@ bool PeerEvents::handle(runtime::Letter& letter) {
   }
 }
 
-void PeerEvents::peer_changed(NodeId node, bool up) {
+void PeerEvents::peer_changed(runtime::NodeId node, bool up) {
   if (node == services_.shard.node()) return;
   peers_.set_up(node, up);
   services_.alarms.peer_changed(node, up);
@@ -99,7 +99,7 @@ void PeerEvents::peer_changed(NodeId node, bool up) {
 }
 
 // An unreachable node keeps its consumers and deliveries, but requests stop waiting for it.
-void PeerEvents::reach_changed(NodeId node, bool reached) {
+void PeerEvents::reach_changed(runtime::NodeId node, bool reached) {
   if (node == services_.shard.node() || !peers_.set_reached(node, reached)) return;
   queue_calls_.peer_reached(node, reached);
   if (reached) {
@@ -112,7 +112,7 @@ void PeerEvents::reach_changed(NodeId node, bool reached) {
 }
 
 // Connections that publish to the node's queues are not read until the link has room again.
-void PeerEvents::congestion_changed(NodeId node, bool congested) {
+void PeerEvents::congestion_changed(runtime::NodeId node, bool congested) {
   peers_.set_congested(node, congested);
   services_.connections.for_each(
       [&](ClientConnection& one) { one.peer_congested(node, congested); });

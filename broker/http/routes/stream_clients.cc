@@ -30,7 +30,7 @@ struct StreamClientRow {
 using StreamClientRows = std::vector<StreamClientRow>;
 
 // What the open parts of a path select.
-enum class StreamScope : std::uint8_t { kAll, kVhost, kConnection, kStream };
+enum class StreamScope : std::uint8_t { kAll, kVhost, kConnectionPath, kStream };
 
 // Those of this node that the user may see, by name.
 StreamClientRows stream_client_rows(Call& call, StreamScope scope) {
@@ -39,7 +39,7 @@ StreamClientRows stream_client_rows(Call& call, StreamScope scope) {
     if (one.services().protocol != runtime::Protocol::kStream || !one.is_open()) return;
     if (!call.is_monitor() && one.user() != call.user().name) return;
     if (scope != StreamScope::kAll && one.vhost() != call.part(0)) return;
-    if (scope == StreamScope::kConnection && one.name() != call.part(1)) return;
+    if (scope == StreamScope::kConnectionPath && one.name() != call.part(1)) return;
     const auto& client = static_cast<const StreamProtocolConnection&>(one);
     rows.push_back({one.info(), client.publishers().infos(), client.subscriptions().infos()});
   });
@@ -70,8 +70,8 @@ Response stream_list_response(Call& call, StreamScope scope, const std::vector<J
   Listing listing;
   listing.count = rows.size();
   listing.row = [&rows](std::size_t row) { return rows[row]; };
-  return scope == StreamScope::kConnection ? list_response(call.request(), listing)
-                                           : cluster_list_response(call, listing);
+  return scope == StreamScope::kConnectionPath ? list_response(call.request(), listing)
+                                               : cluster_list_response(call, listing);
 }
 
 template <StreamScope kScope>
@@ -89,13 +89,13 @@ Response list_stream_connections(Call& call) {
 }
 
 Response get_stream_connection(Call& call) {
-  const StreamClientRows rows = stream_client_rows(call, StreamScope::kConnection);
+  const StreamClientRows rows = stream_client_rows(call, StreamScope::kConnectionPath);
   if (rows.empty()) return answer_from_elsewhere(call);
   return object_response(call.request(), stream_connection_json(call, rows.front()));
 }
 
 Response delete_stream_connection(Call& call) {
-  const StreamClientRows rows = stream_client_rows(call, StreamScope::kConnection);
+  const StreamClientRows rows = stream_client_rows(call, StreamScope::kConnectionPath);
   if (rows.empty()) return answer_from_elsewhere(call);
   return close_connection(call, rows.front().info);
 }
@@ -103,7 +103,7 @@ Response delete_stream_connection(Call& call) {
 template <StreamScope kScope>
 Response list_stream_publishers(Call& call) {
   const StreamClientRows clients = stream_client_rows(call, kScope);
-  if (kScope == StreamScope::kConnection && clients.empty()) return answer_from_elsewhere(call);
+  if (kScope == StreamScope::kConnectionPath && clients.empty()) return answer_from_elsewhere(call);
   std::vector<Json> rows;
   for (const StreamClientRow& client : clients) {
     for (const StreamPublisherInfo& publisher : client.publishers) {
@@ -169,7 +169,7 @@ Json stream_consumer_json(const StreamSubscriptionInfo& one, const StreamProgres
 template <StreamScope kScope>
 Response list_stream_consumers(Call& call) {
   const StreamClientRows clients = stream_client_rows(call, kScope);
-  if (kScope == StreamScope::kConnection && clients.empty()) return answer_from_elsewhere(call);
+  if (kScope == StreamScope::kConnectionPath && clients.empty()) return answer_from_elsewhere(call);
   const StreamProgressMap progress = progress_of_subscriptions(call, clients);
   std::vector<Json> rows;
   for (const StreamClientRow& client : clients) {
@@ -213,10 +213,11 @@ void add_stream_client_routes(Router& router) {
   router.add({"DELETE", "/api/stream/connections/{vhost}/{name}", kAny, delete_stream_connection,
               rabbit_route("Closes a stream connection")});
   router.add({"GET", "/api/stream/connections/{vhost}/{name}/publishers", kAny,
-              list_stream_publishers<kConnection>,
+              list_stream_publishers<kConnectionPath>,
               rabbit_route("Lists a connection's publishers")});
   router.add({"GET", "/api/stream/connections/{vhost}/{name}/consumers", kAny,
-              list_stream_consumers<kConnection>, rabbit_route("Lists a connection's consumers")});
+              list_stream_consumers<kConnectionPath>,
+              rabbit_route("Lists a connection's consumers")});
   router.add({"GET", "/api/stream/publishers", kAny, list_stream_publishers<kAll>,
               rabbit_route("Lists stream publishers",
                            "Each has its `reference` and the numbers of messages `published`, "
