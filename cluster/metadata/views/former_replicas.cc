@@ -156,7 +156,7 @@ void report_loss(QueueView& view, const FormerReplica& outdated, runtime::Featur
   }
 }
 
-void replace_master(QueueView& view, const FormerReplica complete) {
+void replace_master(QueueView& view, const FormerReplica complete, runtime::FeatureLevel level) {
   // It is ahead of enough electors to have every confirmed message. Other ones may lag.
   if (std::exchange(view.rule.slack, 0) > 0) {
     outdate_formers(view);
@@ -172,8 +172,12 @@ void replace_master(QueueView& view, const FormerReplica complete) {
     distrust(other);
     other.comparison.finish();
   }
+  // The loop above has judged the ended members. One that missed the election is not stale.
+  const bool spares_ended =
+      level >= runtime::kDeliverySafetyLevel && complete.comparison.since() != 0;
   for (QueueMember& member : view.members) {
     if (!member.in_sync || member.node == complete.node) continue;
+    if (member.ended && spares_ended) continue;
     member.ended = true;
     distrust(remember_former(view, member));
   }
@@ -200,7 +204,7 @@ bool compare_with_master(QueueView& view, FormerReplica& replica, bool ahead,
   }
   replica.comparison.finish();
   if (!complete || !ahead) return false;
-  replace_master(view, replica);
+  replace_master(view, replica, level);
   return true;
 }
 

@@ -136,6 +136,12 @@ void ViewRules::end_election(QueueView& view) const {
     if (!node(member.node).up) continue;
     if (member.length > view.members[best].length) best = at;
   }
+  // MR17. The winner's record ends here, so its offer counts as the report that it still owes.
+  FormerReplica* const winner = former_on(view, view.members[best].node);
+  if (winner != nullptr && level_ >= runtime::kDeliverySafetyLevel) {
+    winner->length = view.members[best].length;
+    compare_with_master(view, *winner, false, level_);
+  }
   if (tracks_formers()) record_election(view, view.members[best]);
   view.elects = false;
   for (QueueMember& member : view.members) member.length = 0;
@@ -190,7 +196,12 @@ std::vector<NodeId> ViewRules::confirm_lead(QueueView& view) const {
     if (member.ended && tracks_formers()) remember_former(view, member);
   }
   for (FormerReplica& replica : view.former) {
-    if (view.has_lost(replica.joined)) replica.fault = ReplicaFault::kSuperseded;
+    // MR11. A mirror that was promoted while it resumed may have the same `joined` as other
+    // replicas.
+    const bool left_before_promotion =
+        level_ >= runtime::kDeliverySafetyLevel && replica.left <= view.loss.promotion().revision;
+    if (view.has_lost(replica.joined) || left_before_promotion)
+      replica.fault = ReplicaFault::kSuperseded;
   }
   std::vector<NodeId> former;
   std::erase_if(view.members, [&former](const QueueMember& member) {
@@ -236,8 +247,12 @@ QueueView ViewRules::begin_view(const QueueRecord& record) const {
   return view;
 }
 
-// The view holds the record of the loss.
+// The view holds the record of a loss, and of the replicas that may yet reveal one (MR17).
 bool ViewRules::may_unmirror(const QueueView& view) const {
+  const bool awaits_comparison =
+      std::any_of(view.former.begin(), view.former.end(),
+                  [](const auto& one) { return one.comparison.pending(); });
+  if (awaits_comparison && level_ >= runtime::kDeliverySafetyLevel) return false;
   return view.rule.slack == 0 && (!guards_losses() || !view.has_unacknowledged_loss());
 }
 
