@@ -14,6 +14,7 @@ import socket
 import ssl
 import subprocess
 import tempfile
+import threading
 
 from lasting import wait_for
 from support.node import Node, free_port
@@ -182,6 +183,16 @@ def stalled_clients_are_disconnected():
     with Server() as node:
         for sock in (node.dial(b'GET /api/who'), node.upload(10)):
             equal(rest_of(sock), b'', 'answer to a stalled client')
+
+
+@case(only=HAVE)
+def a_connection_is_closed_after_10000_requests():
+    with Server() as node:
+        sock = node.dial()
+        sender = threading.Thread(target=sock.sendall, args=[head('GET /api/version') * 10_001])
+        sender.start()
+        equal(rest_of(sock).count(b'HTTP/1.1 200'), 10_000, 'answers')
+        sender.join()
 
 
 @case(only=HAVE)

@@ -94,7 +94,7 @@ Json option_rows() {
   for (const ctl::Option& option : ctl::all_options()) {
     if (option.help.empty()) continue;
     rows.push_back({{"name", option.name},
-                    {"letter", std::string(option.letter == 0 ? 0 : 1, option.letter)},
+                    {"short", std::string(option.letter == 0 ? 0 : 1, option.letter)},
                     {"argument", option.argument},
                     {"help", option.help}});
   }

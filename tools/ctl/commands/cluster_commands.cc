@@ -338,6 +338,12 @@ int force_boot(Context& context) {
   return status.ok() ? context.done() : context.fail(kExitUnavailable, status.text());
 }
 
+constexpr std::string_view kJoinClusterDetails =
+    "Run stop_app first. The node joins at the next start_app or restart.\n"
+    "<node> may also be host:port. Reset a member of another cluster first. If <node>\n"
+    "is unreachable, has another cookie or cannot reach this node, nothing is\n"
+    "deleted. --ram has no effect.";
+
 }  // namespace
 
 std::span<const Command> cluster_commands() {
@@ -385,11 +391,7 @@ std::span<const Command> cluster_commands() {
           "Also exits with 69 if the node is running. --offline is not supported."},
       Command{kGroup, "join_cluster", "<node>",
               "Deletes the node's data and joins the cluster of <node>", 1, 1, "disc disk ram",
-              join_cluster,
-              "Run stop_app first. The node joins at the next start_app or restart.\n"
-              "<node> may also be host:port. Reset a member of another cluster first. If <node>\n"
-              "is unreachable, has another cookie or cannot reach this node, nothing is\n"
-              "deleted. --ram has no effect."},
+              join_cluster, kJoinClusterDetails},
       Command{
           kGroup, "reset", "", "Removes the node from its cluster and deletes all of its data", 0,
           0, "", reset,
