@@ -11,10 +11,12 @@ import re
 import shutil
 import subprocess
 import sys
+from pathlib import Path
 
 from cpp_functions import functions
 from lint_common import (CPP_SUFFIXES, Report, is_generated, line_of, read, repo_files, repo_root,
                          strip_comments_and_strings)
+from lint_docs import check_manual
 from lint_messages import check_messages
 from lint_structure import check_classes, check_folders
 
@@ -184,17 +186,6 @@ def check_format(root, paths, report):
         report.add(".clang-format", 1, f"clang-format failed: {result.stderr.strip()[:300]}")
 
 
-def check_generated(root, report):
-    tool = os.path.join(root, "tools", "gen_methods.py")
-    if not os.path.isfile(tool):
-        return
-    result = subprocess.run([sys.executable, tool, "--check"], cwd=root, text=True,
-                            capture_output=True, check=False)
-    if result.returncode != 0:
-        report.add("tools/gen_methods.py", 1,
-                   f"generated files are not current: {(result.stdout + result.stderr).strip()}")
-
-
 def check_file(root, path, makefile, report):
     text = read(root, path)
     check_words(path, text, report)
@@ -230,7 +221,7 @@ def check(root):
     check_folders(root, report)
     check_rules(root, paths, report)
     check_format(root, to_format, report)
-    check_generated(root, report)
+    check_manual(Path(root), report)
     return report
 
 
