@@ -237,7 +237,7 @@ function Edit({ me, kind, policy, label, done }) {
         hint='One per line, e.g. max-length: 10000. Quote text that looks like a number: "123".'
       />
       <p>
-        A policy also applies to existing queues. A lower length limit or TTL removes messages that
+        A policy also applies to existing queues. A lower length limit removes messages that
         are in them, and <code>expires</code> deletes those that are unused.
       </p>
     </DialogButton>

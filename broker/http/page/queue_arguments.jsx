@@ -31,7 +31,7 @@ function ArgumentFields({ queue }) {
       )}
       <SettingFields fields={argumentFields('edit', queue.type)} current={current} />
       {!isStream(queue) && (
-        <p>A lower length limit or TTL also removes messages that are already in the queue.</p>
+        <p>A lower length limit also removes messages that are already in the queue.</p>
       )}
       {former ? (
         <Check label="Refuse clients that declare former arguments" name="forget" />
