@@ -1,4 +1,6 @@
 // Form fields for queue arguments and policy keys, from the node's table of settings.
+import { useState } from 'preact/hooks';
+
 import { parseExactly, usePoll } from './lib/api.js';
 import { Field, Select } from './ui.jsx';
 
@@ -39,8 +41,12 @@ export const hasSettings = () => settings.length > 0;
 // Loads the table, and returns false until the first attempt has ended. A failed request is
 // repeated: during an upgrade, a load balancer may have sent it to a node without this route.
 export function useSettings() {
-  const { data, error } = usePoll(hasSettings() ? null : 'queue-settings', 2);
-  if (data) settings = data;
+  const [loaded, setLoaded] = useState(hasSettings);
+  const { data, error } = usePoll(loaded ? null : 'queue-settings', 2);
+  if (data && !loaded) {
+    settings = data;
+    setLoaded(true);
+  }
   return hasSettings() || Boolean(error);
 }
 
