@@ -75,10 +75,11 @@ for package in "$package" "${compiled_in[@]}"; do
 done
 
 # Debian 12's libstdc++ needs glibc 2.36 for one function, so it is linked again without that need.
-archive=$(cc -print-file-name=libstdc++_pic.a)
-if [[ -f $archive ]]; then
+archive=$(cc -print-file-name=libstdc++.a)
+versions=$(cc -print-file-name=libstdc++_pic.map)
+if [[ -f $versions ]]; then
   cc -shared -shared-libgcc -fPIC -O2 -s -o "$libraries/libstdc++.so.6" \
-    -Wl,-soname,libstdc++.so.6,--no-undefined,--version-script="${archive%.a}.map" \
+    -Wl,-soname,libstdc++.so.6,--no-undefined,--version-script="$versions" \
     tools/packaging/arc4random.c -Wl,--whole-archive "$archive" -Wl,--no-whole-archive -lm
 fi
 
