@@ -296,6 +296,7 @@ class Step {
       Disk& files = world_.disk(id);
       if (member != nullptr && view.is_eligible(*member)) {
         if (files.joined != member->joined) files = {member->joined};
+        world_.unwritten = without(world_.unwritten, files.log);  // it is no longer joining
       } else if (former == nullptr || former->joined != files.joined) {
         files = {0};
       }
