@@ -100,7 +100,8 @@ EXTRA = {
     "tools/perf/main.cc": ["broker/runtime/uv/"],
     # Which queues a node that does not run has.
     "tools/ctl/commands/import_commands.cc": ["queue/mirror/cut_tails.h"],
-    "tools/ctl/offline/data_directory.cc": ["cluster/offline.h"],
+    "tools/ctl/offline/data_directory.cc": ["cluster/offline.h",
+                                            "cluster/metadata/views/queue_view.h"],
     "tools/ctl/offline/stream_contents.cc": ["queue/common/stream_batch.h"],
     # A restore must choose among policies exactly as a node does.
     "tools/ctl/backup/onward_routes.h": ["cluster/metadata/policies.h"],
