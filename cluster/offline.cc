@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/metadata/commands_codec.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "cluster/raft/log_loader.h"
 
 namespace ringtail::cluster {

@@ -5,6 +5,7 @@
 
 #include "broker/runtime/feature_level.h"
 #include "cluster/metadata/view.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 

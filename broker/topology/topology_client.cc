@@ -254,9 +254,8 @@ std::vector<std::string> TopologyClient::nodes_of(const QueueRecord& queue) cons
     if (const auto node = services_.view.node(id)) names.push_back(node->name);
   };
   add(queue.home);
-  if (queue.view == nullptr) return names;
-  for (const cluster::metadata::QueueMember& member : queue.view->members) {
-    if (member.node != queue.home) add(member.node);
+  for (const runtime::NodeId id : queue.member_nodes()) {
+    if (id != queue.home) add(id);
   }
   return names;
 }

@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/life_client.h"
 #include "tests/sim/mirror_life.h"
 #include "tests/sim/seeds.h"

@@ -138,7 +138,7 @@ void run(std::uint64_t seed, bool one_lags, bool deduplicate = false) {
     world.propose(
         cluster::metadata::TransferQueue{"/", queue, world.record(queue)->qid, world.id(victim)});
     REQUIRE(world.lost(queue) == 0);
-    REQUIRE(world.view(queue).lossy_epoch == 0);
+    REQUIRE(world.view(queue).loss.epoch() == 0);
     if (keeps_keys) REQUIRE(world.resend_confirmed(queue) == 0);
     REQUIRE(world.await([&] { return world.publish(queue, 1) == 1; }));
   }

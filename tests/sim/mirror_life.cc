@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cluster/metadata/placement/move_rules.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::sim {
 

@@ -1,4 +1,5 @@
 // The disk space and the processor time that a stream gives back or saves.
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/store/format_parts.h"
 #include "tests/sim/stream_world.h"
 

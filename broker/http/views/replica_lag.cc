@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/http/views/queue_rows.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 

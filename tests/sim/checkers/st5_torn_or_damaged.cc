@@ -1,4 +1,5 @@
 // ST5: a torn write is cut off, and anything else that a stream's replica lacks is reported.
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/stream_world.h"
 
 namespace ringtail::queue::test {

@@ -10,6 +10,7 @@
 
 #include "broker/move/moves.h"
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/product/scenario.h"
 
 namespace ringtail::sim::product::absent_node_test {

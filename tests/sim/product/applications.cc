@@ -6,6 +6,7 @@
 #include <memory>
 #include <vector>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/store/directory_name.h"
 #include "tests/sim/product/faults.h"
 

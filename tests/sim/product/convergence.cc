@@ -6,6 +6,7 @@
 
 #include "broker/move/moves.h"
 #include "cluster/metadata/placement/move_schedule.h"
+#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::sim::product {
 

@@ -7,6 +7,7 @@
 #include <memory>
 #include <vector>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/product/convergence.h"
 #include "tests/sim/product/scenario.h"
 

@@ -7,6 +7,7 @@
 #include <numeric>
 #include <vector>
 
+#include "cluster/metadata/views/queue_view.h"
 #include "queue/store/directory_name.h"
 #include "queue/stream/log/directory.h"
 #include "tests/sim/product/faults.h"
