@@ -98,7 +98,7 @@ ringtail_layer(rt_ctl DIRS tools/ctl USES rt_runtime rt_message rt_http_client r
 ringtail_layer(rt_queue DIRS queue USES rt_gm rt_runtime rt_cluster)
 ringtail_layer(rt_cluster DIRS cluster USES rt_runtime rt_proto raft::raft OpenSSL::Crypto)
 ringtail_layer(rt_message DIRS broker/codec broker/message EXCEPT broker/codec/amqp091
-               USES rt_amqp rt_queue nlohmann_json::nlohmann_json PkgConfig::LZ4 PkgConfig::SNAPPY
+               USES rt_amqp rt_queue nlohmann_json::nlohmann_json PkgConfig::LZ4 Snappy::snappy
                     PkgConfig::ZSTD)
 
 add_library(rt_proto STATIC ${generated})
