@@ -9,7 +9,7 @@ import pytest
 
 from mock_build import register, run_all
 from runner import discovery, timings
-from runner.results import Tally, tally_of_pytest
+from runner.results import Tally, tally_of_pytest, tally_of_unittest
 
 CASES = """
 import pathlib, sys
@@ -109,3 +109,7 @@ def test_the_cases_of_pytest_are_counted():
     summary = "1 failed, 5 passed, 3 skipped, 4 deselected, 1 xfailed, 2 errors in 0.12s\n"
     assert tally_of_pytest(summary, 1) == Tally(5, 3, 4)
     assert tally_of_pytest("no tests ran in 0.01s\n", 5) == Tally(failed=1)
+
+
+def test_a_failed_class_setup_counts_as_one_failure():
+    assert tally_of_unittest("Ran 0 tests in 1s\n\nFAILED (errors=1)\n", 1) == Tally(failed=1)

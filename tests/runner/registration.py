@@ -16,10 +16,10 @@ from runner import timings
 from runner.discovery import CORES, FIXTURE, ROOT, Build, all_tests
 
 CORE = 100  # slots of `cpu`
-# Beyond this, the disk limits the nodes' progress.
-CPU_SLOTS = CORE * min(CORES, 8)
-# Even a suite that mostly waits has bursts of work.
-SMALLEST_SHARE = 40
+# Suites work in bursts, so each core is overbooked to keep it busy. They also share one disk, so
+# at most eight cores count.
+CPU_SLOTS = 140 * min(CORES, 8)
+SMALLEST_SHARE = 50  # limits the number of suites that mostly wait
 UNTIMED = timings.Timing(seconds=20, cpu_seconds=12)
 
 

@@ -69,7 +69,7 @@ def tally_of_unittest(output, code):
     counts = dict(re.findall(r"(failures|errors|skipped)=(\d+)", output))
     failed = int(counts.get("failures", 0)) + int(counts.get("errors", 0))
     skipped = int(counts.get("skipped", 0))
-    return Tally(int(ran[1]) - failed - skipped, failed or (1 if code else 0), skipped)
+    return Tally(max(int(ran[1]) - failed - skipped, 0), failed or (1 if code else 0), skipped)
 
 
 def tally_of_pytest(output, code):
