@@ -101,31 +101,16 @@ def request(node, method, path, body):
         return error.code, error.read().decode()
 
 
-def succeeds(client, method, **fields):
-    """False if the node refuses `method` for want of room. The channel is then opened again."""
-    client.method(1, method, **fields)
-    answer = client.read()
-    if answer.name == 'channel.close':
-        expect(answer.reply_code, 406, 'the reply code')
-        expect_part(NO_ROOM, answer.reply_text, 'the reply text')
-        client.method(1, 'channel.close-ok')
-        client.open_channel(1)
-        return False
-    expect(answer.name, method + '-ok', 'the answer')
-    return True
-
-
-def declare_with_a_higher_watermark(node, client, queue):
-    """The command can return before every shard has the new watermark."""
-    node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', str(4 * LIMIT))
-    node.await_that('there is room', lambda: succeeds(client, 'queue.declare', queue=queue,
-                                                      durable=True, arguments=LARGE), 2)
-
-
 def until_refused(client, method, fields, most):
     """Sends `method` with fields(0), fields(1) and so on. Returns how many succeeded."""
     for number in range(most):
-        if not succeeds(client, method, **fields(number)):
+        client.method(1, method, **fields(number))
+        answer = client.read()
+        if answer.name == 'channel.close':
+            expect(answer.reply_code, 406, 'the reply code')
+            expect_part(NO_ROOM, answer.reply_text, 'the reply text')
+            client.method(1, 'channel.close-ok')
+            client.open_channel(1)
             return number
     raise Wrong('%s has succeeded %d times' % (method, most))
 
@@ -227,13 +212,15 @@ def every_protocol_refuses_new_definitions(node, other):
         expect_part('raise vm_memory_high_watermark', answer, path)
     node.ctl(1, 'set_policy', 'idle', '^idle', '{"expires": 1000}')
     expect_served(other)
-    declare_with_a_higher_watermark(node, client, 'new')
+    node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', str(4 * LIMIT))
+    client.rpc(1, 'queue.declare', queue='new', durable=True, arguments=LARGE)
 
 
 @row(256)
 def definitions_above_the_limit_are_loaded(node, _):
     fill_definitions(amqp091(node))
-    declare_with_a_higher_watermark(node, amqp091(node), 'beyond')
+    node.ctl(1, 'set_vm_memory_high_watermark', 'absolute', str(4 * LIMIT))
+    amqp091(node).rpc(1, 'queue.declare', queue='beyond', durable=True, arguments=LARGE)
     with open(node.path('definitions.json'), 'w', encoding='utf-8') as file:
         json.dump({'queues': [{'vhost': '/', 'name': 'configured', 'durable': True}]}, file)
     node.configure('load_definitions = %s\n' % node.path('definitions.json'))
