@@ -49,6 +49,38 @@ std::optional<std::size_t> in_sync_mirror_on(const QueueView& view, NodeId node)
   return std::nullopt;
 }
 
+// MR17. If `winner` is ahead of a master that was elected without it, returns the electors that may
+// hold that master's messages in place of the winner's. The offers must still be in the view.
+std::vector<NodeId> diverged_electors(const QueueView& view, const FormerReplica& winner) {
+  const MasterComparison& missed = winner.comparison;
+  if (!missed.pending() || winner.length <= missed.shared_below()) return {};
+  std::vector<NodeId> diverged;
+  for (const FormerReplica& other : view.former) {
+    if (other.node == winner.node || other.fault != ReplicaFault::kNone) continue;
+    // A replica receives nothing while its comparison is pending.
+    if (other.comparison.pending() && other.comparison.since() <= missed.since()) continue;
+    const QueueMember* const member = view.member_on(other.node);
+    const bool offered = member != nullptr && member->length != 0;
+    if (!offered || member->length > missed.shared_below()) diverged.push_back(other.node);
+  }
+  return diverged;
+}
+
+// Their lengths must neither win a later election nor replace the winner. Their own messages were
+// never confirmed, because the winner was still eligible (MR16). Call this after record_election().
+void outdate_diverged(QueueView& view, const std::vector<NodeId>& diverged) {
+  if (diverged.empty()) return;
+  for (const NodeId id : diverged) {
+    FormerReplica& replica = *former_on(view, id);
+    replica.fault = ReplicaFault::kOutdated;
+    replica.comparison.finish();
+  }
+  if (view.electors().size() > view.rule.slack) return;
+  // MR19. Too few are left for an election with slack, so the winner becomes the only elector.
+  view.rule.slack = 0;
+  outdate_formers(view);
+}
+
 }  // namespace
 
 // --- choosing a master ---------------------------------------------------------------------------
@@ -138,11 +170,14 @@ void ViewRules::end_election(QueueView& view) const {
   }
   // MR17. The winner's record ends here, so its offer counts as the report that it still owes.
   FormerReplica* const winner = former_on(view, view.members[best].node);
+  std::vector<NodeId> diverged;
   if (winner != nullptr && level_ >= runtime::kDeliverySafetyLevel) {
     winner->length = view.members[best].length;
+    diverged = diverged_electors(view, *winner);
     compare_with_master(view, *winner, false, level_);
   }
   if (tracks_formers()) record_election(view, view.members[best]);
+  outdate_diverged(view, diverged);
   view.elects = false;
   for (QueueMember& member : view.members) member.length = 0;
   if (best == 0) return mark(view);

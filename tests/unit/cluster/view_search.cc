@@ -57,6 +57,9 @@ const char* violation_in(const World& world) {
     return "the master lacks a confirmed message, and no loss is reported";
   }
   if (view == nullptr || !view->rule.direct) return nullptr;
+  if (!world.disk_failed && view->needs_promotion()) {
+    return "too few electors are left although no disk has failed";
+  }
   if (!shows_last_loss(world)) return "the view does not show the last loss that stands";
   if (world.serves() && reports_needless_loss(world)) {
     return "a loss is reported although the master has the messages";

@@ -27,6 +27,9 @@ constexpr const char* kFullRestart = "confirm crash:3 crash:2 crash:1 revert:1";
 // Node 1 has confirmed alone and crashed. Node 2 is joining, and the policy allows its promotion.
 constexpr const char* kUnsynced =
     "policy:always confirm crash:3 crash:2 lead outdate confirm boot:2 report:2 crash:1";
+// Node 1 serves from a reverted disk. Only node 2, which is down, has the confirmed message.
+constexpr const char* kStaleServes =
+    "confirm_without:3 crash:2 crash:1 revert:1 boot:1 offer:1 offer:3 end_election lead take_over";
 
 TEST_CASE("view search: a healthy queue") {
   explore(QueueType::kClassic, "confirm", 2);
@@ -47,13 +50,24 @@ TEST_CASE("view search: a master with a reverted disk") {
 
 TEST_CASE("view search: the only running replica lags") {
   explore(QueueType::kClassic, "policy:majority confirm_without:3 crash:2 crash:1", 0);
-  // At depth 2 this reaches the known fault in cluster/metadata/views/README.md.
-  explore(QueueType::kQuorum, "confirm_without:3 crash:2 crash:1 revert:1", 0);
+  explore(QueueType::kQuorum, "confirm_without:3 crash:2 crash:1 revert:1", 1);
 }
 
 TEST_CASE("view search: a master crashes while a mirror resumes") {
   explore(QueueType::kClassic,
           "confirm crash:3 crash:2 lead outdate boot:2 report:2 crash_midway:2", 1);
+}
+
+TEST_CASE("view search: histories diverge without a disk fault") {
+  explore(QueueType::kQuorum,
+          "confirm crash:3 lead crash_midway:1 boot:3 offer:2 offer:3 end_election lead take_over "
+          "report:3 crash_midway:2 boot:1 offer:1 offer:3 end_election",
+          1);
+  // Both other replicas may have diverged, so the winner remains the only elector.
+  explore(QueueType::kQuorum,
+          "confirm crash_midway:1 crash:2 boot:2 offer:2 offer:3 end_election lead take_over "
+          "report:3 crash_midway:3 boot:1 offer:1 offer:3 end_election",
+          1);
 }
 
 TEST_CASE("view search: promotions after an acknowledged loss") {
@@ -71,9 +85,20 @@ TEST_CASE("view search: corrected rules apply from their level, and older logs r
     CHECK(failure_at(runtime::kQueueFeaturesLevel) == violation);
     CHECK(failure_at(runtime::kDeliverySafetyLevel).empty());
   };
+  const char* const hidden = "the master lacks a confirmed message, and no loss is reported";
   const char* const needless = "a loss is reported although the master has the messages";
   corrected(QueueType::kClassic, std::string(kStaleClassic) + " boot:1 offer:1 policy:none",
-            "the master lacks a confirmed message, and no loss is reported");
+            hidden);
+  corrected(
+      QueueType::kQuorum,
+      std::string(kStaleServes) + " crash_midway:1 boot:2 offer:2 offer:3 end_election crash:2",
+      hidden);
+  // Node 3 has resumed from the stale master, and was never in sync with it.
+  corrected(
+      QueueType::kQuorum,
+      "confirm " + std::string(kStaleServes) +
+          " report:3 crash_midway:3 crash:3 boot:2 boot:1 offer:1 offer:2 end_election crash:2",
+      hidden);
   corrected(QueueType::kClassic, kUnsynced, "a replica with lost messages is not set aside");
   corrected(QueueType::kClassic, kFullRestart, needless);
   corrected(QueueType::kQuorum, std::string(kStaleQuorum) + " boot:1 offer:1 crash:1", needless);
