@@ -56,7 +56,7 @@ MUTANTS = [
     Mutant('no-beginning', 'GM4 4a.5', MEMBER,
            'epoch_start_ = «append(std::move(entry)).number»;',
            '(matched_ = log_.last().number).value()', SIM,
-           ('-tc=in a direct view, a new epoch*',)),
+           ('-tc=*a new epoch truncates*',)),
     Mutant('matched-of-former-epoch', 'GM5 4a.5', MEMBER,
            'log of one origin.\n    «matched_.reset();»', None, SIM, of('gm5_')),
     Mutant('last-member-not-asked', 'GM6', COMMIT,

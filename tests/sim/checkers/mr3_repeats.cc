@@ -44,9 +44,27 @@ TEST_CASE_IN(kEveryMode, "what was taken and never committed is taken when it co
   world.drop_to_mirrors();
   for (const std::uint32_t to : {2U, 1U}) {
     world.log.push_back(metadata::TransferQueue{"/", "q", qid, NodeId{to}});
+    world.settle_log();
+    if (to == 2 && world.mode.direct()) {
+      // GM15. The new master would fetch the entry from an in-sync member.
+      const metadata::QueueView& view = *world.record()->view;
+      world.log.push_back(metadata::ChangeView{"/", "q", qid, view.epoch, view.revision,
+                                               metadata::ViewChangeKind::kDemote, NodeId{1}, 1});
+      while (world.apply(1) || world.apply(2) || world.apply(3)) {
+      }
+      world.links[{2, 1}].clear();  // the request for that entry
+      // Node a answers before c does, so it keeps its log and its record of publishers (GM8).
+      for (int round = 0; round < 10; ++round) {
+        while (world.deliver(1, 2) || world.deliver(2, 1)) {
+        }
+        world.deliver(2, 3);
+        world.deliver(3, 2);
+      }
+    }
     world.settle();
   }
   REQUIRE(world.master() == 1);
+  REQUIRE(world.process().stats().messages_ready == 0);
   channel.look();
   world.settle();
   CHECK(joined(channel.confirmed) == "1");

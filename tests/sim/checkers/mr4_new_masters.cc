@@ -32,4 +32,24 @@ TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
   CHECK(joined(consumer.delivered) == "1*");
 }
 
+TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
+                     "a new master does not serve while its first entry is on its way") {
+  const auto& to_c = world.links[{2, 3}];
+  const auto entry_is_next = [&to_c] {
+    return !to_c.empty() && to_c.front().letter->kind == ringtail::gm::kHandOn &&
+           !static_cast<const ringtail::gm::HandOnLetter&>(*to_c.front().letter)
+                .frame.entries.empty();
+  };
+  world.lose(1);
+  for (int round = 0; round < 20; ++round) {
+    for (const std::uint32_t id : {2U, 3U, 4U}) world.apply(id);
+    if (!entry_is_next()) world.deliver(2, 3);
+    world.deliver(3, 2);
+  }
+  REQUIRE(entry_is_next());
+  CHECK(world.node(2).registry->find(world.record()->qid) == nullptr);
+  world.settle();
+  CHECK(world.node(2).registry->find(world.record()->qid) != nullptr);
+}
+
 }  // namespace mr4_new_masters

@@ -164,6 +164,23 @@ void await_older(MirrorWorld& world) {
   }
 }
 
+// Takes the next batch of messages for c off the link, so that later frames overtake it.
+MirrorWorld::UnderWay intercept_batch(MirrorWorld& world) {
+  auto& link = world.links[{1, 3}];
+  const auto batch_is_next = [&link] {
+    return !link.empty() && link.front().letter->kind == kOlder &&
+           !static_cast<const Older&>(*link.front().letter).messages.empty();
+  };
+  for (int round = 0; round < 100 && !batch_is_next(); ++round) {
+    world.deliver(1, 3);
+    go_round(world);
+  }
+  REQUIRE(batch_is_next());
+  MirrorWorld::UnderWay batch = std::move(link.front());
+  link.pop_front();
+  return batch;
+}
+
 }  // namespace
 
 TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStage,
@@ -198,10 +215,11 @@ TEST_CASE_FIXTURE_IN(
   world.lose(3);
   world.settle();
   world.come_back(3, 2);
-  await_older(world);
+  MirrorWorld::UnderWay batch = intercept_batch(world);
   // It is under way while the ring says that the first message has left.
   consumer.ack(1);
-  go_round(world);
+  world.settle();
+  world.links[{1, 3}].push_back(std::move(batch));
   world.settle();
   REQUIRE(world.members() == "a b c");
   lose_others(world);
@@ -250,6 +268,28 @@ TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStageOnDisks,
   world.pass(1500);
   world.settle();
   CHECK(world.members() == "a b c");
+}
+
+// Both replicas number their requests from 1.
+TEST_CASE_IN(kEveryMode, "a new replica ignores a batch for an earlier replica on its node") {
+  MirrorWorld world;
+  world.declare_plain("q");
+  MirrorChannel channel(world, "q");
+  std::vector<MirrorWorld::UnderWay> batches;
+  for (const char* body : {"1", "2"}) {
+    world.mirror_all({"a", "b"});
+    world.settle();
+    REQUIRE(world.members() == "a b");
+    channel.publish(body);
+    world.settle();
+    world.mirror_all({"a", "b", "c"});
+    batches.push_back(intercept_batch(world));
+  }
+  for (MirrorWorld::UnderWay& batch : batches) world.links[{1, 3}].push_back(std::move(batch));
+  world.settle();
+  REQUIRE(world.members() == "a b c");
+  lose_others(world);
+  CHECK(world.process().stats().messages_ready == 2);
 }
 
 }  // namespace mr7_joining
