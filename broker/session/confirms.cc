@@ -11,7 +11,7 @@ std::uint64_t Confirms::open(std::uint32_t queues) {
   return sequence;
 }
 
-void Confirms::settle(std::uint64_t sequence, bool rejected) {
+[[gnu::flatten]] void Confirms::settle(std::uint64_t sequence, bool rejected) {
   RT_CHECK(sequence >= first_ && sequence - first_ < entries_.size(),
            "a queue settled a publish that is not open");
   Entry& one = entry(sequence);

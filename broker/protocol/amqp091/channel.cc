@@ -97,7 +97,7 @@ void Channel::handle_frame(const amqp::Frame& frame) {
   keep(frame);
 }
 
-void Channel::handle_now(const amqp::Frame& frame) {
+[[gnu::always_inline]] inline void Channel::handle_now(const amqp::Frame& frame) {
   switch (frame.type) {
     case amqp::FrameType::kMethod:
       if (expect_ == Expect::kMethod) [[likely]] {

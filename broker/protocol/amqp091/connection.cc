@@ -154,7 +154,12 @@ void Connection::parse(std::span<const std::uint8_t> input) {
         publish_under_alarm();
         break;
       }
-      handle_frame(frame);
+      if (last_channel_ != nullptr && frame.channel == last_number_ &&
+          frame.type != amqp::FrameType::kHeartbeat) [[likely]] {
+        if (state_ == ConnectionState::kOpen) last_channel_->handle_frame(frame);
+      } else {
+        handle_frame(frame);
+      }
     } else if (outcome == amqp::FrameReader::Outcome::kNeedMore) {
       break;
     } else {
@@ -216,11 +221,6 @@ bool Connection::take_protocol_header(std::span<const std::uint8_t>& input) {
 }
 
 void Connection::handle_frame(const amqp::Frame& frame) {
-  if (last_channel_ != nullptr && frame.channel == last_number_ &&
-      frame.type != amqp::FrameType::kHeartbeat) [[likely]] {
-    if (state_ == ConnectionState::kOpen) last_channel_->handle_frame(frame);
-    return;
-  }
   if (frame.type == amqp::FrameType::kHeartbeat) {
     if (!frame.payload.empty()) {
       fail(amqp::frame_error("heartbeat frame with a payload"));
