@@ -4,7 +4,7 @@
   tools/gen_fuzz_unit.py OUTPUT FILE...
 
 Each NAME_fuzz.cc gets a namespace and an entry point of its own. Its headers are included first,
-outside that namespace. Other files are included as they are.
+outside that namespace. Other files are included as they are, except that main() is renamed.
 """
 
 import re
@@ -14,7 +14,8 @@ from pathlib import Path
 
 def unit_text(files: list[str]) -> str:
     targets = [Path(name) for name in files if name.endswith("_fuzz.cc")]
-    lines = [f'#include "{name}"' for name in files if Path(name) not in targets]
+    lines = [f'#define main main_{number}\n#include "{name}"\n#undef main'
+             for number, name in enumerate(files) if Path(name) not in targets]
     if not targets:
         return "\n".join([*lines, ""])
     for target in targets:

@@ -226,8 +226,8 @@ MUTANTS = [
            of('outbox_crash')),
     Mutant('one-journal-of-two', '4a.13', 'queue/registry/recovery.cc',
            '«known->second.merge(std::move(journaled));»', None, SIM, of('queue_recovery')),
-    Mutant('journals-go-early', '4a.13', 'queue/registry/recovery.cc', 'if («++left_ < shards_») return;',
-           'false', SIM, of('queue_recovery')),
+    Mutant('journals-go-early', '4a.13', 'queue/registry/recovery.cc',
+           'if («++left_ < shards_») return;', 'false', SIM, of('queue_recovery')),
     # --- who has copies, and who leads ---
     Mutant('leads-unasked', 'MR11 4a.3', VIEWS,
            'if («!wish->promotes_unsynced(last.stopped)») return false;', 'false', CLUSTER,

@@ -127,7 +127,7 @@ Status Compactor::copy_live(const Segment& segment, std::span<const std::uint8_t
     const SegmentWalk::Next next = walk.next();
     if (next == SegmentWalk::Next::kPartial && walk.offset() == segment.state.bytes) return {};
     if (next != SegmentWalk::Next::kRecord) {
-      const Status why =
+      Status why =
           next == SegmentWalk::Next::kDamaged
               ? walk.status()
               : Status(Code::kCorrupt, name + ": ends before the messages that the index names");
