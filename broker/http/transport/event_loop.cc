@@ -138,9 +138,8 @@ class AsioLoop final : public EventLoop {
       if (listener.socket.is_open()) listener.socket.release(ignored);
     }
     for (Repetition& repetition : repetitions_) {
-      error_code ignored;
       repetition.task = nullptr;
-      repetition.timer.cancel(ignored);
+      repetition.timer.cancel();
     }
   }
 

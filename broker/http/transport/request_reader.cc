@@ -6,6 +6,7 @@
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
 #include <boost/beast/http/status.hpp>
+#include <boost/version.hpp>
 #include <limits>
 #include <utility>
 
@@ -71,6 +72,9 @@ class RequestReader::Parser final : public beast::http::basic_parser<true> {
     if (++headers_ > kHeadersMax) error = beast::http::error::header_limit;
     into_.request.headers[lower_case(name)].assign(value.data(), value.size());
   }
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(beast::http::field, Text, Text, Error&) override {}
+#endif
   std::size_t on_body_impl(Text bytes, Error&) override {
     into_.request.body.append(bytes.data(), bytes.size());
     return bytes.size();

@@ -214,8 +214,8 @@ std::uint64_t bytes_in_memory(const QueueStats& stats) {
 std::uint64_t memory_of(const QueueStats& stats) {
   // Beside the bodies.
   constexpr std::uint64_t kMessage = 256;
-  constexpr std::uint64_t kQueue = 2048;
-  return kQueue + bytes_in_memory(stats) + stats.message_bytes_unacknowledged +
+  constexpr std::uint64_t kEmptyQueue = 2048;
+  return kEmptyQueue + bytes_in_memory(stats) + stats.message_bytes_unacknowledged +
          kMessage * (ready_in_memory(stats) + stats.messages_unacknowledged);
 }
 
