@@ -114,7 +114,7 @@ class Admission {
   // The only list of the queue's reasons to refuse a message, in order of precedence. Returns the
   // first one that is in force and that `applies`. Each line has its cheaper test first.
   template <typename Applies>
-  Reason first_reason(const Applies& applies) const {
+  [[gnu::always_inline]] Reason first_reason(const Applies& applies) const {
     using enum Reason;
     if (applies(kFenced) && core_.record->single_writer()) return kFenced;
     if (applies(kKeyInQueue) && core_.queued_keys != nullptr) return kKeyInQueue;

@@ -43,7 +43,10 @@ std::uint8_t* write_copied(std::uint8_t* at, const Message& message) {
   at = write_bytes(at, message.route());
   at = write_bytes(at, message.properties());
   at = write_bytes(at, message.blind_keys());
-  return message.body_is_inline() ? write_bytes(at, message.inline_body()) : at;
+  if (!message.body_is_inline()) return at;
+  const std::span<const std::uint8_t> body = message.inline_body();
+  runtime::copy_bytes(at, body.data(), body.size());
+  return at + body.size();
 }
 
 void put_message_octets(const Message& message, runtime::OutChain& out) {

@@ -120,7 +120,7 @@ class Consumers {
   HolderState state_of(const Consumer& consumer) const;
 
   // Who takes the next message; null: nobody can.
-  Consumer* next() {
+  [[gnu::always_inline]] Consumer* next() {
     while (!ready_levels_.empty()) {
       Consumer& first = ready_levels_.begin()->ready.front();
       // A delivery to another consumer of its channel may have used up what they share.
