@@ -49,16 +49,30 @@ std::string_view text_of(Code code) {
 
 // --- content ---
 
-void SimInode::apply(std::vector<std::uint8_t>& target, std::uint64_t offset,
-                     std::span<const std::uint8_t> bytes) {
-  if (bytes.empty()) return;
-  if (target.size() < offset + bytes.size()) target.resize(offset + bytes.size());
-  std::memcpy(target.data() + offset, bytes.data(), bytes.size());
+std::vector<std::uint8_t> SimInode::content() const {
+  std::vector<std::uint8_t> all = content_.bytes;
+  all.resize(size());
+  return all;
 }
 
-void SimInode::apply(std::vector<std::uint8_t>& target, const Write& write) {
+void SimInode::read(std::uint64_t offset, std::span<std::uint8_t> buffer) const {
+  const std::span<const std::uint8_t> stored = content_.bytes;
+  const auto rest = stored.subspan(std::min<std::size_t>(offset, stored.size()));
+  const auto end = std::copy_n(rest.begin(), std::min(rest.size(), buffer.size()), buffer.begin());
+  std::fill(end, buffer.end(), std::uint8_t{0});
+}
+
+void SimInode::apply(Image& target, std::uint64_t offset, std::span<const std::uint8_t> bytes) {
+  if (bytes.empty()) return;
+  const std::uint64_t end = offset + bytes.size();
+  if (target.bytes.size() < end) target.bytes.resize(end);
+  target.size = std::max(target.size, end);
+  std::memcpy(target.bytes.data() + offset, bytes.data(), bytes.size());
+}
+
+void SimInode::apply(Image& target, const Write& write) {
   if (!write.extends) return apply(target, write.offset, write.bytes);
-  if (target.size() < write.offset) target.resize(write.offset);
+  target.size = std::max(target.size, write.offset);
 }
 
 void SimInode::write(std::uint64_t offset, std::span<const std::uint8_t> bytes) {
@@ -87,9 +101,10 @@ void SimInode::sync_failed_at(std::uint64_t write_count) {
   for (Write& write : unsynced_) write.lost = write.lost || write.number <= write_count;
 }
 
-void SimInode::tear(std::vector<std::uint8_t>& target, const Write& write, SimRng& rng) {
-  if (write.extends && target.size() < write.offset) {
-    return target.resize(rng.between(target.size(), write.offset));
+void SimInode::tear(Image& target, const Write& write, SimRng& rng) {
+  if (write.extends && target.size < write.offset) {
+    target.size = rng.between(target.size, write.offset);
+    return;
   }
   std::size_t at = 0;
   while (at < write.bytes.size()) {
@@ -221,7 +236,7 @@ void SimDrive::damage(const std::string& path,
 
 std::uint64_t SimDrive::used_bytes() const {
   std::uint64_t used = 0;
-  for (const auto& [path, inode] : files_) used += inode->content().size();
+  for (const auto& [path, inode] : files_) used += inode->size();
   return used;
 }
 
@@ -321,7 +336,7 @@ Status SimFile::run(const Pending& pending) {
     case Kind::kWriteAndSync:
       return run_write(request, request.offset);
     case Kind::kAppend:
-      return run_write(request, inode_->content().size());
+      return run_write(request, inode_->size());
     case Kind::kSync:
       return run_sync();
     case Kind::kPreallocate:
@@ -332,12 +347,10 @@ Status SimFile::run(const Pending& pending) {
 
 Status SimFile::run_read(DiskRequest& request) {
   RT_TRY(drive_.begin_call(SimDiskCall::kRead, path_));
-  const std::vector<std::uint8_t>& content = inode_->content();
-  if (request.offset >= content.size()) return {};
+  if (request.offset >= inode_->size()) return {};
   const std::size_t size =
-      std::min<std::size_t>(request.buffer.size(), content.size() - request.offset);
-  std::copy_n(content.begin() + static_cast<std::ptrdiff_t>(request.offset), size,
-              request.buffer.begin());
+      std::min<std::size_t>(request.buffer.size(), inode_->size() - request.offset);
+  inode_->read(request.offset, request.buffer.first(size));
   request.transferred = size;
   drive_.bytes_read_ += size;
   return {};
@@ -350,8 +363,8 @@ Status SimFile::run_write(DiskRequest& request, std::uint64_t offset) {
   std::size_t size = request.content.size();
   // A write that fails may have written a part.
   if (!status.ok() && size > 0) size = env_.world().rng().below(size);
-  const std::uint64_t end = std::max<std::uint64_t>(offset + size, inode_->content().size());
-  const std::uint64_t growth = end - inode_->content().size();
+  const std::uint64_t end = std::max<std::uint64_t>(offset + size, inode_->size());
+  const std::uint64_t growth = end - inode_->size();
   if (const std::uint64_t room = drive_.room(); growth > room) {
     size -= std::min<std::size_t>(size, growth - room);
     status = Status(Code::kNoSpace, path_ + ": " + std::string(text_of(Code::kNoSpace)));
@@ -366,7 +379,7 @@ Status SimFile::run_preallocate(const DiskRequest& request) {
   if (!writable_) return Status(Code::kInvalid, path_ + ": opened for reading only");
   RT_TRY(failed_);
   RT_TRY(drive_.begin_call(SimDiskCall::kWrite, path_));
-  const std::uint64_t size = inode_->content().size();
+  const std::uint64_t size = inode_->size();
   if (request.offset <= size) return {};
   if (request.offset - size > drive_.room()) {
     return Status(Code::kNoSpace, path_ + ": " + std::string(text_of(Code::kNoSpace)));
@@ -623,7 +636,7 @@ Result<std::string> SimDisk::read_whole(const std::string& path, std::uint64_t l
   RT_TRY(begin_call(SimDiskCall::kName, name));
   const auto found = drive().files_.find(name);
   if (found == drive().files_.end()) return Status(Code::kNotFound, path + ": no such file");
-  const std::vector<std::uint8_t>& bytes = found->second->content();
+  const std::vector<std::uint8_t> bytes = found->second->content();
   if (bytes.size() > limit) return Status(Code::kInvalid, path + ": is too large");
   drive().bytes_read_ += bytes.size();
   return std::string(bytes.begin(), bytes.end());

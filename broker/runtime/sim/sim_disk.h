@@ -51,7 +51,10 @@ class SimInode {
   explicit SimInode(std::uint64_t sequence) : sequence_(sequence) {}
 
   std::uint64_t sequence() const { return sequence_; }
-  const std::vector<std::uint8_t>& content() const { return content_; }
+  std::uint64_t size() const { return content_.size; }
+  std::vector<std::uint8_t> content() const;
+  // Fills `buffer`, which must not reach past size().
+  void read(std::uint64_t offset, std::span<std::uint8_t> buffer) const;
   void write(std::uint64_t offset, std::span<const std::uint8_t> bytes);
   // Makes it so long, with zeros; for a crash a write like others.
   void extend(std::uint64_t size);
@@ -61,12 +64,17 @@ class SimInode {
   // A sync failed: what it was to cover will never become durable, whatever later syncs say.
   void sync_failed_at(std::uint64_t write_count);
   void overwrite(const std::vector<std::uint8_t>& content) {
-    content_ = durable_ = content;
+    content_ = durable_ = {content, content.size()};
     unsynced_.clear();
   }
   void crash(SimRng& rng, const SimDiskOptions& options);
 
  private:
+  // The zeros between `bytes` and `size` are not stored, so preallocation costs no memory.
+  struct Image {
+    std::vector<std::uint8_t> bytes;
+    std::uint64_t size = 0;
+  };
   struct Write {
     std::uint64_t number;
     std::uint64_t offset;
@@ -74,14 +82,13 @@ class SimInode {
     bool extends = false;  // up to `offset`; no bytes
     bool lost = false;
   };
-  static void apply(std::vector<std::uint8_t>& target, std::uint64_t offset,
-                    std::span<const std::uint8_t> bytes);
-  static void apply(std::vector<std::uint8_t>& target, const Write& write);
-  static void tear(std::vector<std::uint8_t>& target, const Write& write, SimRng& rng);
+  static void apply(Image& target, std::uint64_t offset, std::span<const std::uint8_t> bytes);
+  static void apply(Image& target, const Write& write);
+  static void tear(Image& target, const Write& write, SimRng& rng);
 
   const std::uint64_t sequence_;  // order of creation; decides the order of crash's dice
-  std::vector<std::uint8_t> content_;
-  std::vector<std::uint8_t> durable_;
+  Image content_;
+  Image durable_;
   std::deque<Write> unsynced_;
   std::uint64_t write_count_ = 0;
 };
@@ -187,7 +194,7 @@ class SimFile final : public File {
   void write_at_and_sync(DiskRequest& request) override { submit(Kind::kWriteAndSync, request); }
   void sync(DiskRequest& request) override { submit(Kind::kSync, request); }
   void preallocate(DiskRequest& request) override { submit(Kind::kPreallocate, request); }
-  std::uint64_t size() const override { return inode_->content().size(); }
+  std::uint64_t size() const override { return inode_->size(); }
 
  private:
   enum class Kind : unsigned char { kRead, kWrite, kAppend, kWriteAndSync, kSync, kPreallocate };
