@@ -12,7 +12,10 @@ fail() {
 
 filters=()
 [[ -z $case || -n $test ]] || fail "CASE=$case needs a TEST"
-[[ $test != */* || -f $test ]] || fail "TEST=$test: there is no such file"
+if [[ $test == *[/.]* ]]; then
+  [[ -f $test ]] || fail "TEST=$test is not a file: give its path from the top of the repository"
+  test=$(realpath --relative-to=. "$test")
+fi
 case $test in
   '') target=node_programs ;;
   tests/unit/*/*.cc) target=unit_$(basename "$(dirname "$test")") ;;

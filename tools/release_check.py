@@ -110,7 +110,8 @@ def describe(result: Result | None) -> str:
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("steps", nargs="*", metavar="STEP",
-                        help="run only these, even if they have passed: " + ", ".join(STEPS))
+                        help="run only these, even if they have passed: "
+                        + ", ".join(f"{name} (make {goal})" for name, goal in STEPS.items()))
     parser.add_argument("--since", default="HEAD", metavar="COMMIT",
                         help="the first commit whose results count (default: the current one)")
     parser.add_argument("--status", action="store_true", help="print the results; run nothing")
