@@ -25,6 +25,10 @@ set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_SOURCE_DIR}/tools/compile.sh)
 
 add_compile_options(-Wall -Wextra -Wconversion -Wshadow)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
+  # The same warnings as from g++, which reports neither signedness nor deletions by unique_ptr.
+  add_compile_options(-Wno-sign-conversion -Wno-delete-non-abstract-non-virtual-dtor)
+endif()
 if(RINGTAIL_SANITIZE)
   add_compile_options(-O1 -g1)  # lines are all that a report names: builds a third faster
   if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")

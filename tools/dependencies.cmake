@@ -101,6 +101,14 @@ if(missing)
                       "systems, see docs/start/building.md.")
 endif()
 
+# A prefix may bring the newer libstdc++ that its libraries need, as conda-forge's does.
+string(REPLACE ":" ";" prefixes "$ENV{CMAKE_PREFIX_PATH}")
+find_library(PREFIX_LIBSTDCXX stdc++ PATHS ${CMAKE_PREFIX_PATH} ${prefixes} PATH_SUFFIXES lib
+             NO_DEFAULT_PATH)
+if(PREFIX_LIBSTDCXX)
+  link_libraries(${PREFIX_LIBSTDCXX})
+endif()
+
 add_library(raft::raft STATIC IMPORTED)
 set_target_properties(raft::raft PROPERTIES IMPORTED_LOCATION ${RAFT_ARCHIVE}
                                             INTERFACE_INCLUDE_DIRECTORIES "${RAFT_INCLUDE_DIRS}")

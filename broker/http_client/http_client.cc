@@ -19,6 +19,7 @@
 #include <boost/asio/ssl/stream.hpp>
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <boost/version.hpp>
 // clang-format on
 
 namespace ringtail::http_client {
@@ -60,6 +61,9 @@ class ReplyParser final : public beast::http::basic_parser<false> {
     if (beast::iequals(name, "X-Warning")) reply.warning.assign(value.data(), value.size());
     if (beast::iequals(name, "Location")) reply.location.assign(value.data(), value.size());
   }
+#if BOOST_VERSION >= 109000
+  void on_trailer_field_impl(beast::http::field, Text, Text, error_code&) override {}
+#endif
   std::size_t on_body_impl(Text bytes, error_code&) override {
     reply.body.append(bytes.data(), bytes.size());
     return bytes.size();

@@ -11,6 +11,7 @@ namespace raft_test {
 
 using namespace ringtail;
 using namespace ringtail::sim;
+namespace raft = cluster::raft;  // not libraft's struct
 
 namespace {
 

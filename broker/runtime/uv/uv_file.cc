@@ -303,12 +303,12 @@ void UvFile::submit_sync(Operation* operation) {
 // Only whole pages: the next write would change the last one again. Waiting takes a write-back
 // error away from the next sync, so such an error counts as a failed sync.
 void UvFile::write_back(Operation& operation) noexcept {
-  constexpr std::uint64_t kPage = 4096;
+  constexpr std::uint64_t kCachePage = 4096;
   DiskRequest& request = *operation.request;
   const int fd = operation.file->fd_;
   operation.error = write_all(fd, request.content, operation.offset, request.transferred);
-  const std::uint64_t from = operation.offset / kPage * kPage;
-  const std::uint64_t to = (operation.offset + request.transferred) / kPage * kPage;
+  const std::uint64_t from = operation.offset / kCachePage * kCachePage;
+  const std::uint64_t to = (operation.offset + request.transferred) / kCachePage * kCachePage;
   if (operation.error != 0 || to == from || write_range_back(fd, from, to) == 0) return;
   operation.error =
       EIO;  // also for a full disk: earlier pages may be lost, so a retry is no remedy
