@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gm/node_judge.h"
+
 namespace ringtail::gm {
 namespace {
 
@@ -15,9 +17,11 @@ DirectMaster::DirectMaster(const MemberContext& member, Origin& origin)
     : options_(member.options),
       view_(member.view),
       log_(member.log),
+      owner_(member.owner),
       origin_(origin),
       commit_(origin.progress()),
       fanout_(options_, view_, log_, member.owner, member.sessions),
+      silence_(origin.started_ms()),
       proposer_(options_.ring, view_, member.directory),
       may_hand_over_ms_(origin.first() == 1 ? 0 : origin.started_ms() + kTenureMs) {}
 
@@ -29,7 +33,19 @@ void DirectMaster::view_changed(std::uint64_t now_ms) {
 }
 
 void DirectMaster::receive(const MemberId& from, const Report& report, std::uint64_t now_ms) {
-  if (fanout_.answered(from, report, now_ms)) origin_.receive(from, report, now_ms);
+  if (!fanout_.answered(from, report, now_ms)) return;
+  if (report.matched) note_activity(from, report, now_ms);
+  origin_.receive(from, report, now_ms);
+}
+
+// An in-sync mirror reports an entry that needs no disk as received and stored at once.
+void DirectMaster::note_activity(const MemberId& mirror, const Report& report,
+                                 std::uint64_t now_ms) {
+  const Commit::Progress& before = *commit_.find(mirror);
+  NodeJudge::Activity& node = owner_.judge().activity(mirror.node);
+  if (report.at.number > before.matched) node.received_ms = now_ms;
+  const bool wrote = before.stored < before.matched && report.stored > before.stored;
+  if (wrote && view_.in_sync(mirror) && owner_.uses_disk()) node.wrote_ms = now_ms;
 }
 
 void DirectMaster::commit(std::uint64_t now_ms) {
@@ -37,6 +53,7 @@ void DirectMaster::commit(std::uint64_t now_ms) {
   for (const RingMember& one : view_.members) {
     commit_.note_behind(one.id, last, origin_.disk().stored, now_ms);
   }
+  silence_.advance(now_ms);
   lag_.observe(last, now_ms);
   // GM12. Entries of earlier epochs commit only with one of this epoch.
   origin_.advance(origin_.first());
@@ -111,20 +128,33 @@ void DirectMaster::relieve(std::uint64_t now_ms) {
   proposer_.propose(ViewChange::Kind::kHandOver, *faster, now_ms);
 }
 
+// GM18. A node that works for other rings is busy, but only writes show that its disk works.
+// Congested mirrors take no entries, which a master that is congested too does not hold against
+// them.
+bool DirectMaster::is_silent(const MemberId& mirror, std::uint64_t limit_ms,
+                             std::uint64_t now_ms) const {
+  const Commit::Progress& progress = *commit_.find(mirror);
+  if (!progress.is_stalled(now_ms, limit_ms)) return false;
+  const NodeJudge::Activity& node = owner_.judge().activity(mirror.node);
+  const bool owes_write = progress.stored < std::min(progress.matched, origin_.disk().stored);
+  std::uint64_t excused_ms = node.wrote_ms;
+  if (!owes_write)
+    excused_ms = std::max({excused_ms, node.received_ms, node.answered_ms, congested_ms_});
+  return silence_.has_expired(progress.moved_ms, excused_ms, limit_ms);
+}
+
 // GM17. If no mirror answers, the fault is more likely the master's, and they may still reach each
 // other. The last one is tried, so that repeated handovers try every member.
 void DirectMaster::relieve_stalled(std::uint64_t now_ms) {
+  silence_.advance(now_ms);
+  if (origin_.disk().congested) congested_ms_ = now_ms;
   const MemberId* stalled = nullptr;
   std::size_t unreached = 0;
   for (std::size_t at = 1; at < in_sync_; ++at) {
-    const Commit::Progress& progress = *commit_.find(view_.members[at].id);
-    if (progress.matched < log_.last().number &&
-        now_ms >= progress.moved_ms + options_.lag_ms / 2) {
-      ++unreached;
-    }
-    if (stalled == nullptr && progress.is_stalled(now_ms, options_.lag_ms)) {
-      stalled = &view_.members[at].id;
-    }
+    const MemberId& mirror = view_.members[at].id;
+    if (!is_silent(mirror, options_.lag_ms / 2, now_ms)) continue;
+    if (commit_.find(mirror)->matched < log_.last().number) ++unreached;
+    if (stalled == nullptr && is_silent(mirror, options_.lag_ms, now_ms)) stalled = &mirror;
   }
   if (stalled == nullptr) return;
   if (unreached >= 2 && unreached + 1 == in_sync_ && !proposer_.has_proposed()) {

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "gm/node_judge.h"
+
 namespace ringtail::gm {
 namespace {
 
@@ -13,9 +15,6 @@ constexpr std::uint64_t kLateFactor = 3;
 // How long entries must have been late for a member to be shown as late, and to be demoted.
 constexpr std::uint64_t kShownLateMs = 40;
 constexpr std::uint64_t kLaggardMs = 120;
-// A change of master disturbs consumers, so one short stall of its disk is not enough.
-constexpr std::uint64_t kSlowMasterMs = 200;
-constexpr std::uint32_t kSlowMasterProbes = 3;
 constexpr std::uint64_t kUnresponsiveMs = 1000;
 
 constexpr std::uint64_t kWatchTickMs = 40;
@@ -63,6 +62,9 @@ void LagWatch::observe(Number last, std::uint64_t now_ms) {
     if (one.stored.target == 0 || tick_ms_ == kWatchTickMs) continue;
     tick_ms_ = one.stored.age_ms(now_ms) < 2 * kUnresponsiveMs ? kWatchTickMs : kStalledTickMs;
   }
+  for (const Watched& one : watched_) {
+    if (is_overdue(one)) report_wait(one, true);
+  }
   for (Penalty& penalty : penalties_) {
     for (const Watched& one : watched_) {
       if (one.id.node != penalty.node) continue;
@@ -89,13 +91,13 @@ void LagWatch::close_probes(Watched& one, const Commit::Progress& progress) {
   }
   if (one.stored.target == 0 || progress.stored < one.stored.target) return;
   const std::uint64_t took_ms = one.stored.age_ms(now_ms_);
-  if (took_ms > kLateByMs && took_ms > limit_ms(one)) {
+  const bool late = is_overdue(one);
+  report_wait(one, late);
+  if (late) {
     one.late_ms = std::min(one.late_ms + now_ms_ - one.stored.opened_ms, kUnresponsiveMs);
-    ++one.late_probes;
     one.late_by_network = is_network_bound(one);
   } else {
     one.late_ms /= 2;
-    one.late_probes = 0;
   }
   one.stored = {.took_ms = took_ms};
   one.usual_ms = std::max(took_ms, (3 * one.usual_ms + took_ms) / 4);
@@ -104,6 +106,17 @@ void LagWatch::close_probes(Watched& one, const Commit::Progress& progress) {
 
 void LagWatch::open_probe(Probe& probe, Number reached) const {
   if (probe.target == 0 && reached < last_) probe = {last_, appended_ms_, now_ms_, probe.took_ms};
+}
+
+// A master can be late only by its disk, so a ring that writes nothing must not speak for it.
+void LagWatch::report_wait(const Watched& one, bool late) {
+  if (&one == &watched_.front() && !owner_.uses_disk()) return;
+  judge_.note_wait(one.id.node, one.stored.age_ms(now_ms_), late, now_ms_);
+}
+
+bool LagWatch::is_overdue(const Watched& one) const {
+  const std::uint64_t age_ms = one.stored.age_ms(now_ms_);
+  return age_ms > kLateByMs && age_ms > limit_ms(one);
 }
 
 std::uint64_t LagWatch::pace_ms(const Watched& one) const {
@@ -126,9 +139,7 @@ std::uint64_t LagWatch::limit_ms(const Watched& one) const {
 }
 
 std::uint64_t LagWatch::late_ms(const Watched& one) const {
-  const std::uint64_t age_ms = one.stored.age_ms(now_ms_);
-  const bool late = age_ms > kLateByMs && age_ms > limit_ms(one);
-  return one.late_ms + (late ? now_ms_ - one.stored.opened_ms : 0);
+  return one.late_ms + (is_overdue(one) ? now_ms_ - one.stored.opened_ms : 0);
 }
 
 bool LagWatch::is_network_bound(const Watched& one) const {
@@ -144,7 +155,7 @@ bool LagWatch::is_laggard(const MemberId& mirror) const {
     if (one.id != mirror) continue;
     if (one.stored.target == 0) return false;
     const std::uint64_t late = late_ms(one);
-    if (late < kLaggardMs || late == one.late_ms) return false;
+    if (late < kLaggardMs || late == one.late_ms || !judge_.is_late(mirror.node)) return false;
     // Without it, confirms would still wait for the master's disk.
     return is_network_bound(one) || 2 * pace_ms(watched_.front()) <= pace_ms(one);
   }
@@ -153,11 +164,7 @@ bool LagWatch::is_laggard(const MemberId& mirror) const {
 
 const MemberId* LagWatch::faster_than_master() const {
   const Watched& master = watched_.front();
-  if (master.stored.target == 0) return nullptr;
-  const std::uint64_t late = late_ms(master);
-  if (late == master.late_ms) return nullptr;
-  const bool slow = late >= kSlowMasterMs && master.late_probes + 1 >= kSlowMasterProbes;
-  if (!slow && late - master.late_ms < kUnresponsiveMs) return nullptr;
+  if (!is_overdue(master) || !judge_.is_slow(master.id.node)) return nullptr;
   const Watched* best = nullptr;
   for (std::size_t at = 1; at < watched_.size(); ++at) {
     const Watched& one = watched_[at];

@@ -1,6 +1,7 @@
 // GM17. Measures how long each member takes to receive and to write an entry, and says which are
 // late. A member is late only in comparison with the others, so that nothing moves when all are
-// slow together. Pure; on the master.
+// slow together. It reports to the shard's NodeJudge, and blames no member against that verdict
+// (GM18). Pure; on the master.
 #pragma once
 
 #include <cstdint>
@@ -14,7 +15,8 @@ namespace ringtail::gm {
 // Lives for one epoch. The references outlive it.
 class LagWatch {
  public:
-  LagWatch(const RingView& view, const Commit& commit) : view_(view), commit_(commit) {}
+  LagWatch(const RingView& view, const Commit& commit, MemberOwner& owner)
+      : view_(view), commit_(commit), owner_(owner), judge_(owner.judge()) {}
 
   void view_changed(std::uint64_t now_ms);
   // In every turn, with the master's last entry.
@@ -24,7 +26,7 @@ class LagWatch {
 
   // The mirror has kept faster replicas waiting for long enough.
   bool is_laggard(const MemberId& mirror) const;
-  // The master's own disk has. Null: it has not; otherwise the mirror to hand over to.
+  // The master's disk is lastingly slow and delays this ring: the mirror to hand over to, or null.
   const MemberId* faster_than_master() const;
   // A demoted member stays out for a time that doubles with each demotion. With `must_keep_up`, the
   // time starts again whenever it is late.
@@ -53,8 +55,7 @@ class LagWatch {
     Probe stored = {};
     std::uint64_t usual_ms = 0;  // of `stored`: rises at once and falls slowly
     std::uint64_t closed_ms = 0;
-    std::uint64_t late_ms = 0;  // the time for which its recent probes were open and late
-    std::uint32_t late_probes = 0;
+    std::uint64_t late_ms = 0;     // the time for which its recent probes were open and late
     bool late_by_network = false;  // the last late probe
   };
   struct Penalty {
@@ -67,6 +68,8 @@ class LagWatch {
   void skip_pause(std::uint64_t pause_ms);
   void close_probes(Watched& one, const Commit::Progress& progress);
   void open_probe(Probe& probe, Number reached) const;
+  void report_wait(const Watched& one, bool late);
+  bool is_overdue(const Watched& one) const;
   std::uint64_t pace_ms(const Watched& one) const;
   std::uint64_t limit_ms(const Watched& one) const;
   std::uint64_t late_ms(const Watched& one) const;
@@ -74,6 +77,8 @@ class LagWatch {
 
   const RingView& view_;
   const Commit& commit_;
+  const MemberOwner& owner_;
+  NodeJudge& judge_;
   std::vector<Watched> watched_;  // in ring order
   std::vector<Penalty> penalties_;
   Number last_ = 0;

@@ -287,7 +287,7 @@ void Member::hold(bool held) {
 void Member::receive(const MemberId& from, const Report& frame, std::uint64_t now_ms) {
   // GM1
   if (!takes_part() || frame.epoch != view_.epoch) return;
-  if (takeover_ != nullptr && frame.end.has_value()) takeover_->answered(from, *frame.end);
+  if (takeover_ != nullptr && frame.end.has_value()) takeover_->answered(from, *frame.end, now_ms);
   replication_->receive(from, frame, now_ms);
 }
 

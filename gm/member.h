@@ -20,6 +20,7 @@
 
 namespace ringtail::gm {
 
+class NodeJudge;
 class Origin;
 class Replication;
 class Takeover;
@@ -49,6 +50,10 @@ class MemberOwner {
   // When bulk data last moved on the links to that member; 0: never. Until then, the member was
   // not silent: its frames may have been in transit.
   virtual std::uint64_t link_busy_ms(const MemberId& /*other*/) const { return 0; }
+  // The same for all rings of a shard. It outlives the member.
+  virtual NodeJudge& judge() = 0;
+  // False if the ring's timing says nothing about disks.
+  virtual bool uses_disk() const { return true; }
 };
 
 struct MemberOptions {

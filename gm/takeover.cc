@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "gm/node_judge.h"
+
 namespace ringtail::gm {
 namespace {
 
@@ -19,19 +21,29 @@ Takeover::Peer& Takeover::peer(const MemberId& id) {
 }
 
 // The entries that come with an answer precede it.
-void Takeover::answered(const MemberId& from, const LogEnd& end) {
+void Takeover::answered(const MemberId& from, const LogEnd& end, std::uint64_t now_ms) {
   if (!view_.in_sync(from)) return;
+  if (!peer(from).has_answered) owner_.judge().activity(from.node).answered_ms = now_ms;
   peer(from) = {from, end.last > log_.last() && end.can_supply, true, end};
 }
 
 void Takeover::connected(const MemberId& other) { peer(other).to_ask = true; }
 
-bool Takeover::has_stalled(const MemberId& awaited, std::uint64_t now_ms) const {
-  return now_ms >= std::max(grew_ms_, owner_.link_busy_ms(awaited)) + options_.lag_ms;
+bool Takeover::has_stalled(const MemberId& awaited) const {
+  return is_silent(awaited, std::max(grew_ms_, owner_.link_busy_ms(awaited)), options_.lag_ms);
+}
+
+// GM18. A failed node leaves thousands of takeovers, which the others answer one by one. Other
+// traffic is no excuse: it also flows on a node that does not learn of the new view.
+bool Takeover::is_silent(const MemberId& awaited, std::uint64_t since_ms,
+                         std::uint64_t limit_ms) const {
+  return silence_.has_expired(since_ms, owner_.judge().activity(awaited.node).answered_ms,
+                              limit_ms);
 }
 
 bool Takeover::advance(std::uint64_t now_ms) {
   using Kind = ViewChange::Kind;
+  silence_.advance(now_ms);
   if (std::exchange(end_, log_.last()) != log_.last()) grew_ms_ = now_ms;
   const MemberId* silent = nullptr;
   const Peer* longer = nullptr;
@@ -58,7 +70,7 @@ bool Takeover::advance(std::uint64_t now_ms) {
     }
   }
   if (longer != nullptr) {
-    const bool stuck = !longer->end.can_supply || has_stalled(longer->id, now_ms);
+    const bool stuck = !longer->end.can_supply || has_stalled(longer->id);
     if (stuck) proposer_.propose(Kind::kStepDown, longer->id, now_ms);
     return false;
   }
@@ -78,9 +90,10 @@ void Takeover::give_up_waiting(std::size_t answers, const MemberId& silent, std:
   using Kind = ViewChange::Kind;
   if (answers > view_.rule.slack) {
     // It may have applied entries that the new epoch will not have.
-    if (now_ms >= began_ms_ + kAnswerWaitMs) proposer_.propose(Kind::kDemote, silent, now_ms);
+    if (is_silent(silent, began_ms_, kAnswerWaitMs))
+      proposer_.propose(Kind::kDemote, silent, now_ms);
   } else if (std::all_of(peers_.begin(), peers_.end(), [&](const Peer& one) {
-               return one.has_answered || !view_.in_sync(one.id) || has_stalled(one.id, now_ms);
+               return one.has_answered || !view_.in_sync(one.id) || has_stalled(one.id);
              })) {
     const bool others_may_succeed =
         view_.in_sync_count() - answers > view_.rule.slack && !proposer_.has_proposed();

@@ -8,6 +8,7 @@
 
 #include "gm/member.h"
 #include "gm/proposer.h"
+#include "gm/silence_clock.h"
 
 namespace ringtail::gm {
 
@@ -21,11 +22,12 @@ class Takeover {
         log_(log),
         owner_(owner),
         proposer_(options.ring, view, directory),
+        silence_(now_ms),
         began_ms_(now_ms),
         end_(log.last()),
         grew_ms_(now_ms) {}
 
-  void answered(const MemberId& from, const LogEnd& end);
+  void answered(const MemberId& from, const LogEnd& end, std::uint64_t now_ms);
   void connected(const MemberId& other);
   // Asks, and proposes what it cannot do without. True: the epoch may start.
   bool advance(std::uint64_t now_ms);
@@ -39,7 +41,8 @@ class Takeover {
   };
 
   Peer& peer(const MemberId& id);
-  bool has_stalled(const MemberId& awaited, std::uint64_t now_ms) const;
+  bool has_stalled(const MemberId& awaited) const;
+  bool is_silent(const MemberId& awaited, std::uint64_t since_ms, std::uint64_t limit_ms) const;
   void give_up_waiting(std::size_t answers, const MemberId& silent, std::uint64_t now_ms);
 
   const MemberOptions& options_;
@@ -47,6 +50,7 @@ class Takeover {
   const Log& log_;
   MemberOwner& owner_;
   Proposer proposer_;
+  SilenceClock silence_;
   const std::uint64_t began_ms_;
   Position end_;           // of the log,
   std::uint64_t grew_ms_;  // and when it last changed

@@ -68,7 +68,8 @@ QueueRegistry::QueueRegistry(runtime::Shard& shard, cluster::metadata::View& vie
       outboxes_(shard, view, dead_letters, holds_lease),
       stores_(stores),
       cut_tails_(stores == nullptr ? nullptr : std::make_unique<CutTails>(*stores)),
-      replica_services_{shard, view, stores, std::move(propose_view), std::move(holds_lease), ring},
+      replica_services_{shard, view,  stores, std::move(propose_view), std::move(holds_lease),
+                        ring,  judge_},
       streams_(stores == nullptr
                    ? nullptr
                    : std::make_unique<stream::StreamShard>(replica_services_, removals_)) {

@@ -16,6 +16,7 @@
 #include "broker/runtime/letter.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
+#include "gm/node_judge.h"
 #include "queue/common/discard.h"
 #include "queue/common/queue_actor.h"
 #include "queue/common/removals.h"
@@ -134,6 +135,7 @@ class QueueRegistry : public runtime::Actor,
   std::unique_ptr<CutTails> cut_tails_;  // null: nothing is kept on a disk
   Promotions promotions_;
   const QueueServices queue_services_{shard_, removals_, discard_, outboxes_, stores_};
+  gm::NodeJudge judge_;
   ReplicaServices replica_services_;
   const MirrorServices mirror_services_{queue_services_, replica_services_, cut_tails_.get(),
                                         promotions_};

@@ -36,6 +36,7 @@ struct ReplicaServices {
   // No other node can have taken over this one's masters yet. Empty: the node needs no lease.
   std::function<bool()> holds_lease;
   gm::MemberOptions ring;  // its sizes
+  gm::NodeJudge& judge;
 };
 
 // Shared by a Replica and its ReplicatedState.

@@ -79,6 +79,8 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
   std::uint64_t link_busy_ms(const gm::MemberId& other) const override {
     return own_.link_progress(other.node).busy_ms;
   }
+  gm::NodeJudge& judge() override { return own_.services.judge; }
+  bool uses_disk() const override { return state_.store() != nullptr; }
   // --- gm::Directory ---
   void propose(const gm::ViewChange& change) override {
     own_.services.propose(*own_.record, change);

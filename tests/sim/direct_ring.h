@@ -3,7 +3,9 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <memory>
 #include <numeric>
+#include <utility>
 #include <vector>
 
 #include "tests/sim/ring_bench.h"
@@ -14,8 +16,10 @@ struct DirectRing : RingBench {
   using Kind = gm::ViewChange::Kind;
   using Numbers = std::vector<std::uint32_t>;
 
-  DirectRing(std::uint32_t count, std::uint32_t slack)
-      : RingBench(count, {.direct = true, .slack = slack, .slack_limit = slack}), all(count) {
+  DirectRing(std::uint32_t count, std::uint32_t slack,
+             std::shared_ptr<Judges> shared = std::make_shared<Judges>())
+      : RingBench(count, {.direct = true, .slack = slack, .slack_limit = slack}, std::move(shared)),
+        all(count) {
     std::iota(all.begin(), all.end(), 1U);
     settle(all);
   }

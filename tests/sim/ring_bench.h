@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "gm/member.h"
+#include "gm/node_judge.h"
 #include "tests/sim/replication_modes.h"
 
 namespace ringtail::sim {
@@ -22,6 +23,8 @@ inline gm::CommitRule current_rule() { return {.direct = current_mode().direct()
 class RingBench : public gm::Directory {
  public:
   using Frame = std::variant<gm::HandOn, gm::Report>;
+  // By node. Benches that share them are rings on the same nodes.
+  using Judges = std::map<std::uint32_t, gm::NodeJudge>;
 
   struct Place final : gm::MemberOwner {
     Place(RingBench& of, gm::MemberId id) : bench(of), self(id) {}
@@ -44,6 +47,7 @@ class RingBench : public gm::Directory {
     std::uint64_t link_busy_ms(const gm::MemberId& /*other*/) const override {
       return std::min(bench.now_ms, bench.links_busy_until_ms);
     }
+    gm::NodeJudge& judge() override { return (*bench.judges)[self.node.value]; }
 
     RingBench& bench;
     gm::MemberId self;
@@ -58,7 +62,9 @@ class RingBench : public gm::Directory {
   };
 
   // Members 1 to `count` in sync, and see the first view.
-  explicit RingBench(std::uint32_t count, const gm::CommitRule& rule = {}) {
+  explicit RingBench(std::uint32_t count, const gm::CommitRule& rule = {},
+                     std::shared_ptr<Judges> shared = std::make_shared<Judges>())
+      : judges(std::move(shared)) {
     view.rule = rule;
     view.epoch = view.revision = 1;
     for (std::uint32_t number = 1; number <= count; ++number) {
@@ -136,6 +142,7 @@ class RingBench : public gm::Directory {
 
   void propose(const gm::ViewChange& change) override { proposals.push_back(change); }
 
+  std::shared_ptr<Judges> judges;
   std::uint64_t now_ms = 1000;
   std::uint64_t links_busy_until_ms = 0;
   std::size_t keep_bytes = 1 << 20;

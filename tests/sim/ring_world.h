@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "gm/member.h"
+#include "gm/node_judge.h"
 
 namespace ringtail::sim {
 
@@ -34,6 +35,7 @@ class RingNode final : public MemberOwner, public Directory {
   void send(const MemberId& to, HandOn frame) override;
   void send(const MemberId& to, const Report& frame) override;
   void propose(const ViewChange& change) override;
+  NodeJudge& judge() override { return node_judge; }
 
   RingWorld& world_;
   const std::uint32_t number_;
@@ -41,6 +43,7 @@ class RingNode final : public MemberOwner, public Directory {
   std::uint64_t life = 1;
   std::uint64_t seen = 0;  // views of the directory, by revision
   MemberId self;
+  NodeJudge node_judge;
   std::unique_ptr<Member> member;
   // What has been applied, from 1; of a copy that joined, what came in another way too.
   std::vector<std::uint64_t> applied;
