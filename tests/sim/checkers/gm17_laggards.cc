@@ -87,7 +87,9 @@ TEST_CASE("GM17: a master with a slow disk hands over, but not for one short sta
     ring.settle(ring.all);
   }
   CHECK(ring.proposals.empty());
-  publish(ring, {1}, 250);
+  publish(ring, {1}, 2000);
+  CHECK(ring.proposals.empty());
+  publish(ring, {1}, 1200);
   CHECK(ring.proposed(Kind::kHandOver, 2));
 }
 
