@@ -343,6 +343,7 @@ OWN = [
              GET nodes/<{node}>/environment
              POST app/log/reopen
              POST app/listeners/resume
+             GET app/drain
              POST app/revive
              PUT app/login-sources
              DELETE app/login-sources

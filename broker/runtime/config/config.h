@@ -280,6 +280,9 @@ struct Config {
   std::uint64_t cluster_queue_limit = 0;                                          // 0: no limit
   // A timeout that is not a consumer's own cancels that consumer instead of closing its channel.
   bool consumer_timeout_notifies = false;
+  // How long a drain waits for acknowledgements.
+  static constexpr std::uint64_t kDrainGracePeriodMaxS = 604'800;
+  std::uint64_t drain_grace_period_s = 30;
   // What a declaration with x-queue-type = quorum gets: a durable queue mirrored on a majority, or
   // a refusal (queue_types.quorum.accept = false).
   bool accept_quorum_queues = true;

@@ -125,6 +125,15 @@ std::string apply_timeout_response(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
+std::string apply_drain_grace_period(ConfigDraft& draft, std::string_view value) {
+  std::uint64_t seconds = 0;
+  if (!parse_whole_number(value, seconds) || seconds > Config::kDrainGracePeriodMaxS) {
+    return "is not a number of seconds up to " + std::to_string(Config::kDrainGracePeriodMaxS);
+  }
+  draft.config.drain_grace_period_s = seconds;
+  return {};
+}
+
 std::string apply_scrub_interval(ConfigDraft& draft, std::string_view value) {
   std::uint64_t seconds = 0;
   if (!parse_whole_number(value, seconds) || seconds > 31'536'000) {
@@ -214,6 +223,8 @@ constexpr std::array kNodeKeys = {
             "effect of a queue's or the node's [consumer "
             "timeout](../develop/retries-and-ordering.md#consumer-timeouts): "
             "`close_channel` or `notify_consumer` (default: `close_channel`)"),
+    applied("drain.grace_period", apply_drain_grace_period,
+            "seconds that `drain` waits for clients to acknowledge their deliveries (default: 30)"),
     applied("vhost_max", apply_count_limit<&Config::vhost_max>,
             "maximum number of virtual hosts (default: no limit)"),
     applied("cluster_queue_limit", apply_count_limit<&Config::cluster_queue_limit>,

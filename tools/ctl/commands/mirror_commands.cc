@@ -5,6 +5,7 @@
 #include <array>
 
 #include "tools/ctl/command.h"
+#include "tools/ctl/maintenance.h"
 #include "tools/ctl/replica_moves.h"
 
 namespace ringtail::ctl {
@@ -216,27 +217,6 @@ int check_quorum(Context& context) { return check_critical(context, kQuorum); }
 int await_mirror_sync(Context& context) { return await_safe(context, kMirrored); }
 int await_quorum(Context& context) { return await_safe(context, kQuorum); }
 
-int drain(Context& context) {
-  context.banner_of_node(
-      "Will put node ",
-      " into maintenance mode. The node will no longer serve any client traffic!");
-  Json answer;
-  int code = kExitOk;
-  if (!context.ask({"POST", "app/drain"}, answer, code)) return code;
-  const std::string led = cell_text(field(answer, "queues_led"));
-  if (led == "0") return context.done();
-  return context.done(fmt::format(
-      "The node still leads {} mirrored queues: no other node in service has a synchronised mirror",
-      led));
-}
-
-int revive(Context& context) {
-  context.banner_of_node("Will put node ",
-                         " back into regular operating mode. The node will again serve client "
-                         "traffic and host primary queue replicas.");
-  return context.change({"POST", "app/revive"});
-}
-
 }  // namespace
 
 std::span<const Command> mirror_commands() {
@@ -258,10 +238,14 @@ std::span<const Command> mirror_commands() {
       Command{kGroup, "check_if_node_is_quorum_critical", "",
               "Fails if stopping this node would break a quorum", 0, 0, "", check_quorum,
               "Exits with 69 if a quorum queue or the cluster itself would lose its majority."},
-      Command{kGroup, "drain", "", "Puts the node into maintenance mode", 0, 0, "", drain,
-              "Closes the client listeners and connections, and transfers the masters of\n"
-              "mirrored queues to other nodes. A master without a synchronised mirror stays on\n"
-              "this node. Maintenance mode ends with revive or a restart."},
+      Command{kGroup, "drain", "[--grace-period <seconds>] [--timeout <timeout>]",
+              "Puts the node into maintenance mode", 0, 0, "grace-period", drain,
+              "Transfers the masters of replicated queues to other nodes, closes the client\n"
+              "listeners and stops deliveries to the node's clients. Then waits for their\n"
+              "acknowledgements, up to --grace-period (default: the node's drain.grace_period),\n"
+              "and closes their connections gradually. With --timeout, the waits are shortened\n"
+              "to end in time. A master without a synchronised mirror stays on this node.\n"
+              "Maintenance mode ends with revive or a restart."},
       Command{kGroup, "post_upgrade", "", "Rebalances queues; same as 'rebalance all'", 0, 0, "",
               post_upgrade},
       Command{kGroup, "quorum_status", "[--vhost <vhost>] <queue>",
