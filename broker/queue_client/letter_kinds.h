@@ -44,6 +44,9 @@ enum BrokerLetterKind : runtime::LetterKind {
   // shard/shard_barrier.h; only within a node.
   kBarrier,
   kBarrierPassed,
+  // shard/client_drain.h; only within a node.
+  kConsumersFinished,
+  kConsumersResumed,
 };
 
 // Beside the metadata service's well-known id; invented ids have the highest bit, qids are small.

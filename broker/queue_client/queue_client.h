@@ -109,6 +109,7 @@ class QueueClient {
   }
   bool is_remote(const QueueLink& link) const { return link.address.node != address_.node; }
   bool is_deleted(const QueueLink& link) const { return current_record(*link.record) == nullptr; }
+  const auto& links() const { return links_; }
   bool has_full_link() const;
   bool has_unsettled_publishes() const;
   // A linked queue that has another in-sync replica, or null.

@@ -142,6 +142,7 @@ class Session final : public runtime::Actor, private QueueClientOwner {
 
  private:
   friend class ClientConnection;
+  friend class DrainingConnection;
   friend class StreamAccess;
 
   struct Transaction {

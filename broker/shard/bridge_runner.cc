@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "broker/federation/federated_exchange.h"
 #include "broker/federation/federated_queue.h"
 #include "broker/routing/stable_hash.h"
@@ -53,6 +55,11 @@ std::vector<BridgeStatus> BridgeRunner::statuses() const {
 bool BridgeRunner::restart(const std::string& key) {
   if (find(key) != nullptr) stop(key, false);
   return find(key) != nullptr;
+}
+
+bool BridgeRunner::is_changing() const {
+  return std::ranges::any_of(running_,
+                             [this](const auto& one) { return scheduled_ || one.second.stopping; });
 }
 
 void BridgeRunner::serve() {

@@ -38,6 +38,8 @@ class BridgeRunner final : public cluster::metadata::Observer {
   void serve();
   // Stops all bridges for good. `done` may run inside the call.
   void shut_down(std::function<void()> done);
+  // A bridge is stopping, or a change of the metadata has yet to be examined.
+  bool is_changing() const;
 
   void access_changed() override { schedule(); }
   void feature_level_changed(runtime::FeatureLevel /*level*/) override { schedule(); }

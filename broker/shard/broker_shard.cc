@@ -14,6 +14,7 @@
 #include "broker/queue_client/queue_calls.h"
 #include "broker/routing/dead_letters.h"
 #include "broker/runtime/config/config.h"
+#include "broker/runtime/limits.h"
 #include "broker/runtime/os/allocator.h"
 #include "broker/runtime/shard.h"
 #include "broker/runtime/stray_letter.h"
@@ -22,9 +23,11 @@
 #include "broker/session/services.h"
 #include "broker/shard/bridge_runner.h"
 #include "broker/shard/budget_tallies.h"
+#include "broker/shard/client_drain.h"
 #include "broker/shard/client_intake.h"
 #include "broker/shard/hand_over.h"
 #include "broker/shard/listener.h"
+#include "broker/shard/master_transfers.h"
 #include "broker/shard/memory_monitor.h"
 #include "broker/shard/peer_calls.h"
 #include "broker/shard/peer_events.h"
@@ -178,6 +181,8 @@ struct BrokerShard::Parts {
   std::unique_ptr<WillKeepers> wills;
   ConnectionSet connections{shard, [this] { shutdown.report_if_done(); }};
   std::unique_ptr<BridgeRunner> bridges;  // they use connections
+  std::unique_ptr<ClientDrain> client_drain;
+  std::unique_ptr<MasterTransfers> master_transfers;
 };
 
 BrokerShard::Parts::Parts(runtime::Shard& own_shard, const runtime::Config& settings,
@@ -295,6 +300,8 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       config_(config),
       shards_(shards),
       parts_(std::make_unique<Parts>(shard, config, shards, lease, sizes, tallies)) {
+  parts_->client_drain = std::make_unique<ClientDrain>(*this);
+  parts_->master_transfers = std::make_unique<MasterTransfers>(*this);
   parts_->queues.set_stream_codec(*parts_->stream_codec);
   parts_->set_watermark(parts_->alarms.memory_limit());
   // Blocking publishers would not relieve a witness.
@@ -344,6 +351,8 @@ Departures& BrokerShard::departures() { return parts_->departures; }
 const Peers& BrokerShard::peers() const { return parts_->peers; }
 const Alarms& BrokerShard::alarms() const { return parts_->alarms; }
 ConnectionSet& BrokerShard::connections() { return parts_->connections; }
+ClientDrain& BrokerShard::client_drain() { return *parts_->client_drain; }
+MasterTransfers& BrokerShard::master_transfers() { return *parts_->master_transfers; }
 BridgeRunner& BrokerShard::bridges() { return *parts_->bridges; }
 std::array<LoginAttempts, runtime::kProtocols>& BrokerShard::login_attempts() {
   return parts_->login_attempts;
@@ -385,7 +394,10 @@ void BrokerShard::hand_over(std::function<void()> done) {
   parts_->hand_over.start(
       shard_, view(),
       [this](Command command, std::function<void()> agreed) {
-        propose(std::move(command), [agreed = std::move(agreed)](const auto&) { agreed(); });
+        auto mark = [this, command = std::move(command), agreed = std::move(agreed)](bool) {
+          propose(command, [agreed](const auto&) { agreed(); });
+        };
+        master_transfers().start(runtime::kHandOverTimeoutMs / 3, std::move(mark));
       },
       std::move(done));
 }
@@ -464,7 +476,7 @@ void BrokerShard::use_changed(cluster::metadata::NodeUse use) {
   if (use == cluster::metadata::NodeUse::kStops) return;
   const bool drained = use == cluster::metadata::NodeUse::kDrained;
   if (drained == parts_->connections.drained()) return;
-  drained ? parts_->connections.drain() : parts_->connections.revive();
+  drained ? parts_->client_drain->start() : parts_->client_drain->cancel();
   if (listener_ != nullptr) listener_->drain_changed();
 }
 
@@ -503,6 +515,9 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
     case kBarrier:
     case kBarrierPassed:
       return parts_->barrier.handle(*letter);
+    case kConsumersFinished:
+    case kConsumersResumed:
+      return parts_->client_drain->handle(*letter);
     case kCheckMemory:
       if (memory_monitor_ != nullptr) memory_monitor_->raised_by(letter->from.shard);
       break;

@@ -50,6 +50,7 @@ class Alarms;
 class Authenticator;
 class BridgeRunner;
 struct BudgetTallies;
+class ClientDrain;
 class ConnectionRegistry;
 class ConnectionSet;
 class DefinitionBudget;
@@ -58,6 +59,7 @@ class DiskMonitor;
 class EventExchange;
 class Listener;
 struct LoginAttempts;
+class MasterTransfers;
 class MemoryMonitor;
 class Moves;
 class PeerCalls;
@@ -102,6 +104,8 @@ class BrokerShard : public runtime::Actor, public cluster::metadata::Observer {
   const Peers& peers() const;
   const Alarms& alarms() const;
   ConnectionSet& connections();
+  ClientDrain& client_drain();
+  MasterTransfers& master_transfers();
   BridgeRunner& bridges();
   // For shard 0: starts the shovels and federation links of all shards.
   void start_bridges();

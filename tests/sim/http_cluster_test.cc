@@ -412,8 +412,11 @@ TEST_CASE("a drained node closes its clients' connections, and takes none until 
   REQUIRE(client.await_open());
   const Response drained = t.management.ask("POST", "/app/drain");
   CHECK(drained.status == 200);
-  CHECK(Json::parse(drained.body) ==
-        Json({{"node", "sim11@localhost"}, {"drained", true}, {"queues_led", 0}}));
+  CHECK(Json::parse(drained.body) == Json({{"node", "sim11@localhost"},
+                                           {"drained", true},
+                                           {"queues_led", 0},
+                                           {"finished", true},
+                                           {"connections", 0}}));
   CHECK(t.management.node("sim11@localhost")["being_drained"] == true);
   REQUIRE(t.world.run_until([&] {
     client.poll();

@@ -1,26 +1,16 @@
-// Stopping and starting what serves, and what can be done in between; taking the node out of
-// service, and back: ours, for ringtailctl's stop_app, start_app, reset, join_cluster, drain and
-// revive.
+// Stopping and starting what serves, and what can be done in between: ours, for ringtailctl's
+// stop_app, start_app, reset and join_cluster.
 #include <openssl/crypto.h>
 
 #include "broker/http/app_control.h"
 #include "broker/http/body.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
-#include "broker/shard/broker_shard.h"
-#include "broker/shard/listener.h"
-#include "cluster/metadata/placement/mirror_placement.h"
-#include "cluster/metadata/store.h"
-#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
 namespace {
 
-using cluster::metadata::NodeRecord;
-using cluster::metadata::NodeUse;
-using cluster::metadata::QueueRecord;
-using cluster::metadata::UseNode;
 using runtime::Status;
 
 const char* name_of(AppControl::State state) {
@@ -106,43 +96,6 @@ Response join(Call& call) {
   return status.ok() ? json_response({{"already_member", already}}) : failed(status);
 }
 
-// --- maintenance -------------------------------------------------------------------------------
-
-// Of the mirrored queues that the node leads: those that nobody else could lead.
-std::size_t still_led(Call& call) {
-  std::size_t count = 0;
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
-    shard.view().for_each_queue([&](const std::shared_ptr<const QueueRecord>& record) {
-      const bool led = record->view != nullptr && !record->view->vacant() && wish_of(*record);
-      if (led && record->home == shard.shard().node()) ++count;
-    });
-  });
-  return count;
-}
-
-Response use_node(Call& call, NodeUse use) {
-  std::shared_ptr<const NodeRecord> own;
-  call.on_shard(runtime::ShardId{0},
-                [&](BrokerShard& shard) { own = shard.view().node(shard.shard().node()); });
-  if (own == nullptr) return failure(503, "app", "the node is in no cluster at present");
-  call.propose(UseNode{own->id, own->life, use});
-  return json_response({{"node", own->name},
-                        {"drained", use == NodeUse::kDrained},
-                        {"queues_led", still_led(call)}});
-}
-
-Response drain(Call& call) { return use_node(call, NodeUse::kDrained); }
-
-// Its port may have been taken meanwhile.
-Response revive(Call& call) {
-  const Response response = use_node(call, NodeUse::kOpen);
-  Status listening;
-  call.on_shard(runtime::ShardId{0}, [&listening](BrokerShard& shard) {
-    if (shard.listener() != nullptr) listening = shard.listener()->resume();
-  });
-  return listening.ok() ? response : failed(listening);
-}
-
 }  // namespace
 
 void add_app_routes(Router& router) {
@@ -169,12 +122,7 @@ void add_app_routes(Router& router) {
               own_route("Deletes the node's data and joins a cluster, like `join_cluster`",
                         "Body: `member`, such as `ringtail@host1`. 400 unless the app is stopped; "
                         "503 with the reason if the node cannot join.")});
-  router.add({"POST", "/api/app/drain", Access::kAdministrator, drain,
-              own_route("Begins maintenance mode",
-                        "Returns `node`, `drained`, and the remaining masters as `queues_led`. "
-                        "`/api/nodes` shows `being_drained`.")});
-  router.add({"POST", "/api/app/revive", Access::kAdministrator, revive,
-              own_route("Ends maintenance mode", "Returns `node`, `drained` and `queues_led`.")});
+  add_maintenance_routes(router);
   add_log_routes(router);
   add_process_routes(router);
 }

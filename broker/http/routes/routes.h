@@ -46,6 +46,7 @@ void add_definition_routes(Router& router);
 void add_app_routes(Router& router);
 void add_log_routes(Router& router);      // a part of those of the app
 void add_process_routes(Router& router);  // the same
+void add_maintenance_routes(Router& router);
 void add_page_routes(Router& router);
 // Of the port for metrics, which has no others.
 void add_metrics_routes(Router& router, const runtime::HttpConfig& config);

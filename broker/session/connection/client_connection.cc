@@ -205,6 +205,7 @@ void ClientConnection::add_session(Session& session) {
     memory_.add(ConnectionBudget::kChannelBytes);
   ++services_.traffic.channels_opened;
   publish_session_event("channel.created", session);
+  if (services_.connections.drained()) session.subscriptions().set_stopped(true);
   session_count_changed();
 }
 

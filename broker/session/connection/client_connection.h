@@ -157,6 +157,8 @@ class ClientConnection : public runtime::Actor {
   void grant_credit();
 
  private:
+  friend class DrainingConnection;
+
   struct ClosingSession {
     std::uint16_t number = 0;
     QueueClient::Notices notices;

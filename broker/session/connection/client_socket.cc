@@ -2,7 +2,14 @@
 
 namespace ringtail::broker {
 
-void ClientSocket::set_reading(bool reading) {
+void ClientSocket::hold_input(bool hold) {
+  input_held_ = hold;
+  set_reading(wants_input_);
+}
+
+void ClientSocket::set_reading(bool wanted) {
+  wants_input_ = wanted;
+  const bool reading = wanted && !input_held_;
   if (reading == reading_ || closed_) return;
   reading_ = reading;
   reading ? stream_->resume_reading() : stream_->pause_reading();

@@ -28,7 +28,12 @@ class ClientSocket {
   bool has_stream() const { return stream_ != nullptr; }
   bool closed() const { return closed_; }
   bool reading() const { return reading_; }
-  void set_reading(bool reading);
+  void set_reading(bool wanted);
+  // Overrides set_reading(true) while it is set.
+  void hold_input(bool hold);
+  // The client may still be sending when it is closed, and must not lose its output to a reset.
+  void require_linger() { must_linger_ = true; }
+  bool must_linger() const { return must_linger_; }
 
   // The protocol appends here, and calls write() at the end of the turn.
   runtime::OutChain& out() { return out_; }
@@ -62,6 +67,9 @@ class ClientSocket {
   runtime::OutChain out_;
   std::size_t writing_ = 0;  // bytes that the stream is still writing
   bool reading_ = true;
+  bool wants_input_ = true;
+  bool input_held_ = false;
+  bool must_linger_ = false;
   bool closed_ = false;
   std::uint64_t reads_ = 0;
   std::uint64_t writes_ = 0;

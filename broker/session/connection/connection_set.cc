@@ -70,11 +70,6 @@ void ConnectionSet::shut_down() {
   for_each([](ClientConnection& connection) { connection.shut_down(); });
 }
 
-void ConnectionSet::drain() {
-  drained_ = true;
-  close_if([](const ClientConnection&) { return true; }, "Node was put into maintenance mode");
-}
-
 void ConnectionSet::session_count_changed(std::uint64_t id) {
   recounted_.push_back(id);
   shard_.flush_batches_at_turn_end(*this);

@@ -60,10 +60,9 @@ class ConnectionSet final : private runtime::TurnTask {
   bool accepts_clients() const { return !shutting_down_ && !drained_; }
   bool shutting_down() const { return shutting_down_; }
   bool drained() const { return drained_; }
-  // Both close all connections.
+  void set_drained(bool drained) { drained_ = drained; }
+  // Closes all connections.
   void shut_down();
-  void drain();
-  void revive() { drained_ = false; }
 
   // The connection registry hears the new number at the end of the turn.
   void session_count_changed(std::uint64_t id);

@@ -357,6 +357,7 @@ void StreamConnection::end() {
   if (std::exchange(ending_, true)) return;
   begin_close();
   timer_->start(runtime::kCloseTimeoutMs);
+  if (socket_.must_linger()) linger();
   resume();
 }
 
