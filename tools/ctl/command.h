@@ -148,6 +148,7 @@ std::span<const Command> bridge_commands();
 std::span<const Command> list_commands();
 std::span<const Command> queue_commands();
 std::span<const Command> mirror_commands();
+std::span<const Command> stop_commands();
 std::span<const Command> replica_commands();
 std::span<const Command> stream_commands();
 std::span<const Command> stream_client_commands();

@@ -184,6 +184,7 @@ struct OwnDefault {
   std::string_view value;
 };
 constexpr std::array kOwnDefaults = {
+    OwnDefault{"await_node_may_stop", "timeout", "120"},
     OwnDefault{"await_online_nodes", "timeout", "300"},
     OwnDefault{"await_online_quorum_plus_one", "timeout", "120"},
     OwnDefault{"await_online_synchronized_mirror", "timeout", "120"},

@@ -73,6 +73,7 @@ std::vector<const Command*> all_commands(std::string_view program) {
         data_commands(),    import_commands()}) {
     add(commands);
   }
+  add(stop_commands());
   add(explain_queue_commands());
   add(stream_commands());
   add(stream_client_commands());

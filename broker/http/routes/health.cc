@@ -21,8 +21,6 @@
 #include "broker/session/connection/connection_registry.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/listener.h"
-#include "cluster/metadata/placement/mirror_placement.h"
-#include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
@@ -229,61 +227,6 @@ Response protocol_listener(Call& call) {
   return unhealthy("No active listener", details);
 }
 
-// Without this node nobody who runs would have all of it.
-bool is_critical(const QueueRecord& queue, const ClusterNodes& nodes) {
-  for (const cluster::metadata::QueueMember& member : queue.view->members) {
-    if (!member.in_sync || member.ended) continue;
-    const ClusterNode* const node = nodes.find(member.node);
-    if (node != nullptr && node->running && !node->own) return false;
-  }
-  return true;
-}
-
-// Without this node's replica a queue that confirms on a majority could confirm nothing.
-bool holds_majority(const cluster::metadata::QueueView& view, runtime::NodeId node) {
-  const auto counts = [](const auto& member) { return member.in_sync && !member.ended; };
-  const auto* own = view.member_on(node);
-  return own != nullptr && counts(*own) &&
-         std::count_if(view.members.begin(), view.members.end(), counts) <= view.quorum;
-}
-
-Json critical_queues(Call& call, const ClusterNodes& nodes, bool quorum) {
-  Json queues = Json::array();
-  for (const auto& record : queue_records(call, "")) {
-    if (record->view == nullptr || record->view->vacant()) continue;
-    if (!cluster::metadata::wish_of(*record)) continue;  // a queue that was moved keeps its view
-    if (record->type().replicates_by_default != quorum) continue;
-    const bool last = record->home == nodes.own().id && is_critical(*record, nodes);
-    if (!last && !holds_majority(*record->view, nodes.own().id)) continue;
-    queues.push_back(queue_reference_json(*record));
-    if (!last && !quorum) queues.back()["loses_majority"] = true;
-  }
-  return queues;
-}
-
-Response critical(Call& call, bool quorum, const char* reason) {
-  const ClusterNodes nodes(call);
-  if (nodes.alone()) return ok({{"reason", "single node cluster"}});
-  // A node that stops in order takes its vote with it; one that was lost keeps it.
-  if (quorum && !nodes.majority_without_own()) {
-    return unhealthy("The cluster would lose its majority if the target node is shut down",
-                     {{"queues", Json::array()}});
-  }
-  Json queues = critical_queues(call, nodes, quorum);
-  return queues.empty() ? ok() : unhealthy(reason, {{"queues", std::move(queues)}});
-}
-
-Response mirror_sync_critical(Call& call) {
-  return critical(call, false,
-                  "There are classic mirrored queues without online synchronised mirrors");
-}
-
-Response quorum_critical(Call& call) {
-  return critical(call, true,
-                  "There are quorum queues that would lose their quorum if the target node is shut "
-                  "down");
-}
-
 Response in_service(Call& call) {
   if (!ClusterNodes(call).own().drained) return ok();
   return unhealthy("The node is drained for maintenance", Json::object());
@@ -404,16 +347,7 @@ void add_health_routes(Router& router) {
               rabbit_route("Fails if no listener has that port")});
   router.add({"GET", "/api/health/checks/protocol-listener/{protocols}", kAny, protocol_listener,
               rabbit_route("Fails if one of the comma-separated protocols has no listener")});
-  router.add({"GET", "/api/health/checks/node-is-mirror-sync-critical", kAny, mirror_sync_critical,
-              rabbit_route("Fails if a mirrored classic queue depends on this node",
-                           "`queues` names those that have their master here and no synchronised "
-                           "mirror online, and those with `ha-confirm: majority` that would lose "
-                           "their majority (`loses_majority`).")});
-  router.add({"GET", "/api/health/checks/node-is-quorum-critical", kAny, quorum_critical,
-              rabbit_route("Fails if the cluster, a quorum queue or a stream would lose its "
-                           "majority without this node",
-                           "Also fails if a quorum queue has its master here and no synchronised "
-                           "mirror online. `queues` names the queues.")});
+  add_stop_check_routes(router);
   constexpr Access kProbe = Access::kProbe;
   router.add({"GET", "/api/health/checks/is-in-service", kProbe, probe<in_service>,
               rabbit_route("Fails if the node is drained")});

@@ -15,6 +15,8 @@ void add_environment_routes(Router& router);
 void add_admission_routes(Router& router);
 void add_feature_routes(Router& router);
 void add_health_routes(Router& router);
+void add_stop_check_routes(Router& router);  // a part of those
+void add_cookie_routes(Router& router);
 void add_certificate_routes(Router& router);
 void add_user_routes(Router& router);
 void add_explain_routes(Router& router);

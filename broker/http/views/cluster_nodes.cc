@@ -23,7 +23,7 @@ ClusterNodes::ClusterNodes(Call& call) {
       if (record->id != own.id) {
         const bool running = record->up && shard.peers().is_up(record->id);
         nodes_.push_back({record->id, record->name, false, running, false,
-                          record->up || !record->stopped, shard.peers().is_unreached(record->id),
+                          shard.peers().is_unreached(record->id),
                           shard.peers().shortage_of(record->id)});
       }
       ClusterNode& node = record->id == own.id ? own : nodes_.back();
@@ -65,13 +65,6 @@ const ClusterNode* ClusterNodes::named(std::string_view name) const {
   if (found != nodes_.end()) return &*found;
   const std::string aliased = aliased_node_name(name);
   return aliased.empty() ? nullptr : named(aliased);
-}
-
-bool ClusterNodes::majority_without_own() const {
-  const auto votes = [](const ClusterNode& node) { return !node.own && node.votes; };
-  const auto here = [&](const ClusterNode& node) { return votes(node) && node.running; };
-  return 2 * std::count_if(nodes_.begin(), nodes_.end(), here) >
-         std::count_if(nodes_.begin(), nodes_.end(), votes);
 }
 
 }  // namespace ringtail::broker::http

@@ -21,7 +21,6 @@ struct ClusterNode {
   bool own = false;      // the one that was asked
   bool running = false;  // its life goes on, and letters from here reach it
   bool drained = false;
-  bool votes = true;       // it counts for the cluster's majority: it is up, or was lost
   bool unreached = false;  // from here, for some time, and nobody has declared it down
   Shortage shortage = {};  // of another one
   bool witness = false;
@@ -43,8 +42,6 @@ class ClusterNodes {
   // Null when there is none.
   const ClusterNode* find(runtime::NodeId id) const;
   const ClusterNode* named(std::string_view name) const;  // or by its alias (node_alias.h)
-  // Those that run, without this one, are a majority of those that vote then.
-  bool majority_without_own() const;
 
  private:
   std::vector<ClusterNode> nodes_;

@@ -140,104 +140,13 @@ int post_upgrade(Context& context) {
 
 // --- a node that is to stop ----------------------------------------------------------------------
 
-// What may happen to queues of one kind when the node stops, in the words of RabbitMQ's tools.
-struct Danger {
-  const char* check;
-  const char* checking;  // "Checking if node x is critical for ..."
-  const char* good;      // "Node x reported no ..."
-  const char* loss;      // "queue 'q' in vhost '/' would lose ..."
-  const char* waiting;
-  const char* late;
-};
-
-constexpr Danger kMirrored = {
-    "node-is-mirror-sync-critical",
-    "data safety of any classic mirrored queues",
-    "classic mirrored queues without online synchronised mirrors",
-    "its only synchronised replica (master)",
-    "Will wait for a synchronised mirror be online for all classic mirrored queues",
-    "time is up, no synchronised mirror came online for at least some classic mirrored queues",
-};
-constexpr Danger kQuorum = {
-    "node-is-quorum-critical",
-    "quorum of any quorum queues",
-    "quorum queues with minimum quorum",
-    "quorum",
-    "Will wait for a quorum + 1 of nodes to be online for all quorum queues",
-    "time is up, no quorum + 1 online replicas came online for at least some quorum queues",
-};
-
-int check_critical(Context& context, const Danger& kind) {
-  const std::string node = context.node();
-  context.banner(fmt::format("Checking if node {} is critical for {} ...", node, kind.checking));
-  int code = kExitOk;
-  Reply reply;
-  if (!context.send({"GET", path_of({"health", "checks", kind.check})}, reply, code)) return code;
-  const Json answer = reply.json();
-  if (reply.good() && cell_text(field(answer, "reason")) == "single node cluster") {
-    return context.done(
-        "Target node seems to be the only one in a single node cluster, the check does not apply");
-  }
-  if (reply.good()) {
-    return context.done(fmt::format("Node {} reported no {}", node, kind.good));
-  }
-  const Json& queues = field(answer, "queues");
-  if (reply.status != 503 || !queues.is_array()) return context.refused(reply);
-  std::string text = queues.empty() ? cell_text(field(answer, "reason")) : "";
-  for (const Json& queue : queues) {
-    const char* const loss = field(queue, "loses_majority") == true ? "its majority" : kind.loss;
-    text += fmt::format("{}{} would lose {} if node {} is stopped", text.empty() ? "" : "\n",
-                        cell_text(field(queue, "readable_name")), loss, node);
-  }
-  return context.fail(kExitUnavailable, text);
-}
-
-int await_safe(Context& context, const Danger& kind) {
-  context.banner(fmt::format("{} for {} seconds...", kind.waiting,
-                             context.line.timeout_s().value_or(kTimeoutS)));
-  Json last;
-  do {
-    const auto reply = context.api.call({"GET", path_of({"health", "checks", kind.check})});
-    if (!reply.ok() && reply.status().code() != runtime::Code::kTimeout) {
-      return context.fail(reply.status());
-    }
-    if (reply.ok() && reply.value().good()) return context.done();
-    if (reply.ok() && reply.value().status != 503) return context.refused(reply.value());
-    if (reply.ok()) last = reply.value().json();
-  } while (context.api.pause());
-  std::string text = kind.late;
-  for (const Json& queue : field(last, "queues"))
-    text += "\n" + cell_text(field(queue, "readable_name"));
-  if (&kind == &kMirrored) text += "\nWith ha-sync-mode manual, new replicas wait for sync_queue.";
-  return context.fail(kExitTimeout, text);
-}
-
-int check_mirror_sync(Context& context) { return check_critical(context, kMirrored); }
-int check_quorum(Context& context) { return check_critical(context, kQuorum); }
-int await_mirror_sync(Context& context) { return await_safe(context, kMirrored); }
-int await_quorum(Context& context) { return await_safe(context, kQuorum); }
-
 }  // namespace
 
 std::span<const Command> mirror_commands() {
   static constexpr std::string_view kGroup = "Mirrored queues";
   static constexpr std::array kCommands = {
-      Command{kGroup, "await_online_quorum_plus_one", "[--timeout <timeout>]",
-              "Waits until all quorum queues keep their quorum without this node", 0, 0, "",
-              await_quorum},
-      Command{kGroup, "await_online_synchronized_mirror", "[--timeout <timeout>]",
-              "Waits until each master on this node has a synchronised mirror", 0, 0, "",
-              await_mirror_sync},
       Command{kGroup, "cancel_sync_queue", "[--vhost <vhost>] <queue>",
               "Cancels the synchronisation of a queue's mirrors", 1, 1, "vhost", cancel_sync_queue},
-      Command{
-          kGroup, "check_if_node_is_mirror_sync_critical", "",
-          "Fails if a master on this node has no synchronised mirror", 0, 0, "", check_mirror_sync,
-          "Exits with 69 and lists the mirrored queues that have their master on this node and\n"
-          "no synchronised mirror online. Stopping the node would make them unavailable."},
-      Command{kGroup, "check_if_node_is_quorum_critical", "",
-              "Fails if stopping this node would break a quorum", 0, 0, "", check_quorum,
-              "Exits with 69 if a quorum queue or the cluster itself would lose its majority."},
       Command{kGroup, "drain", "[--grace-period <seconds>] [--timeout <timeout>]",
               "Puts the node into maintenance mode", 0, 0, "grace-period", drain,
               "Transfers the masters of replicated queues to other nodes, closes the client\n"

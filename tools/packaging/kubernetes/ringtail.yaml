@@ -199,8 +199,8 @@ spec:
                   - bash
                   - -c
                   - |
-                    ringtailctl await_online_synchronized_mirror --timeout 300
-                    ringtailctl drain
+                    ringtailctl await_node_may_stop --timeout 300
+                    ringtailctl drain --timeout 240
           resources:
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}
