@@ -358,7 +358,8 @@ Status App::wipe(const std::string& join) {
   runtime::UvSideEnv side;
   runtime::Disk& disk = side.env().disk();
   auto opened =
-      cluster::open_data_directory(side.env(), config_.data_dir, config_.cluster.cookie_file);
+      cluster::open_data_directory(side.env(), config_.data_dir, config_.cluster.cookie_file,
+                                   config_.cluster.previous_cookie_file);
   if (!opened.ok()) return opened.status();
   RT_TRY(cluster::wipe_data_directory(disk, config_.data_dir));
   static_cast<void>(runtime::reopen_log());  // it may have been in there

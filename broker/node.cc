@@ -76,7 +76,8 @@ Status await_status(runtime::UvShard& shard, const std::function<void(StatusCall
 struct AbsentNode {
   Status open(const runtime::Config& config) {
     auto opened =
-        cluster::open_data_directory(side.env(), config.data_dir, config.cluster.cookie_file);
+        cluster::open_data_directory(side.env(), config.data_dir, config.cluster.cookie_file,
+                                     config.cluster.previous_cookie_file);
     RT_TRY(opened.status());
     directory = std::move(opened).value();
     auto loaded = load_link_tls(config);
@@ -146,7 +147,8 @@ Node::Node(runtime::Config config, http::AppControl* app)
 Status Node::read_data_directory() {
   runtime::UvSideEnv side;
   auto opened =
-      cluster::open_data_directory(side.env(), config_.data_dir, config_.cluster.cookie_file);
+      cluster::open_data_directory(side.env(), config_.data_dir, config_.cluster.cookie_file,
+                                   config_.cluster.previous_cookie_file);
   if (!opened.ok()) return opened.status();
   shared_->data_directory = std::move(opened).value();
   const Status formation = check_formation(config_, shared_->data_directory);
@@ -299,8 +301,9 @@ Status Node::serve_http() {
   facts.app = app_;
   facts.disk_failed = &disk_failed_;
   facts.clock_skew_ms = &clock_skew_ms_;
-  facts.cookie_hash = base64_encode(
-      hash_password(cluster::metadata::PasswordHashing::kMd5, shared_->data_directory.cookie, ""));
+  facts.cookie_hash = base64_encode(hash_password(cluster::metadata::PasswordHashing::kMd5,
+                                                  shared_->data_directory.cookie.current, ""));
+  facts.cookies = &shared_->data_directory.cookie;
   const auto add_listener = [&facts](std::string protocol, const std::string& name) {
     HostPort where = split_host_port(name);
     facts.listeners.push_back({std::move(protocol), std::move(where.host), where.port});

@@ -222,6 +222,9 @@ void ControlPlane::restore_step() {
   if (!point) {
     if (self_.now_ms() < next_awaited_ms_) return;
     next_awaited_ms_ = self_.now_ms() + 5 * kAwaitedMs;
+    if (const std::string mismatch = members_.cookie_mismatch(); !mismatch.empty()) {
+      return log(LogLevel::kWarning, "cluster", "waiting for {}", mismatch);
+    }
     return log(LogLevel::kWarning, "cluster",
                "waiting for the other voters, to restore the Raft log; if this node was the only "
                "voter, run force_boot on the node that stopped last before it");
@@ -540,6 +543,7 @@ void ControlPlane::tell_what_is_awaited(std::uint64_t now) {
 
 std::string ControlPlane::awaited() const {
   if (state_ == State::kForming && formation_ != nullptr) return formation_->awaited();
+  if (state_ == State::kRestoring) return members_.cookie_mismatch();
   if (state_ != State::kComing) return {};
   return members_.awaited(succession_.advice());
 }

@@ -23,10 +23,26 @@ std::string parent_of(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
+Result<Cookies> load_cookies(runtime::Env& env, const std::string& data_dir,
+                             const std::string& file, const std::string& previous_file) {
+  const auto previous = read_cookie(
+      env.disk(), previous_file.empty() ? data_dir + "/previous_cookie" : previous_file);
+  if (!previous.ok() && (!previous_file.empty() || previous.status().code() != Code::kNotFound)) {
+    return previous.status().within("previous_cookie_file");
+  }
+  const std::string path = file.empty() ? data_dir + "/cookie" : file;
+  // A cookie that was generated during a rotation would differ from node to node.
+  const auto current =
+      previous.ok() ? read_cookie(env.disk(), path) : load_cookie(env.disk(), path, env.rng());
+  RT_TRY(current.status());
+  return Cookies(current.value(), previous.ok() ? previous.value() : std::string());
+}
+
 }  // namespace
 
 Result<DataDirectory> open_data_directory(runtime::Env& env, const std::string& data_dir,
-                                          const std::string& cookie_file) {
+                                          const std::string& cookie_file,
+                                          const std::string& previous_cookie_file) {
   const std::string context = "data directory " + data_dir;
   runtime::Disk& disk = env.disk();
   if (Status made = disk.make_directory(data_dir); !made.ok()) return made.within(context);
@@ -46,8 +62,7 @@ Result<DataDirectory> open_data_directory(runtime::Env& env, const std::string& 
   (void)disk.sync_directory(parent_of(data_dir));
   auto identity = load_identity(disk, data_dir, env.rng());
   if (!identity.ok()) return identity.status().within(context);
-  auto cookie =
-      load_cookie(disk, cookie_file.empty() ? data_dir + "/cookie" : cookie_file, env.rng());
+  auto cookie = load_cookies(env, data_dir, cookie_file, previous_cookie_file);
   if (!cookie.ok()) return cookie.status();
   const auto names = disk.list(data_dir);
   if (!names.ok()) return names.status().within(context);
@@ -119,7 +134,9 @@ Status wipe_data_directory(runtime::Disk& disk, const std::string& data_dir) {
       names.value().begin(), names.value().end(),
       [&place](const std::string& a, const std::string& b) { return place(a) < place(b); });
   for (const std::string& name : names.value()) {
-    if (name == "lock" || name == "cookie" || name == runtime::kLocalSocketName) continue;
+    if (name == "lock" || name == "cookie" || name == "previous_cookie" ||
+        name == runtime::kLocalSocketName)
+      continue;
     RT_TRY(disk.remove_tree(data_dir + "/" + name));
     if (place(name) == 0) RT_TRY(disk.sync_directory(data_dir));
   }

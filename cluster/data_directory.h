@@ -7,13 +7,14 @@
 
 #include "broker/runtime/env.h"
 #include "cluster/identity.h"
+#include "cluster/link/cookies.h"
 
 namespace ringtail::cluster {
 
 struct DataDirectory {
   std::unique_ptr<runtime::FileLock> lock;
   Identity identity;
-  std::string cookie;
+  Cookies cookie;
   bool force_boot = false;
   // A member of the cluster that the node joins, or joined, as set_join() has it; empty: none.
   std::string join;
@@ -23,8 +24,10 @@ struct DataDirectory {
 };
 
 // Makes it if need be. `cookie_file` empty: `cookie` in it. kBusy: another node uses it.
+// `previous_cookie_file` empty: `previous_cookie` in it, if that exists.
 runtime::Result<DataDirectory> open_data_directory(runtime::Env& env, const std::string& data_dir,
-                                                   const std::string& cookie_file);
+                                                   const std::string& cookie_file,
+                                                   const std::string& previous_cookie_file = {});
 
 // The node of this directory, which is empty otherwise, is to join that member's cluster
 // ("host:port" or "name@host") at its next start.

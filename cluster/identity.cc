@@ -158,7 +158,7 @@ Status save_identity(runtime::Disk& disk, const std::string& data_dir, const Ide
 }
 
 Result<std::string> load_cookie(runtime::Disk& disk, const std::string& path, runtime::Rng& rng) {
-  Result<std::string> content = disk.content(path);
+  Result<std::string> content = read_cookie(disk, path);
   if (!content.ok() && content.status().code() == Code::kNotFound) {
     std::array<std::uint8_t, kCookieBytes> bytes;
     rng.fill_secure(bytes);
@@ -166,6 +166,11 @@ Result<std::string> load_cookie(runtime::Disk& disk, const std::string& path, ru
     RT_TRY(disk.replace(path, cookie + "\n"));
     return cookie;
   }
+  return content;
+}
+
+Result<std::string> read_cookie(runtime::Disk& disk, const std::string& path) {
+  const Result<std::string> content = disk.content(path);
   if (!content.ok()) return content.status();
   const Result<bool> open = disk.readable_by_others(path);
   if (!open.ok()) return open.status();

@@ -45,6 +45,8 @@ runtime::Status save_identity(runtime::Disk& disk, const std::string& data_dir,
 // alone, where there is no such file. kInvalid: others may read it, or it is empty.
 runtime::Result<std::string> load_cookie(runtime::Disk& disk, const std::string& path,
                                          runtime::Rng& rng);
+// The same, but a missing file is kNotFound.
+runtime::Result<std::string> read_cookie(runtime::Disk& disk, const std::string& path);
 
 // "00c0ffee..." of 32 digits.
 std::string to_text(const ClusterId& cluster);

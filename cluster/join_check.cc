@@ -26,7 +26,7 @@ std::string objection(const ControlAnswer& from, const wire::Answer& answer) {
 
 }  // namespace
 
-JoinCheck::JoinCheck(runtime::Shard& shard, std::string_view cookie, const LinkTls* tls,
+JoinCheck::JoinCheck(runtime::Shard& shard, const Cookies& cookie, const LinkTls* tls,
                      MemberAddress own)
     : own_(std::move(own)), hub_(shard, 0, cookie, {}, *this, tls) {
   LinkIdentity identity;

@@ -12,6 +12,7 @@
 
 #include "broker/runtime/lifeline.h"
 #include "broker/runtime/shard.h"
+#include "cluster/link/cookies.h"
 #include "cluster/link/link_hub.h"
 #include "cluster/membership.h"
 
@@ -20,7 +21,7 @@ namespace ringtail::cluster {
 class JoinCheck final : private ControlReceiver {
  public:
   // `own`: as the node would join. `cookie` and `tls` as a LinkHub has them.
-  JoinCheck(runtime::Shard& shard, std::string_view cookie, const LinkTls* tls, MemberAddress own);
+  JoinCheck(runtime::Shard& shard, const Cookies& cookie, const LinkTls* tls, MemberAddress own);
 
   // Listens on these addresses at its own port, and asks; `done` runs once. Not ok: whom it has
   // asked, and what stands against it.

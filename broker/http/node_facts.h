@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "broker/runtime/config/config.h"
+#include "cluster/link/cookies.h"
 
 namespace ringtail::broker::http {
 
@@ -28,9 +29,10 @@ struct NodeFacts {
   // Base64 of its MD5, as RabbitMQ shows it; empty while the app is stopped.
   std::string cookie_hash = {};
   std::string cluster_id = {};
-  std::uint64_t started_ms = 0;       // since 1970
-  AppControl* app = nullptr;          // outlives the server
-  TrafficHistory* history = nullptr;  // the same; null: none is kept
+  std::uint64_t started_ms = 0;               // since 1970
+  AppControl* app = nullptr;                  // outlives the server
+  TrafficHistory* history = nullptr;          // the same; null: none is kept
+  const cluster::Cookies* cookies = nullptr;  // null: the app is stopped
 };
 
 }  // namespace ringtail::broker::http

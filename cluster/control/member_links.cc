@@ -239,6 +239,18 @@ std::string MemberLinks::name_of(NodeId node) const {
   return name.empty() ? std::to_string(node.value) : name;
 }
 
+std::string MemberLinks::cookie_mismatch() const {
+  std::set<std::string> refusing;
+  for (const NodeId node : linked_) {
+    if (self_.bus().last_end(node) == LinkEnd::kUnproven) refusing.insert(name_of(node));
+  }
+  if (refusing.empty()) return {};
+  return list_of(refusing) +
+         " to accept this node's cookie: the cookies differ; give all nodes the same cookie file, "
+         "or during a rotation keep the old cookie in previous_cookie_file, and restart the node "
+         "that you changed";
+}
+
 std::string MemberLinks::awaited(const std::string& advice) const {
   const ControlBus& links = self_.bus();
   std::set<std::string> deaf;  // reachable nodes that have no link to this one
@@ -254,6 +266,7 @@ std::string MemberLinks::awaited(const std::string& advice) const {
   }
   if (self_.raft.leader().value != 0)
     return name_of(self_.raft.leader()) + " to let this node serve";
+  if (std::string mismatch = cookie_mismatch(); !mismatch.empty()) return mismatch;
   std::set<NodeId> voters;
   for (const raft::Server& server : self_.raft.members()) {
     if (server.role == raft::Role::kVoter) voters.insert(server.id);
@@ -261,7 +274,9 @@ std::string MemberLinks::awaited(const std::string& advice) const {
   voters.erase(self_.id());
   std::set<std::string> missing;
   for (const NodeId node : voters) {
-    if (!links.is_connected(node)) missing.insert(name_of(node));
+    if (links.is_connected(node)) continue;
+    if (!links.last_end(node)) return "a majority of the cluster: connecting to " + name_of(node);
+    missing.insert(name_of(node));
   }
   if (missing.empty()) return "a majority of the cluster to elect a leader";
   return "a majority of the cluster: not reached: " + list_of(missing) + "; if lost for good, " +

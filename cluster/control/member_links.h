@@ -27,6 +27,8 @@ class MemberLinks {
   std::string name_of(runtime::NodeId node) const;
   // Tells an operator what a starting node waits for. `advice` applies if voters are missing.
   std::string awaited(const std::string& advice) const;
+  // The same if other nodes refuse this node's cookie; otherwise empty.
+  std::string cookie_mismatch() const;
   // Decides whether to accept an incoming control link.
   Refusal admit_control(const LinkHello& hello, std::string& reason) const;
 

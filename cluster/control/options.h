@@ -8,6 +8,7 @@
 
 #include "cluster/formation.h"
 #include "cluster/identity.h"
+#include "cluster/link/cookies.h"
 #include "cluster/liveness.h"
 
 namespace ringtail::cluster {
@@ -20,7 +21,7 @@ struct ControlPlaneOptions {
   std::string host;  // where peers reach this node
   std::string zone;  // empty: none
   std::string data_dir;
-  std::string cookie;
+  Cookies cookie;
   LinkTls* tls = nullptr;  // loaded; outlives the control plane. Null: links are not encrypted
   std::vector<std::string> bind;  // numeric addresses to listen on
   std::uint16_t port = 25672;     // 0: any free one

@@ -26,8 +26,8 @@ void ControlBus::Burial::turn_end() noexcept {
   }
 }
 
-ControlBus::ControlBus(runtime::Shard& shard, std::string_view cookie,
-                       const ControlOptions& options, ControlReceiver& receiver, const LinkTls* tls)
+ControlBus::ControlBus(runtime::Shard& shard, const Cookies& cookie, const ControlOptions& options,
+                       ControlReceiver& receiver, const LinkTls* tls)
     : shard_(shard),
       security_(shard.env(), cookie, tls),
       options_(options),
@@ -106,6 +106,11 @@ bool ControlBus::is_transferring(NodeId node) const {
 bool ControlBus::is_connected(NodeId node) const {
   const auto found = peers_.find(node);
   return found != peers_.end() && found->second->link().is_open();
+}
+
+std::optional<LinkEnd> ControlBus::last_end(NodeId node) const {
+  const auto found = peers_.find(node);
+  return found == peers_.end() ? LinkEnd::kUnreachable : found->second->link().last_end();
 }
 
 std::string ControlBus::peer_name(NodeId node) const {

@@ -12,12 +12,14 @@
 #include <list>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "broker/runtime/shard.h"
+#include "cluster/link/cookies.h"
 #include "cluster/link/link_identity.h"
 #include "cluster/link/peer_link.h"
 #include "cluster/link/peer_listener.h"
@@ -65,8 +67,8 @@ struct ControlAnswer {
 
 class ControlBus {
  public:
-  // `cookie` and `tls` (null: links are not encrypted) outlive this.
-  ControlBus(runtime::Shard& shard, std::string_view cookie, const ControlOptions& options,
+  // `tls` (null: links are not encrypted) outlives this.
+  ControlBus(runtime::Shard& shard, const Cookies& cookie, const ControlOptions& options,
              ControlReceiver& receiver, const LinkTls* tls = nullptr);
   ~ControlBus();
   ControlBus(const ControlBus&) = delete;
@@ -80,6 +82,8 @@ class ControlBus {
   // Ends the connection that this node has made to us, if there is one.
   void end_inbound(runtime::NodeId node);
   bool is_connected(runtime::NodeId node) const;
+  // As PeerLink::last_end(); kUnreachable if the node is no peer.
+  std::optional<LinkEnd> last_end(runtime::NodeId node) const;
   // A large message is on its way to the node. A link without progress is closed, which ends this.
   bool is_transferring(runtime::NodeId node) const;
   // As add_peer() has it; empty: it is no peer.

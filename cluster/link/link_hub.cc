@@ -4,7 +4,7 @@
 
 namespace ringtail::cluster {
 
-LinkHub::LinkHub(runtime::Shard& shard, std::uint16_t data_shards, std::string_view cookie,
+LinkHub::LinkHub(runtime::Shard& shard, std::uint16_t data_shards, const Cookies& cookie,
                  const ControlOptions& options, ControlReceiver& receiver, const LinkTls* tls)
     : directory_(shard, data_shards),
       control_(shard, cookie, options, receiver, tls),

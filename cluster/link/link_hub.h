@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "cluster/link/control_bus.h"
+#include "cluster/link/cookies.h"
 #include "cluster/link/peer_directory.h"
 #include "cluster/link/peer_listener.h"
 
@@ -16,7 +17,7 @@ namespace ringtail::cluster {
 class LinkHub final : private PeerListenerOwner {
  public:
   // On the control shard, whose id is data_shards. The rest outlives this.
-  LinkHub(runtime::Shard& shard, std::uint16_t data_shards, std::string_view cookie,
+  LinkHub(runtime::Shard& shard, std::uint16_t data_shards, const Cookies& cookie,
           const ControlOptions& options, ControlReceiver& receiver, const LinkTls* tls = nullptr);
 
   // Before listening: who this node is; again when its cluster, life or name changes.

@@ -39,7 +39,7 @@ Status LinkTls::install(const TlsFiles& files) {
   return {};
 }
 
-LinkSecurity::LinkSecurity(runtime::Env& env, std::string_view cookie, const LinkTls* tls)
+LinkSecurity::LinkSecurity(runtime::Env& env, const Cookies& cookie, const LinkTls* tls)
     : cookie_(cookie),
       tls_(tls),
       handshakes_(env, kHandshakeTimeoutMs, runtime::kTlsHandshakesMax) {}

@@ -14,6 +14,7 @@
 #include "broker/runtime/tls/tls_context.h"
 #include "broker/runtime/tls/tls_handshakes.h"
 #include "broker/runtime/tls/tls_reloader.h"
+#include "cluster/link/cookies.h"
 
 namespace ringtail::cluster {
 
@@ -49,9 +50,9 @@ class LinkTls {
 class LinkSecurity {
  public:
   // All outlive this; `tls` null: links are not encrypted.
-  LinkSecurity(runtime::Env& env, std::string_view cookie, const LinkTls* tls);
+  LinkSecurity(runtime::Env& env, const Cookies& cookie, const LinkTls* tls);
 
-  std::string_view cookie() const { return cookie_; }
+  const Cookies& cookie() const { return cookie_; }
   bool has_tls() const { return tls_ != nullptr; }
   // What is spoken behind the handshake of the dialing end, and of the accepting one; the stream
   // itself without TLS. To be started.
@@ -59,7 +60,7 @@ class LinkSecurity {
   std::unique_ptr<runtime::Stream> accepted(std::unique_ptr<runtime::Stream> stream);
 
  private:
-  const std::string_view cookie_;
+  const Cookies cookie_;
   const LinkTls* const tls_;
   runtime::TlsHandshakes handshakes_;
 };

@@ -27,7 +27,7 @@ constexpr std::size_t kHeaderKept = 1024 * 1024;
 
 }  // namespace
 
-MessageBus::MessageBus(runtime::Shard& shard, std::uint16_t data_shards, std::string_view cookie,
+MessageBus::MessageBus(runtime::Shard& shard, std::uint16_t data_shards, const Cookies& cookie,
                        const runtime::LetterCodecs& codecs, const LinkTls* tls)
     : shard_(shard),
       data_shards_(data_shards),

@@ -26,6 +26,7 @@
 
 #include "broker/runtime/envelope.h"
 #include "broker/runtime/shard.h"
+#include "cluster/link/cookies.h"
 #include "cluster/link/envelope_stream.h"
 #include "cluster/link/link_tls.h"
 #include "cluster/link/peer_letters.h"
@@ -40,7 +41,7 @@ class MessageBus final : public runtime::Actor,
  public:
   // The node's data shards have the ids 0 to data_shards - 1, its control shard the id data_shards.
   // The rest outlives this.
-  MessageBus(runtime::Shard& shard, std::uint16_t data_shards, std::string_view cookie,
+  MessageBus(runtime::Shard& shard, std::uint16_t data_shards, const Cookies& cookie,
              const runtime::LetterCodecs& codecs, const LinkTls* tls = nullptr);
   ~MessageBus() override;
   MessageBus(const MessageBus&) = delete;

@@ -307,7 +307,7 @@ AcceptorHandshake::Step AcceptorHandshake::fail(std::string text) {
   return Step::kFailed;
 }
 
-AcceptorHandshake::Step AcceptorHandshake::take(std::string_view cookie,
+AcceptorHandshake::Step AcceptorHandshake::take(const Cookies& cookie,
                                                 std::span<const std::uint8_t>& data,
                                                 std::string& send) {
   if (!failure_.ok()) return Step::kFailed;
@@ -342,10 +342,14 @@ AcceptorHandshake::Step AcceptorHandshake::greeting(std::string& send) {
   return Step::kSend;
 }
 
-AcceptorHandshake::Step AcceptorHandshake::hello(std::string_view cookie) {
+AcceptorHandshake::Step AcceptorHandshake::hello(const Cookies& cookie) {
   // CL1: nothing of the hello is looked at before its proof.
   const Proven message = split(input_);
-  if (!proves(message.proof, prove(cookie, kDialerLabel, transcript_, message.said))) {
+  const auto is_proven_by = [&](std::string_view secret) {
+    return proves(message.proof, prove(secret, kDialerLabel, transcript_, message.said));
+  };
+  by_previous_ = !cookie.previous.empty() && is_proven_by(cookie.previous);
+  if (!is_proven_by(cookie.current) && !by_previous_) {
     return fail("it does not prove that it has the cookie");
   }
   Fields fields(message.said.substr(2));
@@ -365,7 +369,7 @@ AcceptorHandshake::Step AcceptorHandshake::hello(std::string_view cookie) {
   return Step::kProven;
 }
 
-std::string AcceptorHandshake::answer(std::string_view cookie, const LinkWelcome& welcome) const {
+std::string AcceptorHandshake::answer(const Cookies& cookie, const LinkWelcome& welcome) const {
   RT_CHECK(state_ == State::kProven, "an answer to who has not proven himself");
   std::string fields;
   append_number(fields, static_cast<std::uint8_t>(welcome.refusal));
@@ -373,7 +377,8 @@ std::string AcceptorHandshake::answer(std::string_view cookie, const LinkWelcome
   append_identity(fields, welcome.identity);
   append_number(fields, welcome.last_received);
   std::string out = sized(fields);
-  append_proof(out, prove(cookie, kAcceptorLabel, transcript_, out));
+  const std::string& secret = by_previous_ ? cookie.previous : cookie.current;
+  append_proof(out, prove(secret, kAcceptorLabel, transcript_, out));
   return out;
 }
 

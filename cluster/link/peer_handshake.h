@@ -20,6 +20,7 @@
 #include <string_view>
 
 #include "broker/runtime/status.h"
+#include "cluster/link/cookies.h"
 #include "cluster/link/link_identity.h"
 
 namespace ringtail::cluster {
@@ -117,19 +118,20 @@ class AcceptorHandshake {
 
   explicit AcceptorHandshake(const Nonce& nonce) : nonce_(nonce) {}
 
-  Step take(std::string_view cookie, std::span<const std::uint8_t>& data, std::string& send);
+  // Accepts a proof by either cookie. The answer is proven by the same one.
+  Step take(const Cookies& cookie, std::span<const std::uint8_t>& data, std::string& send);
   // What was proven.
   const LinkHello& hello() const { return hello_; }
   const runtime::Status& failure() const { return failure_; }
 
   // The answer, to be sent: a welcome, or (with `refusal` set) a refusal.
-  std::string answer(std::string_view cookie, const LinkWelcome& welcome) const;
+  std::string answer(const Cookies& cookie, const LinkWelcome& welcome) const;
 
  private:
   enum class State : std::uint8_t { kAwaitsGreeting, kAwaitsHello, kProven };
 
   Step greeting(std::string& send);
-  Step hello(std::string_view cookie);
+  Step hello(const Cookies& cookie);
   Step fail(std::string text);
 
   State state_ = State::kAwaitsGreeting;
@@ -137,6 +139,7 @@ class AcceptorHandshake {
   std::string transcript_;  // greeting, challenge, hello with its proof
   std::string input_;
   LinkHello hello_;
+  bool by_previous_ = false;
   runtime::Status failure_;
 };
 

@@ -221,7 +221,9 @@ void PeerLink::on_read(std::span<std::uint8_t> data) noexcept {
 // True: the link is open, and `data` is what follows.
 bool PeerLink::shake_hands(std::span<const std::uint8_t>& data) {
   std::string send;
-  switch (handshake_->take(security_.cookie(), data, send)) {
+  const Cookies& cookies = security_.cookie();
+  switch (
+      handshake_->take(uses_previous_cookie_ ? cookies.previous : cookies.current, data, send)) {
     case DialerHandshake::Step::kMore:
       return false;
     case DialerHandshake::Step::kSend:
@@ -298,6 +300,7 @@ void PeerLink::open() {
   timer_->stop();
   opened_ms_ = env_.clock().monotonic_ms();
   transition(State::kOpen);
+  last_end_.reset();
   quiet_.reset();
   refused_since_ms_.reset();
   owner_.link_opened(*this, std::exchange(welcome_, {}));
@@ -313,9 +316,21 @@ void PeerLink::on_closed(const Status& status) noexcept {
   const LinkEnd end = rejected ? LinkEnd::kRejected : end_of(status);
   // A wrong cookie gets no reason.
   if (state_ == State::kHandshake && has_shown_proof_ && end == LinkEnd::kClosed) {
-    return fail(LinkEnd::kUnproven, {});
+    return proof_refused();
   }
   fail(end, status);
+}
+
+// The owner hears of a failure only after both cookies were tried.
+void PeerLink::proof_refused() {
+  if (uses_previous_cookie_ || security_.cookie().previous.empty()) {
+    return fail(LinkEnd::kUnproven, {});
+  }
+  uses_previous_cookie_ = true;
+  stream_.reset();
+  handshake_.reset();
+  transition(State::kWaiting);
+  timer_->start(0);
 }
 
 void PeerLink::fail(LinkEnd end, const Status& status) {
@@ -326,6 +341,8 @@ void PeerLink::fail(LinkEnd end, const Status& status) {
   stream_.reset();
   handshake_.reset();
   timer_->stop();
+  uses_previous_cookie_ = false;
+  last_end_ = end;
   complain(end, status, now);
   if (was_open) {
     // At once after a loss; but not for ever when each connection is lost as soon as it stands.

@@ -82,6 +82,8 @@ class PeerLink final : public runtime::StreamEvents {
 
   const LinkSetup& setup() const { return setup_; }
   bool is_open() const { return state_ == State::kOpen; }
+  // Why the last attempt or connection ended. None: the link is open, or in its first attempt.
+  std::optional<LinkEnd> last_end() const { return last_end_; }
   // When the last attempt began, of Clock::boot_ms().
   std::uint64_t tried_ms() const { return tried_ms_; }
   // Open, and no earlier write under way.
@@ -119,6 +121,7 @@ class PeerLink final : public runtime::StreamEvents {
   void welcomed();
   bool secured(std::span<const std::uint8_t>& data);
   void open();
+  void proof_refused();
   void timer_fired();
   void wait();
   void complain(LinkEnd end, const runtime::Status& status, std::uint64_t now_ms);
@@ -138,6 +141,8 @@ class PeerLink final : public runtime::StreamEvents {
   std::unique_ptr<runtime::Stream> stream_;
   std::optional<DialerHandshake> handshake_;
   bool has_shown_proof_ = false;
+  bool uses_previous_cookie_ = false;  // in this attempt
+  std::optional<LinkEnd> last_end_;
   LinkWelcome welcome_;
   std::uint64_t tried_ms_ = 0;
   std::uint64_t opened_ms_ = 0;

@@ -151,7 +151,7 @@ class PeerListener::Reception final : public runtime::StreamEvents {
   State state_ = State::kHandshake;
 };
 
-PeerListener::PeerListener(runtime::Env& env, std::string_view cookie, PeerListenerOwner& owner)
+PeerListener::PeerListener(runtime::Env& env, const Cookies& cookie, PeerListenerOwner& owner)
     : env_(env), cookie_(cookie), owner_(owner) {}
 
 PeerListener::~PeerListener() = default;

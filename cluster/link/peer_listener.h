@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "broker/runtime/env.h"
+#include "cluster/link/cookies.h"
 #include "cluster/link/peer_handshake.h"
 #include "cluster/quiet_log.h"
 
@@ -34,8 +35,8 @@ class PeerListenerOwner {
 
 class PeerListener {
  public:
-  // `cookie`, `env` and `owner` outlive this.
-  PeerListener(runtime::Env& env, std::string_view cookie, PeerListenerOwner& owner);
+  // `env` and `owner` outlive this.
+  PeerListener(runtime::Env& env, const Cookies& cookie, PeerListenerOwner& owner);
   ~PeerListener();
   PeerListener(const PeerListener&) = delete;
   PeerListener& operator=(const PeerListener&) = delete;
@@ -63,7 +64,7 @@ class PeerListener {
   void note(const std::string& line);
 
   runtime::Env& env_;
-  const std::string_view cookie_;
+  const Cookies cookie_;
   PeerListenerOwner& owner_;
   std::function<void(const std::string&)> member_called_;
   std::vector<std::unique_ptr<runtime::Listener>> listeners_;

@@ -325,6 +325,7 @@ OWN = [
     *rows('''GET app
              GET health/checks/node-is-mirror-sync-critical''', rule=managers),
     *rows('''GET health/checks/queues
+             GET health/checks/node-may-stop
              GET overview/samples
              GET nodes/<{node}>/decommission
              GET nodes/<{node}>/vm-memory-high-watermark
@@ -337,6 +338,7 @@ OWN = [
              GET app/cipher-suites
              GET app/log
              GET app/process
+             GET cookies
              GET app/resolver
              GET app/resolver/<ipv4>/<127.0.0.1>
              GET app/shards

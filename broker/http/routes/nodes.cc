@@ -80,10 +80,8 @@ Json partitions_json(const ClusterNodes& nodes) {
 }
 
 Json config_files_json(const runtime::Config& config) {
-  Json files = Json::array();
-  for (const std::string* file : {&config.config_file, &config.advanced_config_file}) {
-    if (!file->empty()) files.push_back(*file);
-  }
+  Json files = config.config_files;
+  if (!config.advanced_config_file.empty()) files.push_back(config.advanced_config_file);
   return files;
 }
 

@@ -193,6 +193,7 @@ void add_routes(Router& router) {
   add_backup_routes(router);
   add_deleted_queue_routes(router);
   add_health_routes(router);
+  add_cookie_routes(router);
   add_certificate_routes(router);
   add_user_routes(router);
   add_explain_routes(router);

@@ -167,6 +167,7 @@ Result<Config> build_config(const ConfigSources& sources, ConfigLines lines,
   ConfigDraft draft;
   Config& config = draft.config;
   config.config_file = sources.main_file;
+  config.config_files = sources.lines.files();
   config.plugins = sources.plugins;
   config.event_exchange = config.plugins.contains(kEventExchangePlugin);
   lines.prepend(sources.defaults.all());

@@ -134,6 +134,7 @@ struct ClusterConfig {
   DiscoveryConfig discovery;
   std::string address;      // the one address of the cluster port; empty: every address of `bind`
   std::string cookie_file;  // empty: `cookie` in the data directory
+  std::string previous_cookie_file;  // empty: `previous_cookie` there, if it exists
   // Of the links, cluster_ssl_options.*; without a certificate they are not encrypted.
   TlsConfig tls = {
       .keys = "cluster_ssl_options", .verify_peer = true, .fail_if_no_peer_cert = true};
@@ -227,8 +228,9 @@ struct Config {
   std::string definitions_file;  // load_definitions; empty: none
   // Connections that the kernel keeps for a listener until they are accepted.
   std::uint16_t tcp_backlog = kListenBacklog;
-  unsigned shards = 0;      // set by parse_command_line(): cores available less one
-  std::string config_file;  // empty: none
+  unsigned shards = 0;                    // set by parse_command_line(): cores available less one
+  std::string config_file;                // empty: none
+  std::vector<std::string> config_files;  // that one, those of conf.d and those included
   // Empty: none is read.
   std::string advanced_config_file;
   bool advanced_config_is_named = false;  // otherwise it must not stop the start

@@ -211,6 +211,12 @@ std::string apply_cookie_file(ConfigDraft& draft, std::string_view value) {
   return {};
 }
 
+std::string apply_previous_cookie_file(ConfigDraft& draft, std::string_view value) {
+  if (value.empty() || value.find('\0') != std::string_view::npos) return "is not a file name";
+  draft.config.cluster.previous_cookie_file = value;
+  return {};
+}
+
 std::string apply_heartbeat_interval(ConfigDraft& draft, std::string_view value) {
   return apply_time(draft.config.cluster.heartbeat_ms, value);
 }

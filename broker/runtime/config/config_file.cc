@@ -147,7 +147,8 @@ bool is_key_within(std::string_view key, std::string_view family) {
 }
 
 Status ConfigLines::add_file(const std::string& path) {
-  if (++files_ > kConfigFilesMax) {
+  files_.push_back(path);
+  if (files_.size() > kConfigFilesMax) {
     return {Code::kInvalid,
             "more than 1000 config files: does " + in_quotes(path) + " include itself?"};
   }

@@ -36,6 +36,8 @@ class ConfigLines {
   void prepend(const std::vector<Line>& lines);
 
   const std::vector<Line>& all() const { return lines_; }
+  // In the order in which they were opened.
+  const std::vector<std::string>& files() const { return files_; }
   // Null: no key is within that family.
   const Line* find_within(std::string_view family) const;
   void remove_within(std::string_view family);
@@ -50,7 +52,7 @@ class ConfigLines {
 
   std::vector<Line> lines_;
   std::set<std::string> variables_;
-  std::size_t files_ = 0;
+  std::vector<std::string> files_;
 };
 
 }  // namespace ringtail::runtime

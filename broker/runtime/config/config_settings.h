@@ -99,6 +99,7 @@ std::string apply_metrics_port(ConfigDraft& draft, std::string_view value);
 std::string apply_definitions(ConfigDraft& draft, std::string_view value);
 std::string apply_cluster_port(ConfigDraft& draft, std::string_view value);
 std::string apply_join(ConfigDraft& draft, std::string_view value);
+std::string apply_previous_cookie_file(ConfigDraft& draft, std::string_view value);
 std::string apply_cookie_file(ConfigDraft& draft, std::string_view value);
 std::string apply_heartbeat_interval(ConfigDraft& draft, std::string_view value);
 std::string apply_lease(ConfigDraft& draft, std::string_view value);

@@ -55,7 +55,7 @@ LinkHello hello() {
 
 // Both sides, and what each said.
 struct Pair {
-  explicit Pair(const LinkHello& dialer_hello = hello(), std::string acceptor_cookie = kCookie)
+  explicit Pair(const LinkHello& dialer_hello = hello(), Cookies acceptor_cookie = kCookie)
       : dialer(dialer_hello, nonce(1)), acceptor(nonce(2)), cookie(std::move(acceptor_cookie)) {}
 
   DialerHandshake::Step to_dialer(const std::string& text) {
@@ -82,7 +82,7 @@ struct Pair {
 
   DialerHandshake dialer;
   AcceptorHandshake acceptor;
-  std::string cookie;
+  Cookies cookie;
   std::string from_dialer;
   std::string from_acceptor;
   std::size_t left = 0;
@@ -169,6 +169,26 @@ TEST_CASE("handshake: with another cookie each side fails, without a reason from
   impostor.prove();
   CHECK(impostor.to_dialer(impostor.acceptor.answer("another secret", welcome())) ==
         DialerHandshake::Step::kFailed);
+}
+
+TEST_CASE("handshake: during a rotation the answer is proven by the dialer's cookie") {
+  for (const Cookies& cookies : {Cookies(kCookie, "old"), Cookies("new", kCookie)}) {
+    Pair pair(hello(), cookies);
+    pair.prove();
+    CHECK(pair.to_dialer(pair.acceptor.answer(cookies, welcome())) ==
+          DialerHandshake::Step::kWelcome);
+  }
+  Pair third(hello(), Cookies("new", "old"));
+  third.greet();
+  CHECK(third.to_acceptor(third.from_dialer) == AcceptorHandshake::Step::kFailed);
+}
+
+TEST_CASE("handshake: an absent previous cookie is not an empty one") {
+  Pair pair;
+  REQUIRE(pair.to_acceptor(pair.dialer.greeting()) == AcceptorHandshake::Step::kSend);
+  std::span<const std::uint8_t> challenge = as_bytes(pair.from_acceptor);
+  REQUIRE(pair.dialer.take("", challenge, pair.from_dialer) == DialerHandshake::Step::kSend);
+  CHECK(pair.to_acceptor(pair.from_dialer) == AcceptorHandshake::Step::kFailed);
 }
 
 TEST_CASE("handshake: every changed bit is noticed") {

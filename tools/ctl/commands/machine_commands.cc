@@ -36,6 +36,32 @@ int os_env(Context& context) {
   return kExitOk;
 }
 
+const char* rotation_advice(const Json& state) {
+  if (state == "single") return "All nodes use the same cookie and accept no other.";
+  if (state == "rotating") return "The nodes use different cookies. Keep the previous cookie.";
+  if (state == "previous_unused") {
+    return "All nodes use the same cookie. Remove the previous cookie, and restart each node that "
+           "still accepts it.";
+  }
+  return "A node is down, unreachable or older than 0.4.0. Keep any previous cookie.";
+}
+
+int cookie_status(Context& context) {
+  context.banner("Asking all nodes for the fingerprints of their cookies ...");
+  int code = kExitOk;
+  Json answer;
+  if (!context.get({"cookies"}, answer, code)) return code;
+  if (context.json()) return context.print_result(answer);
+  for (const Json& node : field(answer, "nodes")) {
+    const Json& cookie = field(node, "cookie");
+    const Json& previous = field(node, "previous_cookie");
+    context.out << fmt::format("{}: {}{}\n", cell_text(field(node, "node")),
+                               cookie.is_null() ? "unknown" : cell_text(cookie),
+                               previous.is_null() ? "" : ", also accepts " + cell_text(previous));
+  }
+  return context.done(rotation_advice(field(answer, "state")));
+}
+
 int erlang_cookie_hash(Context& context) {
   context.banner_of_node("Asking node ", " its Erlang cookie hash...");
   int code = kExitOk;
@@ -193,6 +219,9 @@ std::span<const Command> machine_commands() {
               "With --all, ignores ssl_options and lists the default cipher suites."},
       Command{kGroup, "command_line_arguments", "", "Displays the node's command-line arguments", 0,
               0, "", command_line_arguments},
+      Command{kGroup, "cookie_status", "",
+              "Compares the nodes' cookies, and says if the previous one is needed", 0, 0, "",
+              cookie_status},
       Command{kGroup, "erlang_cookie_hash", "",
               "Displays a hash of the cluster cookie, to compare between nodes", 0, 0, "",
               erlang_cookie_hash},
