@@ -1,4 +1,4 @@
-// Mirrored queues: who leads them, and what that means for a node that is to stop.
+// Mirrored queues: their synchronisation, and who leads them.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -137,8 +137,6 @@ int post_upgrade(Context& context) {
   context.banner("Executing post upgrade tasks...");
   return rebalance_queues(context, "all");
 }
-
-// --- a node that is to stop ----------------------------------------------------------------------
 
 }  // namespace
 
