@@ -693,7 +693,8 @@ void ControlPlane::node_removed(const NodeRecord& record) {
 }
 
 void ControlPlane::state_restored() {
-  owner_.store().for_each_forgotten([this](NodeId id) { hub_.control().end_inbound(id); });
+  const metadata::SavedState saved = owner_.store().save_without_resources();
+  for (const NodeId id : saved.forgotten) hub_.control().end_inbound(id);
 }
 
 // --- being forgotten -----------------------------------------------------------------------------

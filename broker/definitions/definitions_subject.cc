@@ -169,6 +169,8 @@ std::string problem_of(Outcome outcome) {
       return "the node is up";
     case Outcome::kNotReady:
       return "it has no confirmed master yet";
+    case Outcome::kNoRoom:
+      return "the node lacks disk space";
     case Outcome::kUnavailable:
       return "the cluster has not agreed in time";
   }

@@ -4,6 +4,8 @@
 #include <string>
 
 #include "broker/runtime/feature_level.h"
+#include "broker/shard/broker_shard.h"
+#include "cluster/metadata/store.h"
 #include "cluster/metadata/view.h"
 #include "cluster/metadata/views/queue_view.h"
 
@@ -21,6 +23,13 @@ MoveSchedule scheduled_moves(Call& call) {
   MoveSchedule schedule;
   call.read([&schedule](const auto& view) { schedule = view.moves(); });
   return schedule;
+}
+
+cluster::metadata::PlacementLedger placement_ledger(Call& call) {
+  cluster::metadata::PlacementLedger ledger;
+  call.on_shard(runtime::ShardId{0},
+                [&ledger](BrokerShard& shard) { ledger = shard.view().ledger(); });
+  return ledger;
 }
 
 std::uint32_t read_concurrency(Body& body) {

@@ -8,6 +8,7 @@
 #include "broker/http/views/cluster_nodes.h"
 #include "broker/message/json_table.h"
 #include "cluster/metadata/placement/move_schedule.h"
+#include "cluster/metadata/placement/placement_ledger.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::broker::http {
@@ -19,6 +20,7 @@ inline constexpr const char* kMovesNeedFlag =
 
 bool moves_are_enabled(Call& call);
 cluster::metadata::MoveSchedule scheduled_moves(Call& call);
+cluster::metadata::PlacementLedger placement_ledger(Call& call);
 
 // The body's `concurrency`; 0 if it has none.
 std::uint32_t read_concurrency(Body& body);

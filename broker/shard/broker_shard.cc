@@ -31,6 +31,7 @@
 #include "broker/shard/memory_monitor.h"
 #include "broker/shard/peer_calls.h"
 #include "broker/shard/peer_events.h"
+#include "broker/shard/placement_reporter.h"
 #include "broker/shard/shard_barrier.h"
 #include "broker/shard/shard_letters.h"
 #include "broker/shard/shard_shutdown.h"
@@ -183,6 +184,7 @@ struct BrokerShard::Parts {
   std::unique_ptr<BridgeRunner> bridges;  // they use connections
   std::unique_ptr<ClientDrain> client_drain;
   std::unique_ptr<MasterTransfers> master_transfers;
+  std::unique_ptr<PlacementReporter> placement;
 };
 
 BrokerShard::Parts::Parts(runtime::Shard& own_shard, const runtime::Config& settings,
@@ -302,6 +304,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       parts_(std::make_unique<Parts>(shard, config, shards, lease, sizes, tallies)) {
   parts_->client_drain = std::make_unique<ClientDrain>(*this);
   parts_->master_transfers = std::make_unique<MasterTransfers>(*this);
+  parts_->placement = std::make_unique<PlacementReporter>(*this);
   parts_->queues.set_stream_codec(*parts_->stream_codec);
   parts_->set_watermark(parts_->alarms.memory_limit());
   // Blocking publishers would not relieve a witness.
@@ -353,6 +356,7 @@ const Alarms& BrokerShard::alarms() const { return parts_->alarms; }
 ConnectionSet& BrokerShard::connections() { return parts_->connections; }
 ClientDrain& BrokerShard::client_drain() { return *parts_->client_drain; }
 MasterTransfers& BrokerShard::master_transfers() { return *parts_->master_transfers; }
+PlacementReporter& BrokerShard::placement() { return *parts_->placement; }
 BridgeRunner& BrokerShard::bridges() { return *parts_->bridges; }
 std::array<LoginAttempts, runtime::kProtocols>& BrokerShard::login_attempts() {
   return parts_->login_attempts;

@@ -64,6 +64,7 @@ class MemoryMonitor;
 class Moves;
 class PeerCalls;
 class Peers;
+class PlacementReporter;
 class QueueCalls;
 class RouteTable;
 struct SessionServices;
@@ -106,6 +107,7 @@ class BrokerShard : public runtime::Actor, public cluster::metadata::Observer {
   ConnectionSet& connections();
   ClientDrain& client_drain();
   MasterTransfers& master_transfers();
+  PlacementReporter& placement();
   BridgeRunner& bridges();
   // For shard 0: starts the shovels and federation links of all shards.
   void start_bridges();

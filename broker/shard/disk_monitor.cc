@@ -6,6 +6,7 @@
 #include "broker/runtime/log/log.h"
 #include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/shard/placement_reporter.h"
 #include "queue/store/deleted/deleted_queues.h"
 #include "queue/store/store_shard.h"
 
@@ -58,6 +59,10 @@ void DiskMonitor::checked(const runtime::Result<std::uint64_t>& free) {
     blind_ = false;
     free_ = free.value();
     judge(free.value());
+    // The messages of deleted queues give way to replicas.
+    const std::uint64_t kept = broker_shard_.stores().deleted_queues()->totals().disk_bytes;
+    broker_shard_.placement().disk_measured(std::min(free.value(), UINT64_MAX - kept) + kept,
+                                            limit_);
     timer_->start(next_check_ms(free.value()));
     return;
   }
@@ -65,6 +70,8 @@ void DiskMonitor::checked(const runtime::Result<std::uint64_t>& free) {
     log(LogLevel::kWarning, "disk", "{}; the disk alarm stays {}", free.status().text(),
         alarm_ ? "on" : "off");
   }
+  // A disk that was never measured raises no alarm, and must not hold up placement either.
+  if (!free_) broker_shard_.placement().disk_measured(UINT64_MAX, 0);
   blind_ = true;
   timer_->start(runtime::kDiskCheckMs);
 }

@@ -54,5 +54,6 @@ template Command::Command(SetNodeZone);
 template Command::Command(AcknowledgeLoss);
 template Command::Command(ProtectVhost);
 template Command::Command(PauseQueue);
+template Command::Command(ReportPlacement);
 
 }  // namespace ringtail::cluster::metadata

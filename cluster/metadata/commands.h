@@ -335,13 +335,31 @@ struct SetNodeZone {
   std::string zone;
 };
 
+// What a node has measured for placement (placement_ledger.h). kUnchanged: that incarnation has
+// ended, or the level is below runtime::kDeliverySafetyLevel.
+struct ReportPlacement {
+  struct Size {
+    Qid qid;
+    std::uint64_t bytes = 0;
+  };
+  struct Absence {
+    NodeId node;
+    Life life = 0;
+  };
+  NodeId node;
+  Life life = 0;
+  std::optional<NodeCapacity> capacity = {};
+  std::vector<Size> sizes = {};       // of queues that it leads
+  std::vector<Absence> overdue = {};  // nodes whose grace period has passed
+};
+
 using CommandVariant = std::variant<
     PutVhost, DeleteVhost, SetVhostLimits, PutUser, DeleteUser, SetUserLimits, PutPermission,
     DeletePermission, PutTopicPermission, DeleteTopicPermission, PutPolicy, DeletePolicy,
     PutParameter, DeleteParameter, DeclareExchange, DeleteExchange, DeclareQueue, DeleteQueue, Bind,
     Unbind, NodeUp, NodeDown, ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
     PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments, MoveReplicas,
-    DecommissionNode, SetNodeZone, AcknowledgeLoss, ProtectVhost, PauseQueue>;
+    DecommissionNode, SetNodeZone, AcknowledgeLoss, ProtectVhost, PauseQueue, ReportPlacement>;
 
 template <typename Kind, typename Variant>
 inline constexpr bool kIsAlternative = false;
@@ -386,6 +404,7 @@ enum class Outcome : std::uint8_t {
   kNodeUp,         // of a node to forget: it is up; of one that comes: another of its name is up
   kNotReady,       // of a transfer: the queue is not led for certain at the moment
   kUnavailable,    // nobody knows: no majority has agreed in time, it may happen yet
+  kNoRoom,         // of ResizeQuorum: the replica would not fit on the disk of the node
 };
 
 // What came of a command. The records are those in force after it (null when there is none).

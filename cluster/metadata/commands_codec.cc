@@ -1,6 +1,7 @@
 #include "cluster/metadata/commands_codec.h"
 
 #include <limits>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -10,6 +11,50 @@
 namespace ringtail::cluster::metadata {
 
 namespace {
+
+void encode_capacity(const NodeCapacity& from, wire::NodeCapacity& to) {
+  to.set_room(from.room);
+  to.set_copied(from.copied);
+  to.set_grace_ms(from.grace_ms);
+}
+
+NodeCapacity capacity_of(const wire::NodeCapacity& from) {
+  return {from.room(), from.copied(), from.grace_ms()};
+}
+
+void encode_ledger(const PlacementLedger& from, wire::State& to) {
+  for (const auto& [id, node] : from.nodes()) {
+    wire::LedgerNode& one = *to.add_ledger_nodes();
+    one.set_node(id.value);
+    encode_capacity(node.capacity, *one.mutable_capacity());
+    one.set_reported_in(node.reported_in);
+    one.set_overdue_after(node.overdue_after);
+    one.set_copied(node.copied);
+  }
+  for (const auto& [qid, queue] : from.queues()) {
+    wire::LedgerQueue& one = *to.add_ledger_queues();
+    one.set_qid(qid.value);
+    one.set_bytes(queue.bytes);
+    one.set_overruns(queue.overruns);
+    one.set_lacks_room(queue.lacks_room);
+    for (const NodeId id : queue.copying) one.add_copying(id.value);
+  }
+}
+
+PlacementLedger ledger_of(const wire::State& from) {
+  std::map<NodeId, PlacementLedger::Node> nodes;
+  for (const wire::LedgerNode& one : from.ledger_nodes()) {
+    nodes[NodeId{one.node()}] = {capacity_of(one.capacity()), one.reported_in(),
+                                 one.overdue_after(), one.copied()};
+  }
+  std::map<Qid, PlacementLedger::Queue> queues;
+  for (const wire::LedgerQueue& one : from.ledger_queues()) {
+    PlacementLedger::Queue& queue = queues[Qid{one.qid()}];
+    queue = {one.bytes(), one.overruns(), one.lacks_room()};
+    for (const std::uint32_t id : one.copying()) queue.copying.push_back(NodeId{id});
+  }
+  return {std::move(nodes), std::move(queues)};
+}
 
 using runtime::Code;
 using runtime::Result;
@@ -192,6 +237,22 @@ struct CommandEncoder {
     change.set_next_run(c.next_run);
     change.set_remove(c.remove);
   }
+  void operator()(const ReportPlacement& c) const {
+    wire::ReportPlacement& report = *to.mutable_report_placement();
+    report.set_node(c.node.value);
+    report.set_life(c.life);
+    if (c.capacity) encode_capacity(*c.capacity, *report.mutable_capacity());
+    for (const ReportPlacement::Size& size : c.sizes) {
+      auto& one = *report.add_sizes();
+      one.set_qid(size.qid.value);
+      one.set_bytes(size.bytes);
+    }
+    for (const ReportPlacement::Absence& absence : c.overdue) {
+      auto& one = *report.add_overdue();
+      one.set_node(absence.node.value);
+      one.set_life(absence.life);
+    }
+  }
   void operator()(const PauseQueue& c) const {
     wire::PauseQueue& pause = *to.mutable_pause_queue();
     pause.set_vhost(c.vhost);
@@ -336,6 +397,14 @@ ResizeQuorum resize_of(const wire::ResizeQuorum& from) {
   return {from.vhost(), from.name(), Qid{from.qid()}, NodeId{from.node()}, from.add(), from.size()};
 }
 
+ReportPlacement placement_report_of(const wire::ReportPlacement& from) {
+  ReportPlacement to{NodeId{from.node()}, from.life()};
+  if (from.has_capacity()) to.capacity = capacity_of(from.capacity());
+  for (const auto& one : from.sizes()) to.sizes.push_back({Qid{one.qid()}, one.bytes()});
+  for (const auto& one : from.overdue()) to.overdue.push_back({NodeId{one.node()}, one.life()});
+  return to;
+}
+
 MoveReplicas moves_of(const wire::MoveReplicas& from) {
   MoveReplicas to{{}, from.concurrency(), from.cancel()};
   for (const wire::ReplicaMove& move : from.moves()) to.moves.push_back(decode(move));
@@ -375,6 +444,8 @@ std::optional<Command> decode_mirroring(const wire::Command& from) {
       return DecommissionNode{NodeId{from.decommission_node().node()},
                               from.decommission_node().concurrency(),
                               from.decommission_node().cancel()};
+    case wire::Command::kReportPlacement:
+      return placement_report_of(from.report_placement());
     case wire::Command::kSetNodeZone:
       return SetNodeZone{NodeId{from.set_node_zone().id()}, from.set_node_zone().zone()};
     default:
@@ -523,6 +594,7 @@ std::string encode(const SavedState& state) {
   to.set_feature_level(state.feature_level);
   for (const ReplicaMove& move : state.moves.all()) encode(move, *to.add_moves());
   to.set_move_concurrency(state.moves.concurrency());
+  encode_ledger(state.ledger, to);
   return to.SerializeAsString();
 }
 
@@ -569,6 +641,7 @@ Result<SavedState> decode_state(std::string_view bytes) {
   state.feature_level = from.feature_level();
   for (const wire::ReplicaMove& move : from.moves()) state.moves.put(decode(move));
   state.moves.set_concurrency(from.move_concurrency());
+  state.ledger = ledger_of(from);
   RT_TRY(check_level(state.feature_level));
   RT_TRY(check_understood(from.SerializeAsString(), encode(state)));
   return state;

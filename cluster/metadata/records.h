@@ -65,6 +65,13 @@ struct NodeRecord {
   bool accepts_work() const { return up && use == NodeUse::kOpen && !witness && !decommissioning; }
 };
 
+// What a node tells placement about itself.
+struct NodeCapacity {
+  std::uint64_t room = 0;      // the bytes that new replicas may take on its disk
+  std::uint64_t copied = 0;    // PlacementLedger::Node::copied before `room` was measured
+  std::uint64_t grace_ms = 0;  // how long its replicas keep their places while it is down
+};
+
 // A limit that is not set is none.
 struct VhostLimits {
   std::optional<std::uint64_t> max_connections = {};

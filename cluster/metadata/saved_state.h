@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "cluster/metadata/placement/move_schedule.h"
+#include "cluster/metadata/placement/placement_ledger.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::cluster::metadata {
@@ -35,6 +36,7 @@ struct SavedState {
   std::uint64_t index = 0;      // of the last entry of the log that counts in it
   runtime::FeatureLevel feature_level = runtime::kBaseLevel;
   MoveSchedule moves = {};
+  PlacementLedger ledger = {};
 };
 
 }  // namespace ringtail::cluster::metadata

@@ -613,6 +613,7 @@ void Store::State::drop_queue(Vhost& where, QueueEntry& entry, DeletionCause cau
   const std::shared_ptr<const QueueRecord> record = entry.record;
   tally(*record, false);
   moves.remove(record->qid);
+  ledger.remove(record->qid);
   if (record->delays) --where.delay_queues;
   where.queues.remove(record->name);
   for (Observer* observer : observers) observer->queue_removed(*record);

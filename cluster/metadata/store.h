@@ -30,6 +30,8 @@
 
 namespace ringtail::cluster::metadata {
 
+class PlacementLedger;
+
 class Store final : public View {
  public:
   Store();
@@ -47,7 +49,6 @@ class Store final : public View {
   // Whether a node of this number was forgotten, or replaced. It never comes back: who lost its
   // data directory draws another number.
   bool is_forgotten(NodeId id) const;
-  void for_each_forgotten(const std::function<void(NodeId)>& visit) const;
 
   // Members of views end, and views in which some have get a master, under marks that count up:
   // this is the last that was set.
@@ -126,6 +127,7 @@ class Store final : public View {
   void for_each_node(
       const std::function<void(const std::shared_ptr<const NodeRecord>&)>& visit) const override;
   const MoveSchedule& moves() const override;
+  const PlacementLedger& ledger() const;
   void add_observer(Observer& observer) override;
 
  private:

@@ -1,7 +1,8 @@
-// The store's part that starts and ends replica moves. Placement (store_views.cc) takes their
-// steps.
+// The store's part that starts and ends replica moves, and applies the reports that they depend on.
+// Placement (store_views.cc) takes their steps.
 #include <algorithm>
 #include <cstddef>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -11,7 +12,34 @@
 
 namespace ringtail::cluster::metadata {
 
+namespace {
+
+// Records the queue's size if it is among `sizes`. Returns the nodes whose unfinished copies no
+// longer fit. `exhausted`: a node that has just reported that it has no room left.
+std::vector<NodeId> reassess_copies(PlacementLedger& ledger, const QueueRecord& record,
+                                    const std::map<Qid, std::uint64_t>& sizes,
+                                    std::optional<NodeId> exhausted) {
+  const std::uint64_t assumed = ledger.queue(record.qid).bytes;
+  if (const auto size = sizes.find(record.qid); size != sizes.end())
+    ledger.set_size(record, size->second);
+  if (record.view == nullptr || record.view->vacant() || !record.view->led()) return {};
+  // What a running copy has written counts twice, so overcommitment alone proves nothing.
+  const bool misjudged = ledger.queue(record.qid).bytes / 2 > assumed;
+  std::vector<NodeId> unfit = ledger.queue(record.qid).copying;
+  std::erase_if(unfit, [&](NodeId id) {
+    const QueueMember* const member = record.view->member_on(id);
+    if (member == nullptr || member->waits) return true;
+    return id != exhausted && !(misjudged && ledger.is_overcommitted(id));
+  });
+  if (!unfit.empty() && !misjudged) ledger.note_overrun(record.qid);
+  return unfit;
+}
+
+}  // namespace
+
 const MoveSchedule& Store::moves() const { return state_->moves; }
+
+const PlacementLedger& Store::ledger() const { return state_->ledger; }
 
 std::vector<NodeId> Store::State::continue_move(const QueueRecord& record) {
   const ReplicaMove* const move = moves.running(record.qid);
@@ -21,18 +49,23 @@ std::vector<NodeId> Store::State::continue_move(const QueueRecord& record) {
       holders.front() == move->nodes.front() &&
       std::is_permutation(holders.begin(), holders.end(), move->nodes.begin(), move->nodes.end()) &&
       (record.view == nullptr || record.view->members.back().in_sync);
-  if (!complete && may_move_to(record, move->nodes, placement_nodes(nodes))) return move->nodes;
+  const auto candidates = ledger.annotated(placement_nodes(nodes), record);
+  if (!complete && may_move_to(record, move->nodes, candidates)) return move->nodes;
   moves.remove(record.qid);
   return {};
 }
 
 void Store::State::review_evacuation(const QueueRecord& record) {
+  const auto candidates = [&] { return ledger.annotated(placement_nodes(nodes), record); };
+  if (ledger.needed(record.qid) != 0) {
+    ledger.set_lacks_room(record.qid, waits_for_room(record, candidates()));
+  }
   if (moves.concurrency() == 0 || moves.running(record.qid) != nullptr) return;
   const std::vector<NodeId> holders = holders_of(record);
   const bool needed = std::any_of(holders.begin(), holders.end(), [this](NodeId id) {
     return nodes.at(id).record->decommissioning;
   });
-  if (needed && plan_evacuation(record, placement_nodes(nodes)).obstacle == MoveObstacle::kNone) {
+  if (needed && plan_evacuation(record, candidates()).obstacle == MoveObstacle::kNone) {
     return moves.put({record.vhost, record.name, record.qid, {}, true});
   }
   const ReplicaMove* const move = moves.find(record.qid);
@@ -43,7 +76,8 @@ void Store::State::start_moves() {
   while (std::optional<ReplicaMove> move = moves.take_next()) {
     Vhost& where = *vhost(move->vhost);
     QueueEntry& entry = *where.queues.find(move->name);
-    const std::vector<PlacementNode> candidates = placement_nodes(nodes);
+    const auto candidates = ledger.annotated(placement_nodes(nodes), *entry.record);
+    ledger.set_lacks_room(move->qid, waits_for_room(*entry.record, candidates));
     if (move->evacuation) move->nodes = plan_evacuation(*entry.record, candidates).targets;
     if (!may_move_to(*entry.record, move->nodes, candidates)) continue;
     move->running = true;
@@ -80,6 +114,41 @@ CommandResult Store::State::apply(const MoveReplicas& command) {
     changed = true;
   }
   return {changed ? Outcome::kDone : Outcome::kUnchanged, nullptr, nullptr};
+}
+
+CommandResult Store::State::apply(const ReportPlacement& command) {
+  const auto is_in = [this](NodeId id, Life life, bool up) {
+    const NodeEntry* const entry = node(id);
+    return entry != nullptr && entry->record->life == life && entry->record->up == up;
+  };
+  if (feature_level < runtime::kDeliverySafetyLevel || !is_in(command.node, command.life, true)) {
+    return {Outcome::kUnchanged, nullptr, nullptr};
+  }
+  std::optional<NodeId> exhausted;
+  if (command.capacity) {
+    ledger.set_capacity(command.node, command.life, *command.capacity);
+    if (command.capacity->room == 0) exhausted = command.node;
+  }
+  std::map<Qid, std::uint64_t> sizes;
+  for (const auto& size : command.sizes) sizes[size.qid] = size.bytes;
+  const Found concerned = queues_if([&](const QueueRecord& record) {
+    if (record.home != command.node) sizes.erase(record.qid);
+    const PlacementLedger::Queue& known = ledger.queue(record.qid);
+    return sizes.contains(record.qid) || known.lacks_room || !known.copying.empty();
+  });
+  for (const auto& [where, entry] : concerned) {
+    const bool waited = ledger.queue(entry->record->qid).lacks_room;
+    const std::vector<NodeId> unfit = reassess_copies(ledger, *entry->record, sizes, exhausted);
+    for (const NodeId id : unfit) take_step(*where, *entry, {PlacementStepKind::kLeave, id});
+    if (waited || !unfit.empty()) place(*where, *entry);
+  }
+  for (const auto& absence : command.overdue) {
+    if (!is_in(absence.node, absence.life, false) || !ledger.awaits(absence.node, absence.life))
+      continue;
+    ledger.end_grace(absence.node, absence.life);
+    settle_queues();
+  }
+  return {};
 }
 
 CommandResult Store::State::apply(const DecommissionNode& command) {

@@ -21,10 +21,6 @@ std::shared_ptr<const NodeRecord> Store::node_named(std::string_view name) const
 
 bool Store::is_forgotten(NodeId id) const { return state_->forgotten.contains(id); }
 
-void Store::for_each_forgotten(const std::function<void(NodeId)>& visit) const {
-  for (const NodeId id : state_->forgotten) visit(id);
-}
-
 void Store::for_each_node(
     const std::function<void(const std::shared_ptr<const NodeRecord>&)>& visit) const {
   // While one takes the place of another there are two of a name.
@@ -286,6 +282,7 @@ void Store::State::forget(NodeEntry& entry) {
   ++version;
   const std::shared_ptr<const NodeRecord> record = entry.record;
   nodes.erase(record->id);
+  ledger.remove(record->id);
   forgotten.insert(record->id);
   for (Observer* observer : observers) observer->node_removed(*record);
 }

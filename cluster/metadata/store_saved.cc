@@ -35,6 +35,7 @@ SavedState Store::save_without_resources() const {
   saved.last_mark = state_->last_mark;
   saved.feature_level = state_->feature_level;
   saved.moves = state_->moves;
+  saved.ledger = state_->ledger;
   return saved;
 }
 
@@ -126,6 +127,7 @@ void Store::State::restore(const SavedState& saved) {
   next_qid = saved.next_qid;
   last_mark = saved.last_mark;
   moves = saved.moves;
+  ledger = saved.ledger;
   access_result(Outcome::kDone);
   for (Observer* observer : observers) observer->state_restored();
 }

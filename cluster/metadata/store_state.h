@@ -20,6 +20,7 @@
 #include "cluster/metadata/node_table.h"
 #include "cluster/metadata/placement/mirror_placement.h"
 #include "cluster/metadata/placement/move_schedule.h"
+#include "cluster/metadata/placement/placement_ledger.h"
 #include "cluster/metadata/policies.h"
 #include "cluster/metadata/store.h"
 #include "cluster/metadata/views/view_rules.h"
@@ -197,6 +198,7 @@ struct Store::State {
   AccessRecords access;
   Policies policies;
   MoveSchedule moves;
+  PlacementLedger ledger;
   std::vector<Observer*> observers;
   std::vector<ExchangeEntry*> orphans;  // auto-delete exchanges that lost their last binding
   bool applying = false;
@@ -252,6 +254,7 @@ struct Store::State {
   CommandResult apply(const DecommissionNode& command);
   CommandResult apply(const SetNodeZone& command);
   CommandResult apply(const AcknowledgeLoss& command);
+  CommandResult apply(const ReportPlacement& command);
   // Gives shovels and federation upstreams owners among the nodes that are in service.
   void assign_links();
 
@@ -326,8 +329,6 @@ struct Store::State {
   void fail_over(Vhost& where, QueueEntry& entry, QueueView view);
   // After force_boot: other nodes may have confirmed what this one lacks.
   void note_forced_boot(NodeId id);
-  // Null: there is no such mirrored queue.
-  QueueEntry* mirrored_queue(Vhost* where, std::string_view name, Qid qid);
   void end_view(Vhost& where, QueueEntry& entry);
   // False: there is nothing more to do.
   bool take_step(Vhost& where, QueueEntry& entry, const PlacementStep& step);
@@ -350,7 +351,8 @@ struct Store::State {
   // The nodes of the queue's running move; empty: it has none. Drops a move that is complete or has
   // become impossible.
   std::vector<NodeId> continue_move(const QueueRecord& record);
-  // Schedules or withdraws the queue's evacuation, as the nodes now require.
+  // Schedules or withdraws the queue's evacuation, as the nodes now require, and records whether
+  // the queue waits for disk space.
   void review_evacuation(const QueueRecord& record);
   void start_moves();
   // False: the queue has no move.

@@ -17,6 +17,14 @@ bool has_replica(const QueueRecord& record, NodeId node) {
          (record.view->member_on(node) != nullptr || record.view->former_on(node) != nullptr);
 }
 
+// Null: there is no such mirrored queue.
+QueueEntry* mirrored_queue(Vhost* where, std::string_view name, Qid qid) {
+  QueueEntry* entry = where == nullptr ? nullptr : where->queues.find(name);
+  const bool found =
+      entry != nullptr && entry->record->qid == qid && entry->record->view != nullptr;
+  return found ? entry : nullptr;
+}
+
 }  // namespace
 
 std::uint64_t Store::last_mark() const { return state_->last_mark; }
@@ -42,6 +50,7 @@ void Store::State::tally(const QueueRecord& record, bool more) {
 void Store::State::replace_queue(Vhost& where, QueueEntry& entry, QueueRecord record) {
   tally(*entry.record, false);
   tally(record, true);
+  ledger.track_copies(record);
   put_queue(where, entry, std::move(record));
 }
 
@@ -120,11 +129,14 @@ void Store::State::place(Vhost& where, QueueEntry& entry, const std::vector<Node
   for (bool more = true; more;) {
     const std::vector<NodeId> targets = continue_move(*entry.record);
     const QueueView& view = *entry.record->view;
-    const PlacementStep step = targets.empty()
-                                   ? next_step(wish, view, placement_nodes(nodes), former)
-                                   : next_step_to(targets, view, placement_nodes(nodes));
+    const auto candidates = ledger.annotated(placement_nodes(nodes), *entry.record);
+    const PlacementStep step = targets.empty() ? next_step(wish, view, candidates, former)
+                                               : next_step_to(targets, view, candidates);
     if (auto ruled = rules().with_commit_rule(*entry.record, step)) {
+      const bool new_minimum = ruled->rule.min_in_sync != view.rule.min_in_sync;
       set_view(where, entry, *std::move(ruled));
+      // The minimum decides whether an absent replica can be awaited.
+      if (new_minimum && feature_level >= runtime::kDeliverySafetyLevel) continue;
     }
     more = ViewRules::may_take(*entry.record->view, step) && take_step(where, entry, step);
   }
@@ -279,13 +291,6 @@ CommandResult Store::State::apply(const SyncQueue& command) {
   return {changed ? Outcome::kDone : Outcome::kUnchanged, entry->record, nullptr};
 }
 
-QueueEntry* Store::State::mirrored_queue(Vhost* where, std::string_view name, Qid qid) {
-  QueueEntry* entry = where == nullptr ? nullptr : where->queues.find(name);
-  const bool found =
-      entry != nullptr && entry->record->qid == qid && entry->record->view != nullptr;
-  return found ? entry : nullptr;
-}
-
 CommandResult Store::State::apply(const PromoteReplica& command) {
   Vhost* where = vhost(command.vhost);
   QueueEntry* entry = mirrored_queue(where, command.name, command.qid);
@@ -322,6 +327,10 @@ CommandResult Store::State::apply(const ResizeQuorum& command) {
   cancel_move(*where, *entry);  // its additional replica is not one of the group
   QueueView view = *entry->record->view;
   const Outcome outcome = rules().resize(view, command);
+  const bool acceptable = outcome == Outcome::kDone || outcome == Outcome::kUnchanged;
+  if (acceptable && command.add && !ledger.has_room(command.node, *entry->record)) {
+    return {Outcome::kNoRoom, entry->record, nullptr};
+  }
   if (outcome != Outcome::kDone) return {outcome, entry->record, nullptr};
   const bool joins = command.add && view.member_on(command.node) == nullptr;
   set_view(*where, *entry, std::move(view));

@@ -15,6 +15,7 @@
 #include "broker/http/views/queue_rows.h"
 #include "cluster/metadata/placement/move_rules.h"
 #include "cluster/metadata/placement/node_removal.h"
+#include "cluster/metadata/placement/room_text.h"
 
 namespace ringtail::broker::http {
 
@@ -35,8 +36,9 @@ struct DecommissionBlock {
 
 std::optional<DecommissionBlock> block_of(const QueueRecord& queue, runtime::NodeId node,
                                           std::span<const PlacementNode> nodes,
+                                          const cluster::metadata::PlacementLedger& ledger,
                                           bool waits_its_turn) {
-  const auto plan = plan_evacuation(queue, nodes);
+  const auto plan = plan_evacuation(queue, ledger.annotated({nodes.begin(), nodes.end()}, queue));
   const bool matters = holds_queue(node, queue) || plan.obstacle == MoveObstacle::kDown;
   switch (matters ? plan.obstacle : MoveObstacle::kNone) {
     case MoveObstacle::kExclusive:
@@ -52,6 +54,8 @@ std::optional<DecommissionBlock> block_of(const QueueRecord& queue, runtime::Nod
                    "it needs {} other node{} in service: add, start or "
                    "revive a node, or lower its replica count (with 'shrink' for a quorum queue)",
                    plan.replicas, plan.replicas == 1 ? "" : "s")}};
+    case MoveObstacle::kNoRoom:
+      return {{"no_room", describe_room(ledger, queue, nodes) + ": free disk space or add a node"}};
     case MoveObstacle::kNone:
       break;
   }
@@ -64,6 +68,7 @@ Json decommission_json(Call& call, const ClusterNodes& nodes, const ClusterNode&
   std::vector<PlacementNode> candidates = nodes.data_nodes();
   for (PlacementNode& one : candidates) one.leaving = one.leaving || one.id == node.id;
   const auto schedule = scheduled_moves(call);
+  const auto ledger = placement_ledger(call);
   std::size_t remaining = 0;
   std::size_t blocked = 0;
   Json running = Json::array();
@@ -73,8 +78,8 @@ Json decommission_json(Call& call, const ClusterNodes& nodes, const ClusterNode&
     ++remaining;
     const auto* const move = schedule.running(queue->qid);
     if (move != nullptr) running.push_back(move_json(call, *move, nodes));
-    const auto block =
-        block_of(*queue, node.id, candidates, move == nullptr && holds_queue(node.id, *queue));
+    const auto block = block_of(*queue, node.id, candidates, ledger,
+                                move == nullptr && holds_queue(node.id, *queue));
     if (!block || ++blocked > kBlockedQueuesListed) continue;
     blocked_queues.push_back({{"vhost", queue->vhost},
                               {"name", queue->name},

@@ -71,11 +71,17 @@ bool holds_lease(Call& call) {
 
 const char* reason_for_troubles(const Json& queues) {
   if (queues.empty()) return "There are queues that may have lost messages";
-  const bool only_stalled = std::all_of(queues.begin(), queues.end(), [](const Json& one) {
-    return one.contains("trouble") && one["trouble"] == name_of(QueueTrouble::kSyncStalled);
-  });
-  return only_stalled ? "There are queues with a replica whose synchronisation makes no progress"
-                      : "There are queues that are down, damaged or under repair";
+  const auto only = [&queues](QueueTrouble trouble) {
+    return std::all_of(queues.begin(), queues.end(), [trouble](const Json& one) {
+      return one.contains("trouble") && one["trouble"] == name_of(trouble);
+    });
+  };
+  if (only(QueueTrouble::kNoRoom)) {
+    return "There are queues with a replica that cannot be placed for lack of disk space";
+  }
+  return only(QueueTrouble::kSyncStalled)
+             ? "There are queues with a replica whose synchronisation makes no progress"
+             : "There are queues that are down, damaged or under repair";
 }
 
 // Only its own node knows that an unmirrored queue is damaged, or that a catch-up has stalled.

@@ -145,13 +145,19 @@ Response rebalance(Call& call) {
   const ClusterNodes nodes(call);
   const Queues queues = chosen_queues(call, choice);
   const MoveSchedule scheduled = scheduled_moves(call);
-  RebalancePlan plan = plan_rebalance(queues, nodes.data_nodes(), scheduled, false);
+  RebalancePlan plan =
+      plan_rebalance(queues, nodes.data_nodes(), scheduled, false, placement_ledger(call));
   const std::size_t left = enabled && !asks_masters_only ? 0 : plan.moves.size();
   if (left != 0) plan = plan_rebalance(queues, nodes.data_nodes(), scheduled, true);
   hand_over(call, plan.transfers);
   schedule_moves(call, plan.moves, concurrency);
   const MoveSchedule pending = scheduled_moves(call);
   Response response = json_response(masters_json(nodes, chosen_queues(call, choice), pending));
+  if (plan.without_room != 0 && !asks_masters_only) {
+    add_warning(response, "the replicas of " + std::to_string(plan.without_room) +
+                              " queues stay unevenly placed, because the nodes that should take "
+                              "them lack disk space");
+  }
   if (left != 0) {
     add_warning(response, "the replicas of " + std::to_string(left) +
                               " queues are still unevenly placed; " +

@@ -2,12 +2,14 @@
 // streams.
 #include "broker/http/body.h"
 #include "broker/http/losses.h"
+#include "broker/http/replica_moves.h"
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/runtime/text/pattern.h"
 #include "cluster/metadata/placement/quorum_group.h"
+#include "cluster/metadata/placement/room_text.h"
 #include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
@@ -92,6 +94,8 @@ std::string resize_failure(Outcome outcome, const std::string& node, bool add) {
       return {};
     case Outcome::kUnchanged:
       return node + (add ? " is a member already" : " is not a member");
+    case Outcome::kNoRoom:
+      return node + " lacks the disk space for a replica";
     case Outcome::kInUse:
       return "the last replica cannot be removed";
     case Outcome::kNotReady:
@@ -119,7 +123,10 @@ Response change_member(Call& call) {
   if (nodes.named(name) == nullptr) return unknown_member(name);
   const auto result = call.propose(cluster::metadata::ResizeQuorum{
       record->vhost, record->name, record->qid, nodes.named(name)->id, Add});
-  const std::string why = resize_failure(result.outcome, name, Add);
+  std::string why = resize_failure(result.outcome, name, Add);
+  if (result.outcome == Outcome::kNoRoom) {
+    why += ": " + describe_room(placement_ledger(call), *record, nodes.data_nodes());
+  }
   return why.empty() ? no_content() : bad_request(why);
 }
 

@@ -15,17 +15,37 @@ using queue::BlockedTarget;
 using queue::ConsumerStats;
 using queue::HolderState;
 
-constexpr std::array<std::string_view, 30> kCauseNames = {
-    "needs_promotion", "down",           "no_majority",
-    "damaged",         "below_minimum",  "confirms_waiting",
-    "alarm",           "paused",         "keys_full",
-    "rejecting",       "dropping",       "dead_letter_target",
-    "requeued",        "held",           "not_reading",
-    "no_credit",       "single_active",  "no_consumer",
-    "not_delivering",  "retry_limit",    "look_ahead",
-    "retrying",        "groups_blocked", "ok",
-    "auto_ack",        "duplicates",     "arguments",
-    "replica_down",    "replica_lag",    "incomplete"};
+constexpr std::array<std::string_view, 31> kCauseNames = {"needs_promotion",
+                                                          "down",
+                                                          "no_majority",
+                                                          "damaged",
+                                                          "below_minimum",
+                                                          "confirms_waiting",
+                                                          "alarm",
+                                                          "paused",
+                                                          "keys_full",
+                                                          "rejecting",
+                                                          "dropping",
+                                                          "dead_letter_target",
+                                                          "requeued",
+                                                          "held",
+                                                          "not_reading",
+                                                          "no_credit",
+                                                          "single_active",
+                                                          "no_consumer",
+                                                          "not_delivering",
+                                                          "retry_limit",
+                                                          "no_room",
+                                                          "look_ahead",
+                                                          "retrying",
+                                                          "groups_blocked",
+                                                          "ok",
+                                                          "auto_ack",
+                                                          "duplicates",
+                                                          "arguments",
+                                                          "replica_down",
+                                                          "replica_lag",
+                                                          "incomplete"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kIncomplete) + 1);
 
 // Rejections and drops that ended longer ago are only noted.
@@ -191,6 +211,11 @@ class Explainer {
           "The log of that node has the error.");
     }
     explain_minimum();
+    if (!replicas.no_room.empty()) {
+      add(Cause::kNoRoom, true,
+          fmt::format("A replica cannot be placed for lack of disk space: {}.", replicas.no_room),
+          "Free disk space, add a node or shorten the queue. Placement then continues by itself.");
+    }
     for (const ReplicaStatus& replica : replicas.statuses) {
       if (replica.is_lagging()) explain_lag(replica);
     }
@@ -232,7 +257,12 @@ class Explainer {
           fmt::format("The {} on {} {} down; {} {} in sync.",
                       by_number(replicas.absent.size(), "replica", "replicas"), absent,
                       by_number(replicas.absent.size(), "is", "are"), quantity(in_sync, "replica"),
-                      by_number(in_sync, "is", "are")));
+                      by_number(in_sync, "is", "are")),
+          replicas.grace_ms == 0
+              ? ""
+              : fmt::format(
+                    "A spare node takes over after an absence of {} (replica_grace_period).",
+                    time_span(replicas.grace_ms)));
     }
   }
 

@@ -37,6 +37,7 @@ enum class Cause : std::uint8_t {
   kNoConsumer,
   kNotDelivering,
   kRetryLimit,
+  kNoRoom,
   kLookAhead,
   kRetrying,
   kGroupsBlocked,
@@ -64,6 +65,8 @@ struct ReplicaFacts {
   bool mirrored = false;
   bool down = false;
   bool needs_promotion = false;
+  std::string no_room = {};    // why a replica cannot be placed; empty: none waits for disk space
+  std::uint64_t grace_ms = 0;  // the longest grace period that is running for an absent replica
 };
 
 struct AlarmFacts {

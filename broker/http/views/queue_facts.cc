@@ -8,6 +8,8 @@
 #include "broker/routing/route_table.h"
 #include "broker/session/alarms.h"
 #include "broker/shard/broker_shard.h"
+#include "cluster/metadata/placement/move_rules.h"
+#include "cluster/metadata/placement/room_text.h"
 #include "cluster/metadata/queue_settings.h"
 #include "cluster/metadata/store.h"
 #include "cluster/metadata/views/queue_view.h"
@@ -16,12 +18,28 @@ namespace ringtail::broker::http {
 
 using cluster::metadata::QueueRecord;
 
+namespace {
+
+// Whether another node would get a replica now, but for grace periods and disk space.
+bool has_spare(const QueueRecord& queue, const ClusterNodes& nodes) {
+  const bool all_known = std::ranges::all_of(
+      holders_of(queue), [&nodes](runtime::NodeId id) { return nodes.find(id) != nullptr; });
+  return all_known && next_step(wish_of(queue), *queue.view, nodes.data_nodes()).kind ==
+                          cluster::metadata::PlacementStepKind::kJoin;
+}
+
+}  // namespace
+
 FactReader::FactReader(Call& call) : call_(call), nodes_(call) {
   Shortage own;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     own = {shard.alarms().memory(), shard.alarms().disk()};
     cut_off_ = shard.peers().is_cut_off();
     level_ = shard.view().feature_level();
+    ledger_ = shard.view().ledger();
+    shard.view().for_each_node([this](const auto& node) {
+      if (!node->up && ledger_.awaits(node->id, node->life)) in_grace_.insert(node->id);
+    });
   });
   for (const ClusterNode& node : nodes_.all()) {
     const Shortage& shortage = node.own ? own : node.shortage;
@@ -31,7 +49,8 @@ FactReader::FactReader(Call& call) : call_(call), nodes_(call) {
 }
 
 bool FactReader::may_lack_replicas(const QueueRecord& queue) const {
-  return (cut_off_ && queue.view != nullptr) || trouble_of(queue, nodes_) != QueueTrouble::kNone;
+  return (cut_off_ && queue.view != nullptr) || ledger_.queue(queue.qid).lacks_room ||
+         trouble_of(queue, nodes_) != QueueTrouble::kNone;
 }
 
 ReplicaFacts FactReader::replicas_of(const QueueRecord& queue) const {
@@ -40,6 +59,8 @@ ReplicaFacts FactReader::replicas_of(const QueueRecord& queue) const {
   facts.needs_promotion = trouble == QueueTrouble::kNeedsPromotion;
   facts.down = facts.needs_promotion || trouble == QueueTrouble::kDown;
   if (const ClusterNode* const home = nodes_.find(queue.home)) facts.master = home->name;
+  if (ledger_.queue(queue.qid).lacks_room)
+    facts.no_room = describe_room(ledger_, queue, nodes_.data_nodes());
   if (queue.view == nullptr) {
     if (facts.down) facts.awaited.push_back(facts.master);
     return facts;
@@ -52,6 +73,9 @@ ReplicaFacts FactReader::replicas_of(const QueueRecord& queue) const {
     const auto* const member = view.member_on(node.id);
     if (!node.running && (member != nullptr || view.former_on(node.id) != nullptr)) {
       facts.absent.push_back(node.name);
+      if (in_grace_.contains(node.id) && has_spare(queue, nodes_)) {
+        facts.grace_ms = std::max(facts.grace_ms, ledger_.node(node.id).capacity.grace_ms);
+      }
     }
     if (member == nullptr) continue;
     if (member->in_sync && !member->ended && node.id != queue.home) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -9,6 +10,7 @@
 #include "broker/http/views/cluster_nodes.h"
 #include "broker/http/views/explanation.h"
 #include "broker/http/views/queue_rows.h"
+#include "cluster/metadata/placement/placement_ledger.h"
 
 namespace ringtail::broker::http {
 
@@ -32,6 +34,8 @@ class FactReader {
   Call& call_;
   const ClusterNodes nodes_;
   std::vector<AlarmFacts> alarms_;
+  cluster::metadata::PlacementLedger ledger_;
+  std::set<runtime::NodeId> in_grace_;
   bool cut_off_ = false;
   runtime::FeatureLevel level_ = runtime::kBaseLevel;
 };

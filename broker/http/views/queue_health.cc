@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "broker/http/replica_moves.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/shard/broker_shard.h"
 #include "cluster/metadata/views/queue_view.h"
@@ -45,6 +46,7 @@ std::vector<TroubledQueue> troubled_queues(Call& call) {
     });
   });
   const ClusterNodes nodes(call);
+  const auto ledger = placement_ledger(call);
   std::vector<TroubledQueue> found;
   for (const auto& record : queue_records(call, "")) {
     QueueTrouble trouble = trouble_of(*record, nodes);
@@ -52,6 +54,7 @@ std::vector<TroubledQueue> troubled_queues(Call& call) {
       trouble = QueueTrouble::kDamaged;
     if (trouble != QueueTrouble::kNone) found.push_back({record, trouble});
     if (stalled.contains(record->qid)) found.push_back({record, QueueTrouble::kSyncStalled});
+    if (ledger.queue(record->qid).lacks_room) found.push_back({record, QueueTrouble::kNoRoom});
   }
   return found;
 }

@@ -18,16 +18,18 @@ enum class QueueTrouble : std::uint8_t {
   kDamaged,         // its only replica is
   kBelowMinimum,    // too few replicas are in sync for a confirm
   kSyncStalled,     // a replica's catch-up makes no progress
+  kNoRoom,          // a replica cannot be placed for lack of disk space
   kUnderRepair,     // a damaged replica is being replaced
   kNone,
 };
-inline constexpr std::array<std::string_view, 7> kTroubleNames = {
-    "needs_promotion", "down", "damaged", "below_minimum", "sync_stalled", "under_repair", "ok"};
+inline constexpr std::array<std::string_view, 8> kTroubleNames = {
+    "needs_promotion", "down",    "damaged",      "below_minimum",
+    "sync_stalled",    "no_room", "under_repair", "ok"};
 inline std::string_view name_of(QueueTrouble trouble) {
   return kTroubleNames[static_cast<std::size_t>(trouble)];
 }
 
-// What the metadata shows; never kDamaged or kSyncStalled.
+// What the record shows; never kDamaged, kSyncStalled or kNoRoom.
 QueueTrouble trouble_of(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes);
 
 struct TroubledQueue {
@@ -35,7 +37,7 @@ struct TroubledQueue {
   QueueTrouble trouble = QueueTrouble::kNone;
 };
 // Those of the whole cluster that the metadata shows, and those that only this node knows of. A
-// stalled catch-up has an entry of its own.
+// stalled catch-up and a lack of room have entries of their own.
 std::vector<TroubledQueue> troubled_queues(Call& call);
 
 // Whether it has a master on a node that runs.

@@ -142,6 +142,7 @@ struct ClusterConfig {
   std::uint32_t lease_ms = 1500;
   std::uint32_t node_down_ms = 2000;
   std::uint32_t disk_timeout_ms = 4000;
+  std::uint64_t replica_grace_period_s = 300;
   PartitionHandling partition_handling = PartitionHandling::kPauseMinority;
   bool witness = false;  // the node votes, holds no queues and serves no AMQP clients
   std::map<std::string, std::string> node_tags = {};  // "zone" affects placement

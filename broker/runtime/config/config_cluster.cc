@@ -109,6 +109,16 @@ std::string apply_disk_timeout(ConfigDraft& draft, std::string_view value) {
   return apply_time(draft.config.cluster.disk_timeout_ms, value);
 }
 
+std::string apply_replica_grace_period(ConfigDraft& draft, std::string_view value) {
+  constexpr std::uint64_t kWeekS = 604'800;
+  std::uint64_t seconds = 0;
+  if (!parse_whole_number(value, seconds) || seconds > kWeekS) {
+    return "is not a number of seconds up to 604800";
+  }
+  draft.config.cluster.replica_grace_period_s = seconds;
+  return {};
+}
+
 std::string apply_listed_node(ConfigDraft& draft, std::string_view value) {
   const std::size_t at = value.find('@');
   if (at == std::string_view::npos || at == 0 || at + 1 == value.size()) {
@@ -173,6 +183,9 @@ constexpr std::array kClusterKeys = {
             "`min-masters`, `balanced` or `random`"),
     applied("queue_leader_locator", apply_leader_locator,
             "same as `queue_master_locator`; both apply to all queue types"),
+    applied("replica_grace_period", apply_replica_grace_period,
+            "seconds for which this node may be down before spare nodes replace its replicas; 0 "
+            "replaces them at once (default: 300)"),
     applied("disk_timeout_ms", apply_disk_timeout,
             "milliseconds without a completed write after which the disk is [treated as "
             "failed](../operate/node-recovery.md#a-disk-hangs-or-fails) (default: 4000)"),

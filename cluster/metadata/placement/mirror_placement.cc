@@ -28,7 +28,7 @@ Ids listed(const Mirrors& wish, Nodes nodes, std::span<const NodeId> has) {
   Ids ids;
   for (const std::string& name : wish.nodes) {
     for (const PlacementNode& node : nodes) {
-      const bool usable = node.up && (!node.closed || among(has, node.id));
+      const bool usable = node.up && !node.full && (!node.closed || among(has, node.id));
       if (usable && node.name == name && !among(ids, node.id)) ids.push_back(node.id);
     }
   }
@@ -36,14 +36,14 @@ Ids listed(const Mirrors& wish, Nodes nodes, std::span<const NodeId> has) {
 }
 
 // `ids`, which are members in ring order, reduced to `count`: the first, then in-sync members
-// before others, spread over the zones.
+// before returning ones before others, spread over the zones.
 Ids thinned_out(Ids ids, std::size_t count, const QueueView& view, Nodes nodes) {
   if (ids.size() <= count) return ids;
   Ids kept = {ids.front()};
   const auto rank = [&](NodeId id) {
     const PlacementNode& node = *find_node(nodes, id);
-    return std::tuple(among(kept, id), !view.member_on(id)->in_sync, node.leaving,
-                      zone_sharers(node, kept, nodes));
+    return std::tuple(among(kept, id), !view.member_on(id)->in_sync, !node.keeps_place,
+                      node.leaving, zone_sharers(node, kept, nodes));
   };
   while (kept.size() < count) {
     kept.push_back(*std::min_element(ids.begin(), ids.end(),
@@ -52,10 +52,35 @@ Ids thinned_out(Ids ids, std::size_t count, const QueueView& view, Nodes nodes) 
   return kept;
 }
 
+// The nodes for a queue that wants `count` replicas and has the members `ids`. A returning replica
+// displaces an unfinished new one. An absent one keeps its place, unless the queue would be left
+// with a single copy or with too few to confirm.
+Ids counted(Ids ids, std::size_t count, const QueueView& view, Nodes nodes,
+            std::span<const NodeId> former) {
+  const auto established = static_cast<std::size_t>(std::ranges::count_if(ids, [&](NodeId id) {
+    return id == ids.front() || view.member_on(id)->in_sync || find_node(nodes, id)->keeps_place;
+  }));
+  Ids returning;
+  std::size_t absent = 0;
+  for (const PlacementNode& node : nodes) {
+    if (!node.keeps_place || among(ids, node.id)) continue;
+    if (!node.up) {
+      ++absent;
+    } else if (established + returning.size() < count) {
+      returning.push_back(node.id);
+    }
+  }
+  ids = thinned_out(std::move(ids), count - returning.size(), view, nodes);
+  ids.insert(ids.end(), returning.begin(), returning.end());
+  const std::size_t minimum = std::max<std::size_t>(2, view.rule.min_in_sync);
+  const std::size_t held = std::min(absent, count - std::min(count, minimum));
+  return filled_up(std::move(ids), count - held, nodes, former);
+}
+
 // With ha-mode all, a leaving node gets a replica only if publishes would be refused without it.
 Ids on_all_nodes(Ids ids, const Mirrors& wish, Nodes nodes) {
   const auto count = std::count_if(nodes.begin(), nodes.end(), [&ids](const PlacementNode& node) {
-    return among(ids, node.id) || (node.up && !node.closed && !node.leaving);
+    return among(ids, node.id) || (node.up && !node.closed && !node.leaving && !node.full);
   });
   return filled_up(std::move(ids),
                    std::max<std::size_t>(static_cast<std::size_t>(count), wish.count), nodes);
@@ -72,8 +97,7 @@ Ids wanted(const std::optional<Mirrors>& wish, const QueueView& view, Nodes node
     std::vector<PlacementNode> usable(nodes.begin(), nodes.end());
     std::erase_if(usable, [&view](const auto& node) { return among(view.excluded, node.id); });
     std::erase_if(ids, [&view](NodeId id) { return among(view.excluded, id); });
-    ids = filled_up(thinned_out(std::move(ids), view.group_size, view, nodes), view.group_size,
-                    usable, former);
+    ids = counted(std::move(ids), view.group_size, view, usable, former);
     return ids.empty() ? Ids{view.members.front().node} : ids;
   }
   switch (wish->mode) {
@@ -81,13 +105,18 @@ Ids wanted(const std::optional<Mirrors>& wish, const QueueView& view, Nodes node
       return on_all_nodes(std::move(ids), *wish, nodes);
     case MirrorMode::kNodes: {
       Ids named = listed(*wish, nodes, ids);
+      // The present members stay until the named nodes can take their places.
+      const bool lacks_room = std::ranges::any_of(nodes, [&wish](const PlacementNode& node) {
+        return node.up && node.full && std::ranges::count(wish->nodes, node.name) != 0;
+      });
+      for (const NodeId id : ids) {
+        if (lacks_room && !among(named, id)) named.push_back(id);
+      }
       return named.empty() ? ids : named;  // none of them is there: all stays as it is
     }
     case MirrorMode::kExactly:
-    case MirrorMode::kMajority: {
-      const std::size_t count = copies_wanted(*wish, nodes);
-      return filled_up(thinned_out(std::move(ids), count, view, nodes), count, nodes, former);
-    }
+    case MirrorMode::kMajority:
+      return counted(std::move(ids), copies_wanted(*wish, nodes), view, nodes, former);
   }
   return ids;
 }
@@ -152,7 +181,8 @@ PlacementNode placement_node(const NodeRecord& record, std::size_t copies, std::
           masters,
           record.use != NodeUse::kOpen,
           record.decommissioning,
-          record.zone};
+          record.zone,
+          record.life};
 }
 
 const PlacementNode* find_node(Nodes nodes, NodeId id) {
@@ -186,7 +216,7 @@ Ids filled_up(Ids first, std::size_t count, Nodes nodes, std::span<const NodeId>
   while (first.size() < count) {
     const PlacementNode* best = nullptr;
     for (const PlacementNode& node : nodes) {
-      if (!node.up || node.closed || among(first, node.id)) continue;
+      if (!node.up || node.closed || node.full || among(first, node.id)) continue;
       if (best == nullptr || rank(node) < rank(*best)) best = &node;
     }
     if (best == nullptr) break;

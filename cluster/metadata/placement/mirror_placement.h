@@ -28,6 +28,12 @@ struct PlacementNode {
   // the queue would otherwise have too few.
   bool leaving = false;
   std::string_view zone = {};  // empty: it shares a zone with no other node
+  Life life = 0;
+
+  // --- for one queue; set by PlacementLedger::annotated() ---
+  bool full = false;  // a new replica would not fit on its disk
+  // It has the files of a replica that was in sync, and is up or within its grace period.
+  bool keeps_place = false;
 };
 
 // The result borrows from `record`.

@@ -31,11 +31,17 @@ bool lacks_master(const QueueRecord& queue, std::span<const PlacementNode> nodes
 
 // A drained node keeps the replica that it has, but gets no new one.
 bool may_hold(const QueueRecord& queue, const PlacementNode& node) {
-  if (!node.up || node.leaving) return false;
+  if (!node.up || node.leaving || node.full) return false;
   if (queue.view == nullptr) return !node.closed;
   const std::vector<NodeId>& excluded = queue.view->excluded;
   return std::count(excluded.begin(), excluded.end(), node.id) == 0 &&
          (!node.closed || queue.view->member_on(node.id) != nullptr);
+}
+
+std::vector<PlacementNode> with_unlimited_room(std::span<const PlacementNode> nodes) {
+  std::vector<PlacementNode> unlimited(nodes.begin(), nodes.end());
+  for (PlacementNode& node : unlimited) node.full = false;
+  return unlimited;
 }
 
 }  // namespace
@@ -81,8 +87,23 @@ Evacuation plan_evacuation(const QueueRecord& queue, std::span<const PlacementNo
   const auto master = std::min_element(targets.begin(), targets.end(),
                                        [&rank](NodeId a, NodeId b) { return rank(a) < rank(b); });
   if (master != targets.end()) std::iter_swap(targets.begin(), master);
-  if (!may_move_to(queue, targets, nodes)) return {MoveObstacle::kTooFewNodes, *replicas};
-  return {MoveObstacle::kNone, *replicas, std::move(targets)};
+  if (may_move_to(queue, targets, nodes))
+    return {MoveObstacle::kNone, *replicas, std::move(targets)};
+  std::vector<PlacementNode> roomy = with_unlimited_room(nodes);
+  std::erase_if(roomy, [&queue](const PlacementNode& node) { return !may_hold(queue, node); });
+  const bool for_room = roomy.size() > usable.size() && roomy.size() >= *replicas;
+  return {for_room ? MoveObstacle::kNoRoom : MoveObstacle::kTooFewNodes, *replicas};
+}
+
+bool waits_for_room(const QueueRecord& queue, std::span<const PlacementNode> nodes) {
+  if (std::ranges::none_of(nodes, &PlacementNode::full)) return false;
+  const bool evacuates = std::ranges::any_of(nodes, [&queue](const PlacementNode& node) {
+    return node.leaving && (queue.home == node.id || queue.has_member_on(node.id));
+  });
+  if (evacuates && plan_evacuation(queue, nodes).obstacle == MoveObstacle::kNoRoom) return true;
+  return queue.view != nullptr &&
+         next_step(wish_of(queue), *queue.view, with_unlimited_room(nodes)).kind ==
+             PlacementStepKind::kJoin;
 }
 
 }  // namespace ringtail::cluster::metadata

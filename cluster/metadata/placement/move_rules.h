@@ -26,6 +26,7 @@ enum class MoveObstacle : std::uint8_t {
   kNamedNodes,   // its policy or arguments name its nodes
   kDown,         // it has no master to copy from
   kTooFewNodes,  // the other nodes in service cannot hold as many replicas as it wants
+  kNoRoom,       // they could, but for their disk space
 };
 
 struct Evacuation {
@@ -36,5 +37,8 @@ struct Evacuation {
 
 // How to move the queue off all leaving nodes.
 Evacuation plan_evacuation(const QueueRecord& queue, std::span<const PlacementNode> nodes);
+
+// Whether the queue would get a replica, or leave a decommissioned node, if no node were full.
+bool waits_for_room(const QueueRecord& queue, std::span<const PlacementNode> nodes);
 
 }  // namespace ringtail::cluster::metadata

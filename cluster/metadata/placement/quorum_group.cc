@@ -25,14 +25,21 @@ void size_group(QueueView& view, std::size_t nodes, std::uint32_t target) {
   view.quorum = replicas_of(view, nodes) / 2 + 1;
 }
 
-Outcome resize_group(QueueView& view, const ResizeQuorum& command, std::size_t nodes) {
+Outcome resize_group(QueueView& view, const ResizeQuorum& command, std::size_t nodes,
+                     runtime::FeatureLevel level) {
   const std::uint32_t replicas = replicas_of(view, nodes);
   const auto is_excluded = [&view](NodeId node) {
     return std::find(view.excluded.begin(), view.excluded.end(), node) != view.excluded.end();
   };
+  std::size_t taken = view.members.size();
+  if (level >= runtime::kDeliverySafetyLevel && view.former_on(command.node) == nullptr) {
+    for (const FormerReplica& absent : view.former) {
+      if (view.member_on(absent.node) == nullptr && !is_excluded(absent.node)) ++taken;
+    }
+  }
   // A node that is down keeps its place unless another node has taken it.
-  const bool belongs = !is_excluded(command.node) &&
-                       (view.member_on(command.node) != nullptr || view.members.size() < replicas);
+  const bool belongs =
+      !is_excluded(command.node) && (view.member_on(command.node) != nullptr || taken < replicas);
   if (belongs == command.add) return Outcome::kUnchanged;
   if (command.add) {
     std::erase(view.excluded, command.node);

@@ -22,6 +22,7 @@ std::uint32_t target_group_size(const QueueRecord& queue, runtime::FeatureLevel 
 void size_group(QueueView& view, std::size_t nodes, std::uint32_t target);
 
 // Changes the group of a view that has a master. The caller adds the member of a new node.
-Outcome resize_group(QueueView& view, const ResizeQuorum& command, std::size_t nodes);
+Outcome resize_group(QueueView& view, const ResizeQuorum& command, std::size_t nodes,
+                     runtime::FeatureLevel level);
 
 }  // namespace ringtail::cluster::metadata

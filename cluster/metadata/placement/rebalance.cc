@@ -39,6 +39,7 @@ struct PlannedQueue {
   bool scheduled = false;  // it has a move already
   bool movable = false;
   bool moved = false;
+  bool lacks_room = false;
 };
 
 bool has_movable_replicas(const QueueRecord& queue, std::span<const PlacementNode> nodes) {
@@ -50,10 +51,14 @@ bool has_movable_replicas(const QueueRecord& queue, std::span<const PlacementNod
 // Changes the holders of queues, one replica at a time.
 class ReplicaSpreader {
  public:
-  ReplicaSpreader(std::span<const PlacementNode> nodes, const std::vector<PlannedQueue>& queues)
-      : nodes_(nodes) {
+  ReplicaSpreader(std::span<const PlacementNode> nodes, const std::vector<PlannedQueue>& queues,
+                  const PlacementLedger& ledger)
+      : nodes_(nodes), ledger_(ledger) {
     for (const PlannedQueue& one : queues) {
-      for (const NodeId id : one.holders) ++load_[id];
+      for (const NodeId id : one.holders) {
+        ++load_[id];
+        planned_bytes_[id] += cost(one, id);
+      }
     }
   }
 
@@ -61,6 +66,7 @@ class ReplicaSpreader {
   // replica from a node that has at least two more without harming that spread.
   bool improve(PlannedQueue& planned) {
     Gain best{0, 1};
+    planned.lacks_room = false;
     std::optional<std::pair<std::size_t, NodeId>> change;
     const std::vector<NodeId>& excluded = planned.queue->view->excluded;
     for (const PlacementNode& to : nodes_) {
@@ -72,12 +78,19 @@ class ReplicaSpreader {
       for (std::size_t at = planned.holders.size(); at-- > 0;) {
         const Gain gain = gain_of(planned.holders, at, to);
         if (gain <= best) continue;
+        if (!fits(planned, to.id)) {
+          planned.lacks_room = true;
+          break;
+        }
         best = gain;
         change.emplace(at, to.id);
       }
     }
     if (!change) return false;
-    --load_[std::exchange(planned.holders[change->first], change->second)];
+    const NodeId from = std::exchange(planned.holders[change->first], change->second);
+    planned_bytes_[from] -= cost(planned, from);
+    planned_bytes_[change->second] += cost(planned, change->second);
+    --load_[from];
     ++load_[change->second];
     return true;
   }
@@ -85,6 +98,15 @@ class ReplicaSpreader {
  private:
   // In pairs of replicas that share a zone, then in load.
   using Gain = std::pair<std::ptrdiff_t, std::ptrdiff_t>;
+
+  std::uint64_t cost(const PlannedQueue& planned, NodeId id) const {
+    return planned.queue->has_member_on(id) ? 0 : ledger_.needed(planned.queue->qid);
+  }
+
+  bool fits(const PlannedQueue& planned, NodeId id) {
+    const std::uint64_t bytes = cost(planned, id);
+    return bytes == 0 || planned_bytes_[id] + bytes <= ledger_.available(id);
+  }
 
   Gain gain_of(std::vector<NodeId> holders, std::size_t at, const PlacementNode& to) {
     const PlacementNode& from = *find_node(nodes_, holders[at]);
@@ -98,11 +120,14 @@ class ReplicaSpreader {
 
   std::span<const PlacementNode> nodes_;
   std::map<NodeId, std::ptrdiff_t> load_;
+  const PlacementLedger& ledger_;
+  std::map<NodeId, std::uint64_t> planned_bytes_;
 };
 
 // Each change lowers the shared zones, or else the sum of the squares of the loads, so this ends.
-void spread_replicas(std::vector<PlannedQueue>& queues, std::span<const PlacementNode> nodes) {
-  ReplicaSpreader spreader(nodes, queues);
+void spread_replicas(std::vector<PlannedQueue>& queues, std::span<const PlacementNode> nodes,
+                     const PlacementLedger& ledger) {
+  ReplicaSpreader spreader(nodes, queues, ledger);
   for (bool changed = true; changed;) {
     changed = false;
     for (PlannedQueue& one : queues) changed |= one.movable && spreader.improve(one);
@@ -158,7 +183,7 @@ std::vector<Transfer> even_out(std::span<const std::shared_ptr<const QueueRecord
 
 RebalancePlan plan_rebalance(std::span<const std::shared_ptr<const QueueRecord>> queues,
                              std::span<const PlacementNode> nodes, const MoveSchedule& scheduled,
-                             bool masters_only) {
+                             bool masters_only, const PlacementLedger& ledger) {
   std::vector<PlannedQueue> planned;
   planned.reserve(queues.size());
   for (const auto& queue : queues) {
@@ -167,7 +192,7 @@ RebalancePlan plan_rebalance(std::span<const std::shared_ptr<const QueueRecord>>
     planned.push_back({queue, has_targets ? move->nodes : holders_of(*queue), move != nullptr,
                        !masters_only && move == nullptr && has_movable_replicas(*queue, nodes)});
   }
-  spread_replicas(planned, nodes);
+  spread_replicas(planned, nodes, ledger);
 
   std::vector<std::shared_ptr<const QueueRecord>> future;
   future.reserve(planned.size());
@@ -183,6 +208,7 @@ RebalancePlan plan_rebalance(std::span<const std::shared_ptr<const QueueRecord>>
 
   RebalancePlan plan;
   for (PlannedQueue& one : planned) {
+    if (one.lacks_room) ++plan.without_room;
     const auto master = new_masters.find(one.queue->qid);
     if (master != new_masters.end()) {
       if (!one.moved) plan.transfers.push_back({one.queue, master->second});

@@ -9,6 +9,7 @@
 
 #include "cluster/metadata/placement/mirror_placement.h"
 #include "cluster/metadata/placement/move_schedule.h"
+#include "cluster/metadata/placement/placement_ledger.h"
 #include "cluster/metadata/records.h"
 
 namespace ringtail::cluster::metadata {
@@ -31,13 +32,15 @@ std::vector<Transfer> even_out(std::span<const std::shared_ptr<const QueueRecord
 struct RebalancePlan {
   std::vector<ReplicaMove> moves;
   std::vector<Transfer> transfers;  // of queues whose replicas stay
+  std::size_t without_room = 0;     // queues that would move, but for disk space
 };
 
 // Spreads each queue's replicas across zones, then evens out replicas as far as the zones allow,
 // then masters. Only queues with a number of replicas (exactly, quorum) that are all in sync get a
-// move. A queue that has a move in `scheduled` counts as if that were complete.
+// move. A queue that has a move in `scheduled` counts as if that were complete. All moves
+// together fit on their disks, without counting on the space that they free.
 RebalancePlan plan_rebalance(std::span<const std::shared_ptr<const QueueRecord>> queues,
                              std::span<const PlacementNode> nodes, const MoveSchedule& scheduled,
-                             bool masters_only);
+                             bool masters_only, const PlacementLedger& ledger = {});
 
 }  // namespace ringtail::cluster::metadata

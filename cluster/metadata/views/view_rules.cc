@@ -638,7 +638,8 @@ Outcome ViewRules::resize(QueueView& view, const ResizeQuorum& command) const {
     return Outcome::kNoNode;
   }
   if (node(command.node).witness) return Outcome::kUnchanged;
-  return view.led() ? resize_group(view, command, data_node_count(nodes_)) : Outcome::kNotReady;
+  return view.led() ? resize_group(view, command, data_node_count(nodes_), level_)
+                    : Outcome::kNotReady;
 }
 
 }  // namespace ringtail::cluster::metadata

@@ -156,7 +156,7 @@ std::span<const Command> replica_commands() {
               "Lists queues that are down, damaged or under repair; fails if any", 0, 0, "",
               check_queue_health,
               "Also fails for a queue that may have lost messages, until acknowledge_loss,\n"
-              "and for a replica whose synchronisation makes no progress."},
+              "and for a replica that lacks disk space or whose synchronisation is stalled."},
       Command{kGroup, "acknowledge_loss", "[--vhost <vhost>] <queue> | --all",
               "Acknowledges that a queue may have lost messages", 0, 1, "vhost all",
               acknowledge_loss,
