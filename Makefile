@@ -7,7 +7,7 @@ BUILD ?= build
 BUILD_TYPE ?= Release
 JOBS ?= $(shell nproc)
 PYTHON ?= /usr/bin/python3
-# What `make run`, the benchmarks, `make soak-moving` and `make soak-container` pass on:
+# What `make run`, the benchmarks, `soak-restarts`, `soak-moving` and `soak-container` pass on:
 # make run ARGS="--amqp-port 5673"
 ARGS ?=
 # The broker that `make conformance AGAINST=rabbitmq` speaks to.
@@ -45,7 +45,7 @@ SOAK_ROUNDS ?= 20
 RABBITMQ4 ?= $(BUILD)/rabbitmq4
 # Each is a target of its own. `make -j2 soak` runs two at a time.
 SOAK_PARTS := soak-simulation soak-mix soak-upgrades soak-faults soak-damage soak-rabbitmq \
-  soak-moving soak-container soak-glibc soak-clang
+  soak-restarts soak-moving soak-container soak-glibc soak-clang
 
 SANITIZED := BUILD_TYPE=Debug
 # The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
@@ -152,6 +152,9 @@ soak-faults: soak-build
 	@$(PYTHON) tests/cluster/witness_cuts.py --broker-binary $(BUILD)/ringtail --partitions 63
 	@$(PYTHON) tests/cluster/move.py --broker-binary $(BUILD)/ringtail --million
 	@$(PYTHON) tests/cluster/backup_million.py --broker-binary $(BUILD)/ringtail
+
+soak-restarts: soak-build
+	@$(PYTHON) tests/soak/restarts/run.py --broker-binary $(BUILD)/ringtail $(ARGS)
 
 soak-damage: soak-build
 	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all

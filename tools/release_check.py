@@ -24,6 +24,7 @@ STEPS = {
     "mix": "soak-mix SOAK_SECONDS=120",
     "upgrades": "soak-upgrades SOAK_SECONDS=120",
     "faults": "soak-faults SOAK_ROUNDS=5",
+    "restarts": "soak-restarts",
     "damage": "soak-damage",
     "rabbitmq": "soak-rabbitmq",
     "moving": "soak-moving",
