@@ -7,13 +7,8 @@ import enum
 
 
 class Rule(enum.Enum):
-    # After a change of master. Only under these does Ringtail repeat or flag more than RabbitMQ.
-    HANDOVER_REPEATS = 'Unacknowledged messages at a change of master'
-    HANDOVER_STALE_ACK = 'Acknowledging a delivery of the former master'
-    HANDOVER_FLAGS = '`redelivered` after a change of master or a restart'
-
-    # Ringtail drops, reorders or stalls less.
-    HANDOVER_KEEPS_EXCESS = 'A `reject-publish` queue above its limit at a change of master'
+    # Ringtail repeats, drops, reorders or stalls less.
+    MIRRORED_LIKE_QUORUM = 'Change of master in a queue that a policy mirrors'
     POISON_IS_KEPT = 'Default delivery limit'
     REQUEUE_KEEPS_ORDER = 'Order of requeued messages'
     SETTLES_TOGETHER = 'Returning or rejecting several deliveries at once'

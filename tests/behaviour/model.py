@@ -177,14 +177,16 @@ class Model:
             return len(self.ready()) >= self.limit
         return self.refused.setdefault(publisher, len(self.ready()) > self.limit)
 
+    def flag_any(self):
+        for message in self.ready() + self.dead:
+            message.flag = message.flag.replace('n', '?')
+
     def change_master(self):
-        if self.rejects and self.as_mirrored(unless=Rule.HANDOVER_KEEPS_EXCESS):
-            while len(self.ready()) > self.limit:
+        """Clients of a quorum queue notice nothing, under any rules."""
+        if self.as_mirrored(unless=Rule.MIRRORED_LIKE_QUORUM):
+            while self.rejects and len(self.ready()) > self.limit:
                 self.die(self.take(), 'maxlen')
-        if not self.as_quorum(unless=Rule.HANDOVER_FLAGS):
-            for message in self.ready() + self.dead:
-                message.flag = message.flag.replace('n', '?')
-        if not self.as_quorum(unless=Rule.HANDOVER_REPEATS):
+            self.flag_any()
             for held in self.held.values():
                 self.repeat(held)
         self.dispatch()
@@ -233,7 +235,7 @@ class Model:
     def ack(self, worker, index, extent):
         held = self.held[worker]
         chosen = take_held(held, index, extent)
-        if self.as_mirrored(unless=Rule.HANDOVER_STALE_ACK):
+        if self.as_mirrored(unless=Rule.MIRRORED_LIKE_QUORUM):
             numbers = {message.number for message, _ in chosen}
             chosen += [one for one in held if one[0].number in numbers]
             held[:] = [one for one in held if one not in chosen]
@@ -287,6 +289,7 @@ class Model:
         if which != 'mirror':
             self.change_master()
         if which == 'all' and not self.quorum:
+            self.flag_any()
             for messages in (self.returned, self.fresh, self.dead):
                 messages[:] = [message for message in messages if message.style == 'persistent']
 

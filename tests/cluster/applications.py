@@ -156,6 +156,9 @@ def consumed_through_failovers(arguments, kind, window):
             number for number, _ in list(application.got)})
         application.finish()
         application.check_got(stream)
+        repeats = len(application.got) - len(dict(application.got))
+        if repeats:
+            raise Wrong('%d deliveries were repeated to a surviving client' % repeats)
         left = drained(cluster, HOME, QUEUE)
         if left:
             raise Wrong('%d messages were acknowledged and are there' % len(left))
