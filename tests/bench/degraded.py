@@ -4,7 +4,8 @@
 Each node runs in a network namespace of its own. A round trip between hosts takes 1 ms, and 2 ms
 are added to each disk sync. Messages have 1 KiB and are persistent and confirmed. Latencies and
 gaps are measured at 500 messages a second. Clients run on the master's host, or on a mirror's if
-the master is frozen or killed.
+the master is frozen or killed. The row with short disk stalls also counts cancelled consumers and
+changes of master, which should both be 0.
 
 Needs root, /dev/net/tun and a C++ compiler. Prints a Markdown table on stdout and progress on
 stderr. Nodes keep their data under $TMPDIR. The exit code is 1 if a row failed or timed out.

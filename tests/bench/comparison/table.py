@@ -12,6 +12,8 @@ UNITS = {
     'gap_ms': 'longest confirm gap, ms',
     'delivery_gap_ms': 'longest delivery gap, ms',
     'window_per_s': 'messages/s with 1,000 unconfirmed',
+    'cancels': 'consumers cancelled',
+    'master_moves': 'changes of master',
     'peak_rss_mib': 'peak RSS of the largest node, MiB',
     'written_per_byte': 'bytes written per body byte per node',
     'ms': 'ms',

@@ -74,6 +74,10 @@ class RingtailOnHosts(OnHosts, Ringtail):
         return {name: master for name, (master, mirrors) in rows.items()
                 if mirrors.count('@') == self.size - 1}
 
+    def master_moves(self) -> int:
+        """How often the existing queues have changed their masters."""
+        return sum(int(epoch) - 1 for epoch, in self.rows(1, 'name', 'epoch').values())
+
     def raft_leader(self) -> int | None:
         """The node that the logs of all nodes name as the current leader, if they agree."""
         def latest(number: int) -> str:

@@ -9,6 +9,7 @@ from functools import partial
 from typing import Any
 
 from .brokers import OnHosts, RingtailOnHosts
+from .hosts import SYNC_MS
 from comparison.workloads import Figures, Run, Workload
 from support.checks import Wrong
 from support.processes import end
@@ -22,7 +23,13 @@ ONSET_S = 0.5
 ADAPT_S = 1.0
 # A classic queue judges its mirrors by its own messages, so many queues take longer to adapt.
 ADAPT_MESSAGES = 8
+# A classic queue's master leaves a disk that has been slow for so long.
+HANDOVER_S = 3.0
 WARMUP_S = 0.5
+# These hosts' disks stall one after another.
+STALLING = (MASTER, MASTER, MIRROR, MASTER, OTHER, MASTER)
+STALL_S = 0.5
+STALL_INTERVAL_S = 2.0
 
 Report = dict[str, Any]
 Impairment = Callable[[OnHosts, int], None]
@@ -34,6 +41,14 @@ def nothing(*_: object) -> None:
 
 def slow_disk(broker: OnHosts, number: int) -> None:
     broker.hosts.set_sync(number, 50)
+
+
+def stall_disks(broker: OnHosts, _: int) -> None:
+    for number in STALLING:
+        broker.hosts.set_sync(number, 100)
+        wait(STALL_S)
+        broker.hosts.set_sync(number, SYNC_MS)
+        wait(STALL_INTERVAL_S - STALL_S)
 
 
 def distant(broker: OnHosts, number: int) -> None:
@@ -64,6 +79,8 @@ CONDITIONS = [
     Condition('healthy', 'Healthy', MIRROR, nothing),
     Condition('mirror-disk', 'One mirror syncs in 50 ms', MIRROR, slow_disk),
     Condition('master-disk', 'The master syncs in 50 ms', MASTER, slow_disk),
+    Condition('disk-stalls', 'Disks stall in turn for 0.5 s', MASTER, stall_disks,
+              len(STALLING) * STALL_INTERVAL_S),
     Condition('mirror-distant', 'One mirror is 20 ms away', MIRROR, distant),
     Condition('mirror-frozen-1', 'One mirror is frozen for 1 s', MIRROR, partial(freeze, 1), 1),
     Condition('mirror-frozen-5', 'One mirror is frozen for 5 s', MIRROR, partial(freeze, 5), 5),
@@ -84,6 +101,8 @@ class Scenario:
 
     def rounds(self, run: Run) -> Iterator[Figures]:
         measure = self.steady if self.condition.outage_s is None else self.outage
+        if self.condition.impair is stall_disks:
+            measure = self.stalls
         for _ in range(run.rounds):
             with self.prepared(run):
                 figures = measure(run)
@@ -110,6 +129,8 @@ class Scenario:
         adapt_s = ADAPT_S
         if isinstance(run.broker, RingtailOnHosts) and run.broker.policy:
             adapt_s = max(ADAPT_S, ADAPT_MESSAGES * self.queues / PACED_PER_S)
+            if self.condition.host == MASTER:
+                adapt_s += HANDOVER_S
         paced = self.load(run, MASTER, PACED, ONSET_S + adapt_s, self.condition.impair)
         latency = paced['confirm_latency_ms']
         if latency['samples'] == 0:
@@ -127,6 +148,17 @@ class Scenario:
                    'delivery_gap_ms': report['longest_delivery_gap_ms']}
         if self.queues > 1:  # one queue's confirms hide another's gap
             figures['max_ms'] = report['confirm_latency_ms']['max']
+        return figures
+
+    def stalls(self, run: Run) -> Figures:
+        """The consumer asks to be cancelled whenever its queue gets a new master."""
+        flags = PACED + ' --consumer-arg x-cancel-on-ha-failover=true'
+        report = self.load(run, MASTER, flags, 0, self.condition.impair,
+                           ONSET_S + self.condition.outage_s)
+        figures = {'p99_ms': report['confirm_latency_ms']['p99'],
+                   'gap_ms': report['longest_confirm_gap_ms'], 'cancels': report['cancels']}
+        if isinstance(run.broker, RingtailOnHosts):
+            figures['master_moves'] = run.broker.master_moves()
         return figures
 
     def load(self, run: Run, host: int, flags: str, warmup_s: float, impair: Impairment,
