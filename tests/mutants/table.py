@@ -39,6 +39,7 @@ PRODUCT = ('sim_product', ('-tc=500 seeds*', '--no-skip', '--abort-after=1'))
 EVERYTHING = ('sim_product', ('-tc=300 seeds*', '--no-skip', '--abort-after=1'))
 FEATURES = ('sim_product', ('-tc=*with queue features', '--no-skip', '--abort-after=1'))
 ABSENT = ('sim_product', ('-sf=*absent_node_test*',))
+DRAIN, DRAINED = 'broker/shard/client_drain.cc', ('sim_product', of('drain_test'))
 SEARCH = (CLUSTER, ('-tc=view search*', '-tce=*corrected rules*', '--abort-after=1'))
 RING = ('-tc=a direct ring keeps*',)
 
@@ -619,6 +620,15 @@ MUTANTS = [
            'if («settings_.paused» || !movers_.empty() ||', 'false', *FEATURES),
     Mutant('cancel-only-in-memory', 'delays', 'queue/classic/features/withdrawals.cc',
            '«backing_.removed({due.number, facts});»', None, *FEATURES),
+    # --- maintenance mode ---
+    Mutant('drain-keeps-delivering', 'decision 0081', DRAIN,
+           '«DrainingConnection(connection).stop_deliveries();»', None, *DRAINED),
+    Mutant('drain-owes-confirms', 'decision 0081', DRAIN,
+           'const bool quiet = «client.is_quiet()»;', 'true', *DRAINED),
+    Mutant('drain-leaves-acks-behind', 'decision 0081', DRAIN,
+           '«!std::exchange(closing.flushed, true)»', 'false', *DRAINED),
+    Mutant('drain-ignores-other-shards', 'decision 0081', DRAIN,
+           '«finished_shards_.size() < shard_.shards()»', '!announced_', *DRAINED),
     # --- faults of 0.3.0 that need finite bandwidth, transient messages or the check of purges ---
     Mutant('catch-up-asks-anew', 'MR21', 'queue/replica/sync_request.cc',
            'if (own_.now_ms() >= sent_ms_ + wait_ms) «repeat()»;',

@@ -112,6 +112,9 @@ TEST_CASE("a file: limits") {
     CHECK(file_error(key + " = 4294967296").find("is not a limit") != std::string::npos);
   }
   CHECK(file_error("consumer_timeout = soon").find("'soon' is not a time") != std::string::npos);
+  CHECK(config.drain_grace_period_s == 30);
+  CHECK(file_config("drain.grace_period = 0").drain_grace_period_s == 0);
+  CHECK(file_error("drain.grace_period = 604801").find("up to 604800") != std::string::npos);
   CHECK_FALSE(config.consumer_timeout_notifies);
   CHECK(file_config("consumer_timeout_response = notify_consumer").consumer_timeout_notifies);
   CHECK(file_error("consumer_timeout_response = cancel").find("is not close_channel or") !=
