@@ -41,6 +41,7 @@ FEATURES = ('sim_product', ('-tc=*with queue features', '--no-skip', '--abort-af
 ABSENT = ('sim_product', ('-sf=*absent_node_test*',))
 DRAIN, DRAINED = 'broker/shard/client_drain.cc', ('sim_product', of('drain_test'))
 SEARCH = (CLUSTER, ('-tc=view search*', '-tce=*corrected rules*', '--abort-after=1'))
+STOP, STOP_TESTS = 'broker/http/views/stop_rule.cc', ('unit_broker', of('stop_rule'))
 RING = ('-tc=a direct ring keeps*',)
 
 MUTANTS = [
@@ -350,6 +351,27 @@ MUTANTS = [
     Mutant('clusters-mix', '4a.14 CL2', 'cluster/link/peer_handshake.cc',
            'if («hello.identity.cluster != own.cluster») {', 'false', CLUSTER,
            of('peer_handshake')),
+    # --- stopping a node, and rotating the cookie ---
+    Mutant('stop-without-lease', 'decision 0084', STOP,
+           'if («holds_lease_» ||', 'true', *STOP_TESTS),
+    Mutant('stop-breaks-raft', 'decision 0084', STOP,
+           '«serving > lost»', 'true', *STOP_TESTS),
+    Mutant('stop-leaves-witness', 'decision 0084', STOP,
+           '«data_node_remains») return', 'true', *STOP_TESTS),
+    Mutant('stop-ignores-minimum', 'decision 0084', STOP,
+           '{1, view.quorum, «minimum»}', 'std::size_t{1}', *STOP_TESTS),
+    Mutant('stop-ignores-majority', 'decision 0084', STOP,
+           'if («replicas.in_sync < needed»)', 'replicas.in_sync < minimum', *STOP_TESTS),
+    Mutant('stop-counts-drained', 'decision 0084', STOP,
+           '«node.state != StopNode::State::kServing»', 'false', *STOP_TESTS),
+    Mutant('stop-during-election', 'decision 0084', STOP,
+           '«view.needs_promotion()»', 'true', *STOP_TESTS),
+    Mutant('stop-during-catch-up', 'decision 0084', STOP,
+           '«replicas.catching_up == 0»', 'true', *STOP_TESTS),
+    Mutant('empty-cookie-accepted', 'CL1', 'cluster/link/peer_handshake.cc',
+           '«!cookie.previous.empty()»', 'true', CLUSTER, of('peer_handshake')),
+    Mutant('welcome-by-other-cookie', 'CL1', 'cluster/link/peer_handshake.cc',
+           'secret = «by_previous_» ?', 'false', CLUSTER, of('peer_handshake')),
     # --- the channel ---
     Mutant('not-sent-again', '4a.6', CLIENT,
            '«link->kept.resend(services_.shard, address_, link->address, link->record->qid, '
