@@ -56,6 +56,11 @@ std::vector<cluster::metadata::PlacementNode> data_nodes_in(const cluster::metad
   return nodes;
 }
 
+bool any_lacks_room(const PlacementLedger& ledger) {
+  return std::ranges::any_of(ledger.queues(),
+                             [](const auto& one) { return one.second.lacks_room; });
+}
+
 }  // namespace
 
 PlacementReporter::PlacementReporter(BrokerShard& shard)
@@ -95,15 +100,29 @@ void PlacementReporter::tick() {
   if (capacity_is_due(own->life)) report.capacity = capacity_;
   // Before the node's first report, its queues may still be loading.
   if (known.reported_in == own->life) report.sizes = changed_sizes();
-  // A node exits if it cannot store a log entry. During a disk alarm, only a node that has just
-  // started or has run out of room adds one.
-  if (shard_.alarms().disk() || shard_.peers().shortage().disk) {
-    const bool ran_out = capacity_ && capacity_->room == 0 && known.capacity.room != 0;
-    if (known.reported_in == own->life && !ran_out) return;
-  }
+  if (is_deferred_by_alarm(report)) return;
   if (!report.capacity && report.sizes.empty() && report.overdue.empty()) return;
   proposing_ = true;
   shard_.propose(std::move(report), [this](const auto&) { proposing_ = false; });
+}
+
+// A node exits if it cannot store a log entry, so routine reports pause during a disk alarm. Nearly
+// all do if a node in alarm has not reported its lack of room, because its disk may be full.
+bool PlacementReporter::is_deferred_by_alarm(const Report& report) const {
+  const PlacementLedger& ledger = shard_.view().ledger();
+  const bool ran_out = report.capacity && report.capacity->room == 0;
+  if (ran_out || ledger.node(report.node).reported_in != report.life) return false;
+  bool alarm = false;
+  for (const auto& [id, node] : ledger.nodes()) {
+    if (!(id == report.node ? shard_.alarms().disk() : shard_.peers().shortage_of(id).disk))
+      continue;
+    if (node.capacity.room != 0) return true;
+    alarm = true;
+  }
+  const bool grown = std::ranges::any_of(report.sizes, [&ledger](const Report::Size& size) {
+    return size.bytes > ledger.queue(size.qid).bytes;
+  });
+  return alarm && !grown && report.overdue.empty() && !any_lacks_room(ledger);
 }
 
 bool PlacementReporter::capacity_is_due(cluster::metadata::Life life) const {
@@ -116,8 +135,7 @@ bool PlacementReporter::capacity_is_due(cluster::metadata::Life life) const {
   if (ledger_drift(known.capacity.room, capacity_->room) >= kReportedDriftMin) return true;
   // A small gain may be just what a waiting queue needs.
   return capacity_->room - std::min(capacity_->room, known.capacity.room) >= kReportedDriftMin &&
-         std::ranges::any_of(ledger.queues(),
-                             [](const auto& one) { return one.second.lacks_room; });
+         any_lacks_room(ledger);
 }
 
 std::vector<PlacementReporter::Report::Absence> PlacementReporter::overdue_nodes() {

@@ -32,6 +32,7 @@ class PlacementReporter final : public cluster::metadata::Observer {
   using Report = cluster::metadata::ReportPlacement;
 
   void tick();
+  bool is_deferred_by_alarm(const Report& report) const;
   bool capacity_is_due(cluster::metadata::Life life) const;
   std::vector<Report::Absence> overdue_nodes();
   std::vector<Report::Size> changed_sizes();
