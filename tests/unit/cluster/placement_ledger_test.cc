@@ -280,6 +280,23 @@ TEST_CASE("placement reports count only at their level and in their incarnation"
   CHECK(c.store.ledger().nodes().empty());
 }
 
+TEST_CASE("the stored forms of a placement report and of the ledger stay as in 0.4.0") {
+  const ReportPlacement report{
+      NodeId{1}, 2, NodeCapacity{3, 4, 5}, {{Qid{6}, 7}}, {{NodeId{8}, 9}}};
+  CHECK(encode(Proposal{NodeId{1}, 1, 1, 1, {report}}) ==
+        "\x08\x01\x10\x01\x18\x01\x20\x01\x2a\x1b\xe2\x02\x18\x08\x01\x10\x02"
+        "\x1a\x06\x08\x03\x10\x04\x18\x05\x22\x04\x08\x06\x10\x07\x2a\x04\x08\x08\x10\x09");
+  const auto state = decode_state(
+      "\x92\x01\x10\x08\x01\x12\x06\x08\x64\x10\x04\x18\x05\x18\x02\x20\x01\x28\x0e"
+      "\x9a\x01\x0b\x08\x06\x10\x10\x18\x01\x20\x01\x2a\x01\x01");
+  REQUIRE(state.ok());
+  const PlacementLedger& ledger = state.value().ledger;
+  CHECK(ledger.available(NodeId{1}) == 100 - (14 - 4) - 2 * 17);
+  CHECK(ledger.queue(Qid{6}).lacks_room);
+  CHECK_FALSE(ledger.awaits(NodeId{1}, 1));
+  CHECK(ledger.awaits(NodeId{1}, 2));
+}
+
 TEST_CASE("a store that is restored from snapshots places replicas like one that is not") {
   for (std::uint32_t seed = 0; seed < 30; ++seed) {
     CAPTURE(seed);
