@@ -39,6 +39,7 @@ PRODUCT = ('sim_product', ('-tc=500 seeds*', '--no-skip', '--abort-after=1'))
 EVERYTHING = ('sim_product', ('-tc=300 seeds*', '--no-skip', '--abort-after=1'))
 FEATURES = ('sim_product', ('-tc=*with queue features', '--no-skip', '--abort-after=1'))
 ABSENT = ('sim_product', ('-sf=*absent_node_test*',))
+PLACEMENT, PLACED = 'cluster/metadata/placement/', (CLUSTER, of('placement_ledger'))
 DRAIN, DRAINED = 'broker/shard/client_drain.cc', ('sim_product', of('drain_test'))
 SEARCH = (CLUSTER, ('-tc=view search*', '-tce=*corrected rules*', '--abort-after=1'))
 STOP, STOP_TESTS = 'broker/http/views/stop_rule.cc', ('unit_broker', of('stop_rule'))
@@ -642,6 +643,26 @@ MUTANTS = [
            'if («settings_.paused» || !movers_.empty() ||', 'false', *FEATURES),
     Mutant('cancel-only-in-memory', 'delays', 'queue/classic/features/withdrawals.cc',
            '«backing_.removed({due.number, facts});»', None, *FEATURES),
+    # --- grace periods and disk space ---
+    Mutant('absent-replaced-at-once', 'decision 0082', PLACEMENT + 'mirror_placement.cc',
+           '«count - held»', 'count', *PLACED),
+    Mutant('single-copy-waits', 'decision 0082', PLACEMENT + 'mirror_placement.cc',
+           '(«2», view.rule.min_in_sync)', '1', *PLACED),
+    Mutant('grace-ignores-minimum', 'decision 0082', PLACEMENT + 'mirror_placement.cc',
+           '(2, «view.rule.min_in_sync»)', '0', *PLACED),
+    Mutant('replacement-kept', 'decision 0082', PLACEMENT + 'mirror_placement.cc',
+           '«established» + returning.size() < count', 'std::max(established, ids.size())',
+           *PLACED),
+    Mutant('running-copies-not-counted', 'decision 0082', PLACEMENT + 'placement_ledger.cc',
+           '0 : «running->second»', '0', *PLACED),
+    Mutant('finished-copies-not-counted', 'decision 0082', PLACEMENT + 'placement_ledger.cc',
+           '«nodes_[member.node].copied += needed(record.qid);»', None, *PLACED),
+    Mutant('overrun-repeats', 'decision 0082', PLACEMENT + 'placement_ledger.cc',
+           '«++next.overruns;»', None, *PLACED),
+    Mutant('move-fills-disk', 'decision 0082', PLACEMENT + 'move_rules.cc',
+           'node.leaving || «node.full»', 'false', *PLACED),
+    Mutant('rebalance-fills-disk', 'decision 0082', PLACEMENT + 'rebalance.cc',
+           '«planned_bytes_[id] + bytes»', 'bytes', *PLACED),
     # --- maintenance mode ---
     Mutant('drain-keeps-delivering', 'decision 0081', DRAIN,
            '«DrainingConnection(connection).stop_deliveries();»', None, *DRAINED),
