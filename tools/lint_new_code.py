@@ -41,15 +41,19 @@ def tidy_settings() -> bytes:
 
 def tidy_findings(files: list[str], cache: TidyCache, scratch: str) -> str:
     """Checks those of the files together that have not passed in their present form."""
-    changed = [name for name in files if not cache.has_passed(name)]
-    if not changed:
-        return ""
-    unit = Path(scratch, f"{unit_of(files[0])}.cc")
-    unit.write_text(unit_text(changed), encoding="utf-8")
-    findings = findings_of(["clang-tidy", "--quiet", f"--config-file={PROJECT}/.clang-tidy",
+    def check(included: list[str]) -> str:
+        unit = Path(scratch, f"{unit_of(files[0])}.cc")
+        unit.write_text(unit_text(included), encoding="utf-8")
+        return findings_of(["clang-tidy", "--quiet", f"--config-file={PROJECT}/.clang-tidy",
                             "--header-filter=(" + "|".join(map(re.escape, files)) + ")$", str(unit),
                             "--", "-std=c++20", "-w", "-I.", "-isystem", scratch,
                             '-DRINGTAIL_SOURCE_DIR="."'])
+
+    changed = [name for name in files if not cache.has_passed(name)]
+    findings = check(changed) if changed else ""
+    # A file may need an include of one that was left out. The cache must not change the verdict.
+    if "[clang-diagnostic-error]" in findings and changed != files:
+        findings = check(files)
     if not findings:
         cache.record_pass(changed)
     return findings
