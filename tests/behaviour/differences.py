@@ -7,6 +7,9 @@ import enum
 
 
 class Rule(enum.Enum):
+    # Only after a restart of all nodes does Ringtail flag more than RabbitMQ.
+    RESTART_FLAGS = '`redelivered` after a crash or a restart of all replicas'
+
     # Ringtail repeats, drops, reorders or stalls less.
     MIRRORED_LIKE_QUORUM = 'Change of master in a queue that a policy mirrors'
     POISON_IS_KEPT = 'Default delivery limit'

@@ -288,8 +288,9 @@ class Model:
             self.refused.clear()
         if which != 'mirror':
             self.change_master()
-        if which == 'all' and not self.quorum:
+        if which == 'all' and not self.as_quorum(unless=Rule.RESTART_FLAGS):
             self.flag_any()
+        if which == 'all' and not self.quorum:
             for messages in (self.returned, self.fresh, self.dead):
                 messages[:] = [message for message in messages if message.style == 'persistent']
 
