@@ -109,7 +109,7 @@ def test_the_cluster_is_encrypted(three, page):
         assert 'refused' in three.attempt(f': </dev/tcp/host2/{port}').stderr
 
 
-@covers('concepts/partitions', 'concepts/replication')
+@covers('concepts/partitions', 'concepts/replication', 'operate/upgrades')
 def test_a_page_works_on_a_cluster(three, page):
     three.follow(page)
 
@@ -134,12 +134,19 @@ BlockingChannel.{method} = interrupted
     assert 'reconnecting' in done.stderr
 
 
-@covers('operate/upgrades')
-def test_a_rolling_restart_keeps_messages(three, page):
+@covers('operate/restarts')
+def test_rolling_restarts_rotate_the_cookie_and_keep_messages(three, page):
     pids = 'cat "$HOSTS"/*/pid'
-    before = set(three.run(pids).split())
-    three.follow(page)
-    assert len(set(three.run(pids).split()) - before) == 3
+    create, *changes = examples_of(page, 'Rotating the cookie')
+    old_hash = three.run('ringtailctl -s erlang_cookie_hash')
+    three.try_out(create)
+    for change in changes:
+        before = set(three.run(pids).split())
+        three.try_out(change)
+        three.follow(page, 'Rolling restart')
+        assert len(set(three.run(pids).split()) - before) == 3
+        assert 'same cookie' in three.run('ringtailctl cookie_status')
+    assert three.run('ringtailctl -s erlang_cookie_hash') != old_hash
     three.await_queues('hello 1')
 
 

@@ -120,7 +120,7 @@ def kill_during_partition(run):
 
 
 def restart_node(run, number):
-    """docs/operate/upgrades.md, "Rolling restart"."""
+    """docs/operate/restarts.md, "Rolling restart"."""
     run.ledger.disturb(number)
     run.cluster.run_ctl(number, 'await_online_synchronized_mirror', '-t', '50')
     run.cluster.run_ctl(number, 'check_if_node_is_quorum_critical')

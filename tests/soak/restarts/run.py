@@ -134,7 +134,7 @@ def restart_in_turn(cluster, clients, timeline, down_seconds):
         timeline.end_phase('start', node)
     cluster.await_in_sync()
     timeline.end_phase('catch-up')
-    cluster.operate(1, 'rebalance', 'all')
+    cluster.operate(1, 'rebalance', 'all', '--masters-only')
     cluster.await_in_sync()
     timeline.end_phase('rebalance')
 
