@@ -40,6 +40,7 @@ void Departures::take(const runtime::Address& address, const std::vector<QueueLi
     Line& line = lines_[key];
     line.record = link->record;
     line.kept = std::move(link->kept);
+    line.claims = std::exchange(link->claims, {});
     if (link->holds_unreported()) line.held_bytes = kDepartedLineBytes + link->bytes.outstanding();
     held_bytes_ += line.held_bytes;
     line.wants_notice = notify != nullptr && !link->idle();
@@ -57,24 +58,32 @@ void Departures::take(const runtime::Address& address, const std::vector<QueueLi
 // --- what queues say ----------------------------------------------------------------------------
 
 void Departures::receive(ActorId channel, runtime::Letter& letter) {
-  if (letter.kind != queue::kSettled && letter.kind != queue::kChannelForgotten) return;
+  if (letter.kind != queue::kSettled && letter.kind != queue::kChannelForgotten &&
+      letter.kind != queue::kSettlementsCommitted)
+    return;
   const Key key{static_cast<const queue::QueueLetter&>(letter).qid, channel};
   const auto line = lines_.find(key);
   if (line == lines_.end()) return;
   if (letter.kind == queue::kSettled) {
     line->second.kept.release(runtime::letter_cast<queue::Settled>(letter).up_to);
-  } else if (runtime::letter_cast<queue::ChannelForgotten>(letter).epoch == line->second.epoch) {
-    forgotten(key, line->second);
+    return;
   }
+  if (static_cast<const queue::QueueLetter&>(letter).epoch != line->second.epoch) return;
+  if (letter.kind == queue::kChannelForgotten) {
+    forgotten(key, line->second);
+  } else {
+    line->second.claims.committed(runtime::letter_cast<queue::SettlementsCommitted>(letter));
+  }
+  if (line->second.forgotten && !line->second.claims.has_settlements()) done(key);
 }
 
 // All is committed. Who has kept something has the queue forget its numbers now, and not before: it
 // might have had to send it again.
 void Departures::forgotten(const Key& key, Line& line) {
-  if (!line.may_repeat) return done(key);
+  line.forgotten = true;
   line.kept.clear();
   give_notice(key, line);
-  say_gone(key, line);
+  if (line.may_repeat) say_gone(key, line);
 }
 
 // --- news ---------------------------------------------------------------------------------------
@@ -110,6 +119,12 @@ void Departures::follow(const Key& key, std::shared_ptr<const QueueRecord> now) 
   if (now == nullptr) return done(key);
   Line& line = lines_.at(key);
   const auto former = std::exchange(line.record, std::move(now));
+  line.claims.observe(line.record);
+  if (line.claims.outlive(route(key, *former))) {
+    line.claims.leave(former->epoch());
+  } else if (line.record->epoch() != former->epoch()) {
+    line.claims.forget_settlements();
+  }
   if (line.record->vacant()) {
     if (line.kept.has_sent()) drop_publishes(line);
     line.waits = true;
@@ -155,6 +170,7 @@ void Departures::drop_publishes(Line& line) {
 
 void Departures::send(const Key& key, Line& line) {
   line.waits = false;
+  if (line.claims.are_due()) line.claims.send(route(key, *line.record), {});
   line.kept.resend(shard_, address_of(key.second), line.record->address(), key.first,
                    line.record->epoch());
   say_gone(key, line);
@@ -162,6 +178,7 @@ void Departures::send(const Key& key, Line& line) {
 
 void Departures::say_gone(const Key& key, Line& line) {
   line.epoch = line.record->epoch();
+  line.forgotten = false;
   line.may_repeat = !line.kept.empty();
   auto gone = std::make_unique<queue::ChannelGone>(key.first);
   gone->epoch = line.epoch;
@@ -169,6 +186,7 @@ void Departures::say_gone(const Key& key, Line& line) {
   gone->wants_notice = true;
   gone->notify = address_of(key.second);
   shard_.post(address_of(key.second), line.record->address(), std::move(gone));
+  line.claims.commit(route(key, *line.record));
 }
 
 void Departures::give_notice(const Key& key, Line& line) {

@@ -2,6 +2,7 @@
 // stays owed until it is committed, whatever happens to a master meanwhile. To the queues each is
 // still the channel that it was, under the same address; when a queue has another master it is sent
 // again what was not settled, and that the channel has gone.
+// The same holds for its acknowledgements (RC4).
 // Publishes without confirms are also held while the queue has no master in reach.
 //
 // Owned by the BrokerShard, on its shard.
@@ -60,6 +61,8 @@ class Departures final : private runtime::TurnTask {
     bool may_repeat = false;
     bool waits = false;  // for its master's node, or another master
     ResendBuffer kept;
+    DeliveryClaims claims;
+    bool forgotten = false;        // by its master; it stays until its settlements are committed
     std::uint64_t held_bytes = 0;  // 0: every publish had a confirm or a transaction
     bool wants_notice = false;
     runtime::Address notify;
@@ -78,6 +81,9 @@ class Departures final : private runtime::TurnTask {
   void say_gone(const Key& key, Line& line);
   void give_notice(const Key& key, Line& line);
   void done(const Key& key);
+  DeliveryClaims::Route route(const Key& key, const cluster::metadata::QueueRecord& queue) const {
+    return {shard_, view_, address_of(key.second), queue};
+  }
   runtime::Address address_of(runtime::ActorId channel) const {
     return {shard_.node(), shard_.id(), channel};
   }

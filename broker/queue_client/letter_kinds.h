@@ -47,10 +47,15 @@ enum BrokerLetterKind : runtime::LetterKind {
   // shard/client_drain.h; only within a node.
   kConsumersFinished,
   kConsumersResumed,
+  // master_barrier.h; from runtime::kDeliverySafetyLevel on.
+  kAwaitMasters = runtime::kBrokerLetters + 0x30,
+  kMastersKnown,
+  kSessionsFlushed,  // to itself
 };
 
 // Beside the metadata service's well-known id; invented ids have the highest bit, qids are small.
 inline constexpr runtime::ActorId kBrokerShardActor{(1ULL << 62) + 0x100};
+inline constexpr runtime::ActorId kMasterBarrierActor{(1ULL << 62) + 0x180};
 
 // The address of a shard's BrokerShard.
 inline runtime::Address broker_address(runtime::NodeId node, runtime::ShardId shard) {

@@ -23,6 +23,21 @@ bool is_out_of_reach(const QueueRecord& queue, const Peers& peers) {
   return queue.vacant() || peers.is_unreached(queue.home);
 }
 
+// RC6. The link stays with a master that hands over until that master's last deliveries are here.
+bool awaits_step_down(const QueueClientServices& services, QueueClient& client, QueueLink& link) {
+  const bool expects_deliveries = link.consumers > 0 || client.pending_requests() > 0;
+  if (link.stepped_down || !expects_deliveries ||
+      !link.claims.outlive(claim_route(services, client.address(), link))) {
+    return false;
+  }
+  if (link.on_step_down != nullptr) return true;
+  link.on_step_down = std::make_shared<std::function<void()>>([&client, &link] {
+    link.stepped_down = true;
+    if (!client.closed() && !link.lost) client.queue_changed(link.record->qid);
+  });
+  return services.barrier.await_step_down(link.address, link.on_step_down);
+}
+
 }  // namespace
 
 amqp::AmqpError unusable_queue(queue::Answer answer, const QueueRecord& queue) {
@@ -73,6 +88,7 @@ QueueLink& QueueClient::add_link(const QueueRecordPtr& record) {
   // The record may have changed while a request was pending.
   const QueueRecordPtr current = current_record(*record);
   link = std::make_unique<QueueLink>(current != nullptr ? current : record);
+  link->claims.note_incarnation(claim_route(services_, address_, *link));
   update_state(*link);
   services_.links.add(record->qid, address_.actor, *this);
   return *link;
@@ -126,8 +142,8 @@ bool QueueClient::has_unsettled_publishes() const {
                      [](const auto& entry) { return entry.second->messages.outstanding() > 0; });
 }
 
-const QueueRecord* QueueClient::replicated_queue() const {
-  for (const auto& [qid, link] : links_) {
+const QueueRecord* replicated_queue(const QueueClient& client) {
+  for (const auto& [qid, link] : client.links()) {
     if (!link->mirrored()) continue;
     if (link->record->has_in_sync_mirror()) return link->record.get();
   }
@@ -167,18 +183,22 @@ void QueueClient::send_batches() {
 }
 
 // The client cannot tell this order from its own: settlements free places in the queue, and
-// publishes take new ones at its end. A waiting link drops the former and buffers the latter.
+// publishes take new ones at its end. A waiting link leaves the former to its claims and buffers
+// the latter.
 void QueueClient::send_batches(QueueLink& link) {
   const auto send = [&](auto& batch) {
     if (batch == nullptr) return;
     if (link.waiting()) return batch.reset();
     post(link, std::move(batch));
   };
-  if (link.acks && !link.waiting()) owner_.on_acks_sent(link, link.acks->tokens.size());
+  if (link.acks) owner_.on_acks_sent(link, link.acks->tokens.size());
   send(link.bounces);
   send(link.acks);
   send(link.rejects);
   send(link.requeues);
+  if (link.claims.has_batch() && !link.waiting()) {
+    link.claims.commit_in_batches(claim_route(services_, address_, link));
+  }
   if (!link.publishes) return;
   link.mark_batch();
   if (link.mirrored() || link.waiting()) link.kept.add(*link.publishes, !link.waiting());
@@ -252,6 +272,7 @@ void QueueClient::queue_changed(Qid qid) {
   // The record may be gone by the end of the turn, and a former master reports no deletion.
   if (current != nullptr && is_superseded(*link, *current)) link->waits = QueueLink::Wait::kEpoch;
   if (current != nullptr) {
+    link->claims.observe(current);
     link->below_minimum = is_below_minimum(*current);
     owner_.on_queue_changed(*link, *current);
   }
@@ -312,7 +333,7 @@ void QueueClient::follow_master(QueueLink& link, Moves& moves) {
   if (current->view == nullptr && !services_.peers.is_up(current->home) && !link.down) {
     link.record = current;
     moves.ended.push_back(&link);
-  } else {
+  } else if (!awaits_step_down(services_, *this, link)) {
     move_link(link, current, moves);
   }
 }
@@ -334,7 +355,14 @@ void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& move
     link.publishes.reset();
   }
   const Qid qid = current->qid;
+  link.claims.observe(current);
   auto successor = std::make_unique<QueueLink>(std::move(current));
+  if (link.claims.outlive(claim_route(services_, address_, link))) {
+    link.heir = successor.get();
+    successor->ack_timeout_ms = link.ack_timeout_ms;
+    successor->claims = std::move(link.claims);
+    successor->claims.leave(link.epoch);
+  }
   successor->take_publishes(link);
   successor->first_consumer = next_consumer_;
   update_state(*successor);
@@ -381,7 +409,7 @@ void QueueClient::attach(const std::vector<QueueLink*>& links) {
   // Such a queue takes publishes only from its consumer.
   if (std::ranges::any_of(links,
                           [](const QueueLink* link) { return link->record->single_writer(); }))
-    owner_.resubscribe();
+    owner_.resubscribe(links);
   for (QueueLink* link : links) {
     reopen(*link);
     if (link->down || link->waiting()) continue;
@@ -389,7 +417,7 @@ void QueueClient::attach(const std::vector<QueueLink*>& links) {
     if (!link->mirrored()) link->kept.clear();
     check_window(*link);
   }
-  owner_.resubscribe();
+  owner_.resubscribe(links);
   resend_requests();
 }
 
@@ -605,6 +633,8 @@ void QueueClient::retire(std::unique_ptr<QueueLink> link) {
   if (link->unacked == 0) return;
   owner_.on_link_retired(*link);
   link->lost = true;
+  link->heir = nullptr;
+  link->claims = {};
   link->ack_timeout_ms = 0;
   link->publishes.reset();
   link->acks.reset();

@@ -22,6 +22,7 @@
 #include "broker/queue_client/awaited_answers.h"
 #include "broker/queue_client/departures.h"
 #include "broker/queue_client/link_index.h"
+#include "broker/queue_client/master_barrier.h"
 #include "broker/queue_client/peers.h"
 #include "broker/queue_client/queue_link.h"
 #include "broker/queue_client/traffic.h"
@@ -40,6 +41,7 @@ struct QueueClientServices {
   LinkIndex& links;
   Departures& departures;
   Traffic& traffic;
+  MasterBarrier& barrier;
 };
 
 enum class ErrorCause : std::uint8_t {
@@ -68,12 +70,13 @@ class QueueClientOwner : public runtime::TurnTask {
   // The link carries nothing any more. Its queue requeues the unacknowledged deliveries.
   virtual void on_link_retired(const QueueLink& link) = 0;
 
-  // Moves the consumers of lost links to their successors, or cancels them.
+  // Moves the consumers and deliveries of lost links to their successors, or cancels them.
   virtual void move_consumers() = 0;
   // The queue's policy, arguments or replicas have changed.
   virtual void on_queue_changed(QueueLink& link, const cluster::metadata::QueueRecord& queue) = 0;
-  // Subscribes the moved consumers whose master can be reached now.
-  virtual void resubscribe() = 0;
+  // Makes the claims of these links, and subscribes the moved consumers, where the master can be
+  // reached now.
+  virtual void resubscribe(const std::vector<QueueLink*>& links) = 0;
   // Brings a request up to date before it is sent again.
   virtual void refresh_request(runtime::LetterPtr& request) = 0;
   // Ends the consumers of these links. Returns the queue of one that cannot be notified, or null.
@@ -82,6 +85,11 @@ class QueueClientOwner : public runtime::TurnTask {
  protected:
   ~QueueClientOwner() = default;
 };
+
+inline DeliveryClaims::Route claim_route(const QueueClientServices& services,
+                                         const runtime::Address& channel, const QueueLink& link) {
+  return {services.shard, services.view, channel, *link.record};
+}
 
 // Used on its shard's thread.
 class QueueClient {
@@ -112,8 +120,6 @@ class QueueClient {
   const auto& links() const { return links_; }
   bool has_full_link() const;
   bool has_unsettled_publishes() const;
-  // A linked queue that has another in-sync replica, or null.
-  const cluster::metadata::QueueRecord* replicated_queue() const;
   queue::ConsumerId new_consumer_id() { return next_consumer_++; }
   // Lifts the backpressure of a link whose window has room again.
   void reopen(QueueLink& link);
@@ -242,6 +248,9 @@ class QueueClient {
   std::vector<QueueLink*> dirty_;
   std::vector<runtime::Qid> changed_;  // queues whose records have changed in this turn
 };
+
+// A linked queue that has another in-sync replica, or null.
+const cluster::metadata::QueueRecord* replicated_queue(const QueueClient& client);
 
 template <typename Letter>
 runtime::LetterPtr copy_request(const runtime::Letter& letter, std::uint64_t id,

@@ -15,10 +15,12 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
 
+#include "broker/queue_client/delivery_claims.h"
 #include "broker/queue_client/resend_buffer.h"
 #include "broker/runtime/credit.h"
 #include "broker/runtime/fifo.h"
@@ -37,7 +39,9 @@ inline bool is_below_minimum(const cluster::metadata::QueueRecord& queue) {
 
 struct QueueLink {
   explicit QueueLink(std::shared_ptr<const cluster::metadata::QueueRecord> queue_record)
-      : record(std::move(queue_record)), address(record->address()), epoch(record->epoch()) {}
+      : record(std::move(queue_record)), address(record->address()), epoch(record->epoch()) {
+    claims.observe(record);
+  }
 
   // What it waits for.
   enum class Wait : std::uint8_t {
@@ -85,6 +89,14 @@ struct QueueLink {
   std::unique_ptr<queue::Ack> rejects;
   std::unique_ptr<queue::Requeue> requeues;
   std::unique_ptr<queue::Requeue> bounces;
+
+  // --- changes of master ---
+  DeliveryClaims claims;
+  // RC6. Set while a superseded master's last deliveries are still to come.
+  std::shared_ptr<std::function<void()>> on_step_down;
+  bool stepped_down = false;
+  // Of a lost link, until it is retired: the successor that can reclaim its deliveries, or null.
+  QueueLink* heir = nullptr;
 
   std::uint32_t consumers = 0;  // of this channel on this queue
   // Those of a lower id were of a former line: what is delivered to them is of no interest.

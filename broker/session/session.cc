@@ -20,7 +20,7 @@ std::map<runtime::Qid, QueueLink*> storing_links(const std::vector<DeferredSettl
     QueueLink& link = *one.entry.link;
     const bool removes = one.how == Settlement::kAccept || one.how == Settlement::kReject;
     const bool stores = (link.record->durable || link.mirrored()) && !link.record->type().is_log;
-    if (removes && stores && !link.lost && !link.down && !link.stalled && !link.waiting()) {
+    if (removes && stores && !link.lost && !link.down && !link.stalled) {
       links.emplace(link.record->qid, &link);
     }
   }
@@ -95,6 +95,11 @@ void Session::receive(runtime::LetterPtr letter) noexcept {
       return subscriptions_.resumed(letter_cast<queue::Resumed>(*letter));
     case queue::kConsumeOk:
       return subscriptions_.subscribed(std::move(letter));
+    case queue::kReclaimed:
+      subscriptions_.reclaimer().handle(letter_cast<queue::Reclaimed>(*letter));
+      return subscriptions_.links_changed();
+    case queue::kSettlementsCommitted:
+      return subscriptions_.reclaimer().handle(letter_cast<queue::SettlementsCommitted>(*letter));
     case queue::kStreamNotice:
       return subscriptions_.notified(letter_cast<queue::StreamNotice>(*letter));
     case queue::kStreamReply:
@@ -235,6 +240,7 @@ bool Session::enable_confirms() {
 bool Session::enable_transactions() {
   if (publisher_.confirming()) return false;
   if (transaction_ == nullptr) transaction_ = std::make_unique<Transaction>();
+  subscriptions_.reclaimer().set_transaction(transaction_->settlements);
   return true;
 }
 

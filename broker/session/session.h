@@ -176,12 +176,16 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   void on_publishes_lost(QueueLink& link, std::uint64_t up_to) override {
     publisher_.publishes_lost(link, up_to);
   }
-  void on_link_retired(const QueueLink& link) override { subscriptions_.link_retired(link); }
+  void on_link_retired(const QueueLink& link) override {
+    subscriptions_.reclaimer().link_retired(link);
+  }
   void move_consumers() override { subscriptions_.move_consumers(); }
   void on_queue_changed(QueueLink& link, const cluster::metadata::QueueRecord& queue) override {
     subscriptions_.follow_timeout(link, queue);
   }
-  void resubscribe() override { subscriptions_.resubscribe(); }
+  void resubscribe(const std::vector<QueueLink*>& links) override {
+    subscriptions_.resubscribe(links);
+  }
   void refresh_request(runtime::LetterPtr& request) override {
     subscriptions_.refresh_request(request);
   }

@@ -8,13 +8,7 @@
 
 namespace ringtail::broker {
 
-enum class Settlement : std::uint8_t {
-  kAccept,
-  kReject,
-  kRequeue,  // after a failure
-  kReturn,   // the same, except that the queue's retry type does not take it for a failure
-  kRelease,  // a return that is no failed delivery; needs runtime::kLossProtectionLevel
-};
+using queue::Settlement;
 
 // A batch holds one kind of requeue. An earlier one of another kind is sent first, to keep the
 // order.

@@ -8,34 +8,16 @@
 
 #include "broker/codec/amqp091/field_table.h"
 #include "broker/session/client_limits.h"
+#include "broker/session/connection/reply_consumers.h"
 #include "broker/session/short_tag.h"
 #include "broker/topology/argument_warnings.h"
 #include "broker/topology/consumer_arguments.h"
-#include "queue/common/stream_batch.h"
 
 namespace ringtail::broker {
 
 using queue::MessageEvent;
 
 namespace {
-
-std::size_t memory_of(const queue::StreamReading& reading) {
-  std::size_t size =
-      sizeof(reading) + reading.filter.size() + reading.offset_name.size() + reading.group.size();
-  for (const std::string& value : reading.filter_values) size += sizeof(std::string) + value.size();
-  return size;
-}
-
-// Notes where the consumer continues after a failover. Returns the number of messages.
-std::uint64_t advance(queue::StreamReading& reading, std::span<const queue::Delivery> run) {
-  using StartKind = queue::StreamStart::Kind;
-  // With a name, what it has not settled comes again.
-  if (reading.offset_name.empty()) reading.start = {StartKind::kOffset, run.back().number};
-  if (!reading.chunks) return run.size();
-  std::uint64_t messages = 0;
-  for (const queue::Delivery& one : run) messages += queue::chunk_records(*one.message);
-  return messages;
-}
 
 [[gnu::noinline]] void trace_delivery(const SessionContext& context, const QueueLink& link,
                                       const queue::Message& message, bool redelivered) {
@@ -49,14 +31,6 @@ std::uint64_t deliverable_of(const queue::Inspected& reply,
                              const cluster::metadata::QueueRecord* queue) {
   if (queue != nullptr && queue->paused) return 0;
   return reply.features.deliverable(reply.messages_ready);
-}
-
-bool cancels_on_failover(const SubscribeOptions& consumer,
-                         const cluster::metadata::QueueRecord& queue) {
-  const bool declared_with_mirrors =
-      queue.options.mirrors &&
-      amqp::find_in_table(runtime::as_bytes(queue.arguments), "x-ha-policy");
-  return consumer.accepts_cancel && consumer.cancel_on_failover.value_or(declared_with_mirrors);
 }
 
 }  // namespace
@@ -109,7 +83,7 @@ void Subscriptions::subscribe(const ReadableQueue& readable, SubscribeOptions op
   if (consumer.timeout_ms != 0) ack_timeout().add_consumer(consumer.id, consumer.timeout_ms);
   ++consumer.link->consumers;
   context_.connection.count_consumers(1);
-  publish_event("consumer.created", consumer);
+  consumer.publish_event(context_, "consumer.created");
   if (by_id_.empty()) {  // most sessions have one consumer, and the default is 13 buckets
     by_id_.rehash(2);
     by_tag_.rehash(2);
@@ -136,9 +110,11 @@ std::unique_ptr<queue::Consume> Subscriptions::subscription(Consumer& consumer) 
   request->numbered = consumer.numbered;
   request->prefetch =
       consumer.no_ack ? 0 : prefetch_.override_of(consumer.prefetch).value_or(consumer.prefetch);
-  request->window_bytes = new_window(consumer);
+  request->window_bytes = consumer.renew_window(context_);
   request->delivery_limit = delivery_limit(consumer);
   request->channel_limit = session_limit(*consumer.link);
+  request->rank = consumer.rank;
+  request->served_epoch = consumer.served_epoch;
   request->priority = consumer.priority;
   if (consumer.stream) request->stream = *consumer.stream;
   return request;
@@ -159,7 +135,7 @@ void Subscriptions::start(const queue::ConsumeOk& reply, const Done& done) {
   if (consumer == nullptr) return;
   consumer->starting = false;
   if (reply.answer == queue::Answer::kOk) {
-    set_ack_timeout(*consumer->link, reply.consumer_timeout_ms);
+    accepted(*consumer, reply);
     return done();
   }
   const QueueRecordPtr queue = consumer->link->record;
@@ -167,6 +143,14 @@ void Subscriptions::start(const queue::ConsumeOk& reply, const Done& done) {
   queues_.fail(reply.answer == queue::Answer::kExclusiveUse
                    ? amqp::queue_in_exclusive_use(queue->vhost, queue->name)
                    : unusable_queue(reply.answer, *queue));
+}
+
+void Subscriptions::accepted(Consumer& consumer, const queue::ConsumeOk& reply) {
+  QueueLink& link = *consumer.link;
+  // A new rank means that the consumer came too late to keep its role.
+  if (std::exchange(consumer.rank, reply.rank) != reply.rank) consumer.served_epoch = 0;
+  link.claims.note_incarnation(claim_route(context_.services.queues, queues_.address(), link));
+  set_ack_timeout(link, reply.consumer_timeout_ms);
 }
 
 void Subscriptions::cancel(const std::string& tag, Done done) {
@@ -226,7 +210,7 @@ void Subscriptions::remove(Consumer& consumer) {
   }
   if (consumer.timeout_ms != 0) ack_timeout_->remove_consumer(consumer.id);
   context_.connection.count_consumers(-1);
-  publish_event("consumer.deleted", consumer);
+  consumer.publish_event(context_, "consumer.deleted");
   by_id_.erase(consumer.id);
   by_tag_.erase(by_tag_.find(consumer.tag));
 }
@@ -237,21 +221,23 @@ void Subscriptions::remove_and_notify(Consumer& consumer) {
 }
 
 void Subscriptions::close() {
+  reclaimer_.close();
   if (ack_timeout_ != nullptr) ack_timeout_->stop();
   context_.connection.count_consumers(-static_cast<int>(by_id_.size()));
-  for (const auto& [tag, consumer] : by_tag_) publish_event("consumer.deleted", *consumer);
+  for (const auto& [tag, consumer] : by_tag_) consumer->publish_event(context_, "consumer.deleted");
 }
 
-void Subscriptions::publish_event(std::string_view key, const Consumer& consumer) const {
-  if (!context_.services.events.enabled()) return;
+void Subscriptions::Consumer::publish_event(const SessionContext& context,
+                                            std::string_view key) const {
+  if (!context.services.events.enabled()) return;
   amqp::FieldTable headers;
-  headers.set("consumer_tag", consumer.tag)
-      .set("queue", consumer.link->record->name)
-      .set("channel", std::int32_t{context_.number})
-      .set("exclusive", consumer.exclusive)
-      .set("ack_required", !consumer.no_ack)
-      .set("prefetch_count", std::int64_t{consumer.prefetch});
-  context_.connection.publish_event(key, std::move(headers));
+  headers.set("consumer_tag", tag)
+      .set("queue", link->record->name)
+      .set("channel", std::int32_t{context.number})
+      .set("exclusive", exclusive)
+      .set("ack_required", !no_ack)
+      .set("prefetch_count", std::int64_t{prefetch});
+  context.connection.publish_event(key, std::move(headers));
 }
 
 // --- timeouts -----------------------------------------------------------------------------------
@@ -339,9 +325,10 @@ void Subscriptions::deliver(const queue::Deliver& letter) {
 std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::Delivery> deliveries,
                                        std::uint32_t stamp) {
   const queue::Delivery& head = deliveries.front();
+  if (head.consumer < link.first_consumer) return 1;
   Consumer* const consumer = find(head.consumer);
   if (consumer == nullptr) {
-    if (head.token == 0 || head.consumer < link.first_consumer) return 1;
+    if (head.token == 0) return 1;
     ++link.received;
     return_unseen(queues_, link, head.token);
     return 1;
@@ -362,14 +349,18 @@ std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::D
   for (const queue::Delivery& one : deliveries) {
     if (one.consumer != consumer->id || must_return(*consumer, link)) break;
     if (!consumer->no_ack) {
-      unacked_.add({first + count, &link, one.token, consumer->id, stamp});
+      unacked_.add(
+          {first + count, &link, one.token, consumer->id, stamp, one.position, one.delivery_count});
       prefetch_.delivered();
+    } else if (link.mirrored()) {
+      link.claims.settled(one.position, 0, Settlement::kAccept);
     }
     ++count;
     redelivered += one.redelivered ? 1 : 0;
     consumer->written_bytes += one.message->footprint();
   }
   next_id_ += count;
+  consumer->served_epoch = link.epoch;
   consumer->written_messages += count;
   if (consumer->credit)
     *consumer->credit -=
@@ -379,6 +370,8 @@ std::size_t Subscriptions::deliver_run(QueueLink& link, std::span<const queue::D
     link.unacked += count;
     link.prefetched += static_cast<std::uint32_t>(count);
     link.last_tag = next_id_ - 1;
+  } else if (link.claims.has_batch()) {
+    queues_.mark_dirty(link);
   }
   const std::span<const queue::Delivery> run = deliveries.first(count);
   const std::uint64_t messages = consumer->stream ? advance(*consumer->stream, run) : count;
@@ -397,6 +390,10 @@ void Subscriptions::get(const ReadableQueue& readable, bool no_ack, GetDone done
   const QueueRecordPtr& queue = readable.record();
   if (queue->type().is_log) {
     return queues_.fail(amqp::not_for_streams("basic.get", queue->vhost, queue->name));
+  }
+  if (stopped_ && !is_reply_consumer(*queue, no_ack)) {
+    return queues_.after_pending(
+        [qid = queue->qid, done = std::move(done)] { done(queue::GetResult(qid), 0); });
   }
   auto request = std::make_unique<queue::Get>(queue->qid);
   request->no_ack = no_ack;
@@ -421,9 +418,14 @@ void Subscriptions::finish_get(QueueLink& link, bool no_ack, const queue::GetRes
   if (context_.services.tracer.may_trace())
     trace_delivery(context_, link, *result.message, result.redelivered);
   const DeliveryId id = new_delivery_id();
+  // The result may have waited for its turn while the link moved to another master.
+  const queue::Position position = result.epoch == link.epoch ? result.position : 0;
+  link.claims.note_incarnation(claim_route(context_.services.queues, queues_.address(), link));
+  if (no_ack && link.mirrored()) link.claims.settled(position, 0, Settlement::kAccept);
   if (!no_ack) {
     set_ack_timeout(link, result.consumer_timeout_ms);
-    unacked_.add({id, &link, result.token, 0, ack_timeout_ == nullptr ? 0 : ack_timeout_->stamp()});
+    unacked_.add({id, &link, result.token, 0, ack_timeout_ == nullptr ? 0 : ack_timeout_->stamp(),
+                  position, result.delivery_count});
     ++link.unacked;
     if (ack_timeout_ != nullptr) ack_timeout_->watch();
   }
@@ -468,6 +470,7 @@ void Subscriptions::send_settlement(const Unacked::Entry& entry, Settlement how)
   if (link.lost) [[unlikely]]
     return queues_.release_retired(link);
   add_settlement(queues_, link, entry.token, how);
+  if (link.mirrored()) link.claims.settled(entry.position, entry.delivery_count, how);
   if (entry.consumer == 0) return;
   --link.prefetched;
   prefetch_.released(1);
@@ -541,7 +544,7 @@ void Subscriptions::send_credit(Consumer& consumer) {
   credit->consumer = consumer.id;
   credit->written_messages = consumer.written_messages;
   credit->written_bytes = consumer.written_bytes;
-  credit->window_bytes = new_window(consumer);
+  credit->window_bytes = consumer.renew_window(context_);
   credit->delivery_limit = delivery_limit(consumer);
   credit->prefetch = prefetch_.override_of(consumer.prefetch);
   credit->channel_limit = session_limit(link);
@@ -549,14 +552,14 @@ void Subscriptions::send_credit(Consumer& consumer) {
   queues_.post(link, std::move(credit));
 }
 
-std::uint64_t Subscriptions::new_window(Consumer& consumer) {
-  consumer.window_bytes =
-      context_.connection.window_per_consumer(queues_.is_remote(*consumer.link));
+std::uint64_t Subscriptions::Consumer::renew_window(const SessionContext& context) {
+  window_bytes =
+      context.connection.window_per_consumer(link->address.node != context.services.shard.node());
   // STOMP repeats the tag in every delivery, which the window does not count.
-  if (consumer.tag.size() > runtime::kShortStringMax) {
-    consumer.window_bytes = consumer.window_bytes * runtime::kShortStringMax / consumer.tag.size();
+  if (tag.size() > runtime::kShortStringMax) {
+    window_bytes = window_bytes * runtime::kShortStringMax / tag.size();
   }
-  return consumer.window_bytes;
+  return window_bytes;
 }
 
 // --- streams ------------------------------------------------------------------------------------
@@ -615,7 +618,7 @@ std::uint64_t Subscriptions::session_limit(const QueueLink& link) const {
 // As in RabbitMQ, a consumer without acknowledgements waits while the session is at its limit.
 std::uint64_t Subscriptions::delivery_limit(const Consumer& consumer) const {
   const bool waits = consumer.held_back || (consumer.no_ack && prefetch_.is_full());
-  if (waits) return 0;
+  if (waits || (stopped_ && !is_reply_consumer(*consumer.link->record, consumer.no_ack))) return 0;
   return consumer.credit ? consumer.written_messages + *consumer.credit : queue::kNoDeliveryLimit;
 }
 
@@ -665,13 +668,17 @@ void Subscriptions::links_changed() {
 }
 
 void Subscriptions::move_consumers() {
+  Reclaimer::Successors successors;
   for (Consumer* consumer : select([](const Consumer& one) { return one.link->lost; })) {
+    std::optional<queue::ConsumerId>& successor = successors[consumer->id];
     if (!consumer->starting && cancels_on_failover(*consumer, *consumer->link->record)) {
       remove_and_notify(*consumer);
     } else {
       move_consumer(*consumer);
+      successor = consumer->id;
     }
   }
+  reclaimer_.move(successors);
 }
 
 // It gets a new id, so that late deliveries of the former master are ignored.
@@ -699,7 +706,8 @@ void Subscriptions::move_consumer(Consumer& consumer) {
   if (pending != nullptr) pending->consumer = consumer.id;
 }
 
-void Subscriptions::resubscribe() {
+void Subscriptions::resubscribe(const std::vector<QueueLink*>& links) {
+  reclaimer_.claim(links);
   const auto is_due = [](const Consumer& one) {
     return one.resubscribe_due && !one.link->down && !one.link->waiting();
   };
@@ -713,9 +721,7 @@ void Subscriptions::resubscribe() {
 
 void Subscriptions::resubscribed(Consumer& consumer, const queue::ConsumeOk& reply) {
   consumer.resubscribing = 0;
-  if (reply.answer == queue::Answer::kOk) {
-    return set_ack_timeout(*consumer.link, reply.consumer_timeout_ms);
-  }
+  if (reply.answer == queue::Answer::kOk) return accepted(consumer, reply);
   const QueueRecordPtr queue = consumer.link->record;
   const bool notified = consumer.accepts_cancel;
   remove_and_notify(consumer);

@@ -13,6 +13,8 @@
 #include <vector>
 
 #include "broker/session/ack_timeout.h"
+#include "broker/session/consumers/reclaimer.h"
+#include "broker/session/consumers/subscribe_options.h"
 #include "broker/session/held_bytes.h"
 #include "broker/session/prefetch.h"
 #include "broker/session/session_context.h"
@@ -22,33 +24,9 @@
 
 namespace ringtail::broker {
 
-struct SubscribeOptions {
-  std::string tag;  // not in use in this session
-  bool no_ack = false;
-  bool exclusive = false;
-  // The client understands on_consumer_cancelled(). Otherwise a lost queue fails the session.
-  bool accepts_cancel = true;
-  // Cancel it when the queue gets a new master, or subscribe it again. Unset: cancel if the queue
-  // was declared with x-ha-policy.
-  std::optional<bool> cancel_on_failover = std::nullopt;
-  std::string arguments = {};  // an encoded field table
-  bool numbered = false;       // see queue::Delivery::number
-  // How many deliveries it may get until set_credit(). Unset: any number.
-  std::optional<std::uint32_t> credit = std::nullopt;
-  // How it reads a stream. Unset: as `arguments` say. After a failover it continues behind its last
-  // delivery, or behind its stored offset if it has a name for one.
-  cluster::metadata::Rare<queue::StreamReading> stream = {};
-};
-
 // Which ready messages to count. kDeliverable leaves out those that wait for a retry or for their
 // group, and all messages of a paused queue.
 enum class ReadyCount : std::uint8_t { kAll, kDeliverable };
-
-// A settlement whose transaction has not been committed.
-struct DeferredSettlement {
-  Unacked::Entry entry;
-  Settlement how = Settlement::kAccept;
-};
 
 // Callbacks run on success only. Failures go to QueueClient::fail().
 class Subscriptions {
@@ -97,6 +75,12 @@ class Subscriptions {
   void commit(const DeferredSettlement& deferred) { send_settlement(deferred.entry, deferred.how); }
   void roll_back(const DeferredSettlement& deferred);
 
+  // While it is stopped, consumers and gets receive nothing but replies. The consumers keep their
+  // roles and their deliveries.
+  void set_stopped(bool stopped) {
+    if (std::exchange(stopped_, stopped) != stopped) share_prefetch();
+  }
+
   // Gives consumers credit for what has been written.
   void output_written();
   // Call this at the end of a turn.
@@ -115,10 +99,10 @@ class Subscriptions {
   void notified(const queue::StreamNotice& letter);
 
   // --- failover: see QueueClientOwner ---
+  Reclaimer& reclaimer() { return reclaimer_; }
   void links_changed();
-  void link_retired(const QueueLink& link) { prefetch_.released(link.prefetched); }
   void move_consumers();
-  void resubscribe();
+  void resubscribe(const std::vector<QueueLink*>& links);
   // `queue` is the present record of the link's queue, whose consumer timeout may have changed.
   void follow_timeout(QueueLink& link, const cluster::metadata::QueueRecord& queue);
   void refresh_request(runtime::LetterPtr& request);
@@ -128,6 +112,9 @@ class Subscriptions {
   struct Consumer : SubscribeOptions {
     Consumer(SubscribeOptions options, std::size_t& connection_bytes)
         : SubscribeOptions(std::move(options)), share(connection_bytes) {}
+
+    void publish_event(const SessionContext& context, std::string_view key) const;
+    std::uint64_t renew_window(const SessionContext& context);
 
     BytesShare share;
     CountedBytes counted;
@@ -142,6 +129,9 @@ class Subscriptions {
     std::uint64_t reported_messages = 0;
     std::uint64_t reported_bytes = 0;
     std::uint64_t window_bytes = 0;
+    // See queue::Consume.
+    std::uint64_t rank = 0;
+    std::uint64_t served_epoch = 0;
     bool credit_due = false;
     bool held_back = false;  // it began while the connection's output had no room
     bool starting = true;    // the callback of subscribe() has not run
@@ -154,7 +144,6 @@ class Subscriptions {
   Consumer* find(queue::ConsumerId id);
   std::vector<Consumer*> select(const std::function<bool(const Consumer&)>& which) const;
   void remove(Consumer& consumer);
-  void publish_event(std::string_view key, const Consumer& consumer) const;
   void remove_and_notify(Consumer& consumer);
   std::unique_ptr<queue::Consume> subscription(Consumer& consumer);
   void start(const queue::ConsumeOk& reply, const Done& done);
@@ -174,7 +163,6 @@ class Subscriptions {
 
   void want_credit(Consumer& consumer);
   void send_credit(Consumer& consumer);
-  std::uint64_t new_window(Consumer& consumer);
   std::uint64_t session_limit(const QueueLink& link) const;
   std::uint64_t delivery_limit(const Consumer& consumer) const;
   void pause(Consumer& consumer);
@@ -182,6 +170,7 @@ class Subscriptions {
   void share_prefetch();
 
   void move_consumer(Consumer& consumer);
+  void accepted(Consumer& consumer, const queue::ConsumeOk& reply);
   void resubscribed(Consumer& consumer, const queue::ConsumeOk& reply);
 
   SessionContext& context_;
@@ -193,7 +182,9 @@ class Subscriptions {
   std::vector<Consumer*> credit_due_;
   Prefetch prefetch_;
   bool prefetch_changed_ = false;
+  bool stopped_ = false;
   Unacked unacked_;
+  Reclaimer reclaimer_{context_.services.queues, queues_, unacked_, prefetch_};
   DeliveryId next_id_ = 1;
   std::unique_ptr<AckTimeout> ack_timeout_;  // null: no link or consumer has a timeout
 };

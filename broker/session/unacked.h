@@ -25,7 +25,9 @@ class Unacked {
     queue::DeliveryToken token = 0;
     // The consumer it was sent to; 0: basic.get.
     queue::ConsumerId consumer = 0;
-    std::uint32_t stamp = 0;  // when it was sent, as its channel counts time
+    std::uint32_t stamp = 0;       // when it was sent, as its channel counts time
+    queue::Position position = 0;  // 0: it cannot be reclaimed
+    std::uint16_t delivery_count = 0;
   };
 
   void add(const Entry& entry) {
@@ -77,6 +79,13 @@ class Unacked {
   void look(Visit visit) const {
     for (std::size_t at = 0; at < entries_.size(); ++at) {
       if (entries_[at].link != nullptr && !visit(entries_[at])) return;
+    }
+  }
+  // `visit` may change anything but the tag, and must leave a link.
+  template <typename Visit>
+  void change_each(const Visit& visit) {
+    for (Entry& entry : entries_) {
+      if (entry.link != nullptr) visit(entry);
     }
   }
   // Stamps all there are.

@@ -159,6 +159,7 @@ struct BrokerShard::Parts {
   QueueCalls queue_calls{shard};
   PeerCalls peer_calls{shard, peers};
   Departures departures{shard, metadata.store(), peers};
+  MasterBarrier master_barrier{shard, metadata.store(), peers};
   LinkIndex links{[this] { link_added(); }};
   ReplyRouter replies{shard, shards, peers};
   std::array<LoginAttempts, runtime::kProtocols> login_attempts;
@@ -238,7 +239,7 @@ SessionServices BrokerShard::Parts::session_services(Protocol protocol) {
   const TopologyServices topology = topology_services(protocol);
   return {topology,
           protocol,
-          {shard, metadata.store(), peers, links, departures, topology.traffic},
+          {shard, metadata.store(), peers, links, departures, topology.traffic, master_barrier},
           alarms,
           authenticator,
           body_turns,
@@ -305,6 +306,9 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   parts_->client_drain = std::make_unique<ClientDrain>(*this);
   parts_->master_transfers = std::make_unique<MasterTransfers>(*this);
   parts_->placement = std::make_unique<PlacementReporter>(*this);
+  parts_->queues.set_await_claims(
+      [this](const auto& waiter) { parts_->master_barrier.await_claims(waiter); });
+  parts_->metadata.set_on_applied([this] { parts_->master_barrier.metadata_applied(); });
   parts_->queues.set_stream_codec(*parts_->stream_codec);
   parts_->set_watermark(parts_->alarms.memory_limit());
   // Blocking publishers would not relieve a witness.

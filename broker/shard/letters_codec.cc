@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "broker/mqtt_cluster/letters.h"
+#include "broker/queue_client/master_barrier.h"
 #include "broker/runtime/letter_header.h"
 #include "broker/session/alarms.h"
 #include "broker/session/direct_reply.h"
@@ -249,6 +250,25 @@ Result<LetterPtr> decode_will_reply(std::string_view bytes, Octets body) {
   return LetterPtr(std::move(letter));
 }
 
+void encode_master_barrier(const Letter& letter, EncodedLetter& out) {
+  const auto& own = static_cast<const MasterBarrierLetter&>(letter);
+  wire::MasterBarrier header;
+  header.set_index(own.index);
+  header.set_claims(own.claims);
+  header.set_applied(own.applied);
+  runtime::write_header(header, out);
+}
+template <BrokerLetterKind kKind>
+Result<LetterPtr> decode_master_barrier(std::string_view bytes, Octets body) {
+  wire::MasterBarrier header;
+  if (!runtime::read_header(bytes, header) || !body.empty()) return corrupt("an invalid header");
+  auto letter = std::make_unique<MasterBarrierLetter>(kKind);
+  letter->index = header.index();
+  letter->claims = header.claims();
+  letter->applied = header.applied();
+  return LetterPtr(std::move(letter));
+}
+
 }  // namespace
 
 void add_codecs(runtime::LetterCodecs& codecs) {
@@ -264,6 +284,8 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kRetainedPage, {&encode_page, &decode_page});
   codecs.add(kWillRequest, {&encode_will_request, &decode_will_request});
   codecs.add(kWillReply, {&encode_will_reply, &decode_will_reply});
+  codecs.add(kAwaitMasters, {&encode_master_barrier, &decode_master_barrier<kAwaitMasters>});
+  codecs.add(kMastersKnown, {&encode_master_barrier, &decode_master_barrier<kMastersKnown>});
 }
 
 }  // namespace ringtail::broker

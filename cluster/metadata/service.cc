@@ -41,6 +41,7 @@ void Service::receive(runtime::LetterPtr letter) noexcept {
 void Service::done_with(std::uint64_t batch, const runtime::Address& from) {
   RT_CHECK(batch == last_batch_ + 1, "a batch of metadata was lost or came twice");
   last_batch_ = batch;
+  if (on_applied_) on_applied_();
   auto answer = std::make_unique<Applied>();
   answer->batch = batch;
   shard_.post({shard_.node(), shard_.id(), kServiceActor}, from, std::move(answer));

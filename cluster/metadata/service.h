@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -102,6 +103,8 @@ class Service : public runtime::Actor {
   bool in_force(Qid qid) const { return qid < in_force_below_; }
   // On shard 0, once it has the metadata.
   Deletions take_replayed_deletions() { return std::exchange(replayed_, {}); }
+  // It is called whenever the store has reached a higher index of the log.
+  void set_on_applied(std::function<void()> on_applied) { on_applied_ = std::move(on_applied); }
   // Where proposals are sent.
   runtime::Address owner() const { return {shard_.node(), control_, kServiceActor}; }
 
@@ -116,6 +119,7 @@ class Service : public runtime::Actor {
   std::uint64_t last_batch_ = 0;
   Qid in_force_below_{};
   Deletions replayed_;
+  std::function<void()> on_applied_;
 };
 
 }  // namespace ringtail::cluster::metadata

@@ -79,7 +79,7 @@ RetryTime Dispatcher::retry_time_of(const Unacked::Held& held, Return how,
 // --- delivering ---------------------------------------------------------------------------------
 
 void Dispatcher::dispatch() {
-  if (core_.going || core_.held) return;
+  if (core_.going || core_.held || core_.awaits_claims) return;
   // As in RabbitMQ, a quorum queue drops no requeued message that a consumer can take at once.
   if (dropper_.is_over_limit() && core_.record->type().counts_deliveries &&
       !dead_letters_.is_full() && dropper_.drop_expired()) [[unlikely]] {
@@ -106,9 +106,13 @@ void Dispatcher::deliver_ready() {
 
 Entry Dispatcher::take_next(Terms& terms) {
   Entry entry = core_.state.take(terms);
-  if (was_delivered_elsewhere(entry.position())) entry.mark_redelivered();
   if (core_.tables.has_message_rows()) [[unlikely]]
     terms.set_returns(return_count(core_.tables, entry.position(), terms).times);
+  if (flags_.is_redelivered(entry.position(), entry.redelivered(), terms.returns())) {
+    entry.mark_redelivered();
+  } else {
+    entry.clear_redelivered();
+  }
   return entry;
 }
 
@@ -121,8 +125,10 @@ void Dispatcher::deliver(Consumer& consumer, Entry entry, Terms terms, bool kept
   consumers_.sent(consumer, (changed ? changed : entry.message())->footprint());
   count_delivery(consumer.no_ack() ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver, entry);
   order_.sent_to(consumer, entry.position());
+  flags_.sent(entry.position());
   Delivery& delivery = core.links.add_delivery(link);
   delivery.consumer = consumer.id();
+  delivery.position = entry.position();
   delivery.redelivered = entry.redelivered();
   if (consumer.numbered()) delivery.number = store::number_of(entry.position());
   if (terms.returns() != 0) {
@@ -167,13 +173,11 @@ std::uint64_t Dispatcher::consumer_timeout() const {
 // With several lanes, messages are not delivered in the order of their numbers.
 std::uint64_t Dispatcher::delivered_up_to() const {
   if (core_.state.lanes() > 1) return core_.last_number();
-  return std::max(delivered_before_, store::number_of(order_.furthest()));
+  return std::max(flags_.delivered_before(), store::number_of(order_.furthest()));
 }
 
 void Dispatcher::delivered_elsewhere(std::uint64_t number) {
-  if (number <= redelivered_up_to_) return;
-  redelivered_up_to_ = number;
-  if (backing_.store() == nullptr) return;
+  if (!flags_.flag_up_to(number) || backing_.store() == nullptr) return;
   // The journal notes it for the next start.
   for (std::size_t lane = 0; lane < core_.state.lanes(); ++lane) {
     backing_.store()->may_deliver(store::position_at(static_cast<std::uint8_t>(lane), number));
@@ -189,17 +193,19 @@ void Dispatcher::handle(const Consume& letter) {
     reply->answer = Answer::kExclusiveUse;
   }
   reply->consumer_timeout_ms = consumer_timeout();
-  const bool admitted = reply->answer == Answer::kOk;
-  core_.links.reply(letter.from, std::move(reply));
-  if (!admitted) return;
+  if (reply->answer != Answer::kOk) return core_.links.reply(letter.from, std::move(reply));
   ChannelLink& link = core_.links.find_or_add(letter.from);
   const auto [at, added] =
       link.consumers.emplace(letter.consumer, std::make_unique<Consumer>(link, letter));
   if (!added) {
     RT_CHECK(letter.from.node != core_.shard.node(), "a consumer id that was used before");
-    return;
+    return core_.links.reply(letter.from, std::move(reply));
   }
-  consumers_.add(*at->second, letter.priority, letter.exclusive);
+  consumers_.begin_epoch(core_.record->latest_epoch());
+  consumers_.add(*at->second, letter.priority, letter.exclusive,
+                 core_.awaits_claims ? letter.rank : 0);
+  reply->rank = at->second->rank();
+  core_.links.reply(letter.from, std::move(reply));
   if (backing_.store() != nullptr) core_.ask_turn();  // to read for it
   dispatch();
 }
@@ -315,6 +321,9 @@ void Dispatcher::fill(const WaitingGet& get, GetResult& result) {
   dropper_.drop_expired();  // so that the reply does not count expired messages
   count_delivery(get.no_ack ? MessageEvent::kGetNoAck : MessageEvent::kGet, entry);
   order_.sent_to_get(entry.position());
+  flags_.sent(entry.position());
+  result.position = entry.position();
+  result.epoch = core_.record->epoch();
   result.redelivered = entry.redelivered();
   result.delivery_count = reported_count(entry.position(), terms).times;
   result.message = core_.annotated(entry.message(), entry.position());
@@ -355,6 +364,7 @@ void Dispatcher::fill(const WaitingGet& take, Taken& batch) {
     Terms terms;
     Entry entry = take_next(terms);
     order_.sent_to_get(entry.position());
+    flags_.sent(entry.position());
     bytes += entry.message()->footprint();
     Delivery delivery{.message = core_.annotated(entry.message(), entry.position())};
     delivery.token = unacked_.hold(std::move(entry), terms, link, nullptr);
@@ -421,6 +431,7 @@ void Dispatcher::handle(const Requeue& letter) {
       --core_.counts[MessageEvent::kDeliver];
       if (held.entry.redelivered()) --core_.counts[MessageEvent::kRedeliver];
       const bool mark = order_.overtaken(*link, held.entry.position());
+      if (mark) flags_.keep_mark(held.entry.position());
       core_.state.put_back(std::move(held.entry), held.terms, mark);
     }
     delivery_ended(held.consumer);
@@ -441,9 +452,37 @@ void Dispatcher::handle(const Annotate& letter) {
   auto notice = std::make_unique<Cancelled>(core_.qid);
   notice->annotations_refused = true;
   core_.links.reply(letter.from, std::move(notice));
+  flags_.keep_mark(held.entry.position());
   core_.state.put_back(std::move(held.entry), held.terms, true);
   delivery_ended(held.consumer);
   settled();
+}
+
+void Dispatcher::handle(const CommitSettlements& letter) {
+  auto reply = reply_to<SettlementsCommitted>(letter);
+  reply->epoch = letter.epoch;
+  core_.shard.post(core_.address, letter.from, std::move(reply));
+}
+
+void Dispatcher::handle(const Reclaim& letter) {
+  if (!letter.last) return;
+  auto refusal = std::make_unique<Reclaimed>(letter.qid);
+  refusal->epoch = letter.epoch;
+  core_.links.reply(letter.from, std::move(refusal));
+}
+
+void Dispatcher::reclaim(Entry entry, Terms terms, const Claim& claim,
+                         const runtime::Address& channel) {
+  const std::uint16_t returns = return_count(core_.tables, entry.position(), terms).times;
+  if (claim.is_requeue() && (!counts_returns() || returns > claim.delivery_count)) {  // RC4
+    return core_.state.put_back(std::move(entry), terms, true);
+  }
+  // A requeue that preceded this delivery may not have been committed.
+  terms.set_returns(std::max(returns, claim.delivery_count));
+  if (gate_ != nullptr && (claim.held || claim.is_requeue())) gate_->adopt(entry);  // RC5
+  ChannelLink& link = core_.links.find_or_add(channel);
+  link.sent_ms = core_.now_ms();
+  unacked_.hold_reclaimed(std::move(entry), terms, link);
 }
 
 void Dispatcher::take_back(Unacked::Held& held, Return how) {

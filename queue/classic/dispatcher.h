@@ -19,6 +19,7 @@
 #include "queue/common/return_counts.h"
 #include "queue/delivery/consumers.h"
 #include "queue/delivery/delivery_order.h"
+#include "queue/delivery/redelivery_flags.h"
 #include "queue/delivery/unacked.h"
 
 namespace ringtail::queue {
@@ -63,8 +64,16 @@ class Dispatcher {
   void handle(const Ack& letter);
   void handle(const Requeue& letter);
   void handle(const Annotate& letter);
+  void handle(const CommitSettlements& letter);
+  // RC3. These two arrive here only after a new master has stopped waiting for them.
+  void handle(const Reclaim& letter);
+  void handle(const DeliveredBefore& /*letter*/) {}
   // False: there was no such consumer.
   bool cancel(const Cancel& letter);
+
+  // Makes a message that was taken from the queue a delivery to that channel, without a consumer.
+  // It returns to its place if the claim is a requeue that has already counted.
+  void reclaim(Entry entry, Terms terms, const Claim& claim, const runtime::Address& channel);
 
   // --- the end of channels, and of the queue ---
   void drop_gets(const std::function<bool(const runtime::Address&)>& is_gone);
@@ -83,12 +92,13 @@ class Dispatcher {
   // --- what was delivered ---
   // No message above this number was ever delivered.
   std::uint64_t delivered_up_to() const;
-  // A former master or run has delivered nothing above this number.
-  void set_delivered_before(std::uint64_t number) { delivered_before_ = number; }
+  RedeliveryFlags& flags() { return flags_; }
   // Another node may have delivered messages up to this number, so they count as redelivered.
   void delivered_elsewhere(std::uint64_t number);
-  bool was_delivered_elsewhere(Position position) const {
-    return store::number_of(position) <= redelivered_up_to_;
+  // Whether a ready message would be delivered with the flag. `marked`: its entry has it.
+  bool is_redelivered(Position position, bool marked, Terms terms) const {
+    return flags_.is_redelivered(position, marked,
+                                 return_count(core_.tables, position, terms).times);
   }
   // What consumers are told.
   ReturnCount reported_count(Position position, Terms terms) const;
@@ -139,8 +149,7 @@ class Dispatcher {
   DeliveryOrder order_;
   std::unique_ptr<DeliveryGate> gate_;
   std::vector<WaitingGet> waiting_gets_;
-  std::uint64_t delivered_before_ = 0;
-  std::uint64_t redelivered_up_to_ = 0;
+  RedeliveryFlags flags_{core_.state.lanes()};
   std::uint64_t progress_ms_;
 };
 

@@ -49,6 +49,7 @@ class MasterPort {
 
   // --- deliveries ---
   bool has_consumers() const { return queue_.dispatcher.consumers().count() > 0; }
+  bool awaits_claims() const { return queue_.core.awaits_claims; }
   std::uint64_t delivered_up_to() const { return queue_.dispatcher.delivered_up_to(); }
   void delivered_elsewhere(std::uint64_t number) { queue_.dispatcher.delivered_elsewhere(number); }
   // MasterRing::may_deliver() has a new answer.

@@ -110,10 +110,11 @@ struct QueueCore {
   QueueRecordPtr record;
   const Qid qid;
   const runtime::Address address;
-  MasterRing* ring;    // null: the queue is not mirrored
-  const bool keeps;    // persistent messages are written to the disk
-  bool held;           // the node is starting: nothing is delivered, dropped or expired
-  bool going = false;  // its deletion has been requested: nothing is delivered any more
+  MasterRing* ring;            // null: the queue is not mirrored
+  const bool keeps;            // persistent messages are written to the disk
+  bool held;                   // the node is starting: nothing is delivered, dropped or expired
+  bool going = false;          // its deletion has been requested: nothing is delivered any more
+  bool awaits_claims = false;  // RC1: a new master delivers, drops and expires nothing
   // Null: it has no options, and has had no message that expires.
   std::unique_ptr<Rules> rules;
   QueueState state;   // the ready messages, but for those that are parked

@@ -53,7 +53,7 @@ Status check_lanes(const store::RestoredQueue& restored, std::size_t lanes) {
 bool describe_browsed(const QueueParts& queue, BrowsedMessage& message, Terms terms) {
   if (queue.dead_letters.has(message.position)) return false;
   message.redelivered =
-      message.redelivered || queue.dispatcher.was_delivered_elsewhere(message.position);
+      queue.dispatcher.is_redelivered(message.position, message.redelivered, terms);
   message.delivery_count = queue.dispatcher.reported_count(message.position, terms).times;
   if (terms.expires()) {
     const std::uint64_t at_ms = terms.expires_at_ms();
@@ -282,7 +282,7 @@ void QueueProcess::take_restored(store::RestoredQueue& restored) {
   const store::QueueStore& files = *store();
   core.state.restore_next(restored.next);
   // Each message has its mark, but some are not read yet.
-  parts_.dispatcher.set_delivered_before(restored.next - 1);
+  parts_.dispatcher.flags().set_delivered_before(restored.next - 1);
   found_copy_ = store::copy_of(files.qid());
   if (restored.damage.ok() && !core.record->delays) {
     restored.damage = check_lanes(restored, core.state.lanes());
@@ -396,6 +396,7 @@ void QueueProcess::consumer_left() {
 }
 
 bool QueueProcess::expire() {
+  if (parts_.core.awaits_claims) return false;
   if (record().dead_letter_on_expiry() && !parts_.backing.is_unreadable()) {
     const Outbox* const outbox = parts_.dead_letters.outbox();
     if (parts_.core.state.ready() > 0 || (outbox != nullptr && !outbox->empty())) {
@@ -462,7 +463,7 @@ void QueueProcess::turn_end() noexcept {
 }
 
 void QueueProcess::page() {
-  const bool needs_next = parts_.dispatcher.has_demand() ||
+  const bool needs_next = parts_.dispatcher.has_demand() || parts_.core.awaits_claims ||
                           parts_.core.state.ready_expiring() > 0 || parts_.dropper.is_over_limit();
   parts_.backing.page(parts_.dispatcher.unacked(), needs_next, parts_.dead_letters.outbox());
 }
@@ -489,6 +490,7 @@ void QueueProcess::store_moved() noexcept {
 void QueueProcess::store_loaded(std::uint8_t lane,
                                 std::vector<store::StoredMessage>& messages) noexcept {
   parts_.dead_letters.take_loaded(lane, messages);
+  if (parts_.core.awaits_claims) parts_.core.ring->disk_kept();
   resume();
   parts_.core.ask_turn();
 }

@@ -85,12 +85,6 @@ Entry QueueState::pass(MessageRef message, std::uint8_t priority) {
   return Entry(std::move(message), position_of(level_of(priority)));
 }
 
-Entry QueueState::take_any(Terms& terms) {
-  Entry entry = take_first(terms);
-  simple_ = is_simple();
-  return entry;
-}
-
 // A head that is paged out is awaited, so that the order does not depend on what is in memory.
 bool QueueState::yields_to_lowest(const Line& upper) const {
   if (upper_->streak < kHighPriorityWeight || lowest_.empty() || upper.head.entries.empty())
@@ -120,9 +114,9 @@ bool QueueState::first_is_here() const {
   return !line.head.entries.empty();
 }
 
-Entry QueueState::take_first(Terms& terms) {
-  --ready_;
+Entry QueueState::take_any(Terms& terms) {
   if (schedule_ != nullptr) [[unlikely]] {
+    --ready_;
     Entry entry = schedule_->take(terms);
     if (terms.expires()) --ready_expiring_;
     ready_bytes_ = ready_ == 0 ? 0 : ready_bytes_ - entry.message()->body_size();
@@ -134,6 +128,8 @@ Entry QueueState::take_first(Terms& terms) {
     terms = returned.terms;
     if (terms.expires()) --ready_expiring_;
     ready_bytes_ -= returned.entry.message()->body_size();
+    --ready_;
+    simple_ = is_simple();
     return std::move(returned.entry);
   }
   if (upper_ != nullptr && upper_->weighted) {
@@ -143,7 +139,14 @@ Entry QueueState::take_first(Terms& terms) {
       ++upper_->streak;
     }
   }
+  return take_fresh(line.head.entries.front().position(), terms);
+}
+
+Entry QueueState::take_fresh(Position up_to, Terms& terms) {
+  Line& line = line_at(static_cast<std::uint8_t>(up_to >> kLevelShift));
+  if (line.head.entries.empty() || line.head.entries.front().position() > up_to) return {};
   Entry entry = line.head.entries.pop();
+  --ready_;
   ready_bytes_ -= entry.message()->body_size();
   if (ready_expiring_ != 0) {
     terms = line.head.expiries.of_front(entry.position());
@@ -151,6 +154,7 @@ Entry QueueState::take_first(Terms& terms) {
     line.head.expiries.popped(entry.position());
   }
   if (line.head.entries.empty()) advance(line);
+  simple_ = is_simple();
   return entry;
 }
 

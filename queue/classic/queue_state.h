@@ -82,6 +82,9 @@ class QueueState {
     ready_bytes_ -= entry.message()->body_size();
     return entry;
   }
+  // The first message of the lane of `up_to` that was never taken. None if it is behind `up_to`,
+  // or not in memory.
+  Entry take_fresh(Position up_to, Terms& terms);
   // The next one. Only when can_take().
   const Entry& front() const;
   // The terms of the next one. Only when can_take().
@@ -241,7 +244,6 @@ class QueueState {
   }
   void add_to_schedule(Entry entry, Terms terms);
   Entry take_any(Terms& terms);
-  Entry take_first(Terms& terms);
 
   // Whether one fifo is all there is: only the lowest level is in use, and nothing came back,
   // expires or is paged out.

@@ -28,6 +28,7 @@ class Entry {
   Position position() const { return place_ >> 1; }
   bool redelivered() const { return (place_ & 1U) != 0; }
   void mark_redelivered() { place_ |= 1U; }
+  void clear_redelivered() { place_ &= ~std::uint64_t{1}; }
 
   // What release_body() would take off the memory budget; 0 if it would free too little.
   std::size_t releasable_size() const {

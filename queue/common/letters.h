@@ -16,6 +16,7 @@
 #include "broker/runtime/ids.h"
 #include "broker/runtime/letter.h"
 #include "broker/runtime/limits.h"
+#include "queue/common/claims.h"
 #include "queue/common/features.h"
 #include "queue/common/message.h"
 #include "queue/common/message_counts.h"
@@ -64,6 +65,12 @@ enum QueueLetterKind : runtime::LetterKind {
   // From runtime::kQueueFeaturesLevel on.
   kWithdraw,
   kWithdrawn,
+  // From runtime::kDeliverySafetyLevel on.
+  kReclaim,
+  kReclaimed,
+  kCommitSettlements,
+  kSettlementsCommitted,
+  kDeliveredBefore,
 };
 
 // A consumer, for its queue: unique on its channel for the channel's life (the channel's counter,
@@ -84,7 +91,7 @@ struct QueueLetter : runtime::Letter {
   Qid qid;
   // To a mirrored queue: the epoch of its master as the sender knows it. One of a former epoch is
   // passed over, because its sender hears of the new one and asks again; one of an epoch to come
-  // waits for it. 0: the queue is not mirrored. Of answers ChannelForgotten alone carries it.
+  // waits for it. 0: the queue is not mirrored. Only answers that say so carry it.
   std::uint64_t epoch = 0;
 };
 
@@ -129,6 +136,10 @@ struct Consume : QueueLetter {
   std::uint64_t delivery_limit = kNoDeliveryLimit;
   std::uint64_t channel_limit = kNoDeliveryLimit;
   std::optional<StreamReading> stream;  // of a stream's consumer, which ignores `channel_limit`
+  // RC5. Of a consumer that returns from a former master: its ConsumeOk::rank, and the last epoch
+  // in which it got a delivery. Otherwise 0.
+  std::uint64_t rank = 0;
+  std::uint64_t served_epoch = 0;
 };
 
 // No Deliver for this consumer follows the CancelOk. Its unacknowledged messages stay with the
@@ -281,6 +292,27 @@ struct Withdraw : QueueLetter {
   std::vector<std::uint64_t> positions;  // ascending; as in BrowsedMessage
 };
 
+// The deliveries that a channel has from a former master. It precedes the channel's other requests.
+// The last part is answered by Reclaimed.
+struct Reclaim : QueueLetter {
+  explicit Reclaim(Qid queue) : QueueLetter(kReclaim, queue) {}
+  std::uint64_t held_epoch = 0;  // of the last master that knew of these deliveries
+  std::vector<Claim> claims;
+  bool last = true;
+};
+
+// Answered by SettlementsCommitted when the channel's earlier settlements survive a failover.
+struct CommitSettlements : QueueLetter {
+  explicit CommitSettlements(Qid queue) : QueueLetter(kCommitSettlements, queue) {}
+  RequestId request = 0;
+};
+
+// RC6. From the master of the previous epoch, when it steps down.
+struct DeliveredBefore : QueueLetter {
+  explicit DeliveredBefore(Qid queue) : QueueLetter(kDeliveredBefore, queue) {}
+  DeliveredSet delivered;
+};
+
 // A question to a stream. Answered by StreamReply, behind the channel's earlier publishes.
 struct StreamCall : QueueLetter {
   explicit StreamCall(Qid queue) : QueueLetter(kStreamCall, queue) {}
@@ -328,6 +360,7 @@ struct ConsumeOk : QueueLetter {
   Answer answer = Answer::kOk;
   // How long a delivery may be unacknowledged, as the queue has it; 0: it has no such rule.
   std::uint64_t consumer_timeout_ms = 0;
+  std::uint64_t rank = 0;  // orders the consumers of a queue by age, across its masters
 };
 
 struct CancelOk : QueueLetter {
@@ -347,6 +380,7 @@ struct Delivery {
   // From a stream: the offset that follows this delivery.
   std::uint64_t number = 0;
   std::uint16_t released_count = 0;  // of delivery_count; see ReturnCount
+  Position position = 0;             // for a Claim; 0 from a stream or an earlier release
 };
 
 struct Deliver : QueueLetter {
@@ -354,6 +388,7 @@ struct Deliver : QueueLetter {
   std::vector<Delivery> deliveries;
 };
 
+// It carries the epoch of the master.
 struct GetResult : QueueLetter {
   explicit GetResult(Qid queue) : QueueLetter(kGetResult, queue) {}
   RequestId request = 0;
@@ -364,6 +399,7 @@ struct GetResult : QueueLetter {
   MessageRef message;                     // none: the queue is empty
   std::uint64_t messages_ready = 0;       // left in the queue
   std::uint64_t consumer_timeout_ms = 0;  // as in ConsumeOk
+  Position position = 0;                  // as in Delivery
 };
 
 struct BrowsedMessage {
@@ -474,6 +510,17 @@ struct Cancelled : QueueLetter {
 struct Resumed : QueueLetter {
   explicit Resumed(Qid queue) : QueueLetter(kResumed, queue) {}
   ConsumerId consumer = 0;
+};
+
+// Both carry the epoch of the request.
+struct Reclaimed : QueueLetter {
+  explicit Reclaimed(Qid queue) : QueueLetter(kReclaimed, queue) {}
+  bool granted = false;  // otherwise the queue has taken the deliveries back
+};
+
+struct SettlementsCommitted : QueueLetter {
+  explicit SettlementsCommitted(Qid queue) : QueueLetter(kSettlementsCommitted, queue) {}
+  RequestId request = 0;
 };
 
 struct StreamReply : QueueLetter {

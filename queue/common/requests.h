@@ -32,7 +32,10 @@ bool with_request_kind(runtime::LetterKind kind, const Visit& visit) {
          is(kChannelGone, RequestKind<ChannelGone>()) ||
          is(kStreamCall, RequestKind<StreamCall, StreamReply>()) ||
          is(kStreamSeek, RequestKind<StreamSeek>()) ||
-         is(kWithdraw, RequestKind<Withdraw, Withdrawn>());
+         is(kWithdraw, RequestKind<Withdraw, Withdrawn>()) ||
+         is(kReclaim, RequestKind<Reclaim>()) ||
+         is(kCommitSettlements, RequestKind<CommitSettlements, SettlementsCommitted>()) ||
+         is(kDeliveredBefore, RequestKind<DeliveredBefore>());
 }
 
 inline bool is_for_queue(runtime::LetterKind kind) {

@@ -26,7 +26,7 @@ void Consumers::count_for_channel(Consumer& consumer) {
   consumer.link_.last_served = consumer.id_;
 }
 
-void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive) {
+void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive, std::uint64_t rank) {
   RT_CHECK(admits(exclusive), "a consumer that is not admitted");
   auto [level, created] = levels_.try_emplace(priority, priority);
   consumer.level_ = &level->second;
@@ -34,7 +34,10 @@ void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive) {
   ++count_;
   had_any_ = true;
   if (exclusive) exclusive_ = &consumer;
-  consumer.age_ = ++last_age_;
+  const bool is_taken =
+      waiting_.contains({priority, rank}) || (active_ != nullptr && active_->age_ == rank);
+  consumer.age_ = rank == 0 || is_taken ? ++last_age_ : rank;
+  last_age_ = std::max(last_age_, rank);
   if (!single_active_) {
     place(consumer);
     return;

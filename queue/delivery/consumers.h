@@ -6,6 +6,7 @@
 // that of the highest priority, among equals the oldest; a better one that comes later must wait.
 #pragma once
 
+#include <algorithm>
 #include <boost/intrusive/list.hpp>
 #include <boost/intrusive/set.hpp>
 #include <cstddef>
@@ -37,6 +38,7 @@ class Consumer : public boost::intrusive::list_base_hook<> {
   const std::string& tag() const { return tag_; }
   bool no_ack() const { return no_ack_; }
   bool numbered() const { return numbered_; }
+  std::uint64_t rank() const { return age_; }
   bool cancelled() const { return level_ == nullptr; }
   // Deliveries it was sent and has not settled; always 0 with no_ack.
   std::uint32_t unacked() const { return unacked_; }
@@ -103,7 +105,15 @@ class Consumers {
   bool admits(bool exclusive) const {
     return exclusive_ == nullptr && (!exclusive || (count_ == 0 && !single_active_));
   }
-  void add(Consumer& consumer, std::int32_t priority, bool exclusive);
+  // `rank`: the one that a former master gave it; 0: it is the youngest.
+  void add(Consumer& consumer, std::int32_t priority, bool exclusive, std::uint64_t rank = 0);
+  // Consumers from now on are younger than those of all earlier epochs.
+  void begin_epoch(std::uint64_t epoch) { last_age_ = std::max(last_age_, epoch << 32); }
+  // The consumer holds one more message, which a former master has sent.
+  void reclaimed(Consumer& consumer) {
+    ++consumer.unacked_;
+    place(consumer);
+  }
   // Cancelled from here on. Only when it was added and not removed.
   void remove(Consumer& consumer);
 

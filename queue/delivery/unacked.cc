@@ -12,7 +12,7 @@ namespace ringtail::queue {
 namespace {
 
 // A token: attempt in the upper bits, index of the slot in the lower. A thousand million
-// deliveries can be held; attempts repeat after 17 thousand million, and an old token does harm
+// deliveries can be held; attempts repeat after 8 thousand million, and an old token does harm
 // only when exactly so many later its slot is used again.
 constexpr unsigned kIndexBits = 30;
 constexpr std::uint64_t kIndexMask = (std::uint64_t{1} << kIndexBits) - 1;
@@ -29,7 +29,7 @@ DeliveryToken Unacked::hold(Entry entry, Terms terms, ChannelLink& link, Consume
   if (free_.empty()) grow();
   UnackedSlot& slot = free_.front();
   free_.pop_front();
-  if (++attempts_ >> (64 - kIndexBits) != 0) attempts_ = 1;
+  if (++attempts_ >> (63 - kIndexBits) != 0) attempts_ = 1;
   slot.token = attempts_ << kIndexBits | (slot.token & kIndexMask);
   bytes_ += entry.message()->body_size();
   releasable_bytes_ += entry.releasable_size();
@@ -44,7 +44,26 @@ DeliveryToken Unacked::hold(Entry entry, Terms terms, ChannelLink& link, Consume
   return slot.token;
 }
 
+void Unacked::hold_reclaimed(Entry entry, Terms terms, ChannelLink& link) {
+  if (reclaimed_ == nullptr) reclaimed_ = std::make_unique<decltype(reclaimed_)::element_type>();
+  UnackedSlot* const slot = find(hold(std::move(entry), terms, link, nullptr), link);
+  (*reclaimed_)[slot->entry.position()] = slot;
+}
+
+[[gnu::noinline]] UnackedSlot* Unacked::find_reclaimed(Position position, const ChannelLink& link) {
+  if (reclaimed_ == nullptr) return nullptr;
+  const auto found = reclaimed_->find(position);
+  return found != reclaimed_->end() && found->second->link == &link ? found->second : nullptr;
+}
+
+[[gnu::noinline]] void Unacked::forget_reclaimed(Position position) {
+  reclaimed_->erase(position);
+  if (reclaimed_->empty()) reclaimed_.reset();
+}
+
 UnackedSlot* Unacked::find(DeliveryToken token, const ChannelLink& link) {
+  if ((token & kReclaimedTokenBit) != 0) [[unlikely]]
+    return find_reclaimed(token & ~kReclaimedTokenBit, link);
   const std::size_t index = token & kIndexMask;
   if (index >> kChunkBits >= chunks_.size()) return nullptr;
   UnackedSlot& slot = (*chunks_[index >> kChunkBits])[index & (kChunkSlots - 1)];
@@ -62,6 +81,8 @@ Unacked::Held Unacked::release_first(ChannelLink& link) {
 }
 
 Unacked::Held Unacked::release(UnackedSlot& slot, ChannelLink& link) {
+  if (reclaimed_ != nullptr) [[unlikely]]
+    forget_reclaimed(slot.entry.position());
   Held held{std::move(slot.entry), slot.terms, slot.consumer};
   if (slot.consumer == nullptr) --link.got;
   slot.consumer = nullptr;

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <unordered_map>
 #include <vector>
 
 #include "queue/common/entry.h"
@@ -52,6 +53,8 @@ class Unacked {
   // Keeps an entry for a channel (and its consumer, if it was not got). The token is never 0.
   // The delivery's time is ChannelLink::sent_ms.
   DeliveryToken hold(Entry entry, Terms terms, ChannelLink& link, Consumer* consumer);
+  // The same without a consumer, under the token that a session derives from the position.
+  void hold_reclaimed(Entry entry, Terms terms, ChannelLink& link);
   // Null: the token is unknown, old, or another channel's.
   UnackedSlot* find(DeliveryToken token, const ChannelLink& link);
   // Ends a delivery. Nothing happens when the token is unknown, old, or another channel's.
@@ -85,10 +88,13 @@ class Unacked {
   using Chunk = std::array<UnackedSlot, kChunkSlots>;
 
   Held release(UnackedSlot& slot, ChannelLink& link);
+  UnackedSlot* find_reclaimed(Position position, const ChannelLink& link);
+  void forget_reclaimed(Position position);
   void grow();
 
   std::vector<std::unique_ptr<Chunk>> chunks_;
   UnackedList free_;
+  std::unique_ptr<std::unordered_map<Position, UnackedSlot*>> reclaimed_;  // null: there are none
   std::uint64_t attempts_ = 0;
   std::size_t count_ = 0;
   std::uint64_t bytes_ = 0;

@@ -79,7 +79,7 @@ void move_to_master(Contents& contents, QueueProcess& process, std::uint64_t del
   queue.core.tables.truncate(contents.next());
   state.restore_next(contents.next());
   queue.dead_letters.restore(runs);
-  queue.dispatcher.set_delivered_before(delivered);
+  queue.dispatcher.flags().set_delivered_before(delivered);
   Contents::OnDisk on_disk = contents.on_disk();
   std::erase_if(on_disk.lanes, [](const auto& lane) { return lane.second == 0; });
   for (const auto& [lane, count] : on_disk.lanes) {

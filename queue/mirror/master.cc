@@ -252,7 +252,8 @@ std::uint64_t Master::tick_ms() const {
 
 void Master::tick() {
   if (lease_.is_lost() && lease_.holds()) queue_.resume();
-  if (consumers_due_ms_ != 0 && copy_.now_ms() >= consumers_due_ms_) end_grace();
+  if (consumers_due_ms_ != 0 && copy_.now_ms() >= consumers_due_ms_ && !queue_.awaits_claims())
+    end_grace();
   if (!slaves_hold_burst()) return;
   announcement_due_ = true;
   copy_.ask_turn();

@@ -38,7 +38,10 @@ bool Master::is_alone() const {
 
 void Master::handle(LetterPtr letter) {
   if (letter->kind == kPublish) return take_publish(std::move(letter));
-  if (letter->kind == kInspect && letter_cast<Inspect>(*letter).awaits_acks && !is_alone()) {
+  const bool awaits_commit =
+      letter->kind == kCommitSettlements ||
+      (letter->kind == kInspect && letter_cast<Inspect>(*letter).awaits_acks);
+  if (awaits_commit && !is_alone()) {
     // The acknowledgements are committed when the next entry is.
     auto& barrier = under_way_.begin(letter->from, Producer(), 0);
     barrier.since_ms = copy_.now_ms();

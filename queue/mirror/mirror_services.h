@@ -2,6 +2,8 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
+#include <memory>
 
 #include "queue/classic/queue_core.h"
 #include "queue/mirror/cut_tails.h"
@@ -16,12 +18,17 @@ struct Promotions {
   std::uint64_t lossy = 0;
 };
 
+// RC1. Calls the function, unless it has been destroyed, when the sessions of all reachable nodes
+// have made their claims to the masters that this shard knows of now. Never within the call.
+using AwaitClaims = std::function<void(const std::shared_ptr<std::function<void()>>&)>;
+
 // All of it outlives the queues.
 struct MirrorServices {
   const QueueServices& queues;
   const ReplicaServices& replicas;
   CutTails* cut_tails;  // null where nothing is kept on a disk
   Promotions& promotions;
+  AwaitClaims await_claims = {};  // empty: the node has no sessions (in tests)
 };
 
 }  // namespace ringtail::queue

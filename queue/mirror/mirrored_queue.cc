@@ -64,6 +64,7 @@ MirroredQueue::MirroredQueue(const MirrorServices& services, RecordPtr record,
 }
 
 MirroredQueue::~MirroredQueue() {
+  reclamation_.reset();
   master_.reset();
   copy_.services.shard.remove(copy_.address.actor);
 }
@@ -158,6 +159,7 @@ void MirroredQueue::promote() {
   const std::uint64_t delivered_below = std::min(copy_.view().delivered_below, length());
   if (delivered_below > copy_.mark) copy_.mark = delivered_below - 1;
   master_ = std::make_unique<Master>(copy_, Master::Files::kOwn);
+  if (Reclamation::applies(copy_)) reclamation_ = std::make_unique<Reclamation>(copy_, *master_);
   master_->take_over(slave_->contents());
   slave_.reset();
   Promotions& promotions = copy_.mirrors.promotions;
@@ -174,7 +176,15 @@ void MirroredQueue::promote() {
                copy_.record->name, copy_.record->vhost, copy_.view().epoch);
 }
 
+void MirroredQueue::finish_reclamation() {
+  if (reclamation_ != nullptr) std::exchange(reclamation_, nullptr)->finish();
+}
+
 void MirroredQueue::demote() {
+  Reclamation::report_deliveries(copy_, *master_);
+  if (const auto unfinished = std::move(reclamation_)) {
+    for (const LetterPtr& letter : unfinished->take_deferred()) copy_.pass_over(*letter);
+  }
   slave_ = std::make_unique<Slave>(copy_);
   const bool whole = master_->give_up(slave_->contents());
   master_.reset();
@@ -301,14 +311,18 @@ std::unique_ptr<QueueProcess> MirroredQueue::release(const QueueRecord& without_
   do {
     RT_CHECK(master_ != nullptr || copy_.member->is_master(),
              "a queue's home has no replica of it");
+    finish_reclamation();
     if (master_ != nullptr) master_->drop_minimum();
     turn_end();
-  } while (master_ == nullptr || !master_->is_alone());
+  } while (master_ == nullptr || reclamation_ != nullptr || !master_->is_alone());
   return master_->release();
 }
 
 void MirroredQueue::removed() {
   std::vector<LetterPtr> waiting = replica_.take_early();
+  if (reclamation_ != nullptr) {
+    std::ranges::move(reclamation_->take_deferred(), std::back_inserter(waiting));
+  }
   if (master_ != nullptr) {
     std::vector<LetterPtr> behind = master_->removed();
     std::move(behind.begin(), behind.end(), std::back_inserter(waiting));
@@ -341,6 +355,11 @@ void MirroredQueue::serve() {
 bool MirroredQueue::begin_to_serve() {
   if (master_ != nullptr) {
     master_->mark_delivered();
+    // RC5. An election voids the claims to deliveries, but the consumers keep their order.
+    if (copy_.view().elected_epoch == copy_.view().epoch && reclamation_ == nullptr &&
+        Reclamation::applies(copy_)) {
+      reclamation_ = std::make_unique<Reclamation>(copy_, *master_);
+    }
   } else if (slave_->joining().make_do(slave_->contents())) {
     promote();
   } else {
@@ -352,6 +371,7 @@ bool MirroredQueue::begin_to_serve() {
 
 void MirroredQueue::peer_down(runtime::NodeId peer) {
   replica_.peer_down(peer);
+  if (reclamation_ != nullptr) reclamation_->peer_down(peer);
   if (master_ != nullptr) master_->peer_down(peer);
 }
 
@@ -396,6 +416,7 @@ void MirroredQueue::handle_sync(LetterPtr letter) {
 }
 
 void MirroredQueue::begin_turn_end() {
+  if (reclamation_ != nullptr && serves() && reclamation_->advance()) finish_reclamation();
   master_ != nullptr ? master_->begin_turn_end() : slave_->joining().go_on(slave_->contents());
 }
 

@@ -18,6 +18,7 @@
 #include "queue/classic/queue_process.h"
 #include "queue/mirror/copy.h"
 #include "queue/mirror/master.h"
+#include "queue/mirror/reclamation.h"
 #include "queue/mirror/slave.h"
 #include "queue/replica/replica.h"
 #include "queue/replica/replicated_queue.h"
@@ -76,6 +77,7 @@ class MirroredQueue final : public ReplicatedQueue,
   void begin_anew(std::uint64_t had);
   void erase_all();
   void promote();
+  void finish_reclamation();
   void turn_end() noexcept override { replica_.turn_end(); }
 
   // --- ReplicatedState ---
@@ -90,7 +92,11 @@ class MirroredQueue final : public ReplicatedQueue,
   }
   bool restart_behind_gap() override;
   bool holds_entries() const override { return slave_ != nullptr && slave_->holds_entries(); }
-  void handle(runtime::LetterPtr request) override { master_->handle(std::move(request)); }
+  void handle(runtime::LetterPtr request) override {
+    if (reclamation_ != nullptr) [[unlikely]]
+      return reclamation_->handle(std::move(request));
+    master_->handle(std::move(request));
+  }
   void handle_sync(runtime::LetterPtr letter) override;
   void begin_turn_end() override;
   void end_turn() override;
@@ -104,6 +110,7 @@ class MirroredQueue final : public ReplicatedQueue,
   // One of them is there, never both.
   std::unique_ptr<Master> master_;
   std::unique_ptr<Slave> slave_;
+  std::unique_ptr<Reclamation> reclamation_;  // null unless a new master awaits claims
   Replica replica_;
   // Of copies that join, to the master that it is or may become.
   std::vector<std::unique_ptr<Missing>> questions_;

@@ -12,6 +12,7 @@
 #include "queue/common/message_wire.h"
 #include "queue/common/return_counts.h"
 #include "queue/mirror/letters.h"
+#include "queue/registry/claims_wire.h"
 #include "queue/registry/stream_wire.h"
 #include "queue/store/format_parts.h"
 #include "queue/stream/letters.h"
@@ -67,7 +68,7 @@ void take_limits(const Header& header, LetterType& letter) {
   letter.channel_limit = header.has_channel_limit() ? header.channel_limit() : kNoDeliveryLimit;
 }
 
-using queue::put;  // stream_wire.h
+using queue::put;  // claims_wire.h, stream_wire.h
 using queue::take;
 
 // --- put(): a letter into its header; take(): back ----------------------------------------------
@@ -79,6 +80,8 @@ void put(const Consume& letter, wire::Consume& header) {
   header.set_no_ack(letter.no_ack);
   header.set_exclusive(letter.exclusive);
   header.set_numbered(letter.numbered);
+  header.set_rank(letter.rank);
+  header.set_served_epoch(letter.served_epoch);
   header.set_priority(letter.priority);
   header.set_prefetch(letter.prefetch);
   put_limits(letter, header);
@@ -92,6 +95,8 @@ Fault take(const wire::Consume& header, Consume& letter) {
   letter.no_ack = header.no_ack();
   letter.exclusive = header.exclusive();
   letter.numbered = header.numbered();
+  letter.rank = header.rank();
+  letter.served_epoch = header.served_epoch();
   letter.priority = header.priority();
   letter.prefetch = header.prefetch();
   take_limits(header, letter);
@@ -314,12 +319,14 @@ Fault take(const wire::Settled& header, Settled& letter) {
 }
 
 void put(const ConsumeOk& letter, wire::ConsumeOk& header) {
+  header.set_rank(letter.rank);
   header.set_request(letter.request);
   header.set_consumer(letter.consumer);
   put_answer(letter.answer, header);
   header.set_consumer_timeout_ms(letter.consumer_timeout_ms);
 }
 Fault take(const wire::ConsumeOk& header, ConsumeOk& letter) {
+  letter.rank = header.rank();
   letter.request = header.request();
   letter.consumer = header.consumer();
   letter.consumer_timeout_ms = header.consumer_timeout_ms();
@@ -504,9 +511,21 @@ Fault take_deliveries(const Header& header, ByteReader& octets, LetterType& lett
 
 void put_messages(const Deliver& letter, wire::Deliver& header, runtime::OutChain& octets) {
   put_deliveries(letter, header, octets);
+  if (letter.deliveries.empty() || letter.deliveries.front().position == 0) return;
+  auto& positions = *header.mutable_positions();
+  positions.Reserve(static_cast<int>(letter.deliveries.size()));
+  for (const Delivery& delivery : letter.deliveries)
+    positions.AddAlreadyReserved(delivery.position);
 }
 Fault take_messages(const wire::Deliver& header, ByteReader& octets, Deliver& letter) {
-  return take_deliveries(header, octets, letter);
+  if (const Fault fault = take_deliveries(header, octets, letter)) return fault;
+  if (header.positions().empty()) return nullptr;
+  if (static_cast<std::uint32_t>(header.positions_size()) != header.count()) {
+    return "not one position for each delivery";
+  }
+  auto position = header.positions().begin();
+  for (Delivery& delivery : letter.deliveries) delivery.position = *position++;
+  return nullptr;
 }
 
 void put_messages(const Taken& letter, wire::Taken& header, runtime::OutChain& octets) {
@@ -571,6 +590,7 @@ void put_messages(const GetResult& letter, wire::GetResult& header, runtime::Out
   header.set_request(letter.request);
   put_answer(letter.answer, header);
   header.set_redelivered(letter.redelivered);
+  header.set_position(letter.position);
   header.set_delivery_count(letter.delivery_count);
   header.set_token(letter.token);
   header.set_messages_ready(letter.messages_ready);
@@ -580,6 +600,7 @@ void put_messages(const GetResult& letter, wire::GetResult& header, runtime::Out
 Fault take_messages(const wire::GetResult& header, ByteReader& octets, GetResult& letter) {
   letter.request = header.request();
   letter.redelivered = header.redelivered();
+  letter.position = header.position();
   if (header.delivery_count() > std::numeric_limits<std::uint16_t>::max()) {
     return "a delivery count is too large";
   }
@@ -696,6 +717,11 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kStreamNotice, kCodec<StreamNotice, wire::StreamNotice>);
   codecs.add(kWithdraw, kCodec<Withdraw, wire::Positions>);
   codecs.add(kWithdrawn, kCodec<Withdrawn, wire::Positions>);
+  codecs.add(kReclaim, kCodec<Reclaim, wire::Reclaim>);
+  codecs.add(kReclaimed, kCodec<Reclaimed, wire::Reclaimed>);
+  codecs.add(kCommitSettlements, kCodec<CommitSettlements, wire::Request>);
+  codecs.add(kSettlementsCommitted, kCodec<SettlementsCommitted, wire::Request>);
+  codecs.add(kDeliveredBefore, kCodec<DeliveredBefore, wire::DeliveredBefore>);
   add_mirror_codecs(codecs);
   stream::add_codecs(codecs);
   gm::add_codecs(codecs);

@@ -52,6 +52,7 @@ class QueueRegistry : public runtime::Actor,
   // Before the node serves. It outlives the queues.
   void set_stream_codec(const StreamCodec& codec);
 
+  void set_await_claims(AwaitClaims await) { mirror_services_.await_claims = std::move(await); }
   // Null: there is none, or only a slave of it.
   ServedQueue* find(Qid qid);
   // The same for a classic or quorum queue.
@@ -137,8 +138,8 @@ class QueueRegistry : public runtime::Actor,
   const QueueServices queue_services_{shard_, removals_, discard_, outboxes_, stores_};
   gm::NodeJudge judge_;
   ReplicaServices replica_services_;
-  const MirrorServices mirror_services_{queue_services_, replica_services_, cut_tails_.get(),
-                                        promotions_};
+  MirrorServices mirror_services_{queue_services_, replica_services_, cut_tails_.get(),
+                                  promotions_};
   std::unique_ptr<stream::StreamShard> streams_;  // null: nothing is kept on a disk
   std::map<Qid, std::unique_ptr<QueueActor>> queues_;
   // The node has no copy of these any more, unless it gets one in this very turn: then that one

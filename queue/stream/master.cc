@@ -116,7 +116,9 @@ void Master::handle(runtime::LetterPtr letter) {
       auto reply = reply_to<Reply>(request);
       reply->answer = Answer::kNotFound;
       links_.reply(request.from, std::move(reply));
-    } else if constexpr (!std::is_same_v<Request, Annotate>) {  // nothing is delivered again
+    } else if constexpr (requires {
+                           this->handle(request);
+                         }) {  // nothing is annotated or reclaimed
       this->handle(request);
     }
   });

@@ -52,9 +52,13 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size < 2) return 0;
   constexpr unsigned kKinds = queue::kStreamNotice - queue::kPublish + 1;
   // New kinds go at the end, so that the corpus keeps its meaning.
-  constexpr std::array<runtime::LetterKind, 6> kFurther = {
-      queue::stream::kFetch, queue::stream::kPortion, queue::kWithdraw,
-      queue::kWithdrawn,     queue::kMissing,         queue::kOlder};
+  constexpr std::array<runtime::LetterKind, 11> kFurther = {
+      queue::stream::kFetch,     queue::stream::kPortion,
+      queue::kWithdraw,          queue::kWithdrawn,
+      queue::kMissing,           queue::kOlder,
+      queue::kReclaim,           queue::kReclaimed,
+      queue::kCommitSettlements, queue::kSettlementsCommitted,
+      queue::kDeliveredBefore};
   const std::size_t choice = data[0] % (kKinds + kFurther.size());
   const auto kind = choice < kKinds ? static_cast<runtime::LetterKind>(queue::kPublish + choice)
                                     : kFurther[choice - kKinds];

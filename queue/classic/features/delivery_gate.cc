@@ -56,21 +56,19 @@ void DeliveryGate::configure(const QueueFeatures& features, const Unacked& unack
   if (regrouped || became_strict || before.retry != settings_.retry) return_all();
   if (!regrouped) return;
   core_.turns = settings_.groups ? std::make_unique<GroupTurns>(seed_) : nullptr;
-  if (settings_.groups) adopt_unacknowledged(unacked);
+  if (settings_.groups) unacked.for_each([this](const Entry& entry, Terms) { adopt(entry); });
 }
 
 // Several messages of a group may be out already. The group waits for the last of them.
-void DeliveryGate::adopt_unacknowledged(const Unacked& unacked) {
-  unacked.for_each([this](const Entry& entry, Terms) {
-    const Message& message = *entry.message();
-    if (message.body_released() && message.properties().empty()) return;  // released with the body
-    const GroupKey group = group_of(message);
-    if (group == 0) return;
-    const Position holder = core_.turns->holder(group);
-    if (holder > entry.position()) return;
-    core_.turns->end(holder);
-    core_.turns->begin(group, entry.position());
-  });
+void DeliveryGate::adopt(const Entry& entry) {
+  const Message& message = *entry.message();
+  if (message.body_released() && message.properties().empty()) return;  // released with the body
+  const GroupKey group = group_of(message);
+  if (group == 0) return;
+  const Position holder = core_.turns->holder(group);
+  if (holder > entry.position()) return;
+  core_.turns->end(holder);
+  core_.turns->begin(group, entry.position());
 }
 
 // advance() parks them again as far as the settings then require.

@@ -50,6 +50,8 @@ class DeliveryGate {
   // Whether a new message may go straight to a consumer. If so, it has its group's turn.
   bool lets_pass(const Message& message, Position position);
 
+  // Gives its group's turn to a message that was delivered without passing this gate.
+  void adopt(const Entry& entry);
   // Parks a requeued message. It keeps its group's turn.
   void delay(Entry entry, Terms terms, std::uint64_t wait_ms);
   // Parks a requeued message until those that are ready now have been delivered.
@@ -74,7 +76,6 @@ class DeliveryGate {
   void park_blocked();
   GroupKey group_of(const Message& message);
   void begin_turn(GroupKey group, Position position);
-  void adopt_unacknowledged(const Unacked& unacked);
   // False: the first message is not a retry that has to wait.
   bool park_if_not_due();
   // Also those that have expired, which the queue then drops. Returns whether there were any.
