@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "broker/queue_client/master_barrier.h"
 #include "broker/session/alarms.h"
 #include "broker/session/direct_reply.h"
 #include "broker/shard/peer_calls.h"
@@ -127,6 +128,19 @@ TEST_CASE("a reply name leads to a node and a shard") {
     CAPTURE(name);
     CHECK(!place_of_reply_name(name));
   }
+}
+
+TEST_CASE("a master barrier has the format of level 10") {
+  MasterBarrierLetter answer(kMastersKnown);
+  answer.index = 5;
+  answer.claims = true;
+  answer.applied = 6;
+  CHECK(answer.kind == 0x331);
+  CHECK(to_wire(answer).header == "\x08\x05\x10\x01\x18\x06");
+  const auto read = from_wire(kMastersKnown, to_wire(answer));
+  REQUIRE(read.ok());
+  CHECK(to_wire(*read.value()).header == to_wire(answer).header);
+  CHECK(!from_wire(kAwaitMasters, {"\xFF", ""}).ok());
 }
 
 TEST_CASE("a request that is passed on and its answer come out as they went in") {
