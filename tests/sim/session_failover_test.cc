@@ -196,7 +196,7 @@ TEST_CASE("session: publishes in flight reach the new master once and in order")
   });
 }
 
-TEST_CASE("session: a consumer is subscribed again, and gets what it had not acknowledged") {
+TEST_CASE("session: a consumer is subscribed again, and keeps what it had not acknowledged") {
   for_seeds(Mirrors::kByPolicy, [](Failover& test) {
     test.publish_confirmed(1, 6);
     test.with_session([](Session& session) { session.subscriptions().set_session_prefetch(4); });
@@ -207,13 +207,14 @@ TEST_CASE("session: a consumer is subscribed again, and gets what it had not ack
     REQUIRE(test.seen.delivered == numbers(1, 5));
     test.kill_master();
     test.settle_down();
-    CHECK(test.seen.redelivered == numbers(2, 5));
-    // Deliveries of the former master can still be settled, to no effect.
+    CHECK(test.seen.last_delivery == 5);
+    CHECK(test.ready() == 1);
     test.with_session([](Session& session) { session.settle(5, true, Settlement::kAccept); });
     test.settle_down();
-    CHECK(test.seen.last_delivery == 9);
-    test.with_session([](Session& session) { session.settle(9, true, Settlement::kAccept); });
-    test.await([&] { return test.seen.last_delivery == 10; });
+    CHECK(test.seen.last_delivery == 6);
+    test.with_client([](Client& client) { client.finish(); });
+    test.settle_down();
+    CHECK(test.ready() == 1);
     CHECK(test.seen.cancelled.empty());
   });
 }
@@ -274,7 +275,7 @@ TEST_CASE("session: a commit completes on the new master") {
   });
 }
 
-TEST_CASE("session: a commit that waits through a failover settles its input on the former link") {
+TEST_CASE("session: a commit that waits through a failover settles its input on the new master") {
   for_seeds(Mirrors::kByPolicy, [](Failover& test) {
     test.publish(1, 2);
     test.with_session([](Session& session) {
@@ -294,8 +295,8 @@ TEST_CASE("session: a commit that waits through a failover settles its input on 
     test.kill_master();
     test.await([&] { return committed; });
     test.settle_down();
-    CHECK(test.seen.redelivered == numbers(1, 2));
-    CHECK(test.ready() == 1);
+    CHECK(test.seen.last_delivery == 3);
+    CHECK(test.ready() == 0);
   });
 }
 
@@ -306,11 +307,11 @@ TEST_CASE("session: a consumer keeps its own timeout across a failover") {
         {.tag = "c", .arguments = amqp::FieldTable().set("x-consumer-timeout", 15'000).encode()});
     test.await([&] { return test.seen.delivered.size() == 1; });
     test.settle_down();
+    CHECK_FALSE(test.seen.finished);
     test.kill_master();
     test.settle_down();
-    CHECK(test.seen.redelivered == numbers(1, 1));
-    CHECK_FALSE(test.seen.finished);  // the former master's delivery no longer counts
-    test.await([&] { return test.seen.finished; });
+    CHECK(test.seen.redelivered.empty());
+    CHECK(test.seen.finished);  // the time counts from the former master's delivery
     REQUIRE(test.seen.error.has_value());
     CHECK(test.seen.error->text.find("15000 ms") != std::string::npos);
   });

@@ -67,11 +67,13 @@ void Amqp091Client::subscribe(const std::string& queue, std::uint16_t prefetch) 
 }
 
 void Amqp091Client::subscribe(const std::string& queue, std::uint16_t prefetch,
-                              const amqp::FieldTable& arguments) {
+                              const amqp::FieldTable& arguments, bool exclusive) {
   const std::string encoded = arguments.encode();
   call<amqp::BasicQosOk>(amqp::BasicQos{.prefetch_count = prefetch});
-  call<amqp::BasicConsumeOk>(amqp::BasicConsume{
-      .queue = queue, .consumer_tag = "c", .arguments = runtime::as_bytes(encoded)});
+  call<amqp::BasicConsumeOk>(amqp::BasicConsume{.queue = queue,
+                                                .consumer_tag = "c",
+                                                .exclusive = exclusive,
+                                                .arguments = runtime::as_bytes(encoded)});
 }
 
 std::optional<std::string> Amqp091Client::receive(Ms limit) {
@@ -94,12 +96,15 @@ std::optional<std::string> Amqp091Client::get(const std::string& queue) {
   ServerFrame frame = await<amqp::BasicGetOk, amqp::BasicGetEmpty>();
   if (frame.is<amqp::BasicGetEmpty>()) return std::nullopt;
   delivery_tag_ = frame.as<amqp::BasicGetOk>().delivery_tag;
+  redelivered = frame.as<amqp::BasicGetOk>().redelivered;
   return std::move(frame.body);
 }
 
-void Amqp091Client::settle(Settlement settlement) {
-  if (settlement == Settlement::kAcknowledge) return send(amqp::BasicAck{delivery_tag_});
-  send(amqp::BasicReject{delivery_tag_, settlement == Settlement::kRequeue});
+Settler Amqp091Client::settler() {
+  return [this, tag = delivery_tag_](Settlement settlement) {
+    if (settlement == Settlement::kAcknowledge) return send(amqp::BasicAck{tag});
+    send(amqp::BasicReject{tag, settlement == Settlement::kRequeue});
+  };
 }
 
 }  // namespace ringtail::sim::product

@@ -19,7 +19,7 @@ class Amqp091Client final : public Client {
   bool publish(const std::string& key, const std::string& body) override;
   void subscribe(const std::string& queue, std::uint16_t prefetch) override;
   std::optional<std::string> receive(Ms limit) override;
-  void settle(Settlement settlement) override;
+  Settler settler() override;
 
   // Does not wait for a confirm.
   void send_message(const std::string& exchange, const std::string& key, const std::string& body,
@@ -27,7 +27,7 @@ class Amqp091Client final : public Client {
   bool publish(const std::string& exchange, const std::string& key, const std::string& body,
                const amqp::BasicProperties& properties);
   void subscribe(const std::string& queue, std::uint16_t prefetch,
-                 const amqp::FieldTable& arguments);
+                 const amqp::FieldTable& arguments, bool exclusive = false);
   // Of the message that was received last.
   std::optional<std::uint64_t> stream_offset() const { return stream_offset_; }
   std::uint64_t delivery_tag() const { return delivery_tag_; }

@@ -71,16 +71,21 @@ class Amqp10Client final : public Client {
     return payload;
   }
 
-  void settle(Settlement settlement) override {
+  Settler settler() override {
+    return [this, id = delivery_id_](Settlement settlement) { dispose(id, settlement); };
+  }
+
+ private:
+  void dispose(std::uint32_t id, Settlement settlement) {
     std::string state = amqp10::encoded(amqp10::Accepted{});
     if (settlement == Settlement::kRequeue) state = amqp10::encoded(amqp10::Released{});
     if (settlement == Settlement::kReject) state = amqp10::encoded(amqp10::Rejected{});
     send(amqp10::Disposition{
-        .role = true, .first = delivery_id_, .settled = true, .state = amqp10::value_of(state)});
+        .role = true, .first = id, .settled = true, .state = amqp10::value_of(state)});
+    ++settled_;
     grant_credit();
   }
 
- private:
   template <typename Performative>
   void send(const Performative& performative, std::string_view payload = {}, char type = 0) {
     std::string frame{0, 0, 0, 0, 2, type, 0, 0};
@@ -138,13 +143,14 @@ class Amqp10Client final : public Client {
                       .outgoing_window = kAmqp10Window,
                       .handle = 0,
                       .delivery_count = count_,
-                      .link_credit = prefetch_});
+                      .link_credit = prefetch_ + settled_ - count_});
   }
 
   FrameSocket socket_;
   std::string frame_;
   std::string_view rest_;    // of `frame_`, behind the performative
   std::uint32_t count_ = 0;  // of the link's deliveries
+  std::uint32_t settled_ = 0;
   std::uint32_t prefetch_ = 0;
   std::uint32_t delivery_id_ = 0;
 };

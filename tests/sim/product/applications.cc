@@ -157,6 +157,25 @@ void add_damaged_queue(Workload& w) {
   });
 }
 
+// Its consumers hold their deliveries for long enough to meet changes of master.
+void add_slow_workers(Workload& w) {
+  Scenario& s = w.scenario;
+  Queue& queue = w.add_queue("held", s.chance(0.5) ? Replication::kQuorum : Replication::kByPolicy);
+  queue.consumer_count = 4;
+  queue.hold_share = 0.8;
+  queue.requeue_share = 0.1;
+  DeliveryTraits& traits = queue.checker.traits;
+  traits.single_active = s.chance(0.3);
+  traits.exclusive = !traits.single_active && s.chance(0.2);
+  if (traits.single_active) queue.arguments.set("x-single-active-consumer", true);
+  if (traits.exclusive) {
+    queue.consumer_count = 2;
+  } else if (s.chance(0.6)) {
+    queue.consumers.emplace_back(s.chance(0.5) ? connect_stomp : connect_amqp10);
+  }
+  w.add_publisher(queue);
+}
+
 }  // namespace
 
 void add_applications(Workload& w, const Resources& resources) {
@@ -174,6 +193,7 @@ void add_applications(Workload& w, const Resources& resources) {
         w.add_queue("unconfirmed", s.chance(0.6) ? Replication::kQuorum : Replication::kByArgument);
     s.repeat(10, 400, [&s, &queue] { publish_without_confirms(s, queue); });
   }
+  if (s.data_nodes > 1 && s.chance(0.6)) add_slow_workers(w);
   if (s.chance(0.1)) {
     Queue& queue = w.add_queue("bad", Replication::kQuorum);
     queue.consumers.clear();

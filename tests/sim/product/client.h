@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <list>
 #include <memory>
 #include <optional>
@@ -55,6 +56,7 @@ class ReplyWait {
 };
 
 enum class Settlement : std::uint8_t { kAcknowledge, kRequeue, kReject };
+using Settler = std::function<void(Settlement)>;
 
 class Client {
  public:
@@ -67,8 +69,10 @@ class Client {
   virtual void subscribe(const std::string& queue, std::uint16_t prefetch) = 0;
   // Returns a payload that ends with the message's body, or nothing if none comes in time.
   virtual std::optional<std::string> receive(Ms limit) = 0;
-  // Settles the message that was received last.
-  virtual void settle(Settlement settlement) = 0;
+  // Returns a function that settles the message that was received last, at any later time.
+  virtual Settler settler() = 0;
+  void settle(Settlement settlement) { settler()(settlement); }
+  virtual bool has_prefetch() const { return true; }
 
   // Whether later publishes are persistent.
   bool persistent = true;

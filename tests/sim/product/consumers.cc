@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <vector>
 
@@ -29,7 +30,10 @@ class Subscriber {
   // Returns whether the consumer left of its own accord.
   bool run() {
     const bool no_ack = amqp091_ != nullptr && !drains_ && s_.chance(queue_.no_ack_share);
-    const bool left = Scenario::attempt([&] { no_ack ? consume_without_acks() : consume(); });
+    const bool left = Scenario::attempt([&] {
+      if (no_ack) return consume_without_acks();
+      !drains_&& s_.chance(queue_.hold_share) ? hold(draw_style()) : consume();
+    });
     const bool cancelled = amqp091_ != nullptr && amqp091_->cancelled();
     subscription_.closed = s_.now();
     subscription_.ended = std::min(
@@ -44,18 +48,34 @@ class Subscriber {
   struct Received {
     Message* message;
     DeliveryChecker::Delivery* delivery;
+    Settler settle;
   };
+  enum class Style : std::uint8_t { kConsumer, kTransaction, kGet, kCancelled };
 
   // A consumer that drains the queue stays, so a new subscription cannot hide a stalled one.
   bool stays() const { return drains_ || (s_.now() < until_ && s_.is_active()); }
 
+  void subscribe(std::uint16_t prefetch) {
+    subscription_.prefetch = prefetch;
+    if (amqp091_ == nullptr) {
+      client_->subscribe(queue_.history.name, prefetch);  // does not wait for a reply
+      return note("consumer started");
+    }
+    amqp::FieldTable arguments;
+    subscription_.cancels_on_failover = !queue_.quorum && s_.chance(0.1);
+    if (subscription_.cancels_on_failover) arguments.set("x-cancel-on-ha-failover", true);
+    amqp091_->subscribe(queue_.history.name, prefetch, arguments, queue_.checker.traits.exclusive);
+    subscription_.confirmed = s_.now();
+    note(subscription_.cancels_on_failover ? "consumer started until a failover"
+                                           : "consumer started");
+    queue_.checker.subscribed(subscription_);
+    ends_with_master_ = master_.is_same_since(subscription_.requested) &&
+                        (subscription_.cancels_on_failover || master_.cancels_consumers());
+  }
+
   void consume() {
     const auto prefetch = static_cast<std::uint16_t>(drains_ ? 50 : s_.between(1, 3));
-    subscription_.prefetch = prefetch;
-    client_->subscribe(queue_.history.name, prefetch);
-    // The other clients do not wait for the broker to confirm a subscription.
-    if (amqp091_ != nullptr) subscription_.confirmed = s_.now();
-    note("consumer started");
+    subscribe(prefetch);
     const Ms work = drains_ || s_.chance(0.5) ? 0 : s_.between(1, 800);
     const bool batches = amqp091_ != nullptr && s_.chance(0.25);
     while (stays()) {
@@ -77,7 +97,76 @@ class Subscriber {
       return batch_.push_back(received);
     }
     record(received, settlement);
-    client_->settle(settlement);
+    received.settle(settlement);
+  }
+
+  Style draw_style() {
+    if (amqp091_ == nullptr) return Style::kConsumer;
+    return static_cast<Style>(s_.between(0, has_roles() ? 1 : 3));
+  }
+
+  bool has_roles() const {
+    return queue_.checker.traits.single_active || queue_.checker.traits.exclusive;
+  }
+
+  void hold(Style style) {
+    const auto prefetch = static_cast<std::uint16_t>(s_.between(1, 6));
+    subscription_.prefetch = prefetch;
+    if (style == Style::kTransaction) amqp091_->call<amqp::TxSelectOk>(amqp::TxSelect{});
+    if (style != Style::kGet) subscribe(prefetch);
+    if (style == Style::kCancelled) {
+      s_.pause(0, 500);
+      subscription_.ended = s_.now();
+      amqp091_->call<amqp::BasicCancelOk>(amqp::BasicCancel{.consumer_tag = "c"});
+    }
+    do {
+      const std::vector<Received> held = collect(style);
+      if (held.empty()) continue;
+      note_survival(style, held.front());
+      if (style == Style::kTransaction) {
+        commit(held);
+      } else {
+        for (const Received& one : held) handle(one, false);
+      }
+    } while (style != Style::kCancelled && stays());
+  }
+
+  std::vector<Received> collect(Style style) {
+    std::vector<Received> held;
+    for (const Ms until = s_.now() + s_.between(100, 5000); s_.now() < until && s_.is_active();) {
+      std::optional<Received> received = receive(s_.between(20, 250));
+      if (style == Style::kGet && held.size() < subscription_.prefetch)
+        received = take(amqp091_->get(queue_.history.name));
+      if (received) held.push_back(std::move(*received));
+    }
+    if (client_->has_prefetch() && held.size() > subscription_.prefetch &&
+        queue_.checker.is_attached(subscription_)) {
+      fail(fmt::format("exceeded the prefetch count of {} with {} deliveries",
+                       subscription_.prefetch, held.size()));
+    }
+    return held;
+  }
+
+  // Counts the cases in which the checker's rules have met a change of master.
+  void note_survival(Style style, const Received& oldest) {
+    if (master_.is_same_since(oldest.delivery->time) || !queue_.checker.is_attached(subscription_))
+      return;
+    constexpr std::array kHolders{"a consumer", "a transaction", "basic.get",
+                                  "a cancelled consumer"};
+    note(fmt::format("kept by {}", amqp091_ == nullptr
+                                       ? "another protocol"
+                                       : kHolders.at(static_cast<std::size_t>(style))));
+    if (has_roles()) note("kept by the active consumer");
+  }
+
+  void commit(const std::vector<Received>& held) {
+    for (const Received& one : held) {
+      one.message->consumed = true;
+      one.settle(Settlement::kAcknowledge);
+    }
+    s_.pause(0, 1000);
+    amqp091_->call<amqp::TxCommitOk>(amqp::TxCommit{});
+    for (const Received& one : held) record(one, Settlement::kAcknowledge);
   }
 
   void acknowledge_batch() {
@@ -104,20 +193,28 @@ class Subscriber {
     subscription_.ended = s_.now();
     amqp091_->call<amqp::BasicCancelOk>(amqp::BasicCancel{.consumer_tag = "c"});
     while (const auto received = receive(0)) record(*received, Settlement::kAcknowledge);
-    if (queue_.checker.master.is_healthy_since(subscription_.requested, {subscription_.node}))
+    if (master_.is_healthy_since(subscription_.requested, {subscription_.node}))
       in_flight.until = 0;
   }
 
-  std::optional<Received> receive(Ms limit) {
-    const std::optional<std::string> payload = client_->receive(limit);
+  std::optional<Received> receive(Ms limit) { return take(client_->receive(limit)); }
+
+  std::optional<Received> take(const std::optional<std::string>& payload) {
     if (!payload) return std::nullopt;
     Message* const message = s_.ledger.delivered(queue_.history, *payload, subscription_.requested);
     if (message == nullptr) throw ClientError();
+    if (ends_with_master_ && !master_.is_same_since(subscription_.requested) &&
+        master_.is_same_since(message->sent) &&
+        master_.was_followed_since(subscription_.requested, subscription_.node))
+      fail("did not cancel a consumer at a failover");
     return Received{message,
-                    &queue_.checker.delivered(*message, subscription_, client_->redelivered)};
+                    &queue_.checker.delivered(*message, subscription_, client_->redelivered),
+                    client_->settler()};
   }
 
-  static void record(const Received& received, Settlement settlement) {
+  void record(const Received& received, Settlement settlement) {
+    s_.ledger.note(settlement == Settlement::kRequeue ? "requeued" : "settled",
+                   fmt::format("{} on node {}", received.message->id, subscription_.node));
     received.delivery->settlement = settlement;
     received.message->consumed |= settlement == Settlement::kAcknowledge;
     received.message->rejected |= settlement == Settlement::kReject;
@@ -125,11 +222,16 @@ class Subscriber {
 
   // A replicated queue keeps its consumers while their node cannot reach its master.
   void check_cancellation() {
-    const QueueHistory& history = queue_.history;
-    if (queue_.quorum && !queue_.may_be_deleted && history.deletions.empty()) {
-      s_.ledger.fail(
-          fmt::format("{} cancelled a consumer on node {}", history.name, subscription_.node));
-    }
+    if (queue_.may_be_deleted || !queue_.history.deletions.empty()) return;
+    if (ends_with_master_) note("cancelled by a failover");
+    // A rival may have taken the place of an exclusive consumer that was cut off.
+    if ((queue_.quorum && !queue_.checker.traits.exclusive) ||
+        queue_.checker.is_attached(subscription_))
+      fail("cancelled a consumer");
+  }
+
+  void fail(const std::string& how) {
+    s_.ledger.fail(fmt::format("{} {} on node {}", queue_.history.name, how, subscription_.node));
   }
 
   void note(const std::string& event) {
@@ -138,11 +240,13 @@ class Subscriber {
 
   Scenario& s_;
   Queue& queue_;
+  MasterWatch& master_ = queue_.checker.master;
   const std::unique_ptr<Client> client_;
   Amqp091Client* const amqp091_;  // null for other protocols
   Subscription& subscription_;
   const bool drains_;
   const Ms until_;
+  bool ends_with_master_ = false;
   std::vector<Received> batch_;  // for one acknowledgement with `multiple`
   std::uint64_t batch_tag_ = 0;
 };

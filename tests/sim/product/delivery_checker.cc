@@ -41,9 +41,24 @@ DeliveryChecker::Delivery& DeliveryChecker::delivered(const Message& message,
   }
   if (!traits.reorders) check_skipped(delivery);
   for (Purge& purge : purges_) check_purge(purge, delivery);
-  if (traits.single_active) check_single_active(delivery);
+  if (traits.single_active || traits.exclusive) check_single_active(delivery);
   earlier.push_back(&deliveries_.emplace_back(delivery));
   return deliveries_.back();
+}
+
+void DeliveryChecker::subscribed(const Subscription& subscription) {
+  if (!traits.exclusive || !is_attached(subscription)) return;
+  for (const Subscription& one : queue_.subscriptions) {
+    if (&one != &subscription && one.confirmed != kNever && one.closed == kNever &&
+        is_attached(one))
+      s_.ledger.fail(queue_.name + " has accepted a second exclusive consumer");
+  }
+}
+
+bool DeliveryChecker::is_attached(const Subscription& subscription, Ms since) {
+  if (subscription.cancels_on_failover)
+    return master.is_healthy_since(subscription.requested, {subscription.node});
+  return master.is_attached_since(std::max(since, subscription.requested), subscription.node);
 }
 
 void DeliveryChecker::purged(Ms requested) { purges_.push_back({requested, s_.now()}); }
@@ -71,7 +86,9 @@ void DeliveryChecker::check_repeat(const Delivery& earlier, const Delivery& deli
   }
   const bool was_returned = earlier.settlement ? earlier.settlement == Settlement::kRequeue
                                                : earlier.subscription->closed != kNever;
-  if (!was_returned && were_undisturbed(*earlier.subscription, *delivery.subscription)) {
+  const Ms sent = delivery.message->sent;
+  if (!was_returned && is_attached(*earlier.subscription, sent) &&
+      is_attached(*delivery.subscription, sent)) {
     fail(delivery, earlier.settlement ? "came again after it was settled"
                                       : "came again while a consumer held it");
   }
@@ -102,13 +119,17 @@ void DeliveryChecker::check_skipped(const Delivery& delivery) {
   }
 }
 
-// A later master also flags messages that are published after it has taken over.
+// After a failure, a master also flags messages that are published after it has taken over.
 void DeliveryChecker::check_needless_flag(const Delivery& delivery) {
+  if (!delivery.redelivered) return;
   const Ms sent = delivery.message->sent;
-  if (delivery.redelivered == true && held_by_others(delivery, sent, s_.now()) == 0 &&
-      master.is_first() && master.is_healthy_since(sent, {delivery.subscription->node})) {
-    fail(delivery, "has the redelivered flag on its first delivery");
+  if (had_only_handovers(delivery)) {
+    if (!master.is_same_since(sent)) s_.ledger.note("flag checked after a handover");
+  } else if (held_by_others(delivery, sent, s_.now()) > 0 || !master.is_first() ||
+             !master.is_healthy_since(sent, {delivery.subscription->node})) {
+    return;
   }
+  if (*delivery.redelivered) fail(delivery, "has the redelivered flag on its first delivery");
 }
 
 // A purge spares only the messages that consumers hold.
@@ -129,7 +150,7 @@ void DeliveryChecker::check_single_active(const Delivery& delivery) {
   const Subscription& active = *deliveries_.back().subscription;
   if (&active == delivery.subscription) return;
   s_.ledger.note("active consumer changed");
-  if (active.closed == kNever && were_undisturbed(active, *delivery.subscription)) {
+  if (active.closed == kNever && is_attached(active) && is_attached(*delivery.subscription)) {
     fail(delivery, "went to a second active consumer");
   }
 }
@@ -152,8 +173,15 @@ bool DeliveryChecker::may_be_enqueued_twice(const Message& message) const {
   return message.is_will && s_.ledger.disturbances_since(message.sent) > 0;
 }
 
-bool DeliveryChecker::were_undisturbed(const Subscription& one, const Subscription& other) {
-  return master.is_healthy_since(std::min(one.requested, other.requested), {one.node, other.node});
+// No node has failed, and no consumer can have returned the message without having seen it.
+bool DeliveryChecker::had_only_handovers(const Delivery& delivery) {
+  const Ms sent = delivery.message->sent;
+  const auto may_have_returned = [sent](const Subscription& one) {
+    return one.released >= sent && (one.closed != kNever || one.cancels_on_failover);
+  };
+  return !traits.has_unseen_consumers && s_.ledger.were_healthy(s_.all_nodes(), 0) &&
+         std::ranges::none_of(queue_.subscriptions, may_have_returned) &&
+         master.is_attached_since(sent, delivery.subscription->node);
 }
 
 std::size_t DeliveryChecker::held_by_others(const Delivery& delivery, Ms from, Ms to) const {

@@ -19,6 +19,7 @@ struct DeliveryTraits {
   bool has_unseen_consumers = false;  // they do not report to the checker
   bool receives_duplicates = false;   // from a shovel, a move or the like
   bool single_active = false;
+  bool exclusive = false;  // all of its consumers are
 };
 
 // Lives as long as the scenario's fibers.
@@ -36,6 +37,10 @@ class DeliveryChecker {
 
   Delivery& delivered(const Message& message, const Subscription& subscription,
                       std::optional<bool> redelivered);
+  // The broker has just confirmed the subscription.
+  void subscribed(const Subscription& subscription);
+  // Whether it must still have the deliveries and the role that it has been given since then.
+  bool is_attached(const Subscription& subscription, Ms since = 0);
   // A purge has just been answered.
   void purged(Ms requested);
   // Sets `time` once nothing that a closed connection of this node has sent can still be under way.
@@ -58,7 +63,7 @@ class DeliveryChecker {
   void check_purge(Purge& purge, const Delivery& delivery);
   void check_single_active(const Delivery& delivery);
   bool may_be_enqueued_twice(const Message& message) const;
-  bool were_undisturbed(const Subscription& one, const Subscription& other);
+  bool had_only_handovers(const Delivery& delivery);
   // How many messages the other consumers may have held at some moment between these times.
   std::size_t held_by_others(const Delivery& delivery, Ms from, Ms to) const;
   void fail(const Delivery& delivery, const std::string& how);

@@ -112,7 +112,7 @@ class Retries {
   std::map<std::size_t, Retry> waiting_;  // by message
 };
 
-// The messages of a key come in order, and one master has only one of them out at a time.
+// The messages of a key come in order, and only one of them is out at a time.
 class Groups {
  public:
   Groups(Scenario& scenario, Queue& queue)
@@ -138,7 +138,7 @@ class Groups {
     const auto worker = std::make_shared<Worker>(s_);
     Amqp091Client& client = worker->client;
     const bool polls = !drains && s_.chance(0.15);
-    const Ms work = drains || s_.chance(0.2) ? 0 : s_.between(1, 1000);
+    const Ms work = drains || s_.chance(0.2) ? 0 : s_.between(1, s_.chance(0.3) ? 4000 : 1000);
     if (!polls) client.subscribe(queue_.key, draw_prefetch(s_));
     workers_.push_back(worker);
     const Ms until = s_.now() + s_.between(500, 6000);
@@ -148,10 +148,14 @@ class Groups {
         Message* const message = s_.ledger.delivered(queue_.history, *payload, worker->requested);
         if (message == nullptr) return;
         if (group_of_.contains(message->id)) check(*worker, *message);
-        worker->held.emplace(s_.now() + s_.between(0, work), Held{message, client.delivery_tag()});
+        worker->held.emplace(s_.now() + s_.between(0, work),
+                             Held{message, client.delivery_tag(), s_.now()});
       }
       while (!worker->held.empty() && worker->held.begin()->first <= s_.now()) {
-        settle(client, worker->held.extract(worker->held.begin()).mapped(), drains);
+        const Held held = worker->held.extract(worker->held.begin()).mapped();
+        if (!master_.is_same_since(held.since) && is_attached(*worker))
+          s_.ledger.note("kept by a group's holder");
+        settle(client, held, drains);
       }
     }
   }
@@ -170,6 +174,7 @@ class Groups {
   struct Held {
     Message* message;
     std::uint64_t tag;
+    Ms since;
   };
   struct Worker : Consumer {
     using Consumer::Consumer;
@@ -184,6 +189,10 @@ class Groups {
     }
     held.message->consumed = true;
     client.send(amqp::BasicAck{held.tag});
+  }
+
+  bool is_attached(const Worker& worker) {
+    return master_.is_attached_since(worker.requested, worker.endpoint.node);
   }
 
   void check(const Worker& worker, const Message& message) {
@@ -212,9 +221,8 @@ class Groups {
       if (holder == nullptr) continue;
       for (const auto& [time, held] : holder->held) {
         const auto found = group_of_.find(held.message->id);
-        if (found != group_of_.end() && found->second == &group &&
-            master_.is_healthy_since(std::min(holder->requested, worker.requested),
-                                     {holder->endpoint.node, worker.endpoint.node})) {
+        if (found != group_of_.end() && found->second == &group && is_attached(*holder) &&
+            is_attached(worker)) {
           fail("while a consumer held", *held.message);
         }
       }

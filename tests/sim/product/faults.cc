@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "broker/shard/memory_monitor.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/product/resources.h"
 #include "tests/sim/product/scenario.h"
 
@@ -138,6 +139,52 @@ void step_clock(Scenario& s, std::uint32_t node) {
   s.ledger.clock_stepped(step);
 }
 
+void hand_over_queues(Scenario& s, std::uint32_t /*node*/) {
+  do {
+    for (const QueueRecordPtr& queue : s.list_queues()) transfer_queue(s, *queue);
+  } while (s.chance(0.3));
+}
+
+// The node is revived, stopped or killed, during the drain or after it.
+void drain_node(Scenario& s, std::uint32_t node) {
+  constexpr std::array kGracePeriods{0, 2, 30};
+  Ms& until = s.ledger.disturb({node});
+  s.management.request(node, "POST", "/app/drain", {{"grace_period", s.pick(kGracePeriods)}});
+  s.pause(0, 3000);
+  if (s.chance(0.5) || s.management.request(node, "POST", "/app/revive").status >= 300) {
+    s.chance(0.8) ? s.stop_gracefully(node) : s.cluster.kill(node);
+    s.cluster.start(node);
+  }
+  until = s.now();
+}
+
+// The next master of one of the node's queues is killed as it takes over. The first change is a
+// handover unless the cluster can spare two nodes.
+void fail_over_twice(Scenario& s, std::uint32_t node) {
+  std::vector<QueueRecordPtr> queues = s.list_queues();
+  std::erase_if(queues, [&](const QueueRecordPtr& one) {
+    return one->view == nullptr || s.number_of(one->home) != node;
+  });
+  if (queues.empty()) return;
+  const QueueRecordPtr queue = s.pick(queues);
+  ++s.faults_under_way;
+  s.fibers.spawn([&s, queue, node] {
+    std::uint32_t next = node;
+    const auto has_moved = [&] {
+      if (const QueueRecordPtr record = s.find_queue(queue->name)) next = s.number_of(record->home);
+      return next != node;
+    };
+    if (s.fibers.wait(has_moved, 4000) && s.claimed.insert(next).second) {
+      s.pause(0, 30);
+      s.ledger.note("new master killed", fmt::format("node {}", next));
+      kill_process(s, next);
+      s.claimed.erase(next);
+    }
+    --s.faults_under_way;
+  });
+  s.cluster.size() < 5 ? transfer_queue(s, *queue) : kill_process(s, node);
+}
+
 struct Fault {
   const char* name;
   void (*run)(Scenario&, std::uint32_t node);
@@ -145,7 +192,12 @@ struct Fault {
   double share = 0.3;  // of the seeds that have it
 };
 
+constexpr Fault kHandovers{"handovers", hand_over_queues, true, 0.2};
+
 constexpr Fault kFaults[] = {
+    kHandovers,
+    {"drain", drain_node, true, 0.15},
+    {"two failovers", fail_over_twice, true, 0.2},
     {"kill", kill_process, false, 0.5},
     {"power loss", lose_power, false},
     {"power loss everywhere", lose_power_everywhere, false},
@@ -213,6 +265,15 @@ void raise_memory_alarm(Scenario& s, std::uint32_t number) {
   set_alarm(false);
 }
 
+void transfer_queue(Scenario& s, const cluster::metadata::QueueRecord& queue) {
+  if (queue.view == nullptr || queue.view->vacant()) return;
+  s.ledger.disturb({}) = s.now();
+  const std::string node = BrokerCluster::name_of(s.number_of(s.pick(queue.view->members).node));
+  const broker::Json action = {{"action", "transfer"}, {"node", node}};
+  if (s.request("POST", "/queues/%2F/" + queue.name + "/actions", action).status == 204)
+    s.ledger.note("queue transferred");
+}
+
 bool damage_file(Scenario& s, std::uint32_t node, const std::string& path, const char* event) {
   runtime::SimDrive& drive = s.cluster.host(node).drive();
   std::optional<std::vector<std::uint8_t>> content = drive.content(path).value();
@@ -235,6 +296,7 @@ bool damage_file(Scenario& s, std::uint32_t node, const std::string& path, const
 void start_faults(Scenario& scenario) {
   if (scenario.chance(0.3)) skew_clocks(scenario);
   std::vector<Fault> chosen;
+  if (scenario.data_nodes > 1 && scenario.chance(0.08)) chosen = {kHandovers};
   while (chosen.empty()) {
     for (const Fault& fault : kFaults) {
       if (fault.needs_peers && scenario.cluster.size() == 1) continue;

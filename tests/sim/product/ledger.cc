@@ -190,6 +190,20 @@ bool Ledger::were_healthy(const std::set<std::uint32_t>& nodes, Ms since) const 
          std::ranges::none_of(nodes, [&](std::uint32_t node) { return disturbed.contains(node); });
 }
 
+bool Ledger::stayed_with_majority(std::uint32_t node, Ms since) const {
+  const auto had_majority = [&](const Disturbance& latest) {
+    const Ms time = std::max(latest.from, since);
+    std::set<std::uint32_t> absent;
+    for (const Disturbance& one : disturbances_) {
+      if (one.from <= time && (one.until == kNever || one.until + kRetransmission >= time))
+        absent.insert(one.nodes.begin(), one.nodes.end());
+    }
+    return 2 * absent.size() < nodes_;
+  };
+  return disturbances_of(node, since, clock_.now()) == 0 &&
+         std::ranges::all_of(disturbances_, had_majority);
+}
+
 std::size_t Ledger::disturbances_since(Ms time) const {
   return static_cast<std::size_t>(std::ranges::count_if(disturbances_, [time](const auto& one) {
     return one.until == kNever || one.until + kAftermath >= time;

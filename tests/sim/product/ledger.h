@@ -57,6 +57,7 @@ struct Subscription {
   Ms ended = kNever;
   Ms closed = kNever;    // when the client gave it up
   Ms released = kNever;  // by when the queue has certainly taken its deliveries back
+  bool cancels_on_failover = false;
 };
 
 // The disappearance of a queue from the first node's list.
@@ -140,6 +141,8 @@ class Ledger {
   bool had_consumer(const QueueHistory& queue, const Deletion& deletion) const;
   // No fault or procedure has affected these nodes, or half of the cluster, since then.
   bool were_healthy(const std::set<std::uint32_t>& nodes, Ms since) const;
+  // No fault or procedure has affected this node since then, or half of the cluster at one time.
+  bool stayed_with_majority(std::uint32_t node, Ms since) const;
   // How many faults and procedures have been under way since then.
   std::size_t disturbances_since(Ms time) const;
   std::size_t disturbances_of(std::uint32_t node, Ms from, Ms to) const;

@@ -1,4 +1,4 @@
-// Follows the master of one queue, for rules that hold only while it does not change.
+// Follows the master of one queue, for rules that depend on its changes.
 #pragma once
 
 #include <cstdint>
@@ -19,6 +19,14 @@ class MasterWatch {
   bool is_same_since(Ms time);
   // Also, nothing has disturbed the master's node or these nodes.
   bool is_healthy_since(Ms time, std::initializer_list<std::uint32_t> nodes);
+  // Since then, the queue has been replicated, it has never been down, and this node has
+  // been able to follow every change of master.
+  bool was_followed_since(Ms time, std::uint32_t node);
+  // Whether a client of this node must still have the deliveries and the role that it has been
+  // given since then.
+  bool is_attached_since(Ms time, std::uint32_t node);
+  // By `x-ha-policy`.
+  bool cancels_consumers() const { return cancels_consumers_; }
   // No other process has had the queue, and its node has never restarted.
   bool is_first() const { return std::get<1>(term_) <= 1 && std::get<3>(term_) == 1; }
 
@@ -32,6 +40,8 @@ class MasterWatch {
   const std::string queue_;
   Term term_;
   Ms since_ = kNever;  // when no node with a lease knew of an earlier term any more
+  Ms replicated_since_ = kNever;
+  bool cancels_consumers_ = false;
 };
 
 }  // namespace ringtail::sim::product

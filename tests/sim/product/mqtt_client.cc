@@ -84,7 +84,10 @@ class MqttClient final : public Client {
     return publish;
   }
 
-  void settle(Settlement /*settlement*/) override { send(0x40, packet_id_); }
+  Settler settler() override {
+    return [this, id = packet_id_](Settlement /*settlement*/) { send(0x40, id); };
+  }
+  bool has_prefetch() const override { return false; }
 
  private:
   static PacketType type_of(const std::string& packet) {

@@ -9,6 +9,7 @@
 
 #include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/product/convergence.h"
+#include "tests/sim/product/faults.h"
 #include "tests/sim/product/scenario.h"
 
 namespace ringtail::sim::product {
@@ -88,12 +89,7 @@ void rebalance(Scenario& s) {
 
 void transfer_queues(Scenario& s) {
   for (const QueueRecordPtr& queue : s.list_queues()) {
-    if (queue->view == nullptr || queue->view->vacant() || s.chance(0.5)) continue;
-    s.ledger.disturb({}) = s.now();
-    const std::string node = BrokerCluster::name_of(s.number_of(s.pick(queue->view->members).node));
-    const broker::Json action = {{"action", "transfer"}, {"node", node}};
-    if (s.request("POST", "/queues/%2F/" + queue->name + "/actions", action).status == 204)
-      s.ledger.note("queue transferred");
+    if (s.chance(0.5)) transfer_queue(s, *queue);
   }
 }
 

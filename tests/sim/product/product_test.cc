@@ -51,7 +51,9 @@ void play(Scenario& s, Resources& resources, Workload& workload) {
   s.chance(0.03) ? s.pause(20'000, 70'000) : s.pause(8000, 18'000);
 
   s.phase = Phase::kHealing;
-  s.fibers.wait([&s] { return s.faults_under_way == 0 && !s.procedure_under_way; }, kNever);
+  const auto is_calm = [&s] { return s.faults_under_way == 0 && !s.procedure_under_way; };
+  if (!s.fibers.wait(is_calm, 10 * kRecoveryLimit))
+    return s.ledger.fail("a procedure does not end");
   const bool whole = s.await_whole_cluster(kRecoveryLimit);
   report_ended_nodes(s);
   if (!whole) return s.ledger.fail("the cluster does not heal: " + s.cluster.why_not_one());
@@ -132,14 +134,19 @@ void expect_queue_events(const Counts& counts) {
       {"scarce bandwidth", "small disk filled", "redelivery checked", "active consumer changed",
        "no-ack consumer started", "several acknowledged at once", "pipelined publishes answered",
        "published without confirms", "worker blocked by an alarm", "queue transferred"});
+  expect_events(counts, {"kept by a consumer", "kept by a transaction", "kept by basic.get",
+                         "kept by a cancelled consumer", "kept by another protocol",
+                         "kept by the active consumer", "flag checked after a handover",
+                         "cancelled by a failover", "new master killed"});
 }
 
 void expect_queue_feature_events(const Counts& counts) {
-  expect_events(counts, {"retry came", "retry came from another master", "group advanced",
-                         "key repeated", "key repeated to another master", "key refused",
-                         "key accepted again", "forwarded in a transaction", "commit refused",
-                         "timed-out delivery came back", "paused", "delayed message cancelled",
-                         "too late to cancel", "features switched by policy"});
+  expect_events(counts,
+                {"retry came", "retry came from another master", "group advanced", "key repeated",
+                 "key repeated to another master", "key refused", "key accepted again",
+                 "forwarded in a transaction", "commit refused", "timed-out delivery came back",
+                 "paused", "delayed message cancelled", "too late to cancel",
+                 "features switched by policy", "kept by a group's holder"});
 }
 
 }  // namespace

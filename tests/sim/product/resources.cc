@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <array>
 #include <utility>
 
 namespace ringtail::sim::product {
@@ -26,10 +27,12 @@ Resources::Resources(Scenario& scenario)
   } else if (is_scarce_) {
     disk_bandwidth_ = s_.between(400'000, 1'000'000);
   }
-  s_.cluster.configure = [others = s_.cluster.configure](std::uint32_t node,
-                                                         runtime::Config& config) {
+  constexpr std::array kGracePeriods{0U, 2U, 10U, 300U};
+  s_.cluster.configure = [others = s_.cluster.configure, grace = s_.pick(kGracePeriods)](
+                             std::uint32_t node, runtime::Config& config) {
     others(node, config);
     config.disk_free_limit = kDiskFreeLimit;
+    config.cluster.replica_grace_period_s = grace;
   };
 }
 

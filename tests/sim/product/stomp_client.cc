@@ -42,9 +42,11 @@ class StompClient final : public Client {
     return frame->substr(0, frame->size() - 2);
   }
 
-  void settle(Settlement settlement) override {
-    if (settlement == Settlement::kAcknowledge) return send("ACK\nid:" + ack_id_);
-    send(fmt::format("NACK\nid:{}\nrequeue:{}", ack_id_, settlement == Settlement::kRequeue));
+  Settler settler() override {
+    return [this, id = ack_id_](Settlement settlement) {
+      if (settlement == Settlement::kAcknowledge) return send("ACK\nid:" + id);
+      send(fmt::format("NACK\nid:{}\nrequeue:{}", id, settlement == Settlement::kRequeue));
+    };
   }
 
  private:

@@ -50,7 +50,8 @@ struct Queue {
   std::uint64_t consumer_count = 0;  // before the drain
   double reject_share = 0;
   double requeue_share = 0;
-  double no_ack_share = 0;  // of the subscriptions
+  double no_ack_share = 0;   // of the subscriptions
+  double hold_share = 0.15;  // of the subscriptions: they hold deliveries for seconds
   double transient_share = 0;
 
   // Features that exclude each other set these.
