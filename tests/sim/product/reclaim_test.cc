@@ -339,6 +339,56 @@ TEST_CASE("reclaim: a rival cannot take the place of an exclusive consumer") {
   }
 }
 
+TEST_CASE("reclaim: a node that has missed one wait takes nothing back in the next") {
+  for (const bool exclusive : {false, true}) {
+    CAPTURE(exclusive);
+    Stage::run(
+        [exclusive](Stage& t) {
+          t.declare();
+          Holder former = t.connect(t.far);
+          former.amqp091().subscribe(Stage::kQueue, 1, {}, exclusive);
+          const std::string held = exclusive ? "" : "a";
+          t.publish(held);
+          CHECK(former.take() == held);
+          if (!exclusive) cancel(former);
+          t.silence_far();
+          t.change_master();
+          t.s.fibers.pass(kLongSilence);
+          Holder owner = t.connect(t.near);
+          owner.amqp091().subscribe(Stage::kQueue, 1, {}, exclusive);
+          CHECK(owner.take() == held);
+          t.change_master();
+          t.resume_far();
+          t.publish("b");
+          if (!exclusive) CHECK(owner.take(500) == "");
+          owner.settle(held);
+          CHECK(owner.take(500) == "b");
+        },
+        {Change::kHandover});
+  }
+}
+
+TEST_CASE("reclaim: deliveries that are on their way during a handover are not flagged") {
+  Stage::run(
+      [](Stage& t) {
+        t.declare();
+        Holder holder = t.consume(t.far, 9);
+        constexpr std::uint64_t kDelayNs = 300 * runtime::kMillisecondNs;
+        // The news of a handover overtakes the delivery, unless the old master is the Raft leader.
+        for (const char* body : {"a", "b"}) {
+          runtime::SimHost& from = t.s.cluster.host(t.master());
+          runtime::SimPaths& paths = t.s.cluster.world.network().paths();
+          paths.set_delay(from, t.s.cluster.host(t.far), kDelayNs, kDelayNs);
+          t.publish(body);
+          t.change_master();
+          CHECK(holder.take(1000) == body);
+          paths.set_delay(from, t.s.cluster.host(t.far), 0, 0);
+        }
+        CHECK(holder.flagged == "");
+      },
+      {Change::kHandover});
+}
+
 TEST_CASE("reclaim: a group stays with its holder") {
   Stage::run([](Stage& t) {
     t.declare(amqp::FieldTable().set("x-message-group-header", "group"));
