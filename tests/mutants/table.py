@@ -43,6 +43,9 @@ PLACEMENT, PLACED = 'cluster/metadata/placement/', (CLUSTER, of('placement_ledge
 DRAIN, DRAINED = 'broker/shard/client_drain.cc', ('sim_product', of('drain_test'))
 SEARCH = (CLUSTER, ('-tc=view search*', '-tce=*corrected rules*', '--abort-after=1'))
 STOP, STOP_TESTS = 'broker/http/views/stop_rule.cc', ('unit_broker', of('stop_rule'))
+CLAIMS, BARRIER = 'queue/mirror/reclamation.cc', 'broker/queue_client/master_barrier.cc'
+RECLAIMER = 'broker/session/consumers/reclaimer.cc'
+RECLAIM = ('sim_product', of('reclaim_test'))
 RING = ('-tc=a direct ring keeps*',)
 
 MUTANTS = [
@@ -663,6 +666,44 @@ MUTANTS = [
            'node.leaving || «node.full»', 'false', *PLACED),
     Mutant('rebalance-fills-disk', 'decision 0082', PLACEMENT + 'rebalance.cc',
            '«planned_bytes_[id] + bytes»', 'bytes', *PLACED),
+    # --- reclaiming deliveries ---
+    Mutant('claims-not-awaited', 'RC1', CLAIMS,
+           'if («phase_ == Phase::kCollecting») return false;', 'false', *RECLAIM),
+    Mutant('claims-awaited-for-ever', 'RC1', BARRIER,
+           'key.second ? kStepDownSilenceMs : «kClaimSilenceMs»',
+           '1000 * kClaimSilenceMs', *RECLAIM),
+    Mutant('held-message-expires', 'RC1', 'queue/classic/head_dropper.cc',
+           'is_busy() || «core_.awaits_claims»', 'false', *RECLAIM),
+    Mutant('held-message-fills-queue', 'RC1', CLAIMS,
+           '«rules->refuses» ||', 'false', *RECLAIM),
+    Mutant('publish-overtakes-purge', 'RC1', CLAIMS,
+           '«request.kind == kPurge» ||', 'false', *RECLAIM),
+    Mutant('transaction-claims-nothing', 'RC2', 'broker/session/session.cc',
+           '«subscriptions_.reclaimer().set_transaction(transaction_->settlements);»',
+           None, *RECLAIM),
+    Mutant('cancelled-consumer-claims', 'RC2', RECLAIMER,
+           '«consumers.find(entry.consumer)»', 'consumers.end()', *RECLAIM),
+    Mutant('older-claim-wins', 'RC3', CLAIMS,
+           'latest_first.emplace(«claimant.held_epoch», channel)',
+           '~claimant.held_epoch', *RECLAIM),
+    Mutant('refused-claim-kept', 'RC3', RECLAIMER,
+           'if («!reply.granted») give_up', 'false', *RECLAIM),
+    Mutant('settlement-not-repeated', 'RC4', CLAIMS,
+           'if («!one.claim.held») repeat_settlement', 'false', *RECLAIM),
+    Mutant('closed-channel-claims-nothing', 'RC4', 'broker/queue_client/departures.cc',
+           'if («line.claims.are_due()»)', 'false', *RECLAIM),
+    Mutant('requeue-counts-twice', 'RC4', 'queue/classic/dispatcher.cc',
+           '«returns > claim.delivery_count»', 'false', *RECLAIM),
+    Mutant('consumers-lose-their-order', 'RC5', CLAIMS,
+           'if («one.rank == 0») continue;', 'one.rank == 0 || held.empty()', *RECLAIM),
+    Mutant('claims-ignore-prefetch', 'RC5', CLAIMS,
+           'if («one.claim.held») held.insert', 'false', *RECLAIM),
+    Mutant('claims-ignore-groups', 'RC5', 'queue/classic/dispatcher.cc',
+           '«(claim.held || claim.is_requeue())»', 'false', *RECLAIM),
+    Mutant('handover-not-reported', 'RC6', MIRRORED,
+           '«Reclamation::report_deliveries(copy_, *master_);»', None, *RECLAIM),
+    Mutant('step-down-not-awaited', 'RC6', CLIENT,
+           '«link.stepped_down» || !expects_deliveries', 'true', *RECLAIM),
     # --- maintenance mode ---
     Mutant('drain-keeps-delivering', 'decision 0081', DRAIN,
            '«DrainingConnection(connection).stop_deliveries();»', None, *DRAINED),
