@@ -84,8 +84,6 @@ void ClientDrain::after_next_tick(std::function<void()> done) {
 }
 
 void ClientDrain::tick() {
-  // A connection advances one tick after its input was held, so that the turn that read its last
-  // input has ended.
   for (Closing& closing : std::exchange(closing_, {})) {
     if (!advance(closing)) closing_.push_back(closing);
   }
@@ -152,6 +150,7 @@ bool ClientDrain::advance(Closing& closing) {
     working_.push_back(closing.id);
     return true;
   }
+  if (connection->has_socket()) client.hold_input(true);
   if (client.is_quiet() && !std::exchange(closing.flushed, true)) client.flush_queues();
   const bool quiet = client.is_quiet();
   if (!quiet && now_ms() < std::max(deadline_ms_, closing.since_ms + limits_.step_ms)) return false;

@@ -45,7 +45,7 @@ class ClientDrain {
 
  private:
   using ConnectionIds = std::deque<std::uint64_t>;
-  // A connection whose input is held.
+  // A connection that waits for its last confirms and for its queues.
   struct Closing {
     std::uint64_t id = 0;
     std::uint64_t since_ms = 0;

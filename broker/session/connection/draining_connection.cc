@@ -42,18 +42,20 @@ bool DrainingConnection::holds_deliveries() const {
   return false;
 }
 
-// A client inside the node has no socket, but obeys flow control.
 void DrainingConnection::hold_input(bool hold) {
-  if (connection_.has_socket()) return connection_.socket_->hold_input(hold);
-  connection_.count_full_links(hold ? 1 : -1);
+  // A client inside the node has no socket, but obeys flow control.
+  if (!connection_.has_socket()) return connection_.count_full_links(hold ? 1 : -1);
+  const bool awaits_confirm = std::ranges::any_of(connection_.sessions_, [](const auto& one) {
+    return one.second->publisher().unconfirmed() > 0 || one.second->committing();
+  });
+  if (!hold || awaits_confirm) connection_.socket_->hold_input(hold);
 }
 
 bool DrainingConnection::is_quiet() const {
   if (connection_.has_socket() && connection_.socket_->unwritten() > 0) return false;
   return std::ranges::none_of(connection_.sessions_, [](const auto& one) {
     Session& session = *one.second;
-    return session.busy() || session.publisher().unconfirmed() > 0 ||
-           session.queues().has_unsettled_publishes();
+    return session.busy() || session.publisher().unconfirmed() > 0 || session.is_throttled();
   });
 }
 

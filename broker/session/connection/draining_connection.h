@@ -17,14 +17,16 @@ class DrainingConnection {
   // It has deliveries that would be requeued if it were closed now.
   bool holds_deliveries() const;
 
-  // Stops or resumes reading the client's input. Calls must alternate.
+  // Stops or resumes reading the client's input. A socket is held only if the client awaits a
+  // confirm or commit, because other publishers would not resend what stays unread. Without a
+  // socket, calls must alternate.
   void hold_input(bool hold);
   // All input that was read has been answered, and the answers are written.
   bool is_quiet() const;
   // It is not quiet again until its queues have stored and replicated its acknowledgements, and
   // the deliveries that they had already sent have arrived.
   void flush_queues();
-  // Only while its input is held.
+  // Only after hold_input(true).
   void close(const char* reason);
 
  private:

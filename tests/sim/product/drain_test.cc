@@ -173,6 +173,24 @@ TEST_CASE("drain: it does not finish before the master has the last acknowledgem
   });
 }
 
+TEST_CASE("drain: a publisher without confirms is read until it is closed") {
+  with_work_queue([](Scenario& s) {
+    Amqp091Client worker(at(s, kDrained));
+    CHECK(worker.get("work") == "1");
+    drain(s);
+    const std::uint32_t master = s.number_of(s.find_queue("work")->home);
+    s.cluster.freeze(master);
+    worker.send(amqp::BasicAck{worker.delivery_tag()});
+    for (int i = 0; i < 10; ++i) {
+      worker.send_message("", "work", "m");
+      CHECK_FALSE(is_closed(worker, 30));
+    }
+    s.cluster.revive(master);
+    CHECK(finishes_within(s, 2000));
+    CHECK(s.cluster.ready_in(*s.find_queue("work")) == 11);
+  });
+}
+
 TEST_CASE("drain: revive resumes deliveries and cancels the deadline") {
   with_work_queue([](Scenario& s) {
     Amqp091Client worker(at(s, kDrained));
