@@ -113,7 +113,8 @@ std::unique_ptr<queue::Consume> Subscriptions::subscription(Consumer& consumer) 
   request->window_bytes = consumer.renew_window(context_);
   request->delivery_limit = delivery_limit(consumer);
   request->channel_limit = session_limit(*consumer.link);
-  request->rank = consumer.rank;
+  // Masters drop the consumers of a node that is declared down, and give their roles to others.
+  if (consumer.incarnation == context_.connection.node_incarnation()) request->rank = consumer.rank;
   request->served_epoch = consumer.served_epoch;
   request->priority = consumer.priority;
   if (consumer.stream) request->stream = *consumer.stream;
@@ -149,6 +150,8 @@ void Subscriptions::accepted(Consumer& consumer, const queue::ConsumeOk& reply) 
   QueueLink& link = *consumer.link;
   // A new rank means that the consumer came too late to keep its role.
   if (std::exchange(consumer.rank, reply.rank) != reply.rank) consumer.served_epoch = 0;
+  if (!link.record->options.single_active_consumer) consumer.served_epoch = link.epoch;
+  consumer.incarnation = context_.connection.node_incarnation();
   link.claims.note_incarnation(claim_route(context_.services.queues, queues_.address(), link));
   set_ack_timeout(link, reply.consumer_timeout_ms);
 }
@@ -419,13 +422,15 @@ void Subscriptions::finish_get(QueueLink& link, bool no_ack, const queue::GetRes
     trace_delivery(context_, link, *result.message, result.redelivered);
   const DeliveryId id = new_delivery_id();
   // The result may have waited for its turn while the link moved to another master.
+  const bool is_stale = result.epoch != 0 && result.from != link.address;
   const queue::Position position = result.epoch == link.epoch ? result.position : 0;
   link.claims.note_incarnation(claim_route(context_.services.queues, queues_.address(), link));
   if (no_ack && link.mirrored()) link.claims.settled(position, 0, Settlement::kAccept);
   if (!no_ack) {
     set_ack_timeout(link, result.consumer_timeout_ms);
-    unacked_.add({id, &link, result.token, 0, ack_timeout_ == nullptr ? 0 : ack_timeout_->stamp(),
-                  position, result.delivery_count});
+    unacked_.add({id, &link, is_stale ? queue::kReclaimedTokenBit : result.token, 0,
+                  ack_timeout_ == nullptr ? 0 : ack_timeout_->stamp(), position,
+                  result.delivery_count});
     ++link.unacked;
     if (ack_timeout_ != nullptr) ack_timeout_->watch();
   }

@@ -132,6 +132,7 @@ class Subscriptions {
     // See queue::Consume.
     std::uint64_t rank = 0;
     std::uint64_t served_epoch = 0;
+    std::uint64_t incarnation = 0;  // of this node, when a master last accepted the consumer
     bool credit_due = false;
     bool held_back = false;  // it began while the connection's output had no room
     bool starting = true;    // the callback of subscribe() has not run

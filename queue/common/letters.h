@@ -137,7 +137,7 @@ struct Consume : QueueLetter {
   std::uint64_t channel_limit = kNoDeliveryLimit;
   std::optional<StreamReading> stream;  // of a stream's consumer, which ignores `channel_limit`
   // RC5. Of a consumer that returns from a former master: its ConsumeOk::rank, and the last epoch
-  // in which it got a delivery. Otherwise 0.
+  // in which it is known to have been active. Otherwise 0.
   std::uint64_t rank = 0;
   std::uint64_t served_epoch = 0;
 };

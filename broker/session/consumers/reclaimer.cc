@@ -50,6 +50,9 @@ void Reclaimer::handle(const queue::Reclaimed& reply) {
   if (link == nullptr || link->epoch != reply.epoch) return;
   link->claims.answered();
   if (!reply.granted) give_up(*link);  // RC3
+  // So that the same settlements do not travel to every later master.
+  queues_.send_batches();
+  if (!link->waiting()) link->claims.commit(claim_route(services_, queues_.address(), *link));
 }
 
 void Reclaimer::handle(const queue::SettlementsCommitted& reply) {
