@@ -21,7 +21,9 @@ class Project:
         self.engine = engine
         self.directory = shutil.copytree(directory, f"{engine.new_directory()}/project")
         with open(f"{self.directory}/compose.yaml", encoding="utf-8") as file:
-            text = re.sub(r"\$\{(\w+)[^}]*\}", lambda found: variables[found[1]], file.read())
+            text = file.read()
+        values = {**dict.fromkeys(re.findall(r"\$\{(\w+):-\}", text), '""'), **(variables or {})}
+        text = re.sub(r"\$\{(\w+)[^}]*\}", lambda found: values[found[1]], text)
         self.services = yaml.safe_load(text)["services"]
         self.containers = {}
         self._volumes = {}

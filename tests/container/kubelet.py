@@ -68,7 +68,10 @@ class Pod:
                 value = self.fields[source["fieldRef"]["fieldPath"]]
             elif "secretKeyRef" in source:
                 reference = source["secretKeyRef"]
-                value = self.owner.files["secret"][reference["name"]][reference["key"]]
+                secret = self.owner.files["secret"][reference["name"]]
+                if reference.get("optional") and reference["key"] not in secret:
+                    continue
+                value = secret[reference["key"]]
             elif "resourceFieldRef" in source:
                 kind, resource = source["resourceFieldRef"]["resource"].split(".")
                 value = container["resources"][kind][resource]

@@ -79,8 +79,11 @@ class Case(unittest.TestCase):
                 process.terminate()
                 process.communicate(timeout=60)
 
+    def ctl(self, command):
+        return self.call("rabbitmqctl", "--data-dir", self.root + OWN, command)
+
     def settings(self):
-        return self.call("rabbitmqctl", "--data-dir", self.root + OWN, "environment")
+        return self.ctl("environment")
 
 
 class Commands(Case):
@@ -91,6 +94,11 @@ class Commands(Case):
         self.environment["RABBITMQ_ERLANG_COOKIE"] = "SECRET"
         self.assertIn("is valid", self.call("ringtail-entrypoint", "--check-config"))
         self.assertEqual(os.listdir(self.root + OWN), [])
+
+    def test_status_lists_the_files_of_conf_d(self):
+        self.write("/etc/rabbitmq/conf.d/10-more.conf", "heartbeat = 30\n")
+        with self.node():
+            self.assertIn("conf.d/10-more.conf", self.ctl("status"))
 
     def test_plugins_enabled_while_building_an_image_are_outside_the_volume(self):
         self.call("rabbitmq-plugins", "enable", "--offline", "rabbitmq_mqtt")
@@ -149,6 +157,15 @@ class Cookies(Case):
         self.assertEqual(self.cookie(), "ARGUMENT\n")
         self.environment["RABBITMQ_ERLANG_COOKIE_FILE"] = str(self.write("/secret", "SECRET\n"))
         self.assertEqual(self.cookie(), "SECRET\n")
+
+    def test_the_previous_cookie_lasts_as_long_as_its_variable(self):
+        self.environment["RABBITMQ_ERLANG_COOKIE"] = "NEW"
+        self.environment["RINGTAIL_PREVIOUS_COOKIE_FILE"] = str(self.write("/secret", "OLD\n"))
+        with self.node():
+            self.assertIn("also accepts", self.ctl("cookie_status"))
+        del self.environment["RINGTAIL_PREVIOUS_COOKIE_FILE"]
+        with self.node():
+            self.assertIn("accept no other", self.ctl("cookie_status"))
 
     def test_a_new_cookie_is_where_rabbitmq_keeps_it(self):
         self.mount(RABBIT)

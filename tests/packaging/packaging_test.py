@@ -114,7 +114,7 @@ class Package(unittest.TestCase):
         with tempfile.TemporaryDirectory() as folder:
             unit = os.path.join(folder, "ringtail.service")
             with open(unit, "w", encoding="utf-8") as file:
-                file.write(text.replace("=/usr/bin/", f"={self.root}/usr/bin/"))
+                file.write(text.replace("/usr/bin/", f"{self.root}/usr/bin/"))
             self.assertEqual(run("systemd-analyze", "verify", "--man=no", unit), "")
 
 
@@ -206,7 +206,13 @@ class Kubernetes(unittest.TestCase):
         keys = {one["valueFrom"]["secretKeyRef"]["key"] for one in self.container["env"]
                 if "secretKeyRef" in one.get("valueFrom", {})}
         documented = re.findall(r"--from-literal=(\w+)=", read("docs/start/containers.md"))
-        self.assertEqual(keys, set(documented))
+        self.assertEqual(keys, {*documented, "previous-cookie"})  # optional, for a rotation
+
+    def test_the_stop_hook_ends_within_the_grace_period(self):
+        hook = self.container["lifecycle"]["preStop"]["exec"]["command"][-1]
+        steps = dict(re.findall(r"ringtailctl (\w+) --timeout (\d+)", hook))
+        self.assertEqual(list(steps), ["await_node_may_stop", "drain"])
+        self.assertLess(sum(map(int, steps.values())), self.pod["terminationGracePeriodSeconds"])
 
 
 @unittest.skipUnless(shutil.which("promtool"), "no promtool")

@@ -8,6 +8,7 @@ x-node: &node
   stop_grace_period: 2m
   environment:
     RABBITMQ_ERLANG_COOKIE: ${RINGTAIL_COOKIE:?set it to a long random string}
+    RINGTAIL_PREVIOUS_COOKIE: ${RINGTAIL_PREVIOUS_COOKIE:-}
     RABBITMQ_DEFAULT_USER: admin
     RABBITMQ_DEFAULT_PASS: ${RINGTAIL_PASSWORD:?set it to the password for the user admin}
   healthcheck:

@@ -102,7 +102,7 @@ handled=(RABBITMQ_MNESIA_BASE RABBITMQ_MNESIA_DIR)
 # Each of these may instead be in the file that NAME_FILE names.
 read_secret_files() {
   local name file
-  for name in RABBITMQ_{DEFAULT_{USER,PASS,VHOST},NODENAME,ERLANG_COOKIE}; do
+  for name in RABBITMQ_{DEFAULT_{USER,PASS,VHOST},NODENAME,ERLANG_COOKIE} RINGTAIL_PREVIOUS_COOKIE; do
     handled+=("$name")
     file=${name}_FILE
     [[ -n ${!file:-} ]] || continue
@@ -242,6 +242,16 @@ install_cookie() {
   if [[ -n $cookie ]]; then write_secret "$data/cookie" "$cookie"; fi
 }
 
+# The copy must not outlive the variable, or the node would accept the old cookie for ever.
+install_previous_cookie() {
+  if [[ -n ${RINGTAIL_PREVIOUS_COOKIE:-} ]]; then
+    write_secret "$data/previous_cookie" "$RINGTAIL_PREVIOUS_COOKIE"
+  elif [[ -e $data/previous_cookie ]]; then
+    say "removing $data/previous_cookie, because RINGTAIL_PREVIOUS_COOKIE is not set"
+    rm -f "$data/previous_cookie"
+  fi
+}
+
 # --- the commands ---
 
 # Sets `flags` for the node, and what this script needs to know of them.
@@ -266,6 +276,7 @@ prepare_data_directory() {
   [[ -d $data && -w $data ]] ||
     refuse "user $EUID cannot write to $data: give it the volume, or start the container as root"
   install_cookie
+  install_previous_cookie
   # Where scripts expect it: rabbitmqctl wait $mnesia/rabbit@HOST.pid
   if [[ -z ${RABBITMQ_PID_FILE:-} && -w $mnesia ]] && uses_erlang_cookie; then
     export RABBITMQ_PID_FILE=$mnesia/${RABBITMQ_NODENAME/#ringtail@/rabbit@}.pid

@@ -172,6 +172,8 @@ spec:
               value: ringtail@$(POD_NAME).ringtail-nodes
             - name: RABBITMQ_ERLANG_COOKIE
               valueFrom: {secretKeyRef: {name: ringtail, key: cookie}}
+            - name: RINGTAIL_PREVIOUS_COOKIE
+              valueFrom: {secretKeyRef: {name: ringtail, key: previous-cookie, optional: true}}
             - name: RABBITMQ_DEFAULT_USER
               valueFrom: {secretKeyRef: {name: ringtail, key: username}}
             - name: RABBITMQ_DEFAULT_PASS
