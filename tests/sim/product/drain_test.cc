@@ -93,7 +93,7 @@ TEST_CASE("drain: a worker finishes its delivery, gets no other, and its acknowl
     Amqp091Client next(at(s, kOther));
     next.subscribe("work", 10);
     CHECK(next.receive(20'000) == "2");
-    CHECK_FALSE(next.redelivered);
+    CHECK(next.redelivered == false);
   });
 }
 
