@@ -104,6 +104,8 @@ class ReplicaSpreader {
   }
 
   bool fits(const PlannedQueue& planned, NodeId id) {
+    // A node that has just joined is about to report, and each move is checked when it starts.
+    if (ledger_.node(id).reported_in == 0) return true;
     const std::uint64_t bytes = cost(planned, id);
     return bytes == 0 || planned_bytes_[id] + bytes <= ledger_.available(id);
   }
