@@ -63,7 +63,10 @@ bool finishes_within(Scenario& s, Ms limit) {
 }
 
 bool is_closed(Amqp091Client& client, Ms limit = 200) {
-  return !Scenario::attempt([&] { CHECK_FALSE(client.receive(limit)); });
+  return !Scenario::attempt([&] {
+    const auto delivery = client.receive(limit);
+    CHECK_FALSE(delivery);
+  });
 }
 
 std::size_t masters_left(Scenario& s) {
