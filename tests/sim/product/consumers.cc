@@ -149,7 +149,8 @@ class Subscriber {
 
   // Counts the cases in which the checker's rules have met a change of master.
   void note_survival(Style style, const Received& oldest) {
-    if (master_.is_same_since(oldest.delivery->time) || !queue_.checker.is_attached(subscription_))
+    if (master_.is_same_since(oldest.delivery->time) ||
+        !queue_.checker.is_attached(subscription_, oldest.message->sent))
       return;
     constexpr std::array kHolders{"a consumer", "a transaction", "basic.get",
                                   "a cancelled consumer"};

@@ -47,6 +47,12 @@ void FailoverStage::run(const Play& play, const std::vector<Change>& changes) {
       Scenario scenario(11 * ++variant + 3);  // these seeds have five nodes
       scenario.cluster.memory_budget = 4096;
       for (const std::uint32_t node : scenario.all_nodes()) scenario.cluster.set_shards(node, 2);
+      // A silent node keeps its lease, and so its clients, for longer than a master waits for it.
+      scenario.cluster.configure = [others = scenario.cluster.configure](std::uint32_t node,
+                                                                         runtime::Config& config) {
+        others(node, config);
+        config.cluster.disk_timeout_ms = 30'000;
+      };
       FailoverStage stage(scenario, is_quorum, how);
       scenario.fibers.run([&] {
         scenario.cluster.start_all();

@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "broker/codec/amqp091/field_table.h"
 #include "broker/runtime/feature_level.h"
 
 namespace ringtail::sim::product {
@@ -48,18 +49,21 @@ void MasterWatch::update() {
       const auto& view = node->shard(shard).view();
       const QueueRecordPtr record = view.queue("/", queue_);
       if (record != nullptr) {
-        cancels_consumers_ = record->options.mirrors.has_value();
+        cancels_consumers_ =
+            amqp::find_in_table(runtime::as_bytes(record->arguments), "x-ha-policy").has_value();
         const std::uint32_t home = s_.number_of(record->home);
         term = {record->qid.value, record->latest_epoch(), home, s_.management.starts_of(home)};
       }
       latest = std::max(latest, term);
       if (!s_.cluster.knows_all(number)) continue;
       of_leased_nodes.insert(term);
-      is_replicated &= record != nullptr && record->view != nullptr &&
-                       view.feature_level() >= runtime::kDeliverySafetyLevel;
+      if (record == nullptr) continue;
+      is_replicated &=
+          record->view != nullptr && view.feature_level() >= runtime::kDeliverySafetyLevel;
     }
   }
-  if (!is_replicated || std::get<0>(latest) != std::get<0>(term_)) {
+  const bool was_deleted = std::get<0>(term_) != 0 && std::get<0>(latest) != std::get<0>(term_);
+  if (!is_replicated || was_deleted) {
     replicated_since_ = kNever;
   } else if (replicated_since_ == kNever && !of_leased_nodes.empty()) {
     replicated_since_ = s_.now();

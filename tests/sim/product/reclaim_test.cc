@@ -16,7 +16,7 @@ using Stage = FailoverStage;
 using Change = FailoverStage::Change;
 
 // Longer than a new master waits for a silent node.
-constexpr Ms kLongSilence = 8000;
+constexpr Ms kLongSilence = 5500;
 
 amqp::BasicProperties in_group(const char* key) {
   amqp::BasicProperties properties;
@@ -262,9 +262,11 @@ TEST_CASE("reclaim: the wait for a silent node ends and its late claim is fenced
     CHECK(other.flagged == "a");
     t.resume_far();
     t.s.fibers.pass(1000);
-    silent.settle("ab");
-    t.s.fibers.pass(200);
+    silent.settle("a");
+    CHECK(silent.take() == "");
     other.disconnect();
+    if (t.change == Change::kHandover) t.change_master();
+    silent.settle("b");
     CHECK(t.drain() == "ab");
   });
 }
@@ -363,6 +365,8 @@ TEST_CASE("reclaim: a node that has missed one wait takes nothing back in the ne
           if (!exclusive) CHECK(owner.take(500) == "");
           owner.settle(held);
           CHECK(owner.take(500) == "b");
+          if (exclusive) former.amqp091().await<amqp::BasicCancel>();
+          CHECK(former.take() == "");
         },
         {Change::kHandover});
   }
