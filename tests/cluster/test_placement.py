@@ -19,7 +19,7 @@ def holders(cluster, number=1):
 def test_a_rolling_restart_and_a_rebalance_move_only_masters(arguments):
     with Reshaped(arguments, 4) as cluster:
         cluster.add(1, 2, 3, 4)
-        cluster.set_policy('classic', {'ha-mode': 'exactly', 'ha-params': 3,
+        cluster.set_policy('classic', {'ha-mode': 'exactly', 'ha-params': 2,
                                        'ha-sync-mode': 'automatic'})
         kinds = {'classic': None, 'quorum': QUORUM, 'stream': STREAM}
         queues = [name for kind, declared in kinds.items()
@@ -37,10 +37,10 @@ def test_a_rolling_restart_and_a_rebalance_move_only_masters(arguments):
             waiting = next(name for name in queues if number in placed[name])
             assert 'replica_grace_period' in str(
                 cluster.get(other, f'queues/%2F/{waiting}/explanation'))
-            earlier_log = cluster.log(number)
             cluster.add(number)
-            cluster.await_in_sync(queues, 3, other)
-            since_start = cluster.log(number).removeprefix(earlier_log)
+            cluster.await_in_sync(queues[:4], 2, other)
+            cluster.await_in_sync(queues[4:], 3, other)
+            since_start = cluster.log(number)
             copied = re.findall(r'\[mirror\].*[ (](\d+) bytes', since_start)
             assert copied and sum(map(int, copied)) < 100_000  # each queue holds 200 kB
             assert 'rebuilt in new files' not in since_start

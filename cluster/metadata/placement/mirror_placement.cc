@@ -54,7 +54,7 @@ Ids thinned_out(Ids ids, std::size_t count, const QueueView& view, Nodes nodes) 
 
 // The nodes for a queue that wants `count` replicas and has the members `ids`. A returning replica
 // displaces an unfinished new one. An absent one keeps its place, unless the queue would be left
-// with a single copy or with too few to confirm.
+// with too few to confirm, or with a single copy after a crash.
 Ids counted(Ids ids, std::size_t count, const QueueView& view, Nodes nodes,
             std::span<const NodeId> former) {
   const auto established = static_cast<std::size_t>(std::ranges::count_if(ids, [&](NodeId id) {
@@ -62,17 +62,19 @@ Ids counted(Ids ids, std::size_t count, const QueueView& view, Nodes nodes,
   }));
   Ids returning;
   std::size_t absent = 0;
+  bool crashed = false;
   for (const PlacementNode& node : nodes) {
     if (!node.keeps_place || among(ids, node.id)) continue;
     if (!node.up) {
       ++absent;
+      crashed = crashed || !node.closed;
     } else if (established + returning.size() < count) {
       returning.push_back(node.id);
     }
   }
   ids = thinned_out(std::move(ids), count - returning.size(), view, nodes);
   ids.insert(ids.end(), returning.begin(), returning.end());
-  const std::size_t minimum = std::max<std::size_t>(2, view.rule.min_in_sync);
+  const std::size_t minimum = std::max<std::size_t>(crashed ? 2 : 1, view.rule.min_in_sync);
   const std::size_t held = std::min(absent, count - std::min(count, minimum));
   return filled_up(std::move(ids), count - held, nodes, former);
 }
@@ -173,13 +175,14 @@ PlacementStep step_towards(const Ids& ids, NodeId next_master, const QueueView& 
 
 }  // namespace
 
+// A node that stops gracefully stays closed while it is down.
 PlacementNode placement_node(const NodeRecord& record, std::size_t copies, std::size_t masters) {
   return {record.id,
           record.name,
           record.up,
           copies,
           masters,
-          record.use != NodeUse::kOpen,
+          record.use != NodeUse::kOpen || record.stopped != 0,
           record.decommissioning,
           record.zone,
           record.life};

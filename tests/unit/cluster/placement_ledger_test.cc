@@ -137,11 +137,14 @@ TEST_CASE("grace: a returning replica displaces only an unfinished replacement")
   }
 }
 
-TEST_CASE("grace: a single copy does not wait") {
-  ReportingCluster c(4);
-  c.declare("q", mirrors_exactly(2));
-  c.lose(2);
-  CHECK(c.view() == "1: a1 c1?");
+TEST_CASE("grace: a single copy waits only after a graceful stop") {
+  for (const bool graceful : {false, true}) {
+    ReportingCluster c(4);
+    c.declare("q", mirrors_exactly(2));
+    c.store.apply(NodeDown{NodeId{2}, 1, graceful});
+    c.lead(1);
+    CHECK(c.view() == (graceful ? "1: a1" : "1: a1 c1?"));
+  }
 }
 
 TEST_CASE("grace: a queue that is not durable does not wait") {
