@@ -27,6 +27,7 @@ NEWEST = 10  # feature level
 LEVELS = {**{'level-%d' % level: level for level in range(NEWEST + 1)}, 'release-0.2.0': 5}
 WITH_FORWARDING = ('release-0.2.0', 'level-6', 'level-7', 'level-8', 'level-9', 'level-10')
 QUEUES = {'plain': None, 'priority': {'x-max-priority': 3}, 'mirrored': MIRRORED, 'quorum': QUORUM}
+SIZED = range(0, 97 * 6, 97)  # large messages, enough for a placement report
 RETRY_S = 300 * 24 * 3600
 
 BARE_MESSAGE = encode(described(0x73, 'id')) + data_section(b'one') * 2
@@ -240,6 +241,22 @@ def check_queue_features(node):
     expect(node.drain(1, 'paused'), [0], 'what it delivers when it is resumed')
 
 
+def write_placement_ledger(node):
+    """A single node reports nothing, so a second one joins for a while."""
+    node.declare(1, 'sized')
+    node.publish(1, 'sized', SIZED)
+    node.addresses[2] = '127.0.0.2'
+    with open(node.path('second.conf'), 'w', encoding='ascii') as settings:
+        settings.write(f'join = 127.0.0.1:{node.cluster_port}\ndisk_free_limit = 1000000GB\n')
+    node.start(2, '--config', node.path('second.conf'), together=False)
+    node.await_ready(2)
+    node.await_that('the size is reported', lambda: 'has room for' in str(
+        node.get(1, f'nodes/{node.name(1)}/decommission')))
+    node.stop(2)
+    node.ctl(1, 'forget_cluster_node', node.name(2))
+    del node.addresses[2], node.processes[2]
+
+
 def write_delivery_safety(node):
     node.ctl(1, 'set_policy', 'order', '^transient$', '{"requeue-order":"strict"}')
     node.declare(1, 'transient', QUORUM)
@@ -248,6 +265,7 @@ def write_delivery_safety(node):
 
 
 def check_delivery_safety(node):
+    expect(node.drain(1, 'sized'), list(SIZED), 'the queue in the placement ledger')
     expect(node.queue('transient')['policy'], 'order', 'the policy with requeue-order')
     expect(node.drain(1, 'transient'), [0], 'the message without a delivery mode')
 
@@ -258,6 +276,9 @@ def write_fixture(arguments):
             settings.write('node_tags.zone = east\n'
                            'mqtt.max_session_expiry_interval_seconds = infinity\n')
         node.start_stopped()
+        has_ledger = LEVELS[arguments.write] >= 10
+        if has_ledger:
+            write_placement_ledger(node)
         node.ctl(1, 'rebalance', 'all', '--concurrency', '2')  # stores the limit on moves
         node.ctl(1, 'add_user', 'shop', 'secret')
         node.ctl(1, 'set_policy', 'limit', '^plain$', '{"max-length":1000}')
@@ -270,7 +291,8 @@ def write_fixture(arguments):
         make_snapshots(node)
         node.stop(1)
         node.start_stopped()  # moves the messages to segments
-        node.await_that('indexes', lambda: len(list(node.data(1).glob('queues/*/index'))) == 4)
+        node.await_that('indexes',
+                        lambda: len(list(node.data(1).glob('queues/*/index'))) == 4 + has_ledger)
         with node.connect(1) as connection:
             for name in QUEUES:
                 connection.channel().basic_get(name, auto_ack=True)
