@@ -153,7 +153,7 @@ constexpr std::array kSettings = {
     Setting{"cookie-file", kClusterGroup, "FILE", "the cluster's shared secret",
             "<data dir>/cookie", apply_cookie_file,
             "generated if missing; refused if other users can read it"},
-    Setting{"previous-cookie-file", kClusterGroup, "FILE", "the old secret, during a rotation",
+    Setting{"previous-cookie-file", kClusterGroup, "FILE", "the secret to retire",
             "<data dir>/previous_cookie", apply_previous_cookie_file,
             "only the default file may be missing; refused if other users can read it"},
     Setting{"heartbeat-interval-ms", kClusterGroup, "MS", "interval of heartbeats between nodes",
