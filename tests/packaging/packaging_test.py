@@ -210,9 +210,9 @@ class Kubernetes(unittest.TestCase):
 
     def test_the_stop_hook_ends_within_the_grace_period(self):
         hook = self.container["lifecycle"]["preStop"]["exec"]["command"][-1]
-        steps = dict(re.findall(r"ringtailctl (\w+) --timeout (\d+)", hook))
-        self.assertEqual(list(steps), ["await_node_may_stop", "drain"])
-        self.assertLess(sum(map(int, steps.values())), self.pod["terminationGracePeriodSeconds"])
+        steps, limits = zip(*re.findall(r"ringtailctl (\w+) --timeout (\d+)", hook))
+        self.assertEqual(steps, ("await_node_may_stop", "drain", "await_node_may_stop"))
+        self.assertLess(sum(map(int, limits)), self.pod["terminationGracePeriodSeconds"])
 
 
 @unittest.skipUnless(shutil.which("promtool"), "no promtool")

@@ -202,7 +202,9 @@ spec:
                   - -c
                   - |
                     ringtailctl await_node_may_stop --timeout 300
-                    ringtailctl drain --timeout 240
+                    ringtailctl drain --timeout 210
+                    # A replica may have fallen behind during the drain.
+                    ringtailctl await_node_may_stop --timeout 30 || true
           resources:
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}
