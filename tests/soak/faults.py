@@ -120,10 +120,10 @@ def kill_during_partition(run):
 
 
 def restart_node(run, number):
-    """docs/operate/restarts.md, "Rolling restart"."""
+    """docs/operate/restarts.md, "Rolling restart", with the checks that older releases have."""
     run.ledger.disturb(number)
     run.cluster.run_ctl(number, 'await_online_synchronized_mirror', '-t', '50')
-    run.cluster.run_ctl(number, 'check_if_node_is_quorum_critical')
+    run.cluster.run_ctl(number, 'await_online_quorum_plus_one', '-t', '50')
     run.cluster.run_ctl(number, 'drain')
     run.cluster.stop(number)
     run.cluster.start_stopped()

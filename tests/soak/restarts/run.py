@@ -124,6 +124,7 @@ def restart_in_turn(cluster, clients, timeline, down_seconds):
         cluster.operate(node, 'await_node_may_stop')
         timeline.end_phase('check')
         cluster.operate(node, 'drain')
+        cluster.operate(node, 'await_node_may_stop')
         timeline.end_phase('drain', node)
         cluster.stop(node, PATIENCE_SECONDS)
         wait(down_seconds)
