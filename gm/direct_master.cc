@@ -76,8 +76,14 @@ std::uint64_t DirectMaster::tick_ms() const {
   return to_send == 0 || to_watch == 0 ? to_send + to_watch : std::min(to_send, to_watch);
 }
 
-bool DirectMaster::can_spare_member() const {
-  return in_sync_ > std::max<std::size_t>(2, view_.rule.min_in_sync);
+// GM17. A replica on a node that is about to stop is no substitute for a late one.
+bool DirectMaster::enough_stay_beside(const MemberId& member) const {
+  std::size_t staying = 0;
+  for (std::size_t at = 0; at < in_sync_; ++at) {
+    const MemberId& other = view_.members[at].id;
+    if (other != member && !owner_.is_leaving(other)) ++staying;
+  }
+  return staying >= std::max<std::size_t>(2, view_.rule.min_in_sync);
 }
 
 // GM9, GM16. An admission that raises the slack needs nothing of the member but a log without a
@@ -89,7 +95,7 @@ void DirectMaster::admit(const MemberId& member, std::uint64_t now_ms) {
     return proposer_.propose(ViewChange::Kind::kAdmit, member, now_ms);
   }
   const bool raises = view_.rule.wanted_slack(in_sync_ + 1) > view_.rule.slack;
-  const bool optional = in_sync_ >= std::max<std::size_t>(2, view_.rule.min_in_sync);
+  const bool optional = enough_stay_beside(member);
   if (optional && commit_.counts_too(member) && lag_.is_laggard(member)) {
     lag_.hold_back(member.node);
   }
@@ -112,18 +118,18 @@ void DirectMaster::admit(const MemberId& member, std::uint64_t now_ms) {
 
 // GM17. A late member matters only if confirms wait for it.
 void DirectMaster::relieve(std::uint64_t now_ms) {
-  const bool waits_for_all = origin_.slack() == 0 && can_spare_member();
+  const bool waits_for_all = origin_.slack() == 0;
   for (std::size_t at = 1; at < in_sync_; ++at) {
     const MemberId& mirror = view_.members[at].id;
-    if (fanout_.has_gap(*fanout_.find(mirror)) || (waits_for_all && lag_.is_laggard(mirror))) {
+    if (fanout_.has_gap(*fanout_.find(mirror)) ||
+        (waits_for_all && lag_.is_laggard(mirror) && enough_stay_beside(mirror))) {
       return proposer_.propose(ViewChange::Kind::kDemote, mirror, now_ms);
     }
   }
-  if (now_ms < may_hand_over_ms_ ||
-      !(waits_for_all || (origin_.slack() > 0 && origin_.disk().congested)))
-    return;
+  if (now_ms < may_hand_over_ms_ || !(waits_for_all || origin_.disk().congested)) return;
   const MemberId* const faster = lag_.faster_than_master();
   if (faster == nullptr || proposer_.is_waiting(now_ms)) return;
+  if (waits_for_all && !enough_stay_beside(options_.self)) return;
   may_hand_over_ms_ = now_ms + kHandOverAgainMs;  // the directory may refuse
   proposer_.propose(ViewChange::Kind::kHandOver, *faster, now_ms);
 }

@@ -32,7 +32,7 @@ class DirectMaster {
  private:
   void note_activity(const MemberId& mirror, const Report& report, std::uint64_t now_ms);
   bool is_silent(const MemberId& mirror, std::uint64_t limit_ms, std::uint64_t now_ms) const;
-  bool can_spare_member() const;
+  bool enough_stay_beside(const MemberId& member) const;
   void admit(const MemberId& member, std::uint64_t now_ms);
   void relieve(std::uint64_t now_ms);
 

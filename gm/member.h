@@ -54,6 +54,8 @@ class MemberOwner {
   virtual NodeJudge& judge() = 0;
   // False if the ring's timing says nothing about disks.
   virtual bool uses_disk() const { return true; }
+  // The member's node is drained or shutting down, so it may stop at any moment.
+  virtual bool is_leaving(const MemberId& /*member*/) const { return false; }
 };
 
 struct MemberOptions {

@@ -81,6 +81,10 @@ class Replica final : private gm::MemberOwner, private gm::Directory {
   }
   gm::NodeJudge& judge() override { return own_.services.judge; }
   bool uses_disk() const override { return state_.store() != nullptr; }
+  bool is_leaving(const gm::MemberId& member) const override {
+    const auto node = own_.services.view.node(member.node);
+    return node != nullptr && node->use != cluster::metadata::NodeUse::kOpen;
+  }
   // --- gm::Directory ---
   void propose(const gm::ViewChange& change) override {
     own_.services.propose(*own_.record, change);

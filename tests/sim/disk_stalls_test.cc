@@ -64,4 +64,17 @@ TEST_CASE_FIXTURE(Disks, "disk stalls: only queues that write leave a lastingly 
   CHECK(world.master("transient") == 1);
 }
 
+TEST_CASE_FIXTURE(Disks, "disk stalls: a replica on a drained node does not replace a late one") {
+  const auto is_in_sync = [this] { return world.record()->view->member_on(NodeId{3})->in_sync; };
+  set_sync(3, 100);
+  publish_for(2000);
+  REQUIRE(!is_in_sync());
+  world.log.push_back(metadata::UseNode{NodeId{2}, 1, metadata::NodeUse::kDrained});
+  publish_for(1000);
+  CHECK(is_in_sync());
+  const std::uint64_t revision = world.record()->view->revision;
+  publish_for(4000);
+  CHECK(world.record()->view->revision == revision);
+}
+
 }  // namespace ringtail::queue::test::disk_stalls_test
