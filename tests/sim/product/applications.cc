@@ -174,10 +174,7 @@ void add_slow_workers(Workload& w) {
     queue.consumers.emplace_back(s.chance(0.5) ? connect_stomp : connect_amqp10);
   }
   w.add_publisher(queue);
-  if (s.chance(0.5)) return;
-  s.repeat(200, 4000, [&s, &queue] {
-    if (const QueueRecordPtr record = s.find_queue(queue.key)) transfer_queue(s, *record);
-  });
+  if (s.chance(0.6)) keep_transferring(s, queue.key);
 }
 
 }  // namespace

@@ -115,7 +115,7 @@ class Subscriber {
     if (style == Style::kTransaction) amqp091_->call<amqp::TxSelectOk>(amqp::TxSelect{});
     if (style != Style::kGet) subscribe(prefetch);
     if (style == Style::kCancelled) {
-      s_.pause(0, 500);
+      s_.pause(0, 1500);
       subscription_.ended = s_.now();
       amqp091_->call<amqp::BasicCancelOk>(amqp::BasicCancel{.consumer_tag = "c"});
     }
@@ -129,6 +129,7 @@ class Subscriber {
         for (const Received& one : held) handle(one, false);
       }
     } while (style != Style::kCancelled && stays());
+    s_.pause(20, 50);  // a reset of the connection would discard settlements that are still unread
   }
 
   std::vector<Received> collect(Style style) {

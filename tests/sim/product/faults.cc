@@ -197,7 +197,7 @@ constexpr Fault kHandovers{"handovers", hand_over_queues, true, 0.2};
 constexpr Fault kFaults[] = {
     kHandovers,
     {"drain", drain_node, true, 0.15},
-    {"two failovers", fail_over_twice, true, 0.2},
+    {"two failovers", fail_over_twice, true, 0.4},
     {"kill", kill_process, false, 0.5},
     {"power loss", lose_power, false},
     {"power loss everywhere", lose_power_everywhere, false},
@@ -272,6 +272,12 @@ void transfer_queue(Scenario& s, const cluster::metadata::QueueRecord& queue) {
   const broker::Json action = {{"action", "transfer"}, {"node", node}};
   if (s.request("POST", "/queues/%2F/" + queue.name + "/actions", action).status == 204)
     s.ledger.note("queue transferred");
+}
+
+void keep_transferring(Scenario& s, const std::string& queue) {
+  s.repeat(1, 2000, [&s, queue] {
+    if (const QueueRecordPtr record = s.find_queue(queue)) transfer_queue(s, *record);
+  });
 }
 
 bool damage_file(Scenario& s, std::uint32_t node, const std::string& path, const char* event) {

@@ -12,6 +12,8 @@ namespace ringtail::sim::product {
 void raise_memory_alarm(Scenario& scenario, std::uint32_t number);
 // Asks for a planned handover to a random replica, if the queue has a master and replicas.
 void transfer_queue(Scenario& scenario, const cluster::metadata::QueueRecord& queue);
+// Does so about once a second while the applications are active.
+void keep_transferring(Scenario& scenario, const std::string& queue);
 // Deletes the file, cuts it or flips a bit, and notes the event. Returns false if it is empty.
 bool damage_file(Scenario& scenario, std::uint32_t node, const std::string& path,
                  const char* event);

@@ -135,6 +135,7 @@ TEST_CASE("reclaim: basic.get and cancelled consumers and transactions keep thei
     CHECK(getter.get() == "f");
     t.change_master();
     CHECK(t.drain() == "");
+    CHECK(transacted.take() == "");
     cancelled.settle("a");
     getter.settle("e");
     transacted.amqp091().call<amqp::TxCommitOk>(amqp::TxCommit{});
@@ -457,7 +458,9 @@ TEST_CASE("reclaim: a purge during the wait spares held messages") {
     t.change_master();
     Amqp091Client client(t.at(t.near));
     client.send(amqp::QueuePurge{Stage::kQueue});
-    client.send_message("", Stage::kQueue, "f");
+    Amqp091Client publisher(t.at(t.near));
+    t.s.fibers.pass(50);
+    publisher.send_message("", Stage::kQueue, "f");
     t.s.fibers.pass(200);
     t.resume_far();
     CHECK(client.await<amqp::QueuePurgeOk>().as<amqp::QueuePurgeOk>().message_count == 3);
