@@ -6,7 +6,9 @@
 
 namespace ringtail::runtime {
 
-void copy_bytes(void* to, const void* from, std::size_t size) {
+namespace {
+
+[[gnu::noinline]] void copy_in_parts(void* to, const void* from, std::size_t size) {
   auto* target = static_cast<std::uint8_t*>(to);
   const auto* source = static_cast<const std::uint8_t*>(from);
   while (size > 0) {
@@ -17,6 +19,13 @@ void copy_bytes(void* to, const void* from, std::size_t size) {
     source += part;
     size -= part;
   }
+}
+
+}  // namespace
+
+void copy_bytes(void* to, const void* from, std::size_t size) {
+  if (size == 0 || size > kCopyAtOnceMax) return copy_in_parts(to, from, size);
+  std::memmove(to, from, size);
 }
 
 }  // namespace ringtail::runtime

@@ -100,7 +100,7 @@ class Unacked {
   static constexpr std::size_t kNone = static_cast<std::size_t>(-1);
   static constexpr std::size_t kSqueezeFrom = 1024;
 
-  std::size_t find(std::uint64_t tag) const {
+  [[gnu::always_inline]] std::size_t find(std::uint64_t tag) const {
     const std::uint64_t first = entries_.front().tag;
     if (tag < first || tag > entries_.back().tag) return kNone;
     const std::uint64_t guess = tag - first;

@@ -124,8 +124,8 @@ class Admission {
     if (has_filter() && applies(kFiltered)) return kFiltered;
     return kNone;
   }
-  Reason reason_against(const Request& request, const Message& message, Key key,
-                        InFlight in_flight) const {
+  [[gnu::always_inline]] Reason reason_against(const Request& request, const Message& message,
+                                               Key key, InFlight in_flight) const {
     return first_reason([&](Reason reason) {
       switch (reason) {
         case Reason::kFenced:

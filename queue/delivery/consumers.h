@@ -52,7 +52,7 @@ class Consumer : public boost::intrusive::list_base_hook<> {
 
   bool channel_has_room() const;
 
-  bool can_take() const {
+  [[gnu::always_inline]] bool can_take() const {
     return !paused_ && (no_ack_ || channel_has_room()) &&
            (unacked_limit_ == 0 || unacked_ < unacked_limit_) &&
            written_messages_.position() < delivery_limit_ && written_messages_.open() &&

@@ -70,7 +70,7 @@ UnackedSlot* Unacked::find(DeliveryToken token, const ChannelLink& link) {
   return slot.link == &link && slot.token == token ? &slot : nullptr;
 }
 
-Unacked::Held Unacked::release(DeliveryToken token, ChannelLink& link) {
+[[gnu::flatten]] Unacked::Held Unacked::release(DeliveryToken token, ChannelLink& link) {
   UnackedSlot* const slot = find(token, link);
   return slot == nullptr ? Held() : release(*slot, link);
 }
