@@ -82,12 +82,16 @@ Queues chosen_queues(Call& call, const Choice& choice) {
 }
 
 void hand_over(Call& call, const std::vector<Transfer>& transfers) {
+  // The clients of each queue wait for the whole batch, and the caller waits for all batches.
+  constexpr std::size_t kBatchMin = 16;
+  constexpr std::size_t kBatches = 32;
+  const std::size_t batch = std::clamp(transfers.size() / kBatches, kBatchMin, kTransfersAtATime);
   std::vector<cluster::metadata::Command> commands;
   for (std::size_t i = 0; i < transfers.size() && !call.failed(); ++i) {
     const QueueRecord& queue = *transfers[i].queue;
     commands.push_back(
         cluster::metadata::TransferQueue{queue.vhost, queue.name, queue.qid, transfers[i].to});
-    if (commands.size() < kTransfersAtATime && i + 1 < transfers.size()) continue;
+    if (commands.size() < batch && i + 1 < transfers.size()) continue;
     call.propose_all(commands);
     commands.clear();
   }
