@@ -50,7 +50,7 @@ void MasterBarrier::receive(runtime::LetterPtr letter) noexcept {
 
 // --- asking -------------------------------------------------------------------------------------
 
-void MasterBarrier::await_claims(const Waiter& waiter) {
+void MasterBarrier::await_claims(queue::Waiter& waiter) {
   const RoundKey key{view_.log_index(), std::nullopt};
   if (!rounds_.contains(key)) {
     view_.for_each_node([&](const auto& member) {
@@ -60,17 +60,17 @@ void MasterBarrier::await_claims(const Waiter& waiter) {
       }
     });
   }
-  rounds_[key].waiters.emplace_back(waiter);
+  rounds_[key].waiters.push_back(waiter);
   shard_.flush_batches_at_turn_end(*this);
 }
 
-bool MasterBarrier::await_step_down(const runtime::Address& master, const Waiter& waiter) {
+bool MasterBarrier::await_step_down(const runtime::Address& master, queue::Waiter& waiter) {
   const auto life = reachable(master.node);
   if (!life) return false;
   const runtime::Address to{master.node, master.shard, kMasterBarrierActor};
   const RoundKey key{view_.log_index(), to};
   if (!rounds_.contains(key)) ask(key, to, *life);
-  rounds_[key].waiters.emplace_back(waiter);
+  rounds_[key].waiters.push_back(waiter);
   shard_.flush_batches_at_turn_end(*this);
   return true;
 }
@@ -128,7 +128,7 @@ void MasterBarrier::send_answers() {
 // --- turns and time -----------------------------------------------------------------------------
 
 void MasterBarrier::turn_end() noexcept {
-  std::vector<Waiter::weak_type> due;
+  queue::Waiters due;
   bool sessions_due = false;
   for (auto at = rounds_.begin(); at != rounds_.end();) {
     Round& round = at->second;
@@ -139,12 +139,10 @@ void MasterBarrier::turn_end() noexcept {
       continue;
     }
     sessions_due = sessions_due || at->first.second.has_value();
-    due.insert(due.end(), round.waiters.begin(), round.waiters.end());
+    due.splice(due.end(), round.waiters);
     at = rounds_.erase(at);
   }
-  for (const Waiter::weak_type& one : due) {
-    if (const Waiter waiter = one.lock()) (*waiter)();
-  }
+  while (!due.empty()) due.pop_front_and_dispose([](queue::Waiter* one) { one->wake(); });
   // Sessions follow their masters at the end of a turn, perhaps after this call. The answers
   // therefore leave in the next round, or in the one after it if sessions were only just released.
   bool answers_due = false;

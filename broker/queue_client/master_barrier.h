@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -17,6 +16,7 @@
 #include "broker/queue_client/peers.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/view.h"
+#include "queue/common/waiter.h"
 
 namespace ringtail::broker {
 
@@ -28,19 +28,16 @@ struct MasterBarrierLetter : runtime::Letter {
   std::uint64_t applied = 0;  // in the answer: the index that the shard has reached
 };
 
-// One for each shard, on its thread.
+// One for each shard, on its thread. It wakes waiters at the end of a turn.
 class MasterBarrier final : public runtime::Actor, private runtime::TurnTask {
  public:
-  // Called at the end of a turn, unless its owner has destroyed it.
-  using Waiter = std::shared_ptr<std::function<void()>>;
-
   MasterBarrier(runtime::Shard& shard, const cluster::metadata::View& view, const Peers& peers);
   ~MasterBarrier() override;
 
   // RC1. Until the sessions of every reachable shard have made their claims.
-  void await_claims(const Waiter& waiter);
+  void await_claims(queue::Waiter& waiter);
   // RC6. Until that former master has stepped down. False: its node is out of reach.
-  bool await_step_down(const runtime::Address& master, const Waiter& waiter);
+  bool await_step_down(const runtime::Address& master, queue::Waiter& waiter);
   // The view has reached a higher index.
   void metadata_applied();
 
@@ -55,7 +52,7 @@ class MasterBarrier final : public runtime::Actor, private runtime::TurnTask {
     std::map<runtime::Address, Awaited> awaited;
     std::uint64_t applied = 0;  // the highest index in the answers
     std::uint64_t waited_ms = 0;
-    std::vector<Waiter::weak_type> waiters;
+    queue::Waiters waiters;
   };
   // The index, and the former master's shard; none: the round awaits claims.
   using RoundKey = std::pair<std::uint64_t, std::optional<runtime::Address>>;

@@ -31,11 +31,12 @@ bool awaits_step_down(const QueueClientServices& services, QueueClient& client, 
     return false;
   }
   if (link.on_step_down != nullptr) return true;
-  link.on_step_down = std::make_shared<std::function<void()>>([&client, &link] {
+  link.on_step_down = std::make_unique<queue::Waiter>();
+  link.on_step_down->wake = [&client, &link] {
     link.stepped_down = true;
     if (!client.closed() && !link.lost) client.queue_changed(link.record->qid);
-  });
-  return services.barrier.await_step_down(link.address, link.on_step_down);
+  };
+  return services.barrier.await_step_down(link.address, *link.on_step_down);
 }
 
 }  // namespace

@@ -15,7 +15,6 @@
 
 #include <algorithm>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 #include <utility>
@@ -28,6 +27,7 @@
 #include "broker/runtime/limits.h"
 #include "cluster/metadata/records.h"
 #include "queue/common/letters.h"
+#include "queue/common/waiter.h"
 
 namespace ringtail::broker {
 
@@ -93,7 +93,7 @@ struct QueueLink {
   // --- changes of master ---
   DeliveryClaims claims;
   // RC6. Set while a superseded master's last deliveries are still to come.
-  std::shared_ptr<std::function<void()>> on_step_down;
+  std::unique_ptr<queue::Waiter> on_step_down;
   bool stepped_down = false;
   // Of a lost link, until it is retired: the successor that can reclaim its deliveries, or null.
   QueueLink* heir = nullptr;

@@ -307,7 +307,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   parts_->master_transfers = std::make_unique<MasterTransfers>(*this);
   parts_->placement = std::make_unique<PlacementReporter>(*this);
   parts_->queues.set_await_claims(
-      [this](const auto& waiter) { parts_->master_barrier.await_claims(waiter); });
+      [this](queue::Waiter& waiter) { parts_->master_barrier.await_claims(waiter); });
   parts_->metadata.set_on_applied([this] { parts_->master_barrier.metadata_applied(); });
   parts_->queues.set_stream_codec(*parts_->stream_codec);
   parts_->set_watermark(parts_->alarms.memory_limit());

@@ -3,9 +3,9 @@
 
 #include <cstdint>
 #include <functional>
-#include <memory>
 
 #include "queue/classic/queue_core.h"
+#include "queue/common/waiter.h"
 #include "queue/mirror/cut_tails.h"
 #include "queue/replica/membership.h"
 
@@ -18,9 +18,9 @@ struct Promotions {
   std::uint64_t lossy = 0;
 };
 
-// RC1. Calls the function, unless it has been destroyed, when the sessions of all reachable nodes
-// have made their claims to the masters that this shard knows of now. Never within the call.
-using AwaitClaims = std::function<void(const std::shared_ptr<std::function<void()>>&)>;
+// RC1. Wakes the waiter when the sessions of all reachable nodes have made their claims to the
+// masters that this shard knows of now. Never within the call.
+using AwaitClaims = std::function<void(Waiter&)>;
 
 // All of it outlives the queues.
 struct MirrorServices {

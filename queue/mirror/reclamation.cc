@@ -54,14 +54,11 @@ void Reclamation::report_deliveries(const Copy& copy, Master& master) {
 }
 
 Reclamation::Reclamation(Copy& copy, Master& master)
-    : copy_(copy),
-      master_(master),
-      queue_(master.process().parts()),
-      epoch_(copy.view().epoch),
-      on_collected_(std::make_shared<std::function<void()>>([this] {
-        phase_ = Phase::kCollected;
-        copy_.ask_turn();
-      })) {
+    : copy_(copy), master_(master), queue_(master.process().parts()), epoch_(copy.view().epoch) {
+  on_collected_.wake = [this] {
+    phase_ = Phase::kCollected;
+    copy_.ask_turn();
+  };
   queue_.core.awaits_claims = true;
   copy_.mirrors.await_claims(on_collected_);  // RC1
 }

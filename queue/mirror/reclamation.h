@@ -3,7 +3,6 @@
 // docs/decisions/0080-reclaiming-deliveries.md numbers the rules (RC1 ...).
 #pragma once
 
-#include <functional>
 #include <map>
 #include <memory>
 #include <vector>
@@ -60,7 +59,7 @@ class Reclamation {
   Master& master_;
   QueueParts& queue_;
   const std::uint64_t epoch_;
-  const std::shared_ptr<std::function<void()>> on_collected_;
+  Waiter on_collected_;
   Phase phase_ = Phase::kCollecting;
   bool defers_publishes_ = false;
   std::map<runtime::Address, Claimant> claimants_;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "broker/codec/amqp091/field_table.h"
+#include "broker/queue_client/master_barrier.h"
 #include "cluster/link/peer_watcher.h"
 #include "cluster/metadata/service.h"
 #include "cluster/metadata/views/queue_view.h"
@@ -148,6 +149,11 @@ class PuppetMasters final : public runtime::RemotePost {
 
   // --- what channels send ---
   void post(const runtime::Address& to, runtime::LetterPtr letter) noexcept override {
+    if (letter->kind == broker::kAwaitMasters) {  // a former master steps down at once
+      auto answer = std::make_unique<broker::MasterBarrierLetter>(broker::kMastersKnown);
+      answer->index = runtime::letter_cast<broker::MasterBarrierLetter>(*letter).index;
+      return shard().shard().post(to, letter->from, std::move(answer));
+    }
     sent.push_back({to, std::move(letter)});
   }
   // The next letter to that node, which is one of this kind.

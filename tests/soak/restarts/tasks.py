@@ -8,6 +8,7 @@ import time
 
 import celery
 import kombu
+from support.waiting import wait
 
 CONCURRENCY = 3
 TASK_SECONDS = 1
@@ -32,7 +33,7 @@ def main():
     def work(task):
         with open(journal, 'a', encoding='ascii') as file:
             file.write(f'{task} {node} {time.time():.3f}\n')
-        time.sleep(TASK_SECONDS)
+        wait(TASK_SECONDS)
 
     app.worker_main(['--quiet', 'worker', '--concurrency', str(CONCURRENCY), '--without-gossip',
                      '--without-mingle', '--without-heartbeat', '--loglevel', 'WARNING'])

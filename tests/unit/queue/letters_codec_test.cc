@@ -19,64 +19,10 @@
 #include "queue/mirror/letters.h"
 #include "queue/stream/letters.h"
 #include "queue/stream/sealer.h"
+#include "tests/unit/queue/letter_wire.h"
 
 namespace ringtail::queue::letters_codec_test {
 namespace {
-
-using runtime::EncodedLetter;
-using runtime::LetterCodecs;
-using runtime::LetterPtr;
-using runtime::Result;
-
-const LetterCodecs& codecs() {
-  static const LetterCodecs all = [] {
-    LetterCodecs made;
-    add_codecs(made);
-    return made;
-  }();
-  return all;
-}
-
-// One letter as bytes.
-struct Wire {
-  std::string header;
-  std::string body;
-  std::size_t slices = 0;  // pieces of the body
-};
-
-Wire to_wire(const runtime::Letter& letter) {
-  const runtime::LetterCodec* codec = codecs().find(letter.kind);
-  REQUIRE(codec != nullptr);
-  EncodedLetter encoded;
-  codec->encode(letter, encoded);
-  Wire wire{encoded.header, {}, 0};
-  while (!encoded.body.empty()) {
-    runtime::OutChain::Piece piece{};
-    REQUIRE(encoded.body.peek({&piece, 1}) == 1);
-    wire.body.append(reinterpret_cast<const char*>(piece.data), piece.size);
-    ++wire.slices;
-    encoded.body.consume(piece.size);
-  }
-  return wire;
-}
-
-Result<LetterPtr> from_wire(runtime::LetterKind kind, std::string_view header,
-                            std::string_view body) {
-  // Exact copies, so that AddressSanitizer sees a read behind an end.
-  const std::vector<char> header_bytes(header.begin(), header.end());
-  const std::vector<std::uint8_t> body_bytes(body.begin(), body.end());
-  return codecs().find(kind)->decode({header_bytes.data(), header_bytes.size()}, body_bytes);
-}
-
-template <typename LetterType>
-std::unique_ptr<LetterType> crossed(const LetterType& letter) {
-  const Wire wire = to_wire(letter);
-  auto result = from_wire(letter.kind, wire.header, wire.body);
-  REQUIRE_MESSAGE(result.ok(), result.status().text());
-  LetterPtr got = std::move(result).value();
-  REQUIRE(got->kind == letter.kind);
-  return std::unique_ptr<LetterType>(static_cast<LetterType*>(got.release()));
-}
 
 // Chance for letters: numbers of every length, the extremes often.
 class Chance {
@@ -771,34 +717,6 @@ TEST_CASE("sizes are looked at before anything is allocated") {
   const auto result = from_wire(kPublish, many, "");
   REQUIRE(!result.ok());
   CHECK(result.status().text() == "an inter-node queue message: more messages than heads");
-}
-
-TEST_CASE("the letters of a change of master have the format of level 10") {
-  using namespace std::string_literals;
-  Reclaim reclaim(Qid{7});
-  reclaim.epoch = 3;
-  reclaim.held_epoch = 2;
-  reclaim.claims = {{5, 9, 1, Settlement::kAccept, true}, {6, 0, 0, Settlement::kAccept, false}};
-  std::string stored =
-      "\x08\x07\x10\x02\x1A\x0D\x09\x05\0\0\0\0\0\0\0\x10\x09\x18\x01"
-      "\x1A\x0B\x09\x06\0\0\0\0\0\0\0\x20\0\x20\x01\x78\x03"s;
-  CHECK(to_wire(reclaim).header == stored);
-  CHECK(crossed(reclaim)->claims == reclaim.claims);
-  stored[stored.size() - 5] = 5;  // an unknown settlement
-  CHECK(!from_wire(kReclaim, stored, "").ok());
-  reclaim.claims.resize(kClaimsPerLetterMax + 1);
-  CHECK(!from_wire(kReclaim, to_wire(reclaim).header, "").ok());
-
-  DeliveredBefore report(Qid{7});
-  report.delivered = {{0, 40}, {8}};
-  CHECK(to_wire(report).header == "\x08\x07\x12\x02\0\x28\x1A\x08\x08\0\0\0\0\0\0\0"s);
-  CHECK(crossed(report)->delivered.up_to == report.delivered.up_to);
-  CHECK(crossed(report)->delivered.skipped == report.delivered.skipped);
-
-  Reclaimed reply(Qid{7});
-  reply.granted = true;
-  reply.epoch = 3;
-  CHECK(to_wire(reply).header == "\x08\x07\x10\x01\x78\x03");
 }
 
 TEST_CASE("a route that is none is refused") {

@@ -102,7 +102,8 @@ handled=(RABBITMQ_MNESIA_BASE RABBITMQ_MNESIA_DIR)
 # Each of these may instead be in the file that NAME_FILE names.
 read_secret_files() {
   local name file
-  for name in RABBITMQ_{DEFAULT_{USER,PASS,VHOST},NODENAME,ERLANG_COOKIE} RINGTAIL_PREVIOUS_COOKIE; do
+  for name in RABBITMQ_{DEFAULT_{USER,PASS,VHOST},NODENAME,ERLANG_COOKIE} \
+    RINGTAIL_PREVIOUS_COOKIE; do
     handled+=("$name")
     file=${name}_FILE
     [[ -n ${!file:-} ]] || continue
