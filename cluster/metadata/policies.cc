@@ -204,10 +204,12 @@ std::pair<Outcome, Policies::Recompute> Policies::put(const PolicyRecord& record
   OfVhost& vhost = vhosts_[record.vhost];
   Ordered& list = vhost.list(record.of_operator);
   std::size_t from = list.size();
+  bool redefined = true;
   if (const Compiled* old = find(list, record.name)) {
     from = static_cast<std::size_t>(old - list.data());
     // The objects that queues share stay where they say the same.
-    if (old->record->definition != record.definition) vhost.forget(record.of_operator, record.name);
+    redefined = old->record->definition != record.definition;
+    if (redefined) vhost.forget(record.of_operator, record.name);
     list.erase(list.begin() + static_cast<std::ptrdiff_t>(from));
   }
   const std::size_t place = place_of(list, record.priority, record.name);
@@ -217,7 +219,18 @@ std::pair<Outcome, Policies::Recompute> Policies::put(const PolicyRecord& record
   list.insert(list.begin() + static_cast<std::ptrdiff_t>(place), std::move(compiled));
   const Outcome outcome =
       records_.put({record.vhost, record.of_operator, record.name}, PolicyRecord(record));
-  return {outcome, recompute(vhost, record.of_operator, record.name, std::min(from, place))};
+  Recompute next = recompute(vhost, record.of_operator, record.name, std::min(from, place));
+  if (redefined) return {outcome, std::move(next)};
+  // `before` may be an equal object from a snapshot or another shard. If that counted as a change,
+  // this replica alone would place the queue again.
+  return {outcome,
+          [next = std::move(next)](const PolicySubject& subject, const EffectivePolicyPtr& before) {
+            const EffectivePolicyPtr now = next(subject, before);
+            const bool stays = now != nullptr && before != nullptr &&
+                               now->policy == before->policy &&
+                               now->operator_policy == before->operator_policy;
+            return stays ? before : now;
+          }};
 }
 
 std::pair<Outcome, Policies::Recompute> Policies::erase(std::string_view vhost_name,

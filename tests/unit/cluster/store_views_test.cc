@@ -592,6 +592,17 @@ struct Watcher final : Observer {
 
 }  // namespace
 
+TEST_CASE("a repeated policy has the same effect on a replica that shares another's records") {
+  Cluster owner(3);
+  owner.policy({{"ha-mode", std::string("all")}});
+  owner.use(1, NodeUse::kDrained);
+  owner.declare("q", std::nullopt);  // the next placement moves its master
+  Cluster shard(0);
+  shard.store.restore(owner.store.save());
+  for (Cluster* replica : {&owner, &shard}) replica->policy({{"ha-mode", std::string("all")}});
+  CHECK(shard.view() == owner.view());
+}
+
 TEST_CASE("observers are told of every view, and of a new queue with its first") {
   Cluster cluster(3);
   Watcher watcher;
