@@ -186,8 +186,11 @@ void MirroredQueue::demote() {
     for (const LetterPtr& letter : unfinished->take_deferred()) copy_.pass_over(*letter);
   }
   slave_ = std::make_unique<Slave>(copy_);
+  const bool served = master_->serves();
   const bool whole = master_->give_up(slave_->contents());
   master_.reset();
+  // MR5. The next master delivers up to this mark without announcing it again.
+  if (served && whole) slave_->contents().disk().note_delivered(copy_.mark);
   questions_.clear();
   if (!whole) copy_.join_anew(Copy::State::kBroken);
 }

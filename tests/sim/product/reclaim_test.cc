@@ -549,6 +549,29 @@ TEST_CASE("reclaim: handovers and a graceful stop flag only what was requeued") 
       {Change::kHandover});
 }
 
+TEST_CASE("reclaim: a former master stores the flags of what its successor delivers") {
+  Stage::run(
+      [](Stage& t) {
+        t.declare();
+        const std::uint32_t former = t.master();
+        Holder holder = holding(t, t.near, "a");
+        holder.settle("a");
+        t.change_master();
+        t.publish("b");
+        CHECK(holder.take() == "b");
+        for (const std::uint32_t node : t.s.all_nodes()) t.s.cluster.kill(node);
+        for (const std::uint32_t node : {former, t.near, t.far}) t.s.cluster.start(node);
+        t.s.fibers.pass(3000);
+        t.s.cluster.start_all();
+        CHECK(t.s.await_whole_cluster(60'000));
+        t.s.fibers.pass(1000);
+        Holder next = t.consume(t.near, 1);
+        CHECK(next.take() == "b");
+        CHECK(next.flagged == "b");
+      },
+      {Change::kHandover});
+}
+
 TEST_CASE("reclaim: a consumer that a failover cancels loses its deliveries") {
   for (const bool by_queue : {false, true}) {
     Stage::run([by_queue](Stage& t) {
