@@ -162,7 +162,7 @@ void add_slow_workers(Workload& w) {
   Scenario& s = w.scenario;
   Queue& queue = w.add_queue("held", s.chance(0.5) ? Replication::kQuorum : Replication::kByPolicy);
   queue.consumer_count = 4;
-  queue.hold_share = 0.8;
+  queue.hold_share = 0.95;
   queue.requeue_share = 0.1;
   DeliveryTraits& traits = queue.checker.traits;
   traits.single_active = s.chance(0.3);
@@ -173,7 +173,8 @@ void add_slow_workers(Workload& w) {
   } else if (s.chance(0.6)) {
     queue.consumers.emplace_back(s.chance(0.5) ? connect_stomp : connect_amqp10);
   }
-  w.add_publisher(queue);
+  // Bursts leave a backlog for basic.get and for new consumers.
+  s.repeat(10, 2000, [&w, &queue] { w.publish_pipelined(queue, w.scenario.endpoint(), 12, 0); });
   if (s.chance(0.6)) keep_transferring(s, queue.key);
 }
 

@@ -355,7 +355,7 @@ void add_groups(Workload& workload) {
   queue.consumers.clear();
   const auto groups = std::make_shared<Groups>(s, queue);
   s.keep(groups);
-  if (s.chance(0.5)) keep_transferring(s, queue.key);
+  if (s.chance(0.8)) keep_transferring(s, queue.key);
   for (std::uint64_t left = s.between(1, 2); left > 0; --left) workload.add_publisher(queue);
   for (std::uint64_t left = s.between(2, 3); left > 0; --left) {
     s.repeat_to_the_end(10, 500, [groups] { groups->consume(); });
