@@ -163,7 +163,10 @@ void bring_back(Scenario& s, const std::map<std::uint32_t, bool>& forgotten) {
   }
   for (const auto& [node, is_forgotten] : forgotten) {
     const auto process = [&s, number = node] { return s.cluster.node(number); };
-    const auto has_ended = [&] { return !process()->failed().ok() || !process()->lost().ok(); };
+    const auto has_ended = [&] {
+      const runtime::Status& why = process()->lost().ok() ? process()->failed() : process()->lost();
+      return !why.ok() && why.code() != runtime::Code::kNoSpace;  // then it is restarted
+    };
     s.fibers.wait([&] { return process()->ready() || has_ended(); }, 60'000);
     if (is_forgotten || !has_ended()) continue;
     s.ledger.note("node was forgotten late");
