@@ -93,6 +93,7 @@ class Dispatcher {
   // No message above this number was ever delivered.
   std::uint64_t delivered_up_to() const;
   RedeliveryFlags& flags() { return flags_; }
+  const RedeliveryFlags& flags() const { return flags_; }
   // Another node may have delivered messages up to this number, so they count as redelivered.
   void delivered_elsewhere(std::uint64_t number);
   // Whether a ready message would be delivered with the flag. `marked`: its entry has it.

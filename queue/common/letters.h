@@ -307,10 +307,11 @@ struct CommitSettlements : QueueLetter {
   RequestId request = 0;
 };
 
-// RC6. From the master of the previous epoch, when it steps down.
+// RC6. From the master of an earlier epoch.
 struct DeliveredBefore : QueueLetter {
   explicit DeliveredBefore(Qid queue) : QueueLetter(kDeliveredBefore, queue) {}
-  DeliveredSet delivered;
+  std::uint64_t led_epoch = 0;
+  DeliveredSet delivered;  // up to the end of that epoch; no lanes: that master never delivered
 };
 
 // A question to a stream. Answered by StreamReply, behind the channel's earlier publishes.

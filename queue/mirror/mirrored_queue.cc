@@ -144,11 +144,14 @@ void MirroredQueue::changed(RecordPtr record) {
   if (copy_.state == Copy::State::kDormant) return;
   if (master_ != nullptr) master_->process().changed(copy_.record);
   replica_.apply_view();
+  reports_.send(copy_);
 }
 
 void MirroredQueue::view_changed(bool new_epoch, bool alone) {
   if (master_ == nullptr) {
     if (new_epoch) slave_->joining().epoch_began();
+    if (new_epoch && copy_.leads() && Reclamation::applies(copy_))
+      reports_.named_master(copy_.view().epoch);
     return;
   }
   if (new_epoch) master_->set_serves(false);
@@ -177,11 +180,17 @@ void MirroredQueue::promote() {
 }
 
 void MirroredQueue::finish_reclamation() {
-  if (reclamation_ != nullptr) std::exchange(reclamation_, nullptr)->finish();
+  if (reclamation_ == nullptr) return;
+  reports_.deliveries_begin();
+  std::exchange(reclamation_, nullptr)->finish();
 }
 
 void MirroredQueue::demote() {
-  Reclamation::report_deliveries(copy_, *master_);
+  if (serves() && copy_.member != nullptr && Reclamation::applies(copy_)) {
+    QueueParts& queue = master_->process().parts();
+    queue.core.links.flush_all();
+    if (reclamation_ == nullptr) reports_.deliveries_ended(copy_.member->view().epoch, queue);
+  }
   if (const auto unfinished = std::move(reclamation_)) {
     for (const LetterPtr& letter : unfinished->take_deferred()) copy_.pass_over(*letter);
   }
@@ -202,6 +211,7 @@ void MirroredQueue::suspend(RecordPtr record) {
   if (copy_.state != Copy::State::kDormant) {
     if (master_ != nullptr) demote();
     replica_.end_membership();
+    reports_.send(copy_);
   }
   replica_.take_part_in_election();
 }

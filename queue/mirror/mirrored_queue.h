@@ -17,6 +17,7 @@
 
 #include "queue/classic/queue_process.h"
 #include "queue/mirror/copy.h"
+#include "queue/mirror/delivery_reports.h"
 #include "queue/mirror/master.h"
 #include "queue/mirror/reclamation.h"
 #include "queue/mirror/slave.h"
@@ -111,6 +112,7 @@ class MirroredQueue final : public ReplicatedQueue,
   std::unique_ptr<Master> master_;
   std::unique_ptr<Slave> slave_;
   std::unique_ptr<Reclamation> reclamation_;  // null unless a new master awaits claims
+  DeliveryReports reports_;
   Replica replica_;
   // Of copies that join, to the master that it is or may become.
   std::vector<std::unique_ptr<Missing>> questions_;

@@ -15,42 +15,11 @@ auto strength_of(const Claim& claim) {
   return std::tuple(claim.held, !claim.is_requeue(), claim.delivery_count);
 }
 
-std::vector<Position> passed_without_flag(const QueueParts& queue) {
-  std::vector<Position> passed;
-  const auto visit = [&](const Entry& entry, Terms terms) {
-    if (!queue.dispatcher.is_redelivered(entry.position(), entry.redelivered(), terms)) {
-      passed.push_back(entry.position());
-    }
-    return passed.size() < DeliveredSet::kSkippedMax;
-  };
-  for (const auto& one : queue.core.state.returned().all()) {
-    if (!visit(one.entry, one.terms)) break;
-  }
-  queue.visit_parked(0, visit);
-  return passed;
-}
-
 }  // namespace
 
 bool Reclamation::applies(const Copy& copy) {
   return copy.mirrors.await_claims && !copy.record->internal() &&
          copy.services.view.feature_level() >= runtime::kDeliverySafetyLevel;
-}
-
-void Reclamation::report_deliveries(const Copy& copy, Master& master) {
-  const cluster::metadata::QueueView& view = copy.view();
-  if (!applies(copy) || !master.serves() || copy.member == nullptr) return;
-  QueueParts& queue = master.process().parts();
-  queue.core.links.flush_all();
-  // This master must know every delivery in the history that the next one continues.
-  if (copy.member->view().epoch + 1 != view.epoch || view.vacant() ||
-      view.elected_epoch == view.epoch || view.loss.epoch() == view.epoch) {
-    return;
-  }
-  auto report = std::make_unique<DeliveredBefore>(copy.record->qid);
-  report->epoch = view.epoch;
-  report->delivered = queue.dispatcher.flags().report(passed_without_flag(queue));
-  copy.services.shard.post(copy.address, copy.record->address(), std::move(report));
 }
 
 Reclamation::Reclamation(Copy& copy, Master& master)
@@ -67,8 +36,8 @@ Reclamation::Reclamation(Copy& copy, Master& master)
 
 void Reclamation::handle(runtime::LetterPtr request) {
   if (request->kind == kDeliveredBefore) {
-    queue_.dispatcher.flags().take_report(
-        runtime::letter_cast<DeliveredBefore>(*request).delivered);
+    auto& report = runtime::letter_cast<DeliveredBefore>(*request);
+    reports_[report.led_epoch] = std::move(report.delivered);
   } else if (request->kind == kReclaim && phase_ != Phase::kTakingOut) {
     const auto& part = runtime::letter_cast<Reclaim>(*request);
     Claimant& claimant = claimants_[part.from];
@@ -182,6 +151,7 @@ bool Reclamation::take_out(std::size_t limit) {
 void Reclamation::finish() {
   judge_claims();
   take_out(SIZE_MAX);
+  correct_flags();
   restore_consumers();
   for (const Grant& one : taken_) {
     if (!one.claim.held) repeat_settlement(one);  // RC4
@@ -190,6 +160,14 @@ void Reclamation::finish() {
   for (runtime::LetterPtr& request : take_deferred()) master_.handle(std::move(request));
   queue_.core.awaits_claims = false;
   MasterPort(queue_).resume();
+}
+
+// RC6. A report counts if every master since then has said that it delivered nothing.
+void Reclamation::correct_flags() {
+  for (std::uint64_t epoch = epoch_ - 1; reports_.contains(epoch); --epoch) {
+    const DeliveredSet& report = reports_.at(epoch);
+    if (!report.up_to.empty()) return queue_.dispatcher.flags().take_report(report);
+  }
 }
 
 // RC5. The first consumer becomes the single active one: that is the one which was served last.

@@ -17,8 +17,6 @@ class Reclamation {
  public:
   // Whether a new master of this queue has such a phase.
   static bool applies(const Copy& copy);
-  // RC6. For a master that is about to step down in favour of the one in the current view.
-  static void report_deliveries(const Copy& copy, Master& master);
 
   Reclamation(Copy& copy, Master& master);
   Reclamation(const Reclamation&) = delete;
@@ -52,6 +50,7 @@ class Reclamation {
   bool grant(const runtime::Address& channel, const Claimant& claimant);
   // Takes up to `limit` messages out of the queue's order. True: no granted one is left there.
   bool take_out(std::size_t limit);
+  void correct_flags();
   void restore_consumers();
   void repeat_settlement(const Grant& settled);
 
@@ -65,6 +64,7 @@ class Reclamation {
   std::map<runtime::Address, Claimant> claimants_;
   std::map<Position, Grant> wanted_;  // not taken out yet
   std::vector<Grant> taken_;
+  std::map<std::uint64_t, DeliveredSet> reports_;  // of former masters, by their epochs
   std::vector<runtime::LetterPtr> deferred_;
 };
 

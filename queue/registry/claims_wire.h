@@ -49,6 +49,7 @@ inline runtime::Fault take(const wire::Reclaimed& header, Reclaimed& letter) {
 }
 
 inline void put(const DeliveredBefore& letter, wire::DeliveredBefore& header) {
+  header.set_led_epoch(letter.led_epoch);
   header.mutable_up_to()->Add(letter.delivered.up_to.begin(), letter.delivered.up_to.end());
   header.mutable_skipped()->Add(letter.delivered.skipped.begin(), letter.delivered.skipped.end());
 }
@@ -57,6 +58,7 @@ inline runtime::Fault take(const wire::DeliveredBefore& header, DeliveredBefore&
   if (static_cast<std::size_t>(header.skipped_size()) > DeliveredSet::kSkippedMax) {
     return "too many positions";
   }
+  letter.led_epoch = header.led_epoch();
   letter.delivered.up_to.assign(header.up_to().begin(), header.up_to().end());
   letter.delivered.skipped.assign(header.skipped().begin(), header.skipped().end());
   return nullptr;

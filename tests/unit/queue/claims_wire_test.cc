@@ -23,8 +23,9 @@ TEST_CASE("the letters of a change of master have the format of level 10") {
   CHECK(!from_wire(kReclaim, to_wire(reclaim).header, "").ok());
 
   DeliveredBefore report(Qid{7});
+  report.led_epoch = 2;
   report.delivered = {{0, 40}, {8}};
-  CHECK(to_wire(report).header == "\x08\x07\x12\x02\0\x28\x1A\x08\x08\0\0\0\0\0\0\0"s);
+  CHECK(to_wire(report).header == "\x08\x07\x12\x02\0\x28\x1A\x08\x08\0\0\0\0\0\0\0\x20\x02"s);
   CHECK(crossed(report)->delivered.up_to == report.delivered.up_to);
   CHECK(crossed(report)->delivered.skipped == report.delivered.skipped);
 
