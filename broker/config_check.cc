@@ -13,7 +13,9 @@
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/http/transport/listen_socket.h"
 #include "broker/runtime/tls/tls_reloader.h"
+#include "broker/runtime/uv/uv_side_env.h"
 #include "broker/shovel/static_shovel.h"
+#include "cluster/data_directory.h"
 
 namespace ringtail::broker {
 
@@ -54,6 +56,20 @@ runtime::Status check_definitions(runtime::Config& config) {
       config.warnings.push_back(fmt::format("{}: {}", file, line));
     }
   }
+  return {};
+}
+
+// The user who runs the check may not be allowed to read the node's secrets.
+runtime::Status check_cookies(runtime::Config& config) {
+  runtime::UvSideEnv side;
+  runtime::Status status =
+      cluster::read_cookies(side.env().disk(), config.data_dir, config.cluster.cookie_file,
+                            config.cluster.previous_cookie_file)
+          .status();
+  if (status.ok() || status.code() == runtime::Code::kNotFound ||
+      status.code() == runtime::Code::kInvalid)
+    return status;
+  config.warnings.push_back("the cookie was not checked: " + status.text());
   return {};
 }
 
@@ -130,6 +146,7 @@ runtime::Status check_named_files(runtime::Config& config) {
   }
   RT_TRY(BackendWorkers::create(config.auth, nullptr).status());
   RT_TRY(check_formation(config, {}));
+  RT_TRY(check_cookies(config));
   return check_definitions(config);
 }
 

@@ -23,22 +23,34 @@ std::string parent_of(const std::string& path) {
   return slash == 0 ? "/" : path.substr(0, slash);
 }
 
+std::string cookie_path(const std::string& data_dir, const std::string& file) {
+  return file.empty() ? data_dir + "/cookie" : file;
+}
+
 Result<Cookies> load_cookies(runtime::Env& env, const std::string& data_dir,
                              const std::string& file, const std::string& previous_file) {
-  const auto previous = read_cookie(
-      env.disk(), previous_file.empty() ? data_dir + "/previous_cookie" : previous_file);
-  if (!previous.ok() && (!previous_file.empty() || previous.status().code() != Code::kNotFound)) {
-    return previous.status().within("previous_cookie_file");
-  }
-  const std::string path = file.empty() ? data_dir + "/cookie" : file;
-  // A cookie that was generated during a rotation would differ from node to node.
-  const auto current =
-      previous.ok() ? read_cookie(env.disk(), path) : load_cookie(env.disk(), path, env.rng());
-  RT_TRY(current.status());
-  return Cookies(current.value(), previous.ok() ? previous.value() : std::string());
+  auto found = read_cookies(env.disk(), data_dir, file, previous_file);
+  if (!found.ok() || !found.value().current.empty()) return found;
+  const auto created = load_cookie(env.disk(), cookie_path(data_dir, file), env.rng());
+  RT_TRY(created.status());
+  return Cookies(created.value());
 }
 
 }  // namespace
+
+Result<Cookies> read_cookies(runtime::Disk& disk, const std::string& data_dir,
+                             const std::string& file, const std::string& previous_file) {
+  const auto previous =
+      read_cookie(disk, previous_file.empty() ? data_dir + "/previous_cookie" : previous_file);
+  if (!previous.ok() && (!previous_file.empty() || previous.status().code() != Code::kNotFound)) {
+    return previous.status().within("previous_cookie_file");
+  }
+  const auto current = read_cookie(disk, cookie_path(data_dir, file));
+  // A cookie that was generated during a rotation would differ from node to node.
+  if (!previous.ok() && current.status().code() == Code::kNotFound) return Cookies();
+  RT_TRY(current.status());
+  return Cookies(current.value(), previous.ok() ? previous.value() : std::string());
+}
 
 Result<DataDirectory> open_data_directory(runtime::Env& env, const std::string& data_dir,
                                           const std::string& cookie_file,

@@ -29,6 +29,10 @@ runtime::Result<DataDirectory> open_data_directory(runtime::Env& env, const std:
                                                    const std::string& cookie_file,
                                                    const std::string& previous_cookie_file = {});
 
+// Changes nothing. Both cookies are empty if a start would create one.
+runtime::Result<Cookies> read_cookies(runtime::Disk& disk, const std::string& data_dir,
+                                      const std::string& file, const std::string& previous_file);
+
 // The node of this directory, which is empty otherwise, is to join that member's cluster
 // ("host:port" or "name@host") at its next start.
 runtime::Status set_join(runtime::Disk& disk, const std::string& data_dir,

@@ -92,6 +92,7 @@ EXTRA = {
     # They choose the real world for a program.
     "broker/app.h": ["broker/runtime/uv/"],
     "broker/app.cc": ["broker/runtime/uv/"],
+    "broker/config_check.cc": ["broker/runtime/uv/"],
     "broker/node.h": ["broker/runtime/uv/"],
     "broker/node.cc": ["broker/runtime/uv/"],
     # The one place where the node is a client of another broker.

@@ -45,6 +45,7 @@ void ClientDrain::start() {
     working_.push_back(connection.id());
   });
   running_ = true;
+  interrupted_ = 0;
   initial_count_ = working_.size();
   last_tick_ms_ = last_close_ms_ = now_ms();
   deadline_ms_ = now_ms() + limits_.grace_ms;
@@ -161,13 +162,12 @@ bool ClientDrain::advance(Closing& closing) {
 }
 
 void ClientDrain::finish() {
-  running_ = false;
   timer_->stop();
-  if (interrupted_ == 0) return;
+  if (!std::exchange(running_, false) || interrupted_ == 0) return;
   runtime::log(runtime::LogLevel::kWarning, "node",
                "the drain closed {} connections with acknowledgements or confirms outstanding: "
-               "raise drain.grace_period to give clients more time",
-               std::exchange(interrupted_, 0));
+               "its grace period or its timeout was too short",
+               interrupted_);
 }
 
 void ClientDrain::wake_waiters() {

@@ -37,6 +37,7 @@ class ClientDrain {
   void handle(const runtime::Letter& letter);
 
   bool running() const { return running_; }
+  std::size_t interrupted() const { return interrupted_; }  // by the latest drain
   std::size_t connections_left() const {
     return working_.size() + idle_.size() + due_.size() + closing_.size();
   }

@@ -1,6 +1,7 @@
 """Changing the cookie node by node, and what a node with a wrong cookie says."""
 
 import json
+import subprocess
 import pathlib
 
 from support.cluster import COOKIE, Publisher, check_published
@@ -82,5 +83,9 @@ def test_unusable_cookie_files_are_refused(arguments):
                                  ([secret_file(single, '')], 'is empty'),
                                  ([secret_file(single, 'OPEN', 0o644)], 'chmod 600'),
                                  ([secret_file(single, NEW), '--cookie-file', absent], absent)):
+            check = subprocess.run([single.binary, '--check-config', '--data-dir', single.data(1),
+                                    '--previous-cookie-file', *words],
+                                   capture_output=True, text=True, check=False)
+            assert check.returncode == 78 and complaint in check.stderr
             single.start(1, '--previous-cookie-file', *words)
             single.await_end(1, complaint, 1)

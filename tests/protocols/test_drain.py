@@ -258,6 +258,7 @@ def test_the_timeout_of_a_stop_hook_shortens_the_grace_period(nodes):
     assert channel.basic_get('stuck')[0]
     nodes.ctl(1, 'drain', '--timeout', str(4 * nodes.slow))
     nodes.await_log(1, 'the drain closed 1 connections with acknowledgements')
+    assert nodes.get(1, 'app/drain')['interrupted'] == 1
     assert nodes.drain(2, 'stuck') == [1, 2]
 
 

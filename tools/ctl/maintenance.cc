@@ -29,6 +29,10 @@ int await_drained(Context& context, Json state) {
     int code = kExitOk;
     if (!context.ask(poll, state, code)) return code;
   }
+  if (const Json& cut = field(state, "interrupted"); cut.is_number() && cut != 0) {
+    context.err << "Warning: the time ran out, and " << cell_text(cut)
+                << " connections were closed with acknowledgements or confirms outstanding.\n";
+  }
   const std::string led = cell_text(field(state, "queues_led"));
   if (led == "0") return context.done();
   return context.done(fmt::format(

@@ -184,7 +184,8 @@ constexpr std::array kClusterKeys = {
     applied("queue_leader_locator", apply_leader_locator,
             "same as `queue_master_locator`; both apply to all queue types"),
     applied("replica_grace_period", apply_replica_grace_period,
-            "seconds for which this node may be down before spare nodes replace its replicas; 0 "
+            "seconds, up to a week, for which this node may be down before spare nodes replace its "
+            "replicas; 0 "
             "replaces them at once (default: 300)"),
     applied("disk_timeout_ms", apply_disk_timeout,
             "milliseconds without a completed write after which the disk is [treated as "

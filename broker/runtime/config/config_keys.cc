@@ -224,7 +224,8 @@ constexpr std::array kNodeKeys = {
             "timeout](../develop/retries-and-ordering.md#consumer-timeouts): "
             "`close_channel` or `notify_consumer` (default: `close_channel`)"),
     applied("drain.grace_period", apply_drain_grace_period,
-            "seconds that `drain` waits for clients to acknowledge their deliveries (default: 30)"),
+            "seconds, up to a week, that `drain` waits for clients to acknowledge their deliveries "
+            "(default: 30)"),
     applied("vhost_max", apply_count_limit<&Config::vhost_max>,
             "maximum number of virtual hosts (default: no limit)"),
     applied("cluster_queue_limit", apply_count_limit<&Config::cluster_queue_limit>,

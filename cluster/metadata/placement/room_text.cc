@@ -16,8 +16,8 @@ std::string describe_room(const PlacementLedger& ledger, const QueueRecord& queu
     if (ledger.node(node.id).reported_in == 0) {
       text += fmt::format("; {} has not reported its disk space yet", node.name);
     } else {
-      text += fmt::format("; {} has room for {:.1f} MB", node.name,
-                          megabytes(ledger.available(node.id)));
+      text += fmt::format("; {} has room for {:.1f} MB above its disk_free_limit and margin",
+                          node.name, megabytes(ledger.available(node.id)));
     }
   }
   return text;

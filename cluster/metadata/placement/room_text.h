@@ -9,8 +9,8 @@
 
 namespace ringtail::cluster::metadata {
 
-// "a new replica needs 40.0 MB; rabbit@b has room for 12.5 MB". Names those of `nodes` that are up
-// and have too little.
+// "a new replica needs 40.0 MB; rabbit@b has room for 12.5 MB ...". Names those of `nodes` that are
+// up and have too little.
 std::string describe_room(const PlacementLedger& ledger, const QueueRecord& queue,
                           std::span<const PlacementNode> nodes);
 

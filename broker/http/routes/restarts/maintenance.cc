@@ -35,6 +35,7 @@ constexpr std::uint64_t kDrainAnswerMs = 4000;
 struct DrainProgress {
   bool drained = true;
   std::size_t connections = 0;
+  std::size_t interrupted = 0;
   std::optional<runtime::ShardId> busy_shard;
   std::uint64_t now_ms = 0;
 };
@@ -44,6 +45,7 @@ DrainProgress drain_progress(Call& call) {
   call.on_every_shard([&](BrokerShard& shard) {
     progress.drained = progress.drained && shard.connections().drained();
     progress.connections += shard.client_drain().connections_left();
+    progress.interrupted += shard.client_drain().interrupted();
     if (shard.client_drain().running()) progress.busy_shard = shard.shard().id();
     progress.now_ms = shard.shard().env().clock().monotonic_ms();
   });
@@ -88,7 +90,8 @@ Response show_drain(Call& call) {
                         {"drained", progress.drained},
                         {"queues_led", still_led(call)},
                         {"finished", progress.drained && !progress.busy_shard},
-                        {"connections", progress.connections}});
+                        {"connections", progress.connections},
+                        {"interrupted", progress.interrupted}});
 }
 
 void use_node(Call& call, NodeUse use) {
@@ -158,7 +161,8 @@ void add_maintenance_routes(Router& router) {
   router.add({"GET", "/api/app/drain", Access::kAdministrator, show_drain,
               own_route("Shows the progress of a drain",
                         "Returns `node`, `drained`, the remaining masters as `queues_led`, the "
-                        "`connections` that are yet to be closed, and `finished`.")});
+                        "`connections` that are yet to be closed, those closed with work "
+                        "outstanding as `interrupted`, and `finished`.")});
   router.add({"POST", "/api/app/drain", Access::kAdministrator, drain,
               own_route("Begins maintenance mode",
                         "Optional body, in seconds: `grace_period` for acknowledgements, and a "
