@@ -383,10 +383,10 @@ MUTANTS = [
            '«link->kept.resend(services_.shard, address_, link->address, link->record->qid, '
            'link->epoch);»', None, SIM, of('session_failover')),
     Mutant('not-subscribed-again', 'MR6', CLIENT,
-           '«owner_.resubscribe();»\n  resend', None, SIM, of('session_failover')),
+           '«owner_.resubscribe(links);»\n  resend', None, SIM, of('session_failover')),
     Mutant('request-not-repeated', 'MR6', CLIENT, '  «resend_requests();»\n}', None, SIM,
            of('session_failover')),
-    Mutant('never-cancelled', 'MR6', 'broker/session/subscriptions.cc',
+    Mutant('never-cancelled', 'MR6', 'broker/session/consumers/subscribe_options.cc',
            'return «consumer.accepts_cancel» &&', 'false', SIM, of('session_failover')),
     Mutant('prefetch-not-freed', 'MR6', CLIENT, '«owner_.on_link_retired(*link);»', None, SIM,
            of('session_failover')),
@@ -707,7 +707,9 @@ MUTANTS = [
     Mutant('claims-ignore-groups', 'RC5', 'queue/classic/dispatcher.cc',
            '«(claim.held || claim.is_requeue())»', 'false', *RECLAIM),
     Mutant('handover-not-reported', 'RC6', MIRRORED,
-           '«Reclamation::report_deliveries(copy_, *master_);»', None, *RECLAIM),
+           'if («reclamation_ == nullptr») reports_', 'false', *RECLAIM),
+    Mutant('idle-epoch-not-reported', 'RC6', MIRRORED,
+           'new_epoch && «copy_.leads()» &&', 'false', *RECLAIM),
     Mutant('step-down-not-awaited', 'RC6', CLIENT,
            '«link.stepped_down» || !expects_deliveries', 'true', *RECLAIM),
     # --- maintenance mode ---

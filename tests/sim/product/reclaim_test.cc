@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/shard/broker_shard.h"
 #include "tests/sim/product/failover_stage.h"
 
 namespace ringtail::sim::product::reclaim_test {
@@ -545,6 +546,31 @@ TEST_CASE("reclaim: handovers and a graceful stop flag only what was requeued") 
         Holder other = t.consume(t.far, 9);
         CHECK(other.take() == "bcdefg");
         CHECK(other.flagged == "bc");
+      },
+      {Change::kHandover});
+}
+
+TEST_CASE("reclaim: nothing is flagged if a new master hands over before it has served") {
+  Stage::run(
+      [](Stage& t) {
+        t.declare();
+        Holder holder = holding(t, t.near, "a");
+        cancel(holder);
+        t.publish("b");
+        const QueueRecordPtr before = t.s.find_queue(Stage::kQueue);
+        BrokerNode& node = *t.s.cluster.node(t.near);
+        node.run_on_shard(0, [&] {
+          for (const runtime::NodeId to : {t.s.cluster.node(t.successor())->id(), before->home}) {
+            node.shard(0).propose(
+                cluster::metadata::TransferQueue{"/", Stage::kQueue, before->qid, to},
+                [](const auto&) {});
+          }
+        });
+        t.s.fibers.pass(1000);
+        CHECK(t.s.find_queue(Stage::kQueue)->epoch() == before->epoch() + 2);
+        Holder other = t.consume(t.far, 9);
+        CHECK(other.take() == "b");
+        CHECK(other.flagged.empty());
       },
       {Change::kHandover});
 }
