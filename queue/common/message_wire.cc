@@ -40,6 +40,12 @@ std::size_t copied_size(const Message& message) {
 
 std::uint8_t* write_copied(std::uint8_t* at, const Message& message) {
   RT_DCHECK(message.body_complete(), "the body is still coming");
+  // Route, properties and inline body are adjacent in a message, so one copy is enough.
+  if (message.blind_keys().empty()) [[likely]] {
+    const std::size_t size = copied_size(message);
+    runtime::copy_bytes(at, message.route().data(), size);
+    return at + size;
+  }
   at = write_bytes(at, message.route());
   at = write_bytes(at, message.properties());
   at = write_bytes(at, message.blind_keys());
