@@ -7,7 +7,6 @@ Both brokers are Ringtail clusters; tests/soak/moving/ has RabbitMQ as one of th
 `N passed, N failed`.
 """
 import contextlib
-import signal
 import sys
 
 import pika
@@ -253,11 +252,11 @@ def a_silent_broker_bounds_what_forwarding_holds(arguments):
             'dest-reply-queue': 'collected'}})
         move.old.await_that('the shovel runs', lambda: running_instance(move.old))
         app = App(move.old)
-        move.new.processes[1].send_signal(signal.SIGSTOP)
+        move.new.freeze(1)
         try:
             addresses = [app.subscribe('answers', str(number)) for number in range(callers)]
         finally:
-            move.new.processes[1].send_signal(signal.SIGCONT)
+            move.new.thaw(1)
         for address in addresses:
             app.publish('', 'outgoing', b'ask', reply_to=address)
 
