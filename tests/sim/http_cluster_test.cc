@@ -416,6 +416,7 @@ TEST_CASE("a drained node closes its clients' connections, and takes none until 
                                            {"drained", true},
                                            {"queues_led", 0},
                                            {"finished", true},
+                                           {"interrupted", 0},
                                            {"connections", 0}}));
   CHECK(t.management.node("sim11@localhost")["being_drained"] == true);
   REQUIRE(t.world.run_until([&] {

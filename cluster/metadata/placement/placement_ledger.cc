@@ -16,7 +16,7 @@ constexpr std::uint32_t kOverrunsCountedMax = 10;
 
 PlacementLedger::PlacementLedger(std::map<NodeId, Node> nodes, std::map<Qid, Queue> queues)
     : nodes_(std::move(nodes)) {
-  for (auto& [qid, one] : queues) put(qid, std::move(one));
+  for (auto& entry : queues) put(entry.first, std::move(entry.second));
 }
 
 const PlacementLedger::Node& PlacementLedger::node(NodeId id) const {
