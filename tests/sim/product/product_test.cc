@@ -150,14 +150,17 @@ void expect_queue_feature_events(const Counts& counts) {
 }  // namespace
 
 TEST_CASE("the whole product loses nothing without a true reason") {
-  const Counts counts = run_seeds(seeds(100), Seeds::kAll);
-  if (seeds(100) == 1) return;
+  // Some of the expected events occur in under 4% of the seeds.
+  constexpr std::uint64_t kSeedsMin = 150;
+  const std::uint64_t count = seeds(100) == 1 ? 1 : std::max<std::uint64_t>(seeds(100), kSeedsMin);
+  const Counts counts = run_seeds(count, Seeds::kAll);
+  if (count == 1) return;
   expect_queue_events(counts);
   expect_queue_feature_events(counts);
   expect_events(counts, {"read from a chunk", "removed by retention", "stored offset",
                          "resumed at a stored offset", "stored message sent again",
                          "stream replica damaged"});
-  if (seeds(100) < 500) return;  // a hundred seeds have only a few of these
+  if (count < 500) return;  // these are rarer still
   expect_events(counts,
                 {"kept by a transaction", "kept by basic.get", "kept by a cancelled consumer",
                  "kept by the active consumer", "flag checked after a handover"});
