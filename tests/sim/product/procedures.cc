@@ -193,9 +193,8 @@ void decommission(Scenario& s) {
     s.ledger.note("decommissioned");
     bring_back(s, {{node, forget(s, node, false)}});
   }
-  for (int tries = 0; tries < 20 && s.request("DELETE", route).status >= 500; ++tries) {
-    s.fibers.pass(500);
-  }
+  // The cancellation must outlast an outage, or the node never gets replicas again.
+  while (s.request("DELETE", route).status >= 500) s.fibers.pass(500);
 }
 
 // Nodes end together and are forgotten without a decommission, as when a StatefulSet shrinks.
