@@ -12,6 +12,7 @@
 #include "broker/runtime/letter.h"
 #include "broker/runtime/memory_gauge.h"
 #include "broker/runtime/shard.h"
+#include "broker/session/holds/hold_table.h"
 
 namespace ringtail::broker {
 
@@ -36,7 +37,7 @@ struct CheckMemory : runtime::Letter {
 // Used on its shard's thread.
 class Alarms {
  public:
-  // `on_changed` runs when an alarm may have been raised or cleared.
+  // `on_changed` runs when an alarm may have been raised or cleared, or a hold has begun or ended.
   Alarms(runtime::Shard& shard, std::uint16_t shards, Peers& peers, std::uint64_t memory_limit,
          std::function<void()> on_changed);
 
@@ -48,6 +49,9 @@ class Alarms {
   bool disk() const { return own_.disk; }
   // The high watermark in force, in bytes.
   std::uint64_t memory_limit() const { return memory_limit_; }
+
+  // The queues that any node holds. They do not count as an alarm.
+  const HoldTable& holds() const { return holds_; }
 
   // Call this before taking input. It raises the alarm on this shard at once, because a fast
   // publisher brings a lot between two checks of the memory monitor.
@@ -86,6 +90,7 @@ class Alarms {
   Shortage of_peers_;   // of all other nodes together
   Shortage announced_;  // on shard 0: what the other nodes know of this one
   bool local_ = false;
+  HoldTable holds_;
 };
 
 }  // namespace ringtail::broker

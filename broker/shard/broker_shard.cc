@@ -26,6 +26,7 @@
 #include "broker/shard/client_drain.h"
 #include "broker/shard/client_intake.h"
 #include "broker/shard/hand_over.h"
+#include "broker/shard/holds/node_usage.h"
 #include "broker/shard/listener.h"
 #include "broker/shard/master_transfers.h"
 #include "broker/shard/memory_monitor.h"
@@ -144,6 +145,7 @@ struct BrokerShard::Parts {
   Authenticator authenticator{shard, config, metadata.store(), access};
   EventExchange events{shard, config, routes};
   std::unique_ptr<ConnectionRegistry> registry;  // on shard 0
+  std::unique_ptr<NodeUsage> usage;              // on shard 0
   RecentHistory recent_history;
   Chance chance{shard.env().rng().next()};
   Alarms alarms;
@@ -327,6 +329,7 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   parts_->wills = std::make_unique<WillKeepers>(parts_->services, parts_->queues);
   parts_->metadata.store().add_observer(*parts_->wills);
   if (shard.id().value == 0) {
+    parts_->usage = std::make_unique<NodeUsage>();
     parts_->client_ids = std::make_unique<ClientIds>(shard, parts_->peers);
     parts_->registry =
         std::make_unique<ConnectionRegistry>(shard, config, parts_->metadata.store());
@@ -366,6 +369,7 @@ std::array<LoginAttempts, runtime::kProtocols>& BrokerShard::login_attempts() {
   return parts_->login_attempts;
 }
 const ConnectionRegistry* BrokerShard::registry() const { return parts_->registry.get(); }
+const NodeUsage* BrokerShard::usage() const { return parts_->usage.get(); }
 cluster::PeerWatcher& BrokerShard::peer_watcher() { return parts_->peer_events; }
 const std::array<Traffic, runtime::kProtocols>& BrokerShard::traffic() const {
   return parts_->traffic_by_protocol;

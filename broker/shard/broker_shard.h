@@ -62,6 +62,7 @@ struct LoginAttempts;
 class MasterTransfers;
 class MemoryMonitor;
 class Moves;
+struct NodeUsage;
 class PeerCalls;
 class Peers;
 class PlacementReporter;
@@ -115,6 +116,8 @@ class BrokerShard : public runtime::Actor, public cluster::metadata::Observer {
   std::array<LoginAttempts, runtime::kProtocols>& login_attempts();
   // On shard 0: who is connected; null on the others.
   const ConnectionRegistry* registry() const;
+  // On shard 0: what this node's replicas take; null on the others.
+  const NodeUsage* usage() const;
   // On shard 0, from the boot to the end: the monitors; null otherwise.
   void set_memory_monitor(MemoryMonitor* monitor) { memory_monitor_ = monitor; }
   MemoryMonitor* memory_monitor() { return memory_monitor_; }

@@ -76,6 +76,8 @@ struct NodeCapacity {
 struct VhostLimits {
   std::optional<std::uint64_t> max_connections = {};
   std::optional<std::uint64_t> max_queues = {};
+  // What its queues may store on each node; from runtime::kDeliverySafetyLevel on.
+  std::optional<std::uint64_t> max_disk_bytes = {};
   bool operator==(const VhostLimits&) const = default;
 };
 

@@ -1,6 +1,7 @@
 // What a shard's registry, the recovery and the listings need of a queue of any type.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <vector>
@@ -19,6 +20,15 @@ class QueueStore;
 }  // namespace store
 
 using QueueRecordPtr = std::shared_ptr<const cluster::metadata::QueueRecord>;
+
+// What one replica takes of its node.
+struct ReplicaUsage {
+  // Its files, and its messages that are only in the shared journal so far.
+  std::uint64_t disk_bytes = 0;
+  // Memory that publishes increase and paging cannot free, such as deduplication keys.
+  std::uint64_t pinned_bytes = 0;
+  bool operator==(const ReplicaUsage&) const = default;
+};
 
 // The part of a queue that serves clients. While a node starts, it also takes what is on the disk.
 class ServedQueue {
@@ -79,6 +89,11 @@ class QueueActor : public runtime::Actor {
   virtual void nodes_changed() {}
   // A replica's catch-up has made no progress for a long time.
   virtual bool is_sync_stalled() const { return false; }
+  // Of a master or a mirror. It is asked for after StoreShard::usage_changed(), and now and then.
+  virtual ReplicaUsage usage() const { return {}; }
+  // The node is short of disk: frees the files of messages that have left, without waiting for
+  // more traffic.
+  virtual void release_disk() {}
   // The queue was deleted from the metadata: cancels the consumers and erases the messages.
   virtual void removed() = 0;
 };

@@ -165,6 +165,12 @@ class StoreShard {
   bool take_light(std::size_t before, std::size_t octets);
   void give_light(std::size_t octets) { light_ -= octets; }
 
+  // A replica's QueueActor::usage() may have changed. Call it per batch, not per message.
+  void usage_changed(Qid qid) {
+    if (on_usage_changed_) on_usage_changed_(qid);
+  }
+  void on_usage_changed(std::function<void(Qid)> action) { on_usage_changed_ = std::move(action); }
+
   // One queue of a shard at a time puts its segments together.
   bool begin_compaction() { return !std::exchange(compacting_, true); }
   void end_compaction() { compacting_ = false; }
@@ -225,6 +231,7 @@ class StoreShard {
   bool closing_ = false;
   const runtime::Alive alive_;
   std::function<void()> on_closing_;
+  std::function<void(Qid)> on_usage_changed_;
   std::function<void()> closed_;
   std::uint64_t last_trash_ = 0;
   std::list<std::string> trash_;
