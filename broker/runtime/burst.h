@@ -14,28 +14,32 @@ class Burst {
   struct Summary {
     std::uint64_t count = 0;  // 0: there is none
     std::uint64_t first_ms_ago = 0;
-    std::uint64_t last_ms_ago = 0;
+    std::uint64_t last_ms_ago = 0;  // also of a burst that is over
+    std::uint64_t total = 0;        // of all bursts so far
   };
 
   bool is_over(std::uint64_t now_ms) const {
     return count_ == 0 || now_ms - last_ms_ >= kBurstGapMs;
   }
-  void add(std::uint64_t now_ms) {
+  void add(std::uint64_t now_ms, std::uint64_t events = 1) {
     if (is_over(now_ms)) {
       count_ = 0;
       first_ms_ = now_ms;
     }
-    ++count_;
+    count_ += events;
+    total_ += events;
     last_ms_ = now_ms;
   }
   std::uint64_t last_ms() const { return last_ms_; }
   Summary summary(std::uint64_t now_ms) const {
-    if (is_over(now_ms)) return {};
-    return {count_, now_ms - first_ms_, now_ms - last_ms_};
+    if (total_ == 0) return {};
+    if (is_over(now_ms)) return {0, 0, now_ms - last_ms_, total_};
+    return {count_, now_ms - first_ms_, now_ms - last_ms_, total_};
   }
 
  private:
   std::uint64_t count_ = 0;
+  std::uint64_t total_ = 0;
   std::uint64_t first_ms_ = 0;
   std::uint64_t last_ms_ = 0;
 };

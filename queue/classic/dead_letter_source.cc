@@ -39,6 +39,9 @@ void DeadLetterSource::die(DeathReason reason, Entry entry, Terms terms) {
 void DeadLetterSource::send(DeathReason reason, Entry entry, Terms terms) {
   const bool waits = at_least_once_ && has_exchange();
   const MessageRef message = core_.annotated(entry.message(), entry.position());
+  if (!has_exchange() && !core_.record->internal()) {
+    core_.make_rules().discarded[static_cast<std::size_t>(reason)].add(core_.now_ms());
+  }
   if (!count_and_route(reason, *message, waits) && !waits) return backing_.removed(entry, terms);
   // A client may take the dead letter and publish it again before its target has confirmed it here.
   if (core_.queued_keys != nullptr)

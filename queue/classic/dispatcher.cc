@@ -490,6 +490,7 @@ void Dispatcher::take_back(Unacked::Held& held, Return how) {
   if (core_.rules != nullptr && held.terms.returns() > core_.rules->delivery_limit) {
     return dead_letters_.die(DeathReason::kDeliveryLimit, std::move(held.entry), held.terms);
   }
+  if (held.terms.returns() > kLoopRequeues) core_.make_rules().looping.add(core_.now_ms());
   const bool may_wait = gate_ != nullptr || core_.tables.has_message_rows();
   const std::uint64_t wall_ms = may_wait ? core_.shard.env().clock().wall_ms() : 0;
   const RetryTime retry = may_wait ? retry_time_of(held, how, wall_ms) : RetryTime();

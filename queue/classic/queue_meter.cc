@@ -12,6 +12,11 @@ QueueMeter::Rates::Totals QueueMeter::totals() const {
   return totals;
 }
 
+void QueueMeter::begin_step(std::uint64_t now_ms) {
+  rates_.note(now_ms, totals());
+  trend_.note(now_ms, messages(), core_.counts[MessageEvent::kPublish]);
+}
+
 QueueStats QueueMeter::stats() const {
   const QueueState& state = core_.state;
   const Unacked& unacked = dispatcher_.unacked();
@@ -67,6 +72,7 @@ FlowFacts QueueMeter::flow_facts() const {
   if (messages() > 0) facts.stalled_ms = now - dispatcher_.progress_ms();
   facts.confirm_wait_ms = now - backing_.unsettled_since_ms(now);
   if (core_.ring != nullptr) core_.ring->describe(facts, now);
+  facts.growth = trend_.growth(now, messages(), core_.counts[MessageEvent::kPublish]);
   facts.full = admission_.is_full();
   facts.expiring = core_.state.ready_expiring() != 0;
   facts.had_consumer = dispatcher_.consumers().had_any();
@@ -80,6 +86,10 @@ FlowFacts QueueMeter::flow_facts() const {
     facts.rejected = rules->rejected.summary(now);
     facts.dropped = rules->dropped.summary(now);
     facts.unrouted = rules->unrouted.summary(now);
+    facts.looping = rules->looping.summary(now);
+    for (std::size_t reason = 0; reason < kDeathReasons; ++reason) {
+      facts.discarded[reason] = rules->discarded[reason].summary(now);
+    }
   }
   return facts;
 }

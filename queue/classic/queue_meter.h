@@ -7,6 +7,7 @@
 #include "queue/classic/admission.h"
 #include "queue/classic/dispatcher.h"
 #include "queue/classic/queue_core.h"
+#include "queue/common/backlog_trend.h"
 #include "queue/common/queue_stats.h"
 
 namespace ringtail::queue {
@@ -30,7 +31,7 @@ class QueueMeter {
     const std::uint64_t now = core_.now_ms();
     if (messages() == 0) dispatcher_.note_progress(now);
     if (rates_.due(now)) [[unlikely]]
-      rates_.note(now, totals());
+      begin_step(now);
   }
   QueueStats stats() const;
   FlowFacts flow_facts() const;
@@ -38,6 +39,7 @@ class QueueMeter {
  private:
   using Rates = runtime::Rates<kQueueEvents + 2>;
 
+  void begin_step(std::uint64_t now_ms);
   // What there are rates of (QueueRates).
   Rates::Totals totals() const;
   std::uint64_t head_timestamp() const;
@@ -49,6 +51,7 @@ class QueueMeter {
   Dispatcher& dispatcher_;
   const Admission& admission_;
   Rates rates_;
+  BacklogTrend trend_;
 };
 
 }  // namespace ringtail::queue

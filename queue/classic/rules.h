@@ -2,12 +2,14 @@
 // often they have acted lately.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <limits>
 
 #include "broker/runtime/burst.h"
 #include "broker/runtime/shard.h"
 #include "cluster/metadata/queue_options.h"
+#include "queue/common/dead_letters.h"
 #include "queue/common/features.h"
 
 namespace ringtail::queue {
@@ -16,7 +18,7 @@ namespace ringtail::queue {
 // turn of rounds is some milliseconds.
 inline constexpr std::uint64_t kDropsPerRound = 8'000 / runtime::kRoundsPerTurn;
 
-// Lives in its queue from the first option, or the first message with an expiration, on.
+// Lives in its queue from the first option, message with an expiration, discard or requeue loop on.
 struct Rules {
   static constexpr std::uint64_t kNone = std::numeric_limits<std::uint64_t>::max();
 
@@ -45,6 +47,8 @@ struct Rules {
   runtime::Burst rejected;
   runtime::Burst dropped;
   runtime::Burst unrouted;
+  runtime::Burst looping;
+  std::array<runtime::Burst, kDeathReasons> discarded;
 };
 
 }  // namespace ringtail::queue

@@ -1,12 +1,14 @@
 // What a queue knows about why its messages do not move. These are copies that any thread may use.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "broker/runtime/burst.h"
+#include "queue/common/dead_letters.h"
 #include "queue/common/letters.h"
 
 namespace ringtail::queue {
@@ -68,6 +70,16 @@ struct ReplicaLag {
   Cause cause = Cause::kNone;
 };
 
+// The current period in which a queue's messages, ready or unacknowledged, have become more.
+struct BacklogGrowth {
+  std::uint64_t duration_ms = 0;  // 0: the backlog is not growing
+  std::uint64_t messages = 0;     // the increase
+  std::uint64_t published = 0;
+};
+
+// A message that is requeued more often is in a loop. Quorum queues' default limit is lower.
+inline constexpr std::uint64_t kLoopRequeues = 25;
+
 struct FlowFacts {
   // For how long it has had messages and none was consumed. It starts again with a new master.
   std::uint64_t stalled_ms = 0;
@@ -80,6 +92,12 @@ struct FlowFacts {
   runtime::Burst::Summary rejected;  // by a length limit
   runtime::Burst::Summary dropped;   // from the head, by a length limit
   runtime::Burst::Summary unrouted;  // dead letters that were dropped for want of a target
+  // Messages that were removed without a dead-letter exchange, by DeathReason.
+  std::array<runtime::Burst::Summary, kDeathReasons> discarded = {};
+  // Messages that a stream's retention removed before a consumer got them, once per consumer.
+  runtime::Burst::Summary overtaken = {};
+  runtime::Burst::Summary looping = {};  // requeues of messages beyond kLoopRequeues
+  BacklogGrowth growth = {};
   std::vector<BlockedTarget> blocked_targets;
   // Of every replica but those that still fetch older messages, the master first. Empty below
   // runtime::kMajorityConfirmLevel, and for a queue without mirrors.
