@@ -14,6 +14,7 @@ class ShardTally {
  public:
   explicit ShardTally(std::size_t shards) : parts_(shards) {}
 
+  std::size_t shards() const { return parts_.size(); }
   // Only on that shard.
   void set(ShardId shard, std::uint64_t value) {
     parts_[shard.value].value.store(value, std::memory_order_relaxed);
