@@ -186,12 +186,7 @@ bool SimStream::write(OutChain& chain) {
   if (pending_.empty()) return true;
   pending_write_ = true;
   // Nothing is under way whose arrival would make us go on.
-  if (own().in_flight == 0) {
-    write_event_ = env_.schedule(50 * kMicrosecondNs, SimEventKind::kWork, [this] {
-      write_event_ = {};
-      room_made();
-    });
-  }
+  if (own().in_flight == 0) continue_write_after(50 * kMicrosecondNs);
   return false;
 }
 
@@ -215,16 +210,21 @@ void SimStream::pump(std::size_t limit) {
 }
 
 void SimStream::room_made() {
-  if (finished_ || !pending_write_ || pending_.empty()) return;
-  if (env_.stands()) {
-    // What is not in the kernel yet waits for its process.
-    if (write_event_ != SimEventId{}) return;
-    write_event_ = env_.schedule(0, SimEventKind::kWork, [this] {
-      write_event_ = {};
-      room_made();
-    });
-    return;
-  }
+  if (!env_.stands()) return continue_write();
+  // What is not in the kernel yet waits for its process.
+  if (has_output() && write_event_ == SimEventId{}) continue_write_after(0);
+}
+
+// The event runs only while the process does, even if other events are still held back.
+void SimStream::continue_write_after(std::uint64_t delay_ns) {
+  write_event_ = env_.schedule(delay_ns, SimEventKind::kWork, [this] {
+    write_event_ = {};
+    continue_write();
+  });
+}
+
+void SimStream::continue_write() {
+  if (!has_output()) return;
   pump(connection_->room(side_));
   if (!pending_.empty()) return;
   write_event_ = env_.schedule(0, SimEventKind::kWork, [this] {

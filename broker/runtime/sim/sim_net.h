@@ -133,6 +133,9 @@ class SimStream final : public Stream {
   std::size_t next_read_size();
   // Hands output to "the kernel" until it is full.
   void pump(std::size_t limit);
+  bool has_output() const { return !finished_ && pending_write_ && !pending_.empty(); }
+  void continue_write_after(std::uint64_t delay_ns);
+  void continue_write();
   void written();
   void cancel_events();
   void fail_write();
