@@ -262,7 +262,10 @@ void run_consumer(Scenario& s, Queue& queue) {
     bool left = false;
     Scenario::attempt([&] { left = Subscriber(s, queue, s.endpoint()).run(); });
     const bool stays_away = left && s.chance(0.3);
+    const Ms closed = s.now();
     s.fibers.wait([&] { return stays_away && drains(); }, s.between(20, stays_away ? 6000 : 400));
+    // An MQTT session is taken over at once, even if its last acknowledgement is still in transit.
+    if (s.now() < closed + 20) s.fibers.pass(closed + 20 - s.now());
   }
 }
 
