@@ -48,6 +48,7 @@ amqp::AmqpError unusable_queue(queue::Answer answer, const QueueRecord& queue) {
 
 QueueClient::Notices QueueClient::close(const runtime::Address* notify, queue::RequestId request) {
   closed_ = true;
+  flow_.close();
   Notices notices;
   std::vector<QueueLink*> mirrored;
   for (auto& [qid, link] : links_) {
@@ -134,8 +135,8 @@ void QueueClient::sweep() {
 }
 
 bool QueueClient::has_full_link() const {
-  return std::any_of(links_.begin(), links_.end(),
-                     [](const auto& entry) { return entry.second->full; });
+  return flow_.is_throttled() || std::any_of(links_.begin(), links_.end(),
+                                             [](const auto& entry) { return entry.second->full; });
 }
 
 bool QueueClient::has_unsettled_publishes() const {
@@ -172,10 +173,23 @@ QueueRecordPtr QueueClient::current_record(const QueueRecord& queue) const {
 void QueueClient::flush() {
   if (!closed_ && !changed_.empty()) [[unlikely]]
     follow_masters();
-  if (!closed_) send_batches();
+  if (closed_) return;
+  bool has_settled = false;
+  for (QueueLink* link : dirty_) {
+    has_settled |= send_settlements(*link);
+    link->dirty = false;
+    if (link->publishes.empty()) continue;
+    flow_.add(*link);
+    check_window(*link);
+  }
+  dirty_.clear();
+  // A worker that does not use confirms acknowledges its input right after publishing the result.
+  if (has_settled) flow_.send_unconfirmed_now();
+  flow_.send_admitted();
 }
 
 void QueueClient::send_batches() {
+  flow_.send_all_now();
   for (QueueLink* link : dirty_) {
     send_batches(*link);
     link->dirty = false;
@@ -187,6 +201,15 @@ void QueueClient::send_batches() {
 // publishes take new ones at its end. A waiting link leaves the former to its claims and buffers
 // the latter.
 void QueueClient::send_batches(QueueLink& link) {
+  send_settlements(link);
+  if (link.publishes.empty()) return;
+  flow_.send_now(link);
+  check_window(link);
+}
+
+// Returns whether there were any that remove messages.
+bool QueueClient::send_settlements(QueueLink& link) {
+  const bool removes = link.acks || link.rejects;
   const auto send = [&](auto& batch) {
     if (batch == nullptr) return;
     if (link.waiting()) return batch.reset();
@@ -200,11 +223,7 @@ void QueueClient::send_batches(QueueLink& link) {
   if (link.claims.has_batch() && !link.waiting()) {
     link.claims.commit_in_batches(claim_route(services_, address_, link));
   }
-  if (!link.publishes) return;
-  link.mark_batch();
-  if (link.mirrored() || link.waiting()) link.kept.add(*link.publishes, !link.waiting());
-  send(link.publishes);
-  check_window(link);
+  return removes;
 }
 
 void QueueClient::post(const QueueLink& link, std::unique_ptr<queue::QueueLetter> letter) {
@@ -343,18 +362,11 @@ void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& move
   if (link.kept.has_sent() &&
       (current->vacant() || may_have_forgotten_publishes(*link.record, *current))) {
     // ST3. Once a stream had later publishing ids, it would take the rejected ones for duplicates.
-    if (current->type().is_log && link.publishes != nullptr) {
-      link.mark_batch();
-      link.publishes.reset();
-    }
+    if (current->type().is_log) link.drop_unsent();
     link.kept.clear();
   }
   reject_unbuffered(link);
-  if (link.publishes != nullptr) {
-    link.mark_batch();
-    link.kept.add(*link.publishes, false);
-    link.publishes.reset();
-  }
+  if (!link.publishes.empty()) link.kept.add(*link.take_batch(), false);
   const Qid qid = current->qid;
   link.claims.observe(current);
   auto successor = std::make_unique<QueueLink>(std::move(current));
@@ -382,7 +394,7 @@ void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& move
 // What was published before the queue had mirrors cannot be sent again.
 void QueueClient::reject_unbuffered(QueueLink& link) {
   std::uint64_t up_to = link.next_number - 1;
-  if (link.publishes != nullptr) up_to = link.publishes->first_number - 1;
+  if (!link.publishes.empty()) up_to = link.publishes.first_number() - 1;
   if (!link.kept.empty()) up_to = link.kept.first_number() - 1;
   if (up_to + link.messages.outstanding() < link.next_number) return;
   owner_.on_publishes_lost(link, up_to);
@@ -518,8 +530,7 @@ void QueueClient::stall(QueueLink& link) {
   link.stalled = true;
   if (link.holds_unreported()) return;
   if (link.messages.outstanding() > 0) owner_.on_publishes_lost(link, link.next_number - 1);
-  if (link.publishes != nullptr) link.mark_batch();
-  link.publishes.reset();
+  link.drop_unsent();
   link.settle(link.next_number - 1);
   if (std::exchange(link.full, false)) owner_.on_full_links_changed(-1);
 }
@@ -619,7 +630,7 @@ void QueueClient::end_link(QueueLink& link) {
   if (own->mirrored() || (own->next_number > 1 && !is_deleted(*own))) {
     // Numbering continues, because a master may have received the rejected publishes. The queue may
     // have one even if this node has not heard that it is mirrored.
-    if (own->publishes != nullptr) own->mark_batch();
+    own->drop_unsent();
     own->settle(own->next_number - 1);
     QueueLink& successor = add_link(own->record);
     successor.first_consumer = next_consumer_;
@@ -637,7 +648,7 @@ void QueueClient::retire(std::unique_ptr<QueueLink> link) {
   link->heir = nullptr;
   link->claims = {};
   link->ack_timeout_ms = 0;
-  link->publishes.reset();
+  link->publishes.clear();
   link->acks.reset();
   link->rejects.reset();
   link->requeues.reset();

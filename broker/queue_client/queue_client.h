@@ -24,6 +24,7 @@
 #include "broker/queue_client/link_index.h"
 #include "broker/queue_client/master_barrier.h"
 #include "broker/queue_client/peers.h"
+#include "broker/queue_client/publish_flow.h"
 #include "broker/queue_client/queue_link.h"
 #include "broker/queue_client/traffic.h"
 #include "broker/runtime/shard.h"
@@ -42,6 +43,7 @@ struct QueueClientServices {
   Departures& departures;
   Traffic& traffic;
   MasterBarrier& barrier;
+  WorkBudget& budget;
 };
 
 enum class ErrorCause : std::uint8_t {
@@ -60,7 +62,8 @@ class QueueClientOwner : public runtime::TurnTask {
   virtual void on_reply_handled() = 0;
   virtual void on_failover_handled() = 0;
 
-  // One more (+1) or one less (-1) link has a full publish window.
+  // One more (+1) or one less (-1) link has a full publish window, or the session waits for the
+  // work budget.
   virtual void on_full_links_changed(int change) = 0;
   virtual void on_acks_sent(const QueueLink& link, std::size_t count) = 0;
   // Links are about to be replaced or destroyed.
@@ -121,6 +124,7 @@ class QueueClient {
   bool has_full_link() const;
   bool has_unsettled_publishes() const;
   queue::ConsumerId new_consumer_id() { return next_consumer_++; }
+  void settle(QueueLink& link, std::uint64_t up_to) { flow_.settle(link, up_to); }
   // Lifts the backpressure of a link whose window has room again.
   void reopen(QueueLink& link);
   // Destroys a retired link if its last delivery has been settled.
@@ -134,9 +138,10 @@ class QueueClient {
     dirty_.push_back(&link);
     schedule_flush();
   }
-  // Follows new masters and sends all batches. May close the client.
+  // Follows new masters, and sends settlements and the publishes that the work budget admits. May
+  // close the client.
   void flush();
-  // Sends the batches only.
+  // Sends all batches, whatever the budget.
   void send_batches();
   // Drops idle links to deleted queues, if there are many links.
   void sweep();
@@ -211,6 +216,7 @@ class QueueClient {
   QueueLink& add_link(const QueueRecordPtr& record);
   void update_state(QueueLink& link);
   void send_batches(QueueLink& link);
+  bool send_settlements(QueueLink& link);
   void check_window(QueueLink& link);
   std::vector<QueueLink*> links_to(runtime::NodeId node);
   QueueRecordPtr current_record(const cluster::metadata::QueueRecord& queue) const;
@@ -246,6 +252,7 @@ class QueueClient {
   std::unique_ptr<Retired> retired_;  // null: no link has ever ended
   std::size_t sweep_at_ = 64;
   std::vector<QueueLink*> dirty_;
+  PublishFlow flow_{services_, owner_, address_};
   std::vector<runtime::Qid> changed_;  // queues whose records have changed in this turn
 };
 

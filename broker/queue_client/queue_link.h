@@ -14,6 +14,7 @@
 #pragma once
 
 #include <algorithm>
+#include <boost/intrusive/list.hpp>
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -21,6 +22,8 @@
 
 #include "broker/queue_client/delivery_claims.h"
 #include "broker/queue_client/resend_buffer.h"
+#include "broker/queue_client/unsent_publishes.h"
+#include "broker/queue_client/work_budget.h"
 #include "broker/runtime/credit.h"
 #include "broker/runtime/fifo.h"
 #include "broker/runtime/ids.h"
@@ -58,15 +61,17 @@ struct QueueLink {
 
   // --- publishing: numbers from 1 without a gap ---
   std::uint64_t next_number = 1;
-  std::unique_ptr<queue::Publish> publishes;  // this turn's
-  std::size_t last_batch = 16;                // size of the batch before, to reserve by
-  std::uint64_t batch_bytes = 0;
+  UnsentPublishes publishes;
+  using Hook = boost::intrusive::list_member_hook<
+      boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
+  Hook in_flow;  // see PublishFlow
   runtime::Window messages{runtime::kPublishWindowMessages};
   runtime::Window bytes{runtime::kPublishWindowBytes};
   // Up to which number each posted batch reaches, and the byte position there.
   struct Mark {
     std::uint64_t number;
     std::uint64_t bytes;
+    WorkCharge charge = {};
   };
   runtime::BusyFifo<Mark> marks;
   // Confirm sequence of each unsettled publish from number `confirm_from` on; 0 for one that
@@ -128,10 +133,15 @@ struct QueueLink {
     return consumers == 0 && unacked == 0 && messages.outstanding() == 0 && !dirty;
   }
 
-  // The batch of this turn has gone, or would have, but for waiting.
-  void mark_batch() {
-    last_batch = publishes->messages.size();
-    marks.push_back({next_number - 1, bytes.position()});
+  // See UnsentPublishes::take(). The batch stays in the windows until it is settled.
+  std::unique_ptr<queue::Publish> take_batch(std::uint64_t cost_max = UINT64_MAX) {
+    std::unique_ptr<queue::Publish> batch = publishes.take(cost_max);
+    marks.push_back(
+        {batch->first_number + batch->messages.size() - 1, bytes.position() - publishes.bytes()});
+    return batch;
+  }
+  void drop_unsent() {
+    if (!publishes.empty()) take_batch();
   }
   // All up to this number is settled; the confirms are somebody else's.
   void settle(std::uint64_t up_to) {
@@ -145,7 +155,6 @@ struct QueueLink {
   // What was published on `former` and is not settled is this line's. Numbers go on.
   void take_publishes(QueueLink& former) {
     next_number = former.next_number;
-    last_batch = former.last_batch;
     messages = former.messages;
     bytes = former.bytes;
     marks = std::move(former.marks);

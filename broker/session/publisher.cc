@@ -554,17 +554,15 @@ void Publisher::send_unrouted(const queue::MessageRef& message, bool mandatory, 
 }
 
 void Publisher::enqueue(QueueLink& link, queue::MessageRef message, PublishId id) {
-  if (!link.publishes) {
+  if (link.publishes.empty() || link.in_flow.is_linked()) {
     link.may_be_outdated =
         !knows_all_bindings() || (link.may_be_outdated && link.messages.outstanding() > 0);
-    link.publishes = std::make_unique<queue::Publish>(link.record->qid);
-    link.publishes->first_number = link.next_number;
-    link.publishes->messages.reserve(link.last_batch);
+    if (link.publishes.empty()) link.publishes.begin(link.record->qid, link.next_number);
     queues_.mark_dirty(link);
   }
   link.messages.sent(1);
   link.bytes.sent(message->footprint());
-  link.publishes->messages.push_back(std::move(message));
+  link.publishes.add(std::move(message));
   if (id != 0 || !link.confirm_sequences.empty()) {
     if (link.confirm_sequences.empty()) link.confirm_from = link.next_number;
     link.confirm_sequences.push_back(id);
@@ -596,7 +594,7 @@ void Publisher::settled(queue::Settled& letter) {
       rejects_for_lack_of_replicas(context_.services.view, *link->record)) {
     note_drop(*link, kBelowMinimum);
   }
-  link->settle(up_to);
+  queues_.settle(*link, up_to);
   // A deleted queue settles everything, but it may have been replaced before these were routed.
   if (link->may_be_outdated && (letter.missing || queues_.is_deleted(*link))) [[unlikely]] {
     publishes_lost(*link, up_to);

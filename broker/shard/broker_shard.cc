@@ -162,6 +162,7 @@ struct BrokerShard::Parts {
   PeerCalls peer_calls{shard, peers};
   Departures departures{shard, metadata.store(), peers};
   MasterBarrier master_barrier{shard, metadata.store(), peers};
+  WorkBudget work_budget{shard};
   LinkIndex links{[this] { link_added(); }};
   ReplyRouter replies{shard, shards, peers};
   std::array<LoginAttempts, runtime::kProtocols> login_attempts;
@@ -241,7 +242,8 @@ SessionServices BrokerShard::Parts::session_services(Protocol protocol) {
   const TopologyServices topology = topology_services(protocol);
   return {topology,
           protocol,
-          {shard, metadata.store(), peers, links, departures, topology.traffic, master_barrier},
+          {shard, metadata.store(), peers, links, departures, topology.traffic, master_barrier,
+           work_budget},
           alarms,
           authenticator,
           body_turns,
