@@ -102,6 +102,11 @@ void Router::add(const Route& route) {
   routes_.push_back({route, std::move(pattern.segments)});
 }
 
+void Router::add_scan(Route route) {
+  route.scans = true;
+  add(route);
+}
+
 std::vector<Route> Router::routes() const {
   std::vector<Route> all;
   all.reserve(routes_.size());

@@ -53,6 +53,7 @@ struct Route {
   Handler handler;
   RouteHelp help;
   std::size_t body_limit = kBodyMax;
+  bool scans = false;  // see Router::add_scan()
 };
 
 // Made before the server starts, then read by its threads.
@@ -61,6 +62,9 @@ class Router {
   Router(Gateway& gateway, const NodeFacts& facts) : gateway_(gateway), facts_(facts) {}
 
   void add(const Route& route);
+  // For a route that searches messages for up to some seconds. Its first open part is a vhost. Few
+  // such requests run at a time, so that they cannot take all workers.
+  void add_scan(Route route);
   std::vector<Route> routes() const;
   // Of a node whose app is stopped: these are all users that there are, and what it has no route
   // for is answered with 503.

@@ -121,12 +121,12 @@ Response browse_queue(Call& call) {
 }  // namespace
 
 void add_browse_routes(Router& router) {
-  router.add({"GET", "/api/queues/{vhost}/{queue}/messages", Access::kVhost, browse_queue,
-              own_route("Returns a page of ready messages and leaves them unchanged",
-                        "Needs the read permission. Parameters: `count` (default 20, at most "
-                        "1,000), `after`, `skip`, `truncate` (default 50,000) and `encoding` "
-                        "(`auto` or `base64`). Returns `messages`, `next`, `skipped` and "
-                        "`messages_ready`; see [Browsing and moves](#browsing-and-moves).")});
+  router.add_scan({"GET", "/api/queues/{vhost}/{queue}/messages", Access::kVhost, browse_queue,
+                   own_route("Returns a page of ready messages and leaves them unchanged",
+                             "Needs the read permission. Parameters: `count` (default 20, at most "
+                             "1,000), `after`, `skip`, `truncate` (default 50,000) and `encoding` "
+                             "(`auto` or `base64`). Returns `messages`, `next`, `skipped` and "
+                             "`messages_ready`; see [Browsing and moves](#browsing-and-moves).")});
 }
 
 }  // namespace ringtail::broker::http

@@ -282,13 +282,13 @@ Response cancel_delayed_messages(Call& call) {
 }  // namespace
 
 void add_delayed_message_routes(Router& router) {
-  router.add({"GET", "/api/exchanges/{vhost}/{exchange}/delayed", Access::kVhost,
-              list_delayed_messages,
-              own_route("Lists [delayed messages](#delayed-messages)",
-                        "Needs the read permission. Parameters: `count` (default 20, at most "
-                        "1,000), `message_id` and `after`. Returns `messages`, `next`, and the "
-                        "exchange's total as `messages_delayed`.")});
-  router.add(
+  router.add_scan(
+      {"GET", "/api/exchanges/{vhost}/{exchange}/delayed", Access::kVhost, list_delayed_messages,
+       own_route("Lists [delayed messages](#delayed-messages)",
+                 "Needs the read permission. Parameters: `count` (default 20, at most "
+                 "1,000), `message_id` and `after`. Returns `messages`, `next`, and the "
+                 "exchange's total as `messages_delayed`.")});
+  router.add_scan(
       {"POST", "/api/exchanges/{vhost}/{exchange}/delayed/cancel", Access::kVhost,
        cancel_delayed_messages,
        own_route(

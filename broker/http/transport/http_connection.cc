@@ -11,12 +11,21 @@ namespace {
 
 constexpr std::string_view kContinueLine = "HTTP/1.1 100 Continue\r\n\r\n";
 
-Response too_many_uploads() {
-  Response response = failure(503, "service_unavailable",
-                              "the bodies of requests in progress exceed " +
-                                  std::to_string(kBufferedBodiesMax) + " bytes; try again later");
+Response try_again_later(const std::string& why) {
+  Response response = failure(503, "service_unavailable", why + "; try again later");
   response.headers.emplace_back("Retry-After", "1");
   return response;
+}
+
+Response too_many_uploads() {
+  return try_again_later("the bodies of requests in progress exceed " +
+                         std::to_string(kBufferedBodiesMax) + " bytes");
+}
+
+Response too_many_scans() {
+  return try_again_later("too many requests wait to search messages: the limit is " +
+                         std::to_string(kScansWaitingPerVhostMax) + " per vhost and " +
+                         std::to_string(kScansWaitingMax) + " per node");
 }
 
 }  // namespace
@@ -150,10 +159,12 @@ void HttpConnection::read_head() {
 void HttpConnection::authorise() {
   begun_ = services_.responder.authorise(reader_.current());
   refused_ = begun_.refused.has_value();
-  if (refused_ || request_complete_) compute_answer();
+  scans_ = !refused_ && begun_.route->scans;
+  if (refused_ || (request_complete_ && !scans_)) compute_answer();
 }
 
 void HttpConnection::authorised() {
+  if (scans_ && request_complete_) return start_scan();
   if (refused_ || request_complete_) return send_answer();
   transition(State::kBody);
   send(reader_.current().expects_continue ? kContinueLine : "", &HttpConnection::read_body);
@@ -168,7 +179,20 @@ void HttpConnection::read_body() {
   }
   if (progress == RequestReader::Progress::kNeedMore) return receive(&HttpConnection::read_body);
   request_complete_ = true;
-  on_worker(&HttpConnection::compute_answer, &HttpConnection::send_answer);
+  if (!scans_) return on_worker(&HttpConnection::compute_answer, &HttpConnection::send_answer);
+  transition(State::kWorking);
+  stream_->cancel_close();
+  start_scan();
+}
+
+// A stopping server does not work off the scans that wait.
+void HttpConnection::start_scan() {
+  const bool accepted = services_.workers.submit_scan(begun_.parts.front(), [this] {
+    if (services_.stopping) begun_.refused = try_again_later("the node is stopping");
+    compute_answer();
+    services_.loop->post([this] { send_answer(); });
+  });
+  if (!accepted) refuse(too_many_scans());
 }
 
 // On a worker.

@@ -9,6 +9,12 @@ namespace ringtail::broker::http {
 // Threads that work on requests. They mostly wait for shards, and what they compute shall leave the
 // cores to them.
 inline constexpr std::size_t kThreads = 8;
+// Requests that scan a queue's messages. They get at most half of a server's threads.
+inline constexpr std::size_t kScansRunningMax = 4;
+inline constexpr std::size_t kScansRunningPerVhostMax = 2;
+// Those that wait cannot be closed to make room for other connections.
+inline constexpr std::size_t kScansWaitingMax = 256;
+inline constexpr std::size_t kScansWaitingPerVhostMax = 64;
 // Further threads if there are external back ends. No more than these wait for them.
 inline constexpr std::size_t kAuthWaitersMax = 32;
 // Those of the local socket, which no client of a port can hold up: a command of the operator that
