@@ -141,6 +141,7 @@ std::span<const Command> user_commands();
 std::span<const Command> access_commands();
 std::span<const Command> explain_commands();
 std::span<const Command> explain_queue_commands();
+std::span<const Command> usage_commands();
 std::span<const Command> vhost_commands();
 std::span<const Command> policy_commands();
 std::span<const Command> parameter_commands();

@@ -117,6 +117,7 @@ constexpr std::array kOptions = {
     Option{"exchange", 0, true, false},
     Option{"routing-key", 0, true, false},
     Option{"stalled-after", 0, true, false},
+    Option{"by", 0, true, false},
     Option{"no-password", 0, false, false},
     Option{"http", 0, false, false},
     Option{"to", 0, true, false},

@@ -75,6 +75,7 @@ std::vector<const Command*> all_commands(std::string_view program) {
   }
   add(stop_commands());
   add(explain_queue_commands());
+  add(usage_commands());
   add(stream_commands());
   add(stream_client_commands());
   add(backup_commands());

@@ -2,6 +2,8 @@
 // so that its dashboards and alerts work; what only this broker has begins with "ringtail_".
 #pragma once
 
+#include <set>
+#include <string>
 #include <vector>
 
 #include "broker/http/call.h"
@@ -18,6 +20,11 @@ void write_connections(MetricsText& text, const Traffic& traffic,
 
 // --- lag.cc: replicas that are behind their masters ---
 void write_replica_lag(MetricsText& text, Call& call, const std::vector<QueueSample>& queues);
+
+// --- usage.cc: disk, memory and load by vhost and queue, holds and discarded messages ---
+// `vhosts`: only these; empty: all.
+void write_usage(MetricsText& text, Call& call, const std::vector<QueueSample>& queues,
+                 const std::set<std::string, std::less<>>& vhosts);
 
 // --- streams.cc ---
 void write_streams(MetricsText& text, const std::vector<QueueSample>& queues);

@@ -12,13 +12,10 @@
 #include "broker/shard/broker_shard.h"
 #include "broker/shard/disk_monitor.h"
 #include "broker/topology/definition_budget.h"
-#include "cluster/metadata/placement/quorum_group.h"
 #include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::broker::http {
 
-using cluster::metadata::MirrorMode;
-using cluster::metadata::Mirrors;
 using cluster::metadata::QueueMember;
 
 namespace {
@@ -28,34 +25,29 @@ void add_all(std::array<std::uint64_t, Size>& to, const std::array<std::uint64_t
   for (std::size_t i = 0; i < Size; ++i) to[i] += more[i];
 }
 
-std::uint64_t copies_wanted(const Mirrors& wish, std::uint64_t nodes) {
-  switch (wish.mode) {
-    case MirrorMode::kAll:
-      return nodes;
-    case MirrorMode::kExactly:
-      return std::min(wish.count, nodes);
-    case MirrorMode::kNodes:
-      return wish.nodes.size();
-    case MirrorMode::kMajority:
-      return nodes / 2 + 1;
+void count_discards(QueueSample& sample, const queue::FlowFacts& flow) {
+  if (sample.row.record->internal()) return;
+  for (std::size_t reason = 0; reason < queue::kDeathReasons; ++reason) {
+    sample.discarded[reason] = flow.discarded[reason].count;
   }
-  return nodes;
+  std::uint64_t& lost = sample.discarded[queue::kDeathReasons];
+  lost = flow.unrouted.count;
+  for (const queue::BlockedTarget& target : flow.blocked_targets) lost += target.dropped.count;
+  sample.discarded.back() = flow.overtaken.count;
 }
 
-void count_copies(QueueSample& sample, std::uint64_t nodes, std::uint64_t staying) {
+void count_copies(QueueSample& sample, const std::vector<cluster::metadata::PlacementNode>& nodes) {
   const cluster::metadata::QueueRecord& queue = *sample.row.record;
-  if (queue.view == nullptr) return;
-  const auto wish = cluster::metadata::wanted_mirrors(queue.options, queue.policy.get());
-  if (!wish) return;  // a queue that was moved keeps its view
+  const auto wanted = replicas_wanted(queue, nodes);
+  if (!wanted) return;
   for (const QueueMember& member : queue.view->members) {
     if (member.ended) continue;
     ++sample.copies;
     if (member.in_sync) ++sample.in_sync;
   }
-  sample.wanted = copies_wanted(*wish, wish->mode == MirrorMode::kAll ? staying : nodes);
+  sample.wanted = *wanted;
   sample.minimum = wanted_in_sync(queue.options, queue.policy.get());
   sample.minimum = std::max<std::uint64_t>(sample.minimum, queue.view->quorum);
-  if (queue.view->group_size != 0) sample.wanted = replicas_of(*queue.view, nodes);
 }
 
 }  // namespace
@@ -119,8 +111,8 @@ std::vector<QueueSample> sample_queues(Call& call) {
       call,
       [&some](const queue::ServedQueue& queue) {
         some.push_back({{.record = queue.shared_record(), .stats = queue.stats(), .known = true}});
-        if (queue.record().view == nullptr && !queue.record().type().is_log) return;
         queue::FlowFacts flow = queue.flow_facts();
+        count_discards(some.back(), flow);
         some.back().lag = std::move(flow.replicas);
         some.back().row.stream = flow.stream;
       },
@@ -128,10 +120,9 @@ std::vector<QueueSample> sample_queues(Call& call) {
         std::move(some.begin(), some.end(), std::back_inserter(samples));
         some.clear();
       });
-  const auto nodes = ClusterNodes(call).data_nodes();
-  const auto staying = static_cast<std::uint64_t>(
-      std::count_if(nodes.begin(), nodes.end(), [](const auto& node) { return !node.leaving; }));
-  for (QueueSample& sample : samples) count_copies(sample, nodes.size(), staying);
+  const ClusterNodes cluster(call);
+  const auto nodes = cluster.data_nodes();
+  for (QueueSample& sample : samples) count_copies(sample, nodes);
   return samples;
 }
 

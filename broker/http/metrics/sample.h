@@ -18,6 +18,10 @@
 
 namespace ringtail::broker::http {
 
+// The labels of QueueSample::discarded: the four of queue::DeathReason, and then two more.
+inline constexpr std::array<const char*, queue::kDeathReasons + 2> kDiscardReasons = {
+    "rejected", "expired", "maxlen", "delivery_limit", "dead_letter_lost", "retention"};
+
 struct QueueSample {
   QueueRow row;
   // Of a mirrored one: how many have it, in all and of those that have everything; how many are to,
@@ -27,6 +31,7 @@ struct QueueSample {
   std::uint64_t wanted = 0;
   std::uint64_t minimum = 0;
   std::vector<queue::ReplicaLag> lag = {};
+  std::array<std::uint64_t, kDiscardReasons.size()> discarded = {};  // in the current bursts
 };
 
 struct ConnectionSample {

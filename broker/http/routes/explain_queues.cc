@@ -13,9 +13,11 @@
 #include "broker/http/router.h"
 #include "broker/http/routes/routes.h"
 #include "broker/http/views/client_names.h"
+#include "broker/http/views/incidents.h"
 #include "broker/http/views/queue_facts.h"
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/unroutable_rows.h"
+#include "broker/http/views/usage_rows.h"
 #include "broker/runtime/text/parse_number.h"
 #include "cluster/metadata/views/queue_view.h"
 
@@ -69,8 +71,10 @@ void name_clients(Call& call, Json& rows, const char* text) {
 
 // --- one queue ---
 
-Json findings_json(const FactReader& reader, QueueFacts facts, std::uint64_t stalled_after_ms) {
+Json findings_json(const FactReader& reader, const cluster::metadata::QueueRecord& queue,
+                   QueueFacts facts, std::uint64_t stalled_after_ms) {
   facts.alarms = reader.alarms();
+  facts.holds = reader.holds_of(queue);
   Json findings = Json::array();
   for (const Finding& one : explain(facts, stalled_after_ms)) findings.push_back(finding_json(one));
   return findings;
@@ -81,12 +85,25 @@ Json findings_from_master(Call& call, FactReader& reader,
                           const cluster::metadata::QueueRecord& queue,
                           std::uint64_t stalled_after_ms) {
   if (auto facts = reader.served_here(queue)) {
-    return findings_json(reader, std::move(*facts), stalled_after_ms);
+    return findings_json(reader, queue, std::move(*facts), stalled_after_ms);
   }
   const ClusterNode* const home = reader.nodes().find(queue.home);
   if (home == nullptr || home->own) return {};
   const auto share = call.ask_node(home->name);
   return share && share->status == 200 && share->json.is_array() ? share->json : Json();
+}
+
+// A master of an earlier release knows nothing of holds.
+void add_missing_holds(const std::vector<HoldFacts>& holds, Json& findings) {
+  const auto later = std::find_if(findings.begin(), findings.end(), [](const Json& one) {
+    return !one.value("problem", false) ||
+           cause_named(one.value("cause", "")).value_or(Cause::kOk) >= Cause::kPublishersHeld;
+  });
+  if (later != findings.end() && later->value("cause", "") == name_of(Cause::kPublishersHeld))
+    return;
+  Json missing = Json::array();
+  for (const HoldFacts& hold : holds) missing.push_back(finding_json(finding_of_hold(hold)));
+  findings.insert(later, missing.begin(), missing.end());
 }
 
 Response get_explanation(Call& call) {
@@ -105,8 +122,9 @@ Response get_explanation(Call& call) {
     if (!facts.replicas.down && call.silent_nodes().empty()) read_figures(call, std::array{&row});
     if (row.gone) return not_found();
     if (row.known) facts.stats = row.stats;
-    findings = findings_json(reader, std::move(facts), stalled_after_ms);
+    findings = findings_json(reader, *row.record, std::move(facts), stalled_after_ms);
   }
+  add_missing_holds(reader.holds_of(*row.record), findings);
   name_clients(call, findings, "text");
   const Json& first = findings.front();
   return json_response({{"vhost", row.record->vhost},
@@ -240,6 +258,18 @@ void add_unreported_queues(Call& call, const FactReader& reader,
   for (const Problem& problem : problems) list.add(problem);
 }
 
+Json alarms_json(const std::vector<AlarmFacts>& alarms) {
+  Json rows = Json::array();
+  for (const AlarmFacts& alarm : alarms) {
+    const Finding finding = finding_of_alarm(alarm);
+    rows.push_back({{"node", alarm.node},
+                    {"resource", alarm.memory ? "memory" : "disk"},
+                    {"summary", finding.text},
+                    {"advice", finding.advice}});
+  }
+  return rows;
+}
+
 Response problems_response(Call& call, const std::string& vhost) {
   if (asks_for_clients(call)) return json_response(clients_here(call));
   std::uint64_t stalled_after_ms = 0;
@@ -261,9 +291,9 @@ Response problems_response(Call& call, const std::string& vhost) {
   add_unreported_queues(call, reader, names, reporters, list);
   Json answer = list.json();
   name_clients(call, answer["queues"], "summary");
-  answer["complete"] = std::ranges::all_of(reader.nodes().all(), [&](const ClusterNode& node) {
-    return !node.running || node.witness || reporters.contains(node.name);
-  });
+  answer["alarms"] = alarms_json(reader.alarms());
+  put_holds(answer, reader.holds(), vhosts);
+  answer["complete"] = have_all_reported(reader.nodes(), reporters);
   return json_response(answer);
 }
 
@@ -278,9 +308,11 @@ void add_queue_explanation_routes(Router& router) {
               get_explanation,
               own_route("[Explains](#explanations) why a queue is stuck",
                         "Parameter: `stalled_after`, in seconds.")});
-  router.add({"GET", "/api/flow-problems", Access::kManagement, list_flow_problems,
-              own_route("Lists [stuck queues and unroutable publishes](#explanations)",
-                        "Parameter: `stalled_after`, in seconds.")});
+  router.add(
+      {"GET", "/api/flow-problems", Access::kManagement, list_flow_problems,
+       own_route(
+           "Lists [alarms, holds, queues with problems and unroutable publishes](#explanations)",
+           "Parameter: `stalled_after`, in seconds.")});
   router.add({"GET", "/api/flow-problems/{vhost}", Access::kVhostVisible, flow_problems_of_vhost,
               own_route("Lists the flow problems of a virtual host",
                         "Parameter: `stalled_after`, in seconds.")});

@@ -40,13 +40,15 @@ Response scrape(Call& call, Detail detail) {
     return !queue.row.record->delays;
   });
   std::vector<ConnectionSample> connections = sample_connections(call, text.per_object());
-  if (text.per_object()) keep_vhosts(named(call.request(), "vhost"), queues, connections);
+  const Names vhosts = text.per_object() ? named(call.request(), "vhost") : Names();
+  keep_vhosts(vhosts, queues, connections);
   write_node(text, call, node, static_cast<std::size_t>(served));
   write_auth_backends(text, call);
   write_global(text, node);
   write_tls(text);
   write_queues(text, node.traffic, queues);
   write_streams(text, queues);
+  write_usage(text, call, queues, vhosts);
   write_replica_lag(text, call, queues);
   write_connections(text, node.traffic, connections);
   if (text.detailed()) write_cluster(text, call);

@@ -203,6 +203,7 @@ void add_routes(Router& router) {
   add_parameter_routes(router);
   add_queue_routes(router);
   add_queue_explanation_routes(router);
+  add_usage_routes(router);
   add_message_routes(router);
   add_browse_routes(router);
   add_delayed_message_routes(router);

@@ -111,6 +111,8 @@ void put_mirrors(Json& json, const QueueRecord& queue, const ClusterNodes& nodes
   if (queue.view == nullptr) return;
   json["recoverable_slaves"] = Json::array();
   json["epoch"] = queue.view->epoch;
+  if (const auto wanted = replicas_wanted(queue, nodes.data_nodes()))
+    json["replicas_wanted"] = *wanted;
   json["confirm_mode"] = confirm_mode_of(queue);
   if (queue.view->quorum > 0) json["members_required"] = queue.view->quorum;
   if (queue.view->loss.epoch() != 0) {

@@ -26,6 +26,7 @@ void add_policy_routes(Router& router);
 void add_parameter_routes(Router& router);
 void add_queue_routes(Router& router);
 void add_queue_explanation_routes(Router& router);
+void add_usage_routes(Router& router);
 void add_message_routes(Router& router);
 void add_browse_routes(Router& router);
 void add_delayed_message_routes(Router& router);

@@ -7,6 +7,9 @@
 #include <tuple>
 #include <utility>
 
+#include "broker/http/views/incidents.h"
+#include "broker/http/views/phrases.h"
+
 namespace ringtail::broker::http {
 
 namespace {
@@ -15,87 +18,25 @@ using queue::BlockedTarget;
 using queue::ConsumerStats;
 using queue::HolderState;
 
-constexpr std::array<std::string_view, 31> kCauseNames = {"needs_promotion",
-                                                          "down",
-                                                          "no_majority",
-                                                          "damaged",
-                                                          "below_minimum",
-                                                          "confirms_waiting",
-                                                          "alarm",
-                                                          "paused",
-                                                          "keys_full",
-                                                          "rejecting",
-                                                          "dropping",
-                                                          "dead_letter_target",
-                                                          "requeued",
-                                                          "held",
-                                                          "not_reading",
-                                                          "no_credit",
-                                                          "single_active",
-                                                          "no_consumer",
-                                                          "not_delivering",
-                                                          "retry_limit",
-                                                          "no_room",
-                                                          "look_ahead",
-                                                          "retrying",
-                                                          "groups_blocked",
-                                                          "ok",
-                                                          "auto_ack",
-                                                          "duplicates",
-                                                          "arguments",
-                                                          "replica_down",
-                                                          "replica_lag",
-                                                          "incomplete"};
+constexpr std::array<std::string_view, 35> kCauseNames = {
+    "needs_promotion",  "down",           "no_majority",     "damaged",     "below_minimum",
+    "confirms_waiting", "alarm",          "publishers_held", "paused",      "keys_full",
+    "rejecting",        "discarding",     "retention",       "dropping",    "dead_letter_target",
+    "requeued",         "held",           "not_reading",     "no_credit",   "single_active",
+    "no_consumer",      "not_delivering", "retry_limit",     "growing",     "no_room",
+    "look_ahead",       "retrying",       "groups_blocked",  "ok",          "auto_ack",
+    "duplicates",       "arguments",      "replica_down",    "replica_lag", "incomplete"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kIncomplete) + 1);
 
-// Rejections and drops that ended longer ago are only noted.
-constexpr std::uint64_t kOngoingMs = 15'000;
 // A confirm is slow after `stalled_after_ms`, but within these bounds.
 constexpr std::uint64_t kSlowConfirmMinMs = 1000;
 constexpr std::uint64_t kSlowConfirmMaxMs = 5000;
 constexpr std::size_t kClientsNamedMax = 5;
 constexpr std::size_t kTargetsNamedMax = 5;
 
-// "1 message", "2,000 messages".
-std::string quantity(std::uint64_t count, std::string_view noun) {
-  return fmt::format("{} {}{}", fmt::group_digits(count), noun, count == 1 ? "" : "s");
-}
-
-std::string_view by_number(std::uint64_t count, std::string_view one, std::string_view many) {
-  return count == 1 ? one : many;
-}
-
-// Rounded down, in the largest unit of which there are two.
-std::string time_span(std::uint64_t ms) {
-  const std::uint64_t seconds = ms / 1000;
-  if (seconds == 0) return "less than a second";
-  if (seconds < 120) return quantity(seconds, "second");
-  if (seconds / 60 < 120) return quantity(seconds / 60, "minute");
-  if (seconds / 3600 < 48) return quantity(seconds / 3600, "hour");
-  return quantity(seconds / 86'400, "day");
-}
-
-std::string in_the_last(const runtime::Burst::Summary& burst) {
-  return "in the last " + (burst.first_ms_ago < 2000 ? "2 seconds" : time_span(burst.first_ms_ago));
-}
-
-bool is_ongoing(const runtime::Burst::Summary& burst) {
-  return burst.count > 0 && burst.last_ms_ago < kOngoingMs;
-}
-
 // Whether the queue rejects publishes with new deduplication keys.
 bool is_out_of_keys(const queue::FeatureStats& stats) {
   return stats.keys_refused > 0 && stats.deduplication_keys >= runtime::kDeduplicationKeysMax;
-}
-
-// "a", "a and b", "a, b and c".
-std::string enumeration(const std::vector<std::string>& names, std::string_view last_joint) {
-  std::string text;
-  for (std::size_t at = 0; at < names.size(); ++at) {
-    if (at > 0) text += at + 1 == names.size() ? fmt::format(" {} ", last_joint) : ", ";
-    text += names[at];
-  }
-  return text;
 }
 
 std::string exchange_phrase(std::string_view name) {
@@ -146,15 +87,17 @@ class Explainer {
 
   std::vector<Finding> run() && {
     explain_replicas();
-    explain_alarms();
+    explain_blocks();
     if (facts_.stats && !facts_.replicas.down && is_stream()) {
       explain_confirms();
       explain_stream();
     } else if (facts_.stats && !facts_.replicas.down) {
       explain_confirms();
       explain_limits();
+      add_discard_findings(flow_, facts_.mqtt_session, findings_);
       explain_dead_letters();
       if (!facts_.internal) explain_consumption();
+      if (!facts_.internal) explain_trends();
       explain_waiting();
       explain_groups();
       explain_deduplication();
@@ -266,13 +209,20 @@ class Explainer {
     }
   }
 
-  void explain_alarms() {
-    for (const AlarmFacts& alarm : facts_.alarms) {
-      add(Cause::kAlarm, true,
-          fmt::format("A {} alarm on node {} blocks publishers on all nodes.",
-                      alarm.memory ? "memory" : "disk", alarm.node),
-          alarm.memory ? "Consume or purge messages, or raise the memory watermark."
-                       : "Free disk space on that node.");
+  void explain_blocks() {
+    for (const AlarmFacts& alarm : facts_.alarms) findings_.push_back(finding_of_alarm(alarm));
+    for (const HoldFacts& hold : facts_.holds) findings_.push_back(finding_of_hold(hold));
+  }
+
+  // A stall that is already explained also explains a loop and a growing backlog.
+  void explain_trends() {
+    if (is_stalled()) return;
+    if (auto loop = finding_of_loop(flow_.looping, is_retrying())) {
+      findings_.push_back(std::move(*loop));
+    }
+    if (facts_.features.paused || waits_by_design()) return;
+    if (auto growth = finding_of_growth(flow_.growth, stalled_after_ms_)) {
+      findings_.push_back(std::move(*growth));
     }
   }
 
@@ -629,9 +579,11 @@ class Explainer {
   }
 
   // Reading removes nothing from a stream, so neither its messages nor a slow consumer are a
-  // problem of the stream.
+  // problem of the stream, until retention overtakes the consumer.
   void explain_stream() {
-    if (has_problem()) return;
+    const bool troubled = has_problem();
+    if (auto loss = finding_of_retention(flow_.overtaken)) findings_.push_back(std::move(*loss));
+    if (troubled) return;
     add(Cause::kOk, false,
         fmt::format("The stream has {} and {}.", quantity(stats_.messages_ready, "message"),
                     quantity(stats_.consumers, "consumer")));
@@ -661,8 +613,6 @@ class Explainer {
         fmt::format("Node {} reports only the queue's counts, so a cause may be missing.", node));
   }
 
-  static constexpr const char* kRequeueAdvice =
-      "Check the consumers' logs. A delivery limit removes messages that always fail.";
   static constexpr const char* kRouteAdvice =
       "Declare the dead-letter exchange and bind a queue to it.";
 
@@ -692,7 +642,7 @@ bool may_have_problem(const queue::FlowFacts& flow, const queue::FeatureStats& f
   return flow.stalled_ms >= stalled_after_ms || flow.confirm_wait_ms >= kSlowConfirmMinMs ||
          flow.full || flow.damaged || !flow.blocked_targets.empty() || is_ongoing(flow.rejected) ||
          is_ongoing(flow.dropped) || is_ongoing(flow.unrouted) || features.retry_limit_reached ||
-         is_out_of_keys(features);
+         is_out_of_keys(features) || may_have_incident(flow, stalled_after_ms);
 }
 
 std::string explain(const UnroutableFacts& facts) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "broker/http/views/replica_status.h"
+#include "broker/session/holds/hold_table.h"
 #include "cluster/metadata/queue_options.h"
 #include "queue/common/flow_facts.h"
 #include "queue/common/queue_actor.h"
@@ -24,9 +25,12 @@ enum class Cause : std::uint8_t {
   kBelowMinimum,
   kConfirmsWaiting,
   kAlarm,
+  kPublishersHeld,
   kPaused,
   kKeysFull,
   kRejecting,
+  kDiscarding,
+  kRetention,
   kDropping,
   kDeadLetterTarget,
   kRequeued,
@@ -37,6 +41,7 @@ enum class Cause : std::uint8_t {
   kNoConsumer,
   kNotDelivering,
   kRetryLimit,
+  kGrowing,
   kNoRoom,
   kLookAhead,
   kRetrying,
@@ -74,6 +79,11 @@ struct AlarmFacts {
   bool memory = false;  // otherwise it is the disk
 };
 
+struct HoldFacts {
+  std::string node;
+  Hold hold;
+};
+
 struct QueueFacts {
   cluster::metadata::QueueOptions options;  // arguments and policies merged
   bool internal = false;                    // no client consumes from it
@@ -84,6 +94,7 @@ struct QueueFacts {
   ReplicaFacts replicas;
   std::string cut_off_node;  // the node that reports, if it reaches no majority
   std::vector<AlarmFacts> alarms;
+  std::vector<HoldFacts> holds = {};       // of this queue
   std::optional<queue::QueueStats> stats;  // empty: the master has not answered
   std::optional<queue::FlowFacts> flow;    // empty: the same, or it is too old to have them
   // Whether a finding is a problem does not depend on these, so a survey may leave them out.
@@ -103,7 +114,8 @@ struct Finding {
 // `stalled_after_ms` and none was consumed.
 std::vector<Finding> explain(const QueueFacts& facts, std::uint64_t stalled_after_ms);
 
-// A quick test for surveys. False: explain() finds no problem but those of replicas and alarms.
+// A quick test for surveys. False: explain() finds no problem but those of replicas, alarms and
+// holds.
 bool may_have_problem(const queue::FlowFacts& flow, const queue::FeatureStats& features,
                       std::uint64_t stalled_after_ms);
 

@@ -4,6 +4,7 @@
 
 #include "broker/http/views/queue_health.h"
 #include "broker/http/views/replica_lag.h"
+#include "broker/http/views/usage_rows.h"
 #include "broker/routing/queue_features.h"
 #include "broker/routing/route_table.h"
 #include "broker/session/alarms.h"
@@ -30,7 +31,7 @@ bool has_spare(const QueueRecord& queue, const ClusterNodes& nodes) {
 
 }  // namespace
 
-FactReader::FactReader(Call& call) : call_(call), nodes_(call) {
+FactReader::FactReader(Call& call) : call_(call), nodes_(call), holds_(read_holds(call, nodes_)) {
   Shortage own;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     own = {shard.alarms().memory(), shard.alarms().disk()};
@@ -46,6 +47,18 @@ FactReader::FactReader(Call& call) : call_(call), nodes_(call) {
     if (shortage.memory) alarms_.push_back({node.name, true});
     if (shortage.disk) alarms_.push_back({node.name, false});
   }
+}
+
+std::vector<HoldFacts> FactReader::holds_of(const QueueRecord& queue) const {
+  std::vector<HoldFacts> found;
+  for (const HoldFacts& one : holds_) {
+    const Hold& hold = one.hold;
+    const bool has_replica = queue.home == hold.node || queue.has_member_on(hold.node);
+    if (hold.covers_vhost() ? hold.vhost == queue.vhost && has_replica : hold.qid == queue.qid) {
+      found.push_back(one);
+    }
+  }
+  return found;
 }
 
 bool FactReader::may_lack_replicas(const QueueRecord& queue) const {

@@ -21,11 +21,14 @@ class FactReader {
 
   const ClusterNodes& nodes() const { return nodes_; }
   const std::vector<AlarmFacts>& alarms() const { return alarms_; }
+  // Those of all nodes and vhosts.
+  const std::vector<HoldFacts>& holds() const { return holds_; }
+  std::vector<HoldFacts> holds_of(const cluster::metadata::QueueRecord& queue) const;
   // Whether declared() may show a problem. It is quick, and may run on a shard.
   bool may_lack_replicas(const cluster::metadata::QueueRecord& queue) const;
-  // What the metadata says. It needs no trip to a shard, and has no alarms.
+  // What the metadata says. It needs no trip to a shard, and has no alarms or holds.
   QueueFacts declared(const cluster::metadata::QueueRecord& queue) const;
-  // All facts but the alarms. Empty if this node does not serve the queue.
+  // All facts but the alarms and holds. Empty if this node does not serve the queue.
   std::optional<QueueFacts> served_here(const cluster::metadata::QueueRecord& queue);
 
  private:
@@ -34,6 +37,7 @@ class FactReader {
   Call& call_;
   const ClusterNodes nodes_;
   std::vector<AlarmFacts> alarms_;
+  const std::vector<HoldFacts> holds_;
   cluster::metadata::PlacementLedger ledger_;
   std::set<runtime::NodeId> in_grace_;
   bool cut_off_ = false;

@@ -6,6 +6,7 @@
 #include "broker/http/replica_moves.h"
 #include "broker/http/views/queue_rows.h"
 #include "broker/shard/broker_shard.h"
+#include "cluster/metadata/placement/quorum_group.h"
 #include "cluster/metadata/views/queue_view.h"
 #include "queue/registry/queue_registry.h"
 #include "queue/store/queue_store.h"
@@ -62,6 +63,28 @@ std::vector<TroubledQueue> troubled_queues(Call& call) {
 bool is_served(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes) {
   const ClusterNode* const home = nodes.find(queue.home);
   return home != nullptr && home->running && (queue.view == nullptr || !queue.view->vacant());
+}
+
+std::optional<std::uint64_t> replicas_wanted(
+    const cluster::metadata::QueueRecord& queue,
+    const std::vector<cluster::metadata::PlacementNode>& data_nodes) {
+  using cluster::metadata::MirrorMode;
+  if (queue.view == nullptr) return std::nullopt;
+  const auto wish = cluster::metadata::wanted_mirrors(queue.options, queue.policy.get());
+  if (!wish) return std::nullopt;  // a queue that was moved keeps its view
+  const std::uint64_t nodes = data_nodes.size();
+  if (queue.view->group_size != 0) return replicas_of(*queue.view, nodes);
+  switch (wish->mode) {
+    case MirrorMode::kAll:
+      return std::ranges::count_if(data_nodes, [](const auto& node) { return !node.leaving; });
+    case MirrorMode::kExactly:
+      return std::min(wish->count, nodes);
+    case MirrorMode::kNodes:
+      return wish->nodes.size();
+    case MirrorMode::kMajority:
+      return nodes / 2 + 1;
+  }
+  return nodes;
 }
 
 std::vector<QuorumMember> quorum_members(const cluster::metadata::QueueRecord& queue,

@@ -3,6 +3,7 @@
 
 #include <array>
 #include <cstdint>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -42,6 +43,11 @@ std::vector<TroubledQueue> troubled_queues(Call& call);
 
 // Whether it has a master on a node that runs.
 bool is_served(const cluster::metadata::QueueRecord& queue, const ClusterNodes& nodes);
+
+// How many replicas the queue should have on `data_nodes`. Empty: it is not mirrored.
+std::optional<std::uint64_t> replicas_wanted(
+    const cluster::metadata::QueueRecord& queue,
+    const std::vector<cluster::metadata::PlacementNode>& data_nodes);
 
 struct QuorumMember {
   const ClusterNode* node = nullptr;  // borrowed from `nodes`

@@ -23,6 +23,14 @@ void print_findings(Context& context, const Json& answer) {
 }
 
 void print_flow_problems(Context& context, const Json& answer) {
+  const Json& alarms = field(answer, "alarms");
+  const Json& holds = field(answer, "holds");
+  for (const Json* const rows : {&alarms, &holds}) {
+    for (const Json& row : *rows) context.out << cell_text(field(row, "summary")) << '\n';
+  }
+  if (const std::size_t all = answer.value("hold_count", holds.size()); all > holds.size()) {
+    context.out << "... and " << all - holds.size() << " more holds.\n";
+  }
   const Json& queues = field(answer, "queues");
   for (const Json& row : queues) {
     context.out << cell_text(field(row, "name")) << ": " << cell_text(field(row, "summary"))
@@ -30,7 +38,7 @@ void print_flow_problems(Context& context, const Json& answer) {
   }
   const std::size_t count = answer.value("queue_count", queues.size());
   if (count > queues.size()) context.out << "... and " << count - queues.size() << " more.\n";
-  if (count == 0) context.out << "No queue has a problem.\n";
+  if (count == 0 && alarms.empty() && holds.empty()) context.out << "No queue has a problem.\n";
   for (const Json& row : field(answer, "unroutable")) {
     context.out << cell_text(field(row, "summary")) << '\n';
   }
@@ -83,11 +91,11 @@ int explain_queue(Context& context) {
 std::span<const Command> explain_queue_commands() {
   static constexpr std::array kCommands = {Command{
       "Queues", "explain_queue", "[--vhost <vhost>] [<queue>] [--stalled-after <seconds>]",
-      "Says why a queue is not draining or not accepting messages", 0, 1, "vhost stalled-after",
-      explain_queue,
-      "Without a queue, it lists the queues of the virtual host that have a problem, and recent\n"
-      "publishes that reached no queue. A queue counts as stalled when none of its messages has\n"
-      "been consumed for --stalled-after seconds (default: 60).\n"
+      "Says why a queue is not draining, not accepting or losing messages", 0, 1,
+      "vhost stalled-after", explain_queue,
+      "Without a queue, it lists alarms, and the virtual host's holds, queues with a problem and\n"
+      "recent publishes that reached no queue. A queue counts as stalled, or its backlog as\n"
+      "growing, after --stalled-after seconds (default: 60).\n"
       "Exits with 0 whatever it finds; scripts should use --formatter json.",
       "invoices"}};
   return kCommands;
