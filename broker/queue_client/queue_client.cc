@@ -1,6 +1,7 @@
 #include "broker/queue_client/queue_client.h"
 
 #include <algorithm>
+#include <bit>
 #include <set>
 
 #include "broker/runtime/feature_level.h"
@@ -48,7 +49,7 @@ amqp::AmqpError unusable_queue(queue::Answer answer, const QueueRecord& queue) {
 
 QueueClient::Notices QueueClient::close(const runtime::Address* notify, queue::RequestId request) {
   closed_ = true;
-  flow_.close();
+  if (flow_ != nullptr) flow_->close();
   Notices notices;
   std::vector<QueueLink*> mirrored;
   for (auto& [qid, link] : links_) {
@@ -84,7 +85,7 @@ QueueLink& QueueClient::link_to(const QueueRecordPtr& record) {
 }
 
 QueueLink& QueueClient::add_link(const QueueRecordPtr& record) {
-  if (links_.size() >= sweep_at_) schedule_flush();
+  if ((links_.size() >> sweep_bits_) != 0) schedule_flush();
   if (links_.bucket_count() == 1) links_.rehash(2);  // most sessions use one queue
   auto& link = links_[record->qid];
   // The record may have changed while a request was pending.
@@ -123,7 +124,7 @@ void QueueClient::update_state(QueueLink& link) {
 
 // An RPC server publishes to a new queue for each of its clients, so such links would pile up.
 void QueueClient::sweep() {
-  if (links_.size() < sweep_at_) return;
+  if ((links_.size() >> sweep_bits_) == 0) return;
   owner_.on_links_invalidated();
   std::erase_if(links_, [this](const auto& entry) {
     const QueueLink& link = *entry.second;
@@ -131,12 +132,13 @@ void QueueClient::sweep() {
     services_.links.remove(entry.first, address_.actor);
     return true;
   });
-  sweep_at_ = 2 * links_.size() + 64;
+  sweep_bits_ = static_cast<std::uint8_t>(std::bit_width(2 * links_.size() + 63));
 }
 
 bool QueueClient::has_full_link() const {
-  return flow_.is_throttled() || std::any_of(links_.begin(), links_.end(),
-                                             [](const auto& entry) { return entry.second->full; });
+  return (flow_ != nullptr && flow_->is_throttled()) ||
+         std::any_of(links_.begin(), links_.end(),
+                     [](const auto& entry) { return entry.second->full; });
 }
 
 bool QueueClient::has_unsettled_publishes() const {
@@ -179,17 +181,18 @@ void QueueClient::flush() {
     has_settled |= send_settlements(*link);
     link->dirty = false;
     if (link->publishes.empty()) continue;
-    flow_.add(*link);
+    flow().add(*link);
     check_window(*link);
   }
   dirty_.clear();
+  if (flow_ == nullptr) return;
   // A worker that does not use confirms acknowledges its input right after publishing the result.
-  if (has_settled) flow_.send_unconfirmed_now();
-  flow_.send_admitted();
+  if (has_settled) flow_->send_unconfirmed_now();
+  flow_->send_admitted();
 }
 
 void QueueClient::send_batches() {
-  flow_.send_all_now();
+  if (flow_ != nullptr) flow_->send_all_now();
   for (QueueLink* link : dirty_) {
     send_batches(*link);
     link->dirty = false;
@@ -203,7 +206,7 @@ void QueueClient::send_batches() {
 void QueueClient::send_batches(QueueLink& link) {
   send_settlements(link);
   if (link.publishes.empty()) return;
-  flow_.send_now(link);
+  flow().send_now(link);
   check_window(link);
 }
 
@@ -659,6 +662,11 @@ void QueueClient::retire(std::unique_ptr<QueueLink> link) {
 void QueueClient::release_retired(QueueLink& link) {
   if (link.unacked > 0) return;
   std::erase_if(retired_->links, [&link](const auto& one) { return one.get() == &link; });
+}
+
+PublishFlow& QueueClient::flow() {
+  if (flow_ == nullptr) flow_ = std::make_unique<PublishFlow>(services_, owner_, address_);
+  return *flow_;
 }
 
 QueueClient::Retired& QueueClient::retired() {

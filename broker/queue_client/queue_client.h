@@ -124,7 +124,7 @@ class QueueClient {
   bool has_full_link() const;
   bool has_unsettled_publishes() const;
   queue::ConsumerId new_consumer_id() { return next_consumer_++; }
-  void settle(QueueLink& link, std::uint64_t up_to) { flow_.settle(link, up_to); }
+  void settle(QueueLink& link, std::uint64_t up_to) { flow().settle(link, up_to); }
   // Lifts the backpressure of a link whose window has room again.
   void reopen(QueueLink& link);
   // Destroys a retired link if its last delivery has been settled.
@@ -240,19 +240,20 @@ class QueueClient {
   void end_link(QueueLink& link);
   void retire(std::unique_ptr<QueueLink> link);
   Retired& retired();
+  PublishFlow& flow();
 
   const QueueClientServices& services_;
   QueueClientOwner& owner_;
   const runtime::Address address_;
   bool closed_ = false;
+  std::uint8_t sweep_bits_ = 6;  // the next sweep is at 2^n links
   queue::ConsumerId next_consumer_ = 1;
   queue::RequestId next_request_ = 1;
   AwaitedAnswers pending_;
   std::unordered_map<runtime::Qid, std::unique_ptr<QueueLink>> links_;
   std::unique_ptr<Retired> retired_;  // null: no link has ever ended
-  std::size_t sweep_at_ = 64;
   std::vector<QueueLink*> dirty_;
-  PublishFlow flow_{services_, owner_, address_};
+  std::unique_ptr<PublishFlow> flow_;  // null: it has never published
   std::vector<runtime::Qid> changed_;  // queues whose records have changed in this turn
 };
 

@@ -64,7 +64,8 @@ void WorkLimit::adjust(Time now, bool alone) {
   const std::uint64_t target_us = base_us_ + (alone ? kAllowanceAloneUs : kAllowanceUs);
   const double factor = std::clamp(static_cast<double>(target_us) / delay_us, kFallMax, kRiseMax);
   if (was_probing || (factor >= 1 && !has_waited)) return;
-  const auto scaled = static_cast<std::uint64_t>(static_cast<double>(value(alone)) * factor);
+  const auto before = static_cast<double>(std::max(value_, least_work(alone)));
+  const auto scaled = static_cast<std::uint64_t>(before * factor);
   value_ = std::clamp(scaled + (factor >= 1 ? kRiseStep : 0), kWorkMin, kWorkMax);
 }
 
