@@ -402,7 +402,7 @@ BridgeStatus Bridge::status() const {
                       .destination_uri = destination_uri().shown};
   if (state_ != State::kRunning || !destination_is_open()) return status;
   if (destination_->is_blocked()) {
-    status.reason = "the destination has a memory or disk alarm";
+    status.reason = "the destination has a memory or disk alarm, or holds a queue";
   } else if (relay_->is_retrying()) {
     status.reason = refusal_;
   } else if (relay_->confirm_wait_ms() >= kSlowConfirmMs) {

@@ -133,7 +133,7 @@ class Endpoint {
   virtual void round_trip(const Done& done) { done(); }
   // Nothing more should be published now.
   virtual bool is_congested() const = 0;
-  // The broker has a resource alarm.
+  // The broker has a resource alarm, or holds a queue that a message was published to.
   virtual bool is_blocked() const = 0;
 
   // Declares the queue unless one of that name exists, whatever its arguments.

@@ -174,7 +174,9 @@ class LocalEndpoint final : public Endpoint {
     return attempt([&] { client_->session().distribute(message, admits); });
   }
   bool is_congested() const override { return !usable_ || is_blocked() || client_->is_throttled(); }
-  bool is_blocked() const override { return services_.alarms.any(); }
+  bool is_blocked() const override {
+    return services_.alarms.any() || (client_ != nullptr && client_->hold.active());
+  }
 
   // --- for its client ---
   void opened() {

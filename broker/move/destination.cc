@@ -29,6 +29,12 @@ cluster::metadata::QueueOptions MoveDestination::options() const {
 
 bool MoveDestination::dead_letters() const { return options().dead_letter_exchange.has_value(); }
 
+bool MoveDestination::is_held(const HoldTable& holds) const {
+  if (holds.empty() || awaits_reply_ || pending_.empty()) return false;
+  const RecordPtr queue = record();
+  return queue != nullptr && holds.find(*queue) != nullptr;
+}
+
 void MoveDestination::send() {
   if (awaits_reply_ || pending_.empty()) return;
   if (refusal_) return refuse(*refusal_);

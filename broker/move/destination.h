@@ -14,6 +14,7 @@
 
 #include "broker/move/status.h"
 #include "broker/queue_client/queue_calls.h"
+#include "broker/session/holds/hold_table.h"
 #include "broker/topology/services.h"
 #include "cluster/metadata/records.h"
 #include "queue/common/letters.h"
@@ -41,6 +42,8 @@ class MoveDestination {
       : services_(services), calls_(calls), owner_(owner), first_record_(std::move(queue)) {}
 
   bool dead_letters() const;
+  // It has messages to send, but its queue is held.
+  bool is_held(const HoldTable& holds) const;
   void add(queue::Delivery delivery) { pending_.push_back(std::move(delivery)); }
   // Starts or retries sending. Call it periodically while messages are unreported.
   void send();

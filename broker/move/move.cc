@@ -121,7 +121,22 @@ void Move::tick() {
     phase_ = Phase::kSending;
     link_ = {};
   }
-  for (auto& [name, destination] : destinations_) destination.send();
+  send_unless_held();
+}
+
+void Move::send_unless_held() {
+  bool held = false;
+  bool sending = false;
+  for (auto& [name, destination] : destinations_) {
+    if (destination.is_held(services_.alarms.holds())) {
+      held = true;
+    } else {
+      destination.send();
+      sending = sending || !destination.idle();
+    }
+  }
+  if (held && !sending) progress_at_ms_ = now_ms();
+  if (held || sending) status_.state = held ? MoveState::kBlocked : MoveState::kRunning;
   services_.shard.flush_batches_at_turn_end(*this);
 }
 
@@ -190,8 +205,7 @@ void Move::taken(queue::Taken& batch) {
   passed_ += batch.passed;
   source_drained_ = batch.finished;
   for (queue::Delivery& delivery : batch.deliveries) assign(std::move(delivery));
-  for (auto& [name, destination] : destinations_) destination.send();
-  services_.shard.flush_batches_at_turn_end(*this);
+  send_unless_held();
 }
 
 void Move::assign(queue::Delivery delivery) {

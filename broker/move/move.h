@@ -67,6 +67,7 @@ class Move final : public runtime::Actor,
 
   bool is_transferring() const;
   void tick();
+  void send_unless_held();
   void take_next();
   void taken(queue::Taken& batch);
   void assign(queue::Delivery delivery);

@@ -10,6 +10,7 @@ void RestoreDestination::operator()(std::vector<queue::MessageRef> messages, Pub
   batch_ = std::move(messages);
   done_ = std::move(done);
   if (alarms_.any()) return fail(0, "takes no messages during a resource alarm");
+  if (alarms_.holds().find(queue_) != nullptr) return fail(0, "takes no messages while it is held");
   ask({.what = QueueQuestion::What::kInspect}, &RestoreDestination::publish_what_fits);
 }
 

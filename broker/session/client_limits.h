@@ -19,8 +19,9 @@ inline constexpr std::size_t kConsumerBytesMax = 64 * 1024 * 1024;
 // What a consumer takes in its session and in its queue, apart from its tag and arguments.
 inline constexpr std::size_t kConsumerOverheadBytes = 512;
 
-// A connection that is not read cannot see its client close. While it holds uncommitted or
-// unfinished messages, it sends a heartbeat this often, which fails once the client has gone.
+// A connection that is not read cannot see its client close. While it holds uncommitted,
+// unfinished or kept messages, it sends a heartbeat this often, which fails once the client has
+// gone.
 inline constexpr std::uint64_t kBlockedProbeMs = 1000;
 
 // Operators lower the watermark to pause publishers, which must not make the limits refuse them.

@@ -60,8 +60,8 @@ void LocalClient::finish() {
   services().shard.write_output_at_turn_end(*this);
 }
 
-void LocalClient::hold_deliveries(bool hold) {
-  if (std::exchange(holding_, hold) && !hold) services().shard.write_output_at_turn_end(*this);
+void LocalClient::hold_deliveries(bool held) {
+  if (std::exchange(holding_, held) && !held) services().shard.write_output_at_turn_end(*this);
 }
 
 void LocalClient::turn_end() noexcept {
@@ -106,6 +106,7 @@ std::string LocalClient::peer_name() const {
 
 void LocalClient::describe(ConnectionInfo& info) const {
   info.state = is_open() ? "running" : session_ ? "closing" : "opening";
+  if (hold.active()) info.state = "blocked";
 }
 
 }  // namespace ringtail::broker

@@ -1,5 +1,6 @@
 // A client inside the node: one session, no socket and no wire protocol. It is admitted, limited,
-// listed and closed like any other connection. Alarms do not block it, so its user checks them.
+// listed and closed like any other connection. Neither alarms nor `hold` block it, so its user
+// checks them.
 #pragma once
 
 #include <cstdint>
@@ -46,7 +47,7 @@ class LocalClient : public ClientConnection, protected SessionEvents, private ru
   // Closes the session at the end of the turn. It may be called from any event.
   void finish();
   // While deliveries are held, consumers get no more credit. Their open window still arrives.
-  void hold_deliveries(bool hold);
+  void hold_deliveries(bool held);
 
   // Deliveries count as written when this returns.
   virtual void on_delivery(std::string_view /*consumer_tag*/, const queue::Delivery& /*delivery*/,

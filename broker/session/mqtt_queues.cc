@@ -270,13 +270,16 @@ void MqttQueues::ensure_retained(const AuthorisedMessage& message, Session::Done
     write(wanted, [done = std::move(done)](const QueueRecordPtr&) { done(); });
 }
 
+// Clearing a retained message frees space, so it passes a hold.
 void MqttQueues::retain(const AuthorisedMessage& message) {
+  const auto check =
+      message->body_size() == 0 ? Publisher::HoldCheck::kOrder : Publisher::HoldCheck::kQueue;
   if (const QueueRecordPtr queue = find(kRetainedQueue))
-    session_.publisher().enqueue_unchecked(without_expiration(*message), queue);
+    session_.publisher().enqueue_unchecked(without_expiration(*message), queue, check);
 }
 
 void MqttQueues::enqueue_copy(const queue::MessageRef& copy, const MqttOwnQueue& queue) {
-  session_.publisher().enqueue_unchecked(copy, queue.record());
+  session_.publisher().enqueue_unchecked(copy, queue.record(), Publisher::HoldCheck::kNone);
 }
 
 // --- the log ------------------------------------------------------------------------------------
@@ -290,8 +293,11 @@ void MqttQueues::ensure_log(std::uint32_t expiry_s, QueueDone done) {
         });
 }
 
+// The message leaves the log as a dead letter, which no hold stops, so it waits before it enters. A
+// hold of the log itself does not count: only this client's later packets can empty the log.
 void MqttQueues::add_to_log(const AuthorisedMessage& message) {
-  session_.publisher().enqueue_unchecked(without_expiration(*message), log_);
+  session_.publisher().enqueue_unchecked(without_expiration(*message), log_,
+                                         Publisher::HoldCheck::kRoute);
 }
 
 void MqttQueues::add_to_log(std::string_view key, std::string_view body) {
@@ -299,7 +305,8 @@ void MqttQueues::add_to_log(std::string_view key, std::string_view body) {
   const queue::MessageRef entry(queue::Message::create(
       runtime::as_bytes(encode_route("", key)), kPersistent, body.size(), {.persistent = true}));
   entry->append_body(runtime::as_bytes(body));
-  session_.publisher().enqueue_unchecked(entry, log_);
+  // A record must not be stored before a message that it lists.
+  session_.publisher().enqueue_unchecked(entry, log_, Publisher::HoldCheck::kOrder);
 }
 
 // --- delayed wills ------------------------------------------------------------------------------
@@ -323,7 +330,7 @@ void MqttQueues::delay_will(const AuthorisedMessage& will, std::uint32_t queue_e
   write({mqtt_will_queue(client_id()), Wanted::Use::kState, true, queue_expiry_s},
         [this, will, done = std::move(done)](const QueueRecordPtr& queue) {
           session_.publisher().set_confirming(false);
-          session_.publisher().enqueue_unchecked(will.get(), queue);
+          session_.publisher().enqueue_unchecked(will.get(), queue, Publisher::HoldCheck::kNone);
           // This renews the queue.
           session_.subscriptions().count_ready(ReadableQueue(queue),
                                                [done](std::uint64_t) { done(); });

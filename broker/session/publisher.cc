@@ -335,11 +335,31 @@ void Publisher::publish_foreign(const AuthorisedMessage& message, bool mandatory
   }
 }
 
+inline bool Publisher::meets_hold(std::span<QueueLink* const> links) const {
+  const HoldTable& holds = context_.services.alarms.holds();
+  if (holds.empty() && keeping_ == Keeping::kNo) [[likely]]
+    return false;
+  const auto has_hold = [&holds](const QueueLink* link) {
+    return holds.find(*link->record) != nullptr;
+  };
+  return !abandoned_ && (keeping_ != Keeping::kNo || std::ranges::any_of(links, has_hold));
+}
+
 // It is neither traced nor counted as a client's publish.
-void Publisher::enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue) {
-  QueueLink& link = queues_.link_to(queue);
+void Publisher::enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue,
+                                  HoldCheck check) {
+  QueueLink* const link = &queues_.link_to(queue);
   const PublishId id = confirming_ ? confirms_.open(1) : 0;
-  if (admits(link, id)) enqueue(link, message, id);
+  std::span<QueueLink* const> awaited;
+  if (check == HoldCheck::kRoute && !context_.services.alarms.holds().empty()) [[unlikely]] {
+    const ExtraKeys keys = extra_keys_of(*message);
+    route(*message, keys.further, false, false, keys.full_key);
+    awaited = targets_;
+  }
+  const bool exempt = check != HoldCheck::kQueue;
+  if (check != HoldCheck::kNone && meets_hold(exempt ? awaited : std::span(&link, 1))) [[unlikely]]
+    return keep({.message = message, .id = id, .exempt = exempt}, {&link, 1}, awaited);
+  if (admits(*link, id)) enqueue(*link, message, id);
 }
 
 void Publisher::forward(const queue::MessageRef& message, const std::string& queue) {
@@ -473,9 +493,13 @@ void Publisher::send(const queue::MessageRef& message, bool mandatory) {
   if (targets_.empty()) return send_unrouted(message, mandatory, id);
   const queue::MessageRef delayed =
       delay_ms_ == 0 ? queue::MessageRef() : to_wait(*message, delay_ms_);
-  for (QueueLink* link : targets_) {
-    if (admits(*link, id)) [[likely]] {
-      enqueue(*link, delayed && link->record->delays ? delayed : message, id);
+  if (meets_hold(targets_)) [[unlikely]] {
+    keep({.message = message, .delayed = delayed, .id = id, .mandatory = mandatory}, targets_);
+  } else {
+    for (QueueLink* link : targets_) {
+      if (admits(*link, id)) [[likely]] {
+        enqueue(*link, delayed && link->record->delays ? delayed : message, id);
+      }
     }
   }
   // The client may close the channel next. If Session::attempt() catches this, report_drop()
@@ -579,6 +603,71 @@ void Publisher::enqueue(QueueLink& link, queue::MessageRef message, PublishId id
   names.reserve(targets_.size());
   for (const QueueLink* link : targets_) names.emplace_back(link->record->name);
   tracer.published(context_.trace_place(), message, names);
+}
+
+// --- holds --------------------------------------------------------------------------------------
+
+bool Publisher::begin_group() {
+  if (keeping_ == Keeping::kNo && !context_.services.alarms.holds().empty())
+    keeping_ = Keeping::kGrouping;
+  return keeping_ == Keeping::kGrouping;
+}
+
+// Links may be replaced or destroyed during the wait, so it keeps the records of their queues.
+void Publisher::keep(KeptPublishes::Publish publish, std::span<QueueLink* const> links,
+                     std::span<QueueLink* const> awaited) {
+  if (kept_ == nullptr) kept_ = std::make_unique<KeptPublishes>(context_, queues_);
+  for (const QueueLink* link : awaited) kept_->await(link->record);
+  publish.committing = committing_;
+  publish.leased = knows_all_bindings();
+  publish.queues.reserve(links.size());
+  for (const QueueLink* link : links) publish.queues.push_back(link->record);
+  kept_->add(std::move(publish));
+  if (keeping_ != Keeping::kNo) return;
+  keeping_ = Keeping::kGrouping;
+  release_kept();
+}
+
+bool Publisher::release_kept() {
+  if (std::exchange(keeping_, Keeping::kNo) == Keeping::kNo || kept_ == nullptr) return true;
+  keeping_ = kept_->must_wait() ? Keeping::kWaiting : Keeping::kNo;
+  if (is_held()) return false;
+  for (const KeptPublishes::Publish& publish : kept_->take()) send_kept(publish);
+  queues_.schedule_flush();
+  return true;
+}
+
+// A deleted queue settles the publish, as it does those in transit. It cannot if the route may have
+// been outdated, or if a mandatory message now reaches no queue: it is too late to return that.
+void Publisher::send_kept(const KeptPublishes::Publish& publish) {
+  const bool was_committing = std::exchange(committing_, publish.committing);
+  std::size_t deleted = 0;
+  for (const QueueRecordPtr& routed : publish.queues) {
+    const QueueRecordPtr queue = kept_->current(*routed);
+    bool refused = true;
+    if (queue == nullptr) {
+      refused = (++deleted == publish.queues.size() && publish.mandatory) || !publish.leased;
+    } else if (publish.exempt || !kept_->is_refused_by(*queue)) {
+      QueueLink& link = queues_.link_to(queue);
+      if (!admits(link, publish.id)) continue;
+      enqueue(link, publish.delayed && queue->delays ? publish.delayed : publish.message,
+              publish.id);
+      link.may_be_outdated = link.may_be_outdated || !publish.leased;
+      continue;
+    }
+    rejected_ = rejected_ || refused;
+    if (publish.id != 0) confirms_.settle(publish.id, refused);
+  }
+  committing_ = was_committing;
+}
+
+// A shovel without confirms has already acknowledged the one message that it has published.
+void Publisher::abandon_kept() {
+  abandoned_ = true;
+  if (std::exchange(keeping_, Keeping::kNo) == Keeping::kNo || kept_ == nullptr) return;
+  for (const KeptPublishes::Publish& publish : kept_->take()) {
+    if (publish.id == 0 && !context_.connection.has_socket()) send_kept(publish);
+  }
 }
 
 // --- confirms -----------------------------------------------------------------------------------

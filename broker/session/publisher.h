@@ -1,5 +1,6 @@
 // The publishing half of a session: checks a message and the user's permission, routes it, adds it
-// to the batches of its queues, and confirms it when all of them have settled it.
+// to the batches of its queues, and confirms it when all of them have settled it. It is the
+// one place where clients' messages meet the holds of queues: see is_held().
 #pragma once
 
 #include <cstdint>
@@ -16,6 +17,7 @@
 #include "broker/session/authorised_message.h"
 #include "broker/session/confirms.h"
 #include "broker/session/held_bytes.h"
+#include "broker/session/holds/kept_publishes.h"
 #include "broker/session/lost_publishes.h"
 #include "broker/session/session_context.h"
 #include "broker/session/unrouted_publishes.h"
@@ -81,6 +83,19 @@ class Publisher {
     if (!extra_keys_.empty()) take_extra_keys();
   }
 
+  // --- holds ---
+  // A message was routed to a held queue, and has been sent to none of its queues. Later publishes
+  // wait behind it. They have their ids, and are confirmed after their release.
+  bool is_held() const { return keeping_ == Keeping::kWaiting; }
+  bool keeps_unconfirmed() const { return is_held() && kept_->has_unconfirmed(); }
+  // If one publish from here to release_kept() must wait, all do. Returns whether they are
+  // gathered, in which case none is confirmed before that call.
+  bool begin_group();
+  // Sends what is kept. False: one of its queues is held.
+  bool release_kept();
+  // The client has gone. Drops what is kept, and lets later publishes, such as a will, pass holds.
+  void abandon_kept();
+
   void settled(queue::Settled& letter);
   void publishes_lost(QueueLink& link, std::uint64_t up_to);
   void forget_targets();
@@ -100,6 +115,15 @@ class Publisher {
   friend class Session;
   friend class StreamAccess;
 
+  enum class Keeping : std::uint8_t { kNo, kGrouping, kWaiting };
+  // What a message that is put into one queue waits for.
+  enum class HoldCheck : std::uint8_t {
+    kNone,
+    kOrder,  // the publishes that are kept
+    kQueue,  // those, and a hold of that queue
+    kRoute,  // those, and holds of the queues that its exchange would route it to
+  };
+
   // An exchange that the user may publish to.
   struct Grant {
     std::string exchange;
@@ -113,8 +137,9 @@ class Publisher {
   // See Session.
   void forward(const queue::MessageRef& message, const std::string& queue);
   void distribute(const queue::MessageRef& message, const QueueFilter& admits);
-  // Puts a message into a queue, even an internal one. The caller has made the checks.
-  void enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue);
+  // Puts a message into a queue, even an internal one. The caller has checked the permissions.
+  void enqueue_unchecked(const queue::MessageRef& message, const QueueRecordPtr& queue,
+                         HoldCheck check);
 
   bool may_publish(PublishTarget route);
   bool may_publish_by(std::string_view exchange, const std::vector<std::string>& extra_keys);
@@ -152,6 +177,11 @@ class Publisher {
   Refusal refuse_route(const queue::Message& message, const Delay& delay) const;
   bool knows_all_bindings();
   void send(const queue::MessageRef& message, bool mandatory);
+  bool meets_hold(std::span<QueueLink* const> links) const;
+  // `awaited` are further queues that it waits for.
+  void keep(KeptPublishes::Publish publish, std::span<QueueLink* const> links,
+            std::span<QueueLink* const> awaited = {});
+  void send_kept(const KeptPublishes::Publish& publish);
   // Whether the link takes the publish.
   bool admits(const QueueLink& link, PublishId id) {
     return (!link.down && !link.stalled && !link.below_minimum) || hold_or_reject(link, id);
@@ -170,10 +200,13 @@ class Publisher {
   bool committing_ = false;  // the message being published belongs to a transaction
   bool rejected_ = false;
   bool excuses_lost_ = false;
+  bool abandoned_ = false;
+  Keeping keeping_ = Keeping::kNo;
   std::optional<bool> leased_;  // in this turn
   std::uint32_t delay_ms_ = 0;  // of the message being published
   Confirms confirms_;
-  // These two are null until they are needed.
+  // These three are null until they are needed.
+  std::unique_ptr<KeptPublishes> kept_;
   std::unique_ptr<LostPublishes> lost_;
   std::unique_ptr<UnroutedPublishes> unrouted_;
   std::unique_ptr<amqp::AmqpError> drop_;  // for report_drop(); null: nothing was dropped

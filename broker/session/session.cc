@@ -61,6 +61,7 @@ void Session::open(std::function<void(Refusal)> done) {
 // New masters are not followed here: Departures does that for what is still unsettled.
 QueueClient::Notices Session::close(const runtime::Address* notify, queue::RequestId request) {
   if (closed()) return {};
+  publisher_.abandon_kept();
   queues_.send_batches();
   publisher_.report_confirms();
   stop_replies();
@@ -72,6 +73,11 @@ QueueClient::Notices Session::close(const runtime::Address* notify, queue::Reque
 }
 
 void Session::turn_end() noexcept {
+  if (publisher_.is_held() && publisher_.release_kept()) [[unlikely]] {
+    finish_commit_if_settled();
+    if (!closed()) on_reply_handled();
+    if (closed()) return;
+  }
   queues_.flush();
   if (closed()) return;
   publisher_.report_confirms();
@@ -249,14 +255,16 @@ void Session::commit(Done done) {
   transaction_->on_committed = std::move(done);
   transaction_->has_published = !transaction_->publishes.empty();
   publisher_.take_rejected();  // earlier rejections are not this commit's
+  publisher_.begin_group();
   for (const DeferredPublish& one : std::exchange(transaction_->publishes, {})) {
     publisher_.publish(one);
   }
+  publisher_.release_kept();
   finish_commit_if_settled();
 }
 
 void Session::finish_commit_if_settled() {
-  if (!committing() || queues_.has_unsettled_publishes()) return;
+  if (!committing() || publisher_.is_held() || queues_.has_unsettled_publishes()) return;
   const Transaction taken = std::exchange(*transaction_, {});
   if (publisher_.take_rejected()) {
     for (const DeferredSettlement& one : taken.settlements) subscriptions_.roll_back(one);
@@ -302,7 +310,7 @@ ChannelFigures Session::figures() const {
 ChannelInfo Session::info() const {
   ChannelInfo info;
   static_cast<ChannelFigures&>(info) = figures();
-  info.state = queues_.has_full_link() ? "flow" : "running";
+  info.state = is_throttled() ? "flow" : "running";
   info.confirm = publisher_.confirming();
   info.transactional = transaction_ != nullptr;
   if (context_.traffic != nullptr) {

@@ -92,8 +92,8 @@ class Session final : public runtime::Actor, private QueueClientOwner {
     publisher_.distribute(message, admits);
   }
 
-  // A queue that it publishes to is behind.
-  bool is_throttled() const { return queues_.has_full_link(); }
+  // A queue that it publishes to is behind or held.
+  bool is_throttled() const { return queues_.has_full_link() || publisher_.is_held(); }
   // Sends what would otherwise wait for the end of the turn.
   void flush() { queues_.send_batches(); }
   // For what a protocol confirms per message, and for messages in other formats than AMQP 0-9-1.
@@ -124,7 +124,8 @@ class Session final : public runtime::Actor, private QueueClientOwner {
   bool enable_transactions();
   // Completes when every queue has settled its publishes. It is atomic for one queue only. The
   // settlements take effect then, and only if no publish was rejected. If there were publishes, it
-  // also waits until the queues have recorded the settlements.
+  // also waits until the queues have recorded the settlements. While one of the queues is held,
+  // nothing is published.
   void commit(Done done);
   void roll_back(const Done& done);
 

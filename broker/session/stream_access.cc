@@ -44,8 +44,15 @@ void StreamAccess::enqueue(const QueueRecordPtr& stream, const queue::MessageRef
       session_.context_.services.traffic.of(*stream)[queue::MessageEvent::kPublish];
   const std::uint64_t before = routed;
   session_.publisher().set_confirming(messages != 0);
-  session_.publisher().enqueue_unchecked(message, stream);
-  if (routed != before) routed = before + messages;
+  // Consumers of a held stream must be able to store their offsets.
+  using HoldCheck = Publisher::HoldCheck;
+  session_.publisher().enqueue_unchecked(message, stream,
+                                         messages != 0 ? HoldCheck::kQueue : HoldCheck::kNone);
+  if (routed != before) {
+    routed = before + messages;
+  } else if (messages != 0 && session_.publisher().is_held()) {
+    routed += messages - 1;  // its release counts one
+  }
 }
 
 void StreamAccess::publish(const WritableStream& stream, const queue::MessageRef& batch,

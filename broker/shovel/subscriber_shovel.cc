@@ -75,7 +75,8 @@ SubscriberShovel::SubscriberShovel(const BridgeServices& services, const std::st
 // delivered. Only another channel helps, and a repetition would reach all subscribers again.
 void SubscriberShovel::watch_confirms() {
   confirm_timer_->start(kConfirmCheckMs);
-  if (!is_running() || !destination_is_open() || relay().confirm_wait_ms() < kConfirmPatienceMs) {
+  if (!is_running() || !destination_is_open() || destination().is_blocked() ||
+      relay().confirm_wait_ms() < kConfirmPatienceMs) {
     probe_ = Probe::kNone;
   } else if (probe_ == Probe::kNone) {
     probe_ = Probe::kSent;

@@ -18,7 +18,7 @@
 #include "broker/mqtt_cluster/will_record.h"
 #include "broker/runtime/text/base64.h"
 #include "broker/runtime/text/parse_number.h"
-#include "broker/session/alarms.h"
+#include "broker/session/holds/direct_publish.h"
 #include "broker/shard/broker_shard.h"
 #include "broker/topology/placement.h"
 #include "cluster/metadata/store.h"
@@ -271,9 +271,10 @@ Response restore_backup_page(Call& call) {
   batch.source = runtime::Qid{source | queue::kBackupSourceBit};
   Call::QueuePtr queue;
   if (auto refusal = open_backup_queue(call, queue)) return *refusal;
-  bool blocked = false;
-  call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) { blocked = shard.alarms().any(); });
-  if (blocked) return backup_unavailable("publishers are blocked by an alarm");
+  std::string blocked;
+  call.on_shard(runtime::ShardId{0},
+                [&](BrokerShard& shard) { blocked = reason_to_block(shard.alarms(), *queue); });
+  if (!blocked.empty()) return backup_unavailable(blocked);
   if (auto fault = read_restored_page(call, *queue, elapsed_ms, batch)) return *fault;
   const std::uint64_t last = batch.first_number + batch.messages.size() - 1;
   const QueueAnswer state = inspect_for_restore(call, *queue, source);

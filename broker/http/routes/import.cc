@@ -9,7 +9,7 @@
 #include "broker/message/expiration.h"
 #include "broker/message/exported_payload.h"
 #include "broker/runtime/text/base64.h"
-#include "broker/session/alarms.h"
+#include "broker/session/holds/direct_publish.h"
 #include "broker/shard/broker_shard.h"
 #include "cluster/metadata/store.h"
 
@@ -105,17 +105,17 @@ Response import_messages(Call& call) {
     return bad_request("messages must be a list of 1 to " + std::to_string(kImportBatchMax));
   }
   Call::QueuePtr record;
-  bool blocked = false;
+  std::string blocked;
   bool containers = false;
   call.on_shard(runtime::ShardId{0}, [&](BrokerShard& shard) {
     record = shard.view().queue(call.part(0), call.part(1));
-    blocked = shard.alarms().any();
+    if (record != nullptr) blocked = reason_to_block(shard.alarms(), *record);
     containers = shard.view().feature_level() >= runtime::kContainerLevel;
   });
   if (record == nullptr) return not_found();
   if (record->internal() || record->exclusive())
     return bad_request("the queue is exclusive or internal");
-  if (blocked) return failure(503, "service_unavailable", "publishers are blocked by an alarm");
+  if (!blocked.empty()) return failure(503, "service_unavailable", blocked);
   QueueQuestion question{.what = QueueQuestion::What::kPublish};
   for (const Json& one : *list) {
     auto message = import_message(one, call.config().max_message_size, containers);

@@ -95,6 +95,10 @@ class Publishing final : public LocalClient {
   void on_open() override {
     session().enable_confirms();
     publish(message_.exchange, message_.key, message_.properties, message_.payload, true);
+    if (!hold.active()) return;
+    held_reason_ = hold.reason();
+    session().publisher().abandon_kept();
+    finish();
   }
   void on_permission_known() override { on_open(); }
   void on_unroutable(const queue::Message&) override { returned_ = true; }
@@ -104,12 +108,14 @@ class Publishing final : public LocalClient {
   }
   void on_finished(const Refusal& error) override {
     if (error) return respond_(refused(*error, true));
+    if (!held_reason_.empty()) return respond_(failure(503, "service_unavailable", held_reason_));
     respond_(accepted_ ? json_response({{"routed", !returned_}})
                        : bad_request("rejected Unable to publish message. Check queue limits."));
   }
 
   const Publication message_;
   const Respond respond_;
+  std::string held_reason_;  // empty: none of its queues is held
   bool returned_ = false;
   bool accepted_ = false;
 };

@@ -171,8 +171,8 @@ void Channel::on_reply_handled() {
   if (!kept_frames_.empty()) handle_kept();
 }
 
-bool Channel::may_handle(const amqp::Frame& frame) const {
-  if (connection_.transport().overflows()) return false;
+bool Channel::may_handle(const amqp::Frame& frame) {
+  if (connection_.transport().overflows() || session_.publisher().is_held()) return false;
   if (!session_.busy()) return true;
   if (broken_ || session_.awaits_permission() ||
       session_.pending_requests() >= runtime::kPipelinedMethods)
@@ -350,10 +350,11 @@ void Channel::handle(const amqp::BasicPublish& method) {
     return;
   }
   if (connection_.services().alarms.any() && !connection_.continues_transaction(number())) {
-    connection_.publish_under_alarm();
+    connection_.block_input();
   }
   incoming_.mandatory = method.mandatory;
   incoming_.route_size = static_cast<std::uint16_t>(method.route.size());
+  if (incoming_.route.size() < method.route.size()) incoming_.route.resize(method.route.size());
   std::memcpy(incoming_.route.data(), method.route.data(), method.route.size());
   expect_ = Expect::kHeader;
 }

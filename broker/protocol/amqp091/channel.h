@@ -8,7 +8,6 @@
 // of them fails, those behind it may have happened, although their client does not hear it.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <span>
 #include <string>
@@ -64,14 +63,14 @@ class Channel final : private SessionEvents {
   struct Incoming {
     bool mandatory = false;
     std::uint16_t route_size = 0;
-    std::array<std::uint8_t, 2 * (runtime::kShortStringMax + 1)> route;
+    std::vector<std::uint8_t> route;  // it only grows
     AuthorisedMessage message;
   };
 
   void handle_now(const amqp::Frame& frame);
   void handle_or_keep(const amqp::Frame& frame);
   void keep(const amqp::Frame& frame);
-  bool may_handle(const amqp::Frame& frame) const;
+  bool may_handle(const amqp::Frame& frame);
   void handle_behind(const amqp::Frame& frame);
 
   void handle_method(std::span<const std::uint8_t> payload);

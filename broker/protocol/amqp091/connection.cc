@@ -83,7 +83,7 @@ const char* Connection::state_name() const {
     case ConnectionState::kAwaitAdmission:
       return "opening";
     case ConnectionState::kOpen:
-      if (blocked_by_alarm_) return "blocked";
+      if (blocked_) return "blocked";
       if (services().alarms.any()) return "blocking";
       return is_throttled() ? "flow" : "running";
     case ConnectionState::kClosing:
@@ -145,13 +145,17 @@ void Connection::parse(std::span<const std::uint8_t> input) {
   const bool alarm = services().alarms.any();
   amqp::Frame frame;
   while (state_ < ConnectionState::kRefusing && !awaits_verdict(state_)) {
+    if (hold.active()) [[unlikely]] {
+      block_input();
+      break;
+    }
     const std::span<const std::uint8_t> unread = input;
     const auto outcome = reader_.next(input, frame);
     if (outcome == amqp::FrameReader::Outcome::kFrame) {
       if (alarm && state_ == ConnectionState::kOpen && is_publish(frame) &&
           !continues_transaction(frame.channel)) [[unlikely]] {
         input = unread;  // it waits, with all that follows it, for the alarm to end
-        publish_under_alarm();
+        block_input();
         break;
       }
       if (last_channel_ != nullptr && frame.channel == last_number_ &&
@@ -178,7 +182,8 @@ void Connection::parse(std::span<const std::uint8_t> input) {
 
 // What a blocked connection has left waits for the alarm to end, so it must not prolong the alarm.
 void Connection::count_input() {
-  input_bytes_.set(pending_frames_ + (blocked_by_alarm_ ? 0 : leftover_.size()));
+  input_bytes_.set(pending_frames_ + (blocked_ ? 0 : leftover_.size()));
+  hold.count_input(pending_frames_ + leftover_.size());
 }
 
 void Connection::count_login_input() {
@@ -358,10 +363,10 @@ void Connection::update_reading() {
   const bool waits = awaits_verdict(state_) || state_ == ConnectionState::kRefusing;
   const bool stop = waits || (state_ == ConnectionState::kOpen &&
                               (is_throttled() || pending_frames_ > runtime::kPendingFramesMax ||
-                               blocked_by_alarm_ || socket_.overflows() || close_deferred_));
+                               blocked_ || socket_.overflows() || close_deferred_));
   socket_.set_reading(!stop);
   // Output that the client does not read is the client's own fault.
-  input_clock().set_paused(is_throttled() || blocked_by_alarm_ ||
+  input_clock().set_paused(is_throttled() || blocked_ ||
                            (pending_frames_ > 0 && !socket_.overflows()));
 }
 
@@ -378,12 +383,14 @@ void Connection::count_pending(std::ptrdiff_t change) {
   update_reading();
 }
 
-void Connection::publish_under_alarm() {
-  if (blocked_by_alarm_) return;
-  blocked_by_alarm_ = true;
+void Connection::block_input() {
+  if (hold.active() && !std::exchange(was_held_, true)) probe_while_blocked();
+  if (blocked_) return;
+  blocked_ = true;
   count_input();
   if (client_.connection_blocked && !told_blocked_) {
-    send(0, amqp::ConnectionBlocked{.reason = services().alarms.reason()});
+    const std::string_view reason = hold.active() ? hold.reason() : services().alarms.reason();
+    send(0, amqp::ConnectionBlocked{.reason = reason});
     told_blocked_ = true;
   }
   update_reading();
@@ -396,7 +403,7 @@ void Connection::publish_under_alarm() {
 void Connection::probe_while_blocked() {
   if (probe_timer_ == nullptr) {
     probe_timer_ = shard_.env().timers().make([this] {
-      if (!blocked_by_alarm_ || state_ != ConnectionState::kOpen) return probe_timer_->stop();
+      if (!blocked_ || state_ != ConnectionState::kOpen) return probe_timer_->stop();
       if (socket_.writing()) return;
       amqp::write_heartbeat(out());
       output_added();
@@ -426,23 +433,26 @@ Refusal Connection::refuse_unfinished() const {
 
 void Connection::body_under_alarm() {
   if (!services().alarms.memory() || !services().body_turns.may_continue(*this)) {
-    publish_under_alarm();
+    block_input();
   }
 }
 
 // It is still blocked as far as its client knows: its next publish waits.
 void Connection::body_turn_came() noexcept {
-  if (!std::exchange(blocked_by_alarm_, false)) return;
+  if (!std::exchange(blocked_, false)) return;
   read_clock();
   if (state_ == ConnectionState::kOpen) parse(std::exchange(leftover_, {}));
   update_reading();
 }
 
 void Connection::alarm_changed() {
+  if (hold.active()) return block_input();
+  // An alarm does not stop the acknowledgements behind a publish that has been released.
+  if (std::exchange(was_held_, false) && services().alarms.any()) return body_turn_came();
   // Open transactions continue during a memory alarm, which may have followed a disk alarm.
   if (services().alarms.memory() && !transactions_.empty()) return body_turn_came();
-  if (services().alarms.any() || !(blocked_by_alarm_ || told_blocked_)) return;
-  blocked_by_alarm_ = false;
+  if (services().alarms.any() || !(blocked_ || told_blocked_)) return;
+  blocked_ = false;
   if (told_blocked_ && state_ == ConnectionState::kOpen) {
     send(0, amqp::ConnectionUnblocked{});
     told_blocked_ = false;

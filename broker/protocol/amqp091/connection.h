@@ -5,7 +5,8 @@
 //
 // Reading stops, and resumes by itself, while one of these holds (each is bounded by limits.h):
 // a queue that a channel publishes to has too much unsettled; frames wait for channels that await
-// an answer; too much output is unwritten; or the memory alarm is on and the connection publishes.
+// an answer; too much output is unwritten; the memory alarm is on and the connection publishes;
+// or it has published to a held queue.
 #pragma once
 
 #include <cstdint>
@@ -81,8 +82,8 @@ class Connection final : public ClientConnection,
   void channel_closed(Channel& channel);
   // Frames kept for channels that await an answer, in bytes.
   void count_pending(std::ptrdiff_t change);
-  // A publish arrived while the memory alarm is on.
-  void publish_under_alarm();
+  // A publish arrived during an alarm, or waits for a held queue.
+  void block_input();
   // Whether the channel may publish despite an alarm, so that its transaction can end.
   bool continues_transaction(std::uint16_t channel);
   TransactionBudget& transactions() { return transactions_; }
@@ -217,7 +218,8 @@ class Connection final : public ClientConnection,
   ClientCapabilities client_;
 
   std::size_t pending_frames_ = 0;
-  bool blocked_by_alarm_ = false;
+  bool blocked_ = false;   // by an alarm or a hold
+  bool was_held_ = false;  // since the last alarm_changed() without a hold
   bool told_blocked_ = false;
 
   std::unique_ptr<runtime::Timer> timer_;

@@ -130,6 +130,8 @@ void Connection::both_close() {
 }
 
 void Connection::begin_client_close() {
+  // A publish that the close was deferred for has met a held queue since.
+  if (hold.active()) return set_timer(kBlockedProbeMs, 0, &Connection::begin_client_close);
   transition(ConnectionState::kDraining);
   if (close_deferred_) update_reading();
   end_channels();

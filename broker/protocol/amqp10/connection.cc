@@ -70,6 +70,8 @@ std::size_t Amqp10Connection::handle_next(std::string_view input) {
     return size;
   }
   const std::uint16_t channel = header.u16();
+  handles_input_in_hold_ = !hold.active() || !must_await_hold(channel, performative);
+  if (!handles_input_in_hold_) return 0;
   if (services().alarms.any() && performative.descriptor == amqp10::Transfer::kDescriptor) {
     const bool admitted = admit_transfer(channel, performative, size);
     set_probing(!admitted && held().unfinished != 0);
@@ -97,6 +99,18 @@ bool Amqp10Connection::admit_transfer(std::uint16_t channel, const amqp10::Value
   if (intake == Intake::kContinues) return !lacks_memory || admit_in_turn();
   refuses_deliveries_ = lacks_memory && held().unfinished > highest_watermark(services()) / 4;
   return refuses_deliveries_ || admit_publish(true);
+}
+
+bool Amqp10Connection::must_await_hold(std::uint16_t channel,
+                                       const amqp10::Value& performative) const {
+  const std::uint64_t kind = *performative.descriptor;
+  if (kind == amqp10::Close::kDescriptor) {
+    return std::ranges::any_of(
+        sessions_, [&](const auto& one) { return one.second.would_drop_settled(performative); });
+  }
+  if (kind != amqp10::Detach::kDescriptor && kind != amqp10::End::kDescriptor) return false;
+  const auto session = sessions_.find(channel);
+  return session != sessions_.end() && session->second.would_drop_settled(performative);
 }
 
 // See kBlockedProbeMs.
@@ -173,6 +187,7 @@ void Amqp10Connection::on_begin(std::uint16_t channel, const amqp10::Value& valu
 
 void Amqp10Connection::alarm_changed() {
   if (ending()) return;
+  handles_input_in_hold_ = true;  // the frame that waits is offered again
   StreamConnection::alarm_changed();
   if (!services().alarms.any()) {
     received_in_alarm_ = 0;

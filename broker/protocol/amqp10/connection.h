@@ -38,6 +38,7 @@ class Amqp10Connection final : public Amqp10Client {
   std::size_t handle_next(std::string_view input) override;
   std::size_t read_protocol_header(std::string_view input);
   bool admit_transfer(std::uint16_t channel, const amqp10::Value& transfer, std::size_t size);
+  bool must_await_hold(std::uint16_t channel, const amqp10::Value& performative) const;
   void set_probing(bool probing);
   void start_timeouts();
   void handle_sasl(const amqp10::Value& performative);

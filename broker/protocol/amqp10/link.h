@@ -24,6 +24,8 @@ class Amqp10Link : protected SessionEvents {
   bool closed() const { return closed_; }
   // 0: it has no broker session.
   std::uint16_t session_number() const { return session_ && !closed_ ? session_->number() : 0; }
+  // It keeps a settled message for a held queue, whose loss no outcome would report.
+  bool keeps_settled() { return session_ && session_->publisher().keeps_unconfirmed(); }
   // For listings.
   std::string describe() const;
 

@@ -124,6 +124,15 @@ Amqp10Link::Intake Amqp10Session::intake_of(const amqp10::Value& transfer) const
                                                           : found->second->intake();
 }
 
+bool Amqp10Session::would_drop_settled(const amqp10::Value& performative) const {
+  if (performative.descriptor != amqp10::Detach::kDescriptor)
+    return std::ranges::any_of(links_, [](const auto& one) { return one.second->keeps_settled(); });
+  amqp10::Detach detach;
+  const auto found =
+      decode_fields(performative, detach) ? links_.end() : links_.find(*detach.handle);
+  return found != links_.end() && found->second->keeps_settled();
+}
+
 Amqp10Link* Amqp10Session::find(std::uint32_t handle) {
   const auto found = links_.find(handle);
   if (found != links_.end()) return found->second.get();

@@ -23,6 +23,8 @@ class Amqp10Session {
   bool handle(const amqp10::Value& performative, std::string_view payload);
   // What would become of this transfer.
   Amqp10Link::Intake intake_of(const amqp10::Value& transfer) const;
+  // Whether this detach, end or close would drop a settled message that waits for a held queue.
+  bool would_drop_settled(const amqp10::Value& performative) const;
   void alarm_changed() {
     if (!failed_) flow_.renew_window();
   }

@@ -64,16 +64,22 @@ std::size_t MqttConnection::handle_next(std::string_view input) {
 }
 
 // Only packets that do not depend on earlier publishes may overtake them. PUBREL does: a repeated
-// PUBLISH that came after it would count as a new message.
+// PUBLISH that came after it would count as a new message. Behind a hold, the publish has
+// been accepted, so acknowledgements keep their place. DISCONNECT then only discards the will of a
+// client that has left.
 MqttConnection::Ahead MqttConnection::handle_ahead(std::string_view input) {
   mqtt::FixedHeader header;
   if (!accepts(mqtt::read_fixed_header(input, version(), header)) || header.header_size == 0 ||
       input.size() < header.packet_size)
     return {};
   const PacketType type = header.type;
-  const bool overtakes = type == PacketType::kPuback || type == PacketType::kPubrec ||
-                         type == PacketType::kPubcomp || type == PacketType::kPingreq ||
-                         (type == PacketType::kDisconnect && !exempt_last_input());
+  const bool disconnects = type == PacketType::kDisconnect;
+  if (is_held() && disconnects && !client_has_left_) return {};
+  const bool acknowledges =
+      type == PacketType::kPuback || type == PacketType::kPubrec || type == PacketType::kPubcomp;
+  const bool overtakes =
+      type == PacketType::kPingreq ||
+      (is_held() ? disconnects : acknowledges || (disconnects && !exempt_last_input()));
   if (overtakes &&
       !handle(header, input.substr(header.header_size, header.packet_size - header.header_size)))
     return {};
@@ -309,7 +315,7 @@ void MqttConnection::agree_on_terms(const mqtt::Connect& packet) {
 
 void MqttConnection::on_login_refused(const std::string& /*user*/) {
   const Reason reason =
-      backend_failed() ? Reason::kServerUnavailable : Reason::kBadUserNameOrPassword;
+      client_login().backend_failed() ? Reason::kServerUnavailable : Reason::kBadUserNameOrPassword;
   mqtt::write_connack(out(), version(), reason, false, {});
 }
 
@@ -538,6 +544,7 @@ void MqttConnection::disconnect(Reason reason, std::string_view text) {
 
 void MqttConnection::on_ending() {
   if (!session_) return;
+  session_->publisher().abandon_kept();
   if (std::exchange(filter_request_, nullptr) != nullptr) pending_.end(id());
   if (stage_ != Stage::kConnected) return void(close_session(*session_, true));
   if (outbound_ != nullptr) outbound_->settle_pending();

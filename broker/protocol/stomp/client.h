@@ -39,12 +39,16 @@ class StompClient : public StreamConnection {
   void confirm_receipts(PublishId id, bool multiple, bool accepted);
   bool owes_receipts() const { return !receipts_.empty(); }
   // So many receipts wait behind an unconfirmed message that no further frame is handled.
-  bool has_receipt_backlog() const { return receipt_bytes_.size() > kReceiptBytesMax; }
+  // The messages of a group are confirmed only after its end, so a group continues.
+  bool has_receipt_backlog() const {
+    return receipt_bytes_.size() > kReceiptBytesMax && !committing_;
+  }
 
   std::optional<Session> session_;
   stomp::Version version_ = stomp::Version::kV10;
   std::string session_id_;
   std::optional<std::string> receipt_;  // of the frame in progress
+  bool committing_ = false;             // between Publisher::begin_group() and release_kept()
 
  private:
   static constexpr std::size_t kReceiptBytesMax = 4 * 1024 * 1024;

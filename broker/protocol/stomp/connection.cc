@@ -314,6 +314,7 @@ void StompConnection::control_transaction(const stomp::Frame& frame) {
 // the connection before that, which requeues what the transaction would have acknowledged.
 void StompConnection::commit(std::vector<Action> actions) {
   std::vector<StompAcknowledgement> acknowledgements;
+  steps().add([this] { committing_ = session_->publisher().begin_group(); });
   for (Action& one : actions) {
     if (!one.message) {
       acknowledgements.push_back(std::move(one.acknowledgement));
@@ -325,6 +326,10 @@ void StompConnection::commit(std::vector<Action> actions) {
       if (!session_->awaits_permission()) add_receipt(action.receipt, true);
     });
   }
+  steps().add([this] {
+    committing_ = false;
+    session_->publisher().release_kept();
+  });
   if (acknowledgements.empty()) return;
   if (acknowledgements.size() < actions.size()) steps().add([this] { draining_receipts_ = true; });
   steps().add([this, all = std::move(acknowledgements)] {

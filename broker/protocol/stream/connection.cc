@@ -17,6 +17,10 @@ namespace {
 
 // Of a frame other than Publish.
 constexpr std::uint32_t kStreamRequestBytesMax = 1024 * 1024;
+// Consumers may store about 10,000 offsets on each shard during one disk alarm. All count the same,
+// so that a later offset cannot pass where an earlier one waits.
+constexpr std::uint64_t kOffsetsExemptBytes = 1024 * 1024;
+constexpr std::uint64_t kOffsetCountedBytes = 100;
 
 std::uint32_t offered_stream_frame_max(const runtime::Config& config) {
   constexpr std::uint64_t kRoomAroundMessage = std::uint64_t{64} * 1024;
@@ -24,22 +28,6 @@ std::uint32_t offered_stream_frame_max(const runtime::Config& config) {
       config.max_message_size + kRoomAroundMessage, kStreamRequestBytesMax, INT32_MAX);
   const std::uint64_t wanted = config.stream.frame_max;
   return static_cast<std::uint32_t>(wanted == 0 ? useful : std::min(wanted, useful));
-}
-
-// Whether a consumer needs it to continue, so that it may pass a publish that an alarm blocks.
-bool overtakes_blocked_publish(stream::Key key) {
-  switch (static_cast<stream::Key>(static_cast<std::uint16_t>(key) & ~stream::kResponseBit)) {
-    case stream::Key::kCredit:
-    case stream::Key::kHeartbeat:
-    case stream::Key::kConsumerUpdate:
-    case stream::Key::kStoreOffset:
-    case stream::Key::kQueryOffset:
-    case stream::Key::kSubscribe:
-    case stream::Key::kUnsubscribe:
-      return true;
-    default:
-      return false;
-  }
 }
 
 }  // namespace
@@ -52,7 +40,7 @@ std::uint32_t StreamProtocolConnection::size_limit(std::optional<stream::Key> ke
   return std::min(frame_max_, kStreamRequestBytesMax);
 }
 
-std::size_t StreamProtocolConnection::handle_next(std::string_view input) {
+std::size_t StreamProtocolConnection::handle_frame(std::string_view input, bool ahead) {
   const std::optional<std::uint32_t> size = stream::peek_size(input);
   if (!size) return 0;
   const std::optional<stream::Key> key = stream::peek_key(input);
@@ -66,6 +54,8 @@ std::size_t StreamProtocolConnection::handle_next(std::string_view input) {
   incomplete_size_ = complete ? 0 : whole;
   const bool publishes = stage_ == Stage::kOpen && key == stream::Key::kPublish;
   if ((publishes && !admit_publish(complete)) || !complete) return 0;
+  const bool stores = stage_ == Stage::kOpen && key == stream::Key::kStoreOffset;
+  if (stores && !ahead && !may_store_offset() && !admit_publish(true)) return 0;
   stream::Command command;
   if (const char* fault = read_command(input.substr(stream::kSizeFieldBytes, *size), command)) {
     fail(stream::Code::kUnknownFrame,
@@ -77,13 +67,37 @@ std::size_t StreamProtocolConnection::handle_next(std::string_view input) {
   return awaits_permission() ? 0 : whole;
 }
 
+bool StreamProtocolConnection::may_store_offset() {
+  Alarms& alarms = services().alarms;
+  const bool lacks_disk = alarms.any() && alarms.reason().find("disk") != std::string_view::npos;
+  return !lacks_disk || alarms.exempt(kOffsetCountedBytes, kOffsetsExemptBytes);
+}
+
+// What a consumer needs to continue may pass a publish that waits. Behind a hold, that publish has
+// been accepted, so an offset, which may stand for it, keeps its place.
+bool StreamProtocolConnection::overtakes(stream::Key key) {
+  switch (static_cast<stream::Key>(static_cast<std::uint16_t>(key) & ~stream::kResponseBit)) {
+    case stream::Key::kCredit:
+    case stream::Key::kHeartbeat:
+    case stream::Key::kConsumerUpdate:
+      return true;
+    case stream::Key::kStoreOffset:
+      return !is_held() && may_store_offset();
+    case stream::Key::kQueryOffset:
+    case stream::Key::kSubscribe:
+    case stream::Key::kUnsubscribe:
+      return !is_held();
+    default:
+      return key == stream::Key::kClose && !is_held() && !exempt_last_input();
+  }
+}
+
 StreamProtocolConnection::Ahead StreamProtocolConnection::handle_ahead(std::string_view input) {
   const std::optional<std::uint32_t> size = stream::peek_size(input);
   const std::optional<stream::Key> key = stream::peek_key(input);
   if (!size || !key || input.size() - stream::kSizeFieldBytes < *size || is_busy()) return {};
-  const bool overtakes =
-      overtakes_blocked_publish(*key) || (key == stream::Key::kClose && !exempt_last_input());
-  return {overtakes ? handle_next(input) : stream::kSizeFieldBytes + *size, overtakes};
+  if (overtakes(*key)) return {handle_frame(input, true), true};
+  return {stream::kSizeFieldBytes + *size, false};
 }
 
 void StreamProtocolConnection::handle(const stream::Command& command) {
@@ -254,7 +268,8 @@ void StreamProtocolConnection::on_logged_in() {
 }
 
 void StreamProtocolConnection::on_login_refused(const std::string& /*user*/) {
-  answer(needs_loopback() ? stream::Code::kLoopbackOnly : stream::Code::kAuthenticationFailed);
+  answer(client_login().needs_loopback() ? stream::Code::kLoopbackOnly
+                                         : stream::Code::kAuthenticationFailed);
 }
 
 void StreamProtocolConnection::on_admission(Refusal refusal) {
@@ -330,7 +345,7 @@ void StreamProtocolConnection::describe(ConnectionInfo& info) const {
   info.timeout_s = static_cast<std::uint16_t>(std::min<std::uint32_t>(heartbeat_s_, UINT16_MAX));
   info.client_properties = client_properties_;
   info.user_provided_name = connection_name_;
-  if (publishers_.is_out_of_credit() && is_open()) info.state = "flow";
+  if (publishers_.is_out_of_credit() && is_open() && !is_held()) info.state = "flow";
 }
 
 }  // namespace ringtail::broker

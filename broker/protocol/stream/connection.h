@@ -29,6 +29,10 @@ class StreamProtocolConnection final : public StreamClient {
   enum class Stage : std::uint8_t { kNew, kIntroduced, kOffered, kLoggedIn, kTuned, kOpen };
 
   std::uint32_t size_limit(std::optional<stream::Key> key) const;
+  // `ahead`: it overtakes a publish that waits, and has been admitted.
+  std::size_t handle_frame(std::string_view input, bool ahead);
+  bool may_store_offset();
+  bool overtakes(stream::Key key);
   void handle(const stream::Command& command);
   void handle_request(const stream::Command& command);
   void handle_handshake(const stream::Command& command);
@@ -41,7 +45,7 @@ class StreamProtocolConnection final : public StreamClient {
   void drop(std::string_view reason);
 
   // --- StreamConnection ---
-  std::size_t handle_next(std::string_view input) override;
+  std::size_t handle_next(std::string_view input) override { return handle_frame(input, false); }
   bool reads_ahead() const override { return !subscriptions_.empty(); }
   Ahead handle_ahead(std::string_view input) override;
   bool is_busy() const override {

@@ -21,7 +21,8 @@ VhostTraffic* traffic_of_vhost(const SessionServices& services, const std::strin
 }  // namespace
 
 ClientConnection::ClientConnection(const SessionServices& services, ClientSocket* socket)
-    : services_(services),
+    : hold(*this, services.connections.kept_bytes()),
+      services_(services),
       socket_(socket),
       address_(services.shard.add(*this)),
       identity_{services.connections.new_id(), {}, {}},

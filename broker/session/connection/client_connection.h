@@ -16,6 +16,7 @@
 #include "broker/session/connection/client_socket.h"
 #include "broker/session/connection/connection_info.h"
 #include "broker/session/connection/input_clock.h"
+#include "broker/session/holds/connection_hold.h"
 #include "broker/session/services.h"
 #include "broker/topology/topology_client.h"
 
@@ -48,6 +49,7 @@ class ClientConnection : public runtime::Actor {
   // Closes it on behalf of the node or an operator.
   virtual void close_forced(const std::string& reason) = 0;
   virtual void shut_down();
+  // An alarm, or `hold`, may have begun or ended.
   virtual void alarm_changed() {}
   void peer_changed(runtime::NodeId node, bool up);
   void peer_reached(runtime::NodeId node, bool reached);
@@ -101,6 +103,9 @@ class ClientConnection : public runtime::Actor {
   void count_full_links(int change);
   // Subscriptions::output_written() is called when the output has room.
   void await_output(Subscriptions& subscriptions) { awaiting_output_.push_back(&subscriptions); }
+
+  // Whether its sessions wait for a held queue.
+  ConnectionHold hold;
 
  protected:
   // `socket` is a member of the derived class, or null for a client inside the node.

@@ -72,6 +72,8 @@ class ConnectionSet final : private runtime::TurnTask {
   void release_refusal() { --refusals_held_; }
   // The total of all LoginInput objects.
   std::size_t& login_input_bytes() { return login_input_bytes_; }
+  // The total of all ConnectionHold objects.
+  std::size_t& kept_bytes() { return kept_bytes_; }
 
  private:
   // An id has its shard's number above this bit.
@@ -84,6 +86,7 @@ class ConnectionSet final : private runtime::TurnTask {
   const std::function<void()> on_destroyed_;
   std::uint64_t next_id_ = 1;
   std::size_t login_input_bytes_ = 0;
+  std::size_t kept_bytes_ = 0;
   std::map<std::uint64_t, std::unique_ptr<ClientConnection>> connections_;
   std::vector<std::unique_ptr<ClientConnection>> removed_;  // may still be on the stack
   std::vector<std::uint64_t> recounted_;

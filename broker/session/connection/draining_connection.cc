@@ -55,6 +55,9 @@ bool DrainingConnection::is_quiet() const {
   if (connection_.has_socket() && connection_.socket_->unwritten() > 0) return false;
   return std::ranges::none_of(connection_.sessions_, [](const auto& one) {
     Session& session = *one.second;
+    // What it keeps for a held queue has reached no queue, and may wait longer than any drain.
+    if (session.publisher().is_held())
+      return session.pending_requests() > 0 || session.queues().has_unsettled_publishes();
     return session.busy() || session.publisher().unconfirmed() > 0 || session.is_throttled();
   });
 }

@@ -6,6 +6,7 @@
 
 #include "broker/auth/auth.h"
 #include "broker/runtime/memory_gauge.h"
+#include "broker/session/client_limits.h"
 
 namespace ringtail::broker {
 
@@ -19,6 +20,10 @@ constexpr std::size_t kReadAheadBytes = 256 * 1024;
 constexpr std::size_t kReadAheadTightBytes = 4 * 1024;
 // For all connections of a shard, during one alarm.
 constexpr std::uint64_t kLastInputExemptBytes = 4 * 1024 * 1024;
+// After this time, the rest of a connection's input waits for the shard's next round.
+constexpr std::uint64_t kInputSliceNs = 2'000'000;
+// Requests are timed one by one. Packets without an answer are cheap, and are timed in groups.
+constexpr std::size_t kPacketsPerClockRead = 64;
 
 }  // namespace
 
@@ -49,12 +54,12 @@ void StreamConnection::log(LogLevel level, std::string_view text) const {
 }
 
 void StreamConnection::describe(ConnectionInfo& info) const {
-  info.state = ending_                   ? "closing"
-               : !is_open()              ? "opening"
-               : blocked_                ? "blocked"
-               : services().alarms.any() ? "blocking"
-               : is_throttled()          ? "flow"
-                                         : "running";
+  info.state = ending_                     ? "closing"
+               : !is_open()                ? "opening"
+               : blocked_ || hold.active() ? "blocked"
+               : services().alarms.any()   ? "blocking"
+               : is_throttled()            ? "flow"
+                                           : "running";
   info.auth_mechanism = mechanism_;
 }
 
@@ -162,9 +167,20 @@ bool StreamConnection::run_steps() {
 std::size_t StreamConnection::handle_all(std::string_view input) {
   handling_ = true;
   std::size_t handled = 0;
-  while (run_steps() && handled < input.size() && !blocked_) {
+  const runtime::Clock& clock = services().shard.env().clock();
+  const std::uint64_t deadline_ns = input.empty() ? 0 : clock.monotonic_ns() + kInputSliceNs;
+  std::size_t unwritten = socket_.unwritten();
+  for (std::size_t count = 1; run_steps() && handled < input.size() && !blocked_ && !is_held();
+       ++count) {
     waiting_ = socket_.overflows();
     if (waiting_) break;
+    const bool answered = std::exchange(unwritten, socket_.unwritten()) != socket_.unwritten();
+    if ((answered || count % kPacketsPerClockRead == 0) && handled != 0 &&
+        clock.monotonic_ns() >= deadline_ns) {
+      waiting_ = true;
+      resume();
+      break;
+    }
     const std::size_t size = handle_next(input.substr(handled));
     handled += size;
     if (size == 0 && steps_.empty() && !steps_.held() && !is_busy()) break;
@@ -175,10 +191,10 @@ std::size_t StreamConnection::handle_all(std::string_view input) {
 
 // Packets that keep their place are moved up over those that are handled.
 void StreamConnection::look_ahead() {
-  if (!blocked_ || waiting_ || !reads_ahead()) return;
+  if (waiting_ || !(is_held() || (blocked_ && reads_ahead()))) return;
   handling_ = true;
   std::size_t at = looked_ahead_;
-  while (at < kept_.size() && blocked_ && !ending_) {
+  while (at < kept_.size() && (blocked_ || is_held()) && !ending_) {
     waiting_ = socket_.overflows();
     if (waiting_) break;
     const Ahead packet = handle_ahead(std::string_view(kept_).substr(at));
@@ -199,6 +215,7 @@ void StreamConnection::look_ahead() {
 
 bool StreamConnection::has_room_ahead() const {
   const auto half = static_cast<std::int64_t>(services().alarms.memory_limit() / 2);
+  if (is_held()) return kept_.size() < (hold.has_room() ? kReadAheadBytes : kReadAheadTightBytes);
   return reads_ahead() &&
          kept_.size() <
              (runtime::MemoryGauge::total() < half ? kReadAheadBytes : kReadAheadTightBytes);
@@ -220,10 +237,10 @@ void StreamConnection::resume_now() {
   keep({}, handle_all(kept_));
   look_ahead();
   update_reading();
-  if (socket_.closed() && !ending_ && blocked_ && reads_ahead() &&
+  if (socket_.closed() && !ending_ && blocked_ && !is_held() && reads_ahead() &&
       (waiting_ || exempt_last_input()))
     return;
-  if (socket_.closed() && (!waiting_ || blocked_) && !ending_) {
+  if (socket_.closed() && (!waiting_ || blocked_ || is_held()) && !ending_) {
     // Load balancers look every few seconds whether the port is open.
     log(is_open() ? LogLevel::kWarning : LogLevel::kDebug,
         "client unexpectedly closed the connection");
@@ -232,12 +249,13 @@ void StreamConnection::resume_now() {
 }
 
 void StreamConnection::update_reading() {
-  const bool waits =
-      (waiting_ && !kept_.empty()) || (blocked_ && !has_room_ahead()) || must_stop_reading();
+  hold.count_input(kept_.size());
+  const bool waits = (waiting_ && !kept_.empty() && !is_held()) ||
+                     ((blocked_ || is_held()) && !has_room_ahead()) || must_stop_reading();
   if (!waits && !socket_.reading()) received_at_ms_ = services().shard.env().clock().monotonic_ms();
   socket_.set_reading(lingering_ || (!waits && !ending_));
-  const bool held_back =
-      blocked_ || is_throttled() || (publishes_on_credit_ && services().alarms.any());
+  const bool held_back = blocked_ || hold.active() || is_throttled() ||
+                         (publishes_on_credit_ && services().alarms.any());
   // Output that the client does not read is the client's own fault.
   input_clock().set_paused(held_back || (waits && !socket_.overflows()));
 }
@@ -268,6 +286,10 @@ void StreamConnection::body_turn_came() noexcept {
 // Unfinished input continues during a memory alarm, which may have followed a disk alarm.
 void StreamConnection::alarm_changed() {
   if (!services().alarms.any() || services().alarms.memory()) body_turn_came();
+  if (std::exchange(was_held_, hold.active()) == hold.active() || ending_) return;
+  looked_ahead_ = 0;  // other packets may overtake now
+  resume();
+  if (timing_ == Timing::kIdleness) timer_->start(0);
 }
 
 void StreamConnection::work() {
@@ -334,6 +356,10 @@ void StreamConnection::check_idleness() {
     if (now_ms() >= received_at_ms_ + receive_timeout_ms_) return on_idle_timeout();
     wait_ms = received_at_ms_ + receive_timeout_ms_ - now_ms();
   }
+  if (hold.active()) {  // see kBlockedProbeMs
+    if (!socket_.reading() && !socket_.writing()) send_heartbeat();
+    wait_ms = std::min(wait_ms, kBlockedProbeMs);
+  }
   if (send_interval_ms_ != 0) {
     if (!std::exchange(sent_, false) && !socket_.writing()) send_heartbeat();
     wait_ms = std::min<std::uint64_t>(wait_ms, (send_interval_ms_ + 1) / 2);
@@ -345,6 +371,7 @@ void StreamConnection::check_idleness() {
 
 void StreamConnection::on_closed(const runtime::Status& status) noexcept {
   socket_.on_closed();
+  client_has_left_ = true;
   const runtime::Code code = status.code();
   if (!ending_ && !status.ok() && code != runtime::Code::kClosed && code != runtime::Code::kIo) {
     log(LogLevel::kWarning, status.text());

@@ -1,5 +1,6 @@
 // What the connections of MQTT, STOMP, AMQP 1.0 and the stream protocol share: buffering input,
-// waiting for requests, logging in, alarms, idle timeouts, output and the way a connection ends.
+// waiting for requests, logging in, alarms, holds, idle timeouts, output and the way a connection
+// ends.
 //
 // A protocol handles one packet or frame at a time. While a request is in progress, later input
 // waits. Input that has arrived is handled even if the client has closed its socket since.
@@ -85,6 +86,9 @@ class StreamConnection : public ClientConnection,
   // Deliveries wait inside the protocol, so consumers get no credit for what has been written.
   virtual bool holds_deliveries() const { return false; }
   virtual bool must_stop_reading() const { return is_throttled(); }
+  // Input waits behind a publish to a held queue. Some is still read and offered to handle_ahead(),
+  // so that the node notices when the client leaves.
+  bool is_held() const { return hold.active() && !(handles_input_in_hold_ && hold.has_room()); }
   // The client consumes, so some input behind a publish that an alarm blocks is still read, and
   // offered to handle_ahead() packet by packet, beginning with that publish.
   virtual bool reads_ahead() const { return false; }
@@ -99,10 +103,8 @@ class StreamConnection : public ClientConnection,
   // Checks the password of the user who is logged in. A refusal ends the connection as above.
   void log_in_again(std::string password, std::function<void()> accepted);
   void refuse_login(const std::string& user, const std::string& reason);
-  // A back end could not decide on the login, so the credentials may be right.
-  bool backend_failed() const { return login_.backend_failed(); }
-  // The login was refused because the user may connect only over loopback.
-  bool needs_loopback() const { return login_.needs_loopback(); }
+  // Says why a login was refused.
+  const ClientLogin& client_login() const { return login_; }
   void admit_to(std::string vhost);
   // Call this from on_admission(). `mechanism` lasts as long as the connection.
   void open(std::string_view mechanism);
@@ -121,6 +123,11 @@ class StreamConnection : public ClientConnection,
 
   // An alarm takes the client's credit to publish, so the node does not see a publish that waits.
   bool publishes_on_credit_ = false;
+  // The protocol stops only the session that waits for a held queue, so its input is handled as
+  // long as the budget for kept messages has room.
+  bool handles_input_in_hold_ = false;
+  // The socket is closed, but input may still wait.
+  bool client_has_left_ = false;
 
  private:
   template <void (StreamConnection::*kRun)()>
@@ -171,9 +178,10 @@ class StreamConnection : public ClientConnection,
   Timing timing_ = Timing::kLogin;
   bool admitting_ = false;
   bool handling_ = false;
-  bool waiting_ = false;  // for a step or request
-  bool blocked_ = false;  // by an alarm
-  bool exempt_ = false;   // from alarms
+  bool waiting_ = false;   // for a step or request
+  bool blocked_ = false;   // by an alarm
+  bool exempt_ = false;    // from alarms
+  bool was_held_ = false;  // at the last alarm_changed()
   bool in_publish_ = false;
   bool sent_ = false;  // since the last check
   bool ending_ = false;
