@@ -13,6 +13,9 @@ namespace {
 constexpr std::size_t kWindowRowBytes = 8 * 1024;
 // Expired keys are never matched. Their memory is freed at most this often.
 constexpr std::uint64_t kWindowTrimMs = 1000;
+// Long-lived keys that are moved at one trim, and that are added to one row.
+constexpr std::size_t kKeyMovesPerTrim = 32 * 1024;
+constexpr std::size_t kMovedKeysPerRow = 256;
 constexpr std::uint64_t kKeyLifeMaxMs = std::uint64_t{100} * 365 * 24 * 3600 * 1000;
 
 }  // namespace
@@ -33,6 +36,7 @@ void Deduplicator::configure(const std::optional<DeduplicationSettings>& setting
 
 void Deduplicator::reload() {
   window_.reset();
+  rewritten_in_ = 0;
   core_.queued_keys.reset();
   const std::uint64_t seed = core_.shard.env().rng().next();
   if (settings_ && settings_->window) {
@@ -127,6 +131,23 @@ void Deduplicator::accept(const Message& message, Position position) {
   }
   rows_.back().position = key.number;
   append_to_window_row(rows_.back().value, digest, ttl_ms == 0 ? 0 : wall_ms() + ttl_ms);
+  if (window_->has_moved_keys(persistent)) [[unlikely]]
+    add_moved_keys(rows_.back());
+}
+
+// Only a new message's row is sure to reach every replica, also one that is catching up.
+void Deduplicator::add_moved_keys(SideRow& row) {
+  if (rewritten_in_ >= core_.state.next_number()) return;
+  rewritten_from_ = window_->first_number();
+  rewritten_in_ = UINT64_MAX;  // until take_rows()
+  const std::uint64_t now_ms = core_.now_ms();
+  const std::uint64_t now_wall_ms = wall_ms();
+  window_->take_moved_keys(
+      row.persistent, kMovedKeysPerRow, now_ms, [&](const KeyWindow::Key& key) {
+        append_to_window_row(
+            row.value, key.digest,
+            key.expires_at_ms == 0 ? 0 : now_wall_ms + (key.expires_at_ms - now_ms));
+      });
 }
 
 std::uint64_t Deduplicator::time_to_live_of(const Message& message, std::uint64_t default_ms) {
@@ -140,6 +161,8 @@ std::uint64_t Deduplicator::time_to_live_of(const Message& message, std::uint64_
 }
 
 std::vector<SideRow> Deduplicator::take_rows() {
+  // Later keys may have joined the row with the moved ones, which moves it to their message.
+  if (rewritten_in_ == UINT64_MAX) rewritten_in_ = rows_.empty() ? 0 : rows_.back().position;
   for (SideRow& row : rows_) {
     if (row.table != SideTable::kWindowKeys) continue;
     row.revision = std::min(row.position, first_needed_number());
@@ -156,14 +179,18 @@ void Deduplicator::store(std::vector<SideRow> rows) {
 // --- the end of keys ----------------------------------------------------------------------------
 
 std::uint64_t Deduplicator::first_needed_number() const {
-  return window_ && !window_->empty() ? window_->oldest().number : core_.state.next_number();
+  const std::uint64_t next = core_.state.next_number();
+  if (!window_ || window_->empty()) return next;
+  return std::min(window_->first_number(), rewritten_in_ >= next ? rewritten_from_ : UINT64_MAX);
 }
 
 void Deduplicator::watch() {
+  if (core_.services.stores != nullptr) core_.services.stores->usage_changed(core_.qid);
   const std::uint64_t first_row = core_.tables.first_window_number();
   if (first_row == 0) return;
   std::uint64_t wait_ms = kWindowTrimMs;
-  if (window_ && !window_->empty() && first_row >= first_needed_number()) {
+  if (window_ && !window_->empty() && first_row >= first_needed_number() &&
+      !window_->expires_out_of_order() && rewritten_in_ < core_.state.next_number()) {
     const std::uint64_t expires_at_ms = window_->oldest().expires_at_ms;
     if (expires_at_ms == 0) return;
     wait_ms = std::max(wait_ms, expires_at_ms - std::min(expires_at_ms, core_.now_ms()));
@@ -177,7 +204,10 @@ void Deduplicator::watch() {
 void Deduplicator::drop_unneeded_rows() {
   timer_due_ms_ = Rules::kNone;
   if (!core_.held && !core_.going) {
-    if (window_ && settings_) window_->trim(settings_->size, core_.now_ms());
+    if (window_ && settings_) {
+      window_->trim(settings_->size, core_.now_ms());
+      window_->free_expired(kKeyMovesPerTrim, core_.now_ms());
+    }
     const std::uint64_t first_row = core_.tables.first_window_number();
     const std::uint64_t needed = std::min(first_needed_number(), core_.state.next_number());
     if (first_row != 0 && first_row < needed) {
@@ -185,6 +215,11 @@ void Deduplicator::drop_unneeded_rows() {
     }
   }
   watch();
+}
+
+std::size_t Deduplicator::index_bytes() const {
+  if (window_) return window_->bytes();
+  return core_.queued_keys == nullptr ? 0 : core_.queued_keys->bytes();
 }
 
 void Deduplicator::describe(FeatureStats& stats) const {

@@ -47,6 +47,9 @@ class Deduplicator {
   void store(std::vector<SideRow> rows);
 
   void describe(FeatureStats& stats) const;
+  // The memory of the keys besides their rows.
+  std::size_t index_bytes() const;
+  bool is_window_full() const { return window_ && settings_ && window_->size() >= settings_->size; }
 
  private:
   std::uint64_t wall_ms() const { return core_.shard.env().clock().wall_ms(); }
@@ -56,6 +59,7 @@ class Deduplicator {
   std::uint64_t time_to_live_of(const Message& message, std::uint64_t default_ms);
   // Rows of the window with lower numbers hold no key that is still known.
   std::uint64_t first_needed_number() const;
+  void add_moved_keys(SideRow& row);
   void watch();
   void drop_unneeded_rows();
 
@@ -66,6 +70,10 @@ class Deduplicator {
   std::optional<KeyWindow> window_;  // otherwise the keys are in QueueCore::queued_keys
   std::optional<KeyDigest> checked_;
   std::vector<SideRow> rows_;
+  // Until the message `rewritten_in_` is committed, its moved keys need their former rows, which
+  // begin at `rewritten_from_`.
+  std::uint64_t rewritten_in_ = 0;
+  std::uint64_t rewritten_from_ = 0;
   std::string header_buffer_;
   FeatureStats totals_;
   std::unique_ptr<runtime::Timer> timer_;

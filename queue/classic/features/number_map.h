@@ -17,6 +17,7 @@ class NumberMap {
   explicit NumberMap(std::uint64_t seed) : seed_(seed) {}
 
   std::size_t size() const { return size_; }
+  std::size_t bytes() const { return memory_.bytes(); }
   // 0: the key is not there.
   std::uint64_t find(std::uint64_t key) const {
     return slots_.empty() ? 0 : slots_[slot_of(key)].value;

@@ -17,6 +17,7 @@ class QueuedKeys {
   explicit QueuedKeys(std::uint64_t seed) : positions_(seed) {}
 
   std::size_t size() const { return positions_.size(); }
+  std::size_t bytes() const { return positions_.bytes(); }
   bool contains(const KeyDigest& key) const { return positions_.find(key.prefix()) != 0; }
   void add(const KeyDigest& key, Position position) { positions_.set(key.prefix(), position); }
 
