@@ -1,6 +1,7 @@
 #include "queue/store/journal/journal.h"
 
 #include <algorithm>
+#include <bit>
 #include <limits>
 #include <utility>
 
@@ -30,13 +31,15 @@ constexpr std::uint64_t kLongFileBytes = std::uint64_t{256} * 1024 * 1024;
 constexpr int kTellAtOnce = 256;
 constexpr std::uint64_t kTellAgainMs = 1;
 constexpr std::uint64_t kUnawaitedMs = 10;
+// Files are no smaller than this, however short of space the disk is.
+constexpr std::uint64_t kSmallFileBytes = 1024 * 1024;
 
 Status closed_early() { return {Code::kClosed, "the journal was closed before it was open"}; }
 
 }  // namespace
 
 Journal::Journal(runtime::Shard& shard, std::string directory, JournalOptions options)
-    : shard_(shard), directory_(std::move(directory)), options_(options) {
+    : shard_(shard), directory_(std::move(directory)), configured_(options), options_(options) {
   files_ = std::make_unique<JournalFiles>(
       shard_, directory_, options_,
       JournalFiles::Callbacks{[this] { file_ready(); },
@@ -209,6 +212,7 @@ void Journal::turn_end() noexcept {
 }
 
 bool Journal::is_full_at(std::uint64_t offset) const {
+  if (files_->current() <= short_up_to_ && offset > kJournalHeaderSize) return true;
   offset -= std::min(offset, file_carried_bytes_);
   if (offset < std::min(kBytesPerCarriedByte * file_carried_bytes_, kLongFileBytes)) return false;
   return offset >= options_.file_size_max ||
@@ -462,6 +466,35 @@ void Journal::give_up_files() {
     if (told == kTellAtOnce) return give_up_->start(kTellAgainMs);
     files_->tell_one();
   }
+  replace_large_files();
+}
+
+void Journal::set_headroom(std::uint64_t bytes) {
+  // Beside those in use, one is being given up and one is ready.
+  const std::uint64_t files = std::max(options_.files, options_.files_max) + 2;
+  const std::uint64_t each = std::max((bytes + files_->bytes()) / 4 / files, kSmallFileBytes);
+  // Sizes change in steps, and grow later than they shrink.
+  const std::uint64_t before = options_.file_size_max;
+  const std::uint64_t size =
+      each < before ? std::bit_floor(each) : std::max(before, std::bit_floor(each - each / 3));
+  options_.file_size_max = std::min(size, configured_.file_size_max);
+  options_.file_size = std::min(size, configured_.file_size);
+  if (options_.file_size_max >= before || !open_) return;
+  // The file behind the current one is ready, and the later ones are needed to move the users on.
+  if (checkpointed_ && files_->has_large_file()) {
+    short_up_to_ = files_->current() + 1 + files_->files_wanted();
+  }
+  release_files();
+  replace_large_files();
+}
+
+// A file ends only with a batch, so an idle journal writes empty ones.
+void Journal::replace_large_files() {
+  if (files_->current() > short_up_to_ + 1 || short_up_to_ == 0) return;
+  if (!failure_.ok() || closed_ || ended_ || appended_ != kept_ || !batch_.empty()) return;
+  if (files_->current() > short_up_to_) short_up_to_ = 0;
+  batch_.checkpoints(0, {});
+  record_appended();
 }
 
 JournalStatistics Journal::statistics() const {

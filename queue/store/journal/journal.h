@@ -187,6 +187,10 @@ class Journal : private runtime::TurnTask {
   // whose queue goes on with the next start ends after close().
   void forget(JournalUser& user);
 
+  // The disk has this much room for this shard before the alarm. The journal keeps its files to
+  // about a quarter of that and of what they take now, and gives up larger ones even if it is idle.
+  void set_headroom(std::uint64_t bytes);
+
   JournalStatistics statistics() const;
 
  private:
@@ -225,11 +229,13 @@ class Journal : private runtime::TurnTask {
   void tell_failed();
   void release_files();
   void give_up_files();
+  void replace_large_files();
   void end_if_idle();
 
   runtime::Shard& shard_;
   const std::string directory_;
-  const JournalOptions options_;
+  const JournalOptions configured_;
+  JournalOptions options_;  // with smaller files while the disk is short of space
   std::unique_ptr<JournalFiles> files_;
   std::function<void(const runtime::Status&)> opened_;
   std::function<void()> closed_;
@@ -277,6 +283,9 @@ class Journal : private runtime::TurnTask {
   runtime::Status failure_;
   runtime::Status file_failure_;  // it failed while a write was under way
   JournalStatistics statistics_;
+
+  // Files up to this number end with their next batch, so that the large ones can be given up.
+  JournalFileNumber short_up_to_ = 0;
 
   bool checkpointed_ = false;
   bool tags_rows_ = false;

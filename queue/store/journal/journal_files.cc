@@ -44,6 +44,19 @@ std::size_t JournalFiles::files_wanted() const {
   return std::max(options_.files, std::min(for_users, options_.files_max));
 }
 
+std::uint64_t JournalFiles::bytes() const {
+  std::uint64_t all = 0;
+  for (const auto& file : files_) all += file->file ? file->file->size() : 0;
+  for (const SpareFile& spare : spares_) all += spare.size;
+  return all;
+}
+
+bool JournalFiles::has_large_file() const {
+  return std::any_of(files_.begin(), files_.end(), [this](const auto& file) {
+    return file->file && file->file->size() > kSpareSizeMultiple * options_.file_size_max;
+  });
+}
+
 std::uint64_t JournalFiles::room() const {
   return kept_file_ == 0 ? std::min(options_.file_size, options_.unused_file_size)
                          : options_.file_size;
@@ -313,8 +326,11 @@ void JournalFiles::release(JournalFileNumber unwritten) {
 }
 
 void JournalFiles::remove_spares() {
-  while (!spares_.empty() && (spares_.size() > std::max(options_.files, options_.files_max) + 1 ||
-                              spares_.front().size > kSpareSizeMultiple * options_.file_size_max)) {
+  const auto is_large = [this](const SpareFile& spare) {
+    return spare.size > kSpareSizeMultiple * options_.file_size_max;
+  };
+  while (spares_.size() > std::max(options_.files, options_.files_max) + 1 ||
+         std::any_of(spares_.begin(), spares_.end(), is_large)) {
     change_names([spare = spares_.front().number,
                   wanted = marks()](auto& names) { return names.remove(spare, wanted); },
                  [](const Status& removed) {

@@ -82,6 +82,11 @@ class JournalFiles {
   std::size_t overdue() const;
   // Tells one of them.
   void tell_one();
+  std::size_t files_wanted() const;
+  // Of all files, the spare ones included.
+  std::uint64_t bytes() const;
+  // One that is in use or ready is too large to be used again.
+  bool has_large_file() const;
   std::size_t in_use() const {
     return static_cast<std::size_t>(current_ - files_.front()->number) + 1;
   }
@@ -112,7 +117,6 @@ class JournalFiles {
   const JournalFile& at(JournalFileNumber number) const {
     return *files_[static_cast<std::size_t>(number - files_.front()->number)];
   }
-  std::size_t files_wanted() const;
   std::uint64_t room() const;
   void add_file();
   void unlink(JournalUser& user);
