@@ -317,12 +317,21 @@ std::optional<std::uint64_t> limit_of(DefinitionItem& limits, std::string_view k
 }
 
 void check_limit_names(DefinitionItem& item, const Json& limits,
-                       std::array<std::string_view, 2> known) {
+                       std::initializer_list<std::string_view> known) {
   for (const auto& member : limits.items()) {
     if (std::find(known.begin(), known.end(), member.key()) == known.end()) {
       item.fail(fmt::format("there is no limit '{}'", member.key()));
     }
   }
+}
+
+VhostLimits vhost_limits_of(DefinitionItem& item, const Json& limits) {
+  check_limit_names(item, limits, {"max-connections", "max-queues", "max-disk-bytes"});
+  DefinitionItem values(limits);
+  const VhostLimits wanted{limit_of(values, "max-connections"), limit_of(values, "max-queues"),
+                           limit_of(values, "max-disk-bytes")};
+  item.fail(values.fault());
+  return wanted;
 }
 
 // None: there are none.
@@ -461,23 +470,14 @@ void Import::vhost(DefinitionItem& item) {
   if (names_protection)
     add(kVhostProtection, item, cluster::metadata::ProtectVhost{name, is_protected});
   if (const std::optional<Json> limits = limits_in(item, "limits")) {
-    check_limit_names(item, *limits, {"max-connections", "max-queues"});
-    DefinitionItem values(*limits);
-    const VhostLimits wanted{limit_of(values, "max-connections"), limit_of(values, "max-queues")};
-    item.fail(values.fault());
+    const VhostLimits wanted = vhost_limits_of(item, *limits);
     add(kVhostLimits, item, SetVhostLimits{name, wanted});
   }
 }
 
 void Import::vhost_limits(DefinitionItem& item) {
   const std::optional<Json> limits = limits_in(item, "value");
-  VhostLimits wanted;
-  if (limits) {
-    check_limit_names(item, *limits, {"max-connections", "max-queues"});
-    DefinitionItem values(*limits);
-    wanted = {limit_of(values, "max-connections"), limit_of(values, "max-queues")};
-    item.fail(values.fault());
-  }
+  const VhostLimits wanted = limits ? vhost_limits_of(item, *limits) : VhostLimits();
   add(kLimitParameters, item, SetVhostLimits{vhost_of(item), wanted});
 }
 

@@ -81,4 +81,11 @@ std::optional<std::string> fault_of_pattern(const std::string& name, const std::
   return fmt::format("{}: {}", name, compiled.status().text());
 }
 
+std::optional<std::string> fault_of_vhost_limits(const cluster::metadata::VhostLimits& limits,
+                                                 runtime::FeatureLevel level) {
+  if (!limits.max_disk_bytes || level >= runtime::kDeliverySafetyLevel) return std::nullopt;
+  return "max-disk-bytes needs the feature flag delivery_safety: upgrade all nodes, then run "
+         "enable_feature_flag all";
+}
+
 }  // namespace ringtail::broker

@@ -15,6 +15,10 @@ std::optional<std::string> decode_queue(cluster::metadata::QueueRecord& record, 
                                         bool honor_ha_policy = true);
 std::optional<std::string> fault_of_policy(const cluster::metadata::PolicyRecord& record,
                                            runtime::FeatureLevel level = runtime::kSupportedLevel);
+
+// Why a cluster at that feature level cannot have these limits; none: it can.
+std::optional<std::string> fault_of_vhost_limits(const cluster::metadata::VhostLimits& limits,
+                                                 runtime::FeatureLevel level);
 // Of a regular expression; `name` says which it is.
 std::optional<std::string> fault_of_pattern(const std::string& name, const std::string& pattern);
 

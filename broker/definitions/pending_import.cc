@@ -99,6 +99,14 @@ bool PendingImport::admit(BrokerShard& shard, Command& command) {
   if (std::holds_alternative<metadata::ProtectVhost>(command)) {
     return admit_protection(shard, command);
   }
+  if (auto* set = std::get_if<metadata::SetVhostLimits>(&command)) {
+    if (const auto fault = fault_of_vhost_limits(set->limits, shard.view().feature_level())) {
+      set->limits.max_disk_bytes.reset();
+      definitions_.problems.push_back(
+          fmt::format("{}: set without a disk limit: {}", subject_of(command), *fault));
+    }
+    return true;
+  }
   if (std::holds_alternative<metadata::PutPolicy>(command)) return admit_policy(shard, command);
   if (std::holds_alternative<metadata::PutParameter>(command)) {
     return admit_parameter(shard, command);

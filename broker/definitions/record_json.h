@@ -32,6 +32,7 @@ template <typename AnyJson>
 AnyJson limits_as(const cluster::metadata::VhostLimits& limits) {
   AnyJson json = AnyJson::object();
   put_limit(json, "max-connections", limits.max_connections);
+  put_limit(json, "max-disk-bytes", limits.max_disk_bytes);
   put_limit(json, "max-queues", limits.max_queues);
   return json;
 }

@@ -47,6 +47,9 @@ enum BrokerLetterKind : runtime::LetterKind {
   // shard/client_drain.h; only within a node.
   kConsumersFinished,
   kConsumersResumed,
+  kNodeHolds,     // shard 0 -> shard: the queues that one node holds
+  kUsageReport,   // shard -> shard 0: shard/holds/usage_meter.h
+  kDiskHeadroom,  // disk monitor -> shard
   // master_barrier.h; from runtime::kDeliverySafetyLevel on.
   kAwaitMasters = runtime::kBrokerLetters + 0x30,
   kMastersKnown,

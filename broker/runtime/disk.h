@@ -120,6 +120,8 @@ class Disk {
   // Makes the file if need be and locks it for this process alone. kBusy: another holds it.
   virtual Result<std::unique_ptr<FileLock>> lock(const std::string& path) = 0;
   virtual Result<std::uint64_t> free_bytes(const std::string& path) = 0;
+  // The size of the file system that has `path`; 0: unknown.
+  virtual std::uint64_t total_bytes(const std::string& /*path*/) { return 0; }
 
  private:
   virtual Result<std::string> read_whole(const std::string& path, std::uint64_t limit) = 0;

@@ -49,27 +49,57 @@ void Alarms::handle(const PeerAlarm& letter) {
   }
   peers_.set_shortage(letter.from.node, letter.shortage);
   share_peer_alarms();
+  share_holds(letter.from.node, letter.holds);
+}
+
+void Alarms::handle(NodeHolds& letter) {
+  if (holds_.replace(letter.node, std::move(letter.holds))) on_changed_();
+}
+
+void Alarms::set_own_holds(std::vector<Hold> holds) {
+  own_holds_ = std::move(holds);
+  share_holds(shard_.node(), own_holds_);
+  if (!local_) announce_to_all();
 }
 
 void Alarms::peer_changed(runtime::NodeId node, bool up) {
   if (shard_.id().value != 0) return;
-  if (up && announced_.any()) announce(node);
-  if (!up) share_peer_alarms();
+  if (up) {
+    if (announced_.any() || !own_holds_.empty()) announce(node);
+    return;
+  }
+  share_peer_alarms();
+  share_holds(node, {});
 }
 
 void Alarms::changed() {
   if (!any()) exempt_bytes_ = 0;
   if (shard_.id().value == 0 && !local_ && own_ != announced_) {
     announced_ = own_;
-    for (const runtime::NodeId node : peers_.up()) {
-      if (node != shard_.node()) announce(node);
-    }
+    announce_to_all();
   }
   on_changed_();
 }
 
 void Alarms::announce(runtime::NodeId node) {
-  post(node, 0, std::make_unique<PeerAlarm>(announced_));
+  auto letter = std::make_unique<PeerAlarm>(announced_);
+  letter->holds = own_holds_;
+  post(node, 0, std::move(letter));
+}
+
+void Alarms::announce_to_all() {
+  for (const runtime::NodeId node : peers_.up()) {
+    if (node != shard_.node()) announce(node);
+  }
+}
+
+void Alarms::share_holds(runtime::NodeId node, std::vector<Hold> holds) {
+  if (holds.empty() && holding_nodes_.erase(node) == 0) return;
+  if (!holds.empty()) holding_nodes_.insert(node);
+  for (Hold& hold : holds) hold.node = node;
+  for (std::uint16_t shard = 0; shard < shards_; ++shard) {
+    post(shard_.node(), shard, std::make_unique<NodeHolds>(node, holds));
+  }
 }
 
 // One shard adds them up, so that all shards see the changes in the same order.

@@ -5,7 +5,10 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "broker/queue_client/letter_kinds.h"
 #include "broker/queue_client/peers.h"
@@ -29,6 +32,13 @@ struct DiskAlarm : runtime::Letter {
 struct PeerAlarm : runtime::Letter {
   explicit PeerAlarm(const Shortage& what = {}) : Letter(kPeerAlarm), shortage(what) {}
   Shortage shortage;
+  std::vector<Hold> holds;  // all that the sending node has; the receiver sets Hold::node
+};
+struct NodeHolds : runtime::Letter {
+  NodeHolds(runtime::NodeId of, std::vector<Hold> all)
+      : Letter(kNodeHolds), node(of), holds(std::move(all)) {}
+  runtime::NodeId node;
+  std::vector<Hold> holds;
 };
 struct CheckMemory : runtime::Letter {
   CheckMemory() : Letter(kCheckMemory) {}
@@ -44,6 +54,7 @@ class Alarms {
   // Whether publishers are to be blocked, and why, in RabbitMQ's words.
   bool any() const { return own_.any() || of_peers_.any(); }
   std::string_view reason() const;
+  bool any_disk() const { return own_.disk || of_peers_.disk; }
   // Of this node.
   bool memory() const { return own_.memory; }
   bool disk() const { return own_.disk; }
@@ -52,6 +63,8 @@ class Alarms {
 
   // The queues that any node holds. They do not count as an alarm.
   const HoldTable& holds() const { return holds_; }
+  // On shard 0: replaces the holds of this node, on every shard of the cluster.
+  void set_own_holds(std::vector<Hold> holds);
 
   // Call this before taking input. It raises the alarm on this shard at once, because a fast
   // publisher brings a lot between two checks of the memory monitor.
@@ -70,6 +83,7 @@ class Alarms {
   void handle(const MemoryAlarm& letter);
   void handle(const DiskAlarm& letter);
   void handle(const PeerAlarm& letter);
+  void handle(NodeHolds& letter);
   // Call this after Peers has the change.
   void peer_changed(runtime::NodeId node, bool up);
 
@@ -77,7 +91,9 @@ class Alarms {
   void raise_memory_alarm();
   void changed();
   void announce(runtime::NodeId node);
+  void announce_to_all();
   void share_peer_alarms();
+  void share_holds(runtime::NodeId node, std::vector<Hold> holds);
   void post(runtime::NodeId node, std::uint16_t shard, runtime::LetterPtr letter);
 
   runtime::Shard& shard_;
@@ -91,6 +107,9 @@ class Alarms {
   Shortage announced_;  // on shard 0: what the other nodes know of this one
   bool local_ = false;
   HoldTable holds_;
+  // On shard 0, which has these before the table does.
+  std::vector<Hold> own_holds_;
+  std::set<runtime::NodeId> holding_nodes_;
 };
 
 }  // namespace ringtail::broker

@@ -25,8 +25,9 @@
 #include "broker/shard/budget_tallies.h"
 #include "broker/shard/client_drain.h"
 #include "broker/shard/client_intake.h"
+#include "broker/shard/disk_monitor.h"
 #include "broker/shard/hand_over.h"
-#include "broker/shard/holds/node_usage.h"
+#include "broker/shard/holds/hold_monitor.h"
 #include "broker/shard/listener.h"
 #include "broker/shard/master_transfers.h"
 #include "broker/shard/memory_monitor.h"
@@ -64,6 +65,7 @@ std::uint64_t memory_budget(const runtime::Config& config, std::uint64_t waterma
 
 void set_memory_limits(queue::store::MemoryBudget& budget, const runtime::Config& config,
                        std::uint64_t watermark) {
+  budget.pools().set_watermark(watermark);
   const double short_above = config.paging_ratio * static_cast<double>(watermark);
   budget.set_limits(memory_budget(config, watermark),
                     config.paging_ratio > 1 ? UINT64_MAX : static_cast<std::uint64_t>(short_above));
@@ -145,7 +147,6 @@ struct BrokerShard::Parts {
   Authenticator authenticator{shard, config, metadata.store(), access};
   EventExchange events{shard, config, routes};
   std::unique_ptr<ConnectionRegistry> registry;  // on shard 0
-  std::unique_ptr<NodeUsage> usage;              // on shard 0
   RecentHistory recent_history;
   Chance chance{shard.env().rng().next()};
   Alarms alarms;
@@ -154,6 +155,7 @@ struct BrokerShard::Parts {
   Tracer tracer{topology_services(), alarms};
   DeadLetters dead_letters;
   BodyTurns body_turns{shard.env().timers()};
+  UsageMeter usage_meter{shard, alarms.holds()};  // queues report to it until they are destroyed
   queue::store::StoreShard stores;
   std::unique_ptr<BrokerStreamCodec> stream_codec;
   queue::QueueRegistry queues;
@@ -189,6 +191,7 @@ struct BrokerShard::Parts {
   std::unique_ptr<ClientDrain> client_drain;
   std::unique_ptr<MasterTransfers> master_transfers;
   std::unique_ptr<PlacementReporter> placement;
+  std::unique_ptr<HoldMonitor> hold_monitor;  // on shard 0
 };
 
 BrokerShard::Parts::Parts(runtime::Shard& own_shard, const runtime::Config& settings,
@@ -264,6 +267,9 @@ void BrokerShard::Parts::set_watermark(std::uint64_t watermark) {
       std::max(std::max(watermark, config.memory_high_watermark) / 2, kBudgetMinBytes);
   definitions->set_limit(limit);
   connection_budget.set_limit(limit);
+  if (hold_monitor != nullptr) {
+    hold_monitor->set_memory_budget(std::max(watermark, config.memory_high_watermark) / 2);
+  }
 }
 
 void BrokerShard::Parts::propose(Command command, std::function<void(const CommandResult&)> done,
@@ -314,6 +320,12 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       [this](queue::Waiter& waiter) { parts_->master_barrier.await_claims(waiter); });
   parts_->metadata.set_on_applied([this] { parts_->master_barrier.metadata_applied(); });
   parts_->queues.set_stream_codec(*parts_->stream_codec);
+  parts_->usage_meter.watch(parts_->queues);
+  parts_->stores.on_usage_changed([&meter = parts_->usage_meter](auto qid) { meter.changed(qid); });
+  if (shard.id().value == 0) {
+    parts_->hold_monitor = std::make_unique<HoldMonitor>(parts_->services);
+    parts_->metadata.store().add_observer(*parts_->hold_monitor);
+  }
   parts_->set_watermark(parts_->alarms.memory_limit());
   // Blocking publishers would not relieve a witness.
   if (config.cluster.witness) parts_->alarms.keep_local();
@@ -331,7 +343,6 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
   parts_->wills = std::make_unique<WillKeepers>(parts_->services, parts_->queues);
   parts_->metadata.store().add_observer(*parts_->wills);
   if (shard.id().value == 0) {
-    parts_->usage = std::make_unique<NodeUsage>();
     parts_->client_ids = std::make_unique<ClientIds>(shard, parts_->peers);
     parts_->registry =
         std::make_unique<ConnectionRegistry>(shard, config, parts_->metadata.store());
@@ -371,7 +382,10 @@ std::array<LoginAttempts, runtime::kProtocols>& BrokerShard::login_attempts() {
   return parts_->login_attempts;
 }
 const ConnectionRegistry* BrokerShard::registry() const { return parts_->registry.get(); }
-const NodeUsage* BrokerShard::usage() const { return parts_->usage.get(); }
+const NodeUsage* BrokerShard::usage() const {
+  return parts_->hold_monitor == nullptr ? nullptr : &parts_->hold_monitor->usage();
+}
+HoldMonitor* BrokerShard::hold_monitor() { return parts_->hold_monitor.get(); }
 cluster::PeerWatcher& BrokerShard::peer_watcher() { return parts_->peer_events; }
 const std::array<Traffic, runtime::kProtocols>& BrokerShard::traffic() const {
   return parts_->traffic_by_protocol;
@@ -459,6 +473,7 @@ void BrokerShard::queue_changed(const std::shared_ptr<const QueueRecord>& record
   if (is_here(*record)) warn_of_queue(*record, view().feature_level());
   parts_->departures.queue_changed(*record);
   parts_->queue_calls.queue_changed(*record);
+  parts_->usage_meter.changed(record->qid);
 }
 
 void BrokerShard::queue_removed(const QueueRecord& record) {
@@ -473,6 +488,7 @@ void BrokerShard::queue_removed(const QueueRecord& record) {
                          [&](QueueClient& client) { client.queue_removed(record.qid); });
   parts_->departures.queue_removed(record.qid);
   parts_->queue_calls.queue_removed(record.qid);
+  parts_->usage_meter.changed(record.qid);
   if (!record.exclusive() || record.home != shard_.node()) return;
   if (auto* owner = parts_->connections.find(record.exclusive_owner))
     owner->disown_queue(record.qid);
@@ -517,6 +533,14 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
       return parts_->alarms.handle(runtime::letter_cast<DiskAlarm>(*letter));
     case kPeerAlarm:
       return parts_->alarms.handle(runtime::letter_cast<PeerAlarm>(*letter));
+    case kNodeHolds:
+      parts_->alarms.handle(runtime::letter_cast<NodeHolds>(*letter));
+      return parts_->usage_meter.holds_changed();
+    case kUsageReport:
+      return parts_->hold_monitor->handle(runtime::letter_cast<UsageReport>(*letter));
+    case kDiskHeadroom:
+      return parts_->stores.journal().set_headroom(
+          runtime::letter_cast<DiskHeadroom>(*letter).bytes);
     case kPeerQuestion:
       parts_->peer_calls.asked(runtime::letter_cast<PeerQuestion>(*letter));
       break;

@@ -57,6 +57,7 @@ class DefinitionBudget;
 class Departures;
 class DiskMonitor;
 class EventExchange;
+class HoldMonitor;
 class Listener;
 struct LoginAttempts;
 class MasterTransfers;
@@ -118,6 +119,7 @@ class BrokerShard : public runtime::Actor, public cluster::metadata::Observer {
   const ConnectionRegistry* registry() const;
   // On shard 0: what this node's replicas take; null on the others.
   const NodeUsage* usage() const;
+  HoldMonitor* hold_monitor();
   // On shard 0, from the boot to the end: the monitors; null otherwise.
   void set_memory_monitor(MemoryMonitor* monitor) { memory_monitor_ = monitor; }
   MemoryMonitor* memory_monitor() { return memory_monitor_; }

@@ -84,13 +84,31 @@ void encode_alarm(const Letter& letter, EncodedLetter& out) {
   wire::PeerAlarm header;
   header.set_memory(own.shortage.memory);
   header.set_disk(own.shortage.disk);
+  for (const Hold& hold : own.holds) {
+    wire::Hold& to = *header.add_holds();
+    to.set_cause(static_cast<std::uint32_t>(hold.cause));
+    to.set_vhost(hold.vhost);
+    to.set_qid(hold.qid.value);
+    to.set_queue(hold.queue);
+    to.set_feeds(hold.feeds);
+    to.set_usage(hold.usage);
+    to.set_limit(hold.limit);
+  }
   runtime::write_header(header, out);
 }
 Result<LetterPtr> decode_alarm(std::string_view bytes, Octets body) {
   wire::PeerAlarm header;
   if (!runtime::read_header(bytes, header)) return corrupt("an invalid header");
   if (!body.empty()) return corrupt("extra bytes after the header");
-  return LetterPtr(std::make_unique<PeerAlarm>(Shortage{header.memory(), header.disk()}));
+  auto alarm = std::make_unique<PeerAlarm>(Shortage{header.memory(), header.disk()});
+  for (const wire::Hold& from : header.holds()) {
+    // A later release may have further causes.
+    if (from.cause() == 0 || from.cause() > static_cast<std::uint32_t>(kLastHoldCause)) continue;
+    alarm->holds.push_back({static_cast<HoldCause>(from.cause()), runtime::NodeId{}, from.vhost(),
+                            runtime::Qid{from.qid()}, from.queue(), from.feeds(), from.usage(),
+                            from.limit()});
+  }
+  return LetterPtr(std::move(alarm));
 }
 
 void encode_question(const Letter& letter, EncodedLetter& out) {

@@ -79,6 +79,7 @@ struct CommandEncoder {
     limits.set_vhost(c.vhost);
     if (c.limits.max_connections) limits.set_max_connections(*c.limits.max_connections);
     if (c.limits.max_queues) limits.set_max_queues(*c.limits.max_queues);
+    if (c.limits.max_disk_bytes) limits.set_max_disk_bytes(*c.limits.max_disk_bytes);
   }
   void operator()(const PutUser& c) const { encode(c.record, *to.mutable_put_user()); }
   void operator()(const DeleteUser& c) const { to.set_delete_user(c.name); }
@@ -289,6 +290,7 @@ SetVhostLimits limits_of(const wire::VhostLimits& from) {
   to.vhost = from.vhost();
   if (from.has_max_connections()) to.limits.max_connections = from.max_connections();
   if (from.has_max_queues()) to.limits.max_queues = from.max_queues();
+  if (from.has_max_disk_bytes()) to.limits.max_disk_bytes = from.max_disk_bytes();
   return to;
 }
 

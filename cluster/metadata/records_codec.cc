@@ -18,6 +18,7 @@ void encode(const VhostRecord& from, wire::Vhost& to) {
   to.set_protected_from_deletion(from.protected_from_deletion);
   if (from.limits.max_connections) to.set_max_connections(*from.limits.max_connections);
   if (from.limits.max_queues) to.set_max_queues(*from.limits.max_queues);
+  if (from.limits.max_disk_bytes) to.set_max_disk_bytes(*from.limits.max_disk_bytes);
 }
 
 void encode(const UserRecord& from, wire::User& to) {
@@ -272,6 +273,7 @@ VhostRecord decode(const wire::Vhost& from) {
   to.protected_from_deletion = from.protected_from_deletion();
   if (from.has_max_connections()) to.limits.max_connections = from.max_connections();
   if (from.has_max_queues()) to.limits.max_queues = from.max_queues();
+  if (from.has_max_disk_bytes()) to.limits.max_disk_bytes = from.max_disk_bytes();
   return to;
 }
 

@@ -293,6 +293,8 @@ CommandResult Store::State::apply(const SetVhostLimits& command) {
   if (where == nullptr) return {Outcome::kNoVhost, nullptr, nullptr};
   VhostRecord record = *where->record;
   record.limits = command.limits;
+  // Earlier releases drop this limit, and all replicas must agree.
+  if (feature_level < runtime::kDeliverySafetyLevel) record.limits.max_disk_bytes.reset();
   replace_vhost(*where, std::move(record));
   return access_result(Outcome::kReplaced);
 }

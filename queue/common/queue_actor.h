@@ -27,6 +27,10 @@ struct ReplicaUsage {
   std::uint64_t disk_bytes = 0;
   // Memory that publishes increase and paging cannot free, such as deduplication keys.
   std::uint64_t pinned_bytes = 0;
+  // Further publishes replace that memory instead of adding to it, as in a full window of keys.
+  bool pinned_is_bounded = false;
+
+  bool empty() const { return disk_bytes == 0 && pinned_bytes == 0; }
   bool operator==(const ReplicaUsage&) const = default;
 };
 

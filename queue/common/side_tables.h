@@ -70,6 +70,11 @@ class SideTables {
   // The memory that a row, or a table, takes.
   static std::size_t bytes_of(const SideRow& row);
   std::size_t bytes_of(SideTable table) const { return sizes_[index_of(table)].bytes(); }
+  std::size_t bytes() const {
+    std::size_t all = 0;
+    for (const GaugedSize& size : sizes_) all += size.bytes();
+    return all;
+  }
 
   // A change by the master. It replaces the row and gets a higher revision than that, because a
   // former master may have revisions that were never committed.

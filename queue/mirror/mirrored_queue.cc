@@ -434,6 +434,11 @@ void MirroredQueue::begin_turn_end() {
 }
 
 void MirroredQueue::end_turn() {
+  // A mirror can have rows without a store, which reports all other changes.
+  if (master_ == nullptr && !slave_->contents().tables().empty() &&
+      copy_.services.stores != nullptr) {
+    copy_.services.stores->usage_changed(copy_.record->qid);
+  }
   if (master_ == nullptr) return slave_->contents().end_turn();
   if (master_->serves()) {
     for (auto& question : std::exchange(questions_, {})) master_->answer(std::move(question));
@@ -446,6 +451,22 @@ std::uint64_t MirroredQueue::tick_ms() const {
 }
 
 void MirroredQueue::tick() { master_ != nullptr ? master_->tick() : slave_->joining().tick(); }
+
+// A replica that is kept while its successor catches up is not counted.
+ReplicaUsage MirroredQueue::usage() const {
+  if (master_ != nullptr) return master_->process().usage();
+  if (slave_ == nullptr) return {};
+  Contents& contents = slave_->contents();
+  const store::QueueStore* const files = contents.store();
+  return {files == nullptr ? 0 : files->disk_bytes(), contents.tables().bytes()};
+}
+
+void MirroredQueue::release_disk() {
+  if (master_ != nullptr) return master_->process().release_disk();
+  if (slave_ != nullptr && slave_->contents().store() != nullptr) {
+    slave_->contents().store()->release_disk();
+  }
+}
 
 store::ReplicaStore* MirroredQueue::store() {
   return master_ != nullptr ? master_->process().store() : slave_->contents().store();

@@ -65,6 +65,8 @@ class MirroredQueue final : public ReplicatedQueue,
   void peer_up(runtime::NodeId peer) override { replica_.peer_up(peer); }
   void nodes_changed() override;
   bool is_sync_stalled() const override { return copy_.is_sync_stalled(); }
+  ReplicaUsage usage() const override;
+  void release_disk() override;
   void removed() override;
 
  private:

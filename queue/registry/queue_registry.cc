@@ -129,6 +129,21 @@ Qid QueueRegistry::visit_some(Qid after, std::size_t limit,
   return at == queues_.end() ? Qid{0} : last;
 }
 
+ReplicaUsage QueueRegistry::usage_of(Qid qid) const {
+  const auto at = queues_.find(qid);
+  return at == queues_.end() ? ReplicaUsage() : at->second->usage();
+}
+
+const QueueRecord* QueueRegistry::record_of(Qid qid) {
+  if (const ServedQueue* const served = find(qid)) return &served->record();
+  const ReplicatedQueue* const replica = find_mirrored(qid);
+  return replica == nullptr ? nullptr : &replica->latest_record();
+}
+
+void QueueRegistry::release_disk(Qid qid) {
+  if (const auto at = queues_.find(qid); at != queues_.end()) at->second->release_disk();
+}
+
 std::uint64_t QueueRegistry::octets_kept_aside() const {
   return cut_tails_ == nullptr ? 0 : cut_tails_->octets();
 }
@@ -295,6 +310,7 @@ void QueueRegistry::end_mirrors_that_left() {
     find_mirrored(qid)->leave();
     queues_.erase(qid);
     elsewhere_.insert(qid);
+    if (stores_ != nullptr) stores_->usage_changed(qid);
   }
 }
 

@@ -63,6 +63,11 @@ class QueueRegistry : public runtime::Actor,
   // `after` in the order of their qids; the last one visited, or Qid{0} when there is no more.
   Qid visit_some(Qid after, std::size_t limit, const std::function<void(ServedQueue&)>& visit);
 
+  // Of this shard's replica, be it the master or a mirror. Empty, null or nothing if it has none.
+  ReplicaUsage usage_of(Qid qid) const;
+  const cluster::metadata::QueueRecord* record_of(Qid qid);
+  void release_disk(Qid qid);
+
   // The queues with a catch-up that makes no progress, as far as this shard knows.
   std::vector<Qid> stalled_syncs() const;
 

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <memory>
 
+#include "broker/runtime/memory_account.h"
 #include "broker/runtime/shard.h"
 #include "broker/runtime/shard_tally.h"
 
@@ -17,9 +18,10 @@ namespace ringtail::queue::store {
 
 // What all shards of a node have reported.
 struct NodeMemory {
-  explicit NodeMemory(std::size_t shards) : bytes(shards), holders(shards) {}
+  explicit NodeMemory(std::size_t shards) : bytes(shards), holders(shards), pools(shards) {}
   runtime::ShardTally bytes;
   runtime::ShardTally holders;
+  runtime::PoolTallies pools;
 };
 
 // A queue or a mirror. It must report 0 bytes before it is destroyed.
@@ -61,6 +63,9 @@ class MemoryBudget {
   }
   std::uint64_t allowance(const MemoryHolder& holder) const;
 
+  // The budgets for memory that cannot be paged out.
+  runtime::MemoryPools& pools() { return pools_; }
+
  private:
   struct Usage {
     std::uint64_t bytes = 0;
@@ -78,6 +83,7 @@ class MemoryBudget {
 
   runtime::Shard& shard_;
   NodeMemory* const node_;
+  runtime::MemoryPools pools_{node_ == nullptr ? nullptr : &node_->pools, shard_.id()};
   std::uint64_t budget_;
   std::uint64_t short_above_ = UINT64_MAX;
   std::uint64_t looked_at_bytes_ = 0;  // without_store_.bytes at the last look at the gauge

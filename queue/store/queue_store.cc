@@ -22,6 +22,7 @@ QueueStore::QueueStore(StoreShard& shared, const cluster::metadata::QueueRecord&
     : core_(shared, record, owner), id_(shared.add_store(*this)) {}
 
 QueueStore::~QueueStore() {
+  core_.usage_changed();
   core_.shared.remove_store(id_);
   core_.shared.journal().forget(*this);
 }
@@ -34,6 +35,33 @@ PersistentAmount QueueStore::persistent() const {
     all.bytes += segment.state.live_bytes;
   });
   return all;
+}
+
+std::uint64_t QueueStore::disk_bytes() const {
+  // A record's header takes about this much less than Message::footprint() counts.
+  constexpr std::uint64_t kFootprintExcess = 60;
+  const PersistentAmount& unwritten = writer_.above_assigned();
+  std::uint64_t bytes = core_.durable ? unwritten.bytes : 0;
+  if (core_.durable && recent_headers_.messages > 0) {
+    const std::uint64_t each = recent_headers_.bytes / recent_headers_.messages;
+    bytes += unwritten.messages * (each - std::min(each, kFootprintExcess));
+  }
+  core_.segments.for_each([&bytes](const Segment& segment) { bytes += segment.state.bytes; });
+  return bytes;
+}
+
+void QueueStore::release_disk() {
+  constexpr std::uint64_t kWorthCompactingBytes = 16 * 1024;
+  if (core_.restoring || core_.writing || !core_.failure.ok() || !core_.damage.ok()) return;
+  const std::uint64_t least = std::min(core_.shared.options().compact_bytes, kWorthCompactingBytes);
+  if (core_.segments.has_dead()) checkpointer_.reap();
+  if (core_.segments.seal_sparse(least)) compact(least);
+}
+
+void QueueStore::compact(std::uint64_t least_bytes) {
+  compactor_.compact(least_bytes, [this](std::uint8_t lane) {
+    return loader_.next_to_load(lane).value_or(UINT64_MAX);
+  });
 }
 
 bool QueueStore::removed(Position position, const MessageFacts& facts) {
@@ -76,14 +104,19 @@ void QueueStore::purged(std::uint64_t number, std::size_t lanes, std::vector<Cou
 void QueueStore::end_turn() {
   journal_.write_removals();
   if (core_.restoring) return;
-  if (core_.segments.has_dead()) checkpointer_.reap();
-  if (core_.segments.may_be_sparse()) {
-    compactor_.compact(
-        [this](std::uint8_t lane) { return loader_.next_to_load(lane).value_or(UINT64_MAX); });
+  core_.usage_changed();
+  // The average follows the messages that are still unwritten.
+  while (recent_headers_.messages > 2 * writer_.above_assigned().messages + 1) {
+    recent_headers_.bytes -=
+        recent_headers_.bytes / recent_headers_.messages * (recent_headers_.messages / 2);
+    recent_headers_.messages -= recent_headers_.messages / 2;
   }
+  if (core_.segments.has_dead()) checkpointer_.reap();
+  if (core_.segments.may_be_sparse()) compact(core_.shared.options().compact_bytes);
 }
 
 void QueueStore::write_finished() {
+  core_.usage_changed();
   checkpointer_.continue_leaving();
   checkpointer_.commit_if_due();
   compactor_.repair_next();
@@ -136,6 +169,7 @@ void QueueStore::restore(JournaledQueue journaled, bool takes_any,
   const StoreRecovery::Parts parts{journal_, marks_, writer_, checkpointer_, compactor_, loader_};
   auto finish = [this, done = std::move(done)](RestoredQueue& restored) {
     const std::unique_ptr<StoreRecovery> finished = std::move(recovery_);
+    core_.usage_changed();
     done(restored);
   };
   recovery_ = std::make_unique<StoreRecovery>(core_, parts, std::move(journaled), takes_any,

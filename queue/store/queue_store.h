@@ -72,12 +72,17 @@ class QueueStore final : public JournalUser, public ReplicaStore, private Segmen
   bool verify() override;
   // What a restart would find, dead letters on their way too. Looks at every segment.
   PersistentAmount persistent() const override;
+  // Its segments, and about what its persistent messages that are not in one yet will add to them.
+  std::uint64_t disk_bytes() const;
+  // Also compacts the sparse segments that end_turn() leaves alone: small and open ones.
+  void release_disk();
 
   // --- what happens to messages ---
   // publish() for each persistent message, then end_publish() before anything else.
   void publish(Position position, const Message& message, Terms terms, bool delivered) {
     journal_.publish(position, message, terms, delivered);
     writer_.above_assigned().add(message.body_size());
+    recent_headers_.add(message.footprint() - message.body_size());
   }
   void end_publish() { journal_.end_publish(); }
   // For the other records: dead letters in transit, their sources, and side rows.
@@ -163,6 +168,7 @@ class QueueStore final : public JournalUser, public ReplicaStore, private Segmen
   void write_skipped() override { checkpointer_.continue_leaving(); }
 
   void verify_next();
+  void compact(std::uint64_t least_bytes);
 
   // Each part uses only those above it.
   StoreCore core_;
@@ -176,6 +182,8 @@ class QueueStore final : public JournalUser, public ReplicaStore, private Segmen
   std::unique_ptr<StoreRecovery> recovery_;
   std::unique_ptr<SegmentCheck> verifying_;
 
+  // The last messages and their bytes besides the bodies, which removals do not tell.
+  PersistentAmount recent_headers_;
   const std::uint64_t id_;
   bool verified_ = false;
   bool latent_damage_ = false;

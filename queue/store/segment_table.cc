@@ -228,6 +228,16 @@ std::vector<std::uint64_t> SegmentTable::sparse_run(
   return run;
 }
 
+bool SegmentTable::seal_sparse(std::uint64_t least) {
+  bool any = false;
+  for (const auto& [number, segment] : by_number_) {
+    if (!is_sparse(*segment) || segment->state.bytes < least) continue;
+    any = true;
+    if (open(segment->state.lane) == segment.get()) seal(segment->state.lane);
+  }
+  return any;
+}
+
 void SegmentTable::replace(std::span<const std::uint64_t> old, std::unique_ptr<Segment> made,
                            std::vector<std::uint64_t>& gone, std::vector<std::uint64_t>& unknown) {
   last_ = nullptr;

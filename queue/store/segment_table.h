@@ -119,6 +119,9 @@ class SegmentTable {
   // their lane, and have at least `least` octets each.
   std::vector<std::uint64_t> sparse_run(std::uint64_t octets, std::uint64_t least,
                                         const std::function<std::uint64_t(std::uint8_t)>& before);
+  // Closes the open segments that are sparse and have at least `least` bytes. Returns whether any
+  // segment, open or not, is such.
+  bool seal_sparse(std::uint64_t least);
   // Some may have become sparse since the last call of sparse_run().
   bool may_be_sparse() const { return may_be_sparse_; }
   // Nothing of it can be read.

@@ -47,7 +47,8 @@ constexpr std::array kFlags = {
     level_flag(runtime::kQueueFeaturesLevel,
                "Retry back-off, message groups, deduplication and paused queues"),
     level_flag(runtime::kDeliverySafetyLevel,
-               "Incremental catch-up of deduplication keys, and further protection of deliveries"),
+               "Disk limits for virtual hosts, incremental catch-up of deduplication keys, and "
+               "further protection of deliveries"),
 };
 
 runtime::FeatureLevel enabled_level(Call& call) {

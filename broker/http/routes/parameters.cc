@@ -1,5 +1,6 @@
 // Runtime parameters: of vhosts, global ones, and the cluster's name, which is one of those.
 #include "broker/definitions/bridge_parameters.h"
+#include "broker/definitions/definitions_checks.h"
 #include "broker/http/body.h"
 #include "broker/http/declaring.h"
 #include "broker/http/listing.h"
@@ -107,15 +108,21 @@ Response set_limits_parameter(Call& call, const Json& value) {
   if (call.part(2) != "limits") return not_found();
   cluster::metadata::VhostLimits limits;
   for (const auto& [name, limit] : value.items()) {
-    if ((name != "max-connections" && name != "max-queues") || !limit.is_number_integer()) {
+    auto* const field = name == "max-connections"  ? &limits.max_connections
+                        : name == "max-queues"     ? &limits.max_queues
+                        : name == "max-disk-bytes" ? &limits.max_disk_bytes
+                                                   : nullptr;
+    if (field == nullptr || !limit.is_number_integer()) {
       return bad_request(
-          "Validation failed\n\nlimits are max-connections and max-queues, with whole numbers, "
-          "not " +
+          "Validation failed\n\nlimits are max-connections, max-queues and max-disk-bytes, with "
+          "whole numbers, not " +
           json_text(value) + "\n");
     }
-    (name == "max-queues" ? limits.max_queues : limits.max_connections) =
-        limit.get<std::uint64_t>();
+    *field = limit.get<std::uint64_t>();
   }
+  std::optional<std::string> fault;
+  call.read([&](const auto& view) { fault = fault_of_vhost_limits(limits, view.feature_level()); });
+  if (fault) return bad_request(*fault);
   call.propose(cluster::metadata::SetVhostLimits{call.part(1), limits});
   return no_content();
 }

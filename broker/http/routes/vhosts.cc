@@ -1,6 +1,7 @@
 // Virtual hosts, and the limits of vhosts and users.
 #include <map>
 
+#include "broker/definitions/definitions_checks.h"
 #include "broker/definitions/definitions_item.h"
 #include "broker/definitions/vhost_defaults.h"
 #include "broker/http/body.h"
@@ -272,6 +273,7 @@ void set(std::optional<std::uint64_t>& limit, std::int64_t value) {
 // Null: there is no such limit.
 std::optional<std::uint64_t>* limit_of(VhostLimits& limits, std::string_view name) {
   if (name == "max-connections") return &limits.max_connections;
+  if (name == "max-disk-bytes") return &limits.max_disk_bytes;
   return name == "max-queues" ? &limits.max_queues : nullptr;
 }
 
@@ -317,6 +319,9 @@ Response put_vhost_limit(Call& call) {
     return bad_request(fault_of_vhost_limit(unknown_limit(call.part(1), *value, "limits")));
   }
   set(*limit, *value);
+  std::optional<std::string> fault;
+  call.read([&](const View& view) { fault = fault_of_vhost_limits(limits, view.feature_level()); });
+  if (fault) return bad_request(*fault);
   call.propose(SetVhostLimits{vhost->name, limits});
   return no_content();
 }

@@ -257,6 +257,8 @@ struct Config {
   std::uint64_t disk_free_limit = 50'000'000;  // bytes
   // Times the memory of the machine or the cgroup; then it has set disk_free_limit. 0: not given.
   double disk_free_limit_relative = 0;
+  // Large queues are held within this many bytes of disk_free_limit. None: by the disk's size.
+  std::optional<std::uint64_t> disk_free_reserve;
   // Between one write of journals and the next, at least (queue/store/journal/journal.h); up to
   // 1000.
   std::uint32_t sync_interval_ms = 0;

@@ -70,6 +70,15 @@ std::string apply_disk_limit_absolute(ConfigDraft& draft, std::string_view value
   return {};
 }
 
+std::string apply_disk_reserve(ConfigDraft& draft, std::string_view value) {
+  draft.config.disk_free_reserve.reset();
+  if (value == "auto") return {};
+  std::uint64_t bytes = 0;
+  if (!parse_size(value, bytes)) return "is not 'auto' or a size (2GB, or 0 for no reserve)";
+  draft.config.disk_free_reserve = bytes;
+  return {};
+}
+
 std::string apply_none_listener(ConfigDraft& draft, std::string_view value) {
   if (value != "none") return "is not 'none' (ports go to listeners.tcp.default)";
   draft.tcp_none = true;
@@ -250,6 +259,10 @@ constexpr std::array kNodeKeys = {
             "disk alarm threshold as a size; overrides the relative limit (default: 50MB)"),
     applied("disk_free_limit.relative", apply_disk_limit_relative,
             "disk alarm threshold as a multiple of available memory"),
+    applied("disk_free_reserve", apply_disk_reserve,
+            "free space above the disk alarm threshold within which the largest queues are "
+            "[held](../operate/quotas.md); a size, or 0 to disable this (default: auto, a tenth "
+            "of the disk and at most 2GiB)"),
     applied("scrub.interval", apply_scrub_interval,
             "seconds between [scrubs](../operate/queue-recovery.md#the-scrub), the background "
             "checks of queue files; 0 "

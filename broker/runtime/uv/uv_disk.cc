@@ -260,4 +260,10 @@ Result<std::uint64_t> UvDisk::free_bytes(const std::string& path) {
   return static_cast<std::uint64_t>(facts.f_bavail) * facts.f_frsize;
 }
 
+std::uint64_t UvDisk::total_bytes(const std::string& path) {
+  struct statvfs facts {};
+  if (::statvfs(path.c_str(), &facts) != 0) return 0;
+  return static_cast<std::uint64_t>(facts.f_blocks) * facts.f_frsize;
+}
+
 }  // namespace ringtail::runtime

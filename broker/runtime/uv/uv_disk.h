@@ -37,6 +37,7 @@ class UvDisk final : public Disk {
   Result<bool> readable_by_others(const std::string& path) override;
   Result<std::unique_ptr<FileLock>> lock(const std::string& path) override;
   Result<std::uint64_t> free_bytes(const std::string& path) override;
+  std::uint64_t total_bytes(const std::string& path) override;
   std::uint64_t completed_syncs() const override;
 
  private:

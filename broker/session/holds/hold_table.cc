@@ -24,13 +24,9 @@ std::string_view cause_in_reason(HoldCause cause) {
     case HoldCause::kDiskReserve:
       return "its node is low on disk";
     case HoldCause::kMemory:
-      return "its node is low on memory for deduplication keys";
+      return "its node is low on memory";
   }
   return {};
-}
-
-bool holds_same_queues(const Hold& a, const Hold& b) {
-  return a.cause == b.cause && a.qid == b.qid && a.vhost == b.vhost;
 }
 
 }  // namespace
@@ -58,6 +54,12 @@ std::string hold_reason(const Hold& hold, const cluster::metadata::QueueRecord& 
                      cause_in_reason(hold.cause));
 }
 
+bool hold_same_queues(const std::vector<Hold>& a, const std::vector<Hold>& b) {
+  return std::equal(a.begin(), a.end(), b.begin(), b.end(), [](const Hold& one, const Hold& other) {
+    return one.cause == other.cause && one.qid == other.qid && one.vhost == other.vhost;
+  });
+}
+
 const Hold* HoldTable::find(const cluster::metadata::QueueRecord& queue) const {
   if (const auto own = by_queue_.find(queue.qid); own != by_queue_.end()) return own->second;
   const auto [first, last] = by_vhost_.equal_range(queue.vhost);
@@ -81,9 +83,7 @@ const std::vector<Hold>& HoldTable::of_node(runtime::NodeId node) const {
 }
 
 bool HoldTable::replace(runtime::NodeId node, std::vector<Hold> holds) {
-  const std::vector<Hold>& before = of_node(node);
-  const bool same =
-      std::equal(before.begin(), before.end(), holds.begin(), holds.end(), holds_same_queues);
+  const bool same = hold_same_queues(of_node(node), holds);
   by_queue_.clear();
   by_vhost_.clear();
   if (holds.empty()) {

@@ -47,6 +47,9 @@ struct Hold {
 // Why publishers to `queue` wait. Names the queue, and fits an AMQP short string (255 bytes).
 std::string hold_reason(const Hold& hold, const cluster::metadata::QueueRecord& queue);
 
+// Whether the lists differ in their figures at most.
+bool hold_same_queues(const std::vector<Hold>& a, const std::vector<Hold>& b);
+
 // One per shard, owned by its Alarms.
 class HoldTable {
  public:

@@ -18,6 +18,9 @@ struct MeasuredReplica {
 };
 
 struct NodeUsage {
+  // Replaces what is known of a replica, in all members below.
+  void set(runtime::Qid qid, MeasuredReplica replica);
+
   // Masters, mirrors and streams. A replica or vhost that takes nothing is left out.
   std::map<runtime::Qid, MeasuredReplica> replicas;
   std::map<std::string, queue::ReplicaUsage, std::less<>> vhosts;

@@ -254,6 +254,7 @@ void Checkpointer::committed(std::uint64_t covered, const Status& status) {
 void Checkpointer::reap() {
   // This runs again at the end of a commit, and in the first turn after recovery.
   if (core_.committing || core_.shared.closing() || core_.restoring) return;
+  core_.usage_changed();
   for (const std::unique_ptr<Segment>& segment : core_.segments.take_dead(!core_.writing)) {
     if (core_.durable && segment->in_index) {
       gone_.push_back(segment->state.number);
@@ -268,6 +269,7 @@ void Checkpointer::replace_segments(std::span<const std::uint64_t> old,
                                     std::unique_ptr<Segment> made) {
   std::vector<std::uint64_t> unknown;
   core_.segments.replace(old, std::move(made), gone_, unknown);
+  core_.usage_changed();
   if (!core_.durable) unknown.insert(unknown.end(), gone_.begin(), gone_.end());
   if (!core_.durable) gone_.clear();
   for (const std::uint64_t number : unknown) core_.files.remove_segment(number);

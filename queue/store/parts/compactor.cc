@@ -28,13 +28,14 @@ Compactor::~Compactor() {
   if (compaction_ != nullptr) end_compaction();
 }
 
-void Compactor::compact(const std::function<std::uint64_t(std::uint8_t)>& unread) {
+void Compactor::compact(std::uint64_t least_bytes,
+                        const std::function<std::uint64_t(std::uint8_t)>& unread) {
   if (compaction_ != nullptr || !core_.failure.ok() || !core_.damage.ok() ||
       core_.shared.closing() || !core_.shared.begin_compaction()) {
     return;
   }
-  std::vector<std::uint64_t> run = core_.segments.sparse_run(
-      core_.shared.options().segment_bytes, core_.shared.options().compact_bytes, unread);
+  std::vector<std::uint64_t> run =
+      core_.segments.sparse_run(core_.shared.options().segment_bytes, least_bytes, unread);
   if (run.empty()) {
     core_.shared.end_compaction();
     return;

@@ -26,8 +26,9 @@ class Compactor {
   Compactor& operator=(const Compactor&) = delete;
 
   // Merges a run of sparse segments, unless a queue of this shard is compacting already. `unread`
-  // gives the first number of a lane that is still to be loaded; only earlier segments are merged.
-  void compact(const std::function<std::uint64_t(std::uint8_t)>& unread);
+  // gives the first number of a lane that is still to be loaded; only earlier segments are merged,
+  // and none below `least_bytes`.
+  void compact(std::uint64_t least_bytes, const std::function<std::uint64_t(std::uint8_t)>& unread);
   // Replaces a damaged segment with its readable messages, and logs the loss. `then` runs
   // afterwards, unless the disk fails or the node stops.
   void repair(std::uint64_t segment, std::function<void()> then);

@@ -20,6 +20,7 @@ struct StoreCore {
   std::uint64_t expires_wall(Terms terms) const {
     return terms.expires() ? shared.wall_of(terms.expires_at_ms()) : kNoExpiration;
   }
+  void usage_changed() { shared.usage_changed(queue_of(qid)); }
   // Stops all writing, and tells the owner about the first failure.
   void fail(const runtime::Status& status);
   // Handles a failed read. Damage stops reading only, so that the store can still write its

@@ -199,7 +199,7 @@ int list_vhosts(Context& context) {
 int remove_vhost_limits(Context& context, const std::string& vhost, const Json& kept) {
   int code = kExitOk;
   Reply reply;
-  for (const char* limit : {"max-connections", "max-queues"}) {
+  for (const char* limit : {"max-connections", "max-queues", "max-disk-bytes"}) {
     if (kept.contains(limit)) continue;
     if (!context.send({"DELETE", path_of({"vhost-limits", vhost, limit})}, reply, code)) {
       return code;
@@ -289,8 +289,10 @@ std::span<const Command> vhost_commands() {
               "Has no effect: virtual hosts run as long as the node does", 0, 0, "vhost",
               restart_vhost},
       Command{kGroup, "set_vhost_limits", "[--vhost <vhost>] <definition>",
-              "Sets a virtual host's connection and queue limits", 1, 1, "vhost", set_vhost_limits,
-              "The definition is a JSON object: {\"max-connections\": 10, \"max-queues\": 100}"},
+              "Sets a virtual host's limits on connections, queues and disk space", 1, 1, "vhost",
+              set_vhost_limits,
+              "The definition is a JSON object: {\"max-connections\": 10, \"max-queues\": 100, "
+              "\"max-disk-bytes\": 1000000000}"},
       Command{kGroup, "set_vhost_tags", "<vhost> <tag> [...]", "Replaces a virtual host's tags", 1,
               kAnyNumber, "", set_vhost_tags},
       Command{kGroup, "trace_off", "[--vhost <vhost>]",
