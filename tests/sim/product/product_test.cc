@@ -9,6 +9,7 @@
 #include "broker/runtime/log/log.h"
 #include "tests/sim/product/applications.h"
 #include "tests/sim/product/convergence.h"
+#include "tests/sim/product/quotas.h"
 #include "tests/sim/product/workload.h"
 #include "tests/sim/seeds.h"
 
@@ -41,6 +42,7 @@ void play(Scenario& s, Resources& resources, Workload& workload) {
   start_operator(s);
   add_features(workload);
   add_applications(workload, resources);
+  if (s.has_quotas) start_quotas(s);
   workload.start();
   if (!s.fibers.wait([&] { return workload.is_declared(); }, kRecoveryLimit)) {
     return s.ledger.fail("the queues cannot be declared");
@@ -65,6 +67,7 @@ void play(Scenario& s, Resources& resources, Workload& workload) {
   await_replicas(s, limit);
   if (!s.ledger.violations().empty()) return trace_queues(s);
 
+  if (s.has_quotas) raise_quota(s, limit);
   s.phase = Phase::kDraining;
   s.ledger.note("drain");
   s.fibers.pass(500);  // for the last publishes
@@ -77,6 +80,7 @@ void play(Scenario& s, Resources& resources, Workload& workload) {
   s.ledger.close();
   await_replicas(s, limit);
   workload.check_topology();
+  if (s.has_quotas) check_small_quota(s, limit);
 }
 
 using Counts = std::map<std::string, std::uint64_t>;
@@ -97,7 +101,13 @@ Result run_seed(std::uint64_t seed, const Extras& extras = {}) {
   return {scenario.ledger.violations(), scenario.ledger.counts(), scenario.cluster.world.digest()};
 }
 
-enum class Seeds : std::uint8_t { kAll, kWithStreams, kWithQueueFeatures, kWithoutExtras };
+enum class Seeds : std::uint8_t {
+  kAll,
+  kWithStreams,
+  kWithQueueFeatures,
+  kWithQuotas,
+  kWithoutExtras
+};
 
 Counts run_seeds(std::uint64_t count, Seeds which) {
   Counts counts;
@@ -105,9 +115,11 @@ Counts run_seeds(std::uint64_t count, Seeds which) {
     const Extras extras{.streams = seed % 3 == 0,
                         .short_of_memory = seed % 7 == 0,
                         .queue_features = seed % 3 == 1,
-                        .witness = seed % 10 == 9};
+                        .witness = seed % 10 == 9,
+                        .quotas = seed % 8 == 5};
     if (which == Seeds::kWithStreams && !extras.streams) continue;
     if (which == Seeds::kWithQueueFeatures && !extras.queue_features) continue;
+    if (which == Seeds::kWithQuotas && !extras.quotas) continue;
     CAPTURE(seed);
     Result result = run_seed(seed, which == Seeds::kWithoutExtras ? Extras() : extras);
     result.violations.resize(std::min<std::size_t>(result.violations.size(), 5));
@@ -160,6 +172,7 @@ TEST_CASE("the whole product loses nothing without a true reason") {
   expect_events(counts, {"read from a chunk", "removed by retention", "stored offset",
                          "resumed at a stored offset", "stored message sent again",
                          "stream replica damaged"});
+  expect_events(counts, {"queue held", "empty queues fit a small quota"});
   if (count < 500) return;  // these are rarer still
   expect_events(counts,
                 {"kept by a transaction", "kept by basic.get", "kept by a cancelled consumer",
@@ -173,6 +186,10 @@ TEST_CASE("only the seeds with streams" * doctest::skip()) {
 TEST_CASE("only the seeds with queue features" * doctest::skip()) {
   const Counts counts = run_seeds(seeds(1200), Seeds::kWithQueueFeatures);
   if (seeds(1200) > 1) expect_queue_feature_events(counts);
+}
+
+TEST_CASE("only the seeds with quotas" * doctest::skip()) {
+  run_seeds(seeds(800), Seeds::kWithQuotas);
 }
 
 // The mutants are faults of queues, which the extras would take seeds away from.

@@ -29,6 +29,7 @@ bool is_meant_to_be_mirrored(const cluster::metadata::QueueRecord& record) {
 Scenario::Scenario(std::uint64_t seed, const Extras& extras)
     : has_streams(extras.streams),
       has_queue_features(extras.queue_features),
+      has_quotas(extras.quotas),
       cluster(seed, cluster_size(seed), 1, false),
       data_nodes(cluster.size() - (extras.witness && cluster.size() > 2 ? 1 : 0)),
       rng_(~seed) {

@@ -28,6 +28,7 @@ struct Extras {
   bool short_of_memory = false;  // queues without files page their messages out too
   bool queue_features = false;
   bool witness = false;  // the last of three or more nodes is one
+  bool quotas = false;
 };
 
 class Scenario : private cluster::metadata::Observer {
@@ -98,6 +99,7 @@ class Scenario : private cluster::metadata::Observer {
 
   const bool has_streams;
   const bool has_queue_features;
+  const bool has_quotas;
   BrokerCluster cluster;
   const std::uint32_t data_nodes;        // the first ones
   std::list<OpenRequest> open_requests;  // oldest first
