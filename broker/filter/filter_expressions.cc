@@ -39,15 +39,35 @@ class CompiledFilters final : public queue::MessageFilter {
     return {};
   }
 
-  bool matches(const queue::Message& message, std::uint64_t now_ms) const override {
+  std::optional<bool> matches(const queue::Message& message, std::uint64_t now_ms,
+                              std::int64_t& budget) override {
     MessageFields fields(message, mqtt_exchange_);
-    return sql_ ? sql_->evaluate(fields, now_ms) == FilterValue(true) : properties_.matches(fields);
+    const std::optional<bool> found = sql_ ? evaluate_sql(fields, now_ms, budget)
+                                           : properties_.matches(fields, next_property_, budget);
+    if (found) restart();
+    return found;
+  }
+
+  void restart() override {
+    next_property_ = 0;
+    progress_.restart();
   }
 
  private:
+  std::optional<bool> evaluate_sql(MessageFields& fields, std::uint64_t now_ms,
+                                   std::int64_t& budget) {
+    progress_.begin_slice(budget);
+    const FilterValue value = sql_->evaluate(fields, now_ms, progress_);
+    budget = progress_.budget();
+    if (progress_.is_suspended()) return std::nullopt;
+    return value == FilterValue(true);
+  }
+
   std::string mqtt_exchange_;
   PropertyFilter properties_;
+  std::size_t next_property_ = 0;
   std::optional<SqlExpression> sql_;
+  FilterProgress progress_;
 };
 
 }  // namespace

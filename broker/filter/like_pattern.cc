@@ -1,6 +1,7 @@
 #include "broker/filter/like_pattern.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/codec/amqp091/utf8.h"
 
@@ -11,6 +12,8 @@ namespace {
 // Other elements are bytes.
 constexpr int kLikeAnySequence = -1;
 constexpr int kLikeAnyCharacter = -2;
+// Of one byte of the subject, for each word of the automaton.
+constexpr std::int64_t kLikeWordCost = 2;
 
 bool is_continuation_byte(unsigned byte) { return (byte & 0xC0) == 0x80; }
 
@@ -74,22 +77,33 @@ void LikePattern::build_automaton(const std::vector<int>& elements) {
   }
 }
 
-std::optional<bool> LikePattern::matches(std::string_view subject) const {
+std::optional<bool> LikePattern::matches(std::string_view subject, Run& run,
+                                         std::int64_t& budget) const {
   if (!has_wildcard_) return subject == prefix_;
-  if (!words_.empty() && !amqp::valid_utf8(subject)) return std::nullopt;
+  if (!words_.empty() && run.position == 0) {
+    budget -= static_cast<std::int64_t>(subject.size());
+    if (!amqp::valid_utf8(subject)) return std::nullopt;
+  }
   const std::size_t literal = prefix_.size() + suffix_.size();
   if (subject.size() < literal || !subject.starts_with(prefix_) || !subject.ends_with(suffix_)) {
     return false;
   }
-  return words_.empty() || run_automaton(subject.substr(prefix_.size(), subject.size() - literal));
+  return words_.empty() ||
+         run_automaton(subject.substr(prefix_.size(), subject.size() - literal), run, budget);
 }
 
-bool LikePattern::run_automaton(std::string_view subject) const {
-  thread_local std::vector<std::uint64_t> reused;
-  reused.assign(words_.size(), 0);
-  std::uint64_t* const states = reused.data();
-  states[0] = 1;
-  for (const char character : subject) {
+bool LikePattern::run_automaton(std::string_view subject, Run& run, std::int64_t& budget) const {
+  const std::size_t begin = std::exchange(run.position, 0);
+  if (begin == 0) {
+    run.states.assign(words_.size(), 0);
+    run.states[0] = 1;
+  }
+  std::uint64_t* const states = run.states.data();
+  const std::int64_t byte_cost = kLikeWordCost * static_cast<std::int64_t>(words_.size());
+  const std::string_view slice = subject.substr(
+      begin, static_cast<std::size_t>(std::max<std::int64_t>(budget / byte_cost, 1)));
+  budget -= byte_cost * static_cast<std::int64_t>(slice.size());
+  for (const char character : slice) {
     const auto byte = static_cast<unsigned char>(character);
     std::uint64_t carry = 0;
     std::uint64_t alive = 0;
@@ -105,6 +119,7 @@ bool LikePattern::run_automaton(std::string_view subject) const {
     }
     if (alive == 0) return false;
   }
+  if (begin + slice.size() < subject.size()) run.position = begin + slice.size();
   return (states[final_state_ / 64] >> (final_state_ % 64) & 1) != 0;
 }
 

@@ -19,8 +19,15 @@ class LikePattern {
   // Both are UTF-8. `escape` is one character, or empty.
   static runtime::Result<LikePattern> compile(std::string_view pattern, std::string_view escape);
 
-  // None: the answer depends on characters, and the subject is not UTF-8.
-  std::optional<bool> matches(std::string_view subject) const;
+  // A match that has been interrupted.
+  struct Run {
+    std::size_t position = 0;  // 0: there is none
+    std::vector<std::uint64_t> states;
+  };
+
+  // None: the answer depends on characters, and the subject is not UTF-8. Its work is taken from
+  // `budget`. If that runs out, it leaves `run` at a position from which the next call continues.
+  std::optional<bool> matches(std::string_view subject, Run& run, std::int64_t& budget) const;
 
  private:
   // Bit i of a state means that the first i elements have matched. An element is a literal byte,
@@ -34,7 +41,7 @@ class LikePattern {
   };
 
   void build_automaton(const std::vector<int>& elements);
-  bool run_automaton(std::string_view subject) const;
+  bool run_automaton(std::string_view subject, Run& run, std::int64_t& budget) const;
 
   std::string prefix_;
   std::string suffix_;

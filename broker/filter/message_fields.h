@@ -44,6 +44,8 @@ class MessageFields {
   MessageFields(const MessageFields&) = delete;
   MessageFields& operator=(const MessageFields&) = delete;
 
+  // What finding a field may cost, as a part of a filter's budget.
+  std::size_t lookup_cost() const { return 16 + message_.properties().size() / 4; }
   FilterValue priority() const;
   // `index` is into kPropertyFields.
   FilterValue property(std::size_t index);

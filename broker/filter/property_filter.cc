@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <utility>
 
 #include "broker/codec/amqp091/utf8.h"
@@ -111,11 +110,18 @@ bool PropertyFilter::Condition::matches(const FilterValue& given) const {
                                  : *text == bytes;
 }
 
-bool PropertyFilter::matches(MessageFields& fields) const {
-  return std::ranges::all_of(conditions_, [&fields](const Condition& one) {
-    return one.matches(one.property ? fields.property(*one.property)
-                                    : fields.application_property(one.name));
-  });
+std::optional<bool> PropertyFilter::matches(MessageFields& fields, std::size_t& next,
+                                            std::int64_t& budget) const {
+  for (const std::size_t begin = next; next < conditions_.size(); ++next) {
+    if (budget <= 0 && next > begin) return std::nullopt;
+    budget -= static_cast<std::int64_t>(fields.lookup_cost());
+    const Condition& one = conditions_[next];
+    if (!one.matches(one.property ? fields.property(*one.property)
+                                  : fields.application_property(one.name))) {
+      return false;
+    }
+  }
+  return true;
 }
 
 }  // namespace ringtail::broker

@@ -23,7 +23,8 @@ class PropertyFilter {
   runtime::Status add_properties(const amqp10::Value& map);
   runtime::Status add_application_properties(const amqp10::Value& map);
 
-  bool matches(MessageFields& fields) const;
+  // It begins at the field `next`. None: `budget` has run out, and `next` has advanced.
+  std::optional<bool> matches(MessageFields& fields, std::size_t& next, std::int64_t& budget) const;
 
  private:
   enum class Test : std::uint8_t { kPresent, kValue, kBytes, kPrefix, kSuffix };

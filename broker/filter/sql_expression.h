@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/filter/filter_progress.h"
 #include "broker/filter/like_pattern.h"
 #include "broker/filter/message_fields.h"
 
@@ -36,7 +37,7 @@ struct SqlExpression {
   };
 
   // A filter matches if the result is true. Bytes in it borrow `fields` or the expression.
-  FilterValue evaluate(MessageFields& fields, std::uint64_t now_ms) const;
+  FilterValue evaluate(MessageFields& fields, std::uint64_t now_ms, FilterProgress& progress) const;
 
   Kind kind = Kind::kConstant;
   std::vector<SqlExpression> operands = {};

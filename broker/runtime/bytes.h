@@ -82,6 +82,8 @@ class Bytes {
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
   std::span<const std::uint8_t> span() const { return {data_, size_}; }
+  // All that it keeps in memory. Null if it is empty.
+  const Block* block() const { return block_; }
   // The part [offset, offset + size) of it; shares the block.
   Bytes slice(std::size_t offset, std::size_t size) const {
     RT_CHECK(offset <= size_ && size <= size_ - offset, "slice outside of its bytes");

@@ -10,6 +10,8 @@ namespace ringtail::queue {
 
 namespace {
 
+constexpr std::size_t kChunkDataSizeAt = 36;
+
 constexpr std::size_t kSubBatchHeadSize = 11;
 constexpr std::uint8_t kLastCompression = 4;
 
@@ -108,6 +110,18 @@ std::optional<StreamBatch> read_stream_batch(const Message& message) {
 std::uint32_t chunk_records(const Message& chunk) {
   const std::span<const std::uint8_t> header = chunk.properties();
   return header.size() == kChunkHeaderSize ? store::number_at<std::uint32_t>(header, 4) : 0;
+}
+
+MessageRef make_chunk_announcement(std::uint32_t size) {
+  std::array<std::uint8_t, kChunkHeaderSize> header{};
+  store::write_number(header.data() + kChunkDataSizeAt, size);
+  return MessageRef(Message::create({}, header, 0, {.format = Format::kStream}));
+}
+
+std::optional<std::uint32_t> announced_chunk_size(const Message& delivery) {
+  const std::span<const std::uint8_t> header = delivery.properties();
+  if (delivery.body_size() != 0 || header.size() != kChunkHeaderSize) return std::nullopt;
+  return store::number_at<std::uint32_t>(header, kChunkDataSizeAt);
 }
 
 }  // namespace ringtail::queue

@@ -6,6 +6,7 @@
 //             | (0x80 | compression << 4):u8 records:u16 raw-size:u32 size:u32 data
 //
 // A delivered chunk has the protocol's 48-byte header as its properties, and entry* as its body.
+// From feature level 10 on, a header without records and without a body announces a chunk.
 #pragma once
 
 #include <cstddef>
@@ -61,5 +62,12 @@ std::optional<StreamBatch> read_stream_batch(const Message& message);
 
 // The number of messages in a delivered chunk.
 std::uint32_t chunk_records(const Message& chunk);
+
+// A delivery that precedes a chunk which is larger than its consumer's window. The stream sends the
+// chunk once the consumer has reported this delivery as written and has credit. A size of 0
+// withdraws the announcement.
+MessageRef make_chunk_announcement(std::uint32_t size);
+// None: the delivery is a chunk.
+std::optional<std::uint32_t> announced_chunk_size(const Message& delivery);
 
 }  // namespace ringtail::queue

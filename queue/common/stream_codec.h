@@ -15,8 +15,12 @@ namespace ringtail::queue {
 class MessageFilter {
  public:
   virtual ~MessageFilter() = default;
-  // `now_ms` is the wall clock.
-  virtual bool matches(const Message& message, std::uint64_t now_ms) const = 0;
+  // `now_ms` is the wall clock. The work is taken from `budget`, in units of about the time that
+  // copying a byte of a message takes. None: the budget has run out, and the next call must be for
+  // an equal message or follow restart(). Every call advances.
+  virtual std::optional<bool> matches(const Message& message, std::uint64_t now_ms,
+                                      std::int64_t& budget) = 0;
+  virtual void restart() = 0;
 };
 
 // One per shard, on its thread. Outlives the queues.

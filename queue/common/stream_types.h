@@ -66,7 +66,7 @@ struct StreamStatus {
   std::uint64_t segments = 0;
   std::uint64_t bytes = 0;  // on each replica's disk
   std::uint64_t max_consumer_lag = 0;
-  // Publisher names and stored offsets that this master has dropped to stay within the limit.
+  // Publisher names that this master has dropped to stay within the limit.
   std::uint64_t evicted_names = 0;
   bool operator==(const StreamStatus&) const = default;
 };
@@ -105,6 +105,10 @@ struct StreamQuestion {
     kStartAt,       // an empty stream continues at offset `value`; otherwise Answer::kNotEmpty
     kActivate,      // the group `name` stops waiting for its former active member
   };
+  // As the `value` of kStatus, kSequence and kOffset: a client asks. It gets no
+  // StreamStatus::max_consumer_lag, and Answer::kInUse for a new name that the stream would refuse.
+  static constexpr std::uint64_t kFromClient = 1;
+
   What what = What::kStatus;
   std::string name = {};
   std::uint64_t value = 0;

@@ -58,6 +58,7 @@ class ChunkFilter {
   ChunkFilter(const std::vector<std::string>& values, bool match_unfiltered)
       : hashes_(values.begin(), values.end()), match_unfiltered_(match_unfiltered) {}
 
+  std::size_t values() const { return hashes_.size(); }
   bool admits(std::span<const std::uint8_t> filter) const {
     if (hashes_.empty()) return true;
     if (filter.empty()) return match_unfiltered_;

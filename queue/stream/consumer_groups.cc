@@ -6,12 +6,13 @@
 namespace ringtail::queue::stream {
 
 void ConsumerGroups::join(Reader& reader) {
-  Group& group = groups_[reader.reading().group];
+  const auto found = groups_.try_emplace(reader.reading().group).first;
+  Group& group = found->second;
   const auto younger = std::partition_point(
       group.members.begin(), group.members.end(),
       [&reader](Reader* one) { return one->reading().joined_ms <= reader.reading().joined_ms; });
   group.members.insert(younger, &reader);
-  is_unbalanced_ = true;
+  schedule(found);
   if (!reader.reading().active) return;
   if (group.active != nullptr) return notify(reader, StreamNotice::What::kDeactivated);
   group.active = &reader;
@@ -27,14 +28,16 @@ void ConsumerGroups::leave(Reader& reader) {
     group.stops_by_ms = 0;
     group.is_urgent = true;
   }
-  if (group.members.empty()) groups_.erase(found);
-  is_unbalanced_ = true;
+  if (!group.members.empty()) return schedule(found);
+  due_.erase({group.due_ms, found->first});
+  groups_.erase(found);
 }
 
 void ConsumerGroups::stopped(const Reader& reader) {
   const auto found = groups_.find(reader.reading().group);
   if (found == groups_.end() || found->second.active != &reader) return;
   if (found->second.stops_by_ms != 0) found->second.stops_by_ms = 1;
+  schedule(found);
 }
 
 bool ConsumerGroups::stop_waiting(std::string_view name) {
@@ -42,6 +45,7 @@ bool ConsumerGroups::stop_waiting(std::string_view name) {
   if (found == groups_.end()) return false;
   found->second.is_urgent = true;
   if (found->second.stops_by_ms != 0) found->second.stops_by_ms = 1;
+  schedule(found);
   return true;
 }
 
@@ -51,9 +55,20 @@ bool ConsumerGroups::is_active(const Reader& reader) const {
          found->second.stops_by_ms == 0;
 }
 
+void ConsumerGroups::schedule(Groups::iterator group, std::uint64_t due_ms) {
+  due_.erase({std::exchange(group->second.due_ms, due_ms), group->first});
+  due_.emplace(due_ms, group->first);
+}
+
 void ConsumerGroups::balance(std::uint64_t now_ms) {
-  is_unbalanced_ = false;
-  for (auto& [name, group] : groups_) is_unbalanced_ = !balance(group, now_ms) || is_unbalanced_;
+  while (!due_.empty() && due_.begin()->first <= now_ms) {
+    const auto found = groups_.find(due_.begin()->second);
+    due_.erase(due_.begin());
+    Group& group = found->second;
+    if (balance(group, now_ms)) continue;
+    const bool is_quiet = now_ms < quiet_until_ms_ && !group.is_urgent;
+    schedule(found, is_quiet ? quiet_until_ms_ : group.stops_by_ms);
+  }
 }
 
 // False: it waits.

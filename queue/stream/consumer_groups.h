@@ -4,8 +4,10 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "queue/stream/reader.h"
@@ -32,7 +34,7 @@ class ConsumerGroups {
   bool is_active(const Reader& reader) const;
 
   // Some group is not as it should be. balance() is to be called until that is over.
-  bool is_unbalanced() const { return is_unbalanced_; }
+  bool is_unbalanced() const { return !due_.empty(); }
   void balance(std::uint64_t now_ms);
 
  private:
@@ -41,16 +43,20 @@ class ConsumerGroups {
     Reader* active = nullptr;
     std::uint64_t stops_by_ms = 0;  // 0: the active member has not been told to stop
     bool is_urgent = false;
+    std::uint64_t due_ms = 0;  // its key in due_, if it is there
   };
+  using Groups = std::map<std::string, Group, std::less<>>;
 
+  void schedule(Groups::iterator group, std::uint64_t due_ms = 0);
   bool balance(Group& group, std::uint64_t now_ms);
   void notify(Reader& reader, StreamNotice::What what);
 
   ChannelLinks& links_;
   const Qid qid_;
   const std::uint64_t quiet_until_ms_;
-  std::map<std::string, Group, std::less<>> groups_;
-  bool is_unbalanced_ = false;
+  Groups groups_;
+  // The groups that are not as they should be, by when they are looked at next.
+  std::set<std::pair<std::uint64_t, std::string_view>> due_;
 };
 
 }  // namespace ringtail::queue::stream

@@ -17,6 +17,7 @@ using runtime::Bytes;
 
 // The work for a record or a message beside its bytes, as a part of Source::budget.
 constexpr std::int64_t kItemCost = 128;
+constexpr std::int64_t kBloomValueCost = 4;
 constexpr std::uint8_t kChunkMagic = 0x50;
 constexpr std::size_t kBatchPieceBytes = std::size_t{256} * 1024;
 
@@ -49,7 +50,9 @@ Bytes converted(Source& source, const Record& chunk) {
 // Empty: the batch is not what it claims to be.
 Bytes decompress(Source& source, const StreamEntry& batch) {
   if (fault_of(batch) != nullptr || batch.raw_size == 0) return {};
-  source.budget -= batch.raw_size;
+  // The batch may be evicted before the next turn, so the cursor must get some way into it now.
+  source.budget += batch.raw_size / 4;
+  source.debt += batch.raw_size / 4 + batch.raw_size;
   store::ByteBuffer out;
   const std::span<std::uint8_t> raw(out.reserve(batch.raw_size), batch.raw_size);
   if (!source.codec.decompress(batch.compression, batch.data, raw)) return {};
@@ -107,6 +110,7 @@ Cursor::Stop Cursor::read(Source& source, Unit unit, const ChunkFilter& filter, 
     const Bytes block = source.log.find(position_);
     if (block.empty()) return source.log.load(position_) ? Stop::kLoading : Stop::kDamaged;
     for (std::size_t at = 0; at < block.size() && position_ < source.end;) {
+      if (source.budget <= 0) return Stop::kPaused;
       const Record record = record_at(block.span().subspan(at));
       const std::uint64_t next = record.offset + record.records;
       const bool is_wanted = record.is_chunk() && next > offset_ && record.time_ms >= time_ms_ &&
@@ -120,7 +124,7 @@ Cursor::Stop Cursor::read(Source& source, Unit unit, const ChunkFilter& filter, 
                                                    : read_entries(source, record, sink);
         if (!is_done) return Stop::kPaused;
       }
-      source.budget -= kItemCost;
+      source.budget -= kItemCost + kBloomValueCost * static_cast<std::int64_t>(filter.values());
       at += record.size();
       position_ = record.end();
       offset_ = std::max(offset_, next);
@@ -139,6 +143,8 @@ bool Cursor::read_chunk(Source& source, const Record& chunk, const Bytes& data, 
     crc = store::number_at<std::uint32_t>(entries.span(), 0);
     entries = entries.slice(sizeof(crc), entries.size() - sizeof(crc));
   }
+  std::optional<Bytes> accepted = sink.accept_chunk(std::move(entries), chunk.offset);
+  if (!accepted) return false;
   std::array<std::uint8_t, kChunkHeaderSize> header{kChunkMagic};
   std::uint8_t* at = store::write_number(header.data() + 2, chunk.entries);
   at = store::write_number(at, chunk.records);
@@ -146,17 +152,24 @@ bool Cursor::read_chunk(Source& source, const Record& chunk, const Bytes& data, 
   at = store::write_number(at, chunk.epoch);
   at = store::write_number(at, chunk.offset);
   at = store::write_number(at, crc);
-  store::write_number(at, static_cast<std::uint32_t>(entries.size()));
-  sink.take(MessageRef(Message::create_sharing(header, std::move(entries),
+  store::write_number(at, static_cast<std::uint32_t>(accepted->size()));
+  sink.take(MessageRef(Message::create_sharing(header, std::move(*accepted),
                                                {.persistent = true, .format = Format::kStream})),
             chunk.offset + chunk.records);
   return true;
 }
 
-void Cursor::give(Source& source, const Record& chunk, MessageRef message, Sink& sink) {
-  source.budget -= kItemCost + static_cast<std::int64_t>(message->footprint());
-  offset_ = chunk.offset + inside_.records + 1;
-  sink.take(std::move(message), offset_);
+// The message is decoded again for each slice of a filter, so a slice is worth at least that much.
+bool Cursor::give(Source& source, const Record& chunk, MessageRef message, Sink& sink) {
+  const std::int64_t cost = kItemCost + static_cast<std::int64_t>(message->footprint());
+  const std::uint64_t offset = chunk.offset + inside_.records;
+  source.budget += cost;
+  const std::optional<bool> is_selected = sink.selects(*message, offset, source.budget);
+  source.budget -= 2 * cost;
+  if (!is_selected) return false;
+  offset_ = offset + 1;
+  if (*is_selected) sink.take(std::move(message), offset_);
+  return true;
 }
 
 bool Cursor::read_messages(Source& source, const Record& chunk, Sink& sink) {
@@ -168,7 +181,7 @@ bool Cursor::read_messages(Source& source, const Record& chunk, Sink& sink) {
       if (!may_go_on(source, sink)) return false;
       MessageRef message = store::get_content(in);
       if (!message) return true;
-      give(source, chunk, std::move(message), sink);
+      if (!give(source, chunk, std::move(message), sink)) return false;
     }
     inside_.entry_at += in.offset();
   }
@@ -187,7 +200,7 @@ bool Cursor::read_entries(Source& source, const Record& chunk, Sink& sink) {
     } else if (entry.is_batch) {
       if (!read_batch(source, chunk, entry, sink)) return false;
     } else {
-      give(source, chunk, source.codec.decode(entry.data, source.name), sink);
+      if (!give(source, chunk, source.codec.decode(entry.data, source.name), sink)) return false;
       ++inside_.records;
     }
     inside_.entry_at += entry.encoded.size();
@@ -196,16 +209,25 @@ bool Cursor::read_entries(Source& source, const Record& chunk, Sink& sink) {
   return true;
 }
 
-// A batch that cannot be decompressed is delivered as it is, as one message.
 bool Cursor::read_batch(Source& source, const Record& chunk, const StreamEntry& batch, Sink& sink) {
   if (batch.compression == 0) return read_piece(source, chunk, batch.data, 0, sink);
+  const bool is_done = read_pieces(source, chunk, batch, sink);
+  source.budget -= std::exchange(source.debt, 0);
+  return is_done;
+}
+
+// A batch that cannot be decompressed is delivered as it is, as one message.
+bool Cursor::read_pieces(Source& source, const Record& chunk, const StreamEntry& batch,
+                         Sink& sink) {
   do {
     const Bytes piece =
         decompressed(source, chunk.position + inside_.entry_at, batch, inside_.piece_at);
     if (piece.empty()) {
       source.undecodable = chunk.offset + inside_.records;
-      if (!is_skipped(chunk))
-        give(source, chunk, source.codec.decode(batch.data, source.name), sink);
+      if (!is_skipped(chunk) &&
+          !give(source, chunk, source.codec.decode(batch.data, source.name), sink)) {
+        return false;
+      }
       inside_.records += batch.records;
       return true;
     }
@@ -215,7 +237,6 @@ bool Cursor::read_batch(Source& source, const Record& chunk, const StreamEntry& 
   return true;
 }
 
-// The budget ends no batch, which might have to be decompressed again.
 bool Cursor::read_piece(Source& source, const Record& chunk, Octets messages, std::size_t begin,
                         Sink& sink) {
   for (; inside_.batch_at - begin < messages.size(); ++inside_.records) {
@@ -223,8 +244,8 @@ bool Cursor::read_piece(Source& source, const Record& chunk, Octets messages, st
     const Octets message = in.take(in.get<std::uint32_t>());
     if (!in.ok()) return true;
     if (!is_skipped(chunk)) {
-      if (!sink.wants_more()) return false;
-      give(source, chunk, source.codec.decode(message, source.name), sink);
+      if (!may_go_on(source, sink)) return false;
+      if (!give(source, chunk, source.codec.decode(message, source.name), sink)) return false;
     }
     inside_.batch_at += in.offset();
   }

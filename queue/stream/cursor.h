@@ -19,15 +19,27 @@ struct Source {
   BlockCache& cache;
   const StreamCodec& codec;
   std::string_view name;
-  std::uint64_t end = 0;    // the position up to which the log may be seen
-  std::int64_t budget = 0;  // about the bytes that may still be looked at
+  std::uint64_t end = 0;          // the position up to which the log may be seen
+  std::int64_t budget = 0;        // about the bytes that may still be looked at
+  bool announces_chunks = false;  // the feature level allows make_chunk_announcement()
   // Set by a cursor: the first offset of a batch that it could not decompress.
   std::optional<std::uint64_t> undecodable = {};
+  std::int64_t debt = 0;  // taken from the budget when the cursor leaves its batch
 };
 
 class Sink {
  public:
   virtual bool wants_more() const = 0;
+  // Whether it takes the message at that offset. None: `budget` has run out, and it is asked again.
+  virtual std::optional<bool> selects(const Message& /*message*/, std::uint64_t /*offset*/,
+                                      std::int64_t& /*budget*/) {
+    return true;
+  }
+  // What it takes as the entries of the chunk at that offset. None: it is asked again later.
+  virtual std::optional<runtime::Bytes> accept_chunk(runtime::Bytes entries,
+                                                     std::uint64_t /*offset*/) {
+    return entries;
+  }
   // A message, or a chunk as in queue/common/stream_batch.h. `next` is the offset that follows it.
   virtual void take(MessageRef message, std::uint64_t next) = 0;
 
@@ -67,11 +79,13 @@ class Cursor {
   bool read_messages(Source& source, const Record& chunk, Sink& sink);
   bool read_entries(Source& source, const Record& chunk, Sink& sink);
   bool read_batch(Source& source, const Record& chunk, const StreamEntry& batch, Sink& sink);
+  bool read_pieces(Source& source, const Record& chunk, const StreamEntry& batch, Sink& sink);
   // `messages` begin at `begin` in their batch.
   bool read_piece(Source& source, const Record& chunk, Octets messages, std::size_t begin,
                   Sink& sink);
   bool is_skipped(const Record& chunk) const { return chunk.offset + inside_.records < offset_; }
-  void give(Source& source, const Record& chunk, MessageRef message, Sink& sink);
+  // False: the sink has not decided yet.
+  bool give(Source& source, const Record& chunk, MessageRef message, Sink& sink);
 
   std::uint64_t position_ = 0;
   std::uint64_t offset_ = 0;

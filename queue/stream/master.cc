@@ -1,5 +1,7 @@
 #include "queue/stream/master.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <type_traits>
@@ -18,8 +20,6 @@ using Until = Writer::Until;
 
 // An entry of the ring takes no further publishes when it has so much.
 constexpr std::size_t kEntryBytes = std::size_t{512} * 1024;
-// What the consumers of one stream may read in one round of a turn.
-constexpr std::int64_t kReadBudget = std::int64_t{256} * 1024;
 constexpr std::uint64_t kRetentionTickMinMs = 100;
 constexpr std::uint64_t kRetentionTickMaxMs = 60'000;
 constexpr std::uint64_t kWarnAgainMs = 60'000;
@@ -33,10 +33,11 @@ std::vector<NamedNumber> listed(const NameTable& table) {
 
 }  // namespace
 
-Master::Master(StreamShard& shard, Membership& own, ChunkLog& log)
+Master::Master(StreamShard& shard, Membership& own, ChunkLog& log, NameBudget& names)
     : shard_(shard),
       own_(own),
       log_(log),
+      names_(names),
       links_(own.services.shard, own.address, own.turn),
       writer_(own, log),
       rates_(own.now_ms()) {
@@ -45,6 +46,7 @@ Master::Master(StreamShard& shard, Membership& own, ChunkLog& log)
 }
 
 Master::~Master() {
+  if (is_busy_) shard_.count_busy_streams(-1);
   if (going_) shard_.removals().process_ended(own_.record->qid);
   links_.flush_all();
 }
@@ -68,6 +70,7 @@ void Master::record_changed() {
 void Master::peer_down(runtime::NodeId peer) {
   for (ChannelLink* link : links_.of_node(peer)) {
     readers_.forget(link->address);
+    refused_channels_.erase(link->address);
     links_.erase(*link);
   }
   own_.ask_turn();
@@ -143,30 +146,45 @@ void Master::handle(Publish& letter) {
     return links_.reply(letter.from, std::move(held));
   }
   links_.find_or_add(letter.from);
+  const bool is_refused = refused_channels_.contains(letter.from);
   std::uint64_t number = letter.first_number;
   for (const MessageRef& message : letter.messages) {
     if (number > taken && !writer_.has_failed()) {
       if (sealer.size() >= kEntryBytes) writer_.flush();
-      append(*message);
+      if (is_refused || !append(*message, letter.moved)) {
+        refused_channels_.insert(letter.from);
+        break;
+      }
       sealer.set_producer(producer, number);
     }
     ++number;
   }
-  writer_.when(Until::kSafe, [this, channel = letter.from, first = letter.first_number,
-                              up_to = number - 1, waits = letter.waits] {
-    if (!writer_.has_failed() || going_) return links_.settle(channel, up_to);
-    if (!waits) links_.reject(channel, first, up_to);
-  });
+  writer_.when(Until::kSafe,
+               [this, channel = letter.from, first = letter.first_number, refused = number,
+                up_to = letter.first_number + letter.messages.size() - 1, waits = letter.waits] {
+                 if (writer_.has_failed() && !going_)
+                   return waits ? void() : links_.reject(channel, first, up_to);
+                 refused > up_to ? links_.settle(channel, up_to)
+                                 : links_.reject(channel, refused, up_to);
+               });
 }
 
-void Master::append(const Message& message) {
+bool Master::append(const Message& message, bool is_restored) {
   Sealer& sealer = writer_.sealer();
   if (message.format() != Format::kStream) {
     ++counts_[MessageEvent::kPublish];
-    return sealer.add_message(message, shard_.codec().filter_value(message));
+    sealer.add_message(message, shard_.codec().filter_value(message));
+    return true;
   }
   const std::optional<StreamBatch> batch = read_stream_batch(message);
-  if (!batch) return;
+  if (!batch) return true;
+  const bool is_offset = batch->kind == StreamBatch::Kind::kOffset;
+  if (!is_restored &&
+      !names_.admits(sealer, is_offset ? Names::kOffsets : Names::kPublishers, batch->name)) {
+    ++refused_names_;
+    // StoreOffset has no response, and a rejection would end its connection's use of the stream.
+    return is_offset;
+  }
   std::string joined;
   Octets body;
   if (message.body_is_inline()) {
@@ -177,11 +195,13 @@ void Master::append(const Message& message) {
     joined = message.copy_body();  // an entry may lie across two pieces
     body = runtime::as_bytes(joined);
   }
-  if (batch->kind == StreamBatch::Kind::kOffset) {
-    return sealer.set_name(Names::kOffsets, batch->name, store::number_at<std::uint64_t>(body, 0));
+  if (is_offset) {
+    sealer.set_name(Names::kOffsets, batch->name, store::number_at<std::uint64_t>(body, 0));
+    return true;
   }
   counts_[MessageEvent::kPublish] +=
       sealer.add_entries(batch->name, batch->kind == StreamBatch::Kind::kFilteredEntries, body);
+  return true;
 }
 
 void Master::handle(const Consume& letter) {
@@ -231,6 +251,7 @@ void Master::handle(const Delete& letter) {
 
 void Master::handle(const ChannelGone& letter) {
   readers_.forget(letter.from);
+  refused_channels_.erase(letter.from);
   if (ChannelLink* const link = links_.find(letter.from)) links_.erase(*link);
   const Producer producer = producer_of(letter.from, letter.source);
   const bool has_published = writer_.sealer().producer(producer).has_value();
@@ -251,8 +272,11 @@ void Master::handle(const StreamCall& letter) {
   reply.request = letter.request;
   answer(letter, reply);
   const What what = letter.question.what;
-  auto send = [this, to = letter.from, reply]() mutable {
-    reply.found.status = status();
+  const bool with_lag =
+      what == What::kDetails ||
+      (what == What::kStatus && letter.question.value != StreamQuestion::kFromClient);
+  auto send = [this, to = letter.from, reply, with_lag]() mutable {
+    reply.found.status = status(with_lag);
     links_.reply(to, std::make_unique<StreamReply>(std::move(reply)));
   };
   const bool only_looks = what == What::kDetails || what == What::kBacklog ||
@@ -265,6 +289,13 @@ void Master::answer(const StreamCall& call, StreamReply& reply) {
   const StreamQuestion& question = call.question;
   Sealer& sealer = writer_.sealer();
   readers_.store_offsets();
+  const auto look_up = [&](Names which) {
+    reply.found.value = sealer.name(which, question.name);
+    if (question.value == StreamQuestion::kFromClient &&
+        !names_.admits(sealer, which, question.name)) {
+      reply.answer = Answer::kInUse;
+    }
+  };
   switch (question.what) {
     case What::kStatus:
       break;
@@ -272,11 +303,11 @@ void Master::answer(const StreamCall& call, StreamReply& reply) {
       sealer.seal();
       return describe(reply.found);
     case What::kSequence:
-      reply.found.value = sealer.name(Names::kPublishers, question.name);
+      look_up(Names::kPublishers);
       break;
     case What::kOffset:
     case What::kForgetOffset:
-      reply.found.value = sealer.name(Names::kOffsets, question.name);
+      look_up(Names::kOffsets);
       if (question.what == What::kForgetOffset && reply.found.value) {
         sealer.set_name(Names::kOffsets, question.name, std::nullopt);
       }
@@ -309,13 +340,37 @@ void Master::begin_turn_end() {
   // ST4. A replica that is overtaken empties itself, so a majority must be beyond the trim.
   if (!writer_.has_failed()) retention_.apply(log_, sealer, writer_.safe().end, wall_ms());
   writer_.flush();
-  if (sealer.evicted_names() == reported_evictions_ || !may_warn()) return;
-  runtime::log(runtime::LogLevel::kWarning, "stream",
-               "stream '{}' in vhost '{}' has forgotten its {} least recently used publisher names "
-               "or stored offsets, because each kind is limited to {} bytes",
-               own_.record->name, own_.record->vhost, sealer.evicted_names() - reported_evictions_,
-               kNameTableBytesMax);
-  reported_evictions_ = sealer.evicted_names();
+  names_.charge(sealer);
+  warn_of_limits();
+}
+
+void Master::warn_of_limits() {
+  const std::uint64_t evicted = writer_.sealer().evicted_names() - reported_evictions_;
+  if ((evicted == 0 && refused_names_ == 0 && !readers_.is_over_budget()) || !may_warn()) return;
+  const auto warn = [this](const std::string& what) {
+    runtime::log(runtime::LogLevel::kWarning, "stream", "stream '{}' in vhost '{}' {}",
+                 own_.record->name, own_.record->vhost, what);
+  };
+  if (evicted != 0) {
+    warn(
+        fmt::format("has forgotten its {} least recently used publisher names, because they are "
+                    "limited to {} bytes",
+                    evicted, kNameTableBytesMax));
+  }
+  if (refused_names_ != 0) {
+    warn(fmt::format(
+        "has refused {} offsets or publishes under new names: a stream's offsets may take {} "
+        "bytes, and the names of all streams share {} bytes, of which {} are in use. Delete unused "
+        "offsets or streams, or raise the memory high watermark",
+        refused_names_, kNameTableBytesMax, names_.pool().limit(), names_.pool().used()));
+  }
+  if (readers_.is_over_budget()) {
+    warn(
+        "has paused a consumer below its prefetch count, because unacknowledged deliveries take "
+        "too much memory. It continues when it acknowledges some");
+  }
+  reported_evictions_ += evicted;
+  refused_names_ = 0;
 }
 
 bool Master::may_warn() {
@@ -328,27 +383,39 @@ void Master::end_turn() {
   const std::uint64_t was_safe = writer_.safe().end;
   writer_.end_turn(has_readers() || retention_.is_held_back());
   if (retention_.is_held_back() && writer_.safe().end != was_safe) own_.ask_turn();
-  if (has_readers()) {
-    Source source{
-        log_,       shard_.logs().cache, shard_.codec(), own_.record->name, writer_.safe().end,
-        kReadBudget};
-    const bool browses = browser_.read(source);
-    source.budget = kReadBudget;
-    if (readers_.read(source) || browses) own_.ask_turn();
-    if (source.undecodable && may_warn()) {
-      runtime::log(
-          runtime::LogLevel::kWarning, "stream",
-          "the batch at offset {} of stream '{}' in vhost '{}' cannot be decompressed, and "
-          "is delivered as one message",
-          *source.undecodable, own_.record->name, own_.record->vhost);
-    }
-  }
+  read();
   // Retention looks at a segment once it is committed.
   const std::uint64_t segments = log_.state().segment_position;
   if (std::exchange(last_segment_, segments) != segments || writer_.sealer().size() != 0) {
     own_.ask_turn();
   }
   links_.flush_all();
+}
+
+void Master::read() {
+  if (std::exchange(is_busy_, false)) shard_.count_busy_streams(-1);
+  if (!has_readers()) return;
+  const std::int64_t budget = shard_.read_budget();
+  Source source{log_,
+                shard_.logs().cache,
+                shard_.codec(),
+                own_.record->name,
+                writer_.safe().end,
+                budget,
+                own_.services.view.feature_level() >= runtime::kDeliverySafetyLevel};
+  const bool browses = browser_.read(source);
+  source.budget = budget;
+  is_busy_ = readers_.read(source) || browses;
+  if (is_busy_) {
+    shard_.count_busy_streams(1);
+    own_.ask_turn();
+  }
+  if (source.undecodable && may_warn()) {
+    runtime::log(runtime::LogLevel::kWarning, "stream",
+                 "the batch at offset {} of stream '{}' in vhost '{}' cannot be decompressed, and "
+                 "is delivered as one message",
+                 *source.undecodable, own_.record->name, own_.record->vhost);
+  }
 }
 
 std::uint64_t Master::tick_ms() const {
@@ -389,7 +456,7 @@ QueueStats Master::stats() const {
   return stats;
 }
 
-StreamStatus Master::status() const {
+StreamStatus Master::status(bool with_lag) const {
   const LogState& state = log_.state();
   const Place first = log_.first();
   const auto if_kept = [&first](const std::optional<Place>& chunk) {
@@ -402,6 +469,7 @@ StreamStatus Master::status() const {
                       .segments = log_.segments().size(),
                       .bytes = log_.persistent().bytes,
                       .evicted_names = writer_.sealer().evicted_names()};
+  if (!with_lag) return status;
   readers_.visit([&](const Reader& reader) {
     status.max_consumer_lag = std::max(status.max_consumer_lag, readers_.progress_of(reader).lag);
   });
@@ -434,7 +502,8 @@ FlowFacts Master::flow_facts() const {
   facts.had_consumer = readers_.count() > 0;
   facts.damaged = !log_.damage().ok() || !log_.failure().ok();
   facts.replicas = own_.replica_lags();
-  facts.stream = status();
+  facts.stream = status(true);
+  facts.overtaken = readers_.overtaken().summary(own_.now_ms());
   return facts;
 }
 

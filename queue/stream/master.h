@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "broker/runtime/rates.h"
@@ -17,7 +18,7 @@ namespace ringtail::queue::stream {
 // Owned by its StreamQueue. Clients repeat to the next master what this one has left unanswered.
 class Master {
  public:
-  Master(StreamShard& shard, Membership& own, ChunkLog& log);
+  Master(StreamShard& shard, Membership& own, ChunkLog& log, NameBudget& names);
   ~Master();
   Master(const Master&) = delete;
   Master& operator=(const Master&) = delete;
@@ -59,10 +60,13 @@ class Master {
   void handle(const StreamCall& letter);
 
   Producer producer_of(const runtime::Address& channel, Qid source) const;
-  void append(const Message& message);
+  // False: the message is refused. `is_restored`: it comes from an operator, who needs no budget.
+  bool append(const Message& message, bool is_restored);
   void answer(const StreamCall& call, StreamReply& reply);
   void describe(StreamAnswer& found) const;
-  StreamStatus status() const;
+  StreamStatus status(bool with_lag) const;
+  void read();
+  void warn_of_limits();
   std::uint64_t messages_before(std::uint64_t offset) const;
   // With those that are not yet safe.
   std::uint64_t messages_taken() const { return messages_before(writer_.sealer().next_offset()); }
@@ -73,17 +77,23 @@ class Master {
   StreamShard& shard_;
   Membership& own_;
   ChunkLog& log_;
+  NameBudget& names_;
   ChannelLinks links_;
   Writer writer_;
   QueueCounts counts_;
   Rates rates_;
-  Readers readers_{own_, log_, writer_, links_, counts_};
+  Readers readers_{own_, log_, writer_, links_, counts_, names_};
   Browser browser_{log_, writer_, links_};
   Retention retention_;
   std::uint64_t last_segment_ = 0;  // the position of the last one that retention has seen
   std::uint64_t reported_evictions_ = 0;
+  std::uint64_t refused_names_ = 0;  // since the last warning
+  // A later publish of these channels would make the next master take the refused one for a
+  // duplicate.
+  std::set<runtime::Address> refused_channels_;
   std::uint64_t warn_again_ms_ = 0;
-  bool going_ = false;  // its removal has been proposed
+  bool is_busy_ = false;  // its consumers have used up their last budget
+  bool going_ = false;    // its removal has been proposed
 };
 
 }  // namespace ringtail::queue::stream

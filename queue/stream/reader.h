@@ -8,11 +8,14 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 
 #include "broker/runtime/credit.h"
+#include "broker/runtime/memory_account.h"
 #include "queue/common/flow_facts.h"
 #include "queue/delivery/channel_links.h"
 #include "queue/stream/cursor.h"
+#include "queue/stream/pinned_blocks.h"
 
 namespace ringtail::queue::stream {
 
@@ -27,8 +30,9 @@ class Reader final : public ReaderHook {
     return static_cast<ConsumerId>(token >> 32);
   }
 
-  // `filter` may be null.
-  Reader(const Consume& letter, std::unique_ptr<MessageFilter> filter);
+  // `filter` may be null. Its unsettled deliveries are charged to `stream`, which outlives it.
+  Reader(const Consume& letter, std::unique_ptr<MessageFilter> filter,
+         runtime::MemoryAccount& stream);
 
   const runtime::Address& channel() const { return channel_; }
   ConsumerId id() const { return id_; }
@@ -53,10 +57,16 @@ class Reader final : public ReaderHook {
   Cursor::Stop read(Source& source, ChannelLinks& links, std::uint64_t now_ms);
   // The stored offset never passes a delivery that is `requeued`.
   void settle(DeliveryToken token, bool requeued);
+  // To be called after a run of settle().
+  void charge_unsettled() { account_.set(unacked_ * unsettled_size()); }
   std::uint32_t unacked() const { return unacked_; }
+  // Its last read() was ended by the budget for unsettled deliveries.
+  bool is_over_budget() const { return is_over_budget_; }
   // With StreamReading::offset_name: the offset to store, if it has moved since the last call. It
   // is kOffsetBeforeZero while the message at offset 0 is unsettled.
   std::optional<std::uint64_t> take_settled_offset();
+  // True the first time after take_settled_offset().
+  bool note_offset_moved() { return !std::exchange(has_offset_moved_, true); }
 
   // --- listings ---
   std::uint64_t consumed() const { return consumed_; }
@@ -66,6 +76,8 @@ class Reader final : public ReaderHook {
 
  private:
   class Deliveries;
+
+  std::uint64_t unsettled_size() const;
 
   const runtime::Address channel_;
   const ConsumerId id_;
@@ -84,12 +96,21 @@ class Reader final : public ReaderHook {
   std::uint32_t prefetch_;
   std::uint64_t delivery_limit_;
   runtime::Window messages_{runtime::kDeliverWindowMessages};
-  runtime::Window bytes_;
+  std::uint64_t window_bytes_;
+  runtime::Window bytes_{window_bytes_};
+  PinnedBlocks pinned_;
+  // The number of the delivery that has announced its next chunk; 0: none.
+  std::uint64_t announcement_ = 0;
+  // The offset of the message that its filter has begun with.
+  std::optional<std::uint64_t> filtering_;
+  runtime::MemoryAccount account_;
+  bool is_over_budget_ = false;
   std::uint32_t unacked_ = 0;
   std::uint64_t consumed_ = 0;
 
   // --- with a name for its offset ---
   std::set<std::uint64_t> unsettled_;
+  bool has_offset_moved_ = false;
   std::uint64_t delivered_below_ = 0;
   std::uint64_t first_requeued_ = UINT64_MAX;
   // None: its start has yet to be stored, without which it might begin later the next time.

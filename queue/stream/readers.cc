@@ -30,12 +30,14 @@ std::optional<Cursor> cursor_within(const ChunkLog& log, const Sealer& sealer,
 }  // namespace
 
 Readers::Readers(Membership& own, ChunkLog& log, Writer& writer, ChannelLinks& links,
-                 QueueCounts& counts)
+                 QueueCounts& counts, NameBudget& names)
     : own_(own),
       log_(log),
       writer_(writer),
       links_(links),
       counts_(counts),
+      names_(names),
+      unsettled_(own.services.stores->memory().pools().stream_deliveries, own.record->vhost),
       groups_(links, own.record->qid,
               own.view().epoch > 1 ? own.now_ms() + ConsumerGroups::kReturnMs : 0) {}
 
@@ -60,12 +62,14 @@ void Readers::consume(const Consume& letter, const StreamCodec& codec) {
     return answer(Answer::kNotFound);
   }
   const StreamReading& reading = *letter.stream;
+  if (!names_.admits(writer_.sealer(), Names::kOffsets, reading.offset_name))
+    return answer(Answer::kInUse);
   std::unique_ptr<MessageFilter> filter;
   if (!reading.filter.empty()) filter = codec.compile(reading.filter);
   if (!reading.filter.empty() && filter == nullptr) return answer(Answer::kNotFound);
   links_.find_or_add(letter.from);
-  Reader& reader =
-      *(all_[{letter.from, letter.consumer}] = std::make_unique<Reader>(letter, std::move(filter)));
+  Reader& reader = *(all_[{letter.from, letter.consumer}] =
+                         std::make_unique<Reader>(letter, std::move(filter), unsettled_));
   ++count_;
   if (reading.group.empty()) {
     return start(reader, reading.start, [answer] { answer(Answer::kOk); });
@@ -85,6 +89,8 @@ void Readers::start(Reader& reader, StreamStart start, std::function<void()> sta
     store_offsets();
     if (const auto stored = sealer.name(Names::kOffsets, name)) {
       start = {StartKind::kOffset, *stored == kOffsetBeforeZero ? 0 : *stored + 1};
+      const std::uint64_t first = log_.first().offset;
+      if (start.value < first) overtaken_.add(own_.now_ms(), first - start.value);
     }
   }
   const LogState& state = sealer.seal();
@@ -149,20 +155,22 @@ void Readers::credit(const Credit& letter) {
 
 void Readers::settle(const runtime::Address& channel, const std::vector<DeliveryToken>& tokens,
                      bool requeued) {
-  auto found = all_.end();
-  for (const DeliveryToken token : tokens) {
-    const ConsumerId id = Reader::consumer_of(token);
-    if (found == all_.end() || found->first.second != id) found = all_.find({channel, id});
-    if (found == all_.end() || found->second->unacked() == 0) continue;
-    Reader& reader = *found->second;
-    reader.settle(token, requeued);
-    --unacked_;
-    ++counts_[MessageEvent::kAck];
-    if (store_offsets_ms_ == 0 && !reader.reading().offset_name.empty()) {
-      store_offsets_ms_ = own_.now_ms() + kStoreOffsetsMs;
+  for (auto token = tokens.begin(); token != tokens.end();) {
+    const ConsumerId id = Reader::consumer_of(*token);
+    const auto found = all_.find({channel, id});
+    for (; token != tokens.end() && Reader::consumer_of(*token) == id; ++token) {
+      if (found == all_.end() || found->second->unacked() == 0) continue;
+      found->second->settle(*token, requeued);
+      --unacked_;
+      ++counts_[MessageEvent::kAck];
     }
+    if (found == all_.end()) continue;
+    Reader& reader = *found->second;
+    reader.charge_unsettled();
+    offset_moved(reader);
+    if (reader.is_over_budget()) reader.unlink();
     wake(reader);
-    if (reader.is_cancelled() && reader.unacked() == 0) erase(std::exchange(found, all_.end()));
+    if (reader.is_cancelled() && reader.unacked() == 0) erase(found);
   }
 }
 
@@ -192,6 +200,12 @@ void Readers::cancel_all(
 
 // --- turns --------------------------------------------------------------------------------------
 
+void Readers::offset_moved(Reader& reader) {
+  if (reader.reading().offset_name.empty() || !reader.note_offset_moved()) return;
+  moved_.emplace_back(reader.channel(), reader.id());
+  if (store_offsets_ms_ == 0) store_offsets_ms_ = own_.now_ms() + kStoreOffsetsMs;
+}
+
 void Readers::store_offset(Reader& reader) {
   const std::optional<std::uint64_t> offset = reader.take_settled_offset();
   if (offset) writer_.sealer().set_name(Names::kOffsets, reader.reading().offset_name, offset);
@@ -199,16 +213,35 @@ void Readers::store_offset(Reader& reader) {
 
 void Readers::store_offsets() {
   if (std::exchange(store_offsets_ms_, 0) == 0) return;
-  for (const auto& [key, reader] : all_) store_offset(*reader);
+  for (const Key& key : std::exchange(moved_, {})) {
+    if (Reader* const reader = find(key.first, key.second)) store_offset(*reader);
+  }
+}
+
+void Readers::count_overtaken() {
+  const std::uint64_t first = log_.first().offset;
+  const std::uint64_t before = std::exchange(first_offset_, first);
+  if (first <= before) return;
+  for (const auto& [key, reader] : all_) {
+    const std::uint64_t offset = reader->progress(before, first).offset;
+    if (reader->is_placed() && offset < first) overtaken_.add(own_.now_ms(), first - offset);
+  }
 }
 
 void Readers::begin_turn_end() {
+  count_overtaken();
   if (store_offsets_ms_ != 0 && own_.now_ms() >= store_offsets_ms_) store_offsets();
   if (groups_.is_unbalanced() && writer_.holds_lease()) groups_.balance(own_.now_ms());
 }
 
 bool Readers::read(Source& source) {
+  count_overtaken();
   ready_.splice(ready_.begin(), blocked_);
+  // Nothing tells a stream that others have given memory back.
+  if (is_over_budget() && own_.now_ms() >= retry_over_budget_ms_) {
+    retry_over_budget_ms_ = own_.now_ms() + kStoreOffsetsMs;
+    ready_.splice(ready_.end(), over_budget_);
+  }
   if (std::exchange(end_, source.end) != source.end) ready_.splice(ready_.end(), at_end_);
   if (ready_.empty()) return false;
   const std::uint64_t now_ms = own_.services.shard.env().clock().wall_ms();
@@ -233,10 +266,8 @@ void Readers::read_one(Reader& reader, Source& source, std::uint64_t now_ms) {
   unacked_ += reader.unacked();
   counts_[reader.no_ack() ? MessageEvent::kDeliverNoAck : MessageEvent::kDeliver] +=
       reader.consumed() - consumed;
-  const bool may_have_moved = reader.no_ack() || (consumed == 0 && reader.consumed() > 0);
-  if (may_have_moved && store_offsets_ms_ == 0 && !reader.reading().offset_name.empty()) {
-    store_offsets_ms_ = own_.now_ms() + kStoreOffsetsMs;
-  }
+  if (reader.no_ack() || (consumed == 0 && reader.consumed() > 0)) offset_moved(reader);
+  if (reader.is_over_budget() && reader.can_take()) return over_budget_.push_back(reader);
   if (reason == Cursor::Stop::kPaused) return wake(reader);
   if (reason == Cursor::Stop::kEnd) return at_end_.push_back(reader);
   // With another replica the master steps down, and the consumer continues there.
@@ -254,7 +285,8 @@ void Readers::read_one(Reader& reader, Source& source, std::uint64_t now_ms) {
 }
 
 std::uint64_t Readers::tick_ms() const {
-  return store_offsets_ms_ != 0 || groups_.is_unbalanced() ? kStoreOffsetsMs : 0;
+  return store_offsets_ms_ != 0 || groups_.is_unbalanced() || is_over_budget() ? kStoreOffsetsMs
+                                                                               : 0;
 }
 
 // --- listings -----------------------------------------------------------------------------------

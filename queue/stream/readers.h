@@ -9,8 +9,10 @@
 #include <utility>
 #include <vector>
 
+#include "broker/runtime/burst.h"
 #include "queue/common/message_counts.h"
 #include "queue/stream/consumer_groups.h"
+#include "queue/stream/name_budget.h"
 #include "queue/stream/reader.h"
 #include "queue/stream/writer.h"
 
@@ -22,7 +24,8 @@ class Readers {
   // How often the offsets of consumers with a name are stored.
   static constexpr std::uint64_t kStoreOffsetsMs = 200;
 
-  Readers(Membership& own, ChunkLog& log, Writer& writer, ChannelLinks& links, QueueCounts& counts);
+  Readers(Membership& own, ChunkLog& log, Writer& writer, ChannelLinks& links, QueueCounts& counts,
+          NameBudget& names);
 
   // --- requests ---
   void consume(const Consume& letter, const StreamCodec& codec);
@@ -48,6 +51,10 @@ class Readers {
   // --- listings ---
   std::uint32_t count() const { return count_; }
   std::uint64_t unacked() const { return unacked_; }
+  // Some consumer waits for the budget for unsettled deliveries.
+  bool is_over_budget() const { return !over_budget_.empty(); }
+  // Messages that retention has removed before a consumer got them.
+  const runtime::Burst& overtaken() const { return overtaken_; }
   StreamProgress progress_of(const Reader& reader) const;
   void visit(const std::function<void(const Reader&)>& visit) const;
   std::uint64_t backlog_of(const runtime::Address& channel) const;
@@ -60,7 +67,9 @@ class Readers {
   Reader* find(const runtime::Address& channel, ConsumerId id);
   void start(Reader& reader, StreamStart start, std::function<void()> started);
   void wake(Reader& reader);
+  void offset_moved(Reader& reader);
   void store_offset(Reader& reader);
+  void count_overtaken();
   void stop(Reader& reader);
   All::iterator erase(All::iterator at);
   void read_one(Reader& reader, Source& source, std::uint64_t now_ms);
@@ -70,6 +79,8 @@ class Readers {
   Writer& writer_;
   ChannelLinks& links_;
   QueueCounts& counts_;
+  NameBudget& names_;
+  runtime::MemoryAccount unsettled_;
   ConsumerGroups groups_;
   All all_;
   std::uint32_t count_ = 0;  // without the cancelled ones
@@ -78,7 +89,12 @@ class Readers {
   List ready_;
   List at_end_;
   List blocked_;  // by the disk or the lease
+  List over_budget_;
+  std::uint64_t retry_over_budget_ms_ = 0;
   std::uint64_t end_ = 0;
+  std::uint64_t first_offset_ = log_.first().offset;  // as of the last turn
+  runtime::Burst overtaken_;
+  std::vector<Key> moved_;              // whose offsets are to be stored
   std::uint64_t store_offsets_ms_ = 0;  // 0: none has moved
 };
 

@@ -44,7 +44,7 @@ std::uint64_t Sealer::add_entries(std::string_view publisher, bool has_filter, O
     add_filter_value(one.filter_value);
     if (publisher.empty()) continue;
     if (noted == nullptr || open_.entries == 1) {
-      noted = &names_[static_cast<std::size_t>(Names::kPublishers)][std::string(publisher)];
+      noted = &open_name(Names::kPublishers, publisher);
     }
     *noted = highest = one.id;
   }
@@ -67,7 +67,15 @@ void Sealer::set_producer(const Producer& producer, std::optional<std::uint64_t>
 
 void Sealer::set_name(Names which, std::string_view name, std::optional<std::uint64_t> value) {
   open(RecordKind::kChanges);
-  names_[static_cast<std::size_t>(which)][std::string(name)] = value;
+  open_name(which, name) = value;
+}
+
+std::optional<std::uint64_t>& Sealer::open_name(Names which, std::string_view name) {
+  const auto index = static_cast<std::size_t>(which);
+  const auto [at, is_first] = names_[index].try_emplace(std::string(name));
+  if (is_first && !state_.names(which).find(name))
+    new_name_bytes_[index] += NameTable::size_of(name);
+  return at->second;
 }
 
 void Sealer::trim(const Place& first) {
@@ -103,8 +111,7 @@ std::optional<std::uint64_t> Sealer::name(Names which, std::string_view name) co
 const LogState& Sealer::seal() {
   if (!is_open_) return state_;
   close();
-  evict(Names::kPublishers);
-  evict(Names::kOffsets);
+  evict_publishers();
   return state_;
 }
 
@@ -177,6 +184,7 @@ void Sealer::close() {
     OpenNames& names = names_[static_cast<std::size_t>(which)];
     for (const auto& [name, value] : names) put_name(out_, which, name, value);
     names.clear();
+    new_name_bytes_[static_cast<std::size_t>(which)] = 0;
   }
   open_.time_ms =
       open_.is_chunk() ? std::max({state_.time_ms, now_ms_, std::uint64_t{1}}) : state_.time_ms;
@@ -195,11 +203,11 @@ void Sealer::close() {
   producers_.clear();
 }
 
-void Sealer::evict(Names which) {
-  if (state_.names(which).bytes() <= kNameTableBytesMax) return;
+void Sealer::evict_publishers() {
+  if (state_.publishers.bytes() <= kNameTableBytesMax) return;
   begin_record(RecordKind::kChanges);
-  for (const std::string& name : state_.names(which).oldest()) {
-    set_name(which, name, std::nullopt);
+  for (const std::string& name : state_.publishers.oldest()) {
+    set_name(Names::kPublishers, name, std::nullopt);
     ++evicted_;
   }
   close();

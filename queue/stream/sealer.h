@@ -49,6 +49,10 @@ class Sealer {
   // --- as of all that ---
   std::optional<std::uint64_t> producer(const Producer& producer) const;
   std::optional<std::uint64_t> name(Names which, std::string_view name) const;
+  // As NameTable::bytes().
+  std::size_t name_bytes(Names which) const {
+    return state_.names(which).bytes() + new_name_bytes_[static_cast<std::size_t>(which)];
+  }
   std::uint64_t next_offset() const { return state_.next_offset + open_.records; }
   // Without the open record.
   const LogState& sealed() const { return state_; }
@@ -68,7 +72,8 @@ class Sealer {
   void add_filter_value(std::optional<std::string_view> value);
   void write_checkpoint(RecordKind kind);
   void close();
-  void evict(Names which);
+  std::optional<std::uint64_t>& open_name(Names which, std::string_view name);
+  void evict_publishers();
 
   LogState state_;
   const std::uint64_t run_;
@@ -88,6 +93,7 @@ class Sealer {
   std::optional<Place> first_;
   std::map<Producer, std::optional<std::uint64_t>> producers_;
   OpenNames names_[2];
+  std::size_t new_name_bytes_[2] = {};  // of those that state_ lacks
 };
 
 }  // namespace ringtail::queue::stream

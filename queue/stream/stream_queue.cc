@@ -17,6 +17,7 @@ StreamQueue::StreamQueue(StreamShard& shard, const QueueRecordPtr& record, const
     : shard_(shard),
       own_(shard.replicas(), record, self, State::kDormant, *this),
       log_(shard.logs(), {record->qid, record->vhost, record->name}, [this] { own_.ask_turn(); }),
+      names_(shard.logs().stores.memory().pools().stream_names, record->vhost),
       latest_{record, origin == ReplicaOrigin::kDormant ? std::nullopt : std::optional(self)} {
   own_.services.shard.add(own_.address.actor, *this);
   if (!own_.is_held()) open(nullptr);
@@ -172,7 +173,7 @@ void StreamQueue::view_changed(bool new_epoch, bool /*alone*/) {
 }
 
 bool StreamQueue::begin_to_serve() {
-  master_ = std::make_unique<Master>(shard_, own_, log_);
+  master_ = std::make_unique<Master>(shard_, own_, log_, names_);
   if (own_.view().epoch == 1) return true;
   runtime::log(runtime::LogLevel::kInfo, "mirror",
                "this node has the master of stream '{}' in vhost '{}' now, in epoch {}",
@@ -226,6 +227,10 @@ void StreamQueue::turn_end() noexcept {
   if (log_.is_ready() || catch_up_ != nullptr) replica_.turn_end();
   if (master_ == nullptr || !own_.takes_part()) donor_.suspend();
   log_.flush();
+  if (master_ == nullptr) names_.charge(log_.state());
+  if (std::exchange(reported_disk_bytes_, log_.disk_bytes()) != log_.disk_bytes()) {
+    shard_.logs().stores.usage_changed(own_.record->qid);
+  }
 }
 
 void StreamQueue::begin_turn_end() {

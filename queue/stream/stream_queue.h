@@ -41,6 +41,7 @@ class StreamQueue final : public ReplicatedQueue,
   void peer_up(runtime::NodeId peer) override { replica_.peer_up(peer); }
   void nodes_changed() override;
   bool is_sync_stalled() const override { return own_.is_sync_stalled(); }
+  ReplicaUsage usage() const override { return {.disk_bytes = log_.disk_bytes()}; }
   void removed() override;
 
  private:
@@ -103,6 +104,8 @@ class StreamQueue final : public ReplicatedQueue,
   StreamShard& shard_;
   Membership own_;
   ChunkLog log_;
+  NameBudget names_;
+  std::uint64_t reported_disk_bytes_ = 0;
   Replica replica_{own_, *this};
   Donor donor_{own_, log_};
   Served served_{*this};

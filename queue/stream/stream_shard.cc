@@ -17,6 +17,10 @@ namespace {
 constexpr std::uint64_t kFirstStreamScrubMs = 600'000;
 constexpr std::uint64_t kStreamScrubPauseMs = 5;
 constexpr std::uint64_t kRevisitHeldMs = 1000;
+// For all busy streams of a shard, and the bounds for one of them.
+constexpr std::int64_t kShardReadBudget = std::int64_t{512} * 1024;
+constexpr std::int64_t kReadBudgetMax = std::int64_t{256} * 1024;
+constexpr std::int64_t kReadBudgetMin = std::int64_t{8} * 1024;
 
 }  // namespace
 
@@ -32,6 +36,10 @@ StreamShard::StreamShard(const ReplicaServices& replicas, Removals& removals)
 }
 
 StreamShard::~StreamShard() { logs_.stores.on_closing(nullptr); }
+
+std::int64_t StreamShard::read_budget() const {
+  return std::clamp(kShardReadBudget / std::max(busy_streams_, 1), kReadBudgetMin, kReadBudgetMax);
+}
 
 // A log reports the damage that its check finds.
 void StreamShard::scrub() {

@@ -28,6 +28,11 @@ class StreamShard {
   Removals& removals() { return removals_; }
   LogShard& logs() { return logs_; }
 
+  // What the consumers of one stream may read in one round of a turn, as Source::budget.
+  std::int64_t read_budget() const;
+  // A stream has begun (1) or ceased (-1) to use up that budget.
+  void count_busy_streams(int change) { busy_streams_ += change; }
+
   // While the node starts: removes the directories of streams that were deleted, or moved away,
   // while it was down. Blocks. Those of streams without a master are decided on later.
   void remove_unused();
@@ -41,6 +46,7 @@ class StreamShard {
   Removals& removals_;
   const StreamCodec* codec_ = nullptr;
   LogShard logs_;
+  int busy_streams_ = 0;
   std::unique_ptr<runtime::Timer> scrub_timer_;
   std::uint64_t scrubbed_log_ = 0;  // the one that is being checked, or was last
   std::uint64_t scrubbed_up_to_ = 0;

@@ -10,6 +10,7 @@
 #include "broker/filter/broker_stream_codec.h"
 #include "broker/filter/filter_expressions.h"
 #include "broker/runtime/check.h"
+#include "tests/unit/broker/filter_slices.h"
 
 namespace {
 
@@ -48,7 +49,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   std::string bytes;
   codec.encode(basic, bytes);
   const queue::MessageRef converted = codec.decode(runtime::as_bytes(bytes), "s");
-  RT_CHECK(compiled.value()->matches(*basic, 1) == compiled.value()->matches(*converted, 1),
-           "the answer depends on the format");
+  RT_CHECK(filter_slices::run(*compiled.value(), *basic, 1, INT64_MAX).matches ==
+               filter_slices::run(*compiled.value(), *converted, 1, 0).matches,
+           "the answer depends on the format or the slices");
   return 0;
 }

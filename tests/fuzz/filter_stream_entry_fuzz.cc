@@ -10,6 +10,7 @@
 #include "broker/filter/broker_stream_codec.h"
 #include "broker/message/container.h"
 #include "broker/runtime/check.h"
+#include "tests/unit/broker/filter_slices.h"
 
 namespace {
 
@@ -21,7 +22,9 @@ void check_stream_delivery(const ringtail::broker::BrokerStreamCodec& codec,
   amqp10::Encoder(sql).descriptor(0x120).put("n + 1 > 2 OR p.subject LIKE '%a_' OR p.to = s");
   const auto filter = codec.compile(sql);
   const queue::MessageRef numbered = codec.with_offset(message, kOffset);
-  RT_CHECK(filter->matches(message, 0) == filter->matches(*numbered, 0), "the fields have changed");
+  RT_CHECK(filter_slices::run(*filter, message, 0, INT64_MAX).matches ==
+               filter_slices::run(*filter, *numbered, 0, INT64_MAX).matches,
+           "the fields have changed");
   const auto basic = amqp::BasicProperties::decode(broker::to_basic(*numbered)->properties());
   RT_CHECK(basic && basic->headers, "invalid properties");
   const amqp::FieldValue* const header = basic->headers->find("x-stream-offset");

@@ -37,9 +37,10 @@ class PlainStreamCodec final : public StreamCodec {
  private:
   struct Prefix final : MessageFilter {
     explicit Prefix(std::string_view text) : prefix(text) {}
-    bool matches(const Message& message, std::uint64_t) const override {
+    std::optional<bool> matches(const Message& message, std::uint64_t, std::int64_t&) override {
       return message.copy_body().starts_with(prefix);
     }
+    void restart() override {}
     std::string prefix;
   };
 };

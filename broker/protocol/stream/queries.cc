@@ -12,6 +12,7 @@ void ask_named_stream(StreamClient& client, std::string_view name, queue::Stream
                       std::function<void(const queue::StreamAnswer&)> done) {
   const ReadableQueue source = client.readable(name);
   if (!source) return;
+  question.value = queue::StreamQuestion::kFromClient;
   if (question.name.size() > queue::kStreamNameMax) {
     client.refuse(stream::Code::kPreconditionFailed,
                   "the name of a publisher or an offset has at most 255 bytes");

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <bit>
 
 #include "broker/protocol/stream/super_stream.h"
 #include "broker/runtime/text/parse_number.h"
@@ -88,6 +89,10 @@ void StreamSubscriptions::subscribe(const stream::Command& command) {
   if (!read_properties(command, reading)) return;
   StreamSession* const session = client_.session_for(source.record());
   if (session == nullptr) return;
+  // A credit also tells a stream the subscription's part of the window, which has halved by now.
+  if (std::has_single_bit(subscriptions_.size())) {
+    for (auto& [id, subscription] : subscriptions_) want_credit(subscription);
+  }
   Subscription& added = subscriptions_[command.id];
   added.id = command.id;
   added.stream = command.stream;
@@ -130,6 +135,7 @@ void StreamSubscriptions::remove(std::uint8_t id) {
   const auto found = subscriptions_.find(id);
   if (found == subscriptions_.end()) return;
   --found->second.session->users;
+  release_grant(found->second);
   subscriptions_.erase(found);
 }
 
@@ -142,16 +148,44 @@ void StreamSubscriptions::add_credit(const stream::Command& command) {
   }
   Subscription& subscription = found->second;
   subscription.credit += std::min(command.count, UINT32_MAX - subscription.credit);
+  want_credit(subscription);
+}
+
+void StreamSubscriptions::want_credit(Subscription& subscription) {
   if (std::exchange(subscription.credit_due, true)) return;
-  credit_due_.push_back(command.id);
+  credit_due_.push_back(subscription.id);
+  client_.resume();
+}
+
+// The credit is taken back at once, before the session reports the announcement as written.
+void StreamSubscriptions::take_announcement(Subscription& subscription, std::uint32_t size) {
+  if (size == 0) return want_credit(subscription);
+  subscription.grant = Subscription::Grant::kWaiting;
+  grants_.announce(subscription.id, size);
+  subscription.session->session().subscriptions().set_credit(subscription.tag, 0);
+  client_.resume();
+}
+
+void StreamSubscriptions::release_grant(Subscription& subscription) {
+  using Grant = Subscription::Grant;
+  const Grant before = std::exchange(subscription.grant, Grant::kNone);
+  if (before == Grant::kNone) return;
+  grants_.release(subscription.id);
+  if (before == Grant::kWaiting) want_credit(subscription);
   client_.resume();
 }
 
 void StreamSubscriptions::pass_on_credit() {
+  while (const std::optional<std::uint8_t> id = grants_.grant_next()) {
+    Subscription& granted = subscriptions_.at(*id);
+    granted.grant = Subscription::Grant::kGiven;
+    if (!std::exchange(granted.credit_due, true)) credit_due_.push_back(*id);
+  }
   for (const std::uint8_t id : credit_due_) {
     const auto found = subscriptions_.find(id);
     if (found == subscriptions_.end() || !std::exchange(found->second.credit_due, false)) continue;
     const Subscription& subscription = found->second;
+    if (subscription.grant == Subscription::Grant::kWaiting) continue;
     subscription.session->session().subscriptions().set_credit(subscription.tag,
                                                                subscription.credit);
   }
@@ -173,6 +207,11 @@ void StreamSubscriptions::on_chunks(std::string_view tag, std::span<const queue:
     const queue::Message& chunk = *delivery.message;
     if (chunk.properties().size() != queue::kChunkHeaderSize)
       return client_.fail(stream::Code::kInternalError, "a stream has sent an invalid chunk");
+    release_grant(*subscription);
+    if (const std::optional<std::uint32_t> size = queue::announced_chunk_size(chunk)) {
+      take_announcement(*subscription, *size);
+      continue;
+    }
     stream::write_deliver_head(out, deliver_version_, subscription->id, chunk.properties(),
                                chunk.body_size());
     if (chunk.body_is_inline()) {
@@ -188,6 +227,7 @@ void StreamSubscriptions::on_chunks(std::string_view tag, std::span<const queue:
 void StreamSubscriptions::on_activity(std::string_view tag, bool active) {
   Subscription* const subscription = find(tag);
   if (subscription == nullptr) return;
+  release_grant(*subscription);
   subscription->active = active;
   subscription->update = ++last_update_;
   client_.send(stream::Writer::command(stream::Key::kConsumerUpdate)
@@ -211,6 +251,9 @@ void StreamSubscriptions::take_update(const stream::Command& command) {
 }
 
 void StreamSubscriptions::on_stream_lost(const StreamSession& session) {
+  for (auto& [id, subscription] : subscriptions_) {
+    if (subscription.session == &session) release_grant(subscription);
+  }
   std::erase_if(subscriptions_,
                 [&session](const auto& one) { return one.second.session == &session; });
 }

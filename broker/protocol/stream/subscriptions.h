@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/protocol/stream/chunk_grants.h"
 #include "broker/protocol/stream/client.h"
 #include "broker/session/held_bytes.h"
 
@@ -57,6 +58,8 @@ class StreamSubscriptions {
     queue::StreamStart start = {};             // as subscribed
     std::optional<std::uint32_t> update = {};  // the ConsumerUpdate that awaits its answer
     bool credit_due = false;
+    // Of a large chunk. The stream gets no credit while it is waiting.
+    enum class Grant : std::uint8_t { kNone, kWaiting, kGiven } grant = Grant::kNone;
     CountedBytes counted{};
   };
 
@@ -64,10 +67,14 @@ class StreamSubscriptions {
   bool read_properties(const stream::Command& command, queue::StreamReading& reading);
   Subscription* find(std::string_view tag);
   void remove(std::uint8_t id);
+  void want_credit(Subscription& subscription);
+  void take_announcement(Subscription& subscription, std::uint32_t size);
+  void release_grant(Subscription& subscription);
 
   StreamClient& client_;
   std::map<std::uint8_t, Subscription> subscriptions_;
   std::vector<std::uint8_t> credit_due_;
+  ChunkGrants grants_;
   std::uint32_t last_update_ = 0;
   std::uint16_t deliver_version_ = 1;
 };

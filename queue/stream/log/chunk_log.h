@@ -37,6 +37,10 @@ class ChunkLog final : public store::ReplicaStore {
   // --- writing ---
   const LogState& state() const { return state_; }
   const std::deque<Landmark>& segments() const { return segments_; }
+  // Of its segments, with what is being appended.
+  std::uint64_t disk_bytes() const {
+    return segments_.empty() ? 0 : state_.end - segments_.front().position;
+  }
   // Its end is neither damaged nor lost to a failed write.
   bool is_writable() const { return !tail_damaged_ && failure().ok(); }
   // Takes checked records that follow its end, or that begin with a segment if it is empty. False:

@@ -110,6 +110,8 @@ std::uint64_t common_end(const std::vector<Run>& one, std::uint64_t one_end,
   return 0;
 }
 
+std::size_t NameTable::size_of(std::string_view name) { return name.size() + kRowOverheadBytes; }
+
 std::optional<std::uint64_t> NameTable::find(std::string_view name) const {
   const auto found = rows_.find(name);
   return found == rows_.end() ? std::nullopt : std::optional(found->second.value);
@@ -121,13 +123,13 @@ void NameTable::set(std::string_view name, const Row& row) {
     return;
   }
   rows_.emplace(name, row);
-  bytes_ += name.size() + kRowOverheadBytes;
+  bytes_ += size_of(name);
 }
 
 void NameTable::erase(std::string_view name) {
   const auto found = rows_.find(name);
   if (found == rows_.end()) return;
-  bytes_ -= name.size() + kRowOverheadBytes;
+  bytes_ -= size_of(name);
   rows_.erase(found);
 }
 
@@ -140,7 +142,7 @@ std::vector<std::string> NameTable::oldest() const {
   std::size_t left = bytes_;
   for (const auto& [position, name] : by_age) {
     if (left <= kNameTableBytesMax - kNameTableBytesMax / 16) break;
-    left -= name.size() + kRowOverheadBytes;
+    left -= size_of(name);
     names.emplace_back(name);
   }
   return names;

@@ -59,6 +59,9 @@ class NameTable {
   };
   using Rows = std::map<std::string, Row, std::less<>>;
 
+  // The memory of a row.
+  static std::size_t size_of(std::string_view name);
+
   const Rows& rows() const { return rows_; }
   std::size_t bytes() const { return bytes_; }
   std::optional<std::uint64_t> find(std::string_view name) const;

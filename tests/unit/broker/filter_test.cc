@@ -6,6 +6,7 @@
 
 #include "broker/filter/filter_expressions.h"
 #include "broker/filter/sql_parser.h"
+#include "tests/unit/broker/filter_slices.h"
 #include "tests/unit/broker/stream_messages.h"
 
 namespace filter_test {
@@ -49,12 +50,29 @@ std::vector<queue::MessageRef> samples() {
                          described_map(amqp10::kApplicationProperties, sample_values()))};
 }
 
+// In slices of a few bytes.
+std::optional<bool> is_like(const LikePattern& pattern, std::string_view subject) {
+  for (LikePattern::Run run;;) {
+    std::int64_t budget = 16;
+    const std::optional<bool> found = pattern.matches(subject, run, budget);
+    if (run.position == 0) return found;
+  }
+}
+
 // "true", "false", "unknown", or the error.
 std::string truth(const std::string& sql, const queue::MessageRef& message) {
   const runtime::Result<SqlExpression> parsed = parse_sql(sql);
   if (!parsed.ok()) return parsed.status().text();
-  MessageFields fields(*message, "amq.topic");
-  const FilterValue value = parsed.value().evaluate(fields, kNow);
+  const auto evaluate = [&](std::int64_t slice) {
+    for (FilterProgress progress;;) {
+      MessageFields fields(*message, "amq.topic");
+      progress.begin_slice(slice);
+      const FilterValue value = parsed.value().evaluate(fields, kNow, progress);
+      if (!progress.is_suspended()) return value;
+    }
+  };
+  const FilterValue value = evaluate(INT64_MAX);
+  if (evaluate(0) != value || evaluate(100) != value) return "it depends on the slices";
   return is_null(value) ? "unknown" : std::get<bool>(value) ? "true" : "false";
 }
 
@@ -176,7 +194,7 @@ TEST_CASE("LIKE agrees with its definition, also across the words of its state")
       const LikePattern like =
           LikePattern::compile(repeated("_", lead) + joined(pattern), "").value();
       for (const auto& subject : subjects) {
-        if (like.matches(repeated("ü", lead) + joined(subject)) ==
+        if (is_like(like, repeated("ü", lead) + joined(subject)) ==
             like_by_definition(pattern, subject)) {
           continue;
         }
@@ -188,9 +206,9 @@ TEST_CASE("LIKE agrees with its definition, also across the words of its state")
 
 TEST_CASE("LIKE does not backtrack") {
   const LikePattern like = LikePattern::compile(repeated("%a", 2000) + "%b%", "").value();
-  CHECK(like.matches(repeated("a", 20'000)) == false);
-  CHECK(like.matches(repeated("a", 2000) + "b") == true);
-  CHECK(like.matches(repeated("a", 1999) + "b") == false);
+  CHECK(is_like(like, repeated("a", 20'000)) == false);
+  CHECK(is_like(like, repeated("a", 2000) + "b") == true);
+  CHECK(is_like(like, repeated("a", 1999) + "b") == false);
 }
 
 TEST_CASE("sql: errors say where and why") {
@@ -248,9 +266,41 @@ std::string matched(const std::string& filters,
   const auto compiled = compile_filters(filters, "amq.topic");
   if (!compiled.ok()) return compiled.status().text();
   std::string found;
-  for (const auto& message : messages)
-    found += compiled.value()->matches(*message, kNow) ? '1' : '0';
+  for (const auto& message : messages) {
+    const bool whole = filter_slices::run(*compiled.value(), *message, kNow, INT64_MAX).matches;
+    const bool sliced = filter_slices::run(*compiled.value(), *message, kNow, 0).matches;
+    found += whole != sliced ? '?' : whole ? '1' : '0';
+  }
   return found;
+}
+
+TEST_CASE("a costly filter takes slices in proportion to its work") {
+  constexpr std::int64_t kSlice = 10'000;
+  const queue::MessageRef message = amqp10_message(described_map(
+      amqp10::kApplicationProperties, FieldTable().set("text", repeated("a", 20'000) + "b")));
+  const auto slices = [&](const std::string& sql) {
+    const auto filter = compile_filters(of_sql(sql), "amq.topic");
+    const filter_slices::Outcome outcome =
+        filter_slices::run(*filter.value(), *message, kNow, kSlice);
+    CHECK(outcome.matches);
+    return outcome.slices;
+  };
+  CHECK(slices("text IS NOT NULL") == 1);
+  CHECK(slices("text LIKE '" + repeated("%a", 2000) + "%b%'") > 100);
+  CHECK(slices(repeated("text LIKE '%c%' OR ", 40) + "text LIKE '%b%'") > 100);
+  CHECK(slices("1 IN (" + repeated("text, ", 90) + "1)") > 30);
+}
+
+TEST_CASE("an interrupted filter can start on another message") {
+  const auto filter = compile_filters(of_sql("text LIKE '%b%'"), "amq.topic");
+  const auto with_text = [](const std::string& text) {
+    return amqp10_message(
+        described_map(amqp10::kApplicationProperties, FieldTable().set("text", text)));
+  };
+  std::int64_t budget = 2000;
+  REQUIRE_FALSE(filter.value()->matches(*with_text("b" + repeated("a", 1000)), kNow, budget));
+  filter.value()->restart();
+  CHECK_FALSE(filter_slices::run(*filter.value(), *with_text("a"), kNow, 1).matches);
 }
 
 TEST_CASE("property filters") {
