@@ -69,8 +69,7 @@ std::size_t StreamProtocolConnection::handle_frame(std::string_view input, bool 
 
 bool StreamProtocolConnection::may_store_offset() {
   Alarms& alarms = services().alarms;
-  const bool lacks_disk = alarms.any() && alarms.reason().find("disk") != std::string_view::npos;
-  return !lacks_disk || alarms.exempt(kOffsetCountedBytes, kOffsetsExemptBytes);
+  return !alarms.any_disk() || alarms.exempt(kOffsetCountedBytes, kOffsetsExemptBytes);
 }
 
 // What a consumer needs to continue may pass a publish that waits. Behind a hold, that publish has
