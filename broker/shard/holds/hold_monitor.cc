@@ -50,6 +50,18 @@ std::string cause_of_hold(const Hold& hold) {
   return {};
 }
 
+// Consuming does not shrink a stream, so only retention can end its hold.
+void warn_of_stream_retention(const Hold& hold, const cluster::metadata::View& view) {
+  const auto queue = view.queue(hold.vhost, hold.queue);
+  if (hold.cause != HoldCause::kVhostLimit || queue == nullptr || !queue->type().is_log) return;
+  const auto options = cluster::metadata::options_in_force(*queue);
+  if (options.max_length_bytes && *options.max_length_bytes < hold.limit / 10 * 9) return;
+  runtime::log(runtime::LogLevel::kWarning, "holds",
+               "stream '{}' in vhost '{}' may keep more than the vhost's max-disk-bytes of {} "
+               "allows; set a lower max-length-bytes",
+               hold.queue, hold.vhost, hold.limit);
+}
+
 amqp::FieldTable event_of_hold(const Hold& hold) {
   const auto number = [](std::uint64_t bytes) {
     return static_cast<std::int64_t>(std::min<std::uint64_t>(bytes, INT64_MAX));
@@ -171,6 +183,7 @@ void HoldMonitor::report(const std::vector<Hold>& holds, const std::vector<Hold>
     runtime::log(level, "holds", "publishers to {} are held{}: {}", subject_of_hold(hold),
                  hold.feeds.empty() ? "" : fmt::format(", because it feeds '{}'", hold.feeds),
                  cause_of_hold(hold));
+    warn_of_stream_retention(hold, services_.view);
   }
   if (count <= kHoldLogLinesMax) return;
   runtime::log(level, "holds", "{} more holds have {}", count - kHoldLogLinesMax,
