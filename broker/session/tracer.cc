@@ -133,6 +133,9 @@ void Tracer::copy(const Place& place, const queue::Message& message, std::string
                           .properties = runtime::as_bytes(properties),
                           .chance = services_.chance.next()},
                          targets);
+  // A forgotten trace queue must neither outgrow its hold nor block the publishers that it traces.
+  std::erase_if(targets,
+                [this](const auto* queue) { return alarms_.holds().find(*queue) != nullptr; });
   if (targets.empty()) return;
   const std::string route = fmt::format("{}{}{}{}", static_cast<char>(kTraceExchange.size()),
                                         kTraceExchange, static_cast<char>(key.size()), key);
