@@ -43,7 +43,7 @@ export async function ask(method, path, body) {
 
 // Makes a page or context count a queue as stalled after so many seconds, not after a minute.
 export const setStalledAfter = (scope, seconds) =>
-  scope.route(/\/api\/(flow-problems|.*\/explanation)$/, (route) =>
+  scope.route(/\/api\/(flow-problems(\/[^/?]+)?|.*\/explanation)$/, (route) =>
     route.continue({ url: `${route.request().url()}?stalled_after=${seconds}` }),
   );
 

@@ -21,15 +21,17 @@ import pika
 from support.cases import selected
 from support.cluster import DURABLE, Publisher, arguments_of
 from support.evidence import note_failure
+from support.mqtt_wire import Mqtt
 from support.npm_packages import installed_packages
 from support.operated import Operated
+from support.ports import free_ports
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 SIZE = 3
 # The last two kill nodes.
 TESTS = ['forms_test.mjs', 'views_test.mjs', 'messages_test.mjs', 'links_test.mjs',
          'deleted_test.mjs', 'charts_test.mjs', 'stuck_test.mjs', 'stream_test.mjs',
-         'delayed_test.mjs', 'page_test.mjs', 'losses_test.mjs']
+         'delayed_test.mjs', 'usage_test.mjs', 'page_test.mjs', 'losses_test.mjs']
 QUEUES = ['orders', 'invoices', 'emails', 'payments', 'payments.retry', 'search.index',
           'thumbnails']
 MANY = 120  # more than the list shows at once
@@ -73,12 +75,12 @@ class Consumer(threading.Thread):
 
 
 class Holder(threading.Thread):
-    """Takes five messages of a queue of stuck_test.mjs, and acknowledges none."""
+    """Takes five messages of the queue `held`, and acknowledges none."""
 
-    def __init__(self, cluster, number):
+    def __init__(self, cluster, number, vhost):
         super().__init__(daemon=True)
         self.connection = cluster.connect(
-            number, virtual_host='stuck', client_properties={'connection_name': 'invoice-worker-7'})
+            number, virtual_host=vhost, client_properties={'connection_name': 'invoice-worker-7'})
 
     def run(self):
         channel = self.connection.channel()
@@ -102,13 +104,21 @@ def read_stream(cluster, number):
         channel.start_consuming()
 
 
+def retain(cluster, number):
+    """Makes the broker create the queue of retained messages for usage_test.mjs."""
+    client = Mqtt((cluster.addresses[number], cluster.mqtt), 'c', login=('tenant:guest', 'guest'))
+    client.publish('topic', b'x', qos=1, retain=True)
+    client.socket.close()
+
+
 def answer(cluster, order):
     """'@kill 2': something happens to a node, or on it."""
-    what, number = order.split()
+    what, number, *more = order.split()
     {'kill': cluster.kill, 'start': cluster.start,
      'read': lambda node: threading.Thread(target=read_stream, args=(cluster, node),
                                            daemon=True).start(),
-     'hold': lambda node: Holder(cluster, node).start()}[what](int(number))
+     'retain': lambda node: retain(cluster, node),
+     'hold': lambda node, vhost: Holder(cluster, node, vhost).start()}[what](int(number), *more)
 
 
 def run_browser(cluster, arguments, script, totals):
@@ -152,6 +162,9 @@ def main():
     share = scripts[len(scripts) * (part - 1) // parts:len(scripts) * part // parts]
     scripts = selected(share, arguments.only)
     with Operated(arguments.broker_binary, SIZE, arguments.slow, arguments.keep) as cluster:
+        cluster.mqtt, = free_ports(cluster.addresses.values(), 1)
+        with open(cluster.path('cluster.conf'), 'a', encoding='utf-8') as config:
+            config.write('mqtt.listeners.tcp.default = %d\n' % cluster.mqtt)
         for number in cluster.addresses:
             cluster.start(number)
         cluster.await_ready()

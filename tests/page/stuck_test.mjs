@@ -19,7 +19,7 @@ async function setUp() {
   await ask('PUT', 'queues/stuck/empty', {});
   await ask('PUT', 'queues/stuck/held', { node: nodes[0].name });
   for (let i = 0; i < 8; ++i) await publish('amq.default', 'held');
-  await happens('hold 3');
+  await happens('hold 3 stuck');
   await ask('PUT', `queues/stuck/${encodeURIComponent(FULL)}`, {
     arguments: { 'x-max-length': 1, 'x-overflow': 'reject-publish' },
   });

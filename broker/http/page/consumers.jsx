@@ -1,4 +1,4 @@
-// The consumers of a queue or of a channel.
+// The consumers of a queue, of a channel or of the cluster.
 import { href } from './lib/route.js';
 import { Arguments, Section, Table } from './ui.jsx';
 import { count, duration } from './lib/words.js';
@@ -46,20 +46,20 @@ const PROGRESS = [
   { title: 'Offset lag', number: true, cell: (one) => count(one.offset_lag) },
 ];
 
-// `link`: the other end of each consumer, 'channel' or 'queue'.
-export function Consumers({ rows, link, empty = 'No consumers.' }) {
+// `link`: the end of each consumer to show, 'channel', 'queue' or 'both'.
+export function Consumers({ rows, link, title = 'Consumers', actions, empty = 'No consumers.' }) {
   const ofStream = link === 'channel' && rows.some((one) => one.offset !== undefined);
   const columns = [
     { title: 'Consumer tag', cell: ({ consumer_tag: tag }) => <code>{tag}</code> },
-    ...(link === 'channel' ? [CLIENT] : []),
-    LINKS[link],
-    ...(ofStream ? [] : MODES),
+    ...(link === 'channel' ? [] : [LINKS.queue]),
+    ...(link === 'queue' ? [] : [CLIENT, LINKS.channel]),
+    ...(ofStream || link === 'both' ? [] : MODES),
     { title: 'Prefetch count', number: true, cell: (one) => prefetch(one.prefetch_count) },
-    ...(link === 'channel' ? [UNACKED, ...(ofStream ? PROGRESS : [OLDEST]), ACTIVITY] : []),
+    ...(link === 'queue' ? [] : [UNACKED, ...(ofStream ? PROGRESS : [OLDEST]), ACTIVITY]),
     { title: 'Arguments', cell: (one) => <Arguments of={one.arguments} /> },
   ];
   return (
-    <Section title="Consumers">
+    <Section title={title} actions={actions}>
       <div class="consumers">
         <Table
           label="Consumers"

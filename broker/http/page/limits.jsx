@@ -2,7 +2,7 @@
 import { api, ask, isAdministrator, usePoll } from './lib/api.js';
 import { DeleteButton, DialogButton, Field, notify, PollState } from './ui.jsx';
 import { Section, Select, Table } from './ui.jsx';
-import { count } from './lib/words.js';
+import { bytes, count } from './lib/words.js';
 
 const KINDS = [
   {
@@ -11,7 +11,7 @@ const KINDS = [
     owner: 'vhost',
     ownerTitle: 'Virtual host',
     ownersPath: 'vhosts?columns=name&disable_stats=true',
-    names: ['max-connections', 'max-queues'],
+    names: ['max-connections', 'max-queues', 'max-disk-bytes'],
   },
   {
     title: 'User limits',
@@ -80,7 +80,7 @@ function Edit({ kind, limit, done }) {
         type="number"
         required
         defaultValue={limit?.value}
-        hint="0 allows none. A negative value means unlimited."
+        hint="0 allows none. A negative value means unlimited. Sizes are bytes on each node."
       />
     </DialogButton>
   );
@@ -98,12 +98,17 @@ const Actions = ({ kind, limit, done }) => (
   </span>
 );
 
+function valueOf({ name, value }) {
+  if (value < 0) return 'unlimited';
+  return name.endsWith('-bytes') ? bytes(value) : count(value);
+}
+
 function LimitTable({ kind, admin }) {
   const poll = usePoll(kind.path);
   const columns = [
     { title: kind.ownerTitle, cell: ({ owner }) => <span class="name">{owner}</span> },
     { title: 'Limit', cell: ({ name }) => name },
-    { title: 'Value', number: true, cell: ({ value }) => (value < 0 ? 'unlimited' : count(value)) },
+    { title: 'Value', number: true, cell: valueOf },
     { title: '', cell: (row) => admin && <Actions kind={kind} limit={row} done={poll.reload} /> },
   ];
   return (

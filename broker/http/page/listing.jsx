@@ -18,7 +18,21 @@ function requestOf(path, { vhost, name, regex, sort, reverse, page = 1 }, fields
   return `${path}${vhost ? api`/${vhost}` : ''}?${search}`;
 }
 
-function Filter({ query, change, vhosts, columns, label }) {
+// Nothing, if the user has only one virtual host.
+export function VhostFilter({ value = '', change }) {
+  const { data: vhosts } = usePoll('vhosts?columns=name&disable_stats=true', 60);
+  if (!vhosts || vhosts.length < 2) return null;
+  return (
+    <Select
+      label="Virtual host"
+      value={value}
+      options={[['', 'All'], ...vhosts.map(({ name }) => name)]}
+      onChange={(event) => change({ vhost: event.target.value })}
+    />
+  );
+}
+
+function Filter({ query, change, byVhost, columns, label }) {
   const timer = useRef();
   // A request for each letter would be many.
   const type = (name) => {
@@ -46,14 +60,7 @@ function Filter({ query, change, vhosts, columns, label }) {
         />
         Regex
       </label>
-      {vhosts && vhosts.length > 1 && (
-        <Select
-          label="Virtual host"
-          value={query.vhost ?? ''}
-          options={[['', 'All'], ...vhosts.map(({ name }) => name)]}
-          onChange={(event) => change({ vhost: event.target.value })}
-        />
-      )}
+      {byVhost && <VhostFilter value={query.vhost} change={change} />}
       <div class="narrow">
         <Select
           label="Sort by"
@@ -111,7 +118,6 @@ export function Listing({
   reloadRef,
 }) {
   const poll = usePoll(requestOf(path, query, fields));
-  const { data: vhosts } = usePoll(byVhost && 'vhosts?columns=name&disable_stats=true', 60);
   const change = (changed) => goInstead([place], { ...query, page: '', ...changed });
   if (reloadRef) reloadRef.current = poll.reload;
   // The list has become shorter than that.
@@ -127,7 +133,7 @@ export function Listing({
       <Filter
         query={query}
         change={change}
-        vhosts={byVhost && vhosts}
+        byVhost={byVhost}
         columns={columns}
         label={filterLabel}
       />

@@ -4,11 +4,13 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { isAdministrator, isMonitor, logOut, usePoll, whenLoggedOut } from './lib/api.js';
 import { Channel, Channels } from './channels.jsx';
 import { Connection, Connections } from './connections.jsx';
+import { ConsumerList } from './consumer_list.jsx';
 import { Definitions } from './definitions.jsx';
 import { DeletedQueues } from './deleted_queues.jsx';
 import { Exchange, Exchanges } from './exchanges.jsx';
 import { Limits } from './limits.jsx';
 import { Links, maySeeLinks } from './links.jsx';
+import { Log } from './log.jsx';
 import { LogIn, startLogin } from './login.jsx';
 import { Node } from './node.jsx';
 import { Nodes } from './nodes.jsx';
@@ -19,6 +21,7 @@ import { Queues } from './queues.jsx';
 import { href, useRoute } from './lib/route.js';
 import { useSettings } from './settings.jsx';
 import { Notices } from './ui.jsx';
+import { Usage } from './usage.jsx';
 import { Users } from './users.jsx';
 import { Vhosts } from './vhosts.jsx';
 import './styles/style.css';
@@ -26,10 +29,12 @@ import './styles/style.css';
 const PAGES = [
   { path: '', title: 'Overview', list: Overview },
   { path: 'queues', title: 'Queues', list: Queues, one: Queue, names: 2 },
+  { path: 'usage', title: 'Usage', list: Usage },
   { path: 'deleted-queues', title: 'Deleted queues', list: DeletedQueues },
   { path: 'exchanges', title: 'Exchanges', list: Exchanges, one: Exchange, names: 2 },
   { path: 'connections', title: 'Connections', list: Connections, one: Connection, names: 1 },
   { path: 'channels', title: 'Channels', list: Channels, one: Channel, names: 1 },
+  { path: 'consumers', title: 'Consumers', list: ConsumerList },
   { path: 'nodes', title: 'Nodes', list: Nodes, one: Node, names: 1, may: isMonitor },
   { path: 'policies', title: 'Policies', list: Policies },
   { path: 'links', title: 'Shovels and federation', list: Links, may: maySeeLinks },
@@ -37,6 +42,7 @@ const PAGES = [
   { path: 'vhosts', title: 'Virtual hosts', list: Vhosts },
   { path: 'limits', title: 'Limits', list: Limits },
   { path: 'definitions', title: 'Definitions', list: Definitions, may: isAdministrator },
+  { path: 'log', title: 'Log', list: Log, may: isAdministrator },
 ];
 
 const THEMES = { system: 'light dark', light: 'light', dark: 'dark' };

@@ -36,9 +36,9 @@ function Trouble({ level, title, advice, links }) {
         <p>{advice}</p>
         {links && (
           <ul class="links">
-            {links.slice(0, shown).map(({ parts, text, more }) => (
-              <li key={parts.join('\n')}>
-                <a href={href(parts)}>{text}</a> {more}
+            {links.slice(0, shown).map(({ parts, query, text, more }) => (
+              <li key={href(parts, query)}>
+                <a href={href(parts, query)}>{text}</a> {more}
               </li>
             ))}
           </ul>
@@ -88,7 +88,7 @@ function Safety({ me, queues, nodes, flow }) {
   const troubles = [
     ...(isMonitor(me) ? nodeTroubles(nodes.data) : []),
     ...found.troubles,
-    ...flowTroubles(flow),
+    ...flowTroubles(flow, !isMonitor(me)),
   ].sort((a, b) => (a.level === 'bad' ? 0 : 1) - (b.level === 'bad' ? 0 : 1));
   // What was so when the node last answered says little of now.
   const silent = Boolean(queues.error);

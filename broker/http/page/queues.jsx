@@ -1,14 +1,15 @@
 import { useRef, useState } from 'preact/hooks';
 
 import { api, ask, useNodes, usePoll } from './lib/api.js';
+import { attentionOf } from './lib/attention.js';
 import { COPY_FIELDS, copiesOf, safetyOf } from './lib/copies.js';
 import { Features } from './features.jsx';
 import { argumentsOf, TYPES_HINT } from './lib/forms.js';
 import { Listing } from './listing.jsx';
-import { href } from './lib/route.js';
 import { argumentFields, hasSettings, SettingFields, valuesIn } from './settings.jsx';
 import { Area, Check, DialogButton, Field, notify, Select, Status } from './ui.jsx';
-import { count, nodeName, rate } from './lib/words.js';
+import { QueueLink } from './usage.jsx';
+import { bytes, count, nodeName, rate } from './lib/words.js';
 import './styles/queues.css';
 
 const FIELDS = [
@@ -16,6 +17,7 @@ const FIELDS = [
   'messages',
   'messages_ready',
   'messages_unacknowledged',
+  'message_bytes',
   'consumers',
   'message_stats',
   'durable',
@@ -100,17 +102,22 @@ function Health({ queue, nodes }) {
   );
 }
 
-const columnsOf = (nodes) => [
-  {
-    title: 'Name',
-    sort: 'name',
-    cell: ({ vhost, name }) => (
-      <a class="name" href={href(['queues', vhost, name])}>
-        {name}
-        {vhost !== '/' && <small> in {vhost}</small>}
-      </a>
-    ),
-  },
+function Name({ queue, flow }) {
+  const attention = attentionOf(queue, flow);
+  return (
+    <>
+      <QueueLink vhost={queue.vhost} name={queue.name} />
+      {attention && (
+        <small class="problem attention" title={attention.summary}>
+          <Status level={attention.level}>{attention.label}</Status>
+        </small>
+      )}
+    </>
+  );
+}
+
+const columnsOf = (nodes, flow) => [
+  { title: 'Name', sort: 'name', cell: (queue) => <Name queue={queue} flow={flow} /> },
   { title: 'Type', sort: 'type', cell: ({ type }) => type },
   { title: 'Features', cell: (queue) => <Features queue={queue} /> },
   {
@@ -137,6 +144,12 @@ const columnsOf = (nodes) => [
     cell: (queue) => count(queue.messages_unacknowledged),
   },
   {
+    title: 'Size',
+    sort: 'message_bytes',
+    number: true,
+    cell: (queue) => bytes(queue.message_bytes),
+  },
+  {
     title: 'Incoming',
     sort: 'message_stats.publish_details.rate',
     number: true,
@@ -149,6 +162,12 @@ const columnsOf = (nodes) => [
     cell: ({ message_stats: stats }) => rate(stats?.deliver_get_details?.rate),
   },
   {
+    title: 'Ack',
+    sort: 'message_stats.ack_details.rate',
+    number: true,
+    cell: ({ message_stats: stats }) => rate(stats?.ack_details?.rate),
+  },
+  {
     title: 'Consumers',
     sort: 'consumers',
     number: true,
@@ -158,6 +177,7 @@ const columnsOf = (nodes) => [
 
 export function Queues({ me, query }) {
   const { data: nodes } = useNodes(me);
+  const flow = usePoll(query.vhost ? api`flow-problems/${query.vhost}` : 'flow-problems');
   const reload = useRef();
   return (
     <Listing
@@ -165,7 +185,7 @@ export function Queues({ me, query }) {
       title="Queues"
       query={query}
       fields={FIELDS}
-      columns={columnsOf(nodes)}
+      columns={columnsOf(nodes, flow.error ? undefined : flow.data)}
       byVhost
       keyOf={({ vhost, name }) => `${vhost}\n${name}`}
       empty="No queues."

@@ -15,6 +15,7 @@ export const COPY_FIELDS = [
   'members',
   'members_wanted',
   'members_required',
+  'replicas_wanted',
 ];
 
 // How the UI names the states of a replica.
@@ -41,7 +42,8 @@ function wish(queue, nodes) {
   if (mode === 'all') return { count: nodes.length, names: nodes };
   if (mode === 'nodes') return { count: parameters.length, names: parameters };
   if (mode === 'exactly') return { count: Math.min(parameters, nodes.length), names: [] };
-  return { count: 1, names: [] };
+  // The broker mirrors some queues without a policy, such as those of MQTT.
+  return { count: queue.replicas_wanted ?? 1, names: [] };
 }
 
 // `nodes`: those of useNodes(), when they have come. Copies have {node, role, state}: first the

@@ -1,4 +1,5 @@
-// The overview's entries for GET /api/flow-problems: stuck queues and unroutable publishes.
+// The overview's entries for GET /api/flow-problems: alarms, holds, queues with a problem and
+// unroutable publishes.
 import { exchangeKey, exchangeName, many } from './words.js';
 
 // The overview lists these with the queues' replicas.
@@ -13,15 +14,45 @@ export const stuckQueues = (flow) =>
 // The API lists only the most serious problems.
 export const isPartial = (flow) => flow.queue_count > flow.queues.length;
 
-export function flowTroubles(flow) {
+const LOSS_CAUSES = ['discarding', 'retention'];
+const QUEUE_GROUPS = [
+  { what: 'losing messages', has: ({ cause }) => LOSS_CAUSES.includes(cause) },
+  { what: 'not draining or not accepting', has: ({ cause }) => !LOSS_CAUSES.includes(cause) },
+];
+
+// A node of an earlier release reports neither alarms nor holds here.
+function blockTroubles({ alarms = [], holds = [], hold_count: all }, withAlarms) {
+  const troubles = withAlarms
+    ? alarms.map(({ summary, advice }) => ({ level: 'bad', title: summary, advice }))
+    : [];
+  if (holds.length === 0) return troubles;
+  // Several nodes may hold one queue.
+  const distinct = new Map(holds.map((hold) => [`${hold.vhost}\n${hold.queue ?? ''}`, hold]));
+  troubles.push({
+    level: 'bad',
+    title: all > holds.length ? 'Publishers to many queues are held' : 'Some publishers are held',
+    advice: [...new Set(holds.map(({ advice }) => advice))].join(' '),
+    links: [...distinct.values()].map(({ vhost, queue, summary }) => ({
+      ...(queue === null
+        ? { parts: ['usage'], query: { vhost }, text: vhost }
+        : { parts: ['queues', vhost, queue], text: inVhost(queue, vhost) }),
+      more: `– ${summary}`,
+    })),
+  });
+  return troubles;
+}
+
+// `withAlarms`: the user does not see them with the nodes.
+export function flowTroubles(flow, withAlarms) {
   if (!flow) return [];
-  const troubles = [];
-  const stuck = stuckQueues(flow);
-  if (stuck.length > 0) {
+  const troubles = blockTroubles(flow, withAlarms);
+  for (const { what, has } of QUEUE_GROUPS) {
+    const stuck = stuckQueues(flow).filter(has);
+    if (stuck.length === 0) continue;
     const queues = many(stuck.length, 'queue is', 'queues are');
     troubles.push({
       level: 'warn',
-      title: `${isPartial(flow) ? 'At least ' : ''}${queues} not draining or not accepting`,
+      title: `${isPartial(flow) ? 'At least ' : ''}${queues} ${what}`,
       advice: "A queue's page has the details and what to do.",
       links: stuck.map(({ vhost, name, summary }) => ({
         parts: ['queues', vhost, name],
