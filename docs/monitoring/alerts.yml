@@ -1,4 +1,4 @@
-# Prometheus alerting rules. README.md in this directory explains how to respond to each alert.
+# Prometheus alerting rules. docs/operate/monitoring.md explains how to respond to each alert.
 # `severity: page` needs immediate attention; `ticket` can wait until the next working day.
 groups:
   - name: ringtail-queues
@@ -75,6 +75,34 @@ groups:
         annotations:
           summary: "A queue on {{ $labels.instance }} has reached its limit of waiting retries"
           description: It delivers no new messages. Run ringtailctl explain_queue to find it.
+      - alert: RingtailMessagesDiscarded
+        # A consumer that rejects a message means to discard it.
+        expr: >-
+          sum by (job, instance, reason)
+          (max_over_time(ringtail_queue_messages_discarded{reason!="rejected"}[15m])) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Queues on {{ $labels.instance }} discard messages ({{ $labels.reason }})"
+          description: Run ringtailctl explain_queue in each virtual host to find the queues.
+      - alert: RingtailPublishersHeld
+        # A hold ends and begins again while consumers keep the usage near the limit.
+        expr: count by (job, vhost, cause) (max_over_time(ringtail_hold_limit_bytes[2m])) > 0
+        for: 3m
+        labels: {severity: page}
+        annotations:
+          summary: "Publishers in virtual host {{ $labels.vhost }} are held ({{ $labels.cause }})"
+          description: Run ringtailctl list_holds for the queues, nodes, usage and limits.
+      - alert: RingtailVhostNearDiskLimit
+        expr: >-
+          max by (job, vhost) (ringtail_vhost_disk_bytes / ringtail_vhost_disk_limit_bytes) >= 0.8
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: >-
+            Virtual host {{ $labels.vhost }} uses {{ $value | humanizePercentage }} of its disk
+            limit
+          description: >-
+            Its largest queues are held at 90%. Run ringtailctl list_usage to find them.
       - alert: RingtailUnroutable
         expr: rate(rabbitmq_global_messages_unroutable_dropped_total[5m]) > 0
         for: 10m

@@ -41,6 +41,61 @@ tests:
                 ringtail_replicas_lagging says which is slow, and so does ringtailctl explain_queue.
       - {alertname: RingtailReplicaLagging, eval_time: 23m}
 
+  - name: a virtual host nears its limit on one node, and one without a limit never does
+    interval: 1m
+    input_series:
+      - {series: 'ringtail_vhost_disk_bytes{job="r",instance="a",vhost="v"}', values: '79x5 85x5'}
+      - {series: 'ringtail_vhost_disk_bytes{job="r",instance="b",vhost="v"}', values: '10x11'}
+      - {series: 'ringtail_vhost_disk_bytes{job="r",instance="a",vhost="w"}', values: '999x11'}
+      - series: 'ringtail_vhost_disk_limit_bytes{job="r",instance="a",vhost="v"}'
+        values: '100x11'
+      - series: 'ringtail_vhost_disk_limit_bytes{job="r",instance="b",vhost="v"}'
+        values: '100x11'
+    alert_rule_test:
+      - {alertname: RingtailVhostNearDiskLimit, eval_time: 5m}
+      - alertname: RingtailVhostNearDiskLimit
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: r, vhost: v}
+            exp_annotations:
+              summary: Virtual host v uses 85% of its disk limit
+              description: >-
+                Its largest queues are held at 90%. Run ringtailctl list_usage to find them.
+
+  - name: a single short hold is ignored, and one that keeps returning is not
+    interval: 30s
+    input_series:
+      - series: 'ringtail_hold_limit_bytes{job="r",instance="a",vhost="v",queue="q",cause="memory"}'
+        values: '9 _x19 9 _ 9 _ 9 _ 9 _ 9 _x10'
+    alert_rule_test:
+      - {alertname: RingtailPublishersHeld, eval_time: 4m}
+      - alertname: RingtailPublishersHeld
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: page, job: r, vhost: v, cause: memory}
+            exp_annotations:
+              summary: Publishers in virtual host v are held (memory)
+              description: Run ringtailctl list_holds for the queues, nodes, usage and limits.
+      - {alertname: RingtailPublishersHeld, eval_time: 18m}
+
+  - name: expired messages alert, and rejected ones do not
+    interval: 1m
+    input_series:
+      - series: 'ringtail_queue_messages_discarded{job="r",instance="a",reason="expired"}'
+        values: '0 0 0 7 0x20'
+      - series: 'ringtail_queue_messages_discarded{job="r",instance="a",reason="rejected"}'
+        values: '5x24'
+    alert_rule_test:
+      - {alertname: RingtailMessagesDiscarded, eval_time: 2m}
+      - alertname: RingtailMessagesDiscarded
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: r, instance: a, reason: expired}
+            exp_annotations:
+              summary: Queues on a discard messages (expired)
+              description: Run ringtailctl explain_queue in each virtual host to find the queues.
+      - {alertname: RingtailMessagesDiscarded, eval_time: 20m}
+
   - name: a directory fails once, and later for good
     interval: 1m
     input_series:
