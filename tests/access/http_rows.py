@@ -381,7 +381,11 @@ OWN = [
           rule=like('DELETE parameters/federation-upstream/%2F/spare')),
     row('GET queue-settings', rule=managers),
     row('GET flow-problems', rule=managers),
+    *rows('''GET usage
+             GET unacknowledged''', rule=managers),
     *rows('''GET flow-problems/<%2F>
+             GET usage/<%2F>
+             GET unacknowledged/<%2F>
              GET queues/<%2F>/<home-queue>/explanation''', rule=like('GET queues/%2F')),
     row('GET backup/queues', rule=administrators),
     row('GET backup/queues/<%2F>/<home-queue>', rule=administrators, also=[400]),

@@ -5,7 +5,9 @@
 #include <string>
 #include <vector>
 
+#include "broker/http/views/incidents.h"
 #include "broker/queue_client/recent_unroutable.h"
+#include "queue/common/backlog_trend.h"
 
 namespace ringtail::broker::http::explanation_test {
 namespace {
@@ -57,6 +59,92 @@ struct Facts : QueueFacts {
     return all;
   }
 };
+
+TEST_CASE_FIXTURE(Facts, "explanation: discards are a problem while they continue") {
+  using enum queue::DeathReason;
+  const auto discards = [this](queue::DeathReason reason, runtime::Burst::Summary burst) {
+    flow->discarded = {};
+    flow->discarded[static_cast<std::size_t>(reason)] = burst;
+    return text();
+  };
+  CHECK(discards(kExpired, {1200, 30'000, 100, 1300}) ==
+        "!The queue has discarded 1,200 messages whose TTL expired in the last 30 seconds.");
+  CHECK(discards(kExpired, {1, 20'000, 20'000, 1}).starts_with("The queue has discarded 1 mes"));
+  CHECK(discards(kDeliveryLimit, {1, 20'000, 20'000, 1}).starts_with("!"));
+  CHECK(discards(kRejected, {5, 100, 100, 5}).starts_with("The queue has discarded 5 messages"));
+  CHECK(discards(kMaxLength, {0, 0, 3 * kMinuteMs, 7}) ==
+        "The queue has discarded 7 messages at its length limit, most recently 3 minutes ago.\n"
+        "The queue is empty.");
+  mqtt_session = true;
+  CHECK(discards(kExpired, {9, 100, 100, 9}).starts_with("The queue has discarded"));
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: retention has overtaken a stream's consumer") {
+  options.type = cluster::metadata::QueueType::kStream;
+  hold(HolderState::kAtPrefetch, 1, 1).stream = queue::StreamProgress{.lag = 61};
+  flow->overtaken = {613, 10'000, 50, 613};
+  const std::string found = text();
+  CHECK(found.starts_with(
+      "!Retention has removed 613 messages that a consumer had not read in the last 10 seconds."));
+  CHECK(found.ends_with("X is furthest behind, by 61 messages; its prefetch is used up."));
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: a requeue loop among messages that are consumed") {
+  hold(HolderState::kReady, 1, 0, 10);
+  flow->looping = {3, 1000, 10, 3};
+  CHECK(text().starts_with("The queue has 0 messages ready"));
+  flow->looping = {300, 10'000, 10, 300};
+  CHECK(text().starts_with("!Messages are in a requeue loop: 300 requeues in the last 10 seconds"));
+  flow->looping.last_ms_ago = 20'000;
+  CHECK(text().starts_with("The queue has 0 messages ready"));
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: a backlog that grows for long enough") {
+  stall(9000, 0);
+  hold(HolderState::kAtPrefetch, 1, 1, 10);
+  flow->growth = {2 * kMinuteMs, 9000, 10'000};
+  CHECK(text() ==
+        "!The backlog has been growing for 2 minutes: 10,000 messages arrived and 1,000 left.");
+  for (const queue::BacklogGrowth harmless :
+       {queue::BacklogGrowth{kMinuteMs - 1, 9000, 10'000}, queue::BacklogGrowth{kMinuteMs, 99, 100},
+        queue::BacklogGrowth{kMinuteMs, 9000, 1'000'000}}) {
+    flow->growth = harmless;
+    CHECK(text().starts_with("The queue has 9,000 messages ready"));
+  }
+  flow->growth = {2 * kMinuteMs, 9000, 10'000};
+  features.paused = true;
+  CHECK(text().starts_with("The queue is paused"));
+}
+
+TEST_CASE("a backlog's growth survives small dips, and ends with a fall or a pause") {
+  queue::BacklogTrend trend;
+  trend.note(1000, 0, 0);
+  trend.note(21'000, 500, 500);
+  CHECK(trend.growth(21'000, 500, 500).duration_ms == 0);  // one burst, long ago
+  trend.note(24'000, 1000, 1100);
+  trend.note(27'000, 900, 1200);
+  trend.note(30'000, 2000, 2500);
+  const queue::BacklogGrowth growth = trend.growth(30'000, 2000, 2500);
+  CHECK(growth.duration_ms == 26'000);
+  CHECK(growth.messages == 2000);
+  CHECK(growth.published == 2500);
+  CHECK(trend.growth(31'000, 1499, 2500).duration_ms == 0);
+  CHECK(trend.growth(27'000 + queue::BacklogTrend::kPauseMs, 2000, 2500).duration_ms == 0);
+  trend.note(33'000, 100, 2500);
+  CHECK(trend.growth(34'000, 3000, 5400).duration_ms == 0);
+}
+
+TEST_CASE_FIXTURE(Facts, "explanation: a hold names its node, usage and limit") {
+  holds.push_back({"b", {.vhost = "v", .usage = 3 << 19, .limit = 1 << 20}});
+  CHECK(text() ==
+        "!Publishers to the queue are held: the vhost uses 1.5 MiB on node b, and its "
+        "max-disk-bytes is 1.0 MiB.");
+  CHECK(hold_summary(holds[0]).starts_with("Publishers to vhost 'v' are held: "));
+  holds[0].hold = {HoldCause::kDiskReserve, {}, "v", runtime::Qid{7}, "q", "dead", 512, 2048};
+  CHECK(hold_summary(holds[0]) ==
+        "Publishers to queue 'q' in vhost 'v' are held: it feeds queue 'dead', and node b has 512 "
+        "bytes of disk space free, and holds large queues below 2.0 KiB.");
+}
 
 TEST_CASE_FIXTURE(Facts, "explanation: a paused or retrying queue is not stalled") {
   stall(5);

@@ -1,12 +1,15 @@
 // The parts of the HTTP transport that need no socket.
 #include <doctest/doctest.h>
 
+#include <atomic>
+#include <latch>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "broker/http/responder.h"
 #include "broker/http/transport/buffer_budget.h"
+#include "broker/http/transport/limits.h"
 #include "broker/http/transport/multipart.h"
 #include "broker/http/transport/request_reader.h"
 #include "broker/http/transport/worker_pool.h"
@@ -138,6 +141,69 @@ TEST_CASE("urgent jobs take turns with a backlog of others") {
   pool.close();
   std::thread([&pool] { pool.work(); }).join();
   CHECK(order == "XaYbc");
+}
+
+TEST_CASE("the scans of vhosts take turns with each other and with other jobs") {
+  WorkerPool pool;
+  std::string order;
+  for (const char name : std::string("aaab")) {
+    REQUIRE(pool.submit_scan(std::string(1, name), [&order, name] { order += name; }));
+  }
+  for (const char name : std::string("12")) pool.submit([&order, name] { order += name; }, false);
+  pool.close();
+  std::thread([&pool] { pool.work(); }).join();
+  CHECK(order == "1b2aaa");
+}
+
+TEST_CASE("scans that do not end leave workers for other vhosts and other jobs") {
+  WorkerPool pool;
+  std::vector<std::thread> workers(kThreads);
+  std::latch all_working(kThreads);
+  for (std::thread& worker : workers) {
+    pool.submit([&all_working] { all_working.arrive_and_wait(); }, false);
+    worker = std::thread([&pool] { pool.work(); });
+  }
+  all_working.wait();
+  std::latch release(1);
+  std::atomic<int> ended = 0;
+  const auto submit_endless = [&](const std::string& vhost) {
+    for (int scan = 0; scan < 20; ++scan) {
+      CHECK(pool.submit_scan(vhost, [&] {
+        release.wait();
+        ++ended;
+      }));
+    }
+  };
+  submit_endless("busy");
+  std::latch other_scan(1);
+  CHECK(pool.submit_scan("other", [&other_scan] { other_scan.count_down(); }));
+  other_scan.wait();
+  for (const char* const vhost : {"b", "c", "d"}) submit_endless(vhost);
+  std::latch others(kThreads - kScansRunningMax);
+  for (std::size_t job = 0; job < kThreads - kScansRunningMax; ++job) {
+    pool.submit([&others] { others.arrive_and_wait(); }, false);
+  }
+  others.wait();
+  release.count_down();
+  pool.close();
+  for (std::thread& worker : workers) worker.join();
+  CHECK(ended == 80);
+}
+
+TEST_CASE("the scans that wait are limited for each vhost and in total") {
+  WorkerPool pool;
+  const auto accepted = [&pool](const std::string& vhost) {
+    std::size_t count = 0;
+    while (pool.submit_scan(vhost, [] {})) ++count;
+    return count;
+  };
+  for (std::size_t vhost = 0; vhost < kScansWaitingMax / kScansWaitingPerVhostMax; ++vhost) {
+    CHECK(accepted(std::to_string(vhost)) == kScansWaitingPerVhostMax);
+  }
+  CHECK(accepted("late") == 0);
+  pool.close();
+  std::thread([&pool] { pool.work(); }).join();
+  CHECK(accepted("late") == kScansWaitingPerVhostMax);
 }
 
 }  // namespace ringtail::broker::http::transport_test
