@@ -55,6 +55,10 @@ std::uint64_t SideTables::first_window_number() const {
   return first == window_.end() ? 0 : first->first.first;
 }
 
+std::size_t SideTables::window_value_bytes() const {
+  return bytes_of(SideTable::kWindowKeys) - window_.size() * runtime::kSideRowOverheadBytes;
+}
+
 const SideRow& SideTables::apply(SideRow row) {
   const bool of_window = row.table == SideTable::kWindowKeys;
   if (of_window) trim_window(row.revision);

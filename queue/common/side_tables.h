@@ -65,6 +65,8 @@ class SideTables {
   bool has_message_rows() const { return !rows_.empty(); }
   // Of the first row of kWindowKeys; 0: there is none.
   std::uint64_t first_window_number() const;
+  // The size of the values of that table.
+  std::size_t window_value_bytes() const;
   // Null: there is no such row.
   const SideRow* find(SideTable table, Position position) const;
   // The memory that a row, or a table, takes.

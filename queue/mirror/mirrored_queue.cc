@@ -458,7 +458,13 @@ ReplicaUsage MirroredQueue::usage() const {
   if (slave_ == nullptr) return {};
   Contents& contents = slave_->contents();
   const store::QueueStore* const files = contents.store();
-  return {files == nullptr ? 0 : files->disk_bytes(), contents.tables().bytes()};
+  ReplicaUsage usage{files == nullptr ? 0 : files->disk_bytes(), contents.tables().bytes()};
+  const FeatureSource* const source = copy_.mirrors.queues.outboxes.router().feature_source();
+  if (source == nullptr || contents.tables().first_window_number() == 0) return usage;
+  const auto keys = source->features_of(*copy_.record).deduplication;
+  usage.pinned_is_bounded =
+      keys && window_rows_are_full(contents.tables(), keys->size, keys->ttl_ms != 0);
+  return usage;
 }
 
 void MirroredQueue::release_disk() {

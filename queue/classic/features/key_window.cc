@@ -26,6 +26,11 @@ void visit_window_row(const SideRow& row,
   }
 }
 
+bool window_rows_are_full(const SideTables& tables, std::uint64_t size, bool keys_expire) {
+  constexpr std::size_t kTimeBytes = 6;
+  return tables.window_value_bytes() / (KeyDigest::kSize + (keys_expire ? kTimeBytes : 1)) >= size;
+}
+
 std::uint64_t KeyWindow::first_number() const {
   std::uint64_t first = oldest().number;
   for (const std::deque<Key>& moved : moved_) {

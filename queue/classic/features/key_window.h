@@ -26,6 +26,9 @@ void append_to_window_row(std::string& value, const KeyDigest& digest, std::uint
 void visit_window_row(const SideRow& row,
                       const std::function<void(const KeyDigest&, std::uint64_t)>& visit);
 
+// Whether the rows hold about `size` keys or more. For a mirror, which has no KeyWindow.
+bool window_rows_are_full(const SideTables& tables, std::uint64_t size, bool keys_expire);
+
 class KeyWindow {
  public:
   struct Key {
