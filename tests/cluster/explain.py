@@ -357,6 +357,10 @@ def an_older_master_gives_fewer_facts(cluster: Explained) -> None:
     for node in (1, 3):
         expect(len(cluster.api('GET', 'consumers', node=node)), 1, 'the consumers')
     expect('0.3.0' in cluster.ctl(3, 'explain_queue', 'old', code=69), True, 'the old node')
+    for path in ('usage', 'unacknowledged'):
+        expect(cluster.api('GET', path)['complete'], False, path + ' beside an old node')
+    expect('new' in cluster.ctl(1, 'list_usage'), True, 'the usage on the new nodes')
+    expect('Upgrade' in cluster.ctl(3, 'list_usage', code=69), True, 'the usage of the old node')
 
 
 CASES = [a_consumer_that_never_acknowledges_is_named_from_any_node,

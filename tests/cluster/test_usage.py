@@ -238,10 +238,21 @@ def test_a_requeue_loop_and_a_growing_backlog_are_reported(nodes):
     nodes.await_that('the backlog is listed', growing)
 
 
-def test_searches_that_wait_for_a_frozen_node_leave_workers_for_other_requests(nodes):
+@pytest.fixture
+def patient(arguments):
+    """Nodes that wait for a frozen one, so that requests to its queues last."""
+    with Shared(arguments) as started:
+        for number in started.addresses:
+            started.start(number, '--node-down-ms', '30000')
+        started.await_ready()
+        yield started
+
+
+def test_searches_that_wait_for_a_frozen_node_leave_workers_for_other_requests(patient):
+    nodes = patient
+    nodes.api('PUT', 'vhosts/v', {})
     nodes.api('PUT', 'exchanges/v/later', {
         'type': 'x-delayed-message', 'arguments': {'x-delayed-type': 'direct'}})
-    nodes.api('PUT', 'permissions/%2F/tenant', EVERYTHING)
     home = nodes.api('GET', 'queues/v/amq.delayed.later')['node']
     frozen, = (number for number in nodes.addresses if nodes.name(number) == home)
     asked = frozen % 3 + 1
@@ -260,7 +271,7 @@ def test_searches_that_wait_for_a_frozen_node_leave_workers_for_other_requests(n
             # Two run and 64 wait, so the first answers are the refusals of the others.
             first = next(concurrent.futures.as_completed(searches)).result()
             assert '503' in first and '64 per vhost' in first
-            page = nodes.api('GET', 'queues/%2F/bystander/messages', node=asked, user='tenant')
+            page = nodes.api('GET', 'queues/%2F/bystander/messages', node=asked)
             assert page['messages'] == []
             assert nodes.api('GET', 'health/checks/local-alarms', node=asked)['status'] == 'ok'
             assert sum(one.done() for one in searches) <= 4
