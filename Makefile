@@ -7,7 +7,8 @@ BUILD ?= build
 BUILD_TYPE ?= Release
 JOBS ?= $(shell nproc)
 PYTHON ?= /usr/bin/python3
-# What `make run`, the benchmarks, `soak-restarts`, `soak-moving` and `soak-container` pass on:
+# What `make run`, the benchmarks, `soak-restarts`, `soak-memory`, `soak-moving` and `soak-container`
+# pass on:
 # make run ARGS="--amqp-port 5673"
 ARGS ?=
 # The broker that `make conformance AGAINST=rabbitmq` speaks to.
@@ -45,7 +46,7 @@ SOAK_ROUNDS ?= 20
 RABBITMQ4 ?= $(BUILD)/rabbitmq4
 # Each is a target of its own. `make -j2 soak` runs two at a time.
 SOAK_PARTS := soak-simulation soak-mix soak-upgrades soak-faults soak-damage soak-rabbitmq \
-  soak-restarts soak-moving soak-container soak-glibc soak-clang
+  soak-restarts soak-memory soak-moving soak-container soak-glibc soak-clang
 
 SANITIZED := BUILD_TYPE=Debug
 # The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
@@ -155,6 +156,10 @@ soak-faults: soak-build
 
 soak-restarts: soak-build
 	@$(PYTHON) tests/soak/restarts/run.py --broker-binary $(BUILD)/ringtail $(ARGS)
+
+soak-memory: soak-build
+	@$(PYTHON) tests/soak/memory.py --broker-binary $(BUILD)/ringtail --seconds $(SOAK_SECONDS) \
+	  $(if $(SEED),--seed $(SEED)) $(ARGS)
 
 soak-damage: soak-build
 	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
