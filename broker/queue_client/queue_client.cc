@@ -1,5 +1,7 @@
 #include "broker/queue_client/queue_client.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <bit>
 #include <set>
@@ -43,6 +45,12 @@ bool awaits_step_down(const QueueClientServices& services, QueueClient& client, 
 }  // namespace
 
 amqp::AmqpError unusable_queue(queue::Answer answer, const QueueRecord& queue) {
+  if (answer == queue::Answer::kInUse && queue.type().is_log) {
+    return amqp::precondition_failed(
+        fmt::format("stream '{}' in vhost '{}' has no room for another stored offset or publisher "
+                    "name: delete unused offsets, or raise the memory high watermark",
+                    queue.name, queue.vhost));
+  }
   return answer == queue::Answer::kDamaged ? amqp::not_found_queue_damaged(queue.vhost, queue.name)
                                            : amqp::not_found_queue(queue.vhost, queue.name);
 }
