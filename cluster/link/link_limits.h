@@ -30,7 +30,7 @@ inline constexpr std::size_t kCopyBodyMax = 16 * 1024;
 // Memory that the assembly of an envelope keeps for the next one.
 inline constexpr std::size_t kAssemblyKept = 256 * 1024;
 // Memory that the assembly takes at the first word of an envelope's size.
-inline constexpr std::size_t kAssemblyAtOnceMax = 4 * 1024 * 1024;
+inline constexpr std::size_t kAssemblyAtOnceMax = 32 * 1024 * 1024;
 // What one write takes: a link that has much to send again does not hold its shard's turn.
 inline constexpr std::size_t kWriteAtOnceMax = 4 * 1024 * 1024;
 

@@ -93,8 +93,11 @@ class ByteBuffer {
     }
   }
   void grow(std::size_t size) {
+    constexpr std::size_t kLargePart = std::size_t{1024} * 1024;
     std::size_t room = capacity() == 0 ? 1024 : capacity() * 2;
-    if (room < size_ + size) room = size_ + size;
+    // The records that follow a large body must not cause another copy of it.
+    const std::size_t spare = size >= kLargePart ? size / 8 : 0;
+    if (room < size_ + size + spare) room = size_ + size + spare;
     runtime::Block* const block = runtime::Block::create(room);
     if (size_ > 0) runtime::copy_bytes(block->data(), data(), size_);
     if (block_ != nullptr) block_->unref();
