@@ -1,0 +1,118 @@
+// The work budget, on links of limited bandwidth: what heavy publishers do to others, and what
+// happens to their waiting publishes in a fault. Times are virtual.
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <cstdint>
+#include <list>
+#include <string>
+
+#include "tests/sim/product/failover_stage.h"
+
+namespace ringtail::sim::product::neighbours_test {
+
+namespace {
+
+constexpr std::uint64_t kLinkBandwidth = 10'000'000;
+constexpr int kFanOut = 4;
+
+void limit_links(Scenario& s) {
+  for (const std::uint32_t from : s.all_nodes()) {
+    for (const std::uint32_t to : s.all_nodes()) {
+      if (from == to) continue;
+      s.cluster.world.network().paths().set_bandwidth(s.cluster.host(from), s.cluster.host(to),
+                                                      kLinkBandwidth);
+    }
+  }
+}
+
+void bind_to_fanout(Amqp091Client& client, const std::string& queue) {
+  client.call<amqp::QueueBindOk>(amqp::QueueBind{
+      .queue = queue, .exchange = "amq.fanout", .routing_key = "", .arguments = {}});
+}
+
+// They are on the node of the stage's master, so their publishes share its links.
+void declare_heavy_queues(FailoverStage& stage) {
+  Amqp091Client client(stage.at(stage.master()));
+  for (int i = 0; i < kFanOut; ++i) {
+    const std::string name = "heavy" + std::to_string(i);
+    client.call<amqp::QueueDeclareOk>(
+        amqp::QueueDeclare{.queue = name, .durable = true, .arguments = {}});
+    bind_to_fanout(client, name);
+  }
+}
+
+// One message for each character, which is its last.
+void send_large(Amqp091Client& client, const std::string& bodies) {
+  for (const char body : bodies)
+    client.send_message("amq.fanout", "", std::string(100'000, 'x') + body);
+}
+
+const std::string kBodies = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+
+}  // namespace
+
+// 20 MB take 2 s on a link. Each queue's own window would let 4 MB in.
+TEST_CASE("a fan-out does not delay the confirms of another connection") {
+  FailoverStage::run(
+      [](FailoverStage& stage) {
+        stage.declare();
+        declare_heavy_queues(stage);
+        limit_links(stage.s);
+        std::list<Amqp091Client> bystanders;  // on each of the two shards
+        for (int i = 0; i < 2; ++i) bystanders.emplace_back(stage.at(stage.near));
+        Amqp091Client heavy(stage.at(stage.near));
+        heavy.call<amqp::TxSelectOk>(amqp::TxSelect{});
+        send_large(heavy, kBodies);
+        bool committed = false;
+        Ms longest = 0;
+        for (Amqp091Client& one : bystanders)
+          CHECK(one.publish("", FailoverStage::kQueue, "1", {}));
+        stage.s.fibers.spawn([&] {
+          CHECK(Scenario::attempt([&] { heavy.call<amqp::TxCommitOk>(amqp::TxCommit{}); }));
+          committed = true;
+        });
+        while (!committed) {
+          for (Amqp091Client& one : bystanders) {
+            const Ms began = stage.s.now();
+            CHECK(one.publish("", FailoverStage::kQueue, "1", {}));
+            longest = std::max(longest, stage.s.now() - began);
+          }
+        }
+        CHECK(longest < 400);
+        CHECK(stage.drain("heavy3") == kBodies);
+      },
+      {FailoverStage::Change::kKill});
+}
+
+TEST_CASE("publishes that wait for the work budget reach the next master once and in order") {
+  FailoverStage::run([](FailoverStage& stage) {
+    stage.declare();
+    limit_links(stage.s);
+    Amqp091Client heavy(stage.at(stage.near));
+    bind_to_fanout(heavy, FailoverStage::kQueue);
+    heavy.call<amqp::TxSelectOk>(amqp::TxSelect{});
+    send_large(heavy, kBodies + kBodies);
+    heavy.send(amqp::TxCommit{});
+    stage.s.fibers.pass(200);
+    stage.change_master();
+    heavy.await<amqp::TxCommitOk>();
+    CHECK(stage.drain() == kBodies + kBodies);
+  });
+}
+
+TEST_CASE("a client that closes its channel loses no publish that waits for the work budget") {
+  FailoverStage::run(
+      [](FailoverStage& stage) {
+        stage.declare();
+        declare_heavy_queues(stage);
+        limit_links(stage.s);
+        Amqp091Client heavy(stage.at(stage.near));
+        send_large(heavy, kBodies);
+        heavy.call<amqp::ChannelCloseOk>(amqp::ChannelClose{});
+        CHECK(stage.drain("heavy0") == kBodies);
+      },
+      {FailoverStage::Change::kKill});
+}
+
+}  // namespace ringtail::sim::product::neighbours_test
