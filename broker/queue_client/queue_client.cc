@@ -42,6 +42,27 @@ bool awaits_step_down(const QueueClientServices& services, QueueClient& client, 
   return services.barrier.await_step_down(link.address, *link.on_step_down);
 }
 
+// Sorted by qid, so that the simulator sees the same order in every run.
+std::vector<QueueLink*> links_to(const QueueClient& client, NodeId node) {
+  std::vector<QueueLink*> found;
+  for (const auto& [qid, link] : client.links()) {
+    if (link->address.node == node) found.push_back(link.get());
+  }
+  std::sort(found.begin(), found.end(),
+            [](const QueueLink* a, const QueueLink* b) { return a->record->qid < b->record->qid; });
+  return found;
+}
+
+// What was published before the queue had mirrors cannot be sent again.
+void reject_unbuffered(QueueClientOwner& owner, QueueLink& link) {
+  std::uint64_t up_to = link.next_number - 1;
+  if (!link.publishes.empty()) up_to = link.publishes.first_number() - 1;
+  if (!link.kept.empty()) up_to = link.kept.first_number() - 1;
+  if (up_to + link.messages.outstanding() < link.next_number) return;
+  owner.on_publishes_lost(link, up_to);
+  link.settle(up_to);
+}
+
 }  // namespace
 
 amqp::AmqpError unusable_queue(queue::Answer answer, const QueueRecord& queue) {
@@ -160,17 +181,6 @@ const QueueRecord* replicated_queue(const QueueClient& client) {
     if (link->record->has_in_sync_mirror()) return link->record.get();
   }
   return nullptr;
-}
-
-// Sorted by qid, so that the simulator sees the same order in every run.
-std::vector<QueueLink*> QueueClient::links_to(NodeId node) {
-  std::vector<QueueLink*> found;
-  for (const auto& [qid, link] : links_) {
-    if (link->address.node == node) found.push_back(link.get());
-  }
-  std::sort(found.begin(), found.end(),
-            [](const QueueLink* a, const QueueLink* b) { return a->record->qid < b->record->qid; });
-  return found;
 }
 
 QueueRecordPtr QueueClient::current_record(const QueueRecord& queue) const {
@@ -376,7 +386,7 @@ void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& move
     if (current->type().is_log) link.drop_unsent();
     link.kept.clear();
   }
-  reject_unbuffered(link);
+  reject_unbuffered(owner_, link);
   if (!link.publishes.empty()) link.kept.add(*link.take_batch(), false);
   const Qid qid = current->qid;
   link.claims.observe(current);
@@ -400,16 +410,6 @@ void QueueClient::move_link(QueueLink& link, QueueRecordPtr current, Moves& move
   link.lost = true;
   moves.attached.push_back(successor.get());
   moves.replaced.push_back(std::exchange(links_[qid], std::move(successor)));
-}
-
-// What was published before the queue had mirrors cannot be sent again.
-void QueueClient::reject_unbuffered(QueueLink& link) {
-  std::uint64_t up_to = link.next_number - 1;
-  if (!link.publishes.empty()) up_to = link.publishes.first_number() - 1;
-  if (!link.kept.empty()) up_to = link.kept.first_number() - 1;
-  if (up_to + link.messages.outstanding() < link.next_number) return;
-  owner_.on_publishes_lost(link, up_to);
-  link.settle(up_to);
 }
 
 void QueueClient::finish_moves(Moves& moves) {
@@ -467,7 +467,7 @@ void QueueClient::peer_changed(NodeId node, bool up) {
   if (closed_) return;
   if (!up) return peer_down(node);
   Moves moves;
-  for (QueueLink* link : links_to(node)) {
+  for (QueueLink* link : links_to(*this, node)) {
     if (!link->mirrored()) {
       link->down = false;
     } else if (link->down) {
@@ -489,7 +489,7 @@ void QueueClient::peer_down(NodeId node) {
     std::erase_if(retired_->abandoned, [node](const auto& one) { return one.second == node; });
   }
   std::vector<QueueLink*> lost;
-  for (QueueLink* link : links_to(node)) {
+  for (QueueLink* link : links_to(*this, node)) {
     if (!await_next_master(*link)) lost.push_back(link);
   }
   complete_deletes(lost);
@@ -515,7 +515,7 @@ void QueueClient::peer_reached(NodeId node, bool reached) {
   if (!closed_) follow_masters();
   if (closed_) return;
   Moves moves;
-  for (QueueLink* link : links_to(node)) {
+  for (QueueLink* link : links_to(*this, node)) {
     if (reached) {
       link->stalled = link->stalled && link->record->vacant();
       if (link->waits == QueueLink::Wait::kNode) moves.attached.push_back(link);

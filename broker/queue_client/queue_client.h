@@ -124,7 +124,7 @@ class QueueClient {
   bool has_full_link() const;
   bool has_unsettled_publishes() const;
   queue::ConsumerId new_consumer_id() { return next_consumer_++; }
-  void settle(QueueLink& link, std::uint64_t up_to) { flow().settle(link, up_to); }
+  PublishFlow& flow();
   // Lifts the backpressure of a link whose window has room again.
   void reopen(QueueLink& link);
   // Destroys a retired link if its last delivery has been settled.
@@ -218,13 +218,11 @@ class QueueClient {
   void send_batches(QueueLink& link);
   bool send_settlements(QueueLink& link);
   void check_window(QueueLink& link);
-  std::vector<QueueLink*> links_to(runtime::NodeId node);
   QueueRecordPtr current_record(const cluster::metadata::QueueRecord& queue) const;
 
   void follow_masters();
   void follow_master(QueueLink& link, Moves& moves);
   void move_link(QueueLink& link, QueueRecordPtr current, Moves& moves);
-  void reject_unbuffered(QueueLink& link);
   void finish_moves(Moves& moves);
   void attach(const std::vector<QueueLink*>& links);
   void resend_requests();
@@ -240,7 +238,6 @@ class QueueClient {
   void end_link(QueueLink& link);
   void retire(std::unique_ptr<QueueLink> link);
   Retired& retired();
-  PublishFlow& flow();
 
   const QueueClientServices& services_;
   QueueClientOwner& owner_;

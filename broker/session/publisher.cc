@@ -683,7 +683,7 @@ void Publisher::settled(queue::Settled& letter) {
       rejects_for_lack_of_replicas(context_.services.view, *link->record)) {
     note_drop(*link, kBelowMinimum);
   }
-  queues_.settle(*link, up_to);
+  queues_.flow().settle(*link, up_to);
   // A deleted queue settles everything, but it may have been replaced before these were routed.
   if (link->may_be_outdated && (letter.missing || queues_.is_deleted(*link))) [[unlikely]] {
     publishes_lost(*link, up_to);
