@@ -171,7 +171,7 @@ L1_EXEMPT = {
     "broker/runtime/os/worker_threads.cc": "has the threads for the log and for the disk",
     "broker/runtime/os/process.cc": "writes the pid file, and looks whether a process runs",
     "broker/runtime/os/resolver.cc": "looks names up for an operator",
-    "broker/runtime/proxy_header.cc": "parses addresses as the system does",
+    "broker/runtime/proxy/proxy_header.cc": "parses addresses as the system does",
     "broker/runtime/os/text_file.cc": "reads the files that operators write",
     "broker/runtime/tls/tls_certificate.cc": "prints addresses as the system does",
     "broker/runtime/tls/tls_reloader.cc": "uses OpenSSL's clock, and reports to the HTTP threads",

@@ -7,7 +7,7 @@
 #include "broker/protocol/stream/connection.h"
 #include "broker/protocol/websocket/websocket_stream.h"
 #include "broker/runtime/log/log.h"
-#include "broker/runtime/proxy_stream.h"
+#include "broker/runtime/proxy/proxy_stream.h"
 
 namespace ringtail::broker {
 

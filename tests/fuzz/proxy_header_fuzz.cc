@@ -3,7 +3,7 @@
 #include <string_view>
 
 #include "broker/runtime/check.h"
-#include "broker/runtime/proxy_header.h"
+#include "broker/runtime/proxy/proxy_header.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   using ringtail::runtime::kProxyHeaderMax;

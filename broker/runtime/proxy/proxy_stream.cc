@@ -1,4 +1,4 @@
-#include "broker/runtime/proxy_stream.h"
+#include "broker/runtime/proxy/proxy_stream.h"
 
 namespace ringtail::runtime {
 

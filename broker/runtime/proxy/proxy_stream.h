@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "broker/runtime/net.h"
-#include "broker/runtime/proxy_header.h"
+#include "broker/runtime/proxy/proxy_header.h"
 
 namespace ringtail::runtime {
 

@@ -1,4 +1,4 @@
-#include "broker/runtime/proxy_header.h"
+#include "broker/runtime/proxy/proxy_header.h"
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
