@@ -23,7 +23,7 @@ namespace {
 // With this much for each shard, no journal is limited.
 constexpr std::uint64_t kAmpleHeadroom = std::uint64_t{4} * 1024 * 1024 * 1024;
 // On a disk that is this full, the journals need their files to keep writing.
-constexpr std::uint64_t kFullDiskBytes = 8 * 1024 * 1024;
+constexpr std::uint64_t kNoRoomToShrinkBytes = 8 * 1024 * 1024;
 
 }  // namespace
 
@@ -132,7 +132,7 @@ void DiskMonitor::tell_shards() {
 }
 
 void DiskMonitor::tell_headroom(std::uint64_t free) {
-  if (free < kFullDiskBytes) return;
+  if (free < kNoRoomToShrinkBytes) return;
   const std::uint64_t share = std::min((free - std::min(free, limit_)) / shards_, kAmpleHeadroom);
   const auto [less, more] = std::minmax(share, headroom_);
   if (more - less <= more / 8) return;
