@@ -7,8 +7,8 @@ BUILD ?= build
 BUILD_TYPE ?= Release
 JOBS ?= $(shell nproc)
 PYTHON ?= /usr/bin/python3
-# What `make run`, the benchmarks, `soak-restarts`, `soak-memory`, `soak-moving` and `soak-container`
-# pass on:
+# What `make run`, the benchmarks, `soak-restarts`, `soak-memory`, `soak-overload`, `soak-moving`
+# and `soak-container` pass on:
 # make run ARGS="--amqp-port 5673"
 ARGS ?=
 # The broker that `make conformance AGAINST=rabbitmq` speaks to.
@@ -46,7 +46,7 @@ SOAK_ROUNDS ?= 20
 RABBITMQ4 ?= $(BUILD)/rabbitmq4
 # Each is a target of its own. `make -j2 soak` runs two at a time.
 SOAK_PARTS := soak-simulation soak-mix soak-upgrades soak-faults soak-damage soak-rabbitmq \
-  soak-restarts soak-memory soak-moving soak-container soak-glibc soak-clang
+  soak-restarts soak-memory soak-overload soak-moving soak-container soak-glibc soak-clang
 
 SANITIZED := BUILD_TYPE=Debug
 # The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
@@ -60,7 +60,7 @@ CPP_FILES = $(shell find broker cluster gm queue tests tools -name '*.cc' -o -na
 
 .PHONY: all run cluster test unit lint fmt asan tsan fuzz bench deps conformance sim model deb install clean help \
   soak dist compare degraded catchup configure node-programs programs everything soak-build \
-  many-streams queue-features rabbitmq4 clang dev reference mutants release-check $(SOAK_PARTS)
+  many-streams queue-features neighbours rabbitmq4 clang dev reference mutants release-check $(SOAK_PARTS)
 
 export JOBS
 export PYTHONPATH := $(CURDIR)/tests
@@ -161,6 +161,9 @@ soak-memory: soak-build
 	@$(PYTHON) tests/soak/memory.py --broker-binary $(BUILD)/ringtail --seconds $(SOAK_SECONDS) \
 	  $(if $(SEED),--seed $(SEED)) $(ARGS)
 
+soak-overload: soak-build
+	@$(PYTHON) tests/soak/overload.py --broker-binary $(BUILD)/ringtail $(ARGS)
+
 soak-damage: soak-build
 	@$(PYTHON) tests/cluster/damage.py --broker-binary $(BUILD)/ringtail --all
 
@@ -251,6 +254,11 @@ many-streams: ## benchmark the memory and the restart of a node with 1,000 strea
 	@tools/deps.sh --check build >&2
 	@$(MAKE) programs >&2
 	@exec $(PYTHON) tests/bench/many_streams.py --broker-binary $(BUILD)/ringtail $(ARGS)
+
+neighbours: ## benchmark a small application beside busy ones (ARGS="--help")
+	@tools/deps.sh --check build >&2
+	@$(MAKE) programs >&2
+	@exec $(PYTHON) tests/bench/neighbours.py --broker-binary $(BUILD)/ringtail $(ARGS)
 
 queue-features: ## benchmark retries, message groups and deduplication (ARGS="--help")
 	@tools/deps.sh --check build >&2

@@ -353,16 +353,16 @@ void Master::warn_of_limits() {
   };
   if (evicted != 0) {
     warn(
-        fmt::format("has forgotten its {} least recently used publisher names, because they are "
-                    "limited to {} bytes",
+        fmt::format("has forgotten its {} least recently used publisher names or stored offsets, "
+                    "because each kind is limited to {} bytes",
                     evicted, kNameTableBytesMax));
   }
   if (refused_names_ != 0) {
-    warn(fmt::format(
-        "has refused {} offsets or publishes under new names: a stream's offsets may take {} "
-        "bytes, and the names of all streams share {} bytes, of which {} are in use. Delete unused "
-        "offsets or streams, or raise the memory high watermark",
-        refused_names_, kNameTableBytesMax, names_.pool().limit(), names_.pool().used()));
+    warn(
+        fmt::format("has refused {} offsets or publishes under new names: it has used its share of "
+                    "the node's {} bytes for names, of which {} are in use. Delete unused offsets "
+                    "or streams, or raise the memory high watermark",
+                    refused_names_, names_.pool().limit(), names_.pool().used()));
   }
   if (readers_.is_over_budget()) {
     warn(

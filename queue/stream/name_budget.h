@@ -1,5 +1,5 @@
 // Charges a replica's stored offsets and named publishers to its stream, and decides whether the
-// stream takes another name. A name that it has is always kept and updated.
+// stream takes another name. This budget never removes a name or refuses to update one.
 #pragma once
 
 #include <cstddef>
@@ -23,10 +23,8 @@ class NameBudget {
   bool admits(const Sealer& sealer, Names which, std::string_view name) {
     if (name.empty() || sealer.name(which, name)) return true;
     const std::size_t row = NameTable::size_of(name);
-    const std::size_t table = sealer.name_bytes(which) + row;
-    if (which == Names::kOffsets && table > kNameTableBytesMax) return false;
-    // A full table of publishers makes its own room.
-    if (which == Names::kPublishers && table > kNameTableBytesMax / 8 * 7) return true;
+    // A table that is about full makes its own room, by forgetting its least recently used names.
+    if (sealer.name_bytes(which) + row > kNameTableBytesMax / 8 * 7) return true;
     charge(sealer);
     return account_.room() >= kTables * row;
   }

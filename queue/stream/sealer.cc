@@ -111,7 +111,8 @@ std::optional<std::uint64_t> Sealer::name(Names which, std::string_view name) co
 const LogState& Sealer::seal() {
   if (!is_open_) return state_;
   close();
-  evict_publishers();
+  evict(Names::kPublishers);
+  evict(Names::kOffsets);
   return state_;
 }
 
@@ -203,11 +204,11 @@ void Sealer::close() {
   producers_.clear();
 }
 
-void Sealer::evict_publishers() {
-  if (state_.publishers.bytes() <= kNameTableBytesMax) return;
+void Sealer::evict(Names which) {
+  if (state_.names(which).bytes() <= kNameTableBytesMax) return;
   begin_record(RecordKind::kChanges);
-  for (const std::string& name : state_.publishers.oldest()) {
-    set_name(Names::kPublishers, name, std::nullopt);
+  for (const std::string& name : state_.names(which).oldest()) {
+    set_name(which, name, std::nullopt);
     ++evicted_;
   }
   close();

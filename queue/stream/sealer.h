@@ -73,7 +73,7 @@ class Sealer {
   void write_checkpoint(RecordKind kind);
   void close();
   std::optional<std::uint64_t>& open_name(Names which, std::string_view name);
-  void evict_publishers();
+  void evict(Names which);
 
   LogState state_;
   const std::uint64_t run_;

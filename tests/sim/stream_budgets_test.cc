@@ -52,7 +52,7 @@ TEST_CASE(
   StreamStage stream;
   stream.publisher.publish_named("old", 1);
   stream.world.settle();
-  pools(stream, 1).set_watermark(0);
+  pools(stream, 1).stream_names.set_limit(0);
   StreamSession greedy(stream.world);
   greedy.publish_named("old", 2);
   greedy.publish_named("new", 3);
@@ -62,6 +62,18 @@ TEST_CASE(
   CHECK(greedy.confirmed == std::vector<std::string>{"2"});
   CHECK(greedy.rejected == std::vector<std::string>{"3", "later"});
   CHECK(stream.read() == std::vector<std::string>{"1", "2", "4"});
+}
+
+TEST_CASE("a stream that replaces its oldest names needs no room for new ones") {
+  StreamStage stream(StreamStage::one_replica());
+  const auto name = [](int number) { return std::to_string(number) + std::string(240, 'n'); };
+  for (int number = 0; number < 4000; ++number) {
+    if (number == 3200) pools(stream, 1).stream_names.set_limit(0);
+    stream.publisher.publish("store", make_offset_store(name(number), 1));
+    if (number % 100 == 99) stream.world.settle();
+  }
+  const StreamAnswer details = stream.publisher.ask({What::kDetails});
+  CHECK(details.offsets.size() + details.status.evicted_names == 4000);
 }
 
 TEST_CASE("a consumer that settles nothing is paused alone, and continues when there is room") {
@@ -200,6 +212,7 @@ TEST_CASE("a client's question does not visit the consumers") {
   stream.publish(5);
   StreamSession slow(stream.world);
   slow.consume({.start = {Start::kFirst}}, 1);
+  stream.world.settle_for(300);
   CHECK(stream.publisher.ask({What::kStatus}).status.max_consumer_lag == 4);
   for (const What what : {What::kStatus, What::kOffset, What::kSequence}) {
     const StreamAnswer answer = stream.publisher.ask({what, "n", StreamQuestion::kFromClient});

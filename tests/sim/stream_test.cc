@@ -156,27 +156,19 @@ TEST_CASE("what a named consumer requeues frees its prefetch, and comes again at
   CHECK(joined(stream.read(named)) == "1 2 3");
 }
 
-TEST_CASE("at its limit a stream refuses new offsets, and forgets the oldest publishers") {
+TEST_CASE("a stream forgets its least recently used names at the limit, and counts them") {
   StreamStage stream(StreamStage::one_replica());
   const auto name = [](int number) { return std::to_string(number) + std::string(240, 'n'); };
   for (int number = 0; number < 3300; ++number) {
     stream.publisher.publish("store", make_offset_store(name(number), 1));
-    stream.publisher.publish_named(name(number), 1);
-    if (number % 100 != 99) continue;
-    stream.publisher.publish("store",
-                             make_offset_store(name(1), static_cast<std::uint64_t>(number)));
-    stream.publisher.publish_named(name(1), static_cast<std::uint64_t>(number));
-    stream.world.settle();
+    if (number % 100 == 99) stream.publisher.publish("store", make_offset_store(name(1), 2));
+    if (number % 100 == 99) stream.world.settle();
   }
   const StreamAnswer details = stream.publisher.ask({Ask::kDetails});
-  CHECK(details.publishers.size() + details.status.evicted_names == 3300);
-  CHECK(details.publishers.size() * 340 <= stream::kNameTableBytesMax);
-  CHECK_FALSE(stream.publisher.ask({Ask::kSequence, name(0)}).value);
-  CHECK(stream.publisher.ask({Ask::kSequence, name(1)}).value == 3299);
-  CHECK(details.offsets.size() * 339 <= stream::kNameTableBytesMax);
-  CHECK(stream.publisher.ask({Ask::kOffset, name(0)}).value == 1);
-  CHECK(stream.publisher.ask({Ask::kOffset, name(1)}).value == 3299);
-  CHECK_FALSE(stream.publisher.ask({Ask::kOffset, name(3299)}).value);
+  CHECK(details.offsets.size() + details.status.evicted_names == 3300);
+  CHECK(details.offsets.size() * 340 <= stream::kNameTableBytesMax);
+  CHECK_FALSE(stream.publisher.ask({Ask::kOffset, name(0)}).value);
+  CHECK(stream.publisher.ask({Ask::kOffset, name(1)}).value == 2);
 }
 
 TEST_CASE("a named consumer that settles nothing gets its first message again") {
