@@ -107,10 +107,19 @@ TEST_CASE("a client that closes its channel loses no publish that waits for the 
         stage.declare();
         declare_heavy_queues(stage);
         limit_links(stage.s);
-        Amqp091Client heavy(stage.at(stage.near));
-        send_large(heavy, kBodies);
-        heavy.call<amqp::ChannelCloseOk>(amqp::ChannelClose{});
-        CHECK(stage.drain("heavy0") == kBodies);
+        std::list<Amqp091Client> heavy;  // on each of the two shards
+        for (int i = 0; i < 2; ++i) heavy.emplace_back(stage.at(stage.near));
+        Amqp091Client leaving(stage.at(stage.near));
+        for (Amqp091Client& one : heavy) send_large(one, kBodies);
+        stage.s.fibers.pass(200);
+        // The first is light. The second must wait, but is too small to pause the connection.
+        for (const char* body : {"1", "2"}) {
+          leaving.send_message("", FailoverStage::kQueue, std::string(50'000, 'x') + body);
+          stage.s.fibers.pass(2);
+        }
+        leaving.call<amqp::ChannelCloseOk>(amqp::ChannelClose{});
+        stage.s.fibers.pass(6000);
+        CHECK(stage.drain() == "12");
       },
       {FailoverStage::Change::kKill});
 }
