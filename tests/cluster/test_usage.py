@@ -124,9 +124,9 @@ def test_a_hold_is_named_everywhere_until_it_ends(nodes):
     nodes.fill('large', 2, MIB, node=2)
     nodes.fill('elsewhere', 0, 0, node=3)
     nodes.api('PUT', 'vhost-limits/v/max-disk-bytes', {'value': MIB})
-    holds = nodes.until('flow-problems/v', lambda seen: seen['holds'], user='tenant')['holds']
-    assert [(hold['queue'], hold['node'], hold['cause'], hold['limit']) for hold in holds] == [
-        (queue, nodes.name(2), 'vhost_disk_limit', MIB) for queue in (None, 'large')]
+    hold, = nodes.until('flow-problems/v', lambda seen: seen['holds'], user='tenant')['holds']
+    assert (hold['queue'], hold['node'], hold['cause'], hold['limit']) == (
+        None, nodes.name(2), 'vhost_disk_limit', MIB)
     explanation = nodes.api('GET', 'queues/v/large/explanation')
     assert [one['cause'] for one in explanation['findings']].count('publishers_held') == 1
     assert re.fullmatch(r'Publishers to the queue are held: the vhost uses [12]\.\d MiB on node '
@@ -140,7 +140,7 @@ def test_a_hold_is_named_everywhere_until_it_ends(nodes):
     metrics = nodes.metrics(2)
     assert metrics['ringtail_hold_limit_bytes{vhost="v",queue="",cause="vhost_disk_limit"}'] == MIB
     assert metrics['ringtail_vhost_disk_limit_bytes{vhost="v"}'] == MIB
-    assert (metrics['ringtail_holds'], nodes.metrics(1)['ringtail_holds']) == (2, 0)
+    assert (metrics['ringtail_holds'], nodes.metrics(1)['ringtail_holds']) == (1, 0)
     assert nodes.api('GET', 'usage', user='monitor')['holds'] == []
     nodes.api('DELETE', 'vhost-limits/v/max-disk-bytes')
     nodes.until('usage', lambda seen: seen['hold_count'] == 0)

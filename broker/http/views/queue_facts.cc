@@ -54,15 +54,9 @@ std::vector<HoldFacts> FactReader::holds_of(const QueueRecord& queue) const {
   for (const HoldFacts& one : holds_) {
     const Hold& hold = one.hold;
     const bool has_replica = queue.home == hold.node || queue.has_member_on(hold.node);
-    if (hold.covers_vhost() ? hold.vhost != queue.vhost || !has_replica : hold.qid != queue.qid) {
-      continue;
+    if (hold.covers_vhost() ? hold.vhost == queue.vhost && has_replica : hold.qid == queue.qid) {
+      found.push_back(one);
     }
-    // A node may hold both a queue and its whole vhost.
-    const auto says_the_same = [&hold](const HoldFacts& other) {
-      return other.hold.node == hold.node && other.hold.cause == hold.cause &&
-             other.hold.feeds == hold.feeds;
-    };
-    if (std::ranges::none_of(found, says_the_same)) found.push_back(one);
   }
   return found;
 }
