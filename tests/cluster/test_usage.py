@@ -79,6 +79,8 @@ def nodes(running):
     running.clients = []
     running.api('PUT', 'vhosts/v', {})
     running.api('PUT', 'permissions/v/tenant', EVERYTHING)
+    # The last measurement may still include the previous test's queues.
+    running.until('usage/v', lambda seen: not seen['queues'])
     yield running
     for client in running.clients:
         if client.is_open:
@@ -136,7 +138,7 @@ def test_a_hold_is_named_everywhere_until_it_ends(nodes):
     listed = nodes.ctl(1, 'explain_queue', '-p', 'v')
     assert "Publishers to vhost 'v' are held" in listed and 'No queue has' not in listed
     assert nodes.ctl(1, 'explain_queue') == 'No queue has a problem.\n'
-    assert nodes.ctl(1, 'list_holds').startswith(f'v\t\t{nodes.name(2)}\tvhost_disk_limit\t')
+    assert nodes.ctl(1, 'list_holds').startswith(f'v\t(all)\t{nodes.name(2)}\tvhost_disk_limit\t')
     metrics = nodes.metrics(2)
     assert metrics['ringtail_hold_limit_bytes{vhost="v",queue="",cause="vhost_disk_limit"}'] == MIB
     assert metrics['ringtail_vhost_disk_limit_bytes{vhost="v"}'] == MIB

@@ -72,6 +72,7 @@ async function testConsumers(page, tenant) {
     await go(page, 'consumers');
     const held = rowOf(page, 'Unacknowledged messages', 'held in tenant');
     assert.equal(await cell(held, 'Messages').textContent(), '5');
+    assert.equal(await rowOf(page, 'Unacknowledged messages', 'amq.mqtt').count(), 0);
     await rowOf(page, 'Consumers', 'billing').waitFor();
     await checkLayout('consumers', page.locator('body'));
     await page.getByLabel('Filter by tag, queue or client').fill('WORKER-7');

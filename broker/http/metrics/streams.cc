@@ -34,8 +34,8 @@ constexpr std::array kStreamGauges = {
     StreamGauge{"queue_metrics", "ringtail_stream_disk_bytes", "Bytes of streams on each replica",
                 stream_figure<&queue::StreamStatus::bytes>},
     StreamGauge{"queue_metrics", "ringtail_stream_evicted_names",
-                "Publisher names that the current master has dropped for room; such a publisher "
-                "loses its deduplication",
+                "Publisher names and stored offsets that the current master has dropped for room; "
+                "such a publisher loses its deduplication, and such a consumer its place",
                 stream_figure<&queue::StreamStatus::evicted_names>},
 };
 

@@ -94,10 +94,11 @@ void write_holds(MetricsText& text, Call& call, const VhostFilter& wanted) {
   text.begin_detailed("ringtail_holds", "Queues and whole vhosts whose publishers this node holds",
                       kUsageType);
   text.add(static_cast<double>(own.size()));
-  text.begin_detailed("ringtail_hold_usage_bytes",
-                      "For each hold: the vhost's disk usage, the node's free disk space or its "
-                      "unpageable memory, by cause. An empty queue stands for the whole vhost",
-                      kUsageType);
+  text.begin_detailed(
+      "ringtail_hold_usage_bytes",
+      "For each hold: the vhost's disk usage, the node's free disk space or its "
+      "unpageable memory, by cause. The label queue is empty if the whole vhost is held",
+      kUsageType);
   for (const auto& [labels, hold] : own) text.add(static_cast<double>(hold.usage), labels);
   text.begin_detailed("ringtail_hold_limit_bytes", "The limit with which that figure is compared",
                       kUsageType);

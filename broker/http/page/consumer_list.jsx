@@ -82,7 +82,7 @@ export function ConsumerList({ query }) {
     <input
       type="search"
       aria-label="Filter by tag, queue or client"
-      placeholder="Filter by tag, queue or client"
+      placeholder="Tag, queue or client"
       defaultValue={name}
       onInput={(event) => change({ name: event.target.value })}
     />

@@ -59,6 +59,7 @@ function headline({ unsafe, lossy }, troubles, queues, flow) {
   const all = many(queues.length, 'queue');
   if (unsafe > 0) return `${count(unsafe)} of ${all} ${unsafe === 1 ? 'is' : 'are'} at risk`;
   if (lossy > 0) return `${count(lossy)} of ${all} may have lost messages`;
+  if (flow?.holds?.length > 0) return 'The cluster needs attention; publishers are blocked';
   if (troubles.some(({ level }) => level === 'bad'))
     return 'The cluster needs attention; no queue is at risk';
   const stuck = stuckQueues(flow).length;

@@ -29,7 +29,7 @@ export function Offsets({ queue }) {
           ['Segments', count(queue.segments)],
           ['Retention', retentionOf(queue)],
           ['Largest consumer lag', queue.consumers > 0 && count(queue.max_offset_lag)],
-          ['Publisher names evicted', evicted > 0 && count(evicted)],
+          ['Names dropped for room', evicted > 0 && count(evicted)],
         ]}
       />
     </Section>

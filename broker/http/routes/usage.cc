@@ -248,7 +248,8 @@ std::vector<Json> unacknowledged_here(Call& call, const std::set<std::string>& v
                                       std::size_t count) {
   std::deque<std::pair<Call::QueuePtr, queue::ConsumerStats>> holders;
   visit_served_queues(call, [&](const queue::ServedQueue& served) {
-    if (!vhosts.contains(served.record().vhost)) return;
+    // MQTT keeps its retained messages unacknowledged for good.
+    if (served.record().internal() || !vhosts.contains(served.record().vhost)) return;
     for (queue::ConsumerStats& one : served.holders()) {
       if (one.unacked > 0) holders.emplace_back(served.shared_record(), std::move(one));
     }

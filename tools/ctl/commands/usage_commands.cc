@@ -83,7 +83,10 @@ int list_holds(Context& context) {
   Json answer;
   if (!get_usage(context, answer, code)) return code;
   context.banner("Listing queues whose publishers are held ...");
-  const Json& holds = field(answer, "holds");
+  Json holds = field(answer, "holds");
+  for (Json& hold : holds) {
+    if (!context.json() && field(hold, "queue").is_null()) hold["queue"] = "(all)";
+  }
   if (const std::size_t all = answer.value("hold_count", holds.size()); all > holds.size()) {
     context.err << "Warning: only " << holds.size() << " of " << all << " holds are listed.\n";
   }
@@ -105,7 +108,8 @@ std::span<const Command> usage_commands() {
               "vhosts --by memory"},
       Command{"Queues", "list_holds", "[--vhost <vhost>]",
               "Lists the queues whose publishers are held, and why", 0, 0, "vhost", list_holds,
-              "An empty queue stands for a whole virtual host. By cause, usage and limit are:\n"
+              "The queue is (all), or null in JSON, if a whole virtual host is held on that node.\n"
+              "By cause, usage and limit are:\n"
               "  vhost_disk_limit  the virtual host's bytes on the node, and its max-disk-bytes\n"
               "  disk_reserve      the node's free bytes, and the level below which it holds\n"
               "  memory            the memory that the node cannot page out, and its budget"}};
