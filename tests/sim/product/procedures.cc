@@ -10,6 +10,7 @@
 #include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/product/convergence.h"
 #include "tests/sim/product/faults.h"
+#include "tests/sim/product/quotas.h"
 #include "tests/sim/product/scenario.h"
 
 namespace ringtail::sim::product {
@@ -298,6 +299,7 @@ void force_boot(Scenario& s) {
   s.applications_stopped = true;
   s.fibers.wait([&s] { return s.faults_under_way == 0; }, kNever);
   const Claim claim(s, s.all_nodes());
+  if (s.has_quotas) raise_quota(s, 60'000);  // a held publisher gets no answer
   await_answers(s, 120'000);
   s.fibers.pass(3000);
   if (!s.await_whole_cluster(60'000)) return s.ledger.fail(s.cluster.why_not_one());
