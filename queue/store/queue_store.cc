@@ -46,7 +46,8 @@ std::uint64_t QueueStore::disk_bytes() const {
     const std::uint64_t each = recent_headers_.bytes / recent_headers_.messages;
     bytes += unwritten.messages * (each - std::min(each, kFootprintExcess));
   }
-  core_.segments.for_each([&bytes](const Segment& segment) { bytes += segment.state.bytes; });
+  core_.segments.for_each(
+      [&bytes](const Segment& segment) { bytes += segment.state.bytes + segment.unused_tail; });
   return bytes;
 }
 

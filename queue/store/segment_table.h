@@ -48,6 +48,8 @@ struct Segment {
   bool restored = false;       // written before this start
   bool dirty = false;          // the index does not say yet what `state` says
   bool in_index = false;       // the index knows it
+  // Bytes behind `state.bytes` in a restored file: writes that a crash kept out of the index.
+  std::uint64_t unused_tail = 0;
   // Ascending, from the first record on; of a restored one as far as it has been read.
   std::vector<SegmentMark> marks = {};
 

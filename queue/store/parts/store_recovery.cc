@@ -179,13 +179,17 @@ Status StoreRecovery::check_restored() {
                         journaled_.checkpoint.covered)};
   }
   Status result;
-  if (!core_.owner->has_other_replicas() || core_.can_repair({Code::kCorrupt, {}})) return result;
-  core_.segments.for_each([&](const Segment& segment) {
+  const bool needs_all =
+      core_.owner->has_other_replicas() && !core_.can_repair({Code::kCorrupt, {}});
+  core_.segments.for_each([&](Segment& segment) {
     if (!result.ok()) return;
     const std::string path = core_.files.segment_path(segment.state.number);
     const auto file = core_.shared.shard().env().disk().open(path, runtime::OpenMode::kRead);
-    result = file.status();
-    if (file.ok() && file.value()->size() < segment.state.bytes) {
+    if (file.ok() && file.value()->size() >= segment.state.bytes) {
+      segment.unused_tail = file.value()->size() - segment.state.bytes;
+    } else if (needs_all && !file.ok()) {
+      result = file.status();
+    } else if (needs_all) {
       result = {Code::kCorrupt, path + " is shorter than the index says"};
     }
   });
