@@ -258,6 +258,12 @@ std::optional<std::int64_t> read_limit(Body& body, const std::string& name,
     if (value != nullptr) {
       actual = value->is_string() ? "<<\"" + value->get<std::string>() + "\">>" : json_text(*value);
     }
+    // Only this limit is not RabbitMQ's, whose wording the others keep.
+    if (name == "max-disk-bytes") {
+      body.fail(fault("max-disk-bytes must be a whole number of bytes, such as 4000000000, not " +
+                      (value == nullptr ? actual : json_text(*value))));
+      return std::nullopt;
+    }
     body.fail(fault(name + " should be a number, actually was " + actual));
     return std::nullopt;
   }

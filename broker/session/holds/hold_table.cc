@@ -20,7 +20,7 @@ std::string name_in_reason(std::string_view name, std::size_t bytes_max) {
 std::string_view cause_in_reason(HoldCause cause) {
   switch (cause) {
     case HoldCause::kVhostLimit:
-      return "its vhost is near or over max-disk-bytes";
+      return "its vhost is at 90% of max-disk-bytes or more";
     case HoldCause::kDiskReserve:
       return "its node is low on disk";
     case HoldCause::kMemory:

@@ -33,8 +33,8 @@ std::string cause_of_hold(const Hold& hold) {
   switch (hold.cause) {
     case HoldCause::kVhostLimit:
       return fmt::format(
-          "the vhost stores {} bytes on this node, and its max-disk-bytes is {}; consume or purge "
-          "messages, or raise the limit",
+          "the vhost stores {} bytes on this node, and its largest queues are held from 90% of its "
+          "max-disk-bytes of {}; consume or purge messages, or raise the limit",
           hold.usage, hold.limit);
     case HoldCause::kDiskReserve:
       return fmt::format(
@@ -43,7 +43,8 @@ std::string cause_of_hold(const Hold& hold) {
           hold.usage, hold.limit);
     case HoldCause::kMemory:
       return fmt::format(
-          "deduplication keys and other memory that cannot be paged out take {} bytes of {}; wait "
+          "deduplication keys and other memory that cannot be paged out take {} bytes, and queues "
+          "are held from 90% of {}; wait "
           "for keys to expire, lower x-cache-size, or raise the memory watermark",
           hold.usage, hold.limit);
   }

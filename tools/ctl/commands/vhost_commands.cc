@@ -292,7 +292,8 @@ std::span<const Command> vhost_commands() {
               "Sets a virtual host's limits on connections, queues and disk space", 1, 1, "vhost",
               set_vhost_limits,
               "The definition is a JSON object: {\"max-connections\": 10, \"max-queues\": 100, "
-              "\"max-disk-bytes\": 1000000000}"},
+              "\"max-disk-bytes\": 1000000000}. A negative value sets no limit, and 0 allows "
+              "nothing: with max-disk-bytes 0, all queues of the virtual host are held"},
       Command{kGroup, "set_vhost_tags", "<vhost> <tag> [...]", "Replaces a virtual host's tags", 1,
               kAnyNumber, "", set_vhost_tags},
       Command{kGroup, "trace_off", "[--vhost <vhost>]",
