@@ -18,6 +18,8 @@ constexpr std::uint64_t kLimit = 50'000'000;
 constexpr std::uint64_t kLarge = 1ULL << 40;
 // Above the limit, with room for what the node itself writes.
 constexpr std::uint64_t kLittle = 10'000'000;
+// So far below the limit that the space which the journals give back does not end the alarm.
+constexpr std::uint64_t kShort = 10'000'000;
 
 struct Scenario {
   explicit Scenario(std::uint64_t seed, std::uint16_t shards, std::uint64_t free = kLarge)
@@ -60,7 +62,7 @@ TEST_CASE("a full disk blocks publishers of all shards, and room on it ends that
     REQUIRE(publisher.declare(1, "q"));
     publisher.publish(1, "", "q", "before");
     CHECK(sim.all_alarmed(false));
-    sim.set_free(kLimit - 1);
+    sim.set_free(kShort);
     REQUIRE(sim.world.run_until([&] { return sim.all_alarmed(true); }));
     // Nobody is told before he publishes.
     publisher.poll();
@@ -117,7 +119,7 @@ TEST_CASE("with both alarms a connection goes on when neither is left") {
   REQUIRE(sim.opened(publisher));
   REQUIRE(publisher.declare(1, "q"));
   publisher.publish(1, "", "q", "something in memory");
-  sim.set_free(kLimit - 1);
+  sim.set_free(kShort);
   REQUIRE(sim.world.run_until([&] { return sim.all_alarmed(true); }));
   const auto set_memory = [&](std::uint64_t limit) {
     sim.node.run_on_shard(0, [&] { sim.node.shard(0).memory_monitor()->set_limit(limit); });
@@ -165,6 +167,7 @@ TEST_CASE("the disk is asked more often the nearer it is to full") {
 
 TEST_CASE("when the space cannot be asked for the alarm stays as it was") {
   Scenario sim(4, 2, kLimit - 1);
+  REQUIRE(sim.run_for_ms(3000));  // the journals have shrunk, and use the disk no more
   REQUIRE(sim.world.run_until([&] { return sim.all_alarmed(true); }));
   sim.host.drive().fail_call(runtime::SimDiskCall::kName, 1, runtime::Code::kIo, 3);
   sim.set_free(kLarge);
