@@ -105,6 +105,55 @@ TEST_CASE("a window outlives its messages, its master and the power of all nodes
   }
 }
 
+TEST_CASE("a long-lived key keeps no expired ones, and survives on every replica") {
+  QueueFeatures features = keys(true);
+  features.deduplication->ttl_ms = 1000;
+  Stage stage(features);
+  stage.consumer->consume(true);
+  stage.world.keys.own_ttl = "3600000";
+  stage.publish({"long:first"});
+  stage.world.keys.own_ttl.clear();
+  stage.world.lose(3);
+  stage.world.settle_for(1000);
+  for (const std::string& body : keyed(100, "short")) stage.publish({body});
+  stage.arrived(3000);
+  CHECK(stage.world.process().stats().features.deduplication_keys == 1);
+  stage.publish({"next:short"});
+  stage.arrived(3000);
+  for (const std::uint32_t node : {1U, 2U}) {
+    CHECK(stage.world.node(node).registry->usage_of(stage.world.record()->qid).pinned_bytes < 4000);
+  }
+  stage.world.come_back(3, 2);
+  stage.world.settle_for(3000);
+  for (const std::uint32_t node : {2U, 3U}) {
+    stage.lead(node);
+    stage.publish({"long:duplicate"});
+    CHECK(stage.world.process().stats().features.duplicates >= 1);
+  }
+  stage.world.kill(3, true);
+  stage.world.declare_down(3, 2);
+  stage.world.come_back(3, 3);
+  stage.world.settle_for(3000);
+  stage.lead(3);
+  stage.publish({"long:duplicate", "new:last"});
+  CHECK(stage.arrived() == "new:last");
+}
+
+TEST_CASE("every replica reports a window's memory, and whether it can still grow") {
+  QueueFeatures features = keys(true);
+  features.deduplication->size = 20;
+  Stage stage(features);
+  for (const int count : {19, 40}) {
+    stage.publish(keyed(count, "body"));
+    for (const std::uint32_t node : {1U, 2U, 3U}) {
+      const ReplicaUsage usage =
+          stage.world.node(node).registry->usage_of(stage.world.record()->qid);
+      CHECK(usage.pinned_bytes >= 19 * KeyDigest::kSize);
+      CHECK(usage.pinned_is_bounded == (count == 40));
+    }
+  }
+}
+
 TEST_CASE("a duplicate is not confirmed before its original is safe") {
   Stage stage(keys(true));
   const MirrorChannel& first = stage.send({"a:1"});

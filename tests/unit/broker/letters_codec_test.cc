@@ -130,6 +130,16 @@ TEST_CASE("a reply name leads to a node and a shard") {
   }
 }
 
+TEST_CASE("a node's holds have the format of 0.4.0, and unknown causes are skipped") {
+  PeerAlarm alarm;
+  alarm.holds.push_back({HoldCause::kMemory, {}, "v", runtime::Qid{4}, "q", "t", 5, 6});
+  const std::string header = "\x1a\x11\x08\x03\x12\x01v\x18\x04\x22\x01q\x2a\x01t\x30\x05\x38\x06";
+  CHECK(to_wire(alarm).header == header);
+  const auto read = from_wire(kPeerAlarm, {header + "\x1a\x02\x08\x09", ""});
+  REQUIRE(read.ok());
+  CHECK(static_cast<const PeerAlarm&>(*read.value()).holds == alarm.holds);
+}
+
 TEST_CASE("a master barrier has the format of level 10") {
   MasterBarrierLetter answer(kMastersKnown);
   answer.index = 5;

@@ -131,6 +131,40 @@ TEST_CASE("a key that returns to a window outlives its expired predecessor") {
   CHECK(window.find(first, 200) == nullptr);
 }
 
+TEST_CASE("a window frees expired keys in any order, and never needs a row that it has released") {
+  for (std::uint64_t seed = 1; seed <= 10; ++seed) {
+    CAPTURE(seed);
+    std::mt19937_64 random(seed);
+    KeyWindow window(seed);
+    struct Known {
+      std::uint64_t expires_at_ms;
+      std::uint64_t row;
+    };
+    std::map<std::string, Known> known;  // by digest
+    for (std::uint64_t now = 1; now <= 3000; ++now) {
+      const KeyDigest digest = KeyDigest::of(std::to_string(random() % 2000));
+      const auto old = known.find(std::string(digest.text()));
+      const bool is_known = old != known.end() && old->second.expires_at_ms > now;
+      REQUIRE((window.find(digest, now) != nullptr) == is_known);
+      if (is_known) continue;
+      const bool persistent = random() % 2 == 0;
+      const std::uint64_t expires = now + (random() % 50 == 0 ? 1500 : 1 + random() % 30);
+      window.add({digest, persistent, expires, now});
+      known[std::string(digest.text())] = {expires, now};
+      window.take_moved_keys(persistent, 2, now, [&](const KeyWindow::Key& key) {
+        CHECK(key.persistent == persistent);
+        known.at(std::string(key.digest.text())).row = now;
+      });
+      window.trim(UINT64_MAX, now);
+      window.free_expired(20, now);
+      std::erase_if(known, [now](const auto& one) { return one.second.expires_at_ms <= now; });
+      for (const auto& [text, key] : known) REQUIRE(key.row >= window.first_number());
+      REQUIRE(window.size() <= 3 * known.size() + 30);
+      REQUIRE(now - window.first_number() < 400);
+    }
+  }
+}
+
 TEST_CASE("rows of a window outlive their messages, but not a trim or a truncation") {
   SideTables tables;
   for (const std::uint64_t number : {3U, 5U, 8U, 9U}) tables.apply(window_row(number, 0));
