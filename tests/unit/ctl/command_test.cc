@@ -293,8 +293,9 @@ TEST_CASE("limits are set one by one") {
   api.answer("PUT vhost-limits/%2F/max-queues", "", 204);
   api.answer("PUT vhost-limits/%2F/max-connections", "", 204);
   CHECK(run(api, {"set_vhost_limits", R"({"max-queues":5,"max-connections":6})"}).code == kExitOk);
-  REQUIRE(api.changes.size() == 2);
+  REQUIRE(api.changes.size() == 3);
   CHECK(api.changes[0] == R"(PUT vhost-limits/%2F/max-queues {"value":5})");
+  CHECK(api.changes[2] == "DELETE vhost-limits/%2F/max-disk-bytes");
   CHECK(run(api, {"set_vhost_limits", "5"}).code == kExitUnavailable);
 }
 
