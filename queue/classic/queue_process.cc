@@ -233,24 +233,6 @@ void QueueProcess::handle(const ChannelGone& letter) {
   core.shard.post(core.address, letter.notify, std::make_unique<ChannelForgotten>(letter));
 }
 
-ReplicaUsage QueueProcess::usage() const {
-  constexpr std::uint64_t kDueIndexEntryBytes = 12;
-  const QueueCore& core = parts_.core;
-  ReplicaUsage usage{.pinned_bytes = core.tables.bytes()};
-  if (const store::QueueStore* files = parts_.backing.store())
-    usage.disk_bytes = files->disk_bytes();
-  if (core.state.by_time()) usage.pinned_bytes += core.state.ready() * kDueIndexEntryBytes;
-  if (const Deduplicator* keys = parts_.admission.deduplicator()) {
-    usage.pinned_bytes += keys->index_bytes();
-    usage.pinned_is_bounded = keys->is_window_full();
-  }
-  return usage;
-}
-
-void QueueProcess::release_disk() {
-  if (store() != nullptr && !parts_.core.held && !parts_.core.going) store()->release_disk();
-}
-
 void QueueProcess::peer_down(runtime::NodeId peer) {
   std::erase_if(deferred_, [peer](const LetterPtr& letter) { return letter->from.node == peer; });
   const auto is_gone = [peer](const runtime::Address& from) { return from.node == peer; };

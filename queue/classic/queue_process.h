@@ -41,8 +41,6 @@ class QueueProcess final : public QueueActor,
   void changed(QueueRecordPtr record) override;
   void serve() override;
   void peer_down(runtime::NodeId peer) override;
-  ReplicaUsage usage() const override;
-  void release_disk() override;
   void removed() override;
 
   // --- ServedQueue ---

@@ -7,6 +7,7 @@
 #include "broker/runtime/check.h"
 #include "broker/runtime/log/log.h"
 #include "cluster/metadata/views/queue_view.h"
+#include "queue/classic/queue_usage.h"
 #include "queue/mirror/handover.h"
 
 namespace ringtail::queue {
@@ -454,7 +455,7 @@ void MirroredQueue::tick() { master_ != nullptr ? master_->tick() : slave_->join
 
 // A replica that is kept while its successor catches up is not counted.
 ReplicaUsage MirroredQueue::usage() const {
-  if (master_ != nullptr) return master_->process().usage();
+  if (master_ != nullptr) return usage_of_parts(master_->process().parts());
   if (slave_ == nullptr) return {};
   Contents& contents = slave_->contents();
   const store::QueueStore* const files = contents.store();
@@ -468,7 +469,7 @@ ReplicaUsage MirroredQueue::usage() const {
 }
 
 void MirroredQueue::release_disk() {
-  if (master_ != nullptr) return master_->process().release_disk();
+  if (master_ != nullptr) return release_disk_of_parts(master_->process().parts());
   if (slave_ != nullptr && slave_->contents().store() != nullptr) {
     slave_->contents().store()->release_disk();
   }

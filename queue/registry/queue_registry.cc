@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/metadata/views/queue_view.h"
+#include "queue/classic/queue_usage.h"
 #include "queue/common/requests.h"
 #include "queue/mirror/mirrored_queue.h"
 #include "queue/registry/missed_deletions.h"
@@ -131,7 +132,9 @@ Qid QueueRegistry::visit_some(Qid after, std::size_t limit,
 
 ReplicaUsage QueueRegistry::usage_of(Qid qid) const {
   const auto at = queues_.find(qid);
-  return at == queues_.end() ? ReplicaUsage() : at->second->usage();
+  if (at == queues_.end()) return {};
+  auto* const unmirrored = dynamic_cast<QueueProcess*>(at->second.get());
+  return unmirrored != nullptr ? usage_of_parts(unmirrored->parts()) : at->second->usage();
 }
 
 const QueueRecord* QueueRegistry::record_of(Qid qid) {
@@ -141,6 +144,8 @@ const QueueRecord* QueueRegistry::record_of(Qid qid) {
 }
 
 void QueueRegistry::release_disk(Qid qid) {
+  if (QueueProcess* const process = find_process(qid))
+    return release_disk_of_parts(process->parts());
   if (const auto at = queues_.find(qid); at != queues_.end()) at->second->release_disk();
 }
 
