@@ -6,8 +6,24 @@
 
 namespace ringtail::queue {
 
-ReplicaUsage usage_of_parts(const QueueParts& parts);
+inline ReplicaUsage usage_of_parts(const QueueParts& parts) {
+  constexpr std::uint64_t kDueIndexEntryBytes = 12;
+  const QueueCore& core = parts.core;
+  ReplicaUsage usage{.pinned_bytes = core.tables.bytes()};
+  if (const store::QueueStore* files = parts.backing.store())
+    usage.disk_bytes = files->disk_bytes();
+  if (core.state.by_time()) usage.pinned_bytes += core.state.ready() * kDueIndexEntryBytes;
+  if (const Deduplicator* keys = parts.admission.deduplicator()) {
+    usage.pinned_bytes += keys->index_bytes();
+    usage.pinned_is_bounded = keys->is_window_full();
+  }
+  return usage;
+}
+
 // See QueueActor::release_disk().
-void release_disk_of_parts(const QueueParts& parts);
+inline void release_disk_of_parts(const QueueParts& parts) {
+  store::QueueStore* const files = parts.backing.store();
+  if (files != nullptr && !parts.core.held && !parts.core.going) files->release_disk();
+}
 
 }  // namespace ringtail::queue
