@@ -69,7 +69,8 @@ def watch(nodes, visitors, before):
         if (peak := resident_mib(nodes, 'VmHWM')) >= shown + 16:
             shown = peak
             running = collections.Counter(one.current for one in visitors)
-            print(f'+{peak - before:.0f} MiB with', ', '.join(
+            counted = (nodes.get(1, 'nodes') or [{}])[0].get('mem_counted', 0) / MIB
+            print(f'+{peak - before:.0f} MiB, {counted:.0f} counted, with', ', '.join(
                 f'{count} {name}' for name, count in sorted(running.items())), flush=True)
 
 
