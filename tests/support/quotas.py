@@ -16,7 +16,7 @@ class QuotaNodes(Nodes):
         return call_api(url, method, path, body)
 
     def amqp(self, number=1, **options):
-        return raw.connect(host=self.addresses[number], port=self.port, **options)
+        return raw.connect(host=self.addresses[number], port=self.port, heartbeat=600, **options)
 
     def add_queue(self, name, arguments=None, vhost='/', number=1):
         """It is bound to amq.topic by its name."""

@@ -30,6 +30,9 @@ constexpr std::uint8_t kTlsHandshakeRecord = 22;
 // What a leftover may keep allocated while it is empty.
 constexpr std::size_t kLeftoverKept = 1024;
 
+// A client that has turned heartbeats off may not expect one, so a short hold sends it none.
+constexpr std::uint64_t kUnaskedProbeDelayMs = 15'000;
+
 bool is_publish(const amqp::Frame& frame) {
   return frame.type == amqp::FrameType::kMethod && frame.payload.size() >= 4 &&
          amqp::load_u32(frame.payload.data()) == amqp::kMethodKey<amqp::BasicPublish>;
@@ -409,7 +412,8 @@ void Connection::probe_while_blocked() {
       output_added();
     });
   }
-  probe_timer_->start(kBlockedProbeMs, kBlockedProbeMs);
+  const bool is_patient = hold.active() && heartbeat_s_ == 0;
+  probe_timer_->start(is_patient ? kUnaskedProbeDelayMs : kBlockedProbeMs, kBlockedProbeMs);
 }
 
 bool Connection::continues_transaction(std::uint16_t channel) {
