@@ -19,10 +19,13 @@ def rows_of(text, column):
 
 
 def has_case(path, case):
-    """A Python case runs only if it is decorated, or named a second time in a list of cases."""
+    """Outside pytest's suites, a Python case runs only if it is decorated, or named a second time
+    in a list of cases."""
     source, name = path.read_text(encoding="utf-8"), re.escape(case)
     if path.suffix == ".cc":
         return bool(re.search(rf'TEST_CASE\w*\(\s*(\w+,\s*)*"{name}"', source))
+    if path.name.startswith("test_"):
+        return case.startswith("test_") and f"\ndef {case}(" in source
     if re.search(rf"^@(case|row)\b.*\ndef {name}\(", source, re.MULTILINE):
         return True
     return f"\ndef {case}(" in source and len(re.findall(rf"\b{name}\b", source)) > 1
