@@ -24,7 +24,8 @@ constexpr std::uint64_t kOwnPauseMs = 100;
 constexpr std::uint64_t kShownAfterMs = 5000;
 
 constexpr std::uint64_t kFirstHoldMs = 1000;
-constexpr std::uint64_t kLongestHoldMs = 60'000;
+// A queue has one in-sync replica fewer meanwhile, also when the cause has ended.
+constexpr std::uint64_t kLongestHoldMs = 5000;
 constexpr std::uint64_t kForgivenAfterMs = 600'000;
 
 }  // namespace

@@ -58,11 +58,11 @@ def a_cluster_short_of_cpu_recovers_by_itself(arguments):
         with started([[sys.executable, '-c', 'while True: pass']] * arguments.hogs):
             with started([perf(cluster, name, each, load) for name in QUEUE_TYPES]) as clients:
                 reports = [json.loads(client.stdout.read()) for client in clients]
-        took = cluster.await_that('all replicas are in sync again',
-                                  lambda: masters_if_in_sync(cluster), RECOVERY_SECONDS)
         for name, report in zip(QUEUE_TYPES, reports):
             print(name, {key: report[key] for key in (
                 'confirmed', 'nacked', 'lost', 'duplicated', 'cancels', 'longest_confirm_gap_ms')})
+        took = cluster.await_that('all replicas are in sync again',
+                                  lambda: masters_if_in_sync(cluster), RECOVERY_SECONDS)
         print(f'in sync after {took:.1f} s; '
               f'{len(before - masters_if_in_sync(cluster))} masters have moved')
         expect([report['failures'] for report in reports], [[], []], "the clients' failures")
