@@ -7,7 +7,7 @@ namespace ringtail::broker {
 
 namespace {
 
-constexpr std::uint64_t kWorkMin = 512 * 1024;
+constexpr std::uint64_t kWorkMin = 256 * 1024;
 constexpr std::uint64_t kWorkMinAlone = 4 * 1024 * 1024;
 constexpr std::uint64_t kWorkMax = 32 * 1024 * 1024;
 constexpr std::uint64_t kAllowanceUs = 15'000;
