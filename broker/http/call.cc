@@ -19,8 +19,8 @@ namespace ringtail::broker::http {
 namespace {
 
 // What a list shows of its rows is chosen where all of them are.
-PeerRequest passed_on(const Request& request, const std::string& user, const Call::Query& more) {
-  PeerRequest passed{user, request.method, request.path, {}};
+PeerRequest passed_on(const Request& request, const Call::Query& more) {
+  PeerRequest passed{{}, request.method, request.path, {}};
   char separator = '?';
   Call::Query query = request.query;
   query.insert(more.begin(), more.end());
@@ -268,7 +268,7 @@ std::vector<QueueAnswer> Call::ask_queues(const std::vector<QueuePtr>& queues,
   return answers;
 }
 
-std::vector<Call::Share> Call::ask_nodes(const std::string& only, const Query& more) {
+std::vector<Call::Share> Call::ask_nodes(PeerRequest request, const std::string& only) {
   if (for_peer_ || failed()) return {};
   struct Asked {
     PeerRequest request;
@@ -279,7 +279,8 @@ std::vector<Call::Share> Call::ask_nodes(const std::string& only, const Query& m
     std::size_t open = 0;
   };
   const auto asked = std::make_shared<Asked>();
-  asked->request = passed_on(request_, user_->name, more);
+  asked->request = std::move(request);
+  asked->request.user = user_->name;
   asked->request.local_operator = is_local_operator();
   if (external_ != nullptr) {
     // A node that does not know the header must not take it for the internal user of that name.
@@ -321,8 +322,16 @@ std::vector<Call::Share> Call::ask_nodes(const std::string& only, const Query& m
   return shares;
 }
 
+std::vector<Call::Share> Call::ask_others(const Query& more) {
+  return ask_nodes(passed_on(request_, more), {});
+}
+
+std::vector<Call::Share> Call::get_from_others(const std::string& path, const std::string& only) {
+  return ask_nodes({{}, "GET", path, {}}, only);
+}
+
 std::optional<Call::Share> Call::ask_node(const std::string& name) {
-  std::vector<Share> shares = ask_nodes(name);
+  std::vector<Share> shares = ask_nodes(passed_on(request_, {}), name);
   if (shares.empty()) return std::nullopt;
   return std::move(shares.front());
 }

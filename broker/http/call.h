@@ -18,6 +18,7 @@
 #include "broker/http/node_facts.h"
 #include "broker/http/transport/message.h"
 #include "broker/queue_client/queue_calls.h"
+#include "broker/shard/peer_calls.h"
 #include "broker/topology/declarations.h"
 #include "cluster/metadata/commands.h"
 #include "cluster/metadata/view.h"
@@ -115,9 +116,11 @@ class Call {
   // This request, answered by every other node that runs, each for itself. Nobody is asked for a
   // peer. Who does not answer in time is left out, and named to the client. `more`: parameters that
   // they are given besides.
-  std::vector<Share> ask_others(const Query& more = {}) { return ask_nodes({}, more); }
+  std::vector<Share> ask_others(const Query& more = {});
   // By one alone; none: it does not answer.
   std::optional<Share> ask_node(const std::string& name);
+  // A GET of that path instead of this request. `only`: one node's name, or empty for all others.
+  std::vector<Share> get_from_others(const std::string& path, const std::string& only);
   const std::vector<std::string>& silent_nodes() const { return silent_; }
 
   // For the audit log.
@@ -134,7 +137,7 @@ class Call {
   bool keep(const runtime::Status& status);
   std::vector<AuthVerdict> ask_backend(const std::vector<AccessQuestion>& questions);
   bool agreed(cluster::metadata::Outcome outcome);
-  std::vector<Share> ask_nodes(const std::string& only, const Query& more = {});
+  std::vector<Share> ask_nodes(PeerRequest request, const std::string& only);
 
   const Request& request_;
   Gateway& gateway_;

@@ -570,6 +570,9 @@ Response transfer_queue(Call& call, const QueueRecord& queue, const std::string&
   if (queue.view == nullptr) return bad_request("the queue is not mirrored");
   if (to->drained) return bad_request("node " + name + " is drained");
   if (to->decommissioning) return bad_request("node " + name + " is being decommissioned");
+  if (to->id != queue.home) {
+    if (auto refused = refuse_move_in_partition(call, nodes, to)) return *refused;
+  }
   const auto result =
       call.propose(cluster::metadata::TransferQueue{queue.vhost, queue.name, queue.qid, to->id});
   switch (result.outcome) {
@@ -630,7 +633,8 @@ void add_queue_routes(Router& router) {
               rabbit_route(
                   "Synchronises mirrors or transfers the master",
                   "Body: the `action` `sync` or `cancel_sync` (204, even for an unmirrored queue), "
-                  "or `transfer` with the `node` of a synchronised mirror (204, or 400).")});
+                  "or `transfer` with the `node` of a synchronised mirror (204, or 400; 503 while "
+                  "that node cannot reach another one).")});
 }
 
 }  // namespace ringtail::broker::http

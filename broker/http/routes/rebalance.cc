@@ -147,6 +147,7 @@ Response rebalance(Call& call) {
     return bad_request("concurrency applies to replica moves, and masters_only makes none");
   }
   const ClusterNodes nodes(call);
+  if (auto refused = refuse_move_in_partition(call, nodes, nullptr)) return *refused;
   const Queues queues = chosen_queues(call, choice);
   const MoveSchedule scheduled = scheduled_moves(call);
   RebalancePlan plan =

@@ -67,4 +67,29 @@ const ClusterNode* ClusterNodes::named(std::string_view name) const {
   return aliased.empty() ? nullptr : named(aliased);
 }
 
+std::optional<Response> refuse_move_in_partition(Call& call, const ClusterNodes& nodes,
+                                                 const ClusterNode* target) {
+  const auto matters = [](const ClusterNode* node) { return node != nullptr && !node->witness; };
+  const auto refusal = [](const std::string& one, const std::string& other) {
+    return failure(503, "service_unavailable",
+                   "node " + one + " cannot reach node " + other +
+                       ", whose clients would lose their deliveries; try again when the link "
+                       "between them works");
+  };
+  const ClusterNode& own = nodes.own();
+  for (const ClusterNode& node : nodes.all()) {
+    if (!node.unreached || !matters(&node) || !matters(&own)) continue;
+    if (target == &node) return refusal(node.name, own.name);
+    if (target == nullptr || target == &own) return refusal(own.name, node.name);
+  }
+  for (Call::Share& share : call.get_from_others("/api/nodes", target ? target->name : "")) {
+    if (!share.json.is_object() || !matters(nodes.named(share.node))) continue;
+    for (const Json& name : share.json["partitions"]) {
+      if (name.is_string() && matters(nodes.named(name.get<std::string>())))
+        return refusal(share.node, name.get<std::string>());
+    }
+  }
+  return std::nullopt;
+}
+
 }  // namespace ringtail::broker::http

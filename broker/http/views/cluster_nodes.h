@@ -3,6 +3,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -46,5 +47,10 @@ class ClusterNodes {
  private:
   std::vector<ClusterNode> nodes_;
 };
+
+// Refuses a planned change of master if `target` (null: any node) cannot reach a node that is up.
+// That node's clients would lose the queue, and their deliveries would be repeated.
+std::optional<Response> refuse_move_in_partition(Call& call, const ClusterNodes& nodes,
+                                                 const ClusterNode* target);
 
 }  // namespace ringtail::broker::http

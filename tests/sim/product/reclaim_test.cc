@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "broker/shard/broker_shard.h"
+#include "cluster/control_plane.h"
+#include "cluster/metadata/views/queue_view.h"
 #include "tests/sim/product/failover_stage.h"
 
 namespace ringtail::sim::product::reclaim_test {
@@ -619,6 +621,44 @@ TEST_CASE("reclaim: a consumer that a failover cancels loses its deliveries") {
       CHECK(other.flagged == "ab");
     });
   }
+}
+
+TEST_CASE("reclaim: no master is moved to a node that cannot reach another one") {
+  Stage::run(
+      [](Stage& t) {
+        t.declare();
+        // A node that cannot reach the Raft leader is declared down, so the cut spares the leader.
+        const std::uint32_t leader =
+            t.s.number_of(t.s.cluster.node(t.near)->control().raft().leader());
+        std::uint32_t target = 0;
+        for (const auto& member : t.s.find_queue(Stage::kQueue)->view->members) {
+          const std::uint32_t node = t.s.number_of(member.node);
+          if (node != leader && node != t.master()) target = node;
+        }
+        const std::uint32_t client = t.far == leader ? t.near : t.far;
+        Holder holder = holding(t, client, "ab");
+        runtime::SimPaths& paths = t.s.cluster.world.network().paths();
+        paths.cut_both(t.s.cluster.host(target), t.s.cluster.host(client));
+        t.s.fibers.pass(10'000);
+
+        const std::string actions = std::string("/queues/%2F/") + Stage::kQueue + "/actions";
+        const broker::Json transfer = {{"action", "transfer"},
+                                       {"node", BrokerCluster::name_of(target)}};
+        for (const std::uint32_t asked : {t.master(), target, client}) {
+          const auto refused = t.s.management.request(asked, "POST", actions, transfer);
+          CHECK(refused.status == 503);
+          CHECK(refused.body.find(BrokerCluster::name_of(client)) != std::string::npos);
+          CHECK(t.s.management.request(asked, "POST", "/rebalance/queues", broker::Json::object())
+                    .status == 503);
+        }
+        CHECK(t.drain() == "");
+
+        paths.heal_both(t.s.cluster.host(target), t.s.cluster.host(client));
+        t.s.fibers.pass(10'000);
+        CHECK(t.s.management.request(client, "POST", actions, transfer).status == 204);
+        CHECK(t.drain() == "");
+      },
+      {Change::kHandover});
 }
 
 }  // namespace ringtail::sim::product::reclaim_test
