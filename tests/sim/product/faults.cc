@@ -5,6 +5,8 @@
 
 #include <array>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "broker/shard/memory_monitor.h"
@@ -71,25 +73,38 @@ void suspend_machine(Scenario& s, std::uint32_t node) {
   s.cluster.revive(node);
 }
 
+using NodePath = std::pair<std::uint32_t, std::uint32_t>;
+
+// A path heals with the last fault that cuts it. Otherwise the end of one fault would turn another
+// node's isolation into a partial partition, of which the ledger does not know.
+void cut_paths(Scenario& s, const std::vector<NodePath>& cut, std::set<std::uint32_t> affected) {
+  runtime::SimPaths& paths = s.cluster.world.network().paths();
+  for (const auto& [from, to] : cut) {
+    s.cut_paths.emplace(from, to);
+    paths.cut(s.cluster.host(from), s.cluster.host(to));
+  }
+  let_fault_last(s, std::move(affected));
+  for (const NodePath& path : cut) {
+    s.cut_paths.erase(s.cut_paths.find(path));
+    if (!s.cut_paths.contains(path))
+      paths.heal(s.cluster.host(path.first), s.cluster.host(path.second));
+  }
+}
+
 // Clients still reach the node.
 void isolate_node(Scenario& s, std::uint32_t node) {
-  runtime::SimHosts others;
-  for (const std::uint32_t each : s.all_nodes()) {
-    if (each != node) others.push_back(&s.cluster.host(each));
+  std::vector<NodePath> cut;
+  for (const std::uint32_t other : s.all_nodes()) {
+    if (other != node) cut.insert(cut.end(), {{node, other}, {other, node}});
   }
-  runtime::SimPaths& paths = s.cluster.world.network().paths();
-  paths.cut_between({&s.cluster.host(node)}, others);
-  let_fault_last(s, {node});
-  paths.heal_between({&s.cluster.host(node)}, others);
+  cut_paths(s, cut, {node});
 }
 
 void cut_one_link(Scenario& s, std::uint32_t node) {
   const std::uint32_t other = other_node(s, node);
-  runtime::SimPaths& paths = s.cluster.world.network().paths();
-  paths.cut(s.cluster.host(node), s.cluster.host(other));
-  if (s.chance(0.5)) paths.cut(s.cluster.host(other), s.cluster.host(node));
-  let_fault_last(s, {node, other});
-  paths.heal_both(s.cluster.host(node), s.cluster.host(other));
+  std::vector<NodePath> cut{{node, other}};
+  if (s.chance(0.5)) cut.emplace_back(other, node);
+  cut_paths(s, cut, {node, other});
 }
 
 void slow_one_link(Scenario& s, std::uint32_t node) {

@@ -109,6 +109,8 @@ class Scenario : private cluster::metadata::Observer {
   Phase phase = Phase::kSetUp;
   // Nodes whose process a fault or a procedure controls at present.
   std::set<std::uint32_t> claimed;
+  // Directed paths between nodes, once for each fault that cuts them at present.
+  std::multiset<std::pair<std::uint32_t, std::uint32_t>> cut_paths;
   // For a maintenance window: no faults begin, and applications do nothing.
   bool applications_stopped = false;
   int faults_under_way = 0;
