@@ -101,6 +101,11 @@ bool StreamHistory::was_removed(const Message& message) const {
   return message.sent <= std::min(oldest->second.time, is_direct ? retained.confirmed : kNever);
 }
 
+bool StreamHistory::may_be_gone(const Message& message) const {
+  return was_removed(message) ||
+         (retention.age != 0 && clock_.now() >= message.sent + retention.age);
+}
+
 void StreamHistory::close() {
   if (retained_from_ < skipped_below_) {
     fail(fmt::format("a reader skipped to offset {}, but the stream starts at {}", skipped_below_,

@@ -30,6 +30,8 @@ class StreamHistory {
   std::size_t generation();
   // One more than the highest offset that a reader has seen.
   std::uint64_t end() const { return seen_.empty() ? 0 : seen_.rbegin()->first + 1; }
+  // The final read has skipped the message, or it has reached the stream's maximum age.
+  bool may_be_gone(const Message& message) const;
 
   // --- observations ---
   // Null: the payload is not a known message.

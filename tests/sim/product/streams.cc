@@ -202,6 +202,15 @@ void StreamWorkload::check_stored_offset() {
   history_.resumes_at(stored + 1);
 }
 
+// Retention may have emptied the stream, so one more message shows where it ends. On a slow link,
+// retention can also remove that message before the reader gets to it.
+const Message& StreamWorkload::publish_end_marker() {
+  Message& marker = s_.ledger.sent(queue_.history, 0);
+  if (!Amqp091Client(s_.endpoint()).publish(queue_.key, marker.body())) throw ClientError();
+  s_.ledger.confirmed(marker);
+  return marker;
+}
+
 // It stays subscribed, for the dead letters and delayed messages that are still on their way.
 void StreamWorkload::read_everything() {
   Reading reading = begin_reading();
@@ -210,16 +219,14 @@ void StreamWorkload::read_everything() {
   finally_read_.reset();
   Amqp091Client client(s_.endpoint());
   client.subscribe(queue_.key, 50, starting_at("first"));
-  // Retention may have emptied the stream, so one more message shows where it ends.
-  Message& last = s_.ledger.sent(queue_.history, 0);
-  if (!Amqp091Client(s_.endpoint()).publish(queue_.key, last.body())) return;
-  s_.ledger.confirmed(last);
+  const Message* last = &publish_end_marker();
   for (;;) {
     const std::optional<StreamDelivery> delivery = receive(client, reading);
+    if (!delivery && !last->consumed && history_.may_be_gone(*last)) last = &publish_end_marker();
     if (!delivery) continue;
     if (delivery->offset != reading.next) history_.retained_from(delivery->offset);
     take(reading, *delivery)->consumed = true;
-    if (last.consumed && reading.next == history_.end()) finally_read_ = reading.generation;
+    if (last->consumed && reading.next == history_.end()) finally_read_ = reading.generation;
     client.settle(Settlement::kAcknowledge);
   }
 }

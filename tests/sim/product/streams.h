@@ -42,6 +42,7 @@ class StreamWorkload {
   void read_by_name();
   void check_stored_offset();
   void publish_by_name(NamedPublisher& publisher);
+  const Message& publish_end_marker();
   void read_everything();
 
   Scenario& s_;
