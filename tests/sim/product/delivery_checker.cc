@@ -156,11 +156,7 @@ void DeliveryChecker::check_single_active(const Delivery& delivery) {
 }
 
 bool DeliveryChecker::may_be_enqueued_twice(const Message& message) const {
-  if (message.sent <= queue_.rewound) return true;
-  for (const QueueHistory* source = message.first_queue; source != nullptr && source != &queue_;
-       source = source->dead_letter_target) {
-    if (message.sent <= std::max(source->rewound, source->former_replica_returned)) return true;
-  }
+  if (message.sent <= queue_.rewound || message.may_be_passed_again_to(queue_)) return true;
   if (traits.receives_duplicates) return true;
   const auto was_unconfirmed = [&](Ms time) {
     return message.sent <= time && time < message.confirmed;

@@ -74,6 +74,14 @@ bool Message::precedes(const Message& other, const QueueHistory& queue) const {
          (first_of_channel != nullptr && first_of_channel == other.first_of_channel);
 }
 
+bool Message::may_be_passed_again_to(const QueueHistory& queue) const {
+  for (const QueueHistory* source = first_queue; source != nullptr && source != &queue;
+       source = source->dead_letter_target) {
+    if (sent <= std::max(source->rewound, source->former_replica_returned)) return true;
+  }
+  return false;
+}
+
 bool QueueHistory::may_drop(const Message& message) const {
   return std::ranges::any_of(drop_rules, [&](const auto& rule) { return rule(message); });
 }

@@ -46,6 +46,8 @@ struct Message {
   }
   // Both have the same priority, and this one has certainly entered the queue first.
   bool precedes(const Message& other, const QueueHistory& queue) const;
+  // A queue on its way there may have continued from a replica that had missed its departure.
+  bool may_be_passed_again_to(const QueueHistory& queue) const;
 };
 
 struct Subscription {

@@ -36,7 +36,7 @@ Message* StreamHistory::delivered(std::uint64_t offset, std::string_view payload
     fail(fmt::format("offset {} had message {} and now has {}", offset, earlier.id, message->id));
   }
   if (const std::uint64_t other = offsets_.try_emplace(message->id, offset).first->second;
-      other != offset) {
+      other != offset && !message->may_be_passed_again_to(queue_)) {
     fail(fmt::format("message {} is at the offsets {} and {}", message->id, other, offset));
   }
   return message;
