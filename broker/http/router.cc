@@ -103,7 +103,12 @@ void Router::add(const Route& route) {
 }
 
 void Router::add_scan(Route route) {
-  route.scans = true;
+  route.long_job = LongJob::kScan;
+  add(route);
+}
+
+void Router::add_listing(Route route) {
+  route.long_job = LongJob::kListing;
   add(route);
 }
 

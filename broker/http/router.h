@@ -11,6 +11,7 @@
 #include "broker/http/login.h"
 #include "broker/http/transport/limits.h"
 #include "broker/http/transport/message.h"
+#include "broker/http/transport/worker_pool.h"
 #include "broker/shard/peer_calls.h"
 
 namespace ringtail::broker::http {
@@ -53,7 +54,7 @@ struct Route {
   Handler handler;
   RouteHelp help;
   std::size_t body_limit = kBodyMax;
-  bool scans = false;  // see Router::add_scan()
+  std::optional<LongJob> long_job = std::nullopt;  // see Router::add_scan() and add_listing()
 };
 
 // Made before the server starts, then read by its threads.
@@ -65,6 +66,8 @@ class Router {
   // For a route that searches messages for up to some seconds. Its first open part is a vhost. Few
   // such requests run at a time, so that they cannot take all workers.
   void add_scan(Route route);
+  // The same for a route whose work grows with the number of queues, bindings or clients.
+  void add_listing(Route route);
   std::vector<Route> routes() const;
   // Of a node whose app is stopped: these are all users that there are, and what it has no route
   // for is answered with 503.

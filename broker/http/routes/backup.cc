@@ -382,10 +382,11 @@ Response restore_stream_offsets(Call& call) {
 
 void add_backup_routes(Router& router) {
   constexpr Access kAccess = Access::kAdministrator;
-  router.add({"GET", "/api/backup/queues", kAccess, list_backup_queues,
-              own_route("Lists the `nodes`, and the `queues` that a backup reads",
-                        "Every backup request can be repeated, and returns 503 while the queue is "
-                        "down or the node has no majority.")});
+  router.add_listing(
+      {"GET", "/api/backup/queues", kAccess, list_backup_queues,
+       own_route("Lists the `nodes`, and the `queues` that a backup reads",
+                 "Every backup request can be repeated, and returns 503 while the queue is "
+                 "down or the node has no majority.")});
   router.add({"GET", "/api/backup/queues/{vhost}/{queue}", kAccess, get_restore_state,
               own_route("Shows the progress of a restore",
                         "Parameter: `source`, which identifies the backup. Returns `messages`, and "

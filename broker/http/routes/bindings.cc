@@ -164,10 +164,10 @@ Response of_destination(Call& call) {
 
 void add_binding_routes(Router& router) {
   constexpr Access kSee = Access::kVhostVisible;
-  router.add(
+  router.add_listing(
       {"GET", "/api/bindings", Access::kManagement, list_bindings, rabbit_route("Lists bindings")});
-  router.add({"GET", "/api/bindings/{vhost}", kSee, list_of_vhost,
-              rabbit_route("Lists the bindings of a virtual host")});
+  router.add_listing({"GET", "/api/bindings/{vhost}", kSee, list_of_vhost,
+                      rabbit_route("Lists the bindings of a virtual host")});
   router.add({"GET", "/api/bindings/{vhost}/e/{exchange}/q/{queue}", kSee, list_between,
               rabbit_route("Lists the bindings from an exchange to a queue")});
   router.add({"GET", "/api/bindings/{vhost}/e/{source}/e/{destination}", kSee, list_between,
@@ -191,8 +191,8 @@ void add_binding_routes(Router& router) {
               with_binding<delete_binding>, rabbit_route("Unbinds an exchange")});
   router.add({"GET", "/api/queues/{vhost}/{queue}/bindings", kSee, of_queue,
               rabbit_route("Lists the bindings to a queue")});
-  router.add({"GET", "/api/exchanges/{vhost}/{exchange}/bindings/source", kSee, of_source,
-              rabbit_route("Lists the bindings from an exchange")});
+  router.add_listing({"GET", "/api/exchanges/{vhost}/{exchange}/bindings/source", kSee, of_source,
+                      rabbit_route("Lists the bindings from an exchange")});
   router.add({"GET", "/api/exchanges/{vhost}/{exchange}/bindings/destination", kSee, of_destination,
               rabbit_route("Lists the bindings to an exchange")});
 }

@@ -208,13 +208,14 @@ Response consumers_of_vhost(Call& call) {
 
 void add_connection_routes(Router& router) {
   constexpr Access kAny = Access::kManagement;
-  router.add({"GET", "/api/connections", kAny, list_connections,
-              rabbit_route("Lists connections",
-                           "On all routes for connections, channels and consumers, users see their "
-                           "own, and the tag `monitoring` shows all. Only an administrator may "
-                           "close another user's connection.")});
-  router.add({"GET", "/api/connections/username/{user}", kAny, connections_of_user,
-              rabbit_route("Lists a user's connections")});
+  router.add_listing(
+      {"GET", "/api/connections", kAny, list_connections,
+       rabbit_route("Lists connections",
+                    "On all routes for connections, channels and consumers, users see their "
+                    "own, and the tag `monitoring` shows all. Only an administrator may "
+                    "close another user's connection.")});
+  router.add_listing({"GET", "/api/connections/username/{user}", kAny, connections_of_user,
+                      rabbit_route("Lists a user's connections")});
   router.add({"DELETE", "/api/connections/username/{user}", kAny, delete_connections_of_user,
               rabbit_route("Closes a user's connections")});
   router.add(
@@ -223,15 +224,17 @@ void add_connection_routes(Router& router) {
               rabbit_route("Closes a connection")});
   router.add({"GET", "/api/connections/{name}/channels", kAny, channels_of_connection,
               rabbit_route("Lists a connection's channels")});
-  router.add({"GET", "/api/vhosts/{vhost}/connections", Access::kVhostVisible, connections_of_vhost,
-              rabbit_route("Lists the connections to a virtual host")});
-  router.add({"GET", "/api/channels", kAny, list_channels, rabbit_route("Lists channels")});
+  router.add_listing({"GET", "/api/vhosts/{vhost}/connections", Access::kVhostVisible,
+                      connections_of_vhost,
+                      rabbit_route("Lists the connections to a virtual host")});
+  router.add_listing({"GET", "/api/channels", kAny, list_channels, rabbit_route("Lists channels")});
   router.add({"GET", "/api/channels/{name}", kAny, get_channel, rabbit_route("Shows a channel")});
-  router.add({"GET", "/api/vhosts/{vhost}/channels", Access::kVhostVisible, channels_of_vhost,
-              rabbit_route("Lists the channels of a virtual host")});
-  router.add({"GET", "/api/consumers", kAny, list_consumers, rabbit_route("Lists consumers")});
-  router.add({"GET", "/api/consumers/{vhost}", Access::kVhostTotals, consumers_of_vhost,
-              rabbit_route("Lists the consumers of a virtual host")});
+  router.add_listing({"GET", "/api/vhosts/{vhost}/channels", Access::kVhostVisible,
+                      channels_of_vhost, rabbit_route("Lists the channels of a virtual host")});
+  router.add_listing(
+      {"GET", "/api/consumers", kAny, list_consumers, rabbit_route("Lists consumers")});
+  router.add_listing({"GET", "/api/consumers/{vhost}", Access::kVhostTotals, consumers_of_vhost,
+                      rabbit_route("Lists the consumers of a virtual host")});
 }
 
 }  // namespace ringtail::broker::http

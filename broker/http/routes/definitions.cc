@@ -150,16 +150,16 @@ Response import_vhost(Call& call) {
 void add_definition_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
   constexpr std::size_t kBodyLimit = kDefinitionsMiB * 1024 * 1024;
-  router.add({"GET", "/api/definitions", kAdmin, export_all,
-              rabbit_route("Exports all [definitions](#definitions)")});
+  router.add_listing({"GET", "/api/definitions", kAdmin, export_all,
+                      rabbit_route("Exports all [definitions](#definitions)")});
   router.add({"POST", "/api/definitions", kAdmin, import_all, rabbit_route("Imports definitions"),
               kBodyLimit});
-  router.add({"GET", "/api/all-configuration", kAdmin, export_all,
-              rabbit_route("Exports definitions, like `/api/definitions`")});
+  router.add_listing({"GET", "/api/all-configuration", kAdmin, export_all,
+                      rabbit_route("Exports definitions, like `/api/definitions`")});
   router.add({"POST", "/api/all-configuration", kAdmin, import_all,
               rabbit_route("Imports definitions, like `/api/definitions`"), kBodyLimit});
-  router.add({"GET", "/api/definitions/{vhost}", kAdmin, export_vhost,
-              rabbit_route("Exports the definitions of a virtual host")});
+  router.add_listing({"GET", "/api/definitions/{vhost}", kAdmin, export_vhost,
+                      rabbit_route("Exports the definitions of a virtual host")});
   router.add({"POST", "/api/definitions/{vhost}", kAdmin, import_vhost,
               rabbit_route("Imports definitions into a virtual host"), kBodyLimit});
 }

@@ -216,10 +216,10 @@ Response delete_exchange(Call& call) {
 }  // namespace
 
 void add_exchange_routes(Router& router) {
-  router.add({"GET", "/api/exchanges", Access::kManagement, list_exchanges,
-              rabbit_route("Lists exchanges")});
-  router.add({"GET", "/api/exchanges/{vhost}", Access::kVhostVisible, exchanges_of_vhost,
-              rabbit_route("Lists the exchanges of a virtual host")});
+  router.add_listing({"GET", "/api/exchanges", Access::kManagement, list_exchanges,
+                      rabbit_route("Lists exchanges")});
+  router.add_listing({"GET", "/api/exchanges/{vhost}", Access::kVhostVisible, exchanges_of_vhost,
+                      rabbit_route("Lists the exchanges of a virtual host")});
   router.add({"GET", "/api/exchanges/{vhost}/{exchange}", Access::kVhostVisible, get_exchange,
               rabbit_route("Shows an exchange")});
   router.add({"PUT", "/api/exchanges/{vhost}/{exchange}", Access::kVhost, put_exchange,

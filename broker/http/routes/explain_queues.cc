@@ -308,14 +308,15 @@ void add_queue_explanation_routes(Router& router) {
               get_explanation,
               own_route("[Explains](#explanations) why a queue is stuck",
                         "Parameter: `stalled_after`, in seconds.")});
-  router.add(
+  router.add_listing(
       {"GET", "/api/flow-problems", Access::kManagement, list_flow_problems,
        own_route(
            "Lists [alarms, holds, queues with problems and unroutable publishes](#explanations)",
            "Parameter: `stalled_after`, in seconds.")});
-  router.add({"GET", "/api/flow-problems/{vhost}", Access::kVhostVisible, flow_problems_of_vhost,
-              own_route("Lists the flow problems of a virtual host",
-                        "Parameter: `stalled_after`, in seconds.")});
+  router.add_listing({"GET", "/api/flow-problems/{vhost}", Access::kVhostVisible,
+                      flow_problems_of_vhost,
+                      own_route("Lists the flow problems of a virtual host",
+                                "Parameter: `stalled_after`, in seconds.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -70,12 +70,13 @@ Response metrics_detailed(Call& call) { return scrape(call, Detail::kDetailed); 
 void add_metrics_routes(Router& router, const runtime::HttpConfig& config) {
   const std::string& path = config.metrics_path;
   const Access access = config.metrics_need_login ? Access::kMonitoring : Access::kEverybody;
-  router.add({"GET", path + "/", access, metrics,
-              rabbit_route("Returns the metrics, by default summed over objects")});
-  router.add({"GET", path + "/per-object", access, metrics_per_object,
-              rabbit_route("Returns a sample for each object")});
-  router.add({"GET", path + "/detailed", access, metrics_detailed,
-              rabbit_route("Returns the chosen families for each object")});
+  const Route usual = {"GET", path + "/", access, metrics,
+                       rabbit_route("Returns the metrics, by default summed over objects")};
+  config.metrics_per_object ? router.add_listing(usual) : router.add(usual);
+  router.add_listing({"GET", path + "/per-object", access, metrics_per_object,
+                      rabbit_route("Returns a sample for each object")});
+  router.add_listing({"GET", path + "/detailed", access, metrics_detailed,
+                      rabbit_route("Returns the chosen families for each object")});
 }
 
 }  // namespace ringtail::broker::http

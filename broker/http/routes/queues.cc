@@ -610,12 +610,12 @@ Response queue_action(Call& call) {
 }  // namespace
 
 void add_queue_routes(Router& router) {
-  router.add({"GET", "/api/queues", Access::kManagement, list_queues,
-              rabbit_route("Lists [queues](#queues)")});
-  router.add({"GET", "/api/queues/detailed", Access::kManagement, detailed_queues,
-              rabbit_route("Lists queues, like `/api/queues`")});
-  router.add({"GET", "/api/queues/{vhost}", Access::kVhostVisible, queues_of_vhost,
-              rabbit_route("Lists the queues of a virtual host")});
+  router.add_listing({"GET", "/api/queues", Access::kManagement, list_queues,
+                      rabbit_route("Lists [queues](#queues)")});
+  router.add_listing({"GET", "/api/queues/detailed", Access::kManagement, detailed_queues,
+                      rabbit_route("Lists queues, like `/api/queues`")});
+  router.add_listing({"GET", "/api/queues/{vhost}", Access::kVhostVisible, queues_of_vhost,
+                      rabbit_route("Lists the queues of a virtual host")});
   router.add({"GET", "/api/queues/{vhost}/{queue}", Access::kVhostVisible, get_queue,
               rabbit_route("Shows a queue")});
   router.add({"PUT", "/api/queues/{vhost}/{queue}", Access::kVhost, put_queue,

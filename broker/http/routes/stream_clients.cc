@@ -203,11 +203,12 @@ void add_stream_client_routes(Router& router) {
   using enum StreamScope;
   constexpr Access kAny = Access::kManagement;
   constexpr Access kInVhost = Access::kVhostTotals;
-  router.add({"GET", "/api/stream/connections", kAny, list_stream_connections<kAll>,
-              rabbit_route("Lists stream protocol connections",
-                           "Users see their own, and the tag `monitoring` shows all.")});
-  router.add({"GET", "/api/stream/connections/{vhost}", kInVhost, list_stream_connections<kVhost>,
-              rabbit_route("Lists the stream connections to a virtual host")});
+  router.add_listing({"GET", "/api/stream/connections", kAny, list_stream_connections<kAll>,
+                      rabbit_route("Lists stream protocol connections",
+                                   "Users see their own, and the tag `monitoring` shows all.")});
+  router.add_listing({"GET", "/api/stream/connections/{vhost}", kInVhost,
+                      list_stream_connections<kVhost>,
+                      rabbit_route("Lists the stream connections to a virtual host")});
   router.add({"GET", "/api/stream/connections/{vhost}/{name}", kAny, get_stream_connection,
               rabbit_route("Shows a stream connection")});
   router.add({"DELETE", "/api/stream/connections/{vhost}/{name}", kAny, delete_stream_connection,
@@ -218,20 +219,24 @@ void add_stream_client_routes(Router& router) {
   router.add({"GET", "/api/stream/connections/{vhost}/{name}/consumers", kAny,
               list_stream_consumers<kConnectionPath>,
               rabbit_route("Lists a connection's consumers")});
-  router.add({"GET", "/api/stream/publishers", kAny, list_stream_publishers<kAll>,
-              rabbit_route("Lists stream publishers",
-                           "Each has its `reference` and the numbers of messages `published`, "
-                           "`confirmed` and `errored`.")});
-  router.add({"GET", "/api/stream/publishers/{vhost}", kInVhost, list_stream_publishers<kVhost>,
-              rabbit_route("Lists the stream publishers of a virtual host")});
+  router.add_listing(
+      {"GET", "/api/stream/publishers", kAny, list_stream_publishers<kAll>,
+       rabbit_route("Lists stream publishers",
+                    "Each has its `reference` and the numbers of messages `published`, "
+                    "`confirmed` and `errored`.")});
+  router.add_listing({"GET", "/api/stream/publishers/{vhost}", kInVhost,
+                      list_stream_publishers<kVhost>,
+                      rabbit_route("Lists the stream publishers of a virtual host")});
   router.add({"GET", "/api/stream/publishers/{vhost}/{stream}", kInVhost,
               list_stream_publishers<kStream>, rabbit_route("Lists the publishers of a stream")});
-  router.add({"GET", "/api/stream/consumers", kAny, list_stream_consumers<kAll>,
-              rabbit_route("Lists stream consumers",
-                           "Each has `credits`, `consumed`, `offset`, `offset_lag`, `active`, "
-                           "`group`, `partition_index` and `properties`.")});
-  router.add({"GET", "/api/stream/consumers/{vhost}", kInVhost, list_stream_consumers<kVhost>,
-              rabbit_route("Lists the stream consumers of a virtual host")});
+  router.add_listing(
+      {"GET", "/api/stream/consumers", kAny, list_stream_consumers<kAll>,
+       rabbit_route("Lists stream consumers",
+                    "Each has `credits`, `consumed`, `offset`, `offset_lag`, `active`, "
+                    "`group`, `partition_index` and `properties`.")});
+  router.add_listing({"GET", "/api/stream/consumers/{vhost}", kInVhost,
+                      list_stream_consumers<kVhost>,
+                      rabbit_route("Lists the stream consumers of a virtual host")});
   router.add({"POST", "/api/stream/{vhost}/{stream}/groups/{name}/activate", Access::kVhost,
               activate_stream_group,
               own_route("Ends a group's wait for its former active consumer",

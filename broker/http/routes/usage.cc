@@ -307,18 +307,22 @@ Response unacknowledged_of_vhost(Call& call) { return unacknowledged_response(ca
 }  // namespace
 
 void add_usage_routes(Router& router) {
-  router.add({"GET", "/api/usage", Access::kManagement, list_usage,
-              own_route("Ranks [queues and virtual hosts by disk, memory or load](#usage)",
-                        "Parameters: `by` (`disk`, the default, `memory` or `load`) and `count` "
-                        "(default 20, at most 1,000).")});
-  router.add({"GET", "/api/usage/{vhost}", Access::kVhostVisible, usage_of_vhost,
-              own_route("Ranks the queues of a virtual host", "Parameters: `by` and `count`.")});
-  router.add({"GET", "/api/unacknowledged", Access::kManagement, list_unacknowledged,
-              own_route("Lists [who holds unacknowledged messages](#usage), the oldest first",
-                        "Parameter: `count` (default 20, at most 1,000).")});
-  router.add({"GET", "/api/unacknowledged/{vhost}", Access::kVhostVisible, unacknowledged_of_vhost,
-              own_route("Lists who holds unacknowledged messages in a virtual host",
-                        "Parameter: `count`.")});
+  router.add_listing(
+      {"GET", "/api/usage", Access::kManagement, list_usage,
+       own_route("Ranks [queues and virtual hosts by disk, memory or load](#usage)",
+                 "Parameters: `by` (`disk`, the default, `memory` or `load`) and `count` "
+                 "(default 20, at most 1,000).")});
+  router.add_listing(
+      {"GET", "/api/usage/{vhost}", Access::kVhostVisible, usage_of_vhost,
+       own_route("Ranks the queues of a virtual host", "Parameters: `by` and `count`.")});
+  router.add_listing(
+      {"GET", "/api/unacknowledged", Access::kManagement, list_unacknowledged,
+       own_route("Lists [who holds unacknowledged messages](#usage), the oldest first",
+                 "Parameter: `count` (default 20, at most 1,000).")});
+  router.add_listing({"GET", "/api/unacknowledged/{vhost}", Access::kVhostVisible,
+                      unacknowledged_of_vhost,
+                      own_route("Lists who holds unacknowledged messages in a virtual host",
+                                "Parameter: `count`.")});
 }
 
 }  // namespace ringtail::broker::http

@@ -389,8 +389,9 @@ Response delete_user_limit(Call& call) {
 
 void add_vhost_routes(Router& router) {
   constexpr Access kAdmin = Access::kAdministrator;
-  router.add({"GET", "/api/vhosts", Access::kManagement, list_vhosts,
-              rabbit_route("Lists the user's virtual hosts, or all with the tag `monitoring`")});
+  router.add_listing(
+      {"GET", "/api/vhosts", Access::kManagement, list_vhosts,
+       rabbit_route("Lists the user's virtual hosts, or all with the tag `monitoring`")});
   router.add(
       {"GET", "/api/vhosts/{vhost}", kAdmin, get_vhost, rabbit_route("Shows a virtual host")});
   router.add({"PUT", "/api/vhosts/{vhost}", kAdmin, put_vhost,

@@ -159,12 +159,12 @@ void HttpConnection::read_head() {
 void HttpConnection::authorise() {
   begun_ = services_.responder.authorise(reader_.current());
   refused_ = begun_.refused.has_value();
-  scans_ = !refused_ && begun_.route->scans;
-  if (refused_ || (request_complete_ && !scans_)) compute_answer();
+  is_long_ = !refused_ && begun_.route->long_job.has_value();
+  if (refused_ || (request_complete_ && !is_long_)) compute_answer();
 }
 
 void HttpConnection::authorised() {
-  if (scans_ && request_complete_) return start_scan();
+  if (is_long_ && request_complete_) return start_long_job();
   if (refused_ || request_complete_) return send_answer();
   transition(State::kBody);
   send(reader_.current().expects_continue ? kContinueLine : "", &HttpConnection::read_body);
@@ -179,15 +179,19 @@ void HttpConnection::read_body() {
   }
   if (progress == RequestReader::Progress::kNeedMore) return receive(&HttpConnection::read_body);
   request_complete_ = true;
-  if (!scans_) return on_worker(&HttpConnection::compute_answer, &HttpConnection::send_answer);
+  if (!is_long_) return on_worker(&HttpConnection::compute_answer, &HttpConnection::send_answer);
   transition(State::kWorking);
   stream_->cancel_close();
-  start_scan();
+  start_long_job();
 }
 
-// A stopping server does not work off the scans that wait.
-void HttpConnection::start_scan() {
-  const bool accepted = services_.workers.submit_scan(begun_.parts.front(), [this] {
+// A stopping server does not work off the long jobs that wait.
+void HttpConnection::start_long_job() {
+  const LongJob kind = begun_.route->long_job.value_or(LongJob::kListing);
+  const std::string owner = kind == LongJob::kScan   ? begun_.parts.front()
+                            : begun_.user != nullptr ? begun_.user->name
+                                                     : "";
+  const bool accepted = services_.workers.submit_long(kind, owner, [this] {
     if (services_.stopping) begun_.refused = try_again_later("the node is stopping");
     compute_answer();
     services_.loop->post([this] { send_answer(); });

@@ -69,7 +69,7 @@ class HttpConnection {
   void authorise();
   void authorised();
   void read_body();
-  void start_scan();
+  void start_long_job();
   void compute_answer();
   void refuse(Response response);
   void send_answer();
@@ -92,7 +92,7 @@ class HttpConnection {
   Router::Begun begun_;
   bool request_complete_ = false;
   bool refused_ = false;
-  bool scans_ = false;
+  bool is_long_ = false;
   Response response_;
   std::string output_;  // the head of the answer, and a small body
   std::string large_body_;

@@ -9,17 +9,22 @@ namespace ringtail::broker::http {
 // Threads that work on requests. They mostly wait for shards, and what they compute shall leave the
 // cores to them.
 inline constexpr std::size_t kThreads = 8;
-// Requests that scan a queue's messages. They get at most half of a server's threads.
+// Searches of a queue's messages. They get at most half of a server's threads.
 inline constexpr std::size_t kScansRunningMax = 4;
 inline constexpr std::size_t kScansRunningPerVhostMax = 2;
 // Those that wait cannot be closed to make room for other connections.
 inline constexpr std::size_t kScansWaitingMax = 256;
 inline constexpr std::size_t kScansWaitingPerVhostMax = 64;
+// Listings get at most half of the threads too. Any number of them may wait.
+inline constexpr std::size_t kListingsRunningMax = 4;
+inline constexpr std::size_t kListingsRunningPerUserMax = 3;
+// One thread in so many runs neither searches nor listings.
+inline constexpr std::size_t kReservedThreadShare = 4;
 // Further threads if there are external back ends. No more than these wait for them.
 inline constexpr std::size_t kAuthWaitersMax = 32;
-// Those of the local socket, which no client of a port can hold up: a command of the operator that
-// takes long, and a probe beside it.
-inline constexpr std::size_t kLocalThreads = 2;
+// Those of the local socket, which no client of a port can hold up: commands of the operator that
+// take long, and a probe beside them.
+inline constexpr std::size_t kLocalThreads = 4;
 // Connections of one server, and the part of the clients' descriptors that they may take. At the
 // limit a new connection replaces the one that has been inactive longest.
 inline constexpr std::size_t kConnectionsMax = 2048;
@@ -59,7 +64,7 @@ inline constexpr std::uint64_t kGatewayTimeoutMs = 10000;
 // transfers. A link does not show whose bytes it moves, and the request holds a thread.
 inline constexpr int kTransferPeriodsMax = 54;
 // The same for metrics, which are asked for every some seconds.
-inline constexpr std::size_t kMetricsThreads = 2;
+inline constexpr std::size_t kMetricsThreads = 4;
 // Threads that answer other nodes: those above wait for other nodes, which may wait for this one.
 inline constexpr std::size_t kPeerThreads = 2;
 // Questions of other nodes that wait for them; one more is not answered.

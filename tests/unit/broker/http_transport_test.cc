@@ -147,7 +147,8 @@ TEST_CASE("the scans of vhosts take turns with each other and with other jobs") 
   WorkerPool pool;
   std::string order;
   for (const char name : std::string("aaab")) {
-    REQUIRE(pool.submit_scan(std::string(1, name), [&order, name] { order += name; }));
+    REQUIRE(
+        pool.submit_long(LongJob::kScan, std::string(1, name), [&order, name] { order += name; }));
   }
   for (const char name : std::string("12")) pool.submit([&order, name] { order += name; }, false);
   pool.close();
@@ -168,7 +169,7 @@ TEST_CASE("scans that do not end leave workers for other vhosts and other jobs")
   std::atomic<int> ended = 0;
   const auto submit_endless = [&](const std::string& vhost) {
     for (int scan = 0; scan < 20; ++scan) {
-      CHECK(pool.submit_scan(vhost, [&] {
+      CHECK(pool.submit_long(LongJob::kScan, vhost, [&] {
         release.wait();
         ++ended;
       }));
@@ -176,7 +177,7 @@ TEST_CASE("scans that do not end leave workers for other vhosts and other jobs")
   };
   submit_endless("busy");
   std::latch other_scan(1);
-  CHECK(pool.submit_scan("other", [&other_scan] { other_scan.count_down(); }));
+  CHECK(pool.submit_long(LongJob::kScan, "other", [&other_scan] { other_scan.count_down(); }));
   other_scan.wait();
   for (const char* const vhost : {"b", "c", "d"}) submit_endless(vhost);
   std::latch others(kThreads - kScansRunningMax);
@@ -194,7 +195,7 @@ TEST_CASE("the scans that wait are limited for each vhost and in total") {
   WorkerPool pool;
   const auto accepted = [&pool](const std::string& vhost) {
     std::size_t count = 0;
-    while (pool.submit_scan(vhost, [] {})) ++count;
+    while (pool.submit_long(LongJob::kScan, vhost, [] {})) ++count;
     return count;
   };
   for (std::size_t vhost = 0; vhost < kScansWaitingMax / kScansWaitingPerVhostMax; ++vhost) {
@@ -204,6 +205,43 @@ TEST_CASE("the scans that wait are limited for each vhost and in total") {
   pool.close();
   std::thread([&pool] { pool.work(); }).join();
   CHECK(accepted("late") == kScansWaitingPerVhostMax);
+}
+
+TEST_CASE("listings are never refused, and leave workers for other users and other jobs") {
+  WorkerPool pool;
+  std::vector<std::thread> workers(kThreads);
+  std::latch all_working(kThreads);
+  for (std::thread& worker : workers) {
+    pool.submit([&all_working] { all_working.arrive_and_wait(); }, false);
+    worker = std::thread([&pool] { pool.work(); });
+  }
+  all_working.wait();
+  std::latch release(1);
+  std::atomic<std::size_t> ended = 0;
+  const auto submit_endless = [&](LongJob kind, const std::string& owner, std::size_t count) {
+    for (; count > 0; --count) {
+      CHECK(pool.submit_long(kind, owner, [&] {
+        release.wait();
+        ++ended;
+      }));
+    }
+  };
+  submit_endless(LongJob::kListing, "busy", kConnectionsMax);
+  std::latch other_listing(1);
+  CHECK(pool.submit_long(LongJob::kListing, "other", [&] { other_listing.count_down(); }));
+  other_listing.wait();
+  submit_endless(LongJob::kListing, "other", 10);
+  for (const char* const vhost : {"a", "b"}) submit_endless(LongJob::kScan, vhost, 10);
+  constexpr std::size_t kReserved = kThreads / kReservedThreadShare;
+  std::latch others(kReserved);
+  for (std::size_t job = 0; job < kReserved; ++job) {
+    pool.submit([&others] { others.arrive_and_wait(); }, false);
+  }
+  others.wait();
+  release.count_down();
+  pool.close();
+  for (std::thread& worker : workers) worker.join();
+  CHECK(ended == kConnectionsMax + 30);
 }
 
 }  // namespace ringtail::broker::http::transport_test
