@@ -80,6 +80,7 @@ RetryTime Dispatcher::retry_time_of(const Unacked::Held& held, Return how,
 
 void Dispatcher::dispatch() {
   if (core_.going || core_.held || core_.awaits_claims) return;
+  if (is_requeueing()) return;
   // As in RabbitMQ, a quorum queue drops no requeued message that a consumer can take at once.
   if (dropper_.is_over_limit() && core_.record->type().counts_deliveries &&
       !dead_letters_.is_full() && dropper_.drop_expired()) [[unlikely]] {
@@ -265,6 +266,7 @@ void Dispatcher::handle(const Take& letter) {
 
 bool Dispatcher::may_answer(const WaitingGet& get) {
   using Next = DeliveryGate::Next;
+  if (is_requeueing()) return false;
   Next next = dropper_.drop_due() ? Next::kReady : Next::kLater;
   if (next == Next::kReady && gate_ != nullptr && get.batch == 0) next = gate_->advance(true);
   return next == Next::kNone || (next == Next::kReady && backing_.may_deliver_next()) ||
@@ -418,25 +420,64 @@ void Dispatcher::handle(const Ack& letter) {
   settled();
 }
 
+// RC4. Those that a session could repeat must count before it is told that they are committed.
+std::size_t Dispatcher::requeues_due_at_once() const {
+  const bool may_fail_over = core_.record->has_replica_beside(core_.address.node);
+  return may_fail_over && counts_returns() ? kClaimedRequeuesMax : 0;
+}
+
 void Dispatcher::handle(const Requeue& letter) {
   ChannelLink* link = core_.links.find(letter.from);
   if (link == nullptr) return;
-  for (const DeliveryToken token : letter.tokens) {
+  const RequeueCause cause{letter.redelivered, letter.released, letter.returned};
+  const std::span<const DeliveryToken> tokens = letter.tokens;
+  const std::size_t now =
+      std::min(tokens.size(), std::max(kRequeuesPerSlice, requeues_due_at_once()));
+  for (const DeliveryToken token : tokens.first(now)) {
     Unacked::Held held = unacked_.release(token, *link);
-    if (!held.entry) continue;
-    if (letter.redelivered) {
-      take_back(held, {letter.released, !letter.released && !letter.returned});
-    } else {
-      // It never reached the client, so it was no delivery.
-      --core_.counts[MessageEvent::kDeliver];
-      if (held.entry.redelivered()) --core_.counts[MessageEvent::kRedeliver];
-      const bool mark = order_.overtaken(*link, held.entry.position());
-      if (mark) flags_.keep_mark(held.entry.position());
-      core_.state.put_back(std::move(held.entry), held.terms, mark);
-    }
-    delivery_ended(held.consumer);
+    if (held.entry) requeue(held, *link, cause);
+  }
+  if (now < tokens.size()) {
+    requeues_.add(*link, tokens.subspan(now), cause);
+    core_.ask_turn();
   }
   settled();
+}
+
+void Dispatcher::requeue(Unacked::Held& held, const ChannelLink& link, RequeueCause cause) {
+  const Position position = held.entry.position();
+  if (cause.channel_gone && link.moves) {
+    const Terms terms = without_stored_count(core_.tables, position, held.terms);
+    core_.state.put_back(std::move(held.entry), terms, false);
+  } else if (cause.redelivered) {
+    take_back(held, {cause.released, !cause.released && !cause.returned});
+  } else {
+    // It never reached the client, so it was no delivery.
+    --core_.counts[MessageEvent::kDeliver];
+    if (held.entry.redelivered()) --core_.counts[MessageEvent::kRedeliver];
+    const bool mark = order_.overtaken(link, position);
+    if (mark) flags_.keep_mark(position);
+    core_.state.put_back(std::move(held.entry), held.terms, mark);
+  }
+  if (!cause.channel_gone) delivery_ended(held.consumer);
+}
+
+void Dispatcher::requeue_slice() {
+  requeues_left_ -=
+      requeues_.take(unacked_, requeues_left_, std::bind_front(&Dispatcher::requeue, this));
+  if (requeues_left_ < kRequeuesPerSlice) core_.ask_turn();
+}
+
+bool Dispatcher::continue_requeues() {
+  requeues_left_ = kRequeuesPerSlice;
+  if (!is_requeueing()) return false;
+  requeue_slice();
+  return !is_requeueing();
+}
+
+void Dispatcher::finish_requeues() {
+  requeues_.take(unacked_, SIZE_MAX, std::bind_front(&Dispatcher::requeue, this));
+  core_.ask_turn();
 }
 
 void Dispatcher::handle(const Annotate& letter) {
@@ -522,7 +563,7 @@ void Dispatcher::settled() {
 }
 
 // All consumers go before the first message comes back, so that it is not sent to one of them.
-bool Dispatcher::forget(std::span<ChannelLink* const> channels) {
+bool Dispatcher::forget(std::span<ChannelLink* const> channels, bool may_claim) {
   bool had_consumers = false;
   for (ChannelLink* link : channels) {
     for (auto& [id, consumer] : link->consumers) {
@@ -532,23 +573,22 @@ bool Dispatcher::forget(std::span<ChannelLink* const> channels) {
     }
   }
   for (ChannelLink* link : channels) {
-    for (;;) {
+    std::size_t due = may_claim && !requeues_.has(*link) ? requeues_due_at_once() : 0;
+    for (; due > 0 && !link->held.empty(); --due) {
       Unacked::Held held = unacked_.release_first(*link);
-      if (!held.entry) break;
-      if (link->moves) {
-        const Terms terms = without_stored_count(core_.tables, held.entry.position(), held.terms);
-        core_.state.put_back(std::move(held.entry), terms, false);
-      } else {
-        take_back(held, {});
-      }
+      requeue(held, *link, {.channel_gone = true});
     }
-    core_.links.erase(*link);
+    requeues_.add_channel(core_.links.detach(*link));
   }
+  requeue_slice();
   return had_consumers;
 }
 
 EntryFifo Dispatcher::take_unacked() {
   EntryFifo entries;
+  requeues_.take(unacked_, SIZE_MAX, [&entries](Unacked::Held& held, const auto&, RequeueCause) {
+    entries.push(std::move(held.entry));
+  });
   for (auto& [address, link] : core_.links) {
     for (auto& [id, consumer] : link.consumers) {
       if (!consumer->cancelled()) consumers_.remove(*consumer);

@@ -2,7 +2,8 @@
 // when they are settled.
 //
 // Between two requests, either no message is ready or nobody can take one: whatever makes a message
-// ready, or makes room for one, ends with dispatch().
+// ready, or makes room for one, ends with dispatch(). The exception is a large requeue, which
+// proceeds in slices. Nothing is delivered until it is complete, so the order stays the same.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +21,7 @@
 #include "queue/delivery/consumers.h"
 #include "queue/delivery/delivery_order.h"
 #include "queue/delivery/redelivery_flags.h"
+#include "queue/delivery/requeue_backlog.h"
 #include "queue/delivery/unacked.h"
 
 namespace ringtail::queue {
@@ -45,7 +47,8 @@ class Dispatcher {
   const DeliveryGate* gate() const { return gate_.get(); }
   // Whether the next new message may go straight to a consumer. If so, it must.
   bool lets_pass(const Message& message) {
-    return gate_ == nullptr || gate_->lets_pass(message, core_.next_position(message));
+    return !is_requeueing() &&
+           (gate_ == nullptr || gate_->lets_pass(message, core_.next_position(message)));
   }
 
   // --- delivering ---
@@ -75,11 +78,18 @@ class Dispatcher {
   // It returns to its place if the claim is a requeue that has already counted.
   void reclaim(Entry entry, Terms terms, const Claim& claim, const runtime::Address& channel);
 
+  // --- large requeues ---
+  bool is_requeueing() const { return !requeues_.empty(); }
+  // Call this at the end of each round. True: it has completed a requeue, so resume deliveries.
+  bool continue_requeues();
+  // Completes them at once. Deliveries must be resumed afterwards.
+  void finish_requeues();
+
   // --- the end of channels, and of the queue ---
   void drop_gets(const std::function<bool(const runtime::Address&)>& is_gone);
   // Removes these channels and requeues their messages; settled() must follow. Returns whether they
-  // had consumers.
-  bool forget(std::span<ChannelLink* const> channels);
+  // had consumers. `may_claim`: their sessions are alive, and can claim from a later master.
+  bool forget(std::span<ChannelLink* const> channels, bool may_claim);
   // Deliveries have ended, so messages came back or consumers can take more.
   void settled();
   // Answers the waiting gets with availability(), which must not be kOk.
@@ -136,6 +146,9 @@ class Dispatcher {
   void answer(const WaitingGet& get);
   void fill(const WaitingGet& get, GetResult& result);
   void fill(const WaitingGet& take, Taken& batch);
+  void requeue(Unacked::Held& held, const ChannelLink& link, RequeueCause cause);
+  std::size_t requeues_due_at_once() const;
+  void requeue_slice();
   // Requeues a delivery that has ended, or drops it if it came back too often.
   void take_back(Unacked::Held& held, Return how);
   RetryTime retry_time_of(const Unacked::Held& held, Return how, std::uint64_t wall_ms) const;
@@ -147,6 +160,8 @@ class Dispatcher {
   HeadDropper& dropper_;
   Unacked unacked_;
   Consumers consumers_;
+  RequeueBacklog requeues_;
+  std::size_t requeues_left_ = kRequeuesPerSlice;  // in this round
   DeliveryOrder order_;
   std::unique_ptr<DeliveryGate> gate_;
   std::vector<WaitingGet> waiting_gets_;

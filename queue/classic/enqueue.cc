@@ -25,7 +25,7 @@ std::size_t enqueue_plain(QueueParts& queue, std::vector<MessageRef>& messages) 
     return message != messages.end() && (*message)->traits().expiration_ms == kNoExpiration;
   };
   const auto is_kept = [&] { return kKeeps && (*message)->traits().persistent; };
-  if (state.ready() == 0) {
+  if (state.ready() == 0 && !queue.dispatcher.is_requeueing()) {
     // Nothing is overtaken, so what a consumer can take now need not be queued first.
     for (; has_next(); ++message) {
       Consumer* const consumer = queue.dispatcher.consumers().next();

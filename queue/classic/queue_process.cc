@@ -87,6 +87,16 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
   if (letter->kind >= runtime::kRingLetters) return;  // it had mirrors, which do not know yet
   // Other nodes do not wait for this one's start, and numbers go on where they ended.
   if (parts_.core.held) return deferred_.push_back(std::move(letter));
+  if (parts_.dispatcher.is_requeueing()) [[unlikely]] {
+    // These must see the requeued messages as ready. Those that only read can wait for that.
+    if (letter->kind == kInspect || letter->kind == kBrowse) {
+      return deferred_.push_back(std::move(letter));
+    }
+    if (letter->kind == kPurge || letter->kind == kDelete) {
+      parts_.dispatcher.finish_requeues();
+      requeues_done();
+    }
+  }
   // Where there are no messages nothing happens to them. Who asks in vain uses the queue, too.
   if (letter->kind == kPublish || letter->kind == kGet || parts_.meter.messages() > 0) {
     parts_.meter.sample();
@@ -228,7 +238,7 @@ void QueueProcess::handle(const ChannelGone& letter) {
   const auto is_gone = [&letter](const runtime::Address& from) { return from == letter.from; };
   parts_.dispatcher.drop_gets(is_gone);
   purge_replies_.drop_if(is_gone);
-  if (ChannelLink* link = core.links.find(letter.from)) forget({&link, 1});
+  if (ChannelLink* link = core.links.find(letter.from)) forget({&link, 1}, true);
   if (!letter.wants_notice) return;
   core.shard.post(core.address, letter.notify, std::make_unique<ChannelForgotten>(letter));
 }
@@ -240,12 +250,19 @@ void QueueProcess::peer_down(runtime::NodeId peer) {
   purge_replies_.drop_if(is_gone);
   parts_.backing.peer_down(peer);
   const std::vector<ChannelLink*> channels = parts_.core.links.of_node(peer);
-  if (!channels.empty()) forget(channels);
+  if (!channels.empty()) forget(channels, false);
 }
 
-void QueueProcess::forget(std::span<ChannelLink* const> channels) {
-  if (parts_.dispatcher.forget(channels)) consumer_left();
+void QueueProcess::forget(std::span<ChannelLink* const> channels, bool may_claim) {
+  const bool was_requeueing = parts_.dispatcher.is_requeueing();
+  if (parts_.dispatcher.forget(channels, may_claim)) consumer_left();
   parts_.dispatcher.settled();
+  if (was_requeueing && !parts_.dispatcher.is_requeueing()) requeues_done();
+}
+
+void QueueProcess::requeues_done() {
+  resume();
+  receive_deferred();
 }
 
 // --- statistics ---------------------------------------------------------------------------------
@@ -454,6 +471,7 @@ void QueueProcess::removed() {
 // --- turns, and the events of the store ---------------------------------------------------------
 
 void QueueProcess::turn_end() noexcept {
+  if (parts_.dispatcher.continue_requeues()) requeues_done();
   parts_.dropper.end_turn();
   if (withdrawals_ != nullptr) withdrawals_->resume();
   if (store() != nullptr) store()->end_turn();

@@ -91,6 +91,7 @@ class QueueProcess final : public QueueActor,
   void handle(const Delete& letter);
   void handle(const ChannelGone& letter);
   void receive_deferred();
+  void requeues_done();
   void make_browser();
 
   // --- the queue as a whole ---
@@ -98,7 +99,7 @@ class QueueProcess final : public QueueActor,
   void take_restored(store::RestoredQueue& restored);
   void note_use();
   // The channels, none twice, have ended.
-  void forget(std::span<ChannelLink* const> channels);
+  void forget(std::span<ChannelLink* const> channels, bool may_claim);
   void consumer_left();
   // False: it must stay for now.
   bool expire();

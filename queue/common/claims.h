@@ -10,6 +10,9 @@
 
 namespace ringtail::queue {
 
+// RC4. A session keeps at most so many requeues of a queue to repeat them to the next master.
+inline constexpr std::size_t kClaimedRequeuesMax = 65536;
+
 // The values travel between nodes.
 enum class Settlement : std::uint8_t {
   kAccept,

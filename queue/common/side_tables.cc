@@ -8,6 +8,17 @@
 
 namespace ringtail::queue {
 
+namespace {
+
+// Large requeues and acknowledgements work at the ends of the map, where no search is needed.
+template <typename Map>
+auto first_row_from(Map& rows, const typename Map::key_type& key) {
+  if (rows.empty() || rows.rbegin()->first < key) return rows.end();
+  return rows.begin()->first < key ? rows.lower_bound(key) : rows.begin();
+}
+
+}  // namespace
+
 void put_side_row(store::ByteBuffer& out, const SideRow& row) {
   out.put(static_cast<std::uint8_t>(row.table));
   put_untagged_row(out, row);
@@ -46,8 +57,9 @@ std::size_t SideTables::bytes_of(const SideRow& row) {
 }
 
 const SideRow* SideTables::find(SideTable table, Position position) const {
-  const auto found = rows_.find({store::number_of(position), table});
-  return found == rows_.end() ? nullptr : &found->second;
+  const Key key{store::number_of(position), table};
+  const auto found = first_row_from(rows_, key);
+  return found == rows_.end() || found->first != key ? nullptr : &found->second;
 }
 
 std::uint64_t SideTables::first_window_number() const {
@@ -108,7 +120,7 @@ std::uint64_t SideTables::visit_range(std::uint64_t first, std::uint64_t end, st
 }
 
 void SideTables::messages_removed(std::uint64_t first, std::uint64_t last) {
-  auto at = rows_.lower_bound({first, SideTable::kAnnotations});
+  auto at = first_row_from(rows_, {first, SideTable::kAnnotations});
   while (at != rows_.end() && at->first.first <= last) at = erase(rows_, at);
 }
 

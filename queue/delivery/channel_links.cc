@@ -26,10 +26,10 @@ std::vector<ChannelLink*> ChannelLinks::of_node(runtime::NodeId node) {
   return found;
 }
 
-void ChannelLinks::erase(ChannelLink& link) {
+ChannelLinks::Detached ChannelLinks::detach(ChannelLink& link) {
   if (link.is_linked()) unflushed_.erase(unflushed_.iterator_to(link));
   if (last_ == &link) last_ = nullptr;
-  links_.erase(links_.find(link.address));
+  return links_.extract(links_.find(link.address));
 }
 
 void ChannelLinks::clear() {

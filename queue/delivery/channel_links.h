@@ -16,6 +16,8 @@ namespace ringtail::queue {
 
 class ChannelLinks {
  public:
+  using Detached = std::map<runtime::Address, ChannelLink>::node_type;
+
   // `turn` must call flush_all().
   ChannelLinks(runtime::Shard& shard, const runtime::Address& queue, runtime::TurnTask& turn)
       : shard_(shard), queue_(queue), turn_(turn) {}
@@ -26,7 +28,9 @@ class ChannelLinks {
   }
   ChannelLink& find_or_add(const runtime::Address& channel);
   std::vector<ChannelLink*> of_node(runtime::NodeId node);
-  void erase(ChannelLink& link);
+  // Removes the link, which keeps its place in memory for as long as the result lives.
+  Detached detach(ChannelLink& link);
+  void erase(ChannelLink& link) { detach(link); }
   void clear();
   auto begin() { return links_.begin(); }
   auto end() { return links_.end(); }
