@@ -63,6 +63,11 @@ def test_a_wrong_cookie_is_named_and_force_boot_is_not(cluster):
         cluster.await_log(3, 'another cookie')
         status = cluster.ctl(3, 'status', code=69, local=True)
         assert "to accept this node's cookie" in status
+        assert 'the cookies differ' in cluster.ctl(3, 'cookie_status', code=69, local=True)
+        waited = cluster.ctl(3, 'await_startup', '-t', str(int(cluster.slow)), code=75, local=True)
+        warning, error = waited.split('Error:')
+        assert 'same cookie file' in warning and 'same cookie file' in error
+        assert 'its cookie differs' in cluster.ctl(1, 'cookie_status')
         assert 'force_boot' not in status + cluster.log(3)
         cluster.kill(3)
 

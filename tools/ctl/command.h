@@ -117,6 +117,8 @@ class Context {
   std::string node_;
 };
 
+// If `reply` says that the node is starting: for which nodes it waits, and why. Otherwise empty.
+std::string awaited_by_start(Context& context, const Reply& reply);
 // For one who waits, too: why the last answer was none, or no good one.
 void note_failure(const runtime::Result<Reply>& reply, std::string& last);
 

@@ -134,7 +134,9 @@ int Context::refused(const Reply& reply) {
                             api.where(), reply.reason()));
   }
   if (reply.status == 503 && reply.reason().ends_with("start_app")) return needs_app_running();
-  return fail(kExitUnavailable, reply.reason());
+  const std::string awaited = awaited_by_start(*this, reply);
+  return fail(kExitUnavailable,
+              reply.reason() + (awaited.empty() ? "" : ", and waits for " + awaited));
 }
 
 int Context::print(const Table& table) {
@@ -263,6 +265,15 @@ bool Context::is_final(const runtime::Result<Reply>& reply, int& code) {
   if (reply.ok() || reply.status().code() != runtime::Code::kInvalid) return false;
   code = fail(reply.status());
   return true;
+}
+
+std::string awaited_by_start(Context& context, const Reply& reply) {
+  if (reply.status != 503 || !reply.reason().ends_with("app is starting")) return {};
+  const auto app = context.api.call({"GET", "app"});
+  if (!app.ok() || !app.value().good()) return {};
+  const Json answer = app.value().json();
+  const Json& awaited = field(answer, "awaited");
+  return awaited.is_string() ? awaited.get<std::string>() : std::string();
 }
 
 void note_failure(const runtime::Result<Reply>& reply, std::string& last) {

@@ -34,6 +34,8 @@ int await_drained(Context& context, Json state) {
                 << " connections were closed with acknowledgements or confirms outstanding.\n";
   }
   const std::string led = cell_text(field(state, "queues_led"));
+  context.banner_of_node("Node ",
+                         " is drained. It stays in maintenance mode until revive or a restart.");
   if (led == "0") return context.done();
   return context.done(fmt::format(
       "The node still leads {} mirrored queues: no other node in service has a synchronised mirror",

@@ -148,7 +148,8 @@ TEST_CASE("a node is taken out of service, and back") {
   CHECK(drained.code == kExitOk);
   CHECK(drained.out ==
         "Will put node a@h into maintenance mode. The node will no longer serve any client "
-        "traffic!\n");
+        "traffic!\n"
+        "Node a@h is drained. It stays in maintenance mode until revive or a restart.\n");
   CHECK(run(api, {"revive"}).out ==
         "Will put node a@h back into regular operating mode. The node will again serve client "
         "traffic "

@@ -43,7 +43,8 @@ const char* rotation_advice(const Json& state) {
     return "All nodes use the same cookie. Remove the previous cookie, and restart each node that "
            "still accepts it.";
   }
-  return "A node is down, unreachable or older than 0.4.0. Keep any previous cookie.";
+  return "A node is down, unreachable or older than 0.4.0, or its cookie differs: run "
+         "cookie_status on that node to see which. Keep any previous cookie.";
 }
 
 int cookie_status(Context& context) {

@@ -2,6 +2,8 @@
 #include <fmt/format.h>
 
 #include <array>
+#include <ostream>
+#include <utility>
 
 #include "broker/runtime/os/process.h"
 #include "broker/runtime/text/parse_number.h"
@@ -34,6 +36,8 @@ runtime::Result<int> pid_in_file(const std::string& path) {
 // Prints errors only.
 int await_serving(Context& context, int pid) {
   std::string last;
+  std::string awaited;
+  bool warned = false;
   int code = kExitOk;
   do {
     if (pid != kNoProcess && !runtime::process_runs(pid)) {
@@ -43,8 +47,17 @@ int await_serving(Context& context, int pid) {
     if (reply.ok() && reply.value().good()) return kExitOk;
     if (context.is_final(reply, code)) return code;
     note_failure(reply, last);
+    if (!reply.ok()) continue;
+    if (std::string now = awaited_by_start(context, reply.value()); !now.empty())
+      awaited = std::move(now);
+    // Waiting does not fix this, so the operator hears of it before the time is up.
+    if (!warned && !context.json() && awaited.find("cookies differ") != std::string::npos) {
+      context.err << "Warning: the node waits for " << awaited << '\n' << std::flush;
+      warned = true;
+    }
   } while (context.api.pause());
-  return context.fail(kExitTimeout, last);
+  const bool explains = !awaited.empty() && last.ends_with("is starting");
+  return context.fail(kExitTimeout, explains ? last + ", and waits for " + awaited : last);
 }
 
 int await_startup(Context& context) {
