@@ -30,6 +30,7 @@ class Burst {
     total_ += events;
     last_ms_ = now_ms;
   }
+  std::uint64_t total() const { return total_; }
   std::uint64_t last_ms() const { return last_ms_; }
   Summary summary(std::uint64_t now_ms) const {
     if (total_ == 0) return {};

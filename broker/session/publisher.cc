@@ -690,6 +690,7 @@ void Publisher::settled(queue::Settled& letter) {
     return queues_.reopen(*link);
   }
   rejected_ = rejected_ || rejects;
+  if (rejects) context_.events.on_rejection();
   if (!link->confirm_sequences.empty()) queues_.schedule_flush();
   // A former master may mention numbers that have been settled since.
   auto rejected =

@@ -30,6 +30,8 @@ class SessionEvents {
                              std::span<const queue::Delivery> deliveries, DeliveryId first) = 0;
   // With `multiple`, it also covers all earlier publishes that have not been reported.
   virtual void on_confirm(PublishId id, bool multiple, bool accepted) = 0;
+  // A queue has rejected a publish, which may be one without a confirm.
+  virtual void on_rejection() {}
   // A mandatory message reached no queue. Its confirm follows.
   virtual void on_unroutable(const queue::Message& message) = 0;
   // Its queue was deleted or lost, or failed over and the consumer asked to be cancelled.

@@ -96,6 +96,8 @@ struct FlowFacts {
   std::array<runtime::Burst::Summary, kDeathReasons> discarded = {};
   // Messages that a stream's retention removed before a consumer got them, once per consumer.
   runtime::Burst::Summary overtaken = {};
+  // Offsets and publishes that a stream refused because it had no room for their names.
+  runtime::Burst::Summary refused_names = {};
   runtime::Burst::Summary looping = {};  // requeues of messages beyond kLoopRequeues
   BacklogGrowth growth = {};
   std::vector<BlockedTarget> blocked_targets;

@@ -181,9 +181,9 @@ bool Master::append(const Message& message, bool is_restored) {
   const bool is_offset = batch->kind == StreamBatch::Kind::kOffset;
   if (!is_restored &&
       !names_.admits(sealer, is_offset ? Names::kOffsets : Names::kPublishers, batch->name)) {
-    ++refused_names_;
-    // StoreOffset has no response, and a rejection would end its connection's use of the stream.
-    return is_offset;
+    refused_names_.add(own_.now_ms());
+    // A session of an earlier release would not tell its client, and lose all later offsets too.
+    return is_offset && own_.services.view.feature_level() < runtime::kDeliverySafetyLevel;
   }
   std::string joined;
   Octets body;
@@ -346,7 +346,8 @@ void Master::begin_turn_end() {
 
 void Master::warn_of_limits() {
   const std::uint64_t evicted = writer_.sealer().evicted_names() - reported_evictions_;
-  if ((evicted == 0 && refused_names_ == 0 && !readers_.is_over_budget()) || !may_warn()) return;
+  const std::uint64_t refused = refused_names_.total() - reported_refusals_;
+  if ((evicted == 0 && refused == 0 && !readers_.is_over_budget()) || !may_warn()) return;
   const auto warn = [this](const std::string& what) {
     runtime::log(runtime::LogLevel::kWarning, "stream", "stream '{}' in vhost '{}' {}",
                  own_.record->name, own_.record->vhost, what);
@@ -357,12 +358,12 @@ void Master::warn_of_limits() {
                     "because each kind is limited to {} bytes",
                     evicted, kNameTableBytesMax));
   }
-  if (refused_names_ != 0) {
+  if (refused != 0) {
     warn(
         fmt::format("has refused {} offsets or publishes under new names: it has used its share of "
                     "the node's {} bytes for names, of which {} are in use. Delete unused offsets "
                     "or streams, or raise the memory high watermark",
-                    refused_names_, names_.pool().limit(), names_.pool().used()));
+                    refused, names_.pool().limit(), names_.pool().used()));
   }
   if (readers_.is_over_budget()) {
     warn(
@@ -370,7 +371,7 @@ void Master::warn_of_limits() {
         "too much memory. It continues when it acknowledges some");
   }
   reported_evictions_ += evicted;
-  refused_names_ = 0;
+  reported_refusals_ += refused;
 }
 
 bool Master::may_warn() {
@@ -503,6 +504,7 @@ FlowFacts Master::flow_facts() const {
   facts.damaged = !log_.damage().ok() || !log_.failure().ok();
   facts.replicas = own_.replica_lags();
   facts.stream = status(true);
+  facts.refused_names = refused_names_.summary(own_.now_ms());
   facts.overtaken = readers_.overtaken().summary(own_.now_ms());
   return facts;
 }

@@ -87,7 +87,8 @@ class Master {
   Retention retention_;
   std::uint64_t last_segment_ = 0;  // the position of the last one that retention has seen
   std::uint64_t reported_evictions_ = 0;
-  std::uint64_t refused_names_ = 0;  // since the last warning
+  runtime::Burst refused_names_;
+  std::uint64_t reported_refusals_ = 0;
   // A later publish of these channels would make the next master take the refused one for a
   // duplicate.
   std::set<runtime::Address> refused_channels_;

@@ -22,9 +22,11 @@ TEST_CASE(
   StreamStage stream;
   pools(stream, 1).set_watermark(kWatermark);
   pools(stream, 2).set_watermark(1000);
+  StreamSession greedy(stream.world);
   for (std::uint64_t number = 0; number < 1000; ++number) {
-    stream.publisher.publish("store", make_offset_store(std::to_string(number), number));
+    greedy.publish("store", make_offset_store(std::to_string(number), number));
   }
+  stream.world.settle();
   stream.publisher.publish("store", make_offset_store("0", 77));
   const std::vector<NamedNumber> kept = stream.publisher.ask({What::kDetails}).offsets;
   REQUIRE(kept.size() > 100);
@@ -33,7 +35,10 @@ TEST_CASE(
   CHECK(pools(stream, 2).stream_names.used() == pools(stream, 1).stream_names.used());
 
   stream.read_from(2);
-  stream.publisher.publish("store", make_offset_store("new", 1));
+  StreamSession late(stream.world);
+  late.publish("store", make_offset_store("new", 1));
+  stream.world.settle();
+  CHECK(late.rejected == std::vector<std::string>{"store"});
   CHECK(stream.publisher.ask({What::kDetails}).offsets == kept);
   stream.publisher.publish("store", make_offset_store("1", 78));
   CHECK(stream.publisher.ask({What::kOffset, "1"}).value == 78);
@@ -62,6 +67,18 @@ TEST_CASE(
   CHECK(greedy.confirmed == std::vector<std::string>{"2"});
   CHECK(greedy.rejected == std::vector<std::string>{"3", "later"});
   CHECK(stream.read() == std::vector<std::string>{"1", "2", "4"});
+}
+
+TEST_CASE("below level 10 a refused offset does not end its channel's publishes") {
+  StreamStage stream(StreamStage::one_replica(), 1, StreamStage::small_segments(),
+                     runtime::kDeliverySafetyLevel - 1);
+  stream.publisher.publish("old", make_offset_store("old", 1));
+  stream.world.settle();
+  pools(stream, 1).stream_names.set_limit(0);
+  stream.publisher.publish("new", make_offset_store("new", 1));
+  stream.publisher.publish("old", make_offset_store("old", 2));
+  CHECK(stream.publisher.ask({What::kDetails}).offsets == std::vector<NamedNumber>{{"old", 2}});
+  CHECK(stream.publisher.rejected.empty());
 }
 
 TEST_CASE("a stream that replaces its oldest names needs no room for new ones") {

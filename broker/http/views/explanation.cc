@@ -18,14 +18,24 @@ using queue::BlockedTarget;
 using queue::ConsumerStats;
 using queue::HolderState;
 
-constexpr std::array<std::string_view, 35> kCauseNames = {
-    "needs_promotion",  "down",           "no_majority",     "damaged",     "below_minimum",
-    "confirms_waiting", "alarm",          "publishers_held", "paused",      "keys_full",
-    "rejecting",        "discarding",     "retention",       "dropping",    "dead_letter_target",
-    "requeued",         "held",           "not_reading",     "no_credit",   "single_active",
-    "no_consumer",      "not_delivering", "retry_limit",     "growing",     "no_room",
-    "look_ahead",       "retrying",       "groups_blocked",  "ok",          "auto_ack",
-    "duplicates",       "arguments",      "replica_down",    "replica_lag", "incomplete"};
+constexpr std::array<std::string_view, 36> kCauseNames = {"needs_promotion", "down",
+                                                          "no_majority",     "damaged",
+                                                          "below_minimum",   "confirms_waiting",
+                                                          "alarm",           "publishers_held",
+                                                          "paused",          "keys_full",
+                                                          "names_full",      "rejecting",
+                                                          "discarding",      "retention",
+                                                          "dropping",        "dead_letter_target",
+                                                          "requeued",        "held",
+                                                          "not_reading",     "no_credit",
+                                                          "single_active",   "no_consumer",
+                                                          "not_delivering",  "retry_limit",
+                                                          "growing",         "no_room",
+                                                          "look_ahead",      "retrying",
+                                                          "groups_blocked",  "ok",
+                                                          "auto_ack",        "duplicates",
+                                                          "arguments",       "replica_down",
+                                                          "replica_lag",     "incomplete"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kIncomplete) + 1);
 
 // A confirm is slow after `stalled_after_ms`, but within these bounds.
@@ -582,6 +592,7 @@ class Explainer {
   // problem of the stream, until retention overtakes the consumer.
   void explain_stream() {
     const bool troubled = has_problem();
+    if (auto full = finding_of_names(flow_.refused_names)) findings_.push_back(std::move(*full));
     if (auto loss = finding_of_retention(flow_.overtaken)) findings_.push_back(std::move(*loss));
     if (troubled) return;
     add(Cause::kOk, false,

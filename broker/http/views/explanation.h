@@ -28,6 +28,7 @@ enum class Cause : std::uint8_t {
   kPublishersHeld,
   kPaused,
   kKeysFull,
+  kNamesFull,
   kRejecting,
   kDiscarding,
   kRetention,

@@ -122,6 +122,17 @@ std::optional<Finding> finding_of_retention(const runtime::Burst::Summary& overt
                  problem ? "Consume faster, or raise max-age and max-length-bytes." : ""};
 }
 
+std::optional<Finding> finding_of_names(const runtime::Burst::Summary& refused) {
+  if (refused.total == 0) return std::nullopt;
+  const bool problem = refused.count > 0;
+  const std::string when =
+      problem ? in_the_last(refused) : fmt::format("until {} ago", time_span(refused.last_ms_ago));
+  return Finding{Cause::kNamesFull, problem,
+                 fmt::format("The stream had no room for {} of stored offsets or publishers {}.",
+                             quantity(problem ? refused.count : refused.total, "new name"), when),
+                 problem ? "Delete unused offsets or streams, or raise the memory watermark." : ""};
+}
+
 std::optional<Finding> finding_of_loop(const runtime::Burst::Summary& looping, bool retries) {
   if (!is_ongoing(looping) || looping.count < queue::kLoopRequeues) return std::nullopt;
   return Finding{
@@ -148,7 +159,7 @@ std::optional<Finding> finding_of_growth(const queue::BacklogGrowth& growth,
 }
 
 bool may_have_incident(const queue::FlowFacts& flow, std::uint64_t problem_after_ms) {
-  return flow.overtaken.count > 0 || is_ongoing(flow.looping) ||
+  return flow.overtaken.count > 0 || flow.refused_names.count > 0 || is_ongoing(flow.looping) ||
          flow.growth.duration_ms >= std::max<std::uint64_t>(problem_after_ms, 1) ||
          std::ranges::any_of(flow.discarded, [](const auto& burst) { return burst.count > 0; });
 }

@@ -24,12 +24,13 @@ std::string hold_summary(const HoldFacts& facts);
 void add_discard_findings(const queue::FlowFacts& flow, bool expiry_is_normal,
                           std::vector<Finding>& findings);
 std::optional<Finding> finding_of_retention(const runtime::Burst::Summary& overtaken);
+std::optional<Finding> finding_of_names(const runtime::Burst::Summary& refused);
 // A loop that waits between its `retries` is only noted.
 std::optional<Finding> finding_of_loop(const runtime::Burst::Summary& looping, bool retries);
 std::optional<Finding> finding_of_growth(const queue::BacklogGrowth& growth,
                                          std::uint64_t problem_after_ms);
 
-// False: none of the last four functions finds a problem.
+// False: none of the last five functions finds a problem.
 bool may_have_incident(const queue::FlowFacts& flow, std::uint64_t problem_after_ms);
 
 }  // namespace ringtail::broker::http

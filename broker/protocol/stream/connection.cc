@@ -172,7 +172,7 @@ void StreamProtocolConnection::do_work() {
 void StreamProtocolConnection::on_stream_lost(StreamSession& session) {
   publishers_.on_stream_lost(session);
   subscriptions_.on_stream_lost(session);
-  if (session.users == 0) return;
+  if (!session.is_in_use()) return;
   send(stream::Writer::command(stream::Key::kMetadataUpdate)
            .code(stream::Code::kStreamUnavailable)
            .string(session.stream()->name));

@@ -46,7 +46,7 @@ void store_stream_offset(StreamClient& client, const stream::Command& command) {
   if (command.name.empty() || command.name.size() > queue::kStreamNameMax) {
     client.refuse(stream::Code::kPreconditionFailed, "its name must have 1 to 255 bytes");
   } else if (StreamSession* const session = client.session_for(source.record())) {
-    StreamAccess(session->session()).store_offset(source, command.name, command.offset.value);
+    session->store_offset(source, command.name, command.offset.value);
     client.answer();
   }
 }

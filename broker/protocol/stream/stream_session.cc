@@ -40,6 +40,20 @@ bool StreamSession::may_publish() {
   return !failure_;
 }
 
+void StreamSession::store_offset(const ReadableQueue& stream, std::string_view name,
+                                 std::uint64_t offset) {
+  stores_offsets_ = true;
+  StreamAccess(session_).store_offset(stream, name, offset);
+}
+
+// StoreOffset has no response, so only the end of the session can tell the client.
+void StreamSession::on_rejection() {
+  if (!stores_offsets_) return;
+  may_have_lost_offset_ = true;
+  fail(stream::Code::kStreamUnavailable,
+       fmt::format("stream '{}' has refused an offset or messages", stream_->name));
+}
+
 void StreamSession::on_confirm(PublishId id, bool /*multiple*/, bool accepted) {
   if (accepted) return client_.on_confirmed(*this, std::min(id, first_rejected_ - 1));
   first_rejected_ = std::min(first_rejected_, id);

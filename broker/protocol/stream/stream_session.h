@@ -42,6 +42,9 @@ class StreamSession final : private SessionEvents {
   std::optional<stream::Code> failure() const { return failure_; }
   // False: it has failed, because an earlier publish was rejected.
   bool may_publish();
+  void store_offset(const ReadableQueue& stream, std::string_view name, std::uint64_t offset);
+  // Whether its client must get a MetadataUpdate when it has failed.
+  bool is_in_use() const { return users > 0 || may_have_lost_offset_; }
 
   UnconfirmedFrames unconfirmed;
   std::uint32_t users = 0;  // publishers and subscriptions
@@ -53,6 +56,7 @@ class StreamSession final : private SessionEvents {
   void on_deliveries(std::string_view tag, std::span<const queue::Delivery> deliveries,
                      DeliveryId first) override;
   void on_confirm(PublishId id, bool multiple, bool accepted) override;
+  void on_rejection() override;
   void on_unroutable(const queue::Message& /*message*/) override {}
   void on_consumer_cancelled(std::string_view tag) override;
   void on_consumer_activity(std::string_view tag, bool active) override;
@@ -66,6 +70,8 @@ class StreamSession final : private SessionEvents {
   std::optional<StreamDeletionWatch::Entry> watch_;
   std::optional<stream::Code> failure_;
   PublishId first_rejected_ = UINT64_MAX;
+  bool stores_offsets_ = false;
+  bool may_have_lost_offset_ = false;
 };
 
 }  // namespace ringtail::broker

@@ -4,6 +4,7 @@ import { stuckQueues } from './flow_troubles.js';
 const CAUSE_LABELS = {
   confirms_waiting: 'confirms wait',
   keys_full: 'out of keys',
+  names_full: 'out of names',
   discarding: 'discarding messages',
   retention: 'consumer lost messages',
   dropping: 'dropping messages',
