@@ -280,7 +280,7 @@ MUTANTS = [
     Mutant('leads-while-others-vote', 'MR12 4a.3', VIEWS,
            '«!view.elects» && view.marked', 'true', SIM, of('mr12_')),
     Mutant('most-does-not-count', 'MR12 4a.3', VIEWS,
-           'if («member.length > view.members[best].length») best = at;', 'false', SIM,
+           'if («rank(member) > rank(view.members[best])») best = at;', 'false', SIM,
            of('mr12_')),
     Mutant('unsynced-may-lead', '4a.3 4a.9', VIEWS,
            'if («!member.in_sync || member.ended») continue;\n      if (closed_too', 'member.ended',

@@ -151,7 +151,7 @@ bool ViewRules::offers_are_in(const QueueView& view, bool of_down_nodes_too) con
   });
 }
 
-// Whose node has gone again answers no more. Who leads now stays where nobody has more.
+// A member whose node is down again cannot win. The provisional master wins a complete tie.
 void ViewRules::end_election(QueueView& view) const {
   const auto offers = std::count_if(view.members.begin(), view.members.end(),
                                     [](const QueueMember& one) { return one.length != 0; });
@@ -162,11 +162,17 @@ void ViewRules::end_election(QueueView& view) const {
     end_in_sync_members(view);
     return mark(view);
   }
+  // Of equally long replicas, the one that was in sync last knows of the most removals.
+  const auto rank = [&](const QueueMember& one) {
+    const FormerReplica* const former = view.former_on(one.node);
+    const bool breaks_ties = level_ >= runtime::kDeliverySafetyLevel && one.length != 0;
+    return std::pair(one.length, breaks_ties && former != nullptr ? former->left : 0);
+  };
   std::size_t best = 0;
   for (std::size_t at = 1; at < view.members.size(); ++at) {
     const QueueMember& member = view.members[at];
     if (!node(member.node).up) continue;
-    if (member.length > view.members[best].length) best = at;
+    if (rank(member) > rank(view.members[best])) best = at;
   }
   // MR17. The winner's record ends here, so its offer counts as the report that it still owes.
   FormerReplica* const winner = former_on(view, view.members[best].node);

@@ -207,5 +207,19 @@ TEST_CASE("stale master: the stored form of the comparison's state does not chan
   CHECK(queue.view->loss.earlier().acknowledged);
 }
 
+TEST_CASE_FIXTURE(SoleMaster, "stale master: of two equally long replicas the last master wins") {
+  view.revision += 10;
+  stop(kA);
+  view.revision += 10;
+  restart(kC);
+  restart(kB);
+  REQUIRE(master() == kB);
+  restart(kA);
+  offer(kB, 29);
+  offer(kA, 29);
+  REQUIRE_FALSE(view.elects);
+  CHECK(master() == kA);
+}
+
 }  // namespace
 }  // namespace ringtail::cluster::metadata::stale_master_test
