@@ -19,8 +19,13 @@ namespace ringtail::runtime {
 // One shard's view of the node's budget for one kind of state. Outlives its accounts.
 class MemoryPool {
  public:
+  // Whether the pool adds its bytes to the MemoryGauge, or they are counted where they are
+  // allocated.
+  enum class Gauged : std::uint8_t { kByPool, kElsewhere };
+
   // `tally` outlives it. Null: the node has no other shards.
-  MemoryPool(ShardTally* tally, ShardId shard) : tally_(tally), shard_(shard) {}
+  MemoryPool(ShardTally* tally, ShardId shard, Gauged gauged = Gauged::kByPool)
+      : tally_(tally), shard_(shard), feeds_gauge_(gauged == Gauged::kByPool) {}
   MemoryPool(const MemoryPool&) = delete;
   MemoryPool& operator=(const MemoryPool&) = delete;
 
@@ -45,6 +50,7 @@ class MemoryPool {
   void replace(std::uint64_t before, std::uint64_t after) {
     own_ = own_ - before + after;
     if (tally_ != nullptr) tally_->set(shard_, own_);
+    if (!feeds_gauge_) return;
     const std::uint64_t part = limit_ / (tally_ == nullptr ? 1 : tally_->shards());
     const std::uint64_t gauged = own_ <= part || used() <= limit_ ? own_ : part;
     MemoryGauge::add(static_cast<std::int64_t>(gauged) - static_cast<std::int64_t>(gauged_));
@@ -53,13 +59,14 @@ class MemoryPool {
 
   ShardTally* const tally_;
   const ShardId shard_;
+  const bool feeds_gauge_;
   std::uint64_t limit_ = UINT64_MAX;
   std::uint64_t own_ = 0;
   std::uint64_t gauged_ = 0;
   Vhosts vhosts_;
 };
 
-// What one owner has of a pool. It counts towards the memory alarm until the account is destroyed.
+// What one owner has of a pool, until the account is destroyed.
 class MemoryAccount {
  public:
   // An account may grow to this size while the pool has any room at all.
@@ -118,17 +125,23 @@ class MemoryAccount {
 
 // What all shards of a node have charged. Thread-safe.
 struct PoolTallies {
-  explicit PoolTallies(std::size_t shards) : stream_names(shards), stream_deliveries(shards) {}
+  explicit PoolTallies(std::size_t shards)
+      : stream_names(shards), stream_deliveries(shards), queue_deliveries(shards), output(shards) {}
   ShardTally stream_names;
   ShardTally stream_deliveries;
+  ShardTally queue_deliveries;
+  ShardTally output;
 };
 
-// The pools of one shard. They have no limits until set_watermark() is called.
+// The pools of one shard. They have no limits until those are set.
 struct MemoryPools {
   // `node` outlives it. Null: the node has no other shards.
   MemoryPools(PoolTallies* node, ShardId shard)
       : stream_names(node == nullptr ? nullptr : &node->stream_names, shard),
-        stream_deliveries(node == nullptr ? nullptr : &node->stream_deliveries, shard) {}
+        stream_deliveries(node == nullptr ? nullptr : &node->stream_deliveries, shard),
+        queue_deliveries(node == nullptr ? nullptr : &node->queue_deliveries, shard,
+                         MemoryPool::Gauged::kElsewhere),
+        output(node == nullptr ? nullptr : &node->output, shard, MemoryPool::Gauged::kElsewhere) {}
 
   void set_watermark(std::uint64_t bytes) {
     stream_names.set_limit(bytes / 4);
@@ -137,6 +150,8 @@ struct MemoryPools {
 
   MemoryPool stream_names;       // stored offsets and named publishers
   MemoryPool stream_deliveries;  // the bookkeeping of unsettled deliveries
+  MemoryPool queue_deliveries;   // the same of queues, and of their requeued messages
+  MemoryPool output;             // what connections with consumers have not written
 };
 
 }  // namespace ringtail::runtime

@@ -8,6 +8,7 @@
 #include "broker/auth/authenticator.h"
 #include "broker/auth/login_attempts.h"
 #include "broker/queue_client/queue_client.h"
+#include "broker/runtime/memory_account.h"
 #include "broker/session/alarms.h"
 #include "broker/session/connection/body_turns.h"
 #include "broker/session/connection/connection_budget.h"
@@ -27,6 +28,7 @@ struct SessionServices : TopologyServices {
   BodyTurns& body_turns;
   ConnectionSet& connections;
   ConnectionBudget& connection_budget;
+  runtime::MemoryPool& output_pool;
   LoginAttempts& login_attempts;
   ReplyRouter& replies;
   Tracer& tracer;

@@ -127,6 +127,7 @@ struct BrokerShard::Parts {
   TopologyServices topology_services(Protocol protocol = Protocol::kAmqp091);
   SessionServices session_services(Protocol protocol);
   void set_watermark(std::uint64_t watermark);
+  void limit_consumers(std::uint64_t watermark);
   void propose(Command command, std::function<void(const CommandResult&)> done,
                bool patient = false);
   void alarm_changed();
@@ -252,6 +253,7 @@ SessionServices BrokerShard::Parts::session_services(Protocol protocol) {
           body_turns,
           connections,
           connection_budget,
+          stores.memory().pools().output,
           login_attempts.at(index_of(protocol)),
           replies,
           tracer,
@@ -267,9 +269,20 @@ void BrokerShard::Parts::set_watermark(std::uint64_t watermark) {
       std::max(std::max(watermark, config.memory_high_watermark) / 2, kBudgetMinBytes);
   definitions->set_limit(limit);
   connection_budget.set_limit(limit);
+  limit_consumers(watermark);
   if (hold_monitor != nullptr) {
     hold_monitor->set_memory_budget(std::max(watermark, config.memory_high_watermark) / 2);
   }
+}
+
+// An alarm stops only publishers, so the budgets of consumers shrink while it lasts.
+void BrokerShard::Parts::limit_consumers(std::uint64_t watermark) {
+  constexpr std::uint64_t kWatermarkMinBytes = std::uint64_t{128} * 1024 * 1024;
+  const std::uint64_t bytes =
+      std::max({watermark, config.memory_high_watermark, kWatermarkMinBytes}) /
+      (alarms.memory() ? 4 : 1);
+  stores.memory().pools().queue_deliveries.set_limit(bytes / 2);
+  stores.memory().pools().output.set_limit(bytes / 4);
 }
 
 void BrokerShard::Parts::propose(Command command, std::function<void(const CommandResult&)> done,
@@ -289,6 +302,7 @@ void BrokerShard::Parts::propose(Command command, std::function<void(const Comma
 }
 
 void BrokerShard::Parts::alarm_changed() {
+  limit_consumers(alarms.memory_limit());
   connections.for_each([](ClientConnection& one) { one.alarm_changed(); });
   publish_alarm("memory", alarms.memory(), memory_alarm_published);
   publish_alarm("disk", alarms.disk(), disk_alarm_published);

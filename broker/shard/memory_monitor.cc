@@ -92,6 +92,11 @@ void MemoryMonitor::trim(std::uint64_t used) {
     trim_next();
     return;
   }
+  // Near the watermark, what the allocator keeps would come on top of it.
+  if (!quiet && peak_ > limit_ / 4 * 3 && peak_ >= used + runtime::kTrimBytes / 8) {
+    trims_left_ = kTrims;
+    return begin_trim();
+  }
   // Much has gone, or most of what there was: the rest of a queue that is freed slowly, say.
   const bool much = peak_ >= used + runtime::kTrimBytes;
   const bool most = peak_ >= used + runtime::kTrimBytes / 8 && used < peak_ / 2;
@@ -101,8 +106,12 @@ void MemoryMonitor::trim(std::uint64_t used) {
     return;
   }
   --trims_left_;
+  begin_trim();
+}
+
+void MemoryMonitor::begin_trim() {
   quiet_checks_ = 0;
-  peak_ = used;
+  peak_ = last_used_;
   trimming_ = true;
   next_to_trim_ = 0;
   runtime::set_release_at_once(true);

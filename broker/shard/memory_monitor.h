@@ -38,6 +38,7 @@ class MemoryMonitor {
   void post_to_all(MakeLetter make_letter);
   // Gives memory back to the kernel when much was freed and it has been quiet since.
   void trim(std::uint64_t used);
+  void begin_trim();
   void trim_next();
 
   bool alarm_ = false;

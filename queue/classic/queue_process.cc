@@ -31,8 +31,11 @@ std::uint64_t write_window_of(const QueueCore& core, std::uint64_t granted) {
   const bool drops = rules != nullptr && (rules->drops_head || rules->ttl_ms != Rules::kNone);
   if (!drops || !core.record->type().counts_deliveries) return granted;
   store::StoreShard* const stores = core.services.stores;
-  if (stores != nullptr && stores->memory().memory_is_short()) return granted;
-  return kBurstFactor * std::min<std::uint64_t>(granted, runtime::kDeliverWindowBytes);
+  const std::uint64_t burst = kBurstFactor * std::min(granted, runtime::kDeliverWindowBytes);
+  if (stores == nullptr) return burst;
+  // A backlog on the disk is no burst, and a stalled consumer would keep it in memory.
+  if (stores->memory().memory_is_short() || core.state.paged() > 0) return granted;
+  return std::max(granted, std::min(burst, stores->memory().bytes() / 4));
 }
 
 Status check_lanes(const store::RestoredQueue& restored, std::size_t lanes) {
@@ -474,6 +477,7 @@ void QueueProcess::turn_end() noexcept {
   if (parts_.dispatcher.continue_requeues()) requeues_done();
   parts_.dropper.end_turn();
   if (withdrawals_ != nullptr) withdrawals_->resume();
+  parts_.unacked_budget.review();
   if (store() != nullptr) store()->end_turn();
   if (parts_.core.services.stores != nullptr) page();
   parts_.core.links.flush_all();

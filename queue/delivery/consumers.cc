@@ -4,6 +4,7 @@
 
 #include "broker/runtime/check.h"
 #include "queue/delivery/channel_link.h"
+#include "queue/delivery/channel_links.h"
 
 namespace ringtail::queue {
 
@@ -33,6 +34,7 @@ void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive, s
   ++consumer.level_->consumers;
   ++count_;
   had_any_ = true;
+  set_unacked_max(consumer);
   if (exclusive) exclusive_ = &consumer;
   const bool is_taken =
       waiting_.contains({priority, rank}) || (active_ != nullptr && active_->age_ == rank);
@@ -46,6 +48,21 @@ void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive, s
   active_ == nullptr ? activate_next() : place(*active_);
 }
 
+void Consumers::set_unacked_max(Consumer& consumer) const {
+  const std::uint32_t own = consumer.unacked_limit_ == 0 ? UINT32_MAX : consumer.unacked_limit_;
+  consumer.unacked_max_ = rationed_ ? std::min(own, kRation) : own;
+}
+
+void Consumers::set_rationed(bool rationed, ChannelLinks& links) {
+  rationed_ = rationed;
+  for (auto& [address, link] : links) {
+    for (auto& [id, consumer] : link.consumers) {
+      set_unacked_max(*consumer);
+      place(*consumer);
+    }
+  }
+}
+
 HolderState Consumers::state_of(const Consumer& consumer) const {
   if (consumer.cancelled()) return HolderState::kCancelled;
   if (!is_active(consumer) || is_outranked(consumer)) return HolderState::kStandby;
@@ -53,8 +70,7 @@ HolderState Consumers::state_of(const Consumer& consumer) const {
   if (!consumer.written_messages_.open() || !consumer.written_bytes_.open()) {
     return HolderState::kNotReading;
   }
-  const bool at_own_prefetch =
-      consumer.unacked_limit_ != 0 && consumer.unacked_ >= consumer.unacked_limit_;
+  const bool at_own_prefetch = consumer.unacked_ >= consumer.unacked_max_;
   if (at_own_prefetch || consumer.paused_ || (!consumer.no_ack_ && !consumer.channel_has_room())) {
     return HolderState::kAtPrefetch;
   }
@@ -90,6 +106,7 @@ bool Consumers::credit(Consumer& consumer, const Credit& letter) {
   consumer.paused_ = letter.paused;
   consumer.delivery_limit_ = letter.delivery_limit;
   if (letter.prefetch && !consumer.no_ack_) consumer.unacked_limit_ = *letter.prefetch;
+  set_unacked_max(consumer);
   consumer.written_bytes_.set_limit(letter.window_bytes);
   // Never beyond what was sent, whatever another node says.
   consumer.written_messages_.settled(

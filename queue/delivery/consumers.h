@@ -24,6 +24,7 @@
 
 namespace ringtail::queue {
 
+class ChannelLinks;
 struct ChannelLink;
 struct PriorityLevel;
 
@@ -53,8 +54,7 @@ class Consumer : public boost::intrusive::list_base_hook<> {
   bool channel_has_room() const;
 
   [[gnu::always_inline]] bool can_take() const {
-    return !paused_ && (no_ack_ || channel_has_room()) &&
-           (unacked_limit_ == 0 || unacked_ < unacked_limit_) &&
+    return !paused_ && (no_ack_ || channel_has_room()) && unacked_ < unacked_max_ &&
            written_messages_.position() < delivery_limit_ && written_messages_.open() &&
            written_bytes_.open();
   }
@@ -68,7 +68,8 @@ class Consumer : public boost::intrusive::list_base_hook<> {
   std::uint32_t unacked_limit_;   // 0: none
   std::uint64_t delivery_limit_;  // total since Consume
   std::uint32_t unacked_ = 0;
-  std::uint64_t age_ = 0;  // rises with each consumer of the queue
+  std::uint32_t unacked_max_ = 0;  // the lower of its limit and the queue's ration
+  std::uint64_t age_ = 0;          // rises with each consumer of the queue
   runtime::Window written_messages_{runtime::kDeliverWindowMessages};
   runtime::Window written_bytes_;
   const std::string tag_;
@@ -95,6 +96,9 @@ struct PriorityOrder {
 // be removed before they are destroyed.
 class Consumers {
  public:
+  // The unacknowledged deliveries that each consumer may have while the queue is rationed.
+  static constexpr std::uint32_t kRation = 256;
+
   // `preempts`: while a consumer of a higher priority waits, the single active one gets no more
   // messages, and it gives way when it has settled those that it holds.
   explicit Consumers(bool single_active = false, bool preempts = false)
@@ -116,6 +120,10 @@ class Consumers {
   }
   // Cancelled from here on. Only when it was added and not removed.
   void remove(Consumer& consumer);
+
+  // `links` have all the consumers.
+  void set_rationed(bool rationed, ChannelLinks& links);
+  bool is_rationed() const { return rationed_; }
 
   std::uint32_t count() const { return count_; }
   // Whether there ever was one.
@@ -175,6 +183,7 @@ class Consumers {
                                             boost::intrusive::constant_time_size<false>>;
 
   static void count_for_channel(Consumer& consumer);
+  void set_unacked_max(Consumer& consumer) const;
   // Puts the consumer on its ready list, or off it, as it can take messages or not.
   void place(Consumer& consumer);
   void unlist(Consumer& consumer);
@@ -201,6 +210,7 @@ class Consumers {
   const Consumer* exclusive_ = nullptr;
   std::uint32_t count_ = 0;
   bool had_any_ = false;
+  bool rationed_ = false;
 };
 
 }  // namespace ringtail::queue

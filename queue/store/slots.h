@@ -44,6 +44,8 @@ class Slots {
 
   Slots(runtime::Env& env, std::size_t count) : env_(env), count_(count) {}
 
+  std::size_t taken() const { return holders_.size(); }
+
  private:
   void grant(Request& request);
   void grant_waiting();

@@ -14,6 +14,9 @@ namespace ringtail::broker {
 
 namespace {
 
+// What a connection may be sent ahead when stalled ones have used up the node's budget for output.
+constexpr std::uint64_t kConnectionWindowFloorBytes = std::uint64_t{128} * 1024;
+
 VhostTraffic* traffic_of_vhost(const SessionServices& services, const std::string& vhost) {
   return services.view.has_vhost(vhost) ? &services.vhost_traffic[vhost] : nullptr;
 }
@@ -328,12 +331,16 @@ void ClientConnection::delete_exclusive_queues() {
 
 std::uint64_t ClientConnection::window_per_consumer(bool remote) const {
   const auto consumers = static_cast<std::uint64_t>(std::max(consumers_, 1));
-  return std::clamp(runtime::kConnectionWindowBytes / consumers, runtime::kDeliverWindowFloorBytes,
+  const std::uint64_t allowed = output_ ? output_->bytes() + output_->room() : UINT64_MAX;
+  const std::uint64_t window =
+      std::clamp(allowed, kConnectionWindowFloorBytes, runtime::kConnectionWindowBytes);
+  return std::clamp(window / consumers, runtime::kDeliverWindowFloorBytes,
                     remote ? runtime::kRemoteDeliverWindowBytes : runtime::kDeliverWindowBytes);
 }
 
 void ClientConnection::count_consumers(int change) {
   consumers_ += change;
+  if (change > 0 && !output_) output_.emplace(services_.output_pool, vhost());
   services_.traffic.consumers += static_cast<std::uint64_t>(change);
 }
 
@@ -343,6 +350,7 @@ void ClientConnection::count_full_links(int change) {
 }
 
 void ClientConnection::grant_credit() {
+  if (output_ && socket_ != nullptr) output_->set(socket_->unwritten());
   if (awaiting_output_.empty() || !output_has_room()) return;
   for (Subscriptions* subscriptions : awaiting_output_) subscriptions->output_written();
   awaiting_output_.clear();

@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -196,6 +197,7 @@ class ClientConnection : public runtime::Actor {
   int consumers_ = 0;
   int full_links_ = 0;
   std::size_t consumer_bytes_ = 0;
+  std::optional<runtime::MemoryAccount> output_;  // from its first consumer on
   std::map<std::uint16_t, Session*> sessions_;
   std::vector<Subscriptions*> awaiting_output_;
   std::map<std::uint64_t, ClosingSession> closing_;  // by ticket

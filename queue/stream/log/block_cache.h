@@ -44,6 +44,7 @@ class BlockCache final : private store::MemoryHolder {
   runtime::Bytes find(const Key& key);
   void forget(std::uint64_t log);
   std::uint64_t bytes() const { return bytes_; }
+  std::uint64_t limit() const;
 
  private:
   struct Block {
@@ -55,7 +56,6 @@ class BlockCache final : private store::MemoryHolder {
   using Index = std::map<Key, Blocks::iterator>;
 
   Index::iterator erase(Index::iterator at);
-  std::uint64_t limit() const;
   void evict_soon();
   void evict();
   void drop_idle();

@@ -16,7 +16,9 @@ namespace {
 using runtime::Bytes;
 using runtime::Status;
 
-constexpr std::uint64_t kBlockBytes = std::uint64_t{512} * 1024;
+// With its header, a block must not exceed 512 KiB, or the allocator takes twice that.
+constexpr std::uint64_t kBlockBytes = std::uint64_t{508} * 1024;
+constexpr std::uint64_t kBlockBytesMin = std::uint64_t{60} * 1024;
 constexpr std::size_t kUnreadableMax = 64;
 // Further readers ask again when one of these has been read.
 constexpr std::size_t kWantedMax = 64;
@@ -243,7 +245,10 @@ void ChunkLog::load_next() {
   const std::uint64_t position = wanted_.front();
   auto loaded = [this, position](const Bytes& block) {
     if (!block.empty()) {
-      shard_.cache.add(key(BlockCache::Kind::kRecords, position), block);
+      // The cache counts only the records, not the incomplete one behind them.
+      const bool is_wasteful = block.size() < block.block()->capacity() / 2;
+      shard_.cache.add(key(BlockCache::Kind::kRecords, position),
+                       is_wasteful ? Bytes::copy(block.span()) : block);
     } else if (position >= first().position) {
       if (unreadable_.size() == kUnreadableMax) unreadable_.erase(unreadable_.begin());
       unreadable_.push_back(position);
@@ -254,7 +259,9 @@ void ChunkLog::load_next() {
     on_change_();
     load_next();
   };
-  read_block(position, kBlockBytes, std::move(loaded), true);
+  // The blocks that are being read must fit into the cache together.
+  const std::uint64_t share = shard_.cache.limit() / (2 * shard_.read_slots.taken());
+  read_block(position, std::clamp(share, kBlockBytesMin, kBlockBytes), std::move(loaded), true);
 }
 
 // `done` gets nothing if the position has been trimmed, or is damaged. It may run inside the call.
