@@ -152,6 +152,8 @@ struct MemoryPools {
   MemoryPool stream_deliveries;  // the bookkeeping of unsettled deliveries
   MemoryPool queue_deliveries;   // the same of queues, and of their requeued messages
   MemoryPool output;             // what connections with consumers have not written
+  // Of the MemoryGauge: above it, reads of large messages for consumers may be delayed.
+  std::uint64_t read_ceiling = UINT64_MAX;
 };
 
 }  // namespace ringtail::runtime

@@ -278,11 +278,11 @@ void BrokerShard::Parts::set_watermark(std::uint64_t watermark) {
 // An alarm stops only publishers, so the budgets of consumers shrink while it lasts.
 void BrokerShard::Parts::limit_consumers(std::uint64_t watermark) {
   constexpr std::uint64_t kWatermarkMinBytes = std::uint64_t{128} * 1024 * 1024;
-  const std::uint64_t bytes =
-      std::max({watermark, config.memory_high_watermark, kWatermarkMinBytes}) /
-      (alarms.memory() ? 4 : 1);
-  stores.memory().pools().queue_deliveries.set_limit(bytes / 2);
-  stores.memory().pools().output.set_limit(bytes / 4);
+  runtime::MemoryPools& pools = stores.memory().pools();
+  pools.read_ceiling = std::max({watermark, config.memory_high_watermark, kWatermarkMinBytes});
+  const std::uint64_t bytes = pools.read_ceiling / (alarms.memory() ? 4 : 1);
+  pools.queue_deliveries.set_limit(bytes / 2);
+  pools.output.set_limit(bytes / 4);
 }
 
 void BrokerShard::Parts::propose(Command command, std::function<void(const CommandResult&)> done,

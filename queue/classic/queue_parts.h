@@ -8,6 +8,7 @@
 #include "queue/classic/admission.h"
 #include "queue/classic/dead_letter_source.h"
 #include "queue/classic/dispatcher.h"
+#include "queue/classic/features/large_read_gate.h"
 #include "queue/classic/features/unacked_budget.h"
 #include "queue/classic/head_dropper.h"
 #include "queue/classic/queue_backing.h"
@@ -73,6 +74,7 @@ struct QueueParts {
   HeadDropper dropper{core, dead_letters};
   Dispatcher dispatcher{core, backing, dead_letters, dropper};
   UnackedBudget unacked_budget{core, dispatcher};
+  LargeReadGate large_reads{core};
   Admission admission{core, backing, dead_letters, dispatcher.consumers()};
   QueueMeter meter{core, backing, dead_letters, dispatcher, admission};
 };
