@@ -352,6 +352,7 @@ void ClientConnection::count_full_links(int change) {
 void ClientConnection::grant_credit() {
   if (output_ && socket_ != nullptr) output_->set(socket_->unwritten());
   if (awaiting_output_.empty() || !output_has_room()) return;
+  if (output_ && output_->bytes() >= kConnectionWindowFloorBytes && output_->room() == 0) return;
   for (Subscriptions* subscriptions : awaiting_output_) subscriptions->output_written();
   awaiting_output_.clear();
 }
