@@ -6,6 +6,8 @@ import pytest
 
 from support import raw
 from support.bridging import add_vhost
+from support.fixtures import unpack
+from support.http_api import Refused
 from support.quotas import PERSISTENT, SENDERS, Amqp091Sender, QuotaNodes
 from support.waiting import wait
 
@@ -18,14 +20,31 @@ BATCH_PAUSE_S = 0.025
 
 
 class SmallDisk(QuotaNodes):
-    """The data directory of node 1 is a file system of 200 MB."""
+    """The data directory of one node is a file system of 200 MB."""
+
+    small = 1
+
+    def __init__(self, arguments, size):
+        if subprocess.run(['unshare', '-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt'],
+                          capture_output=True, check=False).returncode != 0:
+            pytest.skip('no namespaces here')
+        super().__init__(arguments, size)
 
     def command(self, number):
-        if number != 1:
+        if number != self.small:
             return [self.binary]
-        self.data(1).mkdir(exist_ok=True)
+        self.data(number).mkdir(exist_ok=True)
         return ['unshare', '-rm', 'sh', '-c', 'mount -t tmpfs -o size=200m none "$0" && exec "$@"',
-                str(self.data(1)), self.binary]
+                str(self.data(number)), self.binary]
+
+
+class Upgraded(SmallDisk):
+    """Node 1 can start from a fixture, whose node name has its address."""
+
+    small = 2
+
+    def make_addresses(self):
+        return {**super().make_addresses(), 1: '127.0.0.1'}
 
 
 @pytest.fixture
@@ -62,9 +81,6 @@ def stored_bytes(node):
 
 
 def test_a_backlog_on_a_small_disk_raises_no_alarm(arguments):
-    if subprocess.run(['unshare', '-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt'],
-                      capture_output=True, check=False).returncode != 0:
-        pytest.skip('no namespaces here')
     with SmallDisk(arguments, size=3) as nodes:
         nodes.start_stopped()
         add_vhost(nodes, 'other')
@@ -85,6 +101,31 @@ def test_a_backlog_on_a_small_disk_raises_no_alarm(arguments):
 
         nodes.api('DELETE', 'queues/%2F/forgotten/contents')
         culprit.confirm()
+
+
+def test_below_level_10_the_reserve_holds_and_a_quota_is_refused(arguments):
+    with Upgraded(arguments, size=2) as nodes:
+        unpack(nodes, 'level-9')
+        nodes.start(1)
+        nodes.await_ready(1)
+        nodes.start(2, '--join', f'127.0.0.1:{nodes.cluster_port}')
+        nodes.await_ready(2)
+        with pytest.raises(Refused, match='400 .*needs the feature flag delivery_safety'):
+            nodes.set_quota(0)
+        for name in 'forgotten', 'small':
+            nodes.add_queue(name, {'x-queue-master-locator': 'client-local'}, number=2)
+        culprit, bystander = Amqp091Sender(nodes, 'forgotten'), Amqp091Sender(nodes, 'small')
+        count = publish_until_blocked(nodes, lambda: is_confirmed(nodes, culprit, bytes(MIB // 6)),
+                                      1200)
+        assert nodes.holds() == {'forgotten'} and not nodes.has_alarm()
+        bystander.send(b'passes')
+        bystander.confirm()
+
+        nodes.ctl(1, 'enable_feature_flag', 'delivery_safety')
+        assert (nodes.holds(), nodes.depth('forgotten')) == ({'forgotten'}, count)
+        nodes.api('DELETE', 'queues/%2F/forgotten/contents')
+        culprit.confirm()
+        nodes.hold_all()
 
 
 @pytest.mark.parametrize('kind', SENDERS)

@@ -280,3 +280,19 @@ def test_searches_that_wait_for_a_frozen_node_leave_workers_for_other_requests(p
         finally:
             nodes.thaw(frozen)
     assert any(isinstance(one.result(), dict) for one in searches)
+
+
+def test_listings_that_wait_for_a_frozen_node_leave_workers_for_other_requests(patient):
+    nodes = patient
+    nodes.freeze(2)
+    with concurrent.futures.ThreadPoolExecutor(24) as pool:
+        try:
+            paths = ['connections', 'channels', 'consumers'] * 8
+            listings = [pool.submit(nodes.api, 'GET', path) for path in paths]
+            for _ in range(30):
+                assert nodes.api('GET', 'health/checks/local-alarms')['status'] == 'ok'
+                assert nodes.api('GET', 'whoami')['name'] == 'guest'
+            assert sum(one.done() for one in listings) < len(paths) // 2
+        finally:
+            nodes.thaw(2)
+    assert [one.result() for one in listings] == [[]] * len(paths)

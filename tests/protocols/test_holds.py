@@ -1,13 +1,15 @@
 """What clients of each protocol see while a queue is held."""
 
 import argparse
+import concurrent.futures
 import struct
 
 import pytest
 from proton import uint
 
 from support import amqp10_wire, mqtt_wire, raw, stomp_wire, stream_wire
-from support.bridging import await_shovel, put_shovel
+from support.bridging import (add_vhost, await_depth, await_row, await_shovel, declare,
+                              put_parameter, put_policy, put_shovel, receive_exactly, send)
 from support.http_api import Refused
 from support.quotas import SENDERS, Amqp091Sender, QuotaNodes
 
@@ -301,6 +303,54 @@ def test_moves_and_shovels_wait(node):
     node.await_equal(state, 'finished', 'the move')
     node.await_depth('full', 74)
     node.api('DELETE', 'parameters/shovel/%2F/shovel')
+
+
+@pytest.mark.parametrize('kind', ['exchange', 'queue'])
+def test_a_federation_link_waits_and_loses_nothing(node, kind):
+    add_vhost(node, 'up')
+    declare(node, 'q', bind=('amq.direct', 'q'))
+    declare(node, 'q', vhost='up')
+    put_parameter(node, 'federation-upstream', 'up', {'uri': 'amqp:///up', 'prefetch-count': 10})
+    put_policy(node, 'federate', '^q$' if kind == 'queue' else '^amq.direct$',
+               {'federation-upstream': 'up'})
+    await_row(node, 'federation-links', type=kind, status='running')
+    if kind == 'exchange':
+        await_row(node, 'exchanges/up/amq.direct/bindings/source', routing_key='q')
+    node.hold_all()
+    send(node, 'q', range(100), 'amq.direct' if kind == 'exchange' else '', vhost='up')
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        received = pool.submit(receive_exactly, node, 'q', range(100))
+        try:
+            await_row(node, 'federation-links', error='holds a queue', forwarded=0)
+            assert sum(one['messages'] for one in node.api('GET', 'queues/up')) == 100
+        finally:
+            node.clear_quota()
+        received.result()
+    await_depth(node, 'q', 0, 'up')
+    node.api('DELETE', 'policies/%2F/federate')
+    node.api('DELETE', 'vhosts/up')
+    await_no_connection(node)
+
+
+def test_restores_stop_and_can_be_repeated(node):
+    backup = node.path('held.backup')
+    node.add_queue('saved')
+    send(node, 'saved', range(20))
+    node.ctl(1, 'backup', backup)
+    node.ctl(1, 'delete_queue', 'saved')
+    await_row(node, 'deleted-queues', name='saved', messages=20)
+    node.add_queue('undeleted')
+    node.hold_all()
+    restores = {'undeleted': ('restore_deleted_queue', 'saved', '--to', 'undeleted'),
+                'saved': ('restore_backup', backup, '--patience', '0')}
+    for queue, words in restores.items():
+        assert 'is held' in node.ctl(1, *words, code=69)
+        assert node.depth(queue) == 0
+    node.clear_quota()
+    for queue, words in restores.items():
+        node.ctl(1, *words)
+        assert node.depth(queue) == 20
+        receive_exactly(node, queue, range(20))
 
 
 def test_stored_offsets_wait_during_a_disk_alarm(node):
