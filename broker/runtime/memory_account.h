@@ -152,7 +152,7 @@ struct MemoryPools {
   MemoryPool stream_deliveries;  // the bookkeeping of unsettled deliveries
   MemoryPool queue_deliveries;   // the same of queues, and of their requeued messages
   MemoryPool output;             // what connections with consumers have not written
-  // Of the MemoryGauge: above it, reads of large messages for consumers may be delayed.
+  // Of the MemoryGauge: above it, large reads from the disk may be delayed.
   std::uint64_t read_ceiling = UINT64_MAX;
 };
 

@@ -64,10 +64,10 @@ std::uint64_t memory_budget(const runtime::Config& config, std::uint64_t waterma
 }
 
 void set_memory_limits(queue::store::MemoryBudget& budget, const runtime::Config& config,
-                       std::uint64_t watermark) {
+                       std::uint64_t watermark, bool alarm) {
   budget.pools().set_watermark(watermark);
   const double short_above = config.paging_ratio * static_cast<double>(watermark);
-  budget.set_limits(memory_budget(config, watermark),
+  budget.set_limits(memory_budget(config, alarm ? watermark / 4 : watermark),
                     config.paging_ratio > 1 ? UINT64_MAX : static_cast<std::uint64_t>(short_above));
 }
 
@@ -127,7 +127,7 @@ struct BrokerShard::Parts {
   TopologyServices topology_services(Protocol protocol = Protocol::kAmqp091);
   SessionServices session_services(Protocol protocol);
   void set_watermark(std::uint64_t watermark);
-  void limit_consumers(std::uint64_t watermark);
+  void limit_memory(std::uint64_t watermark);
   void propose(Command command, std::function<void(const CommandResult&)> done,
                bool patient = false);
   void alarm_changed();
@@ -264,20 +264,20 @@ SessionServices BrokerShard::Parts::session_services(Protocol protocol) {
 // Operators lower the watermark to pause publishers, which must not make the budgets refuse them.
 void BrokerShard::Parts::set_watermark(std::uint64_t watermark) {
   constexpr std::uint64_t kBudgetMinBytes = std::uint64_t{64} * 1024 * 1024;
-  set_memory_limits(stores.memory(), config, watermark);
   const std::uint64_t limit =
       std::max(std::max(watermark, config.memory_high_watermark) / 2, kBudgetMinBytes);
   definitions->set_limit(limit);
   connection_budget.set_limit(limit);
-  limit_consumers(watermark);
+  limit_memory(watermark);
   if (hold_monitor != nullptr) {
     hold_monitor->set_memory_budget(std::max(watermark, config.memory_high_watermark) / 2);
   }
 }
 
-// An alarm stops only publishers, so the budgets of consumers shrink while it lasts.
-void BrokerShard::Parts::limit_consumers(std::uint64_t watermark) {
+// An alarm stops only publishers, so the budgets of consumers and of paging shrink while it lasts.
+void BrokerShard::Parts::limit_memory(std::uint64_t watermark) {
   constexpr std::uint64_t kWatermarkMinBytes = std::uint64_t{128} * 1024 * 1024;
+  set_memory_limits(stores.memory(), config, watermark, alarms.memory());
   runtime::MemoryPools& pools = stores.memory().pools();
   pools.read_ceiling = std::max({watermark, config.memory_high_watermark, kWatermarkMinBytes});
   const std::uint64_t bytes = pools.read_ceiling / (alarms.memory() ? 4 : 1);
@@ -302,7 +302,7 @@ void BrokerShard::Parts::propose(Command command, std::function<void(const Comma
 }
 
 void BrokerShard::Parts::alarm_changed() {
-  limit_consumers(alarms.memory_limit());
+  limit_memory(alarms.memory_limit());
   connections.for_each([](ClientConnection& one) { one.alarm_changed(); });
   publish_alarm("memory", alarms.memory(), memory_alarm_published);
   publish_alarm("disk", alarms.disk(), disk_alarm_published);

@@ -17,7 +17,8 @@ namespace {
 // Blocks of a large body: a body that is announced but does not arrive must cost little, so that
 // blocks begin small and grow with what has arrived.
 constexpr std::uint64_t kBodyBlockMin = 16 * 1024;
-constexpr std::uint64_t kBodyBlockMax = 128 * 1024;
+// With its header, a block must not exceed 128 KiB, or the allocator takes half as much again.
+constexpr std::uint64_t kBodyBlockMax = std::uint64_t{128} * 1024 - sizeof(runtime::Block);
 
 // A short string: a length octet and its bytes.
 std::string_view short_string(std::span<const std::uint8_t> at) {

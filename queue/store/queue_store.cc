@@ -8,12 +8,25 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "broker/runtime/memory_gauge.h"
 #include "queue/store/deleted/deletion_writer.h"
 #include "queue/store/disk_retry.h"
 #include "queue/store/parts/store_recovery.h"
 #include "queue/store/segment_check.h"
 
 namespace ringtail::queue::store {
+
+namespace {
+
+// A compaction holds a whole segment and what it copies from it. At the watermark it waits for a
+// later turn, or for QueueStore::release_disk().
+bool has_memory_to_compact(StoreShard& shared) {
+  const auto used =
+      static_cast<std::uint64_t>(std::max<std::int64_t>(runtime::MemoryGauge::total(), 0));
+  return used + 2 * shared.options().segment_bytes <= shared.memory().pools().read_ceiling;
+}
+
+}  // namespace
 
 using runtime::Status;
 
@@ -113,7 +126,9 @@ void QueueStore::end_turn() {
     recent_headers_.messages -= recent_headers_.messages / 2;
   }
   if (core_.segments.has_dead()) checkpointer_.reap();
-  if (core_.segments.may_be_sparse()) compact(core_.shared.options().compact_bytes);
+  if (core_.segments.may_be_sparse() && has_memory_to_compact(core_.shared)) {
+    compact(core_.shared.options().compact_bytes);
+  }
 }
 
 void QueueStore::write_finished() {

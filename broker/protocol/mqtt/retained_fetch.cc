@@ -96,8 +96,10 @@ void MqttRetainedFetch::on_page(const RetainedPage& page) {
 bool MqttRetainedFetch::is_outdated(const MqttView& delivery) {
   const std::uint64_t fetch = delivery.annotations().fetch;
   if (fetch == 0) {
-    if (delivery.retain() && overtaken_.size() < kOvertakenMax)
-      overtaken_[std::string(delivery.topic())] = last_number_;
+    if (delivery.retain() && overtaken_.size() < kOvertakenMax &&
+        overtaken_.insert_or_assign(std::string(delivery.topic()), last_number_).second) {
+      overtaken_bytes_.set(overtaken_bytes_.size() + kMqttEntryBytes + delivery.topic().size());
+    }
     return false;
   }
   if (fetch <= first_number_) return false;

@@ -63,6 +63,7 @@ class MqttRetainedFetch {
   std::uint64_t undelivered_ = 0;
   std::uint64_t fetched_bytes_ = 0;
   std::map<std::string, std::uint64_t, std::less<>> overtaken_;  // by topic: the latest fetch then
+  CountedBytes overtaken_bytes_;
 };
 
 }  // namespace ringtail::broker
