@@ -10,6 +10,16 @@
 
 namespace ringtail::queue {
 
+namespace {
+
+// RC4. Those that a session could repeat must count before it is told that they are committed.
+std::size_t requeues_due_at_once(const QueueCore& core) {
+  const bool counts = core.rules != nullptr && core.rules->counts_returns;
+  return counts && core.record->has_replica_beside(core.address.node) ? kClaimedRequeuesMax : 0;
+}
+
+}  // namespace
+
 Dispatcher::Dispatcher(QueueCore& core, QueueBacking& backing, DeadLetterSource& dead_letters,
                        HeadDropper& dropper)
     : core_(core),
@@ -420,19 +430,13 @@ void Dispatcher::handle(const Ack& letter) {
   settled();
 }
 
-// RC4. Those that a session could repeat must count before it is told that they are committed.
-std::size_t Dispatcher::requeues_due_at_once() const {
-  const bool may_fail_over = core_.record->has_replica_beside(core_.address.node);
-  return may_fail_over && counts_returns() ? kClaimedRequeuesMax : 0;
-}
-
 void Dispatcher::handle(const Requeue& letter) {
   ChannelLink* link = core_.links.find(letter.from);
   if (link == nullptr) return;
   const RequeueCause cause{letter.redelivered, letter.released, letter.returned};
   const std::span<const DeliveryToken> tokens = letter.tokens;
   const std::size_t now =
-      std::min(tokens.size(), std::max(kRequeuesPerSlice, requeues_due_at_once()));
+      std::min(tokens.size(), std::max(kRequeuesPerSlice, requeues_due_at_once(core_)));
   for (const DeliveryToken token : tokens.first(now)) {
     Unacked::Held held = unacked_.release(token, *link);
     if (held.entry) requeue(held, *link, cause);
@@ -573,7 +577,7 @@ bool Dispatcher::forget(std::span<ChannelLink* const> channels, bool may_claim) 
     }
   }
   for (ChannelLink* link : channels) {
-    std::size_t due = may_claim && !requeues_.has(*link) ? requeues_due_at_once() : 0;
+    std::size_t due = may_claim && !requeues_.has(*link) ? requeues_due_at_once(core_) : 0;
     for (; due > 0 && !link->held.empty(); --due) {
       Unacked::Held held = unacked_.release_first(*link);
       requeue(held, *link, {.channel_gone = true});

@@ -147,7 +147,6 @@ class Dispatcher {
   void fill(const WaitingGet& get, GetResult& result);
   void fill(const WaitingGet& take, Taken& batch);
   void requeue(Unacked::Held& held, const ChannelLink& link, RequeueCause cause);
-  std::size_t requeues_due_at_once() const;
   void requeue_slice();
   // Requeues a delivery that has ended, or drops it if it came back too often.
   void take_back(Unacked::Held& held, Return how);

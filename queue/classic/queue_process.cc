@@ -97,7 +97,8 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
     }
     if (letter->kind == kPurge || letter->kind == kDelete) {
       parts_.dispatcher.finish_requeues();
-      requeues_done();
+      resume();
+      receive_deferred();
     }
   }
   // Where there are no messages nothing happens to them. Who asks in vain uses the queue, too.
@@ -260,12 +261,10 @@ void QueueProcess::forget(std::span<ChannelLink* const> channels, bool may_claim
   const bool was_requeueing = parts_.dispatcher.is_requeueing();
   if (parts_.dispatcher.forget(channels, may_claim)) consumer_left();
   parts_.dispatcher.settled();
-  if (was_requeueing && !parts_.dispatcher.is_requeueing()) requeues_done();
-}
-
-void QueueProcess::requeues_done() {
-  resume();
-  receive_deferred();
+  if (was_requeueing && !parts_.dispatcher.is_requeueing()) {
+    resume();
+    receive_deferred();
+  }
 }
 
 // --- statistics ---------------------------------------------------------------------------------
@@ -474,7 +473,10 @@ void QueueProcess::removed() {
 // --- turns, and the events of the store ---------------------------------------------------------
 
 void QueueProcess::turn_end() noexcept {
-  if (parts_.dispatcher.continue_requeues()) requeues_done();
+  if (parts_.dispatcher.continue_requeues()) {
+    resume();
+    receive_deferred();
+  }
   parts_.dropper.end_turn();
   if (withdrawals_ != nullptr) withdrawals_->resume();
   parts_.unacked_budget.review();

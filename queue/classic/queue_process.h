@@ -91,7 +91,6 @@ class QueueProcess final : public QueueActor,
   void handle(const Delete& letter);
   void handle(const ChannelGone& letter);
   void receive_deferred();
-  void requeues_done();
   void make_browser();
 
   // --- the queue as a whole ---
