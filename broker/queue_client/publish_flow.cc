@@ -1,11 +1,19 @@
 #include "broker/queue_client/publish_flow.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "broker/queue_client/queue_client.h"
 
 namespace ringtail::broker {
+
+namespace {
+
+// A session that has publishes for more queues than this at once fans out.
+constexpr std::size_t kQueuesAloneMax = 8;
+
+}  // namespace
 
 // A link without a master in reach causes no work. It buffers publishes until its window is full.
 void PublishFlow::add(QueueLink& link) {
@@ -71,6 +79,8 @@ std::uint64_t PublishFlow::unsent_cost() {
 // whole grant is split.
 void PublishFlow::use(WorkBudget::Grant grant) {
   const std::uint64_t whole = grant.cost;
+  if (std::ranges::next(links_.begin(), kQueuesAloneMax, links_.end()) != links_.end())
+    services_.budget.note_fan_out();
   while (grant.cost > 0 && !links_.empty()) {
     QueueLink& link = links_.front();
     links_.pop_front();

@@ -64,6 +64,8 @@ WorkCharge WorkBudget::charge(Flow& flow, std::uint64_t cost, bool is_light) {
   return {cost, now_us_, generation_, is_light, is_probe};
 }
 
+void WorkBudget::note_fan_out() { shared_until_us_ = now_us_ + kAloneAfterUs; }
+
 void WorkBudget::settle(Flow& flow, const WorkCharge& charge) {
   if (charge.cost == 0) return;
   read_clock();

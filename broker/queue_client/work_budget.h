@@ -91,6 +91,8 @@ class WorkBudget final : private runtime::TurnTask {
   void leave(Flow& flow) { line_.erase(&flow); }
 
   WorkCharge charge(Flow& flow, std::uint64_t cost, bool is_light);
+  // A flow that feeds many queues causes the work of many flows, and does not count as alone.
+  void note_fan_out();
   void settle(Flow& flow, const WorkCharge& charge);
 
  private:

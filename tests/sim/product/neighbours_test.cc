@@ -32,9 +32,9 @@ void bind_to_fanout(Amqp091Client& client, const std::string& queue) {
 }
 
 // They are on the node of the stage's master, so their publishes share its links.
-void declare_heavy_queues(FailoverStage& stage) {
+void declare_heavy_queues(FailoverStage& stage, int queues = kFanOut) {
   Amqp091Client client(stage.at(stage.master()));
-  for (int i = 0; i < kFanOut; ++i) {
+  for (int i = 0; i < queues; ++i) {
     const std::string name = "heavy" + std::to_string(i);
     client.call<amqp::QueueDeclareOk>(
         amqp::QueueDeclare{.queue = name, .durable = true, .arguments = {}});
@@ -50,37 +50,50 @@ void send_large(Amqp091Client& client, const std::string& bodies) {
 
 const std::string kBodies = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
+// The longest wait for a confirm on each shard of that node, while a fan-out is committed.
+Ms longest_confirm_beside_fan_out(FailoverStage& stage, std::uint32_t node, int queues) {
+  stage.declare();
+  declare_heavy_queues(stage, queues);
+  limit_links(stage.s);
+  std::list<Amqp091Client> bystanders;
+  for (int i = 0; i < 2; ++i) bystanders.emplace_back(stage.at(node));
+  Amqp091Client heavy(stage.at(stage.near));
+  heavy.call<amqp::TxSelectOk>(amqp::TxSelect{});
+  send_large(heavy, kBodies);
+  bool committed = false;
+  Ms longest = 0;
+  for (Amqp091Client& one : bystanders) CHECK(one.publish("", FailoverStage::kQueue, "1", {}));
+  stage.s.fibers.spawn([&] {
+    CHECK(Scenario::attempt([&] { heavy.call<amqp::TxCommitOk>(amqp::TxCommit{}); }));
+    committed = true;
+  });
+  while (!committed) {
+    for (Amqp091Client& one : bystanders) {
+      const Ms began = stage.s.now();
+      CHECK(one.publish("", FailoverStage::kQueue, "1", {}));
+      longest = std::max(longest, stage.s.now() - began);
+    }
+  }
+  CHECK(stage.drain("heavy3") == kBodies);
+  return longest;
+}
+
 }  // namespace
 
 // 20 MB take 2 s on a link. Each queue's own window would let 4 MB in.
 TEST_CASE("a fan-out does not delay the confirms of another connection") {
   FailoverStage::run(
       [](FailoverStage& stage) {
-        stage.declare();
-        declare_heavy_queues(stage);
-        limit_links(stage.s);
-        std::list<Amqp091Client> bystanders;  // on each of the two shards
-        for (int i = 0; i < 2; ++i) bystanders.emplace_back(stage.at(stage.near));
-        Amqp091Client heavy(stage.at(stage.near));
-        heavy.call<amqp::TxSelectOk>(amqp::TxSelect{});
-        send_large(heavy, kBodies);
-        bool committed = false;
-        Ms longest = 0;
-        for (Amqp091Client& one : bystanders)
-          CHECK(one.publish("", FailoverStage::kQueue, "1", {}));
-        stage.s.fibers.spawn([&] {
-          CHECK(Scenario::attempt([&] { heavy.call<amqp::TxCommitOk>(amqp::TxCommit{}); }));
-          committed = true;
-        });
-        while (!committed) {
-          for (Amqp091Client& one : bystanders) {
-            const Ms began = stage.s.now();
-            CHECK(one.publish("", FailoverStage::kQueue, "1", {}));
-            longest = std::max(longest, stage.s.now() - began);
-          }
-        }
-        CHECK(longest < 400);
-        CHECK(stage.drain("heavy3") == kBodies);
+        CHECK(longest_confirm_beside_fan_out(stage, stage.near, kFanOut) < 400);
+      },
+      {FailoverStage::Change::kKill});
+}
+
+// The 4 MiB of a session that is alone take 400 ms on a link.
+TEST_CASE("a wide fan-out that is alone on its shard does not delay other nodes' clients") {
+  FailoverStage::run(
+      [](FailoverStage& stage) {
+        CHECK(longest_confirm_beside_fan_out(stage, stage.far, 3 * kFanOut) < 250);
       },
       {FailoverStage::Change::kKill});
 }
