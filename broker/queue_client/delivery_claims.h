@@ -54,7 +54,8 @@ class DeliveryClaims {
 
   void settled(queue::Position position, std::uint16_t delivery_count, queue::Settlement how) {
     // Only requeues can go on without end while the master commits nothing.
-    if (position == 0 || (how >= queue::Settlement::kRequeue && settled_.size() >= kRequeuesMax))
+    if (position == 0 ||
+        (how >= queue::Settlement::kRequeue && settled_.size() >= queue::kClaimedRequeuesMax))
       return;
     settled_.push_back({position, 0, delivery_count, how, false});
   }
@@ -69,7 +70,6 @@ class DeliveryClaims {
 
  private:
   static constexpr std::size_t kBatchMin = 64;
-  static constexpr std::size_t kRequeuesMax = 65536;
 
   std::uint64_t total() const { return forgotten_ + settled_.size(); }
   std::uint64_t unasked() const { return total() - asked_; }
