@@ -487,8 +487,9 @@ void QueueProcess::turn_end() noexcept {
 }
 
 void QueueProcess::page() {
-  const bool needs_next = parts_.dispatcher.has_demand() || parts_.core.awaits_claims ||
-                          parts_.core.state.ready_expiring() > 0 || parts_.dropper.is_over_limit();
+  const bool needs_next = (parts_.dispatcher.has_demand() && parts_.large_reads.is_open()) ||
+                          parts_.core.awaits_claims || parts_.core.state.ready_expiring() > 0 ||
+                          parts_.dropper.is_over_limit();
   parts_.backing.page(parts_.dispatcher.unacked(), needs_next, parts_.dead_letters.outbox());
 }
 
