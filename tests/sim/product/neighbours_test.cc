@@ -59,7 +59,9 @@ Ms longest_confirm_beside_fan_out(FailoverStage& stage, std::uint32_t node, int 
   for (int i = 0; i < 2; ++i) bystanders.emplace_back(stage.at(node));
   Amqp091Client heavy(stage.at(stage.near));
   heavy.call<amqp::TxSelectOk>(amqp::TxSelect{});
-  send_large(heavy, kBodies);
+  const std::string bodies =
+      kBodies.substr(0, kBodies.size() * kFanOut / static_cast<std::size_t>(queues));
+  send_large(heavy, bodies);
   bool committed = false;
   Ms longest = 0;
   for (Amqp091Client& one : bystanders) CHECK(one.publish("", FailoverStage::kQueue, "1", {}));
@@ -74,7 +76,7 @@ Ms longest_confirm_beside_fan_out(FailoverStage& stage, std::uint32_t node, int 
       longest = std::max(longest, stage.s.now() - began);
     }
   }
-  CHECK(stage.drain("heavy3") == kBodies);
+  CHECK(stage.drain("heavy3") == bodies);
   return longest;
 }
 
