@@ -11,6 +11,7 @@
 #include "broker/http/transport/limits.h"
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/os/process.h"
+#include "broker/runtime/os/resident_memory.h"
 #include "broker/runtime/text/base64.h"
 #include "broker/runtime/uv/uv_shard.h"
 #include "broker/runtime/uv/uv_side_env.h"
@@ -279,7 +280,8 @@ Status Node::serve() {
   Status status;
   shards_[0].call_and_wait([this, &status](Shard&) {
     listener_ = std::make_unique<Listener>(*per_shard_[0].broker_shard, shard_count_);
-    memory_monitor_ = std::make_unique<MemoryMonitor>(*per_shard_[0].broker_shard, shard_count_);
+    memory_monitor_ = std::make_unique<MemoryMonitor>(*per_shard_[0].broker_shard, shard_count_,
+                                                      runtime::anonymous_memory);
     disk_monitor_ = std::make_unique<DiskMonitor>(*per_shard_[0].broker_shard, shard_count_);
     status = listener_->open();
   });

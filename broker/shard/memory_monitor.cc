@@ -1,13 +1,16 @@
 #include "broker/shard/memory_monitor.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "broker/runtime/config/config.h"
 #include "broker/runtime/log/log.h"
 #include "broker/runtime/memory_gauge.h"
 #include "broker/runtime/os/allocator.h"
 #include "broker/session/alarms.h"
+#include "broker/session/services.h"
 #include "broker/shard/broker_shard.h"
+#include "broker/topology/definition_budget.h"
 #include "queue/store/store_shard.h"
 
 namespace ringtail::broker {
@@ -24,7 +27,8 @@ constexpr int kTrims = 4;
 
 }  // namespace
 
-MemoryMonitor::MemoryMonitor(BrokerShard& broker_shard, std::uint16_t shards)
+MemoryMonitor::MemoryMonitor(BrokerShard& broker_shard, std::uint16_t shards,
+                             std::function<std::uint64_t()> resident)
     : broker_shard_(broker_shard),
       shards_(shards),
       limit_(broker_shard.config().memory_high_watermark),
@@ -33,7 +37,8 @@ MemoryMonitor::MemoryMonitor(BrokerShard& broker_shard, std::uint16_t shards)
         check();
         const bool idle = quiet_checks_ >= kIdleChecks && !alarm_;
         timer_->start(idle ? kIdleCheckMs : runtime::kMemoryCheckMs);
-      })) {
+      })),
+      resident_(std::move(resident)) {
   timer_->start(runtime::kMemoryCheckMs);
   broker_shard_.set_memory_monitor(this);
 }
@@ -59,12 +64,27 @@ void MemoryMonitor::set_limit(std::uint64_t limit, double fraction) {
   tell_shards(alarm_);
 }
 
+std::uint64_t MemoryMonitor::charge_overhead() {
+  const std::int64_t total =
+      runtime::MemoryGauge::total() - static_cast<std::int64_t>(overhead_.bytes());
+  AllocatorOverhead::Usage usage{.counted = total > 0 ? static_cast<std::uint64_t>(total) : 0,
+                                 .watermark = limit_};
+  if (resident_ && AllocatorOverhead::matters(usage.counted, limit_)) {
+    const std::uint64_t budgeted =
+        broker_shard_.definitions().used() + broker_shard_.services().connection_budget.used();
+    usage.resident = std::max(resident_(), budgeted) - budgeted;
+  }
+  overhead_.set(AllocatorOverhead::charge_for(usage));
+  return usage.counted;
+}
+
 void MemoryMonitor::check() {
-  const std::int64_t total = runtime::MemoryGauge::total();
-  const std::uint64_t used = total > 0 ? static_cast<std::uint64_t>(total) : 0;
+  const std::uint64_t overhead_before = overhead_.bytes();
+  const std::uint64_t counted = charge_overhead();
+  const std::uint64_t used = counted + overhead_.bytes();
   // The alarm ends a little below where it began, so that it does not flutter.
   const bool alarm = used > (alarm_ ? limit_ - limit_ / 20 : limit_);
-  trim(used);
+  trim(counted, overhead_before);
   if (alarm == alarm_) return;
   alarm_ = alarm;
   if (alarm) {
@@ -77,9 +97,10 @@ void MemoryMonitor::check() {
   tell_shards(alarm);
 }
 
-void MemoryMonitor::trim(std::uint64_t used) {
+void MemoryMonitor::trim(std::uint64_t used, std::uint64_t overhead) {
   if (broker_shard_.stores().starting()) return;  // it reads still
-  const std::int64_t taken = runtime::MemoryGauge::take_highest();
+  const std::int64_t taken =
+      runtime::MemoryGauge::take_highest() - static_cast<std::int64_t>(overhead);
   const auto highest = static_cast<std::uint64_t>(std::max<std::int64_t>(taken, 0));
   peak_ = std::max({peak_, used, highest});
   // What came and went since the last look has moved, too, and may have gone just now.
@@ -93,7 +114,8 @@ void MemoryMonitor::trim(std::uint64_t used) {
     return;
   }
   // Near the watermark, what the allocator keeps would come on top of it.
-  if (!quiet && peak_ > limit_ / 4 * 3 && peak_ >= used + runtime::kTrimBytes / 8) {
+  if (!quiet && peak_ > limit_ / 4 * 3 - std::min(overhead, limit_ / 2) &&
+      peak_ >= used + runtime::kTrimBytes / 8) {
     trims_left_ = kTrims;
     return begin_trim();
   }

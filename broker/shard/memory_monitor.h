@@ -4,11 +4,13 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <limits>
 #include <memory>
 
 #include "broker/runtime/letter.h"
 #include "broker/runtime/timer.h"
+#include "broker/shard/allocator_overhead.h"
 
 namespace ringtail::broker {
 
@@ -16,7 +18,9 @@ class BrokerShard;
 
 class MemoryMonitor {
  public:
-  MemoryMonitor(BrokerShard& broker_shard, std::uint16_t shards);
+  // `resident`: the process's resident memory that no file backs. Null: it is not known.
+  MemoryMonitor(BrokerShard& broker_shard, std::uint16_t shards,
+                std::function<std::uint64_t()> resident = nullptr);
   ~MemoryMonitor();
 
   // Compares once; the timer does it every kMemoryCheckMs, and less often when nothing moves.
@@ -33,11 +37,14 @@ class MemoryMonitor {
   const std::uint16_t shards_;
   std::uint64_t limit_;
   double fraction_;
+  // Returns the counted memory without the overhead.
+  std::uint64_t charge_overhead();
   void tell_shards(bool alarm);
   template <typename MakeLetter>
   void post_to_all(MakeLetter make_letter);
   // Gives memory back to the kernel when much was freed and it has been quiet since.
-  void trim(std::uint64_t used);
+  // `overhead`: what the gauge has had beside `used` since the last check.
+  void trim(std::uint64_t used, std::uint64_t overhead);
   void begin_trim();
   void trim_next();
 
@@ -50,6 +57,8 @@ class MemoryMonitor {
   int trims_left_ = 0;
   std::uint16_t next_to_trim_ = 0;
   std::unique_ptr<runtime::Timer> timer_;
+  const std::function<std::uint64_t()> resident_;
+  AllocatorOverhead overhead_;
 };
 
 }  // namespace ringtail::broker

@@ -6,22 +6,14 @@
 
 #include <algorithm>
 #include <chrono>
-#include <fstream>
 #include <thread>
 
 #include "broker/runtime/os/descriptors.h"
+#include "broker/runtime/os/resident_memory.h"
 
 namespace ringtail::broker::http {
 
 namespace {
-
-std::uint64_t resident_memory() {
-  std::ifstream file("/proc/self/statm");
-  std::uint64_t size = 0;
-  std::uint64_t resident = 0;
-  if (!(file >> size >> resident)) return 0;
-  return resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
-}
 
 std::uint64_t open_files() {
   std::vector<std::string> names;
@@ -42,7 +34,7 @@ std::uint64_t disk_free(const std::string& folder) {
 
 MachineFacts machine_facts(const std::string& data_dir) {
   MachineFacts facts;
-  facts.memory = resident_memory();
+  facts.memory = runtime::resident_memory();
   facts.files_used = open_files();
   rlimit limit{};
   if (::getrlimit(RLIMIT_NOFILE, &limit) == 0) facts.files_limit = limit.rlim_cur;
