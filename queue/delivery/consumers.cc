@@ -50,11 +50,12 @@ void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive, s
 
 void Consumers::set_unacked_max(Consumer& consumer) const {
   const std::uint32_t own = consumer.unacked_limit_ == 0 ? UINT32_MAX : consumer.unacked_limit_;
-  consumer.unacked_max_ = rationed_ ? std::min(own, kRation) : own;
+  const std::uint32_t ration = consumer.unacked_limit_ == 0 ? kRation : ration_;
+  consumer.unacked_max_ = ration_ == 0 ? own : std::min(own, ration);
 }
 
-void Consumers::set_rationed(bool rationed, ChannelLinks& links) {
-  rationed_ = rationed;
+void Consumers::set_ration(std::uint16_t ration, ChannelLinks& links) {
+  ration_ = ration;
   for (auto& [address, link] : links) {
     for (auto& [id, consumer] : link.consumers) {
       set_unacked_max(*consumer);

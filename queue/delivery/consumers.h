@@ -96,7 +96,8 @@ struct PriorityOrder {
 // be removed before they are destroyed.
 class Consumers {
  public:
-  // The unacknowledged deliveries that each consumer may have while the queue is rationed.
+  // The unacknowledged deliveries that a consumer without a prefetch limit may have while the queue
+  // is rationed.
   static constexpr std::uint32_t kRation = 256;
 
   // `preempts`: while a consumer of a higher priority waits, the single active one gets no more
@@ -121,9 +122,9 @@ class Consumers {
   // Cancelled from here on. Only when it was added and not removed.
   void remove(Consumer& consumer);
 
-  // `links` have all the consumers.
-  void set_rationed(bool rationed, ChannelLinks& links);
-  bool is_rationed() const { return rationed_; }
+  // For consumers with a prefetch limit; 0 ends the rationing. `links` have all the consumers.
+  void set_ration(std::uint16_t ration, ChannelLinks& links);
+  std::uint16_t ration() const { return ration_; }
 
   std::uint32_t count() const { return count_; }
   // Whether there ever was one.
@@ -210,7 +211,7 @@ class Consumers {
   const Consumer* exclusive_ = nullptr;
   std::uint32_t count_ = 0;
   bool had_any_ = false;
-  bool rationed_ = false;
+  std::uint16_t ration_ = 0;
 };
 
 }  // namespace ringtail::queue

@@ -67,16 +67,17 @@ def unacknowledged(nodes, queue):
 
 
 def test_a_consumer_that_never_acknowledges_is_rationed_until_there_is_room(nodes, connect):
-    count, greedy, modest = 120_000, connect(), connect()
+    count, greedy, modest, batching = 120_000, connect(), connect(), connect()
     fill(nodes, modest, 'tiny', count, 1)
+    nodes.ctl(1, 'set_vm_memory_high_watermark', '0')
     greedy.consume(1, 'tiny')
 
     def taken():
         discard_input(greedy)
         return unacknowledged(nodes, 'tiny')
     held = await_steady(nodes, taken)
-    # An eighth of the watermark at 320 bytes each, and one window more.
-    assert 50_000 < held < 70_000
+    # A 32nd of the watermark at 320 bytes each, and one window more.
+    assert 13_000 < held < 30_000
 
     modest.consume(1, 'tiny')
     for _ in range(3):
@@ -85,9 +86,15 @@ def test_a_consumer_that_never_acknowledges_is_rationed_until_there_is_room(node
         modest.method(1, 'basic.ack', delivery_tag=tags[-1], multiple=True)
     modest.socket.close()
 
-    nodes.ctl(1, 'set_vm_memory_high_watermark', 'absolute', '512MiB')
-    nodes.await_that('it gets the rest', lambda: taken() >= count - 3 * RATION)
+    batch = 10 * RATION
+    batching.rpc(1, 'basic.qos', prefetch_count=batch)
+    batching.consume(1, 'tiny')
+    assert [batching.deliver().delivery_tag for _ in range(batch)][-1] == batch
+    batching.socket.close()
+
+    # That is more than the queue's share, but memory is not short.
     nodes.ctl(1, 'set_vm_memory_high_watermark', 'absolute', '128MiB')
+    nodes.await_that('it gets the rest', lambda: taken() >= count - 3 * RATION)
     nodes.ctl(1, 'delete_queue', 'tiny')
 
 

@@ -1,6 +1,7 @@
 // Charges a queue's unacknowledged and requeued messages, whose bookkeeping cannot be paged out, to
-// the node's budget for them (docs/decisions/0089-memory-accounts.md). While the queue has no room
-// in that budget, its consumers are rationed. A part of its queue, on the queue's shard.
+// the node's budget for them (docs/decisions/0089-memory-accounts.md). While memory is short and
+// the queue has no room in that budget, its consumers are rationed. A part of its queue, on the
+// queue's shard.
 #pragma once
 
 #include <cstdint>
@@ -30,9 +31,12 @@ class UnackedBudget {
     explicit Charge(QueueCore& core);
     runtime::MemoryAccount account;
     const std::unique_ptr<runtime::Timer> retry;
+    std::uint64_t changed_ms = 0;  // the charge or the ration
   };
 
-  void set_rationed(bool rationed);
+  bool is_memory_short() const;
+  std::uint16_t next_ration() const;
+  void set_ration(std::uint16_t ration);
 
   QueueCore& core_;
   Dispatcher& dispatcher_;
