@@ -41,6 +41,12 @@ bool may_have_lost_majority(const Scenario& s, const cluster::metadata::QueueVie
          forgotten->second >= view.quorum;
 }
 
+void sync_waiting_mirrors(Scenario& s, const cluster::metadata::QueueRecord& queue) {
+  if (std::ranges::any_of(queue.view->members, &cluster::metadata::QueueMember::waits)) {
+    s.request("POST", "/queues/%2F/" + queue.name + "/actions", {{"action", "sync"}});
+  }
+}
+
 // It also does what the queue expects of the operator, which excuses no loss.
 std::string why_not_replicated(Scenario& s, const cluster::metadata::QueueRecord& queue) {
   const std::size_t wanted = wanted_replicas(s, queue);
@@ -50,12 +56,20 @@ std::string why_not_replicated(Scenario& s, const cluster::metadata::QueueRecord
   }
   if (queue.view->vacant() || !queue.view->led()) return "is down";
   const auto& members = queue.view->members;
-  if (std::ranges::any_of(members, &cluster::metadata::QueueMember::waits)) {
-    s.request("POST", "/queues/%2F/" + queue.name + "/actions", {{"action", "sync"}});
-  }
+  sync_waiting_mirrors(s, queue);
   const std::size_t in_sync = queue.view->in_sync_count();
   if (in_sync == members.size() && in_sync >= wanted) return {};
   return fmt::format("has {} of {} replicas in sync", in_sync, std::max(wanted, members.size()));
+}
+
+// With ha-confirm: majority and ha-sync-mode: manual, confirms wait for the operator's sync_queue
+// while the in-sync replicas are a minority.
+void sync_queues_without_majority(Scenario& s) {
+  for (const QueueRecordPtr& queue : s.list_queues()) {
+    if (queue->view == nullptr || queue->view->in_sync_count() >= queue->view->quorum) continue;
+    const auto wish = cluster::metadata::wanted_mirrors(queue->options, queue->policy.get());
+    if (wish && !wish->automatic_sync) sync_waiting_mirrors(s, *queue);
+  }
 }
 
 }  // namespace
@@ -89,7 +103,8 @@ void await_message_moves(Scenario& s, Ms limit) {
 void await_answers(Scenario& s, Ms limit) {
   await_no_complaint(s, limit, [&s, began = s.now()]() -> std::string {
     if (s.open_requests.empty() || s.open_requests.front().since > began) return {};
-    const OpenRequest& oldest = s.open_requests.front();
+    const OpenRequest oldest = s.open_requests.front();  // it may be answered during the sync
+    sync_queues_without_majority(s);
     return fmt::format("a client of node {} that asked at {} ms still waits for {}", oldest.node,
                        oldest.since, oldest.what);
   });
