@@ -170,6 +170,7 @@ L1_EXEMPT = {
     "broker/runtime/os/signals_blocked.h": "for those who start threads",
     "broker/runtime/os/worker_threads.cc": "has the threads for the log and for the disk",
     "broker/runtime/os/process.cc": "writes the pid file, and looks whether a process runs",
+    "broker/runtime/os/resident_memory.cc": "asks the kernel for the resident size",
     "broker/runtime/os/resolver.cc": "looks names up for an operator",
     "broker/runtime/proxy/proxy_header.cc": "parses addresses as the system does",
     "broker/runtime/os/text_file.cc": "reads the files that operators write",

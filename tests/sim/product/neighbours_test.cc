@@ -50,13 +50,14 @@ void send_large(Amqp091Client& client, const std::string& bodies) {
 
 const std::string kBodies = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
 
-// The longest wait for a confirm on each shard of that node, while a fan-out is committed.
-Ms longest_confirm_beside_fan_out(FailoverStage& stage, std::uint32_t node, int queues) {
+// The longest wait for a confirm on each shard, while a fan-out is committed. `idle`: for how long
+// the fan-out has its shard to itself first.
+Ms longest_confirm_beside_fan_out(FailoverStage& stage, Ms idle, int queues) {
   stage.declare();
   declare_heavy_queues(stage, queues);
   limit_links(stage.s);
   std::list<Amqp091Client> bystanders;
-  for (int i = 0; i < 2; ++i) bystanders.emplace_back(stage.at(node));
+  for (int i = 0; i < 2; ++i) bystanders.emplace_back(stage.at(stage.near));
   Amqp091Client heavy(stage.at(stage.near));
   heavy.call<amqp::TxSelectOk>(amqp::TxSelect{});
   const std::string bodies =
@@ -69,6 +70,7 @@ Ms longest_confirm_beside_fan_out(FailoverStage& stage, std::uint32_t node, int 
     CHECK(Scenario::attempt([&] { heavy.call<amqp::TxCommitOk>(amqp::TxCommit{}); }));
     committed = true;
   });
+  stage.s.fibers.pass(idle);
   while (!committed) {
     for (Amqp091Client& one : bystanders) {
       const Ms began = stage.s.now();
@@ -86,16 +88,16 @@ Ms longest_confirm_beside_fan_out(FailoverStage& stage, std::uint32_t node, int 
 TEST_CASE("a fan-out does not delay the confirms of another connection") {
   FailoverStage::run(
       [](FailoverStage& stage) {
-        CHECK(longest_confirm_beside_fan_out(stage, stage.near, kFanOut) < 400);
+        CHECK(longest_confirm_beside_fan_out(stage, 0, kFanOut) < 400);
       },
       {FailoverStage::Change::kKill});
 }
 
 // The 4 MiB of a session that is alone take 400 ms on a link.
-TEST_CASE("a wide fan-out that is alone on its shard does not delay other nodes' clients") {
+TEST_CASE("a wide fan-out that is alone on its shard does not delay a newcomer") {
   FailoverStage::run(
       [](FailoverStage& stage) {
-        CHECK(longest_confirm_beside_fan_out(stage, stage.far, 3 * kFanOut) < 250);
+        CHECK(longest_confirm_beside_fan_out(stage, 1300, 3 * kFanOut) < 250);
       },
       {FailoverStage::Change::kKill});
 }
