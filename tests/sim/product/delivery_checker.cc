@@ -76,10 +76,12 @@ void DeliveryChecker::check_repeat(const Delivery& earlier, const Delivery& deli
   if (delivery.redelivered == false &&
       (earlier.redelivered == false || was_sent_before(earlier, delivery))) {
     // A queue may deliver what another has passed on before it has stored it. If it then loses the
-    // message in a crash, the source sends it again.
+    // message in a crash, the source sends it again. A restore does the same with a page that has
+    // failed, in a new request.
     const Message& message = *delivery.message;
     const Ms since = std::max(message.sent, earlier.subscription->requested);
-    if (!message.goes_straight_to(queue_) && s_.may_have_lost_memory(queue_.name, since)) {
+    const bool is_sent_again = message.is_restored || !message.goes_straight_to(queue_);
+    if (is_sent_again && s_.may_have_lost_memory(queue_.name, since)) {
       return s_.ledger.note("passed on again after a crash");
     }
     return fail(delivery, "came again without the redelivered flag");
