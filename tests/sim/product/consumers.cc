@@ -36,6 +36,7 @@ class Subscriber {
     });
     const bool cancelled = amqp091_ != nullptr && amqp091_->cancelled();
     subscription_.closed = s_.now();
+    doubt_last_settlements();
     subscription_.ended = std::min(
         subscription_.ended, s_.now() - std::min(s_.now(), left || cancelled ? 0 : kNoticeDelay));
     queue_.checker.set_when_quiet(subscription_.node, subscription_.released);
@@ -218,8 +219,17 @@ class Subscriber {
     s_.ledger.note(settlement == Settlement::kRequeue ? "requeued" : "settled",
                    fmt::format("{} on node {}", received.message->id, subscription_.node));
     received.delivery->settlement = settlement;
+    if (std::exchange(last_settled_at_, s_.now()) != s_.now()) last_settled_.clear();
+    last_settled_.push_back(received.delivery);
     received.message->consumed |= settlement == Settlement::kAcknowledge;
     received.message->rejected |= settlement == Settlement::kReject;
+  }
+
+  // A closed socket answers a delivery with a reset, which may overtake the settlements that were
+  // sent just before the close. The broker then never reads them.
+  void doubt_last_settlements() {
+    if (last_settled_at_ != s_.now()) return;
+    for (DeliveryChecker::Delivery* one : last_settled_) one->settlement.reset();
   }
 
   // A replicated queue keeps its consumers while their node cannot reach its master.
@@ -251,6 +261,8 @@ class Subscriber {
   bool ends_with_master_ = false;
   std::vector<Received> batch_;  // for one acknowledgement with `multiple`
   std::uint64_t batch_tag_ = 0;
+  Ms last_settled_at_ = kNever;
+  std::vector<DeliveryChecker::Delivery*> last_settled_;  // in that millisecond
 };
 
 }  // namespace
