@@ -114,7 +114,7 @@ void MemoryMonitor::trim(std::uint64_t used, std::uint64_t overhead) {
     return;
   }
   // Near the watermark, what the allocator keeps would come on top of it.
-  if (!quiet && peak_ > limit_ / 4 * 3 - std::min(overhead, limit_ / 2) &&
+  if (resident_ && !quiet && peak_ > limit_ / 4 * 3 - std::min(overhead, limit_ / 2) &&
       peak_ >= used + runtime::kTrimBytes / 8) {
     trims_left_ = kTrims;
     return begin_trim();

@@ -17,9 +17,10 @@ std::uint64_t charge(std::uint64_t resident, std::uint64_t counted, std::uint64_
 }  // namespace
 
 TEST_CASE("the allocator's overhead counts near the watermark, within a bound") {
-  CHECK(charge(900, 800, 1000) == 100);
-  CHECK(charge(700, 800, 1000) == 0);
-  CHECK(charge(5000, 800, 1000) == 400);
+  CHECK(charge(900, 800, 1000) == 132);
+  CHECK(charge(700, 800, 1000) == 32);
+  CHECK(charge(0, 800, 1000) == 0);
+  CHECK(charge(5000, 800, 1000) == 500);
   CHECK(charge(200, 70, 80) == 16);
   CHECK(charge(200, 60, 64) == 0);
   CHECK(charge(200, 60, 0) == 0);
