@@ -31,11 +31,10 @@ std::uint64_t write_window_of(const QueueCore& core, std::uint64_t granted) {
   const bool drops = rules != nullptr && (rules->drops_head || rules->ttl_ms != Rules::kNone);
   if (!drops || !core.record->type().counts_deliveries) return granted;
   store::StoreShard* const stores = core.services.stores;
-  const std::uint64_t burst = kBurstFactor * std::min(granted, runtime::kDeliverWindowBytes);
-  if (stores == nullptr) return burst;
   // A backlog on the disk is no burst, and a stalled consumer would keep it in memory.
-  if (stores->memory().memory_is_short() || core.state.paged() > 0) return granted;
-  return std::max(granted, std::min(burst, stores->memory().bytes() / 4));
+  if (stores != nullptr && (stores->memory().memory_is_short() || core.state.paged() > 0))
+    return granted;
+  return kBurstFactor * std::min(granted, runtime::kDeliverWindowBytes);
 }
 
 Status check_lanes(const store::RestoredQueue& restored, std::size_t lanes) {
