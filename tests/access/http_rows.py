@@ -30,7 +30,7 @@ def registered_routes():
     routes = set()
     for file in (TESTS.parent / 'broker').rglob('*.cc'):
         text = file.read_text(encoding='utf-8')
-        for call in re.findall(r'\brouter\w*(?:\.|->)add(?:_scan)?\(\s*([^;]*);', text):
+        for call in re.findall(r'\brouter\w*(?:\.|->)add(?:_scan|_listing)?\(\s*([^;]*);', text):
             found = re.match(r'\{"([A-Z]+)",\s*(\w*)[ +]*(?:"([^"]*)")?,', call)
             if not found:
                 raise Wrong(f'{file.name}: cannot read the route in {call}')

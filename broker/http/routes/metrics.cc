@@ -70,9 +70,12 @@ Response metrics_detailed(Call& call) { return scrape(call, Detail::kDetailed); 
 void add_metrics_routes(Router& router, const runtime::HttpConfig& config) {
   const std::string& path = config.metrics_path;
   const Access access = config.metrics_need_login ? Access::kMonitoring : Access::kEverybody;
-  const Route usual = {"GET", path + "/", access, metrics,
-                       rabbit_route("Returns the metrics, by default summed over objects")};
-  config.metrics_per_object ? router.add_listing(usual) : router.add(usual);
+  const auto about = rabbit_route("Returns the metrics, by default summed over objects");
+  if (config.metrics_per_object) {
+    router.add_listing({"GET", path + "/", access, metrics, about});
+  } else {
+    router.add({"GET", path + "/", access, metrics, about});
+  }
   router.add_listing({"GET", path + "/per-object", access, metrics_per_object,
                       rabbit_route("Returns a sample for each object")});
   router.add_listing({"GET", path + "/detailed", access, metrics_detailed,
