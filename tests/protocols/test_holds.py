@@ -342,7 +342,7 @@ def test_restores_stop_and_can_be_repeated(node):
     node.add_queue('undeleted')
     node.hold_all()
     restores = {'undeleted': ('restore_deleted_queue', 'saved', '--to', 'undeleted'),
-                'saved': ('restore_backup', backup, '--patience', '0')}
+                'saved': ('restore_backup', backup, '--vhost', '/', 'saved', '--patience', '0')}
     for queue, words in restores.items():
         assert 'is held' in node.ctl(1, *words, code=69)
         assert node.depth(queue) == 0

@@ -87,9 +87,7 @@ Ms longest_confirm_beside_fan_out(FailoverStage& stage, Ms idle, int queues) {
 // 20 MB take 2 s on a link. Each queue's own window would let 4 MB in.
 TEST_CASE("a fan-out does not delay the confirms of another connection") {
   FailoverStage::run(
-      [](FailoverStage& stage) {
-        CHECK(longest_confirm_beside_fan_out(stage, 0, kFanOut) < 400);
-      },
+      [](FailoverStage& stage) { CHECK(longest_confirm_beside_fan_out(stage, 0, kFanOut) < 400); },
       {FailoverStage::Change::kKill});
 }
 
