@@ -6,6 +6,7 @@
 #include <malloc.h>
 #endif
 
+#include <array>
 #include <cstddef>
 
 namespace ringtail::runtime {
@@ -44,7 +45,12 @@ void release_free_memory() {
   mi_collect(true);
   // Pages that were freed before, in a segment that is still in use, wait for the next operation
   // there: a large allocation goes where the most room is, and its end is that operation.
-  for (const std::size_t size : kProbes) mi_free(mi_malloc(size));
+  // Probes that are held together reach several segments.
+  for (const std::size_t size : kProbes) {
+    std::array<void*, 4> held = {};
+    for (void*& probe : held) probe = mi_malloc(size);
+    for (void* const probe : held) mi_free(probe);
+  }
 #else
   malloc_trim(0);
 #endif
