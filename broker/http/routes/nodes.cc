@@ -162,7 +162,7 @@ Json silent_node_json(Call& call, const ClusterNode& node) {
 
 Response list_nodes(Call& call) {
   const ClusterNodes nodes(call);
-  if (call.for_peer()) return json_response(own_node_json(call, nodes));
+  if (call.for_peer()) return object_response(call.request(), own_node_json(call, nodes));
   std::map<std::string, Json> told;
   for (Call::Share& share : call.ask_others()) told[share.node] = std::move(share.json);
   std::vector<Json> rows;

@@ -82,7 +82,8 @@ std::optional<Response> refuse_move_in_partition(Call& call, const ClusterNodes&
     if (target == &node) return refusal(node.name, own.name);
     if (target == nullptr || target == &own) return refusal(own.name, node.name);
   }
-  for (Call::Share& share : call.get_from_others("/api/nodes", target ? target->name : "")) {
+  const std::string only = target != nullptr ? target->name : "";
+  for (Call::Share& share : call.get_from_others("/api/nodes?columns=partitions", only)) {
     if (!share.json.is_object() || !matters(nodes.named(share.node))) continue;
     for (const Json& name : share.json["partitions"]) {
       if (name.is_string() && matters(nodes.named(name.get<std::string>())))
