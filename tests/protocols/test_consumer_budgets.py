@@ -117,7 +117,7 @@ def test_stalled_connections_share_a_budget_for_their_output(nodes, connect):
 
 def test_large_messages_wait_for_room_but_are_delivered(nodes, connect):
     size, stalled, healthy = 15 * MIB, 12, connect()
-    fill(nodes, healthy, 'large', stalled + 1, size)
+    fill(nodes, connect(), 'large', stalled + 1, size)  # its connection may be blocked briefly
     for _ in range(stalled):
         connect().consume(1, 'large')
     assert await_steady(nodes, lambda: unacknowledged(nodes, 'large')) < stalled - 1
