@@ -50,8 +50,7 @@ void Consumers::add(Consumer& consumer, std::int32_t priority, bool exclusive, s
 
 void Consumers::set_unacked_max(Consumer& consumer) const {
   const std::uint32_t own = consumer.unacked_limit_ == 0 ? UINT32_MAX : consumer.unacked_limit_;
-  const std::uint32_t ration = consumer.unacked_limit_ == 0 ? kRation : ration_;
-  consumer.unacked_max_ = ration_ == 0 ? own : std::min(own, ration);
+  consumer.unacked_max_ = ration_ == 0 ? own : std::min<std::uint32_t>(own, ration_);
 }
 
 void Consumers::set_ration(std::uint16_t ration, ChannelLinks& links) {

@@ -96,8 +96,7 @@ struct PriorityOrder {
 // be removed before they are destroyed.
 class Consumers {
  public:
-  // The unacknowledged deliveries that a consumer without a prefetch limit may have while the queue
-  // is rationed.
+  // The unacknowledged deliveries that each consumer may have at first when the queue is rationed.
   static constexpr std::uint32_t kRation = 256;
 
   // `preempts`: while a consumer of a higher priority waits, the single active one gets no more
@@ -122,7 +121,7 @@ class Consumers {
   // Cancelled from here on. Only when it was added and not removed.
   void remove(Consumer& consumer);
 
-  // For consumers with a prefetch limit; 0 ends the rationing. `links` have all the consumers.
+  // For each consumer; 0 ends the rationing. `links` have all the consumers.
   void set_ration(std::uint16_t ration, ChannelLinks& links);
   std::uint16_t ration() const { return ration_; }
 

@@ -67,8 +67,8 @@ def unacknowledged(nodes, queue):
 
 
 def test_a_consumer_that_never_acknowledges_is_rationed_until_there_is_room(nodes, connect):
-    count, greedy, modest, batching = 120_000, connect(), connect(), connect()
-    fill(nodes, modest, 'tiny', count, 1)
+    count, greedy = 120_000, connect()
+    fill(nodes, connect(), 'tiny', count, 1)
     nodes.ctl(1, 'set_vm_memory_high_watermark', '0')
     greedy.consume(1, 'tiny')
 
@@ -79,22 +79,18 @@ def test_a_consumer_that_never_acknowledges_is_rationed_until_there_is_room(node
     # A 32nd of the watermark at 320 bytes each, and one window more.
     assert 13_000 < held < 30_000
 
-    modest.consume(1, 'tiny')
-    for _ in range(3):
-        tags = [modest.deliver().delivery_tag for _ in range(RATION)]
-        assert await_steady(nodes, taken) == held + RATION
-        modest.method(1, 'basic.ack', delivery_tag=tags[-1], multiple=True)
-    modest.socket.close()
-
-    batch = 10 * RATION
-    batching.rpc(1, 'basic.qos', prefetch_count=batch)
-    batching.consume(1, 'tiny')
-    assert [batching.deliver().delivery_tag for _ in range(batch)][-1] == batch
-    batching.socket.close()
+    batch = 3 * RATION
+    for batching, prefetch in ((connect(), 0), (connect(), 2 * batch)):
+        batching.rpc(1, 'basic.qos', prefetch_count=prefetch)
+        batching.consume(1, 'tiny')
+        wanted = prefetch or batch
+        assert [batching.deliver().delivery_tag for _ in range(wanted)][-1] == wanted
+        assert taken() < 2 * held
+        batching.socket.close()
 
     # That is more than the queue's share, but memory is not short.
     nodes.ctl(1, 'set_vm_memory_high_watermark', 'absolute', '128MiB')
-    nodes.await_that('it gets the rest', lambda: taken() >= count - 3 * RATION)
+    nodes.await_that('it gets the rest', lambda: taken() == count)
     nodes.ctl(1, 'delete_queue', 'tiny')
 
 

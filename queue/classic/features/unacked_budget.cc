@@ -41,7 +41,7 @@ bool UnackedBudget::is_memory_short() const {
   return memory.memory_is_short_now() || runtime::MemoryGauge::total() > half;
 }
 
-// A consumer may acknowledge nothing until its prefetch is full, so the ration grows while nothing
+// A consumer may acknowledge nothing until it has a whole batch, so the ration grows while nothing
 // else happens.
 std::uint16_t UnackedBudget::next_ration() const {
   const std::uint32_t ration = dispatcher_.consumers().ration();
