@@ -17,11 +17,21 @@ namespace {
 constexpr std::uint64_t kDepartedBytesMax = std::uint64_t{64} * 1024 * 1024;
 constexpr std::uint64_t kDepartedLineBytes = 1024;
 
+// Its queue only has to forget the numbers of the channel's publishes, which nobody waits for.
+bool may_depart_later(const QueueLink& link) {
+  return link.idle() && link.received == 0 && link.kept.empty() && !link.claims.has_settlements() &&
+         !link.claims.are_due();
+}
+
 }  // namespace
 
 Departures::Departures(runtime::Shard& shard, const cluster::metadata::View& view,
                        const Peers& peers)
-    : shard_(shard), view_(view), peers_(peers) {}
+    : shard_(shard),
+      view_(view),
+      peers_(peers),
+      pacer_(shard,
+             [this](const auto& departure, auto ticket) { begin_deferred(departure, ticket); }) {}
 
 Departures::~Departures() {
   for (const auto& [id, channel] : channels_) shard_.remove(id);
@@ -30,15 +40,17 @@ Departures::~Departures() {
 bool Departures::is_full() const { return held_bytes_ >= kDepartedBytesMax; }
 
 void Departures::take(const runtime::Address& address, const std::vector<QueueLink*>& lines,
-                      const runtime::Address* notify, queue::RequestId request) {
-  auto& channel = channels_[address.actor];
-  channel = std::make_unique<Departed>(*this, address.actor);
-  shard_.add(address.actor, *channel);
-  channel->lines = lines.size();
+                      bool has_requests, const runtime::Address* notify, queue::RequestId request) {
+  std::vector<const QueueLink*> begun;
   for (QueueLink* link : lines) {
+    const bool is_paced = !has_requests && may_depart_later(*link);
+    const DeparturePacer::Ticket ticket =
+        is_paced ? pacer_.admit({link->record, address.actor}) : 0;
+    if (is_paced && ticket == 0) continue;
+    begun.push_back(link);
     const Key key{link->record->qid, address.actor};
-    Line& line = lines_[key];
-    line.record = link->record;
+    Line& line = add_line(key, link->record);
+    line.ticket = ticket;
     line.kept = std::move(link->kept);
     line.claims = std::exchange(link->claims, {});
     if (link->holds_unreported()) line.held_bytes = kDepartedLineBytes + link->bytes.outstanding();
@@ -50,9 +62,35 @@ void Departures::take(const runtime::Address& address, const std::vector<QueueLi
     if (!line.waits) say_gone(key, line);
   }
   // What its channel was told of and has not looked at.
-  for (QueueLink* link : lines) {
+  for (const QueueLink* link : begun) {
     follow({link->record->qid, address.actor}, current(*link->record));
   }
+}
+
+Departures::Line& Departures::add_line(const Key& key, std::shared_ptr<const QueueRecord> record) {
+  std::unique_ptr<Departed>& channel = channels_[key.second];
+  if (channel == nullptr) {
+    channel = std::make_unique<Departed>(*this, key.second);
+    shard_.add(key.second, *channel);
+  }
+  ++channel->lines;
+  Line& line = lines_[key];
+  line.record = std::move(record);
+  return line;
+}
+
+// A deferred departure has followed no changes, so it begins with the queue as it is now.
+void Departures::begin_deferred(const DeparturePacer::Departure& departure,
+                                DeparturePacer::Ticket ticket) {
+  const std::shared_ptr<const QueueRecord> now = current(*departure.queue);
+  if (now == nullptr || (now->view == nullptr && !peers_.is_up(now->home)))
+    return pacer_.finish(ticket);
+  const Key key{now->qid, departure.channel};
+  Line& line = add_line(key, now);
+  line.ticket = ticket;
+  line.waits = now->vacant() || !peers_.is_up(now->home);
+  if (!line.waits) say_gone(key, line);
+  follow(key, now);
 }
 
 // --- what queues say ----------------------------------------------------------------------------
@@ -200,6 +238,7 @@ void Departures::done(const Key& key) {
   const auto at = lines_.find(key);
   give_notice(key, at->second);
   held_bytes_ -= at->second.held_bytes;
+  pacer_.finish(at->second.ticket);
   lines_.erase(at);
   const auto channel = channels_.find(key.second);
   if (--channel->second->lines > 0) return;

@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "broker/queue_client/departure_pacer.h"
 #include "broker/queue_client/peers.h"
 #include "broker/queue_client/queue_link.h"
 #include "broker/runtime/letter.h"
@@ -33,8 +34,9 @@ class Departures final : private runtime::TurnTask {
   // The channel at `address`, an address that is free, has ended; `lines` are those to mirrored
   // queues that are not down. `notify` (null: nobody) gets a ChannelForgotten with this request for
   // each line that was not idle, when its queue knows or nobody could tell it.
+  // Queues that hold nothing for the channel may be told later, unless it `has_requests` pending.
   void take(const runtime::Address& address, const std::vector<QueueLink*>& lines,
-            const runtime::Address* notify, queue::RequestId request);
+            bool has_requests, const runtime::Address* notify, queue::RequestId request);
 
   void queue_changed(const cluster::metadata::QueueRecord& record);
   void queue_removed(runtime::Qid qid);
@@ -42,7 +44,9 @@ class Departures final : private runtime::TurnTask {
   void peer_unreached(runtime::NodeId peer);
 
   // Lines whose queues have not answered.
-  std::size_t lines() const { return lines_.size(); }
+  std::size_t lines() const { return lines_.size() + pacer_.deferred(); }
+  // Those of them that do not wait for their turn.
+  std::size_t awaited() const { return lines_.size(); }
   // So much is held that sessions must add nothing for queues that are out of reach.
   bool is_full() const;
 
@@ -67,10 +71,13 @@ class Departures final : private runtime::TurnTask {
     bool wants_notice = false;
     runtime::Address notify;
     queue::RequestId request = 0;
+    DeparturePacer::Ticket ticket = 0;
   };
   using Key = std::pair<runtime::Qid, runtime::ActorId>;
   using Lines = std::map<Key, Line>;
 
+  Line& add_line(const Key& key, std::shared_ptr<const cluster::metadata::QueueRecord> record);
+  void begin_deferred(const DeparturePacer::Departure& departure, DeparturePacer::Ticket ticket);
   void receive(runtime::ActorId channel, runtime::Letter& letter);
   void forgotten(const Key& key, Line& line);
   // `now`: the queue's record as it is; null: it is gone.
@@ -96,6 +103,7 @@ class Departures final : private runtime::TurnTask {
   runtime::Shard& shard_;
   const cluster::metadata::View& view_;
   const Peers& peers_;
+  DeparturePacer pacer_;
   Lines lines_;
   std::uint64_t held_bytes_ = 0;
   std::map<runtime::ActorId, std::unique_ptr<Departed>> channels_;

@@ -100,9 +100,10 @@ QueueClient::Notices QueueClient::close(const runtime::Address* notify, queue::R
     }
     post(*link, std::move(gone));
   }
+  const bool has_requests = !pending_.empty();
   pending_.clear();
   services_.shard.remove(address_.actor);
-  if (!mirrored.empty()) services_.departures.take(address_, mirrored, notify, request);
+  services_.departures.take(address_, mirrored, has_requests, notify, request);
   return notices;
 }
 

@@ -7,6 +7,7 @@
 #include <list>
 #include <string>
 
+#include "broker/queue_client/departures.h"
 #include "tests/sim/product/failover_stage.h"
 
 namespace ringtail::sim::product::neighbours_test {
@@ -144,6 +145,44 @@ TEST_CASE("a client that closes its channel loses no publish that waits for the 
         leaving.call<amqp::ChannelCloseOk>(amqp::ChannelClose{});
         stage.s.fibers.pass(6000);
         CHECK(stage.drain() == "12");
+      },
+      {FailoverStage::Change::kKill});
+}
+
+TEST_CASE("a channel that has published to many queues leaves them a few at a time") {
+  static constexpr std::size_t kQueues = 3 * broker::DeparturePacer::kAwaitedMax;
+  FailoverStage::run(
+      [](FailoverStage& stage) {
+        if (!stage.quorum) return;
+        stage.declare();
+        Amqp091Client leaving(stage.at(stage.near));
+        const std::string quorum = amqp::FieldTable().set("x-queue-type", "quorum").encode();
+        for (std::size_t i = 0; i < kQueues; ++i) {
+          const std::string name = "idle" + std::to_string(i);
+          leaving.call<amqp::QueueDeclareOk>(amqp::QueueDeclare{
+              .queue = name, .durable = true, .arguments = runtime::as_bytes(quorum)});
+          CHECK(leaving.publish("", name, "1", {}));
+        }
+        stage.publish("a");
+        CHECK(leaving.get(FailoverStage::kQueue));
+        const auto departures = [&stage](std::size_t (broker::Departures::*count)() const) {
+          BrokerNode& node = *stage.s.cluster.node(stage.near);
+          return (node.shard(0).departures().*count)() + (node.shard(1).departures().*count)();
+        };
+        std::size_t most_lines = 0;
+        std::size_t most_awaited = 0;
+        leaving.send(amqp::ChannelClose{});
+        for (int ms = 0; ms < 40; ++ms, stage.s.fibers.pass(1)) {
+          most_lines = std::max(most_lines, departures(&broker::Departures::lines));
+          most_awaited = std::max(most_awaited, departures(&broker::Departures::awaited));
+        }
+        CHECK(most_lines >= kQueues);
+        CHECK(most_awaited <= broker::DeparturePacer::kAwaitedMax + 2);
+        // Some queues lose their master before their turn.
+        stage.kill_master();
+        CHECK(stage.drain() == "a");
+        CHECK(stage.s.fibers.wait([&] { return departures(&broker::Departures::lines) == 0; },
+                                  30'000));
       },
       {FailoverStage::Change::kKill});
 }
