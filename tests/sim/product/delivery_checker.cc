@@ -84,6 +84,13 @@ void DeliveryChecker::check_repeat(const Delivery& earlier, const Delivery& deli
     if (is_sent_again && s_.may_have_lost_memory(queue_.name, since)) {
       return s_.ledger.note("passed on again after a crash");
     }
+    // MR16. A master that is alone delivers before it may confirm, and a former replica is eligible
+    // until then. If that one is elected, the page fails, and is new to it.
+    const auto failed_the_page = [&](Ms time) { return since <= time && time < message.confirmed; };
+    if (message.is_restored && message.goes_straight_to(queue_) &&
+        std::ranges::any_of(queue_.former_replicas_returned, failed_the_page)) {
+      return s_.ledger.note("restored again to a former replica");
+    }
     // A repeated page is new to a queue that was deleted and declared again.
     const std::vector<Deletion>& deletions = message.first_queue->deletions;
     if (message.is_restored && !deletions.empty() && deletions.back().time >= message.sent) return;

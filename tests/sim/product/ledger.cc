@@ -77,7 +77,8 @@ bool Message::precedes(const Message& other, const QueueHistory& queue) const {
 bool Message::may_be_passed_again_to(const QueueHistory& queue) const {
   for (const QueueHistory* source = first_queue; source != nullptr && source != &queue;
        source = source->dead_letter_target) {
-    if (sent <= std::max(source->rewound, source->former_replica_returned)) return true;
+    const std::vector<Ms>& returns = source->former_replicas_returned;
+    if (sent <= std::max(source->rewound, returns.empty() ? 0 : returns.back())) return true;
   }
   return false;
 }

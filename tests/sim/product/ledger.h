@@ -98,8 +98,9 @@ struct QueueHistory {
   Ms rewound = 0;
   // When a policy removed its mirrors during a fault. It then forgets which publishes it has had.
   std::vector<Ms> mirrors_removed;
-  // When a former replica last stood for election. It passes messages on to other queues again.
-  Ms former_replica_returned = 0;
+  // When former replicas stood for election. Such a replica passes messages on to other queues
+  // again, and lacks what the last master has delivered but not confirmed.
+  std::vector<Ms> former_replicas_returned;
   QueueHistory* dead_letter_target = nullptr;
   std::vector<QueueHistory*> forwards_to;  // by a delay, a shovel, a move or a restore
 

@@ -119,7 +119,7 @@ void Scenario::note_placement(const cluster::metadata::QueueRecord& record) {
     in_sync.insert(number_of(one.node));
     if (queue != nullptr && !view->led() &&
         replicas_.is_out_of_sync(record.name, number_of(one.node)))
-      queue->former_replica_returned = now();
+      queue->former_replicas_returned.push_back(now());
   }
   const std::size_t needed = view->quorum == 0 ? in_sync.size() : view->quorum;
   const std::size_t slack = in_sync.size() - std::min(in_sync.size(), needed);
