@@ -253,6 +253,73 @@ def test_a_reader_of_a_held_stream_continues_and_stores_offsets(node):
         assert client.query(stream_wire.QUERY_OFFSET, 'reader', 's') == (stream_wire.OK, 0)
 
 
+def form_group(first, second):
+    """`first` consumes the second partition, and is told to leave it to `second`."""
+    first.create_super('orders', ['orders-0', 'orders-1'])
+    first.declare(0, 'orders-0')
+    first.join(0, 'orders-1', 'g', 'orders')
+    first.answer(first.update()[0])
+    second.join(0, 'orders-1', 'g', 'orders')
+    correlation, _, active = first.update()
+    assert not active
+    return correlation
+
+
+def activity(node):
+    return sorted(one['activity_status'] for one in node.api('GET', 'stream/consumers'))
+
+
+def await_read_ahead(client):
+    """Credit for an unknown subscription is answered even behind a publish that waits."""
+    client.credit(9, 1)
+    client.receive(stream_wire.CREDIT | stream_wire.RESPONSE)
+
+
+@pytest.mark.parametrize('stores', [True, False])
+def test_a_handover_waits_only_for_an_offset_behind_a_held_publish(node, stores):
+    with (stream_wire.Stream(node.at('stream')) as first,
+          stream_wire.Stream(node.at('stream')) as second):
+        correlation = form_group(first, second)
+        node.hold_all()
+        first.send(stream_wire.publish_frame(0, [(1, stream_wire.entry(b'result'))]))
+        node.await_blocked()
+        if stores:
+            first.store('g', 'orders-1', 7)
+        first.answer(correlation)
+        await_read_ahead(first)
+        if stores:
+            code, _ = second.query(stream_wire.QUERY_OFFSET, 'g', 'orders-1')
+            assert code == stream_wire.NO_OFFSET
+            assert activity(node) == ['deactivating', 'waiting']
+            node.clear_quota()
+        assert second.update()[2]
+        assert second.query(stream_wire.QUERY_OFFSET, 'g', 'orders-1') == (
+            (stream_wire.OK, 7) if stores else (stream_wire.NO_OFFSET, 0))
+    node.api('DELETE', 'exchanges/%2F/orders')
+
+
+def test_a_member_leaves_behind_the_offsets_that_wait_in_a_disk_alarm(node):
+    with (stream_wire.Stream(node.at('stream')) as first,
+          stream_wire.Stream(node.at('stream')) as second):
+        first.create('s')
+        first.join(0, 's', 'g')
+        first.answer(first.update()[0])
+        second.join(0, 's', 'g')
+        node.ctl(1, 'set_disk_free_limit', '1000TB')
+        try:
+            node.await_that('the alarm is raised', node.has_alarm)
+            for offset in range(12_000):
+                first.store('g', 's', offset)
+            first.send(stream_wire.frame(stream_wire.UNSUBSCRIBE, struct.pack('>IB', 900, 0)))
+            await_read_ahead(first)
+            assert second.query(stream_wire.QUERY_OFFSET, 'g', 's')[1] < 11_000
+            assert activity(node) == ['single_active', 'waiting']
+        finally:
+            node.ctl(1, 'set_disk_free_limit', '1MB')
+        assert second.update()[2]
+        assert second.query(stream_wire.QUERY_OFFSET, 'g', 's') == (stream_wire.OK, 11_999)
+
+
 def test_a_held_queue_gets_no_traces_and_blocks_nobody(node):
     node.add_queue('traces')
     node.add_queue('q')

@@ -66,7 +66,9 @@ std::size_t StreamProtocolConnection::handle_frame(std::string_view input, bool 
     return 0;
   }
   stage_ == Stage::kOpen ? dispatch(command, frame) : handle_handshake(command);
-  return awaits_permission() ? 0 : whole;
+  if (awaits_permission()) return 0;
+  if (stores && !ahead && waiting_offsets_ > 0) --waiting_offsets_;
+  return whole;
 }
 
 bool StreamProtocolConnection::may_store_offset() {
@@ -93,11 +95,24 @@ bool StreamProtocolConnection::overtakes(stream::Key key) {
   }
 }
 
+// Whether the frame lets another member of a group start, at the offset that is stored then.
+bool StreamProtocolConnection::hands_over(stream::Key key, std::string_view frame) const {
+  const auto plain =
+      static_cast<stream::Key>(static_cast<std::uint16_t>(key) & ~stream::kResponseBit);
+  if (plain != stream::Key::kConsumerUpdate && plain != stream::Key::kUnsubscribe) return false;
+  stream::Command command;
+  return read_command(frame, command) == nullptr && subscriptions_.ends_turn_in_group(command);
+}
+
 StreamProtocolConnection::Ahead StreamProtocolConnection::handle_ahead(std::string_view input) {
   const std::optional<std::uint32_t> size = stream::peek_size(input);
   const std::optional<stream::Key> key = stream::peek_key(input);
   if (!size || !key || input.size() - stream::kSizeFieldBytes < *size || is_busy()) return {};
-  if (overtakes(*key)) return {handle_frame(input, true), true};
+  if (looked_ahead_ == 0) waiting_offsets_ = 0;
+  const bool follows_offset =
+      waiting_offsets_ > 0 && hands_over(*key, input.substr(stream::kSizeFieldBytes, *size));
+  if (!follows_offset && overtakes(*key)) return {handle_frame(input, true), true};
+  if (key == stream::Key::kStoreOffset) ++waiting_offsets_;
   return {stream::kSizeFieldBytes + *size, false};
 }
 

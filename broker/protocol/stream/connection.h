@@ -34,6 +34,7 @@ class StreamProtocolConnection final : public StreamClient {
   std::size_t handle_frame(std::string_view input, bool ahead);
   bool may_store_offset();
   bool overtakes(stream::Key key);
+  bool hands_over(stream::Key key, std::string_view frame) const;
   RequestOrder::Claim claim_of(const stream::Command& command) const;
   // Handles the command, or defers its frame.
   void dispatch(const stream::Command& command, std::string_view frame);
@@ -90,6 +91,7 @@ class StreamProtocolConnection final : public StreamClient {
   std::string connection_name_;
   std::string sasl_mechanism_;
   std::uint32_t heartbeat_s_ = 0;
+  std::uint32_t waiting_offsets_ = 0;  // StoreOffset frames that handle_ahead() has left in place
   bool has_deferred_step_ = false;
   bool closed_by_client_ = false;
 };

@@ -266,6 +266,14 @@ bool StreamSubscriptions::has_member(const StreamSession& session, std::string_v
   });
 }
 
+bool StreamSubscriptions::ends_turn_in_group(const stream::Command& command) const {
+  return std::ranges::any_of(subscriptions_, [&command](const auto& entry) {
+    const Subscription& one = entry.second;
+    if (command.key == stream::Key::kUnsubscribe) return one.id == command.id && !one.group.empty();
+    return one.update == command.correlation && !one.active;
+  });
+}
+
 std::string_view StreamSubscriptions::stream_of(std::uint8_t id) const {
   const auto found = subscriptions_.find(id);
   return found == subscriptions_.end() ? std::string_view() : found->second.stream;

@@ -52,6 +52,8 @@ class StreamSubscriptions {
   void on_stream_lost(const StreamSession& session);
 
   bool has_member(const StreamSession& session, std::string_view group) const;
+  // Whether this Unsubscribe is of a group's member, or this answer to a member's deactivation.
+  bool ends_turn_in_group(const stream::Command& command) const;
   // Empty: there is no such subscription, or none awaits that answer.
   std::string_view stream_of(std::uint8_t id) const;
   std::string_view stream_of_update(std::uint32_t correlation) const;

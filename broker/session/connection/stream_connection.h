@@ -120,6 +120,8 @@ class StreamConnection : public ClientConnection,
   // The whole size of the incomplete packet, if handle_next() knows it. Only that packet is then
   // copied together, and what arrives behind it is handled in place.
   std::size_t incomplete_size_ = 0;
+  // The bytes of waiting input that handle_ahead() has left in place. 0: it begins anew.
+  std::uint32_t looked_ahead_ = 0;
 
   // An alarm takes the client's credit to publish, so the node does not see a publish that waits.
   bool publishes_on_credit_ = false;
@@ -171,7 +173,6 @@ class StreamConnection : public ClientConnection,
   Task<&StreamConnection::work> work_task_{*this};
   Task<&StreamConnection::write_output> output_task_{*this};
   std::uint64_t received_at_ms_ = 0;
-  std::uint32_t looked_ahead_ = 0;  // bytes of `kept_`
   std::uint32_t receive_timeout_ms_ = 0;
   std::uint32_t send_interval_ms_ = 0;
   std::string_view mechanism_;
