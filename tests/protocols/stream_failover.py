@@ -13,6 +13,7 @@ from support.protocols import Nodes
 from support.stream_wire import OK, UNAVAILABLE, Stream, entry, publish_frame
 
 FRAME = 20
+JAVA_CLIENT = {'product': 'RabbitMQ Stream', 'platform': 'Java'}
 
 
 class Publisher(threading.Thread):
@@ -135,6 +136,11 @@ def a_stream_that_is_down_ends_its_users(nodes):
                 client.code(wire.DELETE, wire.string('alone'))),
                ((UNAVAILABLE, None, []), UNAVAILABLE, UNAVAILABLE, (UNAVAILABLE, 0), UNAVAILABLE),
                'while it is down')
+        with Stream(nodes.at('stream', 1), introduction=JAVA_CLIENT) as java:
+            expect(java.subscribe(0, 'alone'), UNAVAILABLE, "the Java client's Subscribe")
+            java.send(wire.frame(wire.DECLARE_PUBLISHER,
+                                 bytes(5) + wire.string('') + wire.string('alone')))
+            expect(java.rest(), b'', "the answer to the Java client's DeclarePublisher")
         nodes.start_stopped()
         nodes.await_that('it is back', lambda: client.subscribe(0, 'alone') == OK)
         expect(client.numbers(1), [1], 'its message')

@@ -101,15 +101,15 @@ class Stream(Wire):
     """Without `login` it does not shake hands. `login` is a pair, or an encoded SASL request."""
 
     def __init__(self, where, login=('guest', 'guest'), vhost='/', heartbeat=0, frame_max=0,
-                 name='test'):
+                 name='test', introduction=None):
         super().__init__(where)
         self.correlation = 0
         self.waiting = []
         if login is None:
             return
         try:
-            self.server = self.succeed(PEER_PROPERTIES,
-                                       properties({'connection_name': name})).properties()
+            self.server = self.succeed(PEER_PROPERTIES, properties(
+                {'connection_name': name, **(introduction or {})})).properties()
             offer = self.succeed(SASL_HANDSHAKE)
             self.mechanisms = offer.list(offer.string)
             self.succeed(AUTHENTICATE, login if isinstance(login, bytes) else plain_login(login))

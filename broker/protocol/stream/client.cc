@@ -248,12 +248,20 @@ StreamSession* StreamClient::find_session(std::string_view stream) {
   return found == by_stream_.end() ? nullptr : found->second.get();
 }
 
-// The Java client never repeats a DeclarePublisher that was refused, but it recovers from a
-// publish that fails. So a publisher is accepted while another replica may take over.
+// The Java client never repeats a DeclarePublisher that was refused, but it recovers from a publish
+// that fails and from a lost connection. So a publisher is accepted while another replica may take
+// over, and otherwise that client loses its connection. Other clients get RabbitMQ's code.
 StreamSession* StreamClient::session_for(const QueueRecordPtr& queue) {
   const bool declares = request() != nullptr && request()->key == stream::Key::kDeclarePublisher;
   if (!is_available(*queue) && !(declares && !queue->vacant() && queue->has_in_sync_mirror())) {
-    refuse(stream::Code::kStreamUnavailable, fmt::format("stream '{}' is down", queue->name));
+    if (declares && is_java_client_) {
+      count_error(stream::Code::kStreamUnavailable);
+      drop(fmt::format("stream '{}' is down: declare the publisher on a new connection",
+                       queue->name));
+      end_request();
+    } else {
+      refuse(stream::Code::kStreamUnavailable, fmt::format("stream '{}' is down", queue->name));
+    }
     return nullptr;
   }
   if (const auto found = by_stream_.find(queue->qid); found != by_stream_.end()) {

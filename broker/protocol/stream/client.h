@@ -133,6 +133,7 @@ class StreamClient : public StreamConnection {
   void on_ending() override;
 
   std::uint32_t frame_max_ = 0;
+  bool is_java_client_ = false;  // RabbitMQ's, by its peer properties
 
  private:
   using SessionPtr = std::unique_ptr<StreamSession>;

@@ -315,6 +315,12 @@ void StreamProtocolConnection::introduce(const stream::Command& command) {
     given.entries().push_back({std::string(key.substr(0, runtime::kShortStringMax)), value});
     if (key == "connection_name") connection_name_ = value;
   }
+  const auto has = [&command](std::string_view key, std::string_view value) {
+    return std::ranges::any_of(command.properties, [&](const auto& one) {
+      return one.first == key && one.second == value;
+    });
+  };
+  is_java_client_ = has("product", "RabbitMQ Stream") && has("platform", "Java");
   client_properties_ = given.encode();
   const runtime::Config& node = services().config;
   const std::string cluster = cluster_name(services().view, node);
