@@ -143,14 +143,17 @@ void StoreRecovery::read_index() {
                              return;
                            }
                            core_.files.directory_exists();
-                           Status result = status.ok() ? take_index(content) : status;
-                           if (result.ok()) result = core_.files.sync_directory();
-                           if (!result.ok()) {
-                             finish(result);
-                           } else {
-                             apply_removals();
-                           }
+                           const Status result = status.ok() ? take_index(content) : status;
+                           result.ok() ? sync_directory() : finish(result);
                          });
+}
+
+// Off the loop, where the directories of many queues are synced together.
+void StoreRecovery::sync_directory() {
+  const std::string& directory = core_.files.directory();
+  core_.shared.calls().sync_directories(
+      core_.shared.shard().env().disk(), directory_lane(directory), alive_, {directory},
+      [this](const Status& synced) { synced.ok() ? apply_removals() : finish(synced); });
 }
 
 Status StoreRecovery::take_index(std::span<const std::uint8_t> content) {

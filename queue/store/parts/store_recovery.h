@@ -44,6 +44,8 @@ class StoreRecovery {
   // Moves another queue's directory out of the way, intact.
   void set_aside(const std::string& why);
   void read_index();
+  // An earlier run may have renamed the index without syncing that.
+  void sync_directory();
   runtime::Status take_index(std::span<const std::uint8_t> content);
   runtime::Status check_restored();
   // Whether the file is there with at least `bytes`. Sets `size` if so.
@@ -63,6 +65,7 @@ class StoreRecovery {
   std::uint64_t next_ = 1;                 // above every message number found so far
   std::vector<std::uint64_t> body_files_;  // the segment numbers of those in the directory
   std::vector<std::uint64_t> to_count_;    // segment numbers
+  const runtime::Alive alive_;
 };
 
 }  // namespace ringtail::queue::store
