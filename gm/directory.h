@@ -31,6 +31,8 @@ struct ViewChange {
     kElect,       // too few members answer for a takeover: all memberships end
     kLowerSlack,  // to `length`; former replicas are outdated
     kStart,       // the epoch starts at `length`: what former replicas have beyond is not of it
+    // From feature level 10: kStart, then kLowerSlack to the view's usable slack.
+    kStartAndLowerSlack,
   };
   std::uint64_t ring = 0;  // the qid
   Epoch epoch = 0;

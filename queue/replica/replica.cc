@@ -59,7 +59,10 @@ void Replica::apply_view() {
   if (own_.state == State::kBroken) return;
   const bool alone = ring.members.size() == 1 || member.view().members.size() == 1;
   member.set_view(ring, own_.now_ms());
-  if (new_epoch) own_.note_sync_progress();
+  if (new_epoch) {
+    own_.note_sync_progress();
+    start_due_ms_ = 0;
+  }
   state_.view_changed(new_epoch, alone);
   update_hold();
   take_part_in_election();
@@ -107,11 +110,32 @@ bool Replica::start_is_recorded(bool started) {
   const bool asked =
       start_proposed_epoch_ == view.epoch && own_.now_ms() < start_proposed_ms_ + kMirrorAskAgainMs;
   if (asked || view.elects) return false;
+  auto kind = gm::ViewChange::Kind::kStart;
+  if (may_lower_slack_at_start()) {
+    if (!started) return false;
+    if (start_due_ms_ == 0) start_due_ms_ = own_.now_ms() + kMirrorTickMs;
+    if (own_.member->lower_slack()) {
+      kind = gm::ViewChange::Kind::kStartAndLowerSlack;
+    } else if (own_.now_ms() < start_due_ms_) {
+      return false;  // consumers do not wait longer for a slow disk
+    }
+  }
   start_proposed_epoch_ = view.epoch;
   start_proposed_ms_ = own_.now_ms();
-  own_.propose(gm::ViewChange::Kind::kStart, own_.self,
-               std::max<std::uint64_t>(1, state_.length()));
+  own_.propose(kind, own_.self, std::max<std::uint64_t>(1, state_.length()));
   return false;
+}
+
+// GM16. Whether the ConfirmGate would lower the slack as soon as the epoch's first entry is kept.
+// One command then does both.
+bool Replica::may_lower_slack_at_start() const {
+  const cluster::metadata::QueueView& view = own_.view();
+  const std::size_t in_sync = view.in_sync_count();
+  const auto is_pending = [](const auto& former) { return former.comparison.pending(); };
+  return own_.services.view.feature_level() >= runtime::kDeliverySafetyLevel &&
+         in_sync >= std::max<std::size_t>(2, view.quorum) &&
+         view.rule.usable_slack(in_sync) < view.rule.slack &&
+         std::ranges::none_of(view.former, is_pending);
 }
 
 // Whether clients of this master wait for its node's LeadQueues, and it could ask for itself.
@@ -271,6 +295,7 @@ void Replica::note_stored() {
 
 void Replica::look_again_in(std::uint64_t ms) {
   timer_ms_ = ms;
+  needs_timer_ = true;
   own_.services.timers.start(*this, ms);
 }
 
@@ -283,6 +308,7 @@ void Replica::take_part_in_election() {
   const bool damaged = is_damaged();
   if (damaged && own_.tracks_formers()) return own_.ask_turn();
   if (!candidacy_.take_part_in_election(damaged ? 0 : state_.length())) return;
+  needs_timer_ = true;
   if (timer_ms_ == 0) look_again_in(Candidacy::kElectionMs);
 }
 
@@ -294,11 +320,13 @@ void Replica::look_at_timer() {
   if (is_unled()) wanted = sooner(wanted, kOwnLeadMs);
   if (is_congested()) wanted = kCongestedTickMs;
   if (has_postponed()) wanted = kPostponeMs;
+  needs_timer_ = wanted != 0;
   if (wanted != 0 && (timer_ms_ == 0 || timer_ms_ > wanted)) look_again_in(wanted);
 }
 
 void Replica::timer_fired() {
   timer_ms_ = 0;
+  if (!needs_timer_) return;
   apply_postponed();
   if (own_.view().elects) return take_part_in_election();
   if (!own_.takes_part()) return;

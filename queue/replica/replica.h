@@ -64,6 +64,7 @@ class Replica final : private gm::MemberOwner,
   bool has_postponed() const;
   void apply_up_to(gm::Number entry);
   bool start_is_recorded(bool started);
+  bool may_lower_slack_at_start() const;
   bool is_unled() const;
   void propose_lead();
   bool is_congested();
@@ -109,8 +110,11 @@ class Replica final : private gm::MemberOwner,
   // When it last proposed the start of an epoch, and of which.
   gm::Epoch start_proposed_epoch_ = 0;
   std::uint64_t start_proposed_ms_ = 0;
+  // Until then the record of a committed start waits for the disks. 0: it does not.
+  std::uint64_t start_due_ms_ = 0;
   std::vector<runtime::LetterPtr> early_;
   std::uint64_t timer_ms_ = 0;  // how long it runs; 0: it does not
+  bool needs_timer_ = false;    // false: what it was started for is done
   std::uint64_t lead_proposed_revision_ = 0;
   // A master has written to it for a view that it does not have yet, and waits until about then.
   std::uint64_t expected_until_ms_ = 0;

@@ -19,6 +19,8 @@ std::optional<ReplicaEvent> replica_event_of(const ChangeView& command) {
       return OutdateRequest{};
     case ViewChangeKind::kStart:
       return EpochStart{command.length};
+    case ViewChangeKind::kStartAndLowerSlack:
+      return EpochStart{command.length, command.revision};
     case ViewChangeKind::kLowerSlack:
       return SlackRequest{command.revision, command.length};
     case ViewChangeKind::kElect:

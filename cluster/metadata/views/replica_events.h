@@ -29,6 +29,8 @@ struct OutdateRequest {};
 // MR20. The master's epoch starts at that position.
 struct EpochStart {
   std::uint64_t position = 0;
+  // The revision of a SlackRequest for the usable slack, which follows at once. 0: none does.
+  std::uint64_t lowers_slack_of = 0;
 };
 
 // The following requests count only while the view still has their `revision`.

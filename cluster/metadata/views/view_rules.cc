@@ -145,6 +145,27 @@ bool ViewRules::take_offer(QueueView& view, const ChangeView& offer) const {
   return true;
 }
 
+// MR20. The winner would record its length next, and each loser would report its own. A pending
+// comparison needs more than the length (MR17), and a stream's first start says that it has files.
+void ViewRules::take_offers_as_reports(const QueueRecord& record, QueueView& view,
+                                       const ChangeView& last_offer) const {
+  if (level_ < runtime::kDeliverySafetyLevel || !has_direct_master(view) || record.type().is_log) {
+    return;
+  }
+  const auto offer_of = [&](NodeId id) -> std::uint64_t {
+    const QueueMember* const member = record.view->member_on(id);
+    if (member == nullptr) return 0;
+    return id == last_offer.node ? last_offer.length : member->length;
+  };
+  take(view, EpochStart{offer_of(view.members.front().node)});
+  for (const QueueMember& elector : record.view->members) {
+    const FormerReplica* const former = view.former_on(elector.node);
+    if (former == nullptr || former->fault != ReplicaFault::kNone) continue;
+    if (offer_of(elector.node) == 0 || former->comparison.pending()) continue;
+    take(view, LengthReport{elector.node, elector.joined, offer_of(elector.node)});
+  }
+}
+
 bool ViewRules::offers_are_in(const QueueView& view, bool of_down_nodes_too) const {
   return std::all_of(view.members.begin(), view.members.end(), [&](const QueueMember& one) {
     return !view.is_eligible(one) || one.length != 0 || (!of_down_nodes_too && !is_up(one.node));
@@ -519,6 +540,9 @@ bool ViewRules::take(QueueView& view, const EpochStart& start) {
   if (view.started_epoch == view.epoch || start.position == 0) return false;
   view.started_epoch = view.epoch;
   limit_common(view, start.position);
+  if (start.lowers_slack_of != 0) {
+    take(view, SlackRequest{start.lowers_slack_of, view.rule.usable_slack(view.in_sync_count())});
+  }
   return true;
 }
 

@@ -80,6 +80,10 @@ class ViewRules {
   bool change_member(const QueueRecord& record, QueueView& view, const ChangeView& command) const;
   // ViewChangeKind::kOffer.
   bool take_offer(QueueView& view, const ChangeView& offer) const;
+  // Follows take_offer(), while `record` still has the view of before. If that offer has ended the
+  // election, the replicas need not repeat their lengths in further commands.
+  void take_offers_as_reports(const QueueRecord& record, QueueView& view,
+                              const ChangeView& last_offer) const;
   // After a change, fail_over() must follow.
   bool take_replica_state(QueueView& view, const ReplicaEvent& event) const;
 

@@ -22,6 +22,22 @@ TEST_CASE_FIXTURE(QuorumGroup, "commit rules: a former replica is outdated only 
   CHECK(view.fault_on(kC) == ReplicaFault::kOutdated);
 }
 
+TEST_CASE_FIXTURE(QuorumGroup, "commit rules: a start lowers the slack only for its own revision") {
+  lose_third();
+  const ChangeView start = request(ViewChangeKind::kStartAndLowerSlack, kA, 10);
+  bool is_late = false;
+  SUBCASE("the view is the same") {}
+  SUBCASE("the view has changed") {
+    is_late = true;
+    ++view.revision;
+  }
+  CHECK(rules().take_replica_state(view, *replica_event_of(start)));
+  CHECK(view.started_epoch == view.epoch);
+  CHECK(view.former_on(kC)->common_below == 10);
+  CHECK(view.rule.slack == (is_late ? 1 : 0));
+  CHECK(view.fault_on(kC) == (is_late ? ReplicaFault::kNone : ReplicaFault::kOutdated));
+}
+
 TEST_CASE_FIXTURE(QuorumGroup, "commit rules: a returning replica keeps its files and adds slack") {
   lose_third();
   REQUIRE(ask(ViewChangeKind::kLowerSlack, kA));
