@@ -352,10 +352,12 @@ void Owner::look_at_own_life() {
 // A master that has members in sync whose life has ended may itself have gone without anybody's
 // knowing; then one of those has to lead. So it says, after it has become what it is, that it
 // lives; nothing is committed in those queues before. It says so for some queues at a time, and
-// for the next ones when all its shards have applied that.
+// for the next ones when all nodes have applied that. Otherwise a slower node would collect a
+// backlog, behind which the view changes of queues with clients would wait.
 void Owner::lead_queues() {
   if (life_ == 0 || applied_here_ < lead_index_) return;
-  const std::optional<LeadQueues> next = store_.next_lead(shard_.node());
+  if (lead_was_partial_ && applied_everywhere_ < lead_index_) return;
+  const std::optional<LeadQueues> next = store_.next_lead(shard_.node(), &lead_was_partial_);
   if (!next) return;
   lead_index_ = kNotApplied;
   propose(
@@ -457,6 +459,7 @@ void Owner::applied_by(const Applied& letter) {
 void Owner::applied_everywhere(std::uint64_t index) {
   if (index <= applied_everywhere_) return;
   applied_everywhere_ = index;
+  lead_queues();
   answer_applied();
 }
 

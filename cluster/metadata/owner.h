@@ -177,6 +177,7 @@ class Owner final : public runtime::Actor, private runtime::TurnTask {
   Life life_ = 0;
   // The entry with its last LeadQueues; kNotApplied: that is still on its way.
   std::uint64_t lead_index_ = 0;
+  bool lead_was_partial_ = false;  // that command left out some queues
   int holds_ = 0;
   bool state_owed_ = false;  // the data shards are to get the whole state when the holds end
   bool forced_ = false;

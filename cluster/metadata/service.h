@@ -9,6 +9,7 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <memory>
 #include <utility>
@@ -21,6 +22,8 @@
 #include "cluster/metadata/store.h"
 
 namespace ringtail::cluster::metadata {
+
+class SlicedCommand;
 
 enum MetadataLetterKind : runtime::LetterKind {
   kPropose = runtime::kMetadataLetters,  // any actor -> owner
@@ -92,6 +95,9 @@ struct Applied : runtime::Letter {
 // invented id.
 inline constexpr runtime::ActorId kServiceActor{1ULL << 62};
 
+// A data shard applies another node's failure, return or drain to so many queues between two polls.
+inline constexpr std::size_t kQueuesChangedAtOnce = 1024;
+
 // Lives as long as its shard, on its thread.
 class Service : public runtime::Actor {
  public:
@@ -105,7 +111,7 @@ class Service : public runtime::Actor {
   bool in_force(Qid qid) const { return qid < in_force_below_; }
   // On shard 0, once it has the metadata.
   Deletions take_replayed_deletions() { return std::exchange(replayed_, {}); }
-  // It is called whenever the store has reached a higher index of the log.
+  // It is called whenever the store has applied all up to a higher index of the log.
   void set_on_applied(std::function<void()> on_applied) { on_applied_ = std::move(on_applied); }
   // Where proposals are sent.
   runtime::Address owner() const { return {shard_.node(), control_, kServiceActor}; }
@@ -113,11 +119,20 @@ class Service : public runtime::Actor {
   void receive(runtime::LetterPtr letter) noexcept override;
 
  private:
+  void apply_waiting();
+  // False: a command is unfinished, and the call is to be repeated.
+  bool apply_some(const Apply& batch);
+  std::size_t slice() const;
   void done_with(std::uint64_t batch, const runtime::Address& from);
 
   runtime::Shard& shard_;
   const runtime::ShardId control_;
   Store store_;
+  std::deque<runtime::LetterPtr> waiting_;  // Apply and Restore; the first is being applied
+  std::size_t next_command_ = 0;            // of the first
+  const std::unique_ptr<SharedRecords> shared_;
+  std::unique_ptr<SlicedCommand> unfinished_;  // null: none
+  const std::unique_ptr<runtime::Timer> timer_;
   std::uint64_t last_batch_ = 0;
   Qid in_force_below_{};
   Deletions replayed_;

@@ -6,6 +6,7 @@
 #include "broker/runtime/check.h"
 #include "cluster/metadata/placement/link_owners.h"
 #include "cluster/metadata/store_state.h"
+#include "cluster/metadata/views/sliced_command.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -72,29 +73,9 @@ Store::~Store() {
 }
 
 CommandResult Store::apply(const Command& command, SharedRecords* shared) {
-  RT_CHECK(!state_->applying, "an observer changed the store that it observes");
-  const auto apply_known = [&]<typename Kind>(const Kind& known) -> CommandResult {
-    if constexpr (CompoundCommand<Kind>) {
-      const Outcome outcome = check_compound(*this, command);
-      if (outcome == Outcome::kDone) {
-        for (const Command& part : parts_of(command)) apply(part, shared);
-      }
-      state_->shared_records = shared;
-      state_->applying = true;
-      return {outcome, nullptr, nullptr};
-    } else {
-      state_->applying = true;
-      return state_->apply(known);
-    }
-  };
-  state_->shared_records = shared;
-  state_->view_changes = 0;
-  CommandResult result = std::visit(apply_known, command);
-  state_->start_moves();
-  if (affects_link_owners(command)) state_->assign_links();
-  state_->shared_records = nullptr;
-  state_->applying = false;
-  return result;
+  SlicedCommand whole(*this, command, shared);
+  whole.advance(SIZE_MAX);
+  return std::move(whole.result());
 }
 
 void Store::State::assign_links() {

@@ -63,7 +63,8 @@ class Store final : public View {
   std::uint64_t last_mark() const;
   // The command with which the node says that it lives, for the first queues of which it is the
   // master and does nothing yet because members have ended. None: there is no such queue.
-  std::optional<LeadQueues> next_lead(NodeId id) const;
+  // `is_partial`, unless null, is set to whether the command leaves out some.
+  std::optional<LeadQueues> next_lead(NodeId id, bool* is_partial = nullptr) const;
 
   // All that it knows.
   SavedState save() const;
@@ -139,6 +140,7 @@ class Store final : public View {
   void add_observer(Observer& observer) override;
 
  private:
+  friend class SlicedCommand;
   struct State;
   std::uint64_t version_ = 0;
   std::uint64_t log_index_ = 0;

@@ -152,7 +152,7 @@ CommandResult Store::State::apply(const ReportPlacement& command) {
     if (!is_in(absence.node, absence.life, false) || !ledger.awaits(absence.node, absence.life))
       continue;
     ledger.end_grace(absence.node, absence.life);
-    settle_queues();
+    settling_pass().advance();
   }
   return {};
 }
@@ -188,7 +188,7 @@ CommandResult Store::State::apply(const DecommissionNode& command) {
     });
     for (const auto& [where, queue] : replaced) let_wait(*where, *queue, false);
   }
-  settle_queues();
+  settling_pass().advance();
   return {Outcome::kDone, nullptr, nullptr, entry->record};
 }
 

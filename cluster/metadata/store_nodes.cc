@@ -127,8 +127,7 @@ void Store::State::drop_queues(NodeId home, bool durable_too) {
   drop_orphans();
 }
 
-void Store::State::end_life(NodeEntry& entry, bool in_order) {
-  if (!entry.record->up) return;
+QueuePass Store::State::end_life(NodeEntry& entry, bool in_order) {
   NodeRecord record = *entry.record;
   record.up = false;
   record.stopped = 0;
@@ -138,7 +137,7 @@ void Store::State::end_life(NodeEntry& entry, bool in_order) {
   record.use = NodeUse::kOpen;
   set_node(entry, std::move(record));
   drop_queues(entry.record->id, false);
-  end_memberships(entry.record->id);
+  return ending_pass(entry.record->id);
 }
 
 void Store::State::move_queues(NodeEntry& at, NodeId of) {
@@ -199,7 +198,7 @@ CommandResult Store::State::apply(const NodeUp& command) {
   if (entry.record != nullptr && entry.record->up && entry.record->boot == command.record.boot) {
     return {Outcome::kUnchanged, nullptr, nullptr, entry.record};
   }
-  if (entry.record != nullptr) end_life(entry, false);
+  if (entry.record != nullptr && entry.record->up) end_life(entry, false).advance();
   NodeRecord record = command.record;
   record.life = entry.record == nullptr ? 1 : entry.record->life + 1;
   record.up = true;
@@ -222,7 +221,7 @@ CommandResult Store::State::apply(const NodeUp& command) {
   if (command.forced) note_forced_boot(command.record.id);
   // The last node that could hold them may have been forgotten through a witness.
   if (data_node_count(nodes) < nodes.size()) renew_delay_queues();
-  settle_queues();
+  last_pass = settling_pass();
   return {Outcome::kDone, nullptr, nullptr, entry.record};
 }
 
@@ -242,7 +241,7 @@ CommandResult Store::State::apply(const EnableFeatureLevel& command) {
   ++version;
   feature_level = command.level;
   for (Observer* observer : observers) observer->feature_level_changed(feature_level);
-  settle_queues();
+  settling_pass().advance();
   if (policies.set_level(feature_level)) match_all_policies();
   return {};
 }
@@ -253,7 +252,7 @@ CommandResult Store::State::apply(const NodeDown& command) {
   if (!entry->record->up || entry->record->life != command.life) {
     return {Outcome::kUnchanged, nullptr, nullptr, entry->record};
   }
-  end_life(*entry, command.in_order);
+  last_pass = end_life(*entry, command.in_order);
   return {Outcome::kDone, nullptr, nullptr, entry->record};
 }
 
@@ -272,7 +271,7 @@ CommandResult Store::State::apply(const ForgetNode& command) {
   lose_memberships(command.node, nullptr);
   forget(*entry);
   renew_delay_queues();
-  settle_queues();
+  settling_pass().advance();
   return {};
 }
 

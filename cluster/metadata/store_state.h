@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <boost/intrusive/list.hpp>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -177,6 +178,24 @@ void replace_record(Map& map, Entry& entry, const RecordPtr& record) {
 // Null is the same as null.
 bool same(const EffectivePolicyPtr& a, const EffectivePolicyPtr& b);
 
+// Visits queues in order, and can be interrupted between two of them.
+struct QueuePass {
+  std::vector<std::pair<Vhost*, QueueEntry*>> queues = {};
+  std::function<void(Vhost&, QueueEntry&)> visit = {};  // it may drop only that queue
+  std::function<void()> finish = {};                    // may be empty
+  std::size_t visited = 0;
+
+  // True: it has ended.
+  bool advance(std::size_t count = SIZE_MAX) {
+    for (; count > 0 && visited < queues.size(); --count, ++visited) {
+      visit(*queues[visited].first, *queues[visited].second);
+    }
+    if (visited < queues.size()) return false;
+    if (finish) finish();
+    return true;
+  }
+};
+
 struct Store::State {
   State(std::uint64_t& store_version, std::uint64_t& store_access_version)
       : version(store_version), access_version(store_access_version) {}
@@ -210,6 +229,7 @@ struct Store::State {
   // --- of the command that is being applied ---
   SharedRecords* shared_records = nullptr;  // null: none
   std::size_t view_changes = 0;
+  QueuePass last_pass;  // its last step, which it leaves to SlicedCommand
   bool applying = false;
   bool restoring = false;  // nothing goes by itself
 
@@ -318,7 +338,8 @@ struct Store::State {
   using Found = std::vector<std::pair<Vhost*, QueueEntry*>>;
   Found queues_if(const std::function<bool(const QueueRecord&)>& condition);
   Found unmirrored_at(NodeId home);
-  void end_life(NodeEntry& entry, bool in_order);
+  // The node must be up. Returns the last step, which ends its memberships.
+  [[nodiscard]] QueuePass end_life(NodeEntry& entry, bool in_order);
   // The queues and copies of a node get places anew over the shards that it has now.
   void spread_queues(NodeEntry& at);
   // The queues of a node that have no mirrors get places on another.
@@ -350,8 +371,8 @@ struct Store::State {
   // Brings a queue to where it is wanted, as far as that is possible now.
   void place(Vhost& where, QueueEntry& entry, const std::vector<NodeId>& former = {});
   // Nodes have come or gone: who may lead leads, and all are placed.
-  void settle_queues();
-  void end_memberships(NodeId id);
+  [[nodiscard]] QueuePass settling_pass();
+  [[nodiscard]] QueuePass ending_pass(NodeId id);
   // The node's disk will not come back. Queues of which nobody else has a whole copy go, or begin
   // anew on the successor.
   void lose_memberships(NodeId id, const NodeEntry* successor);

@@ -43,9 +43,10 @@ std::shared_ptr<const QueueRecord> record_with(const QueueRecord& before, QueueV
 
 std::uint64_t Store::last_mark() const { return state_->last_mark; }
 
-std::optional<LeadQueues> Store::next_lead(NodeId id) const {
+std::optional<LeadQueues> Store::next_lead(NodeId id, bool* is_partial) const {
   const auto mark = state_->queue_index.mark_of_first(id, kQueuesLedAtOnce);
   if (!mark) return std::nullopt;
+  if (is_partial != nullptr) *is_partial = state_->queue_index.has_mark_above(id, *mark);
   return LeadQueues{id, state_->node(id)->record->life, *mark};
 }
 
@@ -162,36 +163,37 @@ void Store::State::place(Vhost& where, QueueEntry& entry, const std::vector<Node
   review_evacuation(*entry.record);
 }
 
-void Store::State::settle_queues() {
-  const auto concerned = queues_if([this](const QueueRecord& record) {
+QueuePass Store::State::settling_pass() {
+  const auto is_concerned = [this](const QueueRecord& record) {
     return record.view != nullptr || record.policy != nullptr || record.options.mirrors ||
            record.type().replicates_by_default || nodes.at(record.home).record->decommissioning ||
            moves.find(record.qid) != nullptr;
-  });
-  for (const auto& [where, entry] : concerned) {
-    const QueueRecord& record = *entry->record;
+  };
+  const auto settle = [this](Vhost& where, QueueEntry& entry) {
+    const QueueRecord& record = *entry.record;
     if (record.view != nullptr && record.view->vacant()) {
       QueueView view = *record.view;
       rules().fill_vacancy(view, record.durable);
-      if (!view.vacant()) set_view(*where, *entry, std::move(view));
+      if (!view.vacant()) set_view(where, entry, std::move(view));
     }
-    place(*where, *entry);
-  }
+    place(where, entry);
+  };
+  return {queues_if(is_concerned), settle};
 }
 
 // --- the lives of nodes --------------------------------------------------------------------------
 
-void Store::State::end_memberships(NodeId id) {
-  for (const auto& [where, entry] :
-       queues_if([id](const QueueRecord& record) { return has_replica(record, id); })) {
-    QueueView view = *entry->record->view;
+QueuePass Store::State::ending_pass(NodeId id) {
+  const auto end_membership = [this, id](Vhost& where, QueueEntry& entry) {
+    QueueView view = *entry.record->view;
     if (rules().end_membership(view, id)) {
-      fail_over(*where, *entry, std::move(view));
-    } else if (view != *entry->record->view) {
-      set_view(*where, *entry, std::move(view));
+      fail_over(where, entry, std::move(view));
+    } else if (view != *entry.record->view) {
+      set_view(where, entry, std::move(view));
     }
-  }
-  drop_orphans();
+  };
+  return {queues_if([id](const QueueRecord& record) { return has_replica(record, id); }),
+          end_membership, [this] { drop_orphans(); }};
 }
 
 void Store::State::fail_over(Vhost& where, QueueEntry& entry, QueueView view) {
@@ -262,6 +264,7 @@ CommandResult Store::State::apply(const ChangeView& command) {
   QueueView view = *now;
   if (command.kind == ViewChangeKind::kOffer) {
     if (!rules().take_offer(view, command)) return unchanged;
+    rules().take_offers_as_reports(*entry->record, view, command);
     set_view(*where, *entry, std::move(view));
     if (rules().tracks_formers()) place(*where, *entry);
     return {Outcome::kDone, entry->record, nullptr};
@@ -367,12 +370,12 @@ CommandResult Store::State::apply(const UseNode& command) {
   record.use = command.use;
   set_node(*at, std::move(record));
   if (command.use == NodeUse::kOpen) {
-    settle_queues();
+    last_pass = settling_pass();
   } else {
-    const auto led = queues_if([&command](const QueueRecord& queue) {
+    last_pass.queues = queues_if([&command](const QueueRecord& queue) {
       return queue.view != nullptr && queue.home == command.node;
     });
-    for (const auto& [where, entry] : led) place(*where, *entry);
+    last_pass.visit = [this](Vhost& where, QueueEntry& entry) { place(where, entry); };
   }
   return {Outcome::kDone, nullptr, nullptr, at->record};
 }

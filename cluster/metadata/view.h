@@ -33,6 +33,10 @@ class Observer {
                             bool /*one_of_many*/) {
     queue_changed(record);
   }
+  // Between these two calls, a node's failure or return is applied to some queues at a time, and
+  // the shard does other work in between. Each queue has its view of before or after that command.
+  virtual void sliced_change_began() {}
+  virtual void sliced_change_ended() {}
   // It has another home or another shard of its home, where it begins with what lies on the disk.
   // An observer that keeps records must replace its own, so by default this counts as a change.
   virtual void queue_moved(const std::shared_ptr<const QueueRecord>& record) {

@@ -254,8 +254,13 @@ ReplicatedQueue* QueueRegistry::as_deferrable(QueueActor& queue) const {
   auto* const replica = dynamic_cast<ReplicatedQueue*>(&queue);
   if (replica == nullptr) return nullptr;
   const QueueRecord& known = replica->latest_record();
-  return !known.internal() && has_place(known, shard_) && replica->is_at_rest() ? replica : nullptr;
+  if (known.internal() || !has_place(known, shard_)) return nullptr;
+  return pacer_->is_paused() || replica->is_at_rest() ? replica : nullptr;
 }
+
+void QueueRegistry::sliced_change_began() { pacer_->pause(); }
+
+void QueueRegistry::sliced_change_ended() { pacer_->end_pause(); }
 
 void QueueRegistry::view_changed(const RecordPtr& record, bool one_of_many) {
   if ((one_of_many || ReplicaPacer::is_exercised()) && defer_view(record)) {
@@ -278,6 +283,7 @@ bool QueueRegistry::defer_view(const RecordPtr& record) {
   }
   if (changes.records.size() == kDeferredRecordsMax) return false;
   changes.records.push_back(record);
+  if (pacer_->is_paused() && !replica->is_at_rest()) pacer_->ask_to_wake(record->qid);
   return true;
 }
 

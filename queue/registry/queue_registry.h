@@ -99,6 +99,8 @@ class QueueRegistry : public runtime::Actor,
   void queue_changed(const std::shared_ptr<const cluster::metadata::QueueRecord>& record) override;
   void view_changed(const std::shared_ptr<const cluster::metadata::QueueRecord>& record,
                     bool one_of_many) override;
+  void sliced_change_began() override;
+  void sliced_change_ended() override;
   void queue_moved(const std::shared_ptr<const cluster::metadata::QueueRecord>& record) override {
     outboxes_.queue_changed(*record);
   }

@@ -36,12 +36,26 @@ void ReplicaPacer::wake(Qid qid) {
   owner_.apply(*taken.mapped().replica, taken.mapped().changes);
 }
 
+void ReplicaPacer::ask_to_wake(Qid qid) {
+  if (!is_paused_) return wake(qid);
+  const auto found = deferred_.find(qid);
+  if (found != deferred_.end() && !std::exchange(found->second.is_needed, true)) {
+    needed_.push_back(qid);
+  }
+}
+
+void ReplicaPacer::end_pause() {
+  is_paused_ = false;
+  for (const Qid qid : std::exchange(needed_, {})) wake(qid);
+}
+
 void ReplicaPacer::start_timer() {
   ticking_ = true;
   timer_->start(is_exercised() ? kSlowPacerTickMs : kPacerTickMs);
 }
 
 void ReplicaPacer::tick() {
+  if (is_paused_) return start_timer();
   const std::uint64_t now_ms = clock_.monotonic_ms();
   std::erase_if(woken_, [&](const Woken& one) {
     const ReplicatedQueue* const replica = owner_.find(one.qid);

@@ -42,7 +42,14 @@ class ReplicaPacer final : private ReplicaWaker {
   // The replica's changes, for the caller to add to. It must be woken before it is destroyed.
   DeferredChanges& defer(Qid qid, ReplicatedQueue& replica);
   // Applies its changes, if it has any.
-  void wake(Qid qid) override;
+  void wake(Qid qid);
+  // The same, but during a pause it waits for the end of that.
+  void ask_to_wake(Qid qid) override;
+  // While the shard applies a node's event in slices, it applies no later command. A replica that
+  // learned of the event would stop confirming until it got those commands, so none is woken.
+  void pause() { is_paused_ = true; }
+  void end_pause();
+  bool is_paused() const { return is_paused_; }
   // The replicas that have deferred changes.
   std::size_t size() const { return deferred_.size(); }
 
@@ -50,6 +57,7 @@ class ReplicaPacer final : private ReplicaWaker {
   struct Deferred {
     ReplicatedQueue* replica = nullptr;
     DeferredChanges changes;
+    bool is_needed = false;  // it is in `needed_`
   };
   struct Woken {
     Qid qid;
@@ -63,6 +71,8 @@ class ReplicaPacer final : private ReplicaWaker {
   const Owner owner_;
   const std::unique_ptr<runtime::Timer> timer_;
   bool ticking_ = false;
+  bool is_paused_ = false;
+  std::vector<Qid> needed_;  // to be woken when the pause ends
   std::map<Qid, Deferred> deferred_;
   Qid last_woken_;  // all nodes work through their replicas in the same order
   std::vector<Woken> woken_;

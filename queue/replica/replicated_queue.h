@@ -19,7 +19,7 @@ enum class ReplicaOrigin : std::uint8_t {
 // Applies the changes that were deferred for a replica (queue/registry/replica_pacer.h).
 class ReplicaWaker {
  public:
-  virtual void wake(Qid qid) = 0;
+  virtual void ask_to_wake(Qid qid) = 0;
 
  protected:
   ~ReplicaWaker() = default;
@@ -46,10 +46,10 @@ class ReplicatedQueue : public QueueActor {
  protected:
   // MR22. Call these before the replica handles a message, and before its turn.
   void wake_for(const runtime::Letter& letter) {
-    if (waker_ != nullptr && expects_action(letter)) waker_->wake(latest_record().qid);
+    if (waker_ != nullptr && expects_action(letter)) waker_->ask_to_wake(latest_record().qid);
   }
   void wake_unless_at_rest() {
-    if (waker_ != nullptr && !is_at_rest()) waker_->wake(latest_record().qid);
+    if (waker_ != nullptr && !is_at_rest()) waker_->ask_to_wake(latest_record().qid);
   }
 
  private:

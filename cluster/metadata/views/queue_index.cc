@@ -32,6 +32,11 @@ std::optional<std::uint64_t> QueueIndex::mark_of_first(NodeId master, std::size_
   return mark;
 }
 
+bool QueueIndex::has_mark_above(NodeId master, std::uint64_t mark) const {
+  const auto next = by_mark_.upper_bound({master, mark});
+  return next != by_mark_.end() && next->mark_.first == master;
+}
+
 std::vector<QueueIndex::Item*> QueueIndex::awaiting_lead(NodeId master, std::uint64_t up_to) {
   std::vector<Item*> found;
   const auto end = by_mark_.upper_bound({master, up_to});

@@ -42,6 +42,7 @@ class QueueIndex {
   // The `up_to` with which a LeadQueues of that node applies to about `count` queues, or to all
   // that await it if they are fewer. None: no queue awaits it.
   std::optional<std::uint64_t> mark_of_first(NodeId master, std::size_t count) const;
+  bool has_mark_above(NodeId master, std::uint64_t mark) const;
   // The queues to which such a LeadQueues applies, by qid.
   std::vector<Item*> awaiting_lead(NodeId master, std::uint64_t up_to);
 

@@ -2,6 +2,7 @@
 // some at a time.
 #include <fmt/format.h>
 
+#include "cluster/metadata/views/sliced_command.h"
 #include "queue/registry/replica_pacer.h"
 #include "tests/sim/mirror_world.h"
 
@@ -100,6 +101,64 @@ TEST_CASE_IN(kEveryMode, "MR22: replaced masters stop at once, however many ther
   while (many.world.apply(1)) {
   }
   CHECK(many.masters_on(1) == 0);
+}
+
+TEST_CASE_IN(kEveryMode, "MR22: a queue whose turn has not come answers an inspection in full") {
+  ManyQueues many;
+  MirrorChannel channel(many.world, many.last());
+  for (const char* const body : {"one", "two"}) channel.publish(body);
+  many.world.settle_for(900);
+  many.world.lose(1);
+  many.world.settle();
+  REQUIRE(many.masters_on(2) <= metadata::kManyViewChanges);
+  channel.look();
+  channel.ask<Inspect>();
+  many.world.settle();
+  CHECK(joined(channel.answers) == "2");
+}
+
+TEST_CASE_IN(kTop, "MR22: a master keeps confirming while its shard applies a failure in slices") {
+  ManyQueues many(MirrorWorld::Disks::kNone, 10);
+  MirrorWorld& world = many.world;
+  world.confirm_on("majority");
+  MirrorChannel channel(world, ManyQueues::name(0));
+  world.settle_for(900);
+  world.lose(3);
+  MirrorWorld::Node& master = world.node(1);
+  metadata::SlicedCommand failure(master.replica, world.log[master.applied++], nullptr);
+  const auto publish_without_log = [&](const std::string& body) {
+    channel.publish(body);
+    for (int hop = 0; hop < 8; ++hop) world.deliver_each();
+  };
+  REQUIRE_FALSE(failure.advance(5));
+  publish_without_log("one");
+  world.pass(100);
+  publish_without_log("two");
+  CHECK(joined(channel.confirmed) == "one two");
+
+  REQUIRE(failure.advance(5));
+  publish_without_log("three");
+  CHECK(joined(channel.confirmed) == "one two");  // GM11
+  world.log.push_back(metadata::LeadQueues{NodeId{1}, 1, master.replica.last_mark()});
+  world.settle();
+  CHECK(joined(channel.confirmed) == "one two three");
+}
+
+TEST_CASE_IN(kTop, "MR22: a failover takes one command for each queue") {
+  ManyQueues many(MirrorWorld::Disks::kKept, 10);
+  MirrorWorld& world = many.world;
+  world.confirm_on("majority");
+  world.settle_for(900);
+  const std::size_t before = world.log.size();
+  world.lose(1);
+  world.settle_for(3000);
+  const auto is_for_one_queue = [](const metadata::Command& command) {
+    return std::holds_alternative<metadata::ChangeView>(command);
+  };
+  const auto first = world.log.begin() + static_cast<std::ptrdiff_t>(before);
+  CHECK(std::count_if(first, world.log.end(), is_for_one_queue) == 10);
+  CHECK(many.masters_on(2) == many.count);
+  CHECK(world.record(many.last())->view->rule.slack == 0);
 }
 
 TEST_CASE_IN(kEveryMode, "MR22: idle queues run no timers, also while a node is down") {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cluster/metadata/views/shared_records.h"
+#include "cluster/metadata/views/sliced_command.h"
 #include "tests/unit/cluster/views_fixture.h"
 
 namespace ringtail::cluster::metadata::many_views {
@@ -110,6 +111,75 @@ TEST_CASE("a second store takes the first one's records, unless their views diff
   CHECK(second.queue("q2") == first.queue("q2"));
   CHECK(first.view("q1") == "1: a1 b1 c1!");
   CHECK(second.view("q1") == "1: a1 c1! b1?");
+}
+
+TEST_CASE("a node's failure and return have the same result in slices as in one step") {
+  Cluster whole(4);
+  Cluster sliced(4);
+  for (Cluster* const cluster : {&whole, &sliced}) {
+    cluster->store.apply(EnableFeatureLevel{runtime::kSupportedLevel});
+    for (std::size_t number = 0; number < 10; ++number) {
+      cluster->declare(name_of(number), mirrors_exactly(1 + number % 3), 1, number % 2 == 0);
+    }
+  }
+  const auto apply = [&](const Command& command) {
+    whole.store.apply(command);
+    SlicedCommand slices(sliced.store, command, nullptr);
+    std::size_t count = 1;
+    while (!slices.advance(3)) ++count;
+    CHECK(encode(sliced.store.save()) == encode(whole.store.save()));
+    return count;
+  };
+  CHECK(apply(NodeDown{NodeId{1}, 1, false}) == 4);
+  CHECK(apply(LeadQueues{NodeId{2}, 1, whole.store.last_mark()}) == 1);
+  CHECK(apply(node_up(1, 100)) == 3);
+  CHECK(apply(UseNode{NodeId{4}, 1, NodeUse::kDrained}) == 1);
+  CHECK(apply(UseNode{NodeId{4}, 1, NodeUse::kOpen}) == 3);
+}
+
+// A queue on three nodes that have all failed and returned.
+struct Election : Cluster {
+  explicit Election(runtime::FeatureLevel level = runtime::kSupportedLevel,
+                    QueueType type = QueueType::kQuorum)
+      : Cluster(3) {
+    store.apply(EnableFeatureLevel{level});
+    DeclareQueue command;
+    command.record = {.qid = {}, .home = NodeId{1}, .shard = {}, .vhost = "/", .name = "q"};
+    command.record.durable = true;
+    command.record.options.type = type;
+    store.apply(command);
+    for (const std::uint32_t id : {1U, 2U, 3U}) down(id);
+    for (const std::uint32_t id : {1U, 2U, 3U}) up(id);
+  }
+  const QueueView& decide() {
+    offer(1, 5);
+    offer(2, 7);
+    offer(3, 6);
+    REQUIRE(queue()->home == NodeId{2});
+    return *queue()->view;
+  }
+};
+
+TEST_CASE("the offers of an election count as the winner's start and the losers' reports") {
+  Election election;
+  const QueueView& view = election.decide();
+  CHECK(view.started_epoch == view.epoch);
+  REQUIRE(view.former.size() == 2);
+  for (const FormerReplica& loser : view.former) {
+    CHECK(loser.reported);
+    CHECK(loser.length == (loser.node == NodeId{1} ? 5 : 6));
+    CHECK(loser.common_below == 0);
+  }
+}
+
+TEST_CASE("offers are no reports below feature level 10, nor for streams") {
+  Election old(runtime::kDeliverySafetyLevel - 1);
+  Election stream(runtime::kSupportedLevel, QueueType::kStream);
+  for (Election* const election : {&old, &stream}) {
+    const QueueView& view = election->decide();
+    CHECK(view.started_epoch != view.epoch);
+    for (const FormerReplica& loser : view.former) CHECK_FALSE(loser.reported);
+  }
 }
 
 }  // namespace

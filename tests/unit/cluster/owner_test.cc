@@ -595,6 +595,38 @@ TEST_CASE("who leads in the place of a life that ended says so, once, whatever i
   }
 }
 
+namespace {
+
+// Node c has the masters of so many queues, and gets no more of the log.
+void declare_many_on_c(World& world, std::size_t count) {
+  REQUIRE(world.start());
+  Proposal declarations{runtime::NodeId{1}, 0, 0, 0, {}};
+  for (std::size_t number = 0; number < count; ++number) {
+    declarations.commands.emplace_back(mirrored("q" + std::to_string(number), 3));
+  }
+  world.append(encode(declarations));
+  world.run_until([] { return false; }, 3);
+  world.stopped.insert(runtime::NodeId{3});
+}
+
+void append_unnumbered(World& world, Command command) {
+  world.append(encode(Proposal{runtime::NodeId{1}, 0, 0, 0, {std::move(command)}}));
+}
+
+}  // namespace
+
+TEST_CASE("a node confirms its lead of further queues only when all nodes have caught up") {
+  World world(10, 3);
+  declare_many_on_c(world, kQueuesLedAtOnce + 1);
+  append_unnumbered(world, NodeDown{runtime::NodeId{3}, 1, false});
+  for (int round = 0; round < 10; ++round) {
+    world.deliver(*world.nodes[0], world.log.size());
+    world.sim.run_for(10 * runtime::kMillisecondNs);
+  }
+  CHECK(attestations(world) == 1);
+  CHECK(world.run_until([&] { return attestations(world) == 2; }));
+}
+
 TEST_CASE("a node that comes back to lead says so in its new life") {
   World world(9, 3);
   REQUIRE(world.start());
