@@ -182,6 +182,10 @@ void QueueRegistry::serve() {
   }
 }
 
+void QueueRegistry::after_deferred(std::function<void()> action) {
+  pacer_->when_empty(std::move(action));
+}
+
 std::size_t QueueRegistry::deferred_replicas() const { return pacer_->size(); }
 
 std::vector<Qid> QueueRegistry::stalled_syncs() const {

@@ -88,6 +88,8 @@ class QueueRegistry : public runtime::Actor,
   void remove_unused_streams();
   // A start: every queue of the node has what it had.
   void serve();
+  // MR22. Runs `action` once, when no replica's start or change is deferred any more, or at once.
+  void after_deferred(std::function<void()> action);
 
   // That node's channels have ended: what came from them is here already, nothing reaches them.
   void peer_down(runtime::NodeId peer);

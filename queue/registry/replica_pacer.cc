@@ -49,6 +49,11 @@ void ReplicaPacer::end_pause() {
   for (const Qid qid : std::exchange(needed_, {})) wake(qid);
 }
 
+void ReplicaPacer::when_empty(std::function<void()> action) {
+  if (deferred_.empty()) return action();
+  when_empty_ = std::move(action);
+}
+
 void ReplicaPacer::start_timer() {
   ticking_ = true;
   timer_->start(is_exercised() ? kSlowPacerTickMs : kPacerTickMs);
@@ -71,6 +76,7 @@ void ReplicaPacer::tick() {
   if (!deferred_.empty()) return start_timer();
   ticking_ = false;
   last_woken_ = {};
+  if (when_empty_) std::exchange(when_empty_, nullptr)();
 }
 
 }  // namespace ringtail::queue

@@ -52,6 +52,8 @@ class ReplicaPacer final : private ReplicaWaker {
   bool is_paused() const { return is_paused_; }
   // The replicas that have deferred changes.
   std::size_t size() const { return deferred_.size(); }
+  // Runs `action` once, when there are none. It replaces an earlier one.
+  void when_empty(std::function<void()> action);
 
  private:
   struct Deferred {
@@ -76,6 +78,7 @@ class ReplicaPacer final : private ReplicaWaker {
   std::map<Qid, Deferred> deferred_;
   Qid last_woken_;  // all nodes work through their replicas in the same order
   std::vector<Woken> woken_;
+  std::function<void()> when_empty_;
 };
 
 }  // namespace ringtail::queue
