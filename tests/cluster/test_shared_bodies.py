@@ -3,6 +3,7 @@ behaves as if it had its own."""
 
 import contextlib
 import json
+from pathlib import Path
 
 import pytest
 
@@ -117,3 +118,42 @@ def test_a_directory_that_was_set_aside_is_imported_with_its_bodies(stopped):
     stopped.declare(1, 'again')
     stopped.ctl(1, 'import_messages', 'again', str(aside))
     assert stopped.drain(1, 'again') == FILLED[1:]
+
+
+class ShortOfMemory(OneShard):
+    """The second node pages out what the others keep in memory, and scrubs it every second."""
+
+    def start(self, number, *flags, together=True):
+        if number != 2:
+            return super().start(number, *flags, together=together)
+        own = Path(self.path('second.conf'))
+        own.write_text(Path(self.path('cluster.conf')).read_text(encoding='utf-8')
+                       + 'queue_memory_budget = 1MB\nscrub.interval = 1\n', encoding='utf-8')
+        return super().start(number, *flags, '--config', str(own), together=False)
+
+
+def test_a_mirror_does_not_heal_from_its_damaged_journal_file(arguments):
+    """The master sends the bodies with the ids by which that file knows them."""
+    numbers = large(0, 25)  # they leave room in the journal file
+    with ShortOfMemory(arguments, 3) as nodes:
+        nodes.start_stopped()
+        declare_fan_out(nodes, {'q': QUORUM})
+        nodes.await_replicas('q')
+        fan_out(nodes, numbers)
+        nodes.await_that('a body file', lambda: body_files(nodes, 2, 'q'))
+        damaged = Path(nodes.path('damaged'))
+        damaged.hardlink_to(body_files(nodes, 2, 'q')[0])
+        assert any(damaged.samefile(one) for one in nodes.data(2).glob('journal/*'))
+        flip_bodies(damaged)
+        nodes.await_log(2, '.bodies is damaged')
+
+        def has_intact_files():
+            with contextlib.suppress(FileNotFoundError):
+                files = list(nodes.data(2).glob('queues/*/*'))
+                return (sum(one.stat().st_size for one in files) > len(numbers) * BODY_BYTES / 2
+                        and not any(map(damaged.samefile, files)))
+            return False
+        nodes.await_that('the mirror has intact files', has_intact_files, 10)
+        nodes.await_replicas('q')
+        nodes.ctl(1, 'transfer_queue', 'q', nodes.name(2))
+        assert nodes.drain(2, 'q') == numbers

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "broker/runtime/log/log.h"
+
 namespace ringtail::queue::store {
 
 namespace {
@@ -44,6 +46,12 @@ BodyFiles::BodyFiles(runtime::Timers& timers, std::uint64_t slack_bytes)
 void BodyFiles::set_slack(std::uint64_t bytes) {
   slack_bytes_ = bytes;
   plan_reclaim();
+}
+
+void BodyFiles::note_link_failure(const runtime::Status& why) {
+  if (why.code() == runtime::Code::kNotFound || std::exchange(link_failure_logged_, true)) return;
+  runtime::log(runtime::LogLevel::kWarning, "journal",
+               "large bodies are copied to each queue instead of shared: {}", why.text());
 }
 
 void BodyFiles::left_journal(std::uint64_t file, std::uint64_t bytes) {

@@ -12,6 +12,7 @@
 #include <memory>
 #include <set>
 
+#include "broker/runtime/status.h"
 #include "broker/runtime/timer.h"
 
 namespace ringtail::queue::store {
@@ -67,6 +68,8 @@ class BodyFiles {
   void left_journal(std::uint64_t file, std::uint64_t bytes);
   // The space of sparse files that their segments do not need.
   std::uint64_t wasted_bytes() const { return wasted_bytes_; }
+  // Logs the first one.
+  void note_link_failure(const runtime::Status& why);
 
  private:
   struct File {
@@ -88,6 +91,7 @@ class BodyFiles {
   std::uint64_t current_ = 0;  // the file that is being reclaimed
   bool planned_ = false;
   bool copying_ = false;
+  bool link_failure_logged_ = false;
   const std::unique_ptr<runtime::Timer> timer_;
 };
 

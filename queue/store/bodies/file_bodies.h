@@ -56,6 +56,11 @@ class FileBodies {
     --links_;
     refuses_links_ = true;
   }
+  // Some of its bytes may be damaged. It forgets its bodies, and no further links are tried.
+  void distrust() {
+    bodies_.clear();
+    refuses_links_ = true;
+  }
   bool refuses_links() const { return refuses_links_; }
 
  private:

@@ -514,12 +514,7 @@ std::optional<JournaledBody> Journal::find_body(Qid qid, const Message& message,
   return files_->find_body(qid, message, preferred);
 }
 
-void Journal::link_failed(std::uint64_t file, const Status& why) {
-  files_->link_failed(file);
-  if (why.code() == Code::kNotFound || std::exchange(link_failure_logged_, true)) return;
-  log(LogLevel::kWarning, "journal", "large bodies are copied to each queue instead of shared: {}",
-      why.text());
-}
+FileBodies* Journal::bodies_of(std::uint64_t file) { return files_->bodies_of(file); }
 
 JournalStatistics Journal::statistics() const {
   JournalStatistics now = statistics_;

@@ -211,8 +211,8 @@ class Journal : private runtime::TurnTask {
   // The message's large body. Of several files that have it, the one with the id `preferred` is
   // chosen, or else the oldest to which the queue has published, or else the oldest.
   std::optional<JournaledBody> find_body(Qid qid, const Message& message, std::uint64_t preferred);
-  // Undoes FileBodies::link_begins().
-  void link_failed(std::uint64_t file, const runtime::Status& why);
+  // By FileBodies::id(). Null: that file can no longer be linked. Valid as a JournaledBody is.
+  FileBodies* bodies_of(std::uint64_t file);
 
   JournalStatistics statistics() const;
 
@@ -313,7 +313,6 @@ class Journal : private runtime::TurnTask {
   bool checkpointed_ = false;
   bool tags_rows_ = false;
   bool shares_bodies_ = false;
-  bool link_failure_logged_ = false;
   int atomic_depth_ = 0;
   Checkpoints checkpoints_;
   std::uint64_t previous_end_ = 0;  // of the file before the current one; 0: there is none

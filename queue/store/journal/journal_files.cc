@@ -139,11 +139,12 @@ void JournalFiles::add_former(FormerJournalFile file) {
   former_.emplace(id, FormerFile{std::move(file), std::move(bodies)});
 }
 
-void JournalFiles::link_failed(std::uint64_t file) {
-  if (const auto at = former_.find(file); at != former_.end()) at->second.bodies.link_failed();
+FileBodies* JournalFiles::bodies_of(std::uint64_t file) {
+  if (const auto at = former_.find(file); at != former_.end()) return &at->second.bodies;
   for (const auto& one : files_) {
-    if (one->bodies.id() == file) one->bodies.link_failed();
+    if (one->bodies.id() == file) return &one->bodies;
   }
+  return nullptr;
 }
 
 // --- making files ready --------------------------------------------------------------------------

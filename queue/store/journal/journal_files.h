@@ -70,7 +70,7 @@ class JournalFiles {
   // --- shared bodies; see Journal ---
   FileBodies& bodies() { return at(current_).bodies; }
   std::optional<JournaledBody> find_body(Qid qid, const Message& message, std::uint64_t preferred);
-  void link_failed(std::uint64_t file);
+  FileBodies* bodies_of(std::uint64_t file);
   void add_former(FormerJournalFile file);
   void on_linked_file_left(std::function<void(std::uint64_t, std::uint64_t)> tell) {
     linked_file_left_ = std::move(tell);

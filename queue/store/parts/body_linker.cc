@@ -115,7 +115,9 @@ void BodyLinker::begin_link(const JournaledBody& found, std::uint8_t lane) {
           : journal_path(core_.shared.journals(), core_.shared.shard().id().value, found.number);
   core_.files.link_bodies(link_->segment(), std::move(path), [this](const runtime::Status& status) {
     if (!status.ok()) {
-      core_.shared.journal().link_failed(link_->file(), status);
+      if (FileBodies* const file = core_.shared.journal().bodies_of(link_->file()))
+        file->link_failed();
+      core_.shared.body_files().note_link_failure(status);
       link_.reset();
     }
     std::exchange(retry_, nullptr)();

@@ -30,6 +30,11 @@ void StoreCore::damaged(const Status& status) {
   if (!failure.ok() || !damage.ok()) return;
   damage = {Code::kCorrupt, status.text()};
   shared.count_damage();
+  // A replica that heals gets its bodies again with the same ids, and must store them anew.
+  segments.for_each([this](const Segment& segment) {
+    if (FileBodies* const file = shared.journal().bodies_of(segment.state.body_file))
+      file->distrust();
+  });
   owner->store_failed(damage);
 }
 
