@@ -27,6 +27,18 @@ void limit_links(Scenario& s) {
   }
 }
 
+// No answer then arrives between two looks of a fiber.
+void delay_links(Scenario& s) {
+  constexpr std::uint64_t kDelayNs = 10'000'000;
+  for (const std::uint32_t from : s.all_nodes()) {
+    for (const std::uint32_t to : s.all_nodes()) {
+      if (from == to) continue;
+      s.cluster.world.network().paths().set_delay(s.cluster.host(from), s.cluster.host(to),
+                                                  kDelayNs, kDelayNs);
+    }
+  }
+}
+
 void bind_to_fanout(Amqp091Client& client, const std::string& queue) {
   client.call<amqp::QueueBindOk>(amqp::QueueBind{
       .queue = queue, .exchange = "amq.fanout", .routing_key = "", .arguments = {}});
@@ -156,10 +168,11 @@ TEST_CASE("a channel that has published to many queues leaves them a few at a ti
         if (!stage.quorum) return;
         stage.declare();
         Amqp091Client leaving(stage.at(stage.near));
+        Amqp091Client declaring(stage.at(stage.master()));
         const std::string quorum = amqp::FieldTable().set("x-queue-type", "quorum").encode();
         for (std::size_t i = 0; i < kQueues; ++i) {
           const std::string name = "idle" + std::to_string(i);
-          leaving.call<amqp::QueueDeclareOk>(amqp::QueueDeclare{
+          declaring.call<amqp::QueueDeclareOk>(amqp::QueueDeclare{
               .queue = name, .durable = true, .arguments = runtime::as_bytes(quorum)});
           CHECK(leaving.publish("", name, "1", {}));
         }
@@ -169,15 +182,12 @@ TEST_CASE("a channel that has published to many queues leaves them a few at a ti
           BrokerNode& node = *stage.s.cluster.node(stage.near);
           return (node.shard(0).departures().*count)() + (node.shard(1).departures().*count)();
         };
-        std::size_t most_lines = 0;
-        std::size_t most_awaited = 0;
+        delay_links(stage.s);
         leaving.send(amqp::ChannelClose{});
-        for (int ms = 0; ms < 40; ++ms, stage.s.fibers.pass(1)) {
-          most_lines = std::max(most_lines, departures(&broker::Departures::lines));
-          most_awaited = std::max(most_awaited, departures(&broker::Departures::awaited));
-        }
-        CHECK(most_lines >= kQueues);
-        CHECK(most_awaited <= broker::DeparturePacer::kAwaitedMax + 2);
+        CHECK(
+            stage.s.fibers.wait([&] { return departures(&broker::Departures::lines) > 0; }, 1000));
+        CHECK(departures(&broker::Departures::lines) == kQueues + 1);
+        CHECK(departures(&broker::Departures::awaited) <= broker::DeparturePacer::kAwaitedMax + 1);
         // Some queues lose their master before their turn.
         stage.kill_master();
         CHECK(stage.drain() == "a");
