@@ -9,6 +9,7 @@
 #include "broker/runtime/text/parse_number.h"
 #include "cluster/metadata/views/queue_view.h"
 #include "queue/registry/missed_deletions.h"
+#include "queue/registry/unused_directories.h"
 #include "queue/store/deleted/deletion_writer.h"
 
 namespace ringtail::queue {
@@ -167,6 +168,9 @@ void Recovery::start(std::function<void(const Status&)> done) {
   stores_.open_deleted_queues();
   queues_.remove_unused_streams();
   missed_ = std::make_unique<MissedDeletions>(stores_, std::exchange(deletions_, {}));
+  remove_unused_directories(stores_, view_, [node = shard_.node()](const QueueRecord& record) {
+    return shard_of(record, node) || is_unled(record, node);
+  });
   for (std::size_t each = 0; each < shards_; ++each) {
     auto letter = std::make_unique<Begin>();
     letter->missed_queues = missed_->queues();

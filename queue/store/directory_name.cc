@@ -88,4 +88,10 @@ runtime::Result<std::string> directory_name(std::string_view vhost, std::string_
   return base_36(md5(term.span()));
 }
 
+bool is_directory_name(std::string_view name) {
+  constexpr std::size_t kDigitsMax = 25;  // of 128 bits
+  return !name.empty() && name.size() <= kDigitsMax &&
+         name.find_first_not_of("0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ") == std::string_view::npos;
+}
+
 }  // namespace ringtail::queue::store

@@ -14,5 +14,7 @@ namespace ringtail::queue::store {
 // called it. ("myvhost_rhu", "archive") gives EUVCFMQ3KCK9L8KMFN5Q0WBQR. kInvalid: a vhost that is
 // empty, or a string of more than 255 bytes.
 runtime::Result<std::string> directory_name(std::string_view vhost, std::string_view queue);
+// Whether `name` has the form of such a name.
+bool is_directory_name(std::string_view name);
 
 }  // namespace ringtail::queue::store

@@ -26,7 +26,10 @@ enum : std::uint8_t { kSegment = 1, kGone = 2, kState = 3, kSharingSegment = 4 }
 void put_segment(ByteBuffer& out, const SegmentState& segment) {
   RT_DCHECK(segment.first <= segment.last, "a segment whose last message is before its first");
   out.put(std::uint8_t{segment.body_file == 0 ? kSegment : kSharingSegment});
-  if (segment.body_file != 0) out.put(segment.body_file);
+  if (segment.body_file != 0) {
+    out.put(segment.body_file);
+    out.put_varint(segment.shared_bytes);
+  }
   out.put_varint(segment.number);
   out.put(segment.lane);
   for (const std::uint64_t number : {segment.first, segment.last, segment.bytes, segment.live,
@@ -92,7 +95,10 @@ bool read_commit(std::span<const std::uint8_t> payload, IndexState& into) {
       case kSharingSegment:
       case kSegment: {
         SegmentState segment;
-        if (kind == kSharingSegment) segment.body_file = in.get<std::uint64_t>();
+        if (kind == kSharingSegment) {
+          segment.body_file = in.get<std::uint64_t>();
+          segment.shared_bytes = in.get_varint();
+        }
         if (gone || !read_segment(in, segment)) return false;
         into.segments.insert_or_assign(segment.number, std::move(segment));
         break;

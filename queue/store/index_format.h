@@ -4,7 +4,7 @@
 //   index    = header commit*
 //   header   = "RTQINDEX" version:long qid:longlong salt:longlong crc:long
 //   commit   = size:long crc:long segment* gone* state          ; size of what follows the crc
-//   segment  = (1:octet | 4:octet body-file:longlong)
+//   segment  = (1:octet | 4:octet body-file:longlong shared-bytes:varint)
 //              number:varint lane:octet first:varint last:varint bytes:varint
 //              live:varint live-bytes:varint expiring:varint ranges:varint (gap:varint
 //              more:varint)*
@@ -48,6 +48,7 @@ struct SegmentState {
   std::uint64_t expiring = 0;    // and how many of them expire
   RangeSet removed = {};         // numbers
   std::uint64_t body_file = 0;   // the id of the file that has its shared bodies; 0: there is none
+  std::uint64_t shared_bytes = 0;  // of the bodies in that file that its records refer to
   bool operator==(const SegmentState&) const = default;
 };
 

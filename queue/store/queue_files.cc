@@ -35,12 +35,24 @@ runtime::DiskLane directory_lane(const std::string& directory) {
 
 std::string segment_file_name(std::uint64_t number) { return fmt::format("{:010}.seg", number); }
 
+void set_unknown_directory_aside(Disk& disk, const std::string& directory,
+                                 const std::string& set_aside, std::uint64_t suffix,
+                                 std::string_view why) {
+  const std::string to =
+      fmt::format("{}/{}-{}", set_aside, directory.substr(directory.rfind('/') + 1), suffix);
+  Status status = disk.make_directory(set_aside);
+  if (status.ok()) status = disk.rename(directory, to);
+  runtime::log(runtime::LogLevel::kWarning, "storage", "directory {} is set aside as {}: {}{}",
+               directory, to, why, status.ok() ? "" : "; that failed: " + status.text());
+}
+
 QueueFiles::QueueFiles(runtime::Env& env, DiskCalls& calls, Slots& slots, std::string directory,
-                       QueueIdentity identity, bool durable)
+                       const std::string& set_aside, QueueIdentity identity, bool durable)
     : env_(env),
       calls_(calls),
       slots_(slots),
       directory_(std::move(directory)),
+      set_aside_(set_aside),
       identity_(std::move(identity)),
       durable_(durable) {}
 
@@ -125,7 +137,12 @@ void QueueFiles::create(const std::string& path, DiskCalls::Opened done) {
 
 void QueueFiles::ready_directory(const Done& then) {
   if (!failure_.ok() || directory_made_) return then(failure_);
-  const auto make = [directory = directory_](Disk& disk) -> decltype(disk.open({}, {})) {
+  const auto make = [directory = directory_, aside = set_aside_,
+                     now = env_.clock().wall_ms()](Disk& disk) -> decltype(disk.open({}, {})) {
+    // This store has no index yet. A start keeps such a directory if its queue has no master.
+    if (disk.open(directory + "/index", OpenMode::kRead).ok()) {
+      set_unknown_directory_aside(disk, directory, aside, now, "it belongs to an earlier replica");
+    }
     RT_TRY(disk.make_directory(directory));
     // Who made the directory wrote no name in it that could be relied on.
     (void)disk.remove(directory + "/queue.new");

@@ -24,6 +24,10 @@ namespace ringtail::queue::store {
 runtime::DiskLane directory_lane(const std::string& directory);
 
 std::string segment_file_name(std::uint64_t number);
+// Moves it into `set_aside`, under its name and `suffix`, and logs the reason. Blocks.
+void set_unknown_directory_aside(runtime::Disk& disk, const std::string& directory,
+                                 const std::string& set_aside, std::uint64_t suffix,
+                                 std::string_view why);
 
 // Lives in its queue's store, on its shard. A full disk and a want of descriptors are waited for.
 // After any other failure everything that is asked for fails with it. A callback may run inside the
@@ -34,8 +38,9 @@ class QueueFiles {
   using ReadDone = std::function<void(const runtime::Status&, std::vector<std::uint8_t>& bytes)>;
 
   // `durable`: sync() means it; else it does nothing. Work waits for one of `slots`.
+  // `set_aside` outlives the object.
   QueueFiles(runtime::Env& env, runtime::DiskCalls& calls, Slots& slots, std::string directory,
-             QueueIdentity identity, bool durable);
+             const std::string& set_aside, QueueIdentity identity, bool durable);
   ~QueueFiles();
   QueueFiles(const QueueFiles&) = delete;
   QueueFiles& operator=(const QueueFiles&) = delete;
@@ -141,6 +146,7 @@ class QueueFiles {
   runtime::DiskCalls& calls_;
   Slots& slots_;
   std::string directory_;
+  const std::string& set_aside_;
   QueueIdentity identity_;
   const bool durable_;
   bool directory_made_ = false;

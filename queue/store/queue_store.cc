@@ -61,8 +61,7 @@ std::uint64_t QueueStore::disk_bytes() const {
   }
   core_.segments.for_each([&bytes](const Segment& segment) {
     const SegmentState& state = segment.state;
-    bytes +=
-        std::max(state.bytes, segment.shares_bodies() ? state.live_bytes : 0) + segment.unused_tail;
+    bytes += state.bytes + std::min(state.shared_bytes, state.live_bytes) + segment.unused_tail;
   });
   return bytes;
 }

@@ -131,7 +131,7 @@ class StoreShard {
   // Where a queue's files lie. A queue that is not durable has its under paged/, which a start
   // empties.
   std::string directory_of(std::string_view vhost, std::string_view name, bool durable) const;
-  std::string set_aside() const { return data_dir_ + "/set_aside"; }
+  const std::string& set_aside() const { return set_aside_; }
   // What copies had that is not of their queue's history (queue/mirror/cut_tails.h).
   std::string cut_tails() const { return data_dir_ + "/cut"; }
   std::string queues() const { return data_dir_ + "/queues"; }
@@ -220,6 +220,7 @@ class StoreShard {
 
   runtime::Shard& shard_;
   const std::string data_dir_;
+  const std::string set_aside_ = data_dir_ + "/set_aside";
   StoreOptions options_;
   runtime::WallTime time_;
   runtime::DiskCalls calls_;

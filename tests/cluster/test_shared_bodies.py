@@ -5,8 +5,12 @@ import contextlib
 import json
 from pathlib import Path
 
+
+import shutil
+
 import pytest
 
+from support.queue_files import directory_name
 from support.quotas import QuotaNodes
 from support.replicated import MIRRORED, QUORUM, body_of
 from support.shared_bodies import (BODY_BYTES, FILLED, body_files, declare_fan_out, fan_out,
@@ -157,3 +161,45 @@ def test_a_mirror_does_not_heal_from_its_damaged_journal_file(arguments):
         nodes.await_replicas('q')
         nodes.ctl(1, 'transfer_queue', 'q', nodes.name(2))
         assert nodes.drain(2, 'q') == numbers
+
+
+def test_a_start_deletes_no_directory_that_it_cannot_account_for(arguments, stopped):
+    with OneShard(arguments) as node:
+        node.start_stopped()
+        node.stop(1)
+        queues = node.data(1) / 'queues'
+        shutil.copytree(stopped.data(1) / 'queues' / directory_name('b'),
+                        queues / directory_name('b'))
+        for name in 'lost+found', 'NOTES':
+            (queues / name).mkdir()
+            (queues / name / 'file').write_text('kept')
+        node.start_stopped()
+        assert sorted(path.parent.name for path in queues.glob('*/*')) == ['NOTES', 'lost+found']
+        [aside] = node.data(1).glob('set_aside/*')
+        declare_fan_out(node, {'recovered': None})
+        node.ctl(1, 'import_messages', 'recovered', str(aside))
+        assert node.drain(1, 'recovered') == FILLED
+
+
+def test_a_new_replica_sets_the_files_of_an_earlier_one_aside(arguments, stopped):
+    with OneShard(arguments) as node:
+        node.start_stopped()
+        earlier = stopped.data(1) / 'queues' / directory_name('a')
+        shutil.copytree(earlier, node.data(1) / 'queues' / earlier.name)
+        declare_fan_out(node, {'a': None})
+        fan_out(node, large(100, 400))
+        node.await_that('the directory is set aside', lambda: any(node.data(1).glob('set_aside/*')))
+        [aside] = node.data(1).glob('set_aside/*')
+        assert (aside / 'index').read_bytes() == (earlier / 'index').read_bytes()
+        assert node.drain(1, 'a') == large(100, 400)
+
+
+def test_a_start_without_journals_and_index_leaves_the_bodies_for_salvage(stopped):
+    data = stopped.data(1)
+    for path in [*data.glob('journal/*'), data / 'queues' / directory_name('a') / 'index']:
+        path.unlink()
+    before = body_files(stopped, 1, 'a')
+    stopped.start_stopped()
+    assert stopped.drain(1, 'b') == FILLED
+    stopped.stop(1)
+    assert body_files(stopped, 1, 'a') == before

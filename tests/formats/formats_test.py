@@ -81,7 +81,8 @@ class Formats(unittest.TestCase):
             self.assertGreater(records, 100)
             fields = {name for lines in found.values() for line in lines for name in line}
             self.assertLessEqual(
-                {"requeues", "retry-at", "digest", "keys", "body-at", "body-file"}, fields)
+                {"requeues", "retry-at", "digest", "keys", "body-at", "body-file", "shared-bytes"},
+                fields)
 
     def test_damaged_files(self):
         chance = random.Random(7)

@@ -304,6 +304,7 @@ class Maker {
       for (SegmentState& state : segments) {
         fill(state);
         if (state.number % 3 != 0) state.body_file = body_file;
+        if (state.body_file != 0) state.shared_bytes = random_.any_size();
         changed.push_back(&state);
       }
       std::vector<std::uint64_t> gone;

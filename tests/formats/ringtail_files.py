@@ -432,7 +432,8 @@ class Index:
     def commit(self, reader):
         kind = reader.octet()
         while kind in (1, 4):
-            self.segment(reader, {"body-file": reader.number(8)} if kind == 4 else {})
+            self.segment(reader, {} if kind == 1 else {
+                "body-file": reader.number(8), "shared-bytes": reader.varint()})
             kind = reader.octet()
         while kind == 2:
             self.segments.pop(reader.varint(), None)

@@ -1,5 +1,6 @@
 // Replicas whose large bodies are in body files, when such a file is damaged or its directory is
 // renamed. Random faults are in disk_faults_test.cc.
+#include "queue/store/directory_name.h"
 #include "tests/sim/body_files.h"
 #include "tests/sim/disk_world.h"
 
@@ -52,6 +53,30 @@ TEST_CASE_IN(kTop, "shared bodies: a replica that lacks a body file loses the el
       CHECK(world.lost(queue) == 0);
     }
   }
+}
+
+TEST_CASE_IN(kTop, "shared bodies: a node that returns frees the replicas it lost while down") {
+  DiskWorld world(1, 0, DiskWorld::Sizes::kLargeBodies);
+  fan_out(world, 40);
+  world.declare("kept");
+  world.publish_to_index("kept", 40);
+  const auto directory = [](const std::string& queue) {
+    return "/data/queues/" + queue::store::directory_name("/", queue).value();
+  };
+  world.stop(3);
+  runtime::SimDrive& drive = world.brokers.host(3).drive();
+  for (const std::string& queue : kSharing) {
+    REQUIRE_FALSE(body_files(drive, directory(queue)).empty());
+    world.propose(cluster::metadata::DeleteQueue{"/", queue, world.record(queue)->qid});
+  }
+  world.brokers.start_all();
+  CHECK(world.await([&] {
+    return std::ranges::none_of(drive.paths(), [&](const std::string& path) {
+      return path.starts_with("/data/queues/") && !path.starts_with(directory("kept"));
+    });
+  }));
+  CHECK_FALSE(body_files(drive, directory("kept")).empty());
+  CHECK(body_files(drive, "/data/set_aside/").empty());
 }
 
 // MR15

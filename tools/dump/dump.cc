@@ -335,7 +335,10 @@ Status dump_index(Content content, const std::string& name, const Sink& out) {
                  {"live-bytes", segment.live_bytes},
                  {"expiring", segment.expiring},
                  {"removed", removed}};
-    if (segment.body_file != 0) line["body-file"] = segment.body_file;
+    if (segment.body_file != 0) {
+      line["body-file"] = segment.body_file;
+      line["shared-bytes"] = segment.shared_bytes;
+    }
     out(line);
   }
   out({{"end", scan.value().end}, {"torn", scan.value().torn}});

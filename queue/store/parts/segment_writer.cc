@@ -116,13 +116,14 @@ void SegmentWriter::encode(const SegmentWrite& write) {
     const StoredMessage& one = write.messages[at];
     const std::uint8_t lane = lane_of(one.position);
     Outgoing& out = lanes[lane];
-    const Segment& segment = segment_for(lane, out);
+    Segment& segment = segment_for(lane, out);
     // Reserve room for all remaining records, so that growing the buffer copies no bodies.
     if (lanes.size() == 1) out.bytes.reserve(room);
     const std::size_t before = out.bytes.size();
     room -= size_max(at);
     put_segment_record(out.bytes, segment.salt, one.position, *one.message, one.expires_at_ms,
                        one.delivered, body_of(at));
+    if (body_of(at)) segment.state.shared_bytes += one.message->body_size();
     if (writing_to_.empty() || writing_to_.back() != out.segment) {
       writing_to_.push_back(out.segment);
     }

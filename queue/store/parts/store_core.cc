@@ -14,7 +14,7 @@ StoreCore::StoreCore(StoreShard& stores, const cluster::metadata::QueueRecord& r
       persists_all(record.type().persists_all),
       repairs_damage(record.delays),
       files(stores.shard().env(), stores.calls(), stores.file_slots(),
-            stores.directory_of(record.vhost, record.name, durable),
+            stores.directory_of(record.vhost, record.name, durable), stores.set_aside(),
             {record.qid, record.vhost, record.name}, durable) {}
 
 void StoreCore::fail(const Status& status) {

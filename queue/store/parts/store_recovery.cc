@@ -125,14 +125,8 @@ void StoreRecovery::read_name() {
 }
 
 void StoreRecovery::set_aside(const std::string& why) {
-  runtime::Disk& disk = core_.shared.shard().env().disk();
-  const std::string& from = core_.files.directory();
-  const std::string to = fmt::format("{}/{}-{}", core_.shared.set_aside(),
-                                     from.substr(from.rfind('/') + 1), core_.qid.value);
-  Status status = disk.make_directory(core_.shared.set_aside());
-  if (status.ok()) status = disk.rename(from, to);
-  log(LogLevel::kWarning, "storage", "directory {} is set aside as {}: {}{}", from, to, why,
-      status.ok() ? "" : "; that failed: " + status.text());
+  set_unknown_directory_aside(core_.shared.shard().env().disk(), core_.files.directory(),
+                              core_.shared.set_aside(), core_.qid.value, why);
 }
 
 void StoreRecovery::read_index() {

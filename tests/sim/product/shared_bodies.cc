@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "cluster/metadata/placement/move_rules.h"
 #include "queue/store/directory_name.h"
 #include "tests/sim/body_files.h"
 
@@ -33,14 +32,11 @@ void publish_to_several(Scenario& s, Amqp091Client& client, const Endpoint& endp
   for (Message* message : copies) s.ledger.confirmed(*message);
 }
 
-// A node that lost its replica while it was down keeps that directory, and is not checked.
 bool has_body_files(Scenario& s, const Queue& queue) {
-  const QueueRecordPtr record = s.find_queue(queue.key);
-  if (record == nullptr) return true;
   const std::string directory =
       "/data/queues/" + queue::store::directory_name("/", queue.key).value();
-  return std::ranges::any_of(cluster::metadata::holders_of(*record), [&](runtime::NodeId node) {
-    return !body_files(s.cluster.host(s.number_of(node)).drive(), directory).empty();
+  return std::ranges::any_of(s.all_nodes(), [&](std::uint32_t node) {
+    return !body_files(s.cluster.host(node).drive(), directory).empty();
   });
 }
 

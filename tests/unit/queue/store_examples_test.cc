@@ -150,7 +150,8 @@ TEST_CASE("the shared body in docs/FORMATS.md") {
                              .bytes = kSegmentHeaderSize + record.size(),
                              .live = 1,
                              .live_bytes = 5000,
-                             .body_file = bodies.id()};
+                             .body_file = bodies.id(),
+                             .shared_bytes = 5000};
   IndexState state;
   state.covered = 1;
   state.next = state.next_segment = 2;

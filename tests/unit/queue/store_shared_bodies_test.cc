@@ -97,6 +97,26 @@ TEST_CASE("shared bodies: a body for many queues is stored once, also after a cr
   CHECK(machine.body_files().empty());
 }
 
+TEST_CASE("shared bodies: a quota charges for them and for headers, as it does for copies") {
+  std::vector<std::uint64_t> charged;
+  for (const auto level : {runtime::kBaseLevel, runtime::kDeliverySafetyLevel}) {
+    Machine machine(4);
+    {
+      StoreNode node(machine.host, machine.expected, small_files(), level);
+      for (int at = 0; at < 60; ++at) {
+        node.publish(machine.random.text(kBodyBytes), machine.all);
+        for (int small = 0; small < 40; ++small) node.publish("x", {0});
+        node.await_journal();
+      }
+    }
+    StoreNode node(machine.host, machine.expected, small_files(), level);
+    CHECK(machine.body_files().empty() == (level == runtime::kBaseLevel));
+    charged.push_back(node.queue(0).store->disk_bytes());
+  }
+  CHECK(charged[1] >= charged[0]);
+  CHECK(charged[1] < charged[0] * 102 / 100);
+}
+
 TEST_CASE("shared bodies: a start links the old journal, except for its last batch") {
   Machine machine(4);
   {
