@@ -302,6 +302,7 @@ void Recovery::take(Part& part) {
 }
 
 void Recovery::restore_queues() {
+  if (!lost_.empty()) stores_.set_lost_journals();
   keep_unled();
   find_retained();
   Qid at{0};

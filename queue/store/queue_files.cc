@@ -195,19 +195,25 @@ void QueueFiles::write_segment(std::uint64_t number, std::uint64_t offset, ByteB
                                Done done) {
   const runtime::Bytes shared = bytes.share();
   enqueue([this, number, offset, shared, done = std::move(done)] {
-    start_write(number, offset, shared, done);
+    start_write(number, offset, shared, true, done);
+  });
+}
+
+void QueueFiles::try_segment(std::uint64_t number, ByteBuffer bytes, Done done) {
+  enqueue([this, number, shared = bytes.share(), done = std::move(done)] {
+    start_write(number, 0, shared, false, done);
   });
 }
 
 void QueueFiles::start_write(std::uint64_t number, std::uint64_t offset,
-                             const runtime::Bytes& bytes, const Done& done) {
-  const auto ended = [this, number, offset, bytes, done](const Status& status) {
+                             const runtime::Bytes& bytes, bool waits, const Done& done) {
+  const auto ended = [=, this](const Status& status) {
     if (may_pass(status)) {
-      retry([this, number, offset, bytes, done] { start_write(number, offset, bytes, done); },
-            status);
-      return;
+      if (waits) return retry([=, this] { start_write(number, offset, bytes, true, done); }, status);
+      remove_segment(number);
+    } else if (!status.ok()) {
+      failure_ = status;
     }
-    if (!status.ok()) failure_ = status;
     done(status);
     finished();
   };

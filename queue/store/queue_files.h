@@ -57,6 +57,9 @@ class QueueFiles {
 
   // Writes at `offset` of a segment, which is made for offset 0.
   void write_segment(std::uint64_t number, std::uint64_t offset, ByteBuffer bytes, Done done);
+  // Makes a whole segment. If there is no space or descriptor, it removes the file and passes that
+  // status on, without waiting and without failing later work.
+  void try_segment(std::uint64_t number, ByteBuffer bytes, Done done);
   // All that was written is on stable storage, and so are the files' names.
   void sync(Done done);
   // Adds to the index, on stable storage. A `whole` one takes the place of the file.
@@ -122,7 +125,7 @@ class QueueFiles {
   void create(const std::string& path, runtime::DiskCalls::Opened done);
   void segment_file(std::uint64_t number, bool make, const runtime::DiskCalls::Opened& then);
   void start_write(std::uint64_t number, std::uint64_t offset, const runtime::Bytes& bytes,
-                   const Done& done);
+                   bool waits, const Done& done);
   void start_link(std::uint64_t number, const std::string& from, const Done& done);
   void sync_next(std::vector<runtime::FileRef> files, const Done& done);
   void start_sync(const Done& done);

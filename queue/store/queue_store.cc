@@ -145,7 +145,10 @@ void QueueStore::end_turn() {
         recent_headers_.bytes / recent_headers_.messages * (recent_headers_.messages / 2);
     recent_headers_.messages -= recent_headers_.messages / 2;
   }
-  if (core_.segments.has_dead()) checkpointer_.reap();
+  if (core_.segments.has_dead()) {
+    // The journal may be waiting for the space that these segments take.
+    writer_.stop_waiting() ? write_finished() : checkpointer_.reap();
+  }
   if (core_.segments.may_be_sparse() && has_memory_to_compact(core_.shared)) {
     compact(core_.shared.options().compact_bytes);
   }

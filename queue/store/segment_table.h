@@ -57,6 +57,8 @@ struct Segment {
   std::unique_ptr<BodyFiles::Link> link = nullptr;
 
   bool shares_bodies() const { return state.body_file != 0; }
+  // With its shared bodies, which bounds what a copy of it takes.
+  std::uint64_t full_bytes() const { return state.bytes + state.shared_bytes; }
   bool dead() const { return alive == 0; }
   // A record that was written, or read behind one that has a mark before it.
   void mark(std::uint64_t number, std::uint64_t offset) {

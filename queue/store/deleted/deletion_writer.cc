@@ -78,6 +78,8 @@ struct EntryFiles {
       std::vector<StoredMessage> messages;
       RT_TRY(read_kept_segment(disk, contents->directory + "/" + segment_file_name(numbers.back()),
                                contents->index.segments.at(numbers.back()), 0, messages));
+      // A damaged one stays as it is, for salvage.
+      if (messages.size() < contents->index.segments.at(numbers.back()).live) continue;
       RT_TRY(write_segments(disk, messages, UINT64_MAX));
       contents->index.segments.erase(numbers.back());
     }

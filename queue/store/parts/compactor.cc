@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "broker/runtime/log/log.h"
+#include "queue/store/disk_retry.h"
 #include "queue/store/segment_format.h"
 
 namespace ringtail::queue::store {
@@ -207,15 +208,15 @@ void Compactor::write_result() {
   }
   work.made->state.bytes = work.made->written = work.bytes.size();
   const std::uint64_t number = work.made->state.number;
-  core_.files.write_segment(number, 0, std::move(work.bytes), [this](const Status& status) {
-    if (status.ok()) {
-      replace_compacted();
-      finish_compaction();
-    } else {
-      end_compaction();
-      core_.fail(status);
-    }
-  });
+  const auto written = [this](const Status& status) {
+    if (status.ok()) replace_compacted();
+    if (status.ok() || may_pass(status)) return finish_compaction();
+    end_compaction();
+    core_.fail(status);
+  };
+  if (work.is_repair) return core_.files.write_segment(number, 0, std::move(work.bytes), written);
+  // Waiting for disk space would hold up this queue's removals, which free it.
+  core_.files.try_segment(number, std::move(work.bytes), written);
 }
 
 void Compactor::replace_compacted() {

@@ -84,7 +84,7 @@ Segment& SegmentWriter::segment_for(std::uint8_t lane, Outgoing& out) {
   std::unique_ptr<BodyFiles::Link> link = linker_.take_link();
   Segment* segment = core_.segments.open(lane);
   if (segment == nullptr || link != nullptr ||
-      (segment->state.bytes >= core_.shared.options().segment_bytes &&
+      (segment->full_bytes() >= core_.shared.options().segment_bytes &&
        (!segment->shares_bodies() || out.bytes.empty()))) {
     send(out);
     const std::uint64_t salt = core_.shared.shard().env().rng().next();

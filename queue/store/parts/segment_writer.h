@@ -44,9 +44,11 @@ class SegmentWriter {
   void write_some();
   // Calls write_some() if the unwritten messages, at `each` bytes, fill a write or reach `bytes`.
   void write_tail(std::uint64_t each, std::uint64_t bytes);
-  // Abandons a write that waits for the journal, which will not call the store again.
-  void stop_waiting() {
-    if (linker_.stop_waiting()) core_.writing = false;
+  // Abandons a write that waits for the journal. Returns whether there was one.
+  bool stop_waiting() {
+    if (!linker_.stop_waiting()) return false;
+    core_.writing = false;
+    return true;
   }
 
  private:

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "broker/runtime/memory_gauge.h"
 #include "tests/unit/queue/store_node.h"
 
 namespace store_shared_bodies_test {
@@ -208,6 +209,83 @@ TEST_CASE("shared bodies: a slow queue does not pin the space of others") {
   machine.rest();
   CHECK(machine.host.drive().used_bytes() < kBodies / 4 * kBodyBytes + kFixedBytes);
   CHECK(node->has_expected_messages());
+}
+
+TEST_CASE("shared bodies: the memory budget is exceeded by what is in use, not by copies") {
+  struct Holder final : MemoryHolder {
+    void memory_wanted() noexcept override { woken = true; }
+    bool woken = false;
+  };
+  constexpr std::int64_t kBudget = std::int64_t{1} << 30;
+  Machine machine(0);
+  runtime::SimNode node(machine.host, runtime::NodeId{0}, 1);
+  MemoryBudget budget(node.shard(0), kBudget, nullptr);
+  std::vector<Holder> holders(8);
+  node.driver(0).run([&] {
+    for (Holder& holder : holders) budget.report(holder, kBudget / 4, true);
+  });
+  machine.rest();
+  CHECK(budget.allowance(holders[0]) > kBudget / 4);
+  CHECK(std::ranges::none_of(holders, &Holder::woken));
+
+  runtime::MemoryGauge::add(kBudget / 2);
+  machine.rest();
+  CHECK(budget.allowance(holders[0]) == kBudget / 8);
+  CHECK(std::ranges::all_of(holders, &Holder::woken));
+  runtime::MemoryGauge::add(-kBudget / 2);
+  node.driver(0).run([&] {
+    for (Holder& holder : holders) budget.report(holder, 0, true);
+  });
+}
+
+TEST_CASE("shared bodies: a segment's size limit includes them") {
+  Machine machine(1);
+  StoreOptions options = small_files();
+  options.segment_bytes = options.write_bytes;
+  StoreNode node(machine.host, machine.expected, options);
+  // As when many queues dead-letter their copies of a message into one.
+  node.publish(machine.random.text(kBodyBytes), std::vector<std::size_t>(200, 0));
+  node.await_journal();
+  node.checkpoint();
+  const auto paths = machine.host.drive().paths();
+  const auto segments = static_cast<std::uint64_t>(
+      std::ranges::count_if(paths, [](const auto& path) { return path.ends_with(".seg"); }));
+  CHECK(segments * (options.segment_bytes + 2 * options.write_bytes) >= 200 * kBodyBytes);
+  CHECK(node.has_expected_messages());
+}
+
+TEST_CASE("shared bodies: on a full disk, a queue that is emptied still frees its files") {
+  Machine machine(4);
+  StoreNode node(machine.host, machine.expected, small_files());
+  runtime::SimDrive& drive = machine.host.drive();
+  machine.fill(node, 400, false);
+  node.checkpoint();
+  const auto files_of_first = [&] {
+    return std::ranges::count_if(machine.body_files(), [&](const std::string& path) {
+      return path.starts_with(node.queue(0).directory);
+    });
+  };
+  REQUIRE(files_of_first() > 20);
+  SUBCASE("while its bodies are being copied out") {
+    node.run([&] { node.stores().body_files().set_slack(UINT64_MAX); });
+    for (const std::size_t queue : {1U, 2U, 3U}) machine.drain(node, queue);
+    machine.rest();
+    drive.options().capacity_bytes = drive.used_bytes() + kBodyBytes;
+    node.run([&] { node.stores().body_files().set_slack(0); });
+  }
+  SUBCASE("while a write waits for the journal") {
+    node.run([&] { node.stores().body_files().set_slack(UINT64_MAX); });
+    drive.options().capacity_bytes = drive.used_bytes() + kBodyBytes;
+    for (int at = 0; at < 200; ++at) node.publish(machine.random.text(kBodyBytes), {1});
+    node.publish(machine.random.text(3 * kBodyBytes), machine.all);
+    machine.rest();
+    drive.options().capacity_bytes = drive.used_bytes() + kBodyBytes;
+    node.run([&] { node.queue(0).store->write_some(); });
+  }
+  machine.rest();
+  machine.drain(node, 0);
+  machine.rest();
+  CHECK(files_of_first() == 0);
 }
 
 TEST_CASE("shared bodies: a crash at each step of linking and reclaiming loses and leaks nothing") {
