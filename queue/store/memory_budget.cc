@@ -33,8 +33,12 @@ void MemoryBudget::set_limits(std::uint64_t bytes, std::uint64_t short_above) {
 }
 
 void MemoryBudget::look_at_gauge() {
-  looked_at_bytes_ = without_store_.bytes;
+  looked_at_bytes_ = reported_bytes();
   memory_is_short_ = memory_is_short_now();
+  const std::uint64_t reported = of_node().bytes;
+  const auto used =
+      static_cast<std::uint64_t>(std::max<std::int64_t>(runtime::MemoryGauge::total(), 0));
+  memory_is_ample_ = !memory_is_short_ && used < budget_ / 2 && used < reported / 2;
 }
 
 bool MemoryBudget::memory_is_short_now() const {
@@ -63,8 +67,8 @@ void MemoryBudget::update(MemoryHolder& holder, std::uint64_t bytes, bool has_st
   Usage& after = has_store ? with_store_ : without_store_;
   after.bytes += bytes;
   after.holders += bytes > 0 ? 1 : 0;
-  looked_at_bytes_ = std::min(looked_at_bytes_, without_store_.bytes);
-  if (without_store_.bytes > looked_at_bytes_ + kGaugeStepBytes) look_at_gauge();
+  looked_at_bytes_ = std::min(looked_at_bytes_, reported_bytes());
+  if (reported_bytes() > looked_at_bytes_ + kGaugeStepBytes) look_at_gauge();
   if (counted || counts(holder) || timer_ms_ == 0) changed();
 }
 
@@ -75,8 +79,8 @@ void MemoryBudget::changed() {
     node_->holders.set(shard_.id(), here.holders);
   }
   if (holders_.empty()) return;
-  if (here.bytes > 0 && of_node().bytes > budget_) return check_in(kReclaimMs);
-  if (node_ != nullptr || short_above_ != UINT64_MAX) check_in(kWatchMs);
+  if (here.bytes > 0 && is_exceeded()) return check_in(kReclaimMs);
+  if (node_ != nullptr || short_above_ != UINT64_MAX || memory_is_ample_) check_in(kWatchMs);
 }
 
 void MemoryBudget::check_in(std::uint64_t delay_ms) {
@@ -90,14 +94,16 @@ std::uint64_t MemoryBudget::allowance(const MemoryHolder& holder) const {
   const std::uint64_t others =
       used.bytes - std::min(used.bytes, counts(holder) ? holder.bytes_ : 0);
   const std::uint64_t unused = budget_ - std::min(budget_, others);
-  return std::max(budget_ / std::max<std::uint64_t>(used.holders, 2), unused / 2);
+  const std::uint64_t share =
+      std::max(budget_ / std::max<std::uint64_t>(used.holders, 2), unused / 2);
+  return memory_is_ample_ ? std::max(share, holder.bytes_ + kGaugeStepBytes) : share;
 }
 
 void MemoryBudget::check() {
   look_at_gauge();
   timer_ms_ = 0;
   changed();
-  if (of_node().bytes <= budget_) return;
+  if (!is_exceeded()) return;
   std::size_t woken = 0;
   for (std::size_t left = std::min(holders_.size(), kLookedAtAtOnce);
        left > 0 && woken < kWokenAtOnce; --left) {

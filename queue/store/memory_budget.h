@@ -4,6 +4,9 @@
 // Each holder reports what it has and is told its allowance: an equal share of the budget, or half
 // of what the others leave unused if that is more. Above its allowance it pages out. While the node
 // is over budget, holders above their allowance are woken, so that idle queues page out too.
+//
+// Holders count a shared body once each, so their sum can be far above the memory in use. While the
+// MemoryGauge is below half of the budget, no holder is above its allowance.
 #pragma once
 
 #include <boost/intrusive/list.hpp>
@@ -78,6 +81,8 @@ class MemoryBudget {
   void check_in(std::uint64_t delay_ms);
   void check();
   bool counts(const MemoryHolder& holder) const { return holder.has_store_ || memory_is_short_; }
+  std::uint64_t reported_bytes() const { return with_store_.bytes + without_store_.bytes; }
+  bool is_exceeded() const { return !memory_is_ample_ && of_node().bytes > budget_; }
   Usage of_shard() const;
   Usage of_node() const;
 
@@ -86,8 +91,9 @@ class MemoryBudget {
   runtime::MemoryPools pools_{node_ == nullptr ? nullptr : &node_->pools, shard_.id()};
   std::uint64_t budget_;
   std::uint64_t short_above_ = UINT64_MAX;
-  std::uint64_t looked_at_bytes_ = 0;  // without_store_.bytes at the last look at the gauge
+  std::uint64_t looked_at_bytes_ = 0;  // reported_bytes() at the last look at the gauge
   bool memory_is_short_ = false;
+  bool memory_is_ample_ = false;
   Usage with_store_;
   Usage without_store_;
   // Those that hold anything, in the order in which they are next looked at.

@@ -209,7 +209,8 @@ void QueueFiles::start_write(std::uint64_t number, std::uint64_t offset,
                              const runtime::Bytes& bytes, bool waits, const Done& done) {
   const auto ended = [=, this](const Status& status) {
     if (may_pass(status)) {
-      if (waits) return retry([=, this] { start_write(number, offset, bytes, true, done); }, status);
+      if (waits)
+        return retry([=, this] { start_write(number, offset, bytes, true, done); }, status);
       remove_segment(number);
     } else if (!status.ok()) {
       failure_ = status;

@@ -60,7 +60,8 @@ void BodyLinker::drop_unused_link(const SegmentWrite& write) {
 std::uint64_t BodyLinker::file_of(std::uint8_t lane) {
   if (link_ != nullptr && link_lane_ == lane) return link_->file();
   const Segment* open = core_.segments.open(lane);
-  const bool has_room = open != nullptr && open->full_bytes() < core_.shared.options().segment_bytes;
+  const bool has_room =
+      open != nullptr && open->full_bytes() < core_.shared.options().segment_bytes;
   return has_room ? open->state.body_file : 0;
 }
 
