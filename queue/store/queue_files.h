@@ -97,8 +97,6 @@ class QueueFiles {
   void offload(runtime::DiskCalls::Work work, Done done = nullptr);
   void open(const std::string& path, runtime::OpenMode mode, const runtime::Alive& asker,
             runtime::DiskCalls::Opened done);
-  // The names that are in the directory are on stable storage. Blocks.
-  runtime::Status sync_directory() { return env_.disk().sync_directory(directory_); }
   // With its body file, if any. Behind everything asked for before.
   void remove_segment(std::uint64_t number);
   // It was found there with an index, and is this queue's.
