@@ -31,6 +31,7 @@ MasterBarrier::MasterBarrier(runtime::Shard& shard, const cluster::metadata::Vie
 MasterBarrier::~MasterBarrier() { shard_.remove(kMasterBarrierActor); }
 
 void MasterBarrier::metadata_applied() {
+  applied_index_ = view_.log_index();
   if (!rounds_.empty() || !questions_.empty()) shard_.flush_batches_at_turn_end(*this);
 }
 
@@ -135,7 +136,7 @@ void MasterBarrier::turn_end() noexcept {
     Round& round = at->second;
     std::erase_if(round.awaited,
                   [this](const auto& one) { return reachable(one.first.node) != one.second.life; });
-    if (!round.awaited.empty() || view_.log_index() < round.applied) {
+    if (!round.awaited.empty() || applied_index_ < round.applied) {
       ++at;
       continue;
     }
@@ -148,7 +149,7 @@ void MasterBarrier::turn_end() noexcept {
   // therefore leave in the next round, or in the one after it if sessions were only just released.
   bool answers_due = false;
   for (Question& question : questions_) {
-    if (!question.reached_at && view_.log_index() >= question.index)
+    if (!question.reached_at && applied_index_ >= question.index)
       question.reached_at = view_.log_index();
     answers_due = answers_due || may_answer(question);
     question.ready = !sessions_due && may_answer(question);

@@ -83,6 +83,8 @@ class MasterBarrier final : public runtime::Actor, private runtime::TurnTask {
   const runtime::Address address_;
   const std::unique_ptr<runtime::Timer> timer_;
   bool ticking_ = false;
+  // All up to here is applied. The view's own index runs ahead during a sliced change.
+  std::uint64_t applied_index_ = view_.log_index();
   std::map<RoundKey, Round> rounds_;
   std::vector<Question> questions_;
   queue::Waiters senders_;
