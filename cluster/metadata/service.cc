@@ -111,7 +111,7 @@ std::size_t Service::slice() const {
       std::any_of(std::next(waiting_.begin()), waiting_.end(), is_urgent_batch)) {
     return SIZE_MAX;
   }
-  return SIZE_MAX;
+  return uses_tiny_slices() ? 1 : kQueuesChangedAtOnce;
 }
 
 void Service::done_with(std::uint64_t batch, const runtime::Address& from) {

@@ -627,6 +627,38 @@ TEST_CASE("a node confirms its lead of further queues only when all nodes have c
   CHECK(world.run_until([&] { return attestations(world) == 2; }));
 }
 
+TEST_CASE("a data shard applies a node's failure in slices, and reports it only at the end") {
+  World world(11, 3);
+  const std::size_t count = 3 * kQueuesChangedAtOnce;
+  declare_many_on_c(world, count);
+  Node& a = *world.nodes[0];
+  const Store& store = a.services[0]->store();
+  const auto has_failed_over = [&store](std::size_t number) {
+    return store.queue("/", "q" + std::to_string(number))->epoch() == 2;
+  };
+  append_unnumbered(world, NodeDown{runtime::NodeId{3}, 1, false});
+  const std::uint64_t failure = world.log.size();
+  world.deliver(a, failure);
+  REQUIRE(world.sim.run_until([&] { return has_failed_over(0); }));
+  CHECK_FALSE(has_failed_over(kQueuesChangedAtOnce));
+  SUBCASE("a later command waits for the pass") {
+    append_unnumbered(world, queue("later", 1));
+    world.deliver(a, world.log.size());
+    REQUIRE(world.sim.run_until([&] { return has_failed_over(kQueuesChangedAtOnce); }));
+    CHECK(store.queue("/", "later") == nullptr);
+    CHECK(a.applied < failure);
+  }
+  SUBCASE("the event of another node ends the pass at once") {
+    append_unnumbered(world, NodeDown{runtime::NodeId{2}, 1, false});
+    world.deliver(a, world.log.size());
+    REQUIRE(world.sim.run_until([&] { return has_failed_over(kQueuesChangedAtOnce); }));
+    CHECK_FALSE(store.node(runtime::NodeId{2})->up);
+  }
+  world.sim.run_for(50 * runtime::kMillisecondNs);
+  CHECK(a.applied >= failure);
+  CHECK(text_of(store) == text_of(a.owner->store()));
+}
+
 TEST_CASE("a node that comes back to lead says so in its new life") {
   World world(9, 3);
   REQUIRE(world.start());
