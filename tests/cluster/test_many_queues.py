@@ -49,6 +49,17 @@ def test_idle_queues_fail_over_with_a_summary_in_the_log(cluster: Replicated) ->
     assert 0 < (cluster.log(2) + cluster.log(3)).count(PROMOTED) < len(QUEUES) / 3
 
 
+def test_idle_queues_give_their_counts_right_after_a_failure(cluster: Replicated) -> None:
+    declare_all(cluster)
+    publish_to_all(cluster, 3, 1)
+    with cluster.connect(3) as connection:
+        channel = connection.channel()
+        cluster.kill(1)
+        assert channel.queue_declare(QUEUES[-1], passive=True).method.message_count == 1
+    rows = cluster.get(3, 'queues?columns=messages')
+    assert [row.get('messages') for row in rows] == [1] * len(QUEUES)
+
+
 def test_all_queues_keep_their_messages_through_restarts(cluster: Replicated) -> None:
     declare_all(cluster)
     publish_to_all(cluster, 3, 1)
