@@ -656,7 +656,9 @@ TEST_CASE("a data shard applies a node's failure in slices, and reports it only 
   }
   world.sim.run_for(50 * runtime::kMillisecondNs);
   CHECK(a.applied >= failure);
-  CHECK(text_of(store) == text_of(a.owner->store()));
+  SavedState expected = a.owner->store().save();
+  for (SavedNode& node : expected.nodes) node.last_request = 0;  // only the owner counts them
+  CHECK(text_of(store) == encode(expected));
 }
 
 TEST_CASE("a node that comes back to lead says so in its new life") {
