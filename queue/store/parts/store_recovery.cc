@@ -207,8 +207,11 @@ Status StoreRecovery::check_file(const std::string& path, std::uint64_t bytes,
 
 void StoreRecovery::apply_removals() {
   if (const Status whole = check_restored(); !whole.ok()) return finish(whole);
-  // Without the journals, a stale index cannot be recognised. salvage_queue may need these files.
-  if (core_.shared.lost_journals() && !core_.owner->has_other_replicas()) body_files_.clear();
+  // Without a checkpoint, a stale index cannot be recognised. salvage_queue may need these files.
+  if (core_.shared.lost_journals() && journaled_.checkpoint == Checkpoint() &&
+      !core_.owner->has_other_replicas()) {
+    body_files_.clear();
+  }
   for (const std::uint64_t number : body_files_) {
     const Segment* segment = core_.segments.find(number);
     if (segment == nullptr) parts_.checkpointer.found_stray(number);

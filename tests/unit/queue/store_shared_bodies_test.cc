@@ -272,6 +272,7 @@ TEST_CASE("shared bodies: on a full disk, a queue that is emptied still frees it
     machine.rest();
     drive.options().capacity_bytes = drive.used_bytes() + kBodyBytes;
     node.run([&] { node.stores().body_files().set_slack(0); });
+    machine.rest();
   }
   SUBCASE("while a write waits for the journal") {
     node.run([&] { node.stores().body_files().set_slack(UINT64_MAX); });
@@ -279,10 +280,11 @@ TEST_CASE("shared bodies: on a full disk, a queue that is emptied still frees it
     for (int at = 0; at < 200; ++at) node.publish(machine.random.text(kBodyBytes), {1});
     node.publish(machine.random.text(3 * kBodyBytes), machine.all);
     machine.rest();
+    // Room for the index, which the journal's next attempt would take.
     drive.options().capacity_bytes = drive.used_bytes() + kBodyBytes;
     node.run([&] { node.queue(0).store->write_some(); });
+    REQUIRE(node.queue(0).store->writing());
   }
-  machine.rest();
   machine.drain(node, 0);
   machine.rest();
   CHECK(files_of_first() == 0);
