@@ -302,7 +302,6 @@ void Recovery::take(Part& part) {
 }
 
 void Recovery::restore_queues() {
-  if (!lost_.empty()) stores_.set_lost_journals();
   keep_unled();
   find_retained();
   Qid at{0};
@@ -446,6 +445,7 @@ void Recovery::restore_some() {
       journaled_.erase(known);
     }
     take_retained(queue->record(), stored);
+    journaled.may_be_incomplete = !lost_.empty();
     add_suspicion(*queue, journaled);
     ++under_way_;
     queue->restore(stored, std::move(journaled),

@@ -185,9 +185,6 @@ class StoreShard {
   // anything (a dead letter could reach a queue before its own messages do).
   bool starting() const { return starting_; }
   void set_starting(bool yes) { starting_ = yes; }
-  // The start has found that journal records are missing.
-  bool lost_journals() const { return lost_journals_; }
-  void set_lost_journals() { lost_journals_ = true; }
 
   // Makes a queue's directory, for who looks into the data directory: the queue's store does not
   // rely on it. Blocks for some ten microseconds.
@@ -236,7 +233,6 @@ class StoreShard {
   std::map<runtime::NodeId, WriteWindow> sync_windows_;
   runtime::FeatureLevel feature_level_ = runtime::kBaseLevel;
   bool starting_ = false;
-  bool lost_journals_ = false;
   std::size_t backlog_readers_ = 0;
   std::size_t light_ = 0;
   bool compacting_ = false;

@@ -35,7 +35,8 @@ struct JournaledQueue {
     return published.empty() && removed.empty() && delivered.empty() && outbox.empty() &&
            sources.empty() && tables.empty() && damage.empty() && !deleted;
   }
-  std::string damage;  // why it must not be used; empty: it may
+  std::string damage;              // why it must not be used; empty: it may
+  bool may_be_incomplete = false;  // the node's journals have lost records of unknown queues
 
   // Adds what another journal says (the number of shards was another one before).
   void merge(JournaledQueue other);

@@ -208,7 +208,7 @@ Status StoreRecovery::check_file(const std::string& path, std::uint64_t bytes,
 void StoreRecovery::apply_removals() {
   if (const Status whole = check_restored(); !whole.ok()) return finish(whole);
   // Without a checkpoint, a stale index cannot be recognised. salvage_queue may need these files.
-  if (core_.shared.lost_journals() && journaled_.checkpoint == Checkpoint() &&
+  if (journaled_.may_be_incomplete && journaled_.checkpoint == Checkpoint() &&
       !core_.owner->has_other_replicas()) {
     body_files_.clear();
   }
