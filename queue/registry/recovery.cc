@@ -498,7 +498,8 @@ void Recovery::serve() {
   for (const auto& [id, one] : stores_.stores()) {
     if (one->has_former()) to_leave_.push_back(id);
   }
-  leave_some();
+  // MR22. These checkpoints would compete with the elections for the disk and the processors.
+  queues_.after_deferred([this] { leave_some(); });
 }
 
 void Recovery::serving() {
