@@ -10,6 +10,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 
 import amqp
 
@@ -66,16 +67,33 @@ def copies(run: Run) -> Iterator[Figures]:
             yield {'copies_per_s': count * queues / seconds, 'cpu_us': cpu * 1e6 / (count * queues)}
 
 
+def disk_limit(broker: Broker, size: int, count: int = 24) -> float:
+    """Synced blocks a second that one plain writer for each node can overwrite, all at once."""
+    block = os.urandom(size)
+
+    def write(number: int) -> None:
+        flags = os.O_WRONLY | os.O_CREAT | os.O_DSYNC
+        with open(os.open(broker.path(f'plain{number}'), flags), 'wb') as file:
+            for _ in range(count):
+                file.write(block)
+    with ThreadPoolExecutor(broker.size) as writers:
+        list(writers.map(write, broker.addresses))  # allocates the files
+        began = time.monotonic()
+        list(writers.map(write, broker.addresses))
+        return count / (time.monotonic() - began)
+
+
 def very_large(run: Run) -> Iterator[Figures]:
     for _ in range(run.rounds):
         with run.queues():
             run.broker.await_leader(run.queue)
             await_steady_disk(run.broker)
+            limit = disk_limit(run.broker, 8 * MIB)
             before = system.cpu_seconds(run.broker.pids())
             report = run.perf(f'--persistent --size {8 * MIB} --confirm 4 --prefetch 4 '
                               f'--duration {2 * run.seconds:f}')
             cpu = system.cpu_seconds(run.broker.pids()) - before
-            yield {'messages_per_s': report['confirm_rate'],
+            yield {'messages_per_s': report['confirm_rate'], 'disk_limit_per_s': limit,
                    'cpu_us': cpu * 1e6 / report['confirmed']}
 
 

@@ -18,6 +18,7 @@ UNITS = {
     'written_per_byte': 'bytes written per body byte per node',
     'ms': 'ms',
     'copies_per_s': 'copies/s',
+    'disk_limit_per_s': 'plain synced writes/s of that size',
     'cpu_us': 'CPU of all nodes for each, µs',
     'disk_mib': 'growth of the largest node without its journal, MiB',
     'whole_disk_mib': 'the same with the journal, MiB',
