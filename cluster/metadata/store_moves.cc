@@ -58,8 +58,11 @@ std::vector<NodeId> Store::State::continue_move(const QueueRecord& record) {
 
 void Store::State::review_evacuation(const QueueRecord& record) {
   const auto candidates = [&] { return ledger.annotated(placement_nodes(nodes), record); };
-  if (ledger.needed(record.qid) != 0) {
-    ledger.set_lacks_room(record.qid, waits_for_room(record, candidates()));
+  // This runs after every change of a view, and listing the candidates is its main cost.
+  const bool may_lack_room = std::ranges::any_of(
+      nodes, [&](const auto& one) { return !ledger.has_room(one.first, record); });
+  if (may_lack_room ? ledger.needed(record.qid) != 0 : ledger.unsettled().contains(record.qid)) {
+    ledger.set_lacks_room(record.qid, may_lack_room && waits_for_room(record, candidates()));
   }
   if (moves.concurrency() == 0 || moves.running(record.qid) != nullptr) return;
   const std::vector<NodeId> holders = holders_of(record);

@@ -146,9 +146,12 @@ void Store::State::place(Vhost& where, QueueEntry& entry, const std::vector<Node
   for (bool more = true; more;) {
     const std::vector<NodeId> targets = continue_move(*entry.record);
     const QueueView& view = *entry.record->view;
-    const auto candidates = ledger.annotated(placement_nodes(nodes), *entry.record);
-    const PlacementStep step = targets.empty() ? next_step(wish, view, candidates, former)
-                                               : next_step_to(targets, view, candidates);
+    PlacementStep step;
+    if (view.led()) {
+      const auto candidates = ledger.annotated(placement_nodes(nodes), *entry.record);
+      step = targets.empty() ? next_step(wish, view, candidates, former)
+                             : next_step_to(targets, view, candidates);
+    }
     if (auto ruled = rules().with_commit_rule(*entry.record, step)) {
       const bool new_minimum = ruled->rule.min_in_sync != view.rule.min_in_sync;
       set_view(where, entry, *std::move(ruled));
