@@ -417,6 +417,8 @@ MUTANTS = [
     Mutant('replaced-master-deferred', 'MR22', 'queue/registry/queue_registry.cc',
            'if («record->vacant() || record->epoch() != known.epoch()») return false;', 'false',
            SIM, of('mr22')),
+    Mutant('woken-during-slices', 'MR22', 'queue/registry/replica_pacer.cc',
+           'if («!is_paused_») return wake(qid);', 'true', SIM, of('mr22')),
     Mutant('asked-mirror-deferred', 'MR22', REPLICA,
            '«own_.now_ms() < expected_until_ms_»', 'false', SIM, of('mr22')),
     Mutant('former-files-dropped', 'MR15', 'queue/mirror/mirrored_queue.cc',
