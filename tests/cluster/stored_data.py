@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Data directories of every feature level open whole, and those of a later one are refused.
-With --write NAME, the given broker writes the fixture of that name in LEVELS, or shared-bodies."""
+With --write NAME, the given broker writes the fixture of that name in LEVELS or WRITERS."""
 # run_all: group=outages
 
 import json
@@ -20,6 +20,7 @@ from support.checks import expect
 from support.cluster import arguments_of, run_cases
 from support.fixtures import FIXTURES, Single, unpack
 from support.mqtt_wire import PUBCOMP, PUBREC, Mqtt, number_property, packet
+from support.protocols import Nodes
 from support.replicated import MIRRORED, QUORUM, body_of
 from support.shared_bodies import fan_out, large
 from support.stream_replicas import STREAM, append, deliveries, number_of, read_stream
@@ -367,6 +368,44 @@ def shared_bodies_open_whole(arguments):
             expect(node.drain(1, 'deleted'), published, 'the deleted queue')
 
 
+class Three(Nodes):
+    def __init__(self, arguments):
+        super().__init__(arguments, 3)
+
+    def make_addresses(self):
+        return {number: f'127.0.0.{number}' for number in (1, 2, 3)}
+
+
+def write_failover(arguments):
+    """The Raft logs have the commands of a failover and of an election."""
+    with Three(arguments) as nodes:
+        nodes.start_stopped()
+        nodes.declare(1, 'q', QUORUM)
+        nodes.await_replicas('q')
+        nodes.publish(1, 'q', range(1, 10))
+        nodes.kill_all()
+        nodes.start_stopped()
+        nodes.await_replicas('q')
+        nodes.ctl(1, 'transfer_queue', 'q', nodes.name(1))
+        nodes.await_replicas('q')
+        nodes.kill(1)
+        nodes.publish(2, 'q', range(10, 20))
+        for number in 2, 3:
+            nodes.kill(number)
+        with tarfile.open(FIXTURES / 'failover.tar.xz', 'w:xz') as archive:
+            for number in nodes.addresses:
+                archive.add(nodes.data(number), nodes.data(number).name)
+
+
+def a_cluster_opens_whole_after_a_failover(arguments):
+    with Three(arguments) as nodes:
+        with tarfile.open(FIXTURES / 'failover.tar.xz') as archive:
+            archive.extractall(nodes.data(1).parent)
+        nodes.start_stopped()
+        nodes.await_replicas('q')
+        expect(nodes.drain(1, 'q'), list(range(1, 20)), 'the queue')
+
+
 def every_fixture_opens_whole(arguments):
     for name, level, enables in [(name, level, enables) for name, level in LEVELS.items()
                                  for enables in (False, True) if level < NEWEST or not enables]:
@@ -423,7 +462,7 @@ def later_versions_are_refused_and_left_alone(arguments):
 
 if __name__ == '__main__':
     ARGUMENTS = arguments_of(__doc__, lambda parser: parser.add_argument('--write'))
-    WRITER = write_shared_bodies if ARGUMENTS.write == 'shared-bodies' else write_fixture
-    sys.exit(run_cases([WRITER] if ARGUMENTS.write else [
-        every_fixture_opens_whole, shared_bodies_open_whole,
+    WRITERS = {'shared-bodies': write_shared_bodies, 'failover': write_failover}
+    sys.exit(run_cases([WRITERS.get(ARGUMENTS.write, write_fixture)] if ARGUMENTS.write else [
+        every_fixture_opens_whole, shared_bodies_open_whole, a_cluster_opens_whole_after_a_failover,
         later_versions_are_refused_and_left_alone], ARGUMENTS))
