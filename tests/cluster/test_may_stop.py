@@ -83,3 +83,15 @@ def test_a_single_node_may_always_stop(arguments):
         assert "queue 'q' in vhost '/' has no mirror" in single.ctl(1, AWAIT, '-t', WEEK)
         for command in 'await_online_quorum_plus_one', 'await_online_synchronized_mirror':
             single.ctl(1, command, '-t', WEEK)
+
+
+def test_a_long_list_of_queues_is_cut_short_except_in_json(arguments):
+    with Replicated(arguments, 1) as single:
+        single.start_stopped()
+        for number in range(25):
+            single.declare(1, f'q{number}')
+        text = single.ctl(1, CHECK)
+        assert text.count('has no mirror') == 20
+        assert 'and 5 more; --formatter json lists all' in text
+        answer = json.loads(single.ctl(1, CHECK, '--formatter', 'json'))
+        assert len(answer['unmirrored_queues']) == 25

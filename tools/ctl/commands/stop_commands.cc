@@ -54,6 +54,24 @@ std::string stop_obstacle_text(const Json& item) {
                      cell_text(field(item, "advice")));
 }
 
+std::string unmirrored_warning_text(const Json& queue) {
+  return fmt::format("Warning: {} has no mirror, and {}", cell_text(field(queue, "readable_name")),
+                     field(queue, "durable") == true ? "is unavailable until the node returns"
+                                                     : "is deleted when the node stops");
+}
+
+// Each line starts with a line break. Thousands of them would hide the verdict.
+std::string first_queue_lines(const Json& queues, std::string (*line_of)(const Json&)) {
+  constexpr std::size_t kLinesMax = 20;
+  std::string text;
+  std::size_t lines = 0;
+  for (const Json& queue : queues) {
+    if (lines++ < kLinesMax) text += "\n" + line_of(queue);
+  }
+  if (lines <= kLinesMax) return text;
+  return fmt::format("{}\nand {} more; --formatter json lists all", text, lines - kLinesMax);
+}
+
 // Each line starts with a line break.
 std::string stop_obstacle_lines(const Json& answer) {
   std::string text;
@@ -62,8 +80,7 @@ std::string stop_obstacle_lines(const Json& answer) {
   } else if (field(answer, "queues").empty() && answer.contains("reason")) {
     text = "\n" + cell_text(answer["reason"]);
   }
-  for (const Json& queue : field(answer, "queues")) text += "\n" + stop_obstacle_text(queue);
-  return text;
+  return text + first_queue_lines(field(answer, "queues"), stop_obstacle_text);
 }
 
 bool waiting_helps_stop(const Json& answer) { return field(answer, "waiting_helps") != false; }
@@ -77,12 +94,7 @@ int report_stop(Context& context, const std::string& node, Json answer, int code
                                                    : " yet",
                        stop_obstacle_lines(answer));
   }
-  for (const Json& queue : field(answer, "unmirrored_queues")) {
-    text +=
-        fmt::format("\nWarning: {} has no mirror, and {}", cell_text(field(queue, "readable_name")),
-                    field(queue, "durable") == true ? "is unavailable until the node returns"
-                                                    : "is deleted when the node stops");
-  }
+  text += first_queue_lines(field(answer, "unmirrored_queues"), unmirrored_warning_text);
   if (!context.json() || !answer.is_object()) {
     return code == kExitOk ? context.done(text) : context.fail(code, text);
   }
