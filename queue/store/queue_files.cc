@@ -26,6 +26,18 @@ namespace {
 // Smaller writes are left to the next sync, which writes several of them together.
 constexpr std::size_t kWriteBackBytes = 16 * 1024;
 
+// A start keeps such a directory if its queue has no master. An index of the same replica must
+// stay: an empty queue gives up its store, and the journal's checkpoint still relies on that index.
+bool has_earlier_replica(Disk& disk, const std::string& directory, runtime::Qid stored) {
+  if (!disk.open(directory + "/index", OpenMode::kRead).ok()) return false;
+  const auto content = disk.content(directory + "/queue");
+  if (!content.ok()) return false;
+  const auto found = read_identity(runtime::as_bytes(content.value()), directory);
+  if (!found.ok()) return false;
+  const runtime::Qid other = found.value().qid;
+  return queue_of(other) != queue_of(stored) || copy_of(other) < copy_of(stored);
+}
+
 }  // namespace
 
 runtime::DiskLane directory_lane(const std::string& directory) {
@@ -137,10 +149,9 @@ void QueueFiles::create(const std::string& path, DiskCalls::Opened done) {
 
 void QueueFiles::ready_directory(const Done& then) {
   if (!failure_.ok() || directory_made_) return then(failure_);
-  const auto make = [directory = directory_, aside = set_aside_,
+  const auto make = [directory = directory_, aside = set_aside_, qid = identity_.qid,
                      now = env_.clock().wall_ms()](Disk& disk) -> decltype(disk.open({}, {})) {
-    // This store has no index yet. A start keeps such a directory if its queue has no master.
-    if (disk.open(directory + "/index", OpenMode::kRead).ok()) {
+    if (has_earlier_replica(disk, directory, qid)) {
       set_unknown_directory_aside(disk, directory, aside, now, "it belongs to an earlier replica");
     }
     RT_TRY(disk.make_directory(directory));

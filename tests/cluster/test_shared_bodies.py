@@ -184,14 +184,29 @@ def test_a_start_deletes_no_directory_that_it_cannot_account_for(arguments, stop
 def test_a_new_replica_sets_the_files_of_an_earlier_one_aside(arguments, stopped):
     with OneShard(arguments) as node:
         node.start_stopped()
-        earlier = stopped.data(1) / 'queues' / directory_name('a')
+        earlier = stopped.data(1) / 'queues' / directory_name('b')
         shutil.copytree(earlier, node.data(1) / 'queues' / earlier.name)
-        declare_fan_out(node, {'a': None})
+        declare_fan_out(node, {'b': None})
         fan_out(node, large(100, 400))
         node.await_that('the directory is set aside', lambda: any(node.data(1).glob('set_aside/*')))
         [aside] = node.data(1).glob('set_aside/*')
         assert (aside / 'index').read_bytes() == (earlier / 'index').read_bytes()
-        assert node.drain(1, 'a') == large(100, 400)
+        assert node.drain(1, 'b') == large(100, 400)
+
+
+def test_a_queue_that_was_empty_at_a_start_keeps_its_directory(stopped):
+    stopped.start_stopped()
+    assert stopped.drain(1, 'a') == FILLED
+    stopped.await_that('the body files go', lambda: not body_files(stopped, 1, 'a'))
+    for _ in range(2):
+        journals = list(stopped.data(1).glob('journal/*'))
+        stopped.stop(1)
+        stopped.start_stopped()
+        stopped.await_that('the old journals go',
+                           lambda old=journals: not any(path.exists() for path in old))
+    fan_out(stopped, large(100, 400))
+    stopped.await_that('new body files', lambda: body_files(stopped, 1, 'a'))
+    assert not list(stopped.data(1).glob('set_aside/*'))
 
 
 def test_a_start_without_journals_and_index_leaves_the_bodies_for_salvage(stopped):
