@@ -123,6 +123,7 @@ bool looks_like_commit(std::span<const std::uint8_t> payload) {
     switch (in.get_octet()) {
       case kSharingSegment:
         in.get<std::uint64_t>();
+        in.get_varint();
         [[fallthrough]];
       case kSegment: {
         in.get_varint();
