@@ -109,7 +109,9 @@ void MirrorDisk::visit_above(std::uint64_t above, const Visit& visit) const {
   std::size_t lanes_left = lanes();
   messages_.for_each(above + 1, stored_up_to_, [&](std::uint64_t number, const auto& slot) {
     if (over[slot.lane]) return true;
-    const Entry entry(slot.message, store::position_at(slot.lane, number));
+    // As in the journal. The store's own marks end at the messages that it had when they came.
+    const Entry entry(slot.message, store::position_at(slot.lane, number),
+                      number <= delivered_up_to_);
     over[slot.lane] = !visit(entry, slot.terms, Whereabouts::kWaiting);
     return !over[slot.lane] || --lanes_left > 0;
   });

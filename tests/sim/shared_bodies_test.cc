@@ -1,6 +1,7 @@
 // Replicas whose large bodies are in body files, when such a file is damaged or its directory is
 // renamed. Random faults are in disk_faults_test.cc.
 #include "queue/store/directory_name.h"
+#include "queue/store/segment_format.h"
 #include "tests/sim/body_files.h"
 #include "tests/sim/disk_world.h"
 
@@ -77,6 +78,27 @@ TEST_CASE_IN(kTop, "shared bodies: a node that returns frees the replicas it los
   }));
   CHECK_FALSE(body_files(drive, directory("kept")).empty());
   CHECK(body_files(drive, "/data/set_aside/").empty());
+}
+
+// MR5. One mark covers messages that come after it, so the mirrors get no second one.
+TEST_CASE_IN(kTop, "a mirror's segments flag the messages that its master may have delivered") {
+  namespace store = queue::store;
+  DiskWorld world(1);
+  world.declare("q");
+  REQUIRE(world.publish("q", 1) == 1);
+  world.consume("q");
+  world.publish_to_index("q", 120);
+  std::size_t records = 0;
+  for (const auto& [path, content] : world.files(2)) {
+    if (!path.ends_with(".seg")) continue;
+    store::SegmentWalk walk(store::read_segment_header(content, path).value(),
+                            std::span(content).subspan(store::kSegmentHeaderSize),
+                            store::kSegmentHeaderSize, path);
+    for (; walk.next() == store::SegmentWalk::Next::kRecord; ++records) {
+      REQUIRE(walk.message({}).value().delivered);
+    }
+  }
+  CHECK(records > 0);
 }
 
 // MR15
