@@ -64,9 +64,9 @@ include(tools/units.cmake)
 # wait for the headers only.
 set(generated)
 file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/generated)
-foreach(proto broker/shard/letters cluster/control cluster/metadata/commands cluster/metadata/records
-              cluster/raft/raft gm/letters queue/common/letters queue/mirror/letters
-              queue/stream/letters)
+foreach(proto broker/shard/letters broker/standby/link cluster/control cluster/metadata/commands
+              cluster/metadata/records cluster/raft/raft gm/letters queue/common/feed
+              queue/common/letters queue/mirror/letters queue/stream/letters)
   set(out ${CMAKE_BINARY_DIR}/generated/${proto}.pb)
   add_custom_command(
     OUTPUT ${out}.cc ${out}.h

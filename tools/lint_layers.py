@@ -13,7 +13,7 @@ from lint_common import (CPP_SUFFIXES, Report, line_of, read, repo_files, repo_r
                          strip_comments, strip_comments_and_strings)
 
 # The folders of broker/, from the top. Each may include those behind it.
-BROKER_FOLDERS = ["http", "definitions", "shard", "move", "federation", "shovel", "bridge",
+BROKER_FOLDERS = ["http", "definitions", "shard", "standby", "move", "federation", "shovel", "bridge",
                   "protocol/amqp091", "protocol/amqp10", "protocol/mqtt", "protocol/stomp",
                   "protocol/stream", "protocol/websocket", "mqtt_cluster", "session", "topology",
                   "routing", "queue_client", "auth_backends", "auth", "filter", "message"]
@@ -53,7 +53,8 @@ LAYERS = [
 # layer of its own, any other path for that one header.
 METADATA_READING = ["cluster/metadata/view.h", "cluster/metadata/records.h",
                     "cluster/metadata/views/queue_view.h", "cluster/metadata/removed_bindings.h",
-                    "cluster/metadata/queue_options.h", "cluster/metadata/queue_type.h"]
+                    "cluster/metadata/queue_options.h", "cluster/metadata/queue_type.h",
+                    "cluster/metadata/vhosts/site_role.h"]
 QUEUE_FOR_BROKER = ["queue/classic/features/delivered_messages.h", "queue/classic/queue_process.h",
                     "queue/common/annotations.h", "queue/common/dead_letters.h",
                     "queue/common/features.h", "queue/common/flow_facts.h",
@@ -65,7 +66,7 @@ QUEUE_FOR_BROKER = ["queue/classic/features/delivered_messages.h", "queue/classi
                     "queue/registry/queue_registry.h", "queue/registry/recovery.h",
                     "queue/store/backup_page.h", "queue/store/deleted/deleted_queues.h",
                     "queue/store/queue_store.h", "queue/store/store_shard.h",
-                    "queue/common/history_page.h"]
+                    "queue/common/history_page.h", "queue/common/feed.h", "queue/store/range_set.h"]
 MAY_INCLUDE = {
     "runtime": ["broker/runtime/"],
     "runtime/uv": ["broker/runtime/", "broker/runtime/uv/"],
@@ -97,8 +98,9 @@ EXTRA = {
     "broker/config_check.cc": ["broker/runtime/uv/"],
     "broker/node.h": ["broker/runtime/uv/"],
     "broker/node.cc": ["broker/runtime/uv/"],
-    # The one place where the node is a client of another broker.
+    # The two places where the node is a client of another broker.
     "broker/bridge/remote_endpoint.cc": ["broker/amqp_client/"],
+    "broker/standby/remote_site.cc": ["broker/amqp_client/"],
     # The one place where it calls a web service.
     "broker/auth_backends/web_service.h": ["broker/http_client/"],
     "tools/perf/main.cc": ["broker/runtime/uv/"],

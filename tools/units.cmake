@@ -18,6 +18,7 @@ endif()
 set(unit_patterns
   "cold_http=^broker/http/"
   "cold_services=^broker/((auth_backends|definitions|federation|move|shovel|topology)/|[a-z_]+\\.cc)"
+  "cold_standby=^(broker|queue/classic)/standby/|^queue/stream/standby_"
   "cold_config=^broker/runtime/config/"
   "cold_tools=^(broker/http_client|tools/(ctl|dump|raft_check|reference))/"
   "protocols=^broker/(filter|mqtt_cluster|protocol/(amqp10|mqtt|stomp|stream|websocket))/"

@@ -30,6 +30,7 @@ std::string client_properties(const ClientOptions& options) {
         "exchange_exchange_bindings", "authentication_failure_close"}) {
     capabilities.set(name, true);
   }
+  if (!options.capability.empty()) capabilities.set(options.capability, true);
   FieldTable properties;
   properties.set("product", options.product);
   if (!options.connection_name.empty()) properties.set("connection_name", options.connection_name);
@@ -241,6 +242,9 @@ void Client::answer_start(std::span<const std::uint8_t> arguments) {
   }
   if (const auto name = find_in_table(start.server_properties, "cluster_name")) {
     cluster_name_ = name->as_text().value_or("");
+  }
+  if (const auto version = find_in_table(start.server_properties, "ringtail_version")) {
+    ringtail_version_ = version->as_text().value_or("");
   }
   if (cluster_name_.size() > kClusterNameBytesMax) {
     lose(fmt::format("the broker's cluster name has {} bytes; the maximum is {}",

@@ -59,6 +59,7 @@ struct ClientOptions {
   std::vector<std::string> mechanisms = {"PLAIN", "AMQPLAIN"};
   std::uint16_t heartbeat_s = 0;
   std::uint32_t frame_max = 0;  // 0: the largest that the client supports
+  std::string capability = {};  // announced beside the usual ones
 };
 
 // Why the broker has closed the channel.
@@ -120,6 +121,7 @@ class Client : private runtime::StreamEvents {
   const std::string& name() const { return options_.name; }
   // From the broker's properties; empty if it has none.
   const std::string& cluster_name() const { return cluster_name_; }
+  const std::string& ringtail_version() const { return ringtail_version_; }
 
  private:
   enum class State : std::uint8_t {
@@ -158,6 +160,7 @@ class Client : private runtime::StreamEvents {
   runtime::Env& env_;
   const ClientOptions options_;
   std::string cluster_name_;
+  std::string ringtail_version_;
   runtime::Lifeline lifeline_;
   bool paused_ = false;
   State state_ = State::kIdle;

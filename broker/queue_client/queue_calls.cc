@@ -90,6 +90,11 @@ void QueueCalls::send(const cluster::metadata::QueueRecord& queue, queue::Reques
     letter->request = request;
     letter->positions = question.positions;
     post(queue, std::move(letter));
+  } else if (question.what == QueueQuestion::What::kFeed) {
+    auto letter = std::make_unique<queue::FeedRequest>(queue.qid);
+    letter->request = request;
+    letter->payload = question.messages.at(0);
+    post(queue, std::move(letter));
   } else {
     auto letter = std::make_unique<queue::Delete>(queue.qid);
     letter->request = request;
@@ -168,6 +173,9 @@ void QueueCalls::receive(runtime::LetterPtr letter) noexcept {
   } else if (letter->kind == queue::kWithdrawn) {
     auto& reply = runtime::letter_cast<queue::Withdrawn>(*letter);
     answered(reply.request, {.answer = reply.answer, .positions = std::move(reply.positions)});
+  } else if (letter->kind == queue::kFeedReply) {
+    auto& reply = runtime::letter_cast<queue::FeedReply>(*letter);
+    answered(reply.request, {.answer = reply.answer, .payload = std::move(reply.payload)});
   } else if (letter->kind == queue::kGetResult) {
     const auto& got = runtime::letter_cast<queue::GetResult>(*letter);
     if (got.answer == queue::Answer::kNotFound) published_.erase(got.qid);

@@ -25,6 +25,7 @@ struct QueueQuestion {
   // kStream: only for a stream.
   // kWithdraw: only for a delay queue. It is not repeated to a new master, which could not tell
   // whether the former one removed a message.
+  // kFeed: the one message is the payload of a FeedRequest.
   enum class What : std::uint8_t {
     kPurge,
     kDelete,
@@ -33,7 +34,8 @@ struct QueueQuestion {
     kPublish,
     kBrowse,
     kStream,
-    kWithdraw
+    kWithdraw,
+    kFeed
   };
   What what = What::kPurge;
   bool if_unused = false;  // of kDelete
@@ -60,6 +62,7 @@ struct QueueAnswer {
   std::uint64_t source_mark = 0;
   queue::StreamAnswer stream = {};            // of kStream
   std::vector<std::uint64_t> positions = {};  // of kWithdraw: the messages that were removed
+  queue::MessageRef payload = {};             // of kFeed
 };
 
 // Owned by the BrokerShard, on its shard; an actor, which queues of any shard answer.

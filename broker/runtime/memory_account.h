@@ -126,32 +126,42 @@ class MemoryAccount {
 // What all shards of a node have charged. Thread-safe.
 struct PoolTallies {
   explicit PoolTallies(std::size_t shards)
-      : stream_names(shards), stream_deliveries(shards), queue_deliveries(shards), output(shards) {}
+      : stream_names(shards),
+        stream_deliveries(shards),
+        queue_deliveries(shards),
+        output(shards),
+        feeds(shards) {}
   ShardTally stream_names;
   ShardTally stream_deliveries;
   ShardTally queue_deliveries;
   ShardTally output;
+  ShardTally feeds;
 };
 
 // The pools of one shard. They have no limits until those are set.
 struct MemoryPools {
+  static constexpr std::uint64_t kFeedBytesMax = std::uint64_t{48} * 1024 * 1024;
+
   // `node` outlives it. Null: the node has no other shards.
   MemoryPools(PoolTallies* node, ShardId shard)
       : stream_names(node == nullptr ? nullptr : &node->stream_names, shard),
         stream_deliveries(node == nullptr ? nullptr : &node->stream_deliveries, shard),
         queue_deliveries(node == nullptr ? nullptr : &node->queue_deliveries, shard,
                          MemoryPool::Gauged::kElsewhere),
-        output(node == nullptr ? nullptr : &node->output, shard, MemoryPool::Gauged::kElsewhere) {}
+        output(node == nullptr ? nullptr : &node->output, shard, MemoryPool::Gauged::kElsewhere),
+        feeds(node == nullptr ? nullptr : &node->feeds, shard, MemoryPool::Gauged::kElsewhere) {}
 
   void set_watermark(std::uint64_t bytes) {
     stream_names.set_limit(bytes / 4);
     stream_deliveries.set_limit(bytes / 4);
+    feeds.set_limit(std::min(bytes / 8, kFeedBytesMax));
   }
 
   MemoryPool stream_names;       // stored offsets and named publishers
   MemoryPool stream_deliveries;  // the bookkeeping of unsettled deliveries
   MemoryPool queue_deliveries;   // the same of queues, and of their requeued messages
   MemoryPool output;             // what connections with consumers have not written
+  MemoryPool feeds;              // changes that standbys have not read yet
   // Of the MemoryGauge: above it, large reads from the disk may be delayed.
   std::uint64_t read_ceiling = UINT64_MAX;
 };

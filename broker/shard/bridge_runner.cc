@@ -134,11 +134,18 @@ std::map<std::string, BridgeRunner::Wanted> BridgeRunner::wanted_bridges() {
   const auto hashes_here = [&](const std::string& key) {
     return reduce_hash(stable_hash(key), shard_.shards()) == here;
   };
+  // The bridges of a standby count as paused.
+  const auto if_serving = [this](const std::string& vhost, std::optional<runtime::NodeId> owner) {
+    const auto record = shard_.view().vhost(vhost);
+    const bool serves =
+        record == nullptr || record->mode() == cluster::metadata::VhostMode::kServing;
+    return serves ? owner : std::nullopt;
+  };
   std::map<std::string, Wanted> wanted;
   shard_.view().for_each_parameter([&](const auto& parameter) {
     if (parameter->component != kShovelComponent) return;
     const std::string key = shovel_key(parameter->vhost, parameter->name);
-    wanted[key] = {parameter->owner,
+    wanted[key] = {if_serving(parameter->vhost, parameter->owner),
                    hashes_here(key),
                    std::to_string(parameter->run),
                    ExchangeName(parameter->vhost, ""),
@@ -160,7 +167,7 @@ std::map<std::string, BridgeRunner::Wanted> BridgeRunner::wanted_bridges() {
     const std::string key = link.id();
     const bool is_queue = link.queue != nullptr;
     wanted[key] = {
-        link.owner(),
+        if_serving(link.parameter->vhost, link.owner()),
         is_queue ? link.queue->shard.value == here : hashes_here(key),
         link.version(),
         is_queue ? std::nullopt : std::optional(ExchangeName(link.exchange->vhost, link.name)),

@@ -37,11 +37,13 @@
 #include "broker/shard/shard_barrier.h"
 #include "broker/shard/shard_letters.h"
 #include "broker/shard/shard_shutdown.h"
+#include "broker/standby/standby_runner.h"
 #include "broker/topology/argument_warnings.h"
 #include "broker/topology/definition_budget.h"
 #include "broker/topology/placement.h"
 #include "cluster/liveness.h"
 #include "cluster/metadata/service.h"
+#include "cluster/metadata/vhosts/site_role.h"
 #include "queue/registry/queue_registry.h"
 #include "queue/registry/recovery.h"
 
@@ -188,6 +190,7 @@ struct BrokerShard::Parts {
   std::unique_ptr<Moves> moves;
   PeerEvents peer_events{services, peers, queues, queue_calls, peer_calls, *moves};
   std::unique_ptr<WillKeepers> wills;
+  std::unique_ptr<standby::StandbyRunner> standbys;  // some connections use it
   ConnectionSet connections{shard, [this] { shutdown.report_if_done(); }};
   std::unique_ptr<BridgeRunner> bridges;  // they use connections
   std::unique_ptr<ClientDrain> client_drain;
@@ -353,6 +356,11 @@ BrokerShard::BrokerShard(runtime::Shard& shard, const runtime::Config& config, s
       *this,
       BridgeServices{parts_->services, parts_->tls_handshakes, parts_->services.holds_lease});
   parts_->metadata.store().add_observer(*parts_->bridges);
+  parts_->standbys = std::make_unique<standby::StandbyRunner>(
+      parts_->services, shards, parts_->queue_calls, parts_->tls_handshakes,
+      [this](Command command, auto done) { propose(std::move(command), std::move(done)); });
+  parts_->intake->on_tunnel(
+      std::bind_front(&standby::StandbyRunner::accept, parts_->standbys.get()));
   parts_->retained = std::make_unique<RetainedIndexes>(RetainedServices{
       shard, parts_->queues, parts_->alarms, parts_->metadata.store(), parts_->master_barrier});
   parts_->metadata.store().add_observer(*parts_->retained);
@@ -453,6 +461,14 @@ void BrokerShard::vhost_removed(const cluster::metadata::VhostRecord& record) {
       [&](const ClientConnection& one) { return one.vhost() == record.name; },
       fmt::format("vhost '{}' is deleted", record.name));
   parts_->vhost_traffic.erase(record.name);
+}
+
+void BrokerShard::vhost_mode_changed(const cluster::metadata::VhostRecord& record) {
+  if (record.mode() == cluster::metadata::VhostMode::kServing) return;
+  const auto is_client = [&](const ClientConnection& one) {
+    return one.vhost() == record.name && !one.identity().is_standby_link;
+  };
+  parts_->connections.close_if(is_client, why_not_serving(record));
 }
 
 void BrokerShard::user_removed(const cluster::metadata::UserRecord& record) {
@@ -583,8 +599,10 @@ void BrokerShard::receive(runtime::LetterPtr letter) noexcept {
       runtime::release_free_memory();
       break;
     case kStartBridges:
+      parts_->standbys->serve();
       return parts_->bridges->serve();
     case kShutDown:
+      parts_->standbys->shut_down();
       return parts_->bridges->shut_down([this] {
         parts_->connections.shut_down();
         parts_->moves->cancel_all();

@@ -63,7 +63,7 @@ void ClientIntake::adopt(Adopt& letter) {
     case Protocol::kAmqp091:
       return connections
           .add(std::make_unique<Connection>(services, std::move(stream),
-                                            static_cast<Amqp10Intake&>(*this)))
+                                            static_cast<Amqp10Intake&>(*this), open_tunnel_))
           .start();
     case Protocol::kMqtt:
       return connections

@@ -44,6 +44,7 @@ class ClientIntake final : private Amqp10Intake {
   void use_certificate(UseCertificate& letter) {
     contexts_[letter.config] = std::move(letter.context);
   }
+  void on_tunnel(TunnelEnd::Open open) { open_tunnel_ = std::move(open); }
   void adopt(Adopt& letter);
 
  private:
@@ -56,6 +57,7 @@ class ClientIntake final : private Amqp10Intake {
   runtime::TlsHandshakes& handshakes_;
   PendingSubscriptions pending_subscriptions_;
   StreamDeletionWatch stream_deletions_;
+  TunnelEnd::Open open_tunnel_;
   WarningLimit refusals_logged_;
   std::map<const runtime::TlsConfig*, runtime::TlsContext> contexts_;
 };

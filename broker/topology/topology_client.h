@@ -27,6 +27,7 @@ struct ClientIdentity {
   bool may_all = false;  // it acts for the broker itself, so no permission or limit applies
   ExternalPermissions* external = nullptr;  // null: its permissions are in the metadata
   std::string client_id = {};               // of an MQTT client
+  bool is_standby_link = false;
 
   Declarer declarer(const TopologyServices& services) const {
     return {services, user, vhost, may_all, external, client_id};

@@ -58,6 +58,8 @@ template Command::Command(AcknowledgeLoss);
 template Command::Command(ProtectVhost);
 template Command::Command(PauseQueue);
 template Command::Command(ReportPlacement);
+template Command::Command(SetSiteRole);
+template Command::Command(ReportStandby);
 template Command::Command(DeclareSuperStream);
 template Command::Command(DeleteSuperStream);
 

@@ -371,15 +371,31 @@ struct ReportPlacement {
   std::vector<Absence> overdue = {};  // nodes whose grace period has passed
 };
 
-using CommandVariant =
-    std::variant<PutVhost, DeleteVhost, SetVhostLimits, PutUser, DeleteUser, SetUserLimits,
-                 PutPermission, DeletePermission, PutTopicPermission, DeleteTopicPermission,
-                 PutPolicy, DeletePolicy, PutParameter, DeleteParameter, DeclareExchange,
-                 DeleteExchange, DeclareQueue, DeleteQueue, Bind, Unbind, NodeUp, NodeDown,
-                 ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
-                 PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments,
-                 MoveReplicas, DecommissionNode, SetNodeZone, AcknowledgeLoss, ProtectVhost,
-                 PauseQueue, ReportPlacement, DeclareSuperStream, DeleteSuperStream>;
+// Replaces a vhost's role if it still has `revision`; 0 stands for no role. A vhost that becomes a
+// standby is created if necessary. kUnchanged: the revision differs. kInUse: it is to become a
+// standby and has queues. kNotReady: the level is below runtime::kDeliverySafetyLevel.
+struct SetSiteRole {
+  std::string vhost;
+  std::uint64_t revision = 0;
+  std::shared_ptr<const SiteRole> role = {};  // null removes it
+  bool keeps_progress = true;                 // otherwise `role` has the new progress
+};
+
+// kUnchanged: the role has another revision.
+struct ReportStandby {
+  std::string vhost;
+  std::uint64_t revision = 0;
+  std::shared_ptr<const StandbyProgress> progress = {};  // never null
+};
+
+using CommandVariant = std::variant<
+    PutVhost, DeleteVhost, SetVhostLimits, PutUser, DeleteUser, SetUserLimits, PutPermission,
+    DeletePermission, PutTopicPermission, DeleteTopicPermission, PutPolicy, DeletePolicy,
+    PutParameter, DeleteParameter, DeclareExchange, DeleteExchange, DeclareQueue, DeleteQueue, Bind,
+    Unbind, NodeUp, NodeDown, ForgetNode, ChangeView, LeadQueues, TransferQueue, UseNode, SyncQueue,
+    PromoteReplica, ResizeQuorum, EnableFeatureLevel, ChangeLink, SetQueueArguments, MoveReplicas,
+    DecommissionNode, SetNodeZone, AcknowledgeLoss, ProtectVhost, PauseQueue, ReportPlacement,
+    DeclareSuperStream, DeleteSuperStream, SetSiteRole, ReportStandby>;
 
 template <typename Kind, typename Variant>
 inline constexpr bool kIsAlternative = false;

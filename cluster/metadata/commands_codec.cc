@@ -7,6 +7,7 @@
 
 #include "cluster/metadata/commands.pb.h"
 #include "cluster/metadata/records_codec.h"
+#include "cluster/metadata/vhosts/site_role_codec.h"
 
 namespace ringtail::cluster::metadata {
 
@@ -275,6 +276,19 @@ struct CommandEncoder {
       one.set_life(absence.life);
     }
   }
+  void operator()(const SetSiteRole& c) const {
+    wire::SetSiteRole& change = *to.mutable_set_site_role();
+    change.set_vhost(c.vhost);
+    change.set_revision(c.revision);
+    if (c.role != nullptr) encode(*c.role, *change.mutable_role());
+    change.set_keeps_progress(c.keeps_progress);
+  }
+  void operator()(const ReportStandby& c) const {
+    wire::ReportStandby& report = *to.mutable_report_standby();
+    report.set_vhost(c.vhost);
+    report.set_revision(c.revision);
+    encode(*c.progress, *report.mutable_progress());
+  }
   void operator()(const PauseQueue& c) const {
     wire::PauseQueue& pause = *to.mutable_pause_queue();
     pause.set_vhost(c.vhost);
@@ -363,6 +377,12 @@ ChangeLink change_of(const wire::ChangeLink& from) {
   return {link.component(), link.vhost(), link.name(), link.run(), from.next_run(), from.remove()};
 }
 
+SetSiteRole change_of(const wire::SetSiteRole& from) {
+  return {from.vhost(), from.revision(),
+          from.has_role() ? std::make_shared<const SiteRole>(decode(from.role())) : nullptr,
+          from.keeps_progress()};
+}
+
 // Those that change who may do what, and the parameters.
 std::optional<Command> decode_access(const wire::Command& from) {
   switch (from.command_case()) {
@@ -401,6 +421,12 @@ std::optional<Command> decode_access(const wire::Command& from) {
                              from.delete_parameter().name()};
     case wire::Command::kChangeLink:
       return change_of(from.change_link());
+    case wire::Command::kSetSiteRole:
+      return change_of(from.set_site_role());
+    case wire::Command::kReportStandby:
+      return ReportStandby{
+          from.report_standby().vhost(), from.report_standby().revision(),
+          std::make_shared<const StandbyProgress>(decode(from.report_standby().progress()))};
     default:
       return std::nullopt;
   }

@@ -81,6 +81,17 @@ struct VhostLimits {
   bool operator==(const VhostLimits&) const = default;
 };
 
+// What the queues of a virtual host may do. It follows from the SiteRole.
+enum class VhostMode : std::uint8_t {
+  kServing,
+  kPaused,  // it has no clients, and nothing is delivered, dropped or expired
+  kFrozen,  // queues also refuse publishes
+};
+
+// Defined in vhosts/site_role.h.
+struct SiteRole;
+struct StandbyProgress;
+
 struct VhostRecord {
   std::string name = {};
   std::string description = {};
@@ -89,6 +100,10 @@ struct VhostRecord {
   VhostLimits limits = {};
   bool tracing = false;                  // broker/session/tracer.h
   bool protected_from_deletion = false;  // from runtime::kLossProtectionLevel on
+  // Null: it is not paired with another site. From runtime::kDeliverySafetyLevel on.
+  std::shared_ptr<const SiteRole> role = {};
+
+  VhostMode mode() const;
 };
 
 enum class PasswordHashing : std::uint8_t { kSha256, kSha512, kMd5 };
@@ -177,6 +192,7 @@ struct ExchangeRecord {
   bool predeclared = false;  // the default exchange and amq.*: never deleted
   std::string arguments = {};
   std::shared_ptr<const EffectivePolicy> policy = {};  // set by the store; null: none
+  std::uint64_t origin = 0;                            // for its delay queue; see QueueRecord
 
   bool delays() const { return type == kDelayingType; }
   // If it `delays()`: the name of the queue for that.
@@ -211,6 +227,8 @@ struct QueueRecord {
   std::uint64_t last_revision = 0;
   // The argument tables that SetQueueArguments replaced, oldest first.
   Rare<std::vector<std::string>> former_arguments = {};
+  // Identifies the queue at another site that this one was made to copy. 0: it was not.
+  std::uint64_t origin = 0;
   // The exchange that it `delays` for.
   std::string_view delayed_exchange() const {
     return std::string_view(name).substr(kDelayedPrefix.size());

@@ -3,6 +3,7 @@
 #include <variant>
 
 #include "cluster/metadata/records.pb.h"
+#include "cluster/metadata/vhosts/site_role_codec.h"
 #include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
@@ -19,6 +20,7 @@ void encode(const VhostRecord& from, wire::Vhost& to) {
   if (from.limits.max_connections) to.set_max_connections(*from.limits.max_connections);
   if (from.limits.max_queues) to.set_max_queues(*from.limits.max_queues);
   if (from.limits.max_disk_bytes) to.set_max_disk_bytes(*from.limits.max_disk_bytes);
+  if (from.role != nullptr) encode(*from.role, *to.mutable_role());
 }
 
 void encode(const UserRecord& from, wire::User& to) {
@@ -92,6 +94,7 @@ void encode(const ExchangeRecord& from, wire::Exchange& to) {
   to.set_durable(from.durable);
   to.set_auto_delete(from.auto_delete);
   to.set_internal(from.internal);
+  to.set_origin(from.origin);
   to.set_arguments(from.arguments);
 }
 
@@ -192,6 +195,7 @@ void encode(const QueueRecord& from, wire::Queue& to) {
   to.set_last_revision(from.last_revision);
   to.set_delays(from.delays);
   to.set_paused(from.paused);
+  to.set_origin(from.origin);
   to.set_group_size(options.group_size);
   if (options.stream) {
     wire::StreamOptions& stream = *to.mutable_stream();
@@ -274,6 +278,7 @@ VhostRecord decode(const wire::Vhost& from) {
   if (from.has_max_connections()) to.limits.max_connections = from.max_connections();
   if (from.has_max_queues()) to.limits.max_queues = from.max_queues();
   if (from.has_max_disk_bytes()) to.limits.max_disk_bytes = from.max_disk_bytes();
+  if (from.has_role()) to.role = std::make_shared<const SiteRole>(decode(from.role()));
   return to;
 }
 
@@ -345,6 +350,7 @@ ExchangeRecord decode(const wire::Exchange& from) {
   to.durable = from.durable();
   to.auto_delete = from.auto_delete();
   to.internal = from.internal();
+  to.origin = from.origin();
   to.arguments = from.arguments();
   return to;
 }
@@ -432,6 +438,7 @@ QueueRecord decode(const wire::Queue& from) {
   to.last_revision = from.last_revision();
   to.delays = from.delays();
   to.paused = from.paused();
+  to.origin = from.origin();
   options.group_size = from.group_size();
   if (from.has_stream()) {
     const wire::StreamOptions& stream = from.stream();

@@ -262,34 +262,12 @@ CommandResult Store::State::apply(const PutVhost& command) {
   Vhost* where = vhost(command.record.name);
   VhostRecord record = command.record;
   record.protected_from_deletion = where != nullptr && where->record->protected_from_deletion;
+  record.role = where == nullptr ? nullptr : where->record->role;
   if (where == nullptr) {
     create_vhost(record);
     return access_result(Outcome::kDone);
   }
   record.limits = where->record->limits;
-  replace_vhost(*where, std::move(record));
-  return access_result(Outcome::kReplaced);
-}
-
-CommandResult Store::State::apply(const ProtectVhost& command) {
-  Vhost* where = vhost(command.vhost);
-  if (where == nullptr) return {Outcome::kNoVhost, nullptr, nullptr};
-  if (!rules().guards_losses() || where->record->protected_from_deletion == command.enabled) {
-    return {Outcome::kUnchanged, nullptr, nullptr};
-  }
-  VhostRecord record = *where->record;
-  record.protected_from_deletion = command.enabled;
-  replace_vhost(*where, std::move(record));
-  return access_result(Outcome::kReplaced);
-}
-
-CommandResult Store::State::apply(const SetVhostLimits& command) {
-  Vhost* where = vhost(command.vhost);
-  if (where == nullptr) return {Outcome::kNoVhost, nullptr, nullptr};
-  VhostRecord record = *where->record;
-  record.limits = command.limits;
-  // Earlier releases drop this limit, and all replicas must agree.
-  if (feature_level < runtime::kDeliverySafetyLevel) record.limits.max_disk_bytes.reset();
   replace_vhost(*where, std::move(record));
   return access_result(Outcome::kReplaced);
 }
@@ -354,7 +332,10 @@ CommandResult Store::State::apply(const DeclareQueue& command) {
     return {Outcome::kUnchanged, entry->record, nullptr};
   }
   const std::optional<std::uint64_t>& limit = where->record->limits.max_queues;
-  if (limit && where->declared_queues() >= *limit) return {Outcome::kQueueLimit, nullptr, nullptr};
+  // A standby declares a queue before it deletes those that the primary no longer has.
+  if (limit && where->declared_queues() >= *limit && command.record.origin == 0) {
+    return {Outcome::kQueueLimit, nullptr, nullptr};
+  }
   auto record = place_queue(*where, command);
   if (record == nullptr) return {Outcome::kNoNode, nullptr, nullptr};
   return {Outcome::kDone, std::move(record), nullptr};
@@ -389,6 +370,7 @@ bool Store::State::create_delay_queue(Vhost& where, const ExchangeRecord& exchan
   command.record.name = exchange.delay_queue();
   command.record.durable = true;  // as long as the exchange is there, whose lives may be many
   command.record.delays = true;
+  command.record.origin = exchange.origin;
   command.fewest_queues = true;
   return place_queue(where, command) != nullptr;
 }
@@ -484,7 +466,10 @@ void Store::State::create_vhost(const VhostRecord& vhost_record) {
 }
 
 void Store::State::replace_vhost(Vhost& where, VhostRecord record) {
+  const bool mode_changes = record.mode() != where.record->mode();
   where.record = std::make_shared<const VhostRecord>(std::move(record));
+  if (!mode_changes) return;
+  for (Observer* observer : observers) observer->vhost_mode_changed(*where.record);
 }
 
 void Store::State::create_exchange(Vhost& where, const ExchangeRecord& wanted) {

@@ -87,7 +87,7 @@ std::string key_of(const BindingRecord& record) {
 
 bool same(const ExchangeRecord& a, const ExchangeRecord& b) {
   return a.type == b.type && a.durable == b.durable && a.auto_delete == b.auto_delete &&
-         a.internal == b.internal && a.arguments == b.arguments;
+         a.internal == b.internal && a.arguments == b.arguments && a.origin == b.origin;
 }
 
 bool same_places(const QueueRecord& a, const QueueRecord& b) {

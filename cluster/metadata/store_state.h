@@ -24,6 +24,7 @@
 #include "cluster/metadata/placement/placement_ledger.h"
 #include "cluster/metadata/policies.h"
 #include "cluster/metadata/store.h"
+#include "cluster/metadata/vhosts/vhost_edits.h"
 #include "cluster/metadata/views/queue_index.h"
 #include "cluster/metadata/views/view_rules.h"
 
@@ -244,8 +245,21 @@ struct Store::State {
 
   CommandResult apply(const PutVhost& command);
   CommandResult apply(const DeleteVhost& command);
-  CommandResult apply(const ProtectVhost& command);
-  CommandResult apply(const SetVhostLimits& command);
+  template <VhostEdit Edit>
+  CommandResult apply(const Edit& command) {
+    Vhost* const where = vhost(command.vhost);
+    bool creates = false;
+    if constexpr (std::same_as<Edit, SetSiteRole>) creates = begins_standby(command);
+    if (where == nullptr && !creates) return {Outcome::kNoVhost, nullptr, nullptr};
+    VhostRecord record = where == nullptr ? VhostRecord{command.vhost} : *where->record;
+    const Outcome outcome =
+        edit_vhost(record, command, {feature_level, where != nullptr && where->queues.size() != 0});
+    if (outcome != Outcome::kReplaced) return {outcome, nullptr, nullptr};
+    where == nullptr ? create_vhost(record) : replace_vhost(*where, std::move(record));
+    // Reports are frequent, and nothing that observers have concluded depends on them.
+    if constexpr (std::same_as<Edit, ReportStandby>) return {outcome, nullptr, nullptr};
+    return access_result(outcome);
+  }
   CommandResult apply(const DeleteUser& command);
   CommandResult apply(const PutPolicy& command);
   CommandResult apply(const DeletePolicy& command);

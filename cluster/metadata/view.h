@@ -43,6 +43,7 @@ class Observer {
     queue_changed(record);
   }
   virtual void vhost_removed(const VhostRecord&) {}  // after all that was in it
+  virtual void vhost_mode_changed(const VhostRecord&) {}
   virtual void user_removed(const UserRecord&) {}
   // Users, permissions or vhosts are no longer what they were: what was concluded from them falls.
   // Also called when a parameter or its owner has changed.

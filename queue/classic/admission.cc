@@ -11,6 +11,7 @@ namespace ringtail::queue {
 // --- a whole request ----------------------------------------------------------------------------
 
 bool Admission::is_fenced(const Publish& letter) const {
+  if (core_.is_frozen()) return true;
   if (letter.is_from_backup() || !core_.record->single_writer()) return false;
   const Consumer* const writer = consumers_.exclusive();
   return writer == nullptr || writer->link().address != letter.from;
@@ -19,7 +20,8 @@ bool Admission::is_fenced(const Publish& letter) const {
 // After damage the mark may cover letters that were never stored, so repeats are held back too.
 bool Admission::hold_back(Publish& letter, std::uint64_t mark, InFlight in_flight) {
   if (!letter.waits) return false;
-  const bool open = mark >= letter.after && !core_.going && !backing_.refuses_writes();
+  const bool open =
+      mark >= letter.after && !core_.going && !core_.is_frozen() && !backing_.refuses_writes();
   std::size_t taken = 0;
   for (; open && taken < letter.messages.size(); ++taken) {
     if (letter.first_number + taken <= mark) continue;

@@ -42,7 +42,7 @@ class Admission {
   }
 
   // --- a whole request ---
-  // The queue has a single writer, and this is not its channel.
+  // The queue is frozen, or it has a single writer and this is not its channel.
   bool is_fenced(const Publish& letter) const;
   // Cuts off the at-least-once dead letters that the queue cannot take now, and tells their source.
   // `mark`: up to which number the queue has that source's. True: nothing is left of the request.
@@ -116,7 +116,7 @@ class Admission {
   template <typename Applies>
   [[gnu::always_inline]] Reason first_reason(const Applies& applies) const {
     using enum Reason;
-    if (applies(kFenced) && core_.record->single_writer()) return kFenced;
+    if (applies(kFenced) && (core_.is_frozen() || core_.record->single_writer())) return kFenced;
     if (applies(kKeyInQueue) && core_.queued_keys != nullptr) return kKeyInQueue;
     if (applies(kTooManyKeys) && core_.queued_keys != nullptr) return kTooManyKeys;
     if (applies(kDiskFailed) && backing_.refuses_writes()) return kDiskFailed;

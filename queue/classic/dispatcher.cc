@@ -89,7 +89,7 @@ RetryTime Dispatcher::retry_time_of(const Unacked::Held& held, Return how,
 // --- delivering ---------------------------------------------------------------------------------
 
 void Dispatcher::dispatch() {
-  if (core_.going || core_.held || core_.awaits_claims) return;
+  if (core_.going || core_.held || core_.awaits_claims || core_.is_suspended()) return;
   if (is_requeueing()) return;
   // As in RabbitMQ, a quorum queue drops no requeued message that a consumer can take at once.
   if (dropper_.is_over_limit() && core_.record->type().counts_deliveries &&
@@ -291,7 +291,7 @@ void Dispatcher::answer_or_wait(const WaitingGet& get) {
 
 void Dispatcher::serve_gets() {
   std::size_t served = 0;
-  while (served < waiting_gets_.size() && !core_.going && !core_.held &&
+  while (served < waiting_gets_.size() && !core_.going && !core_.held && !core_.is_suspended() &&
          may_answer(waiting_gets_[served])) {
     answer(WaitingGet(waiting_gets_[served++]));
   }

@@ -32,12 +32,12 @@ std::size_t enqueue_plain(QueueParts& queue, std::vector<MessageRef>& messages) 
       Consumer* const consumer = queue.dispatcher.consumers().next();
       if (consumer == nullptr) break;
       const bool kept = is_kept() && !consumer->no_ack();
-      if (kept) queue.backing.keep(**message, 0, Terms(), true);
+      if (kept) queue.backing.keep(*message, 0, Terms(), true);
       queue.dispatcher.deliver(*consumer, state.pass(std::move(*message)), Terms(), kept);
     }
   }
   for (; has_next(); ++message) {
-    if (is_kept()) queue.backing.keep(**message, 0, Terms(), false);
+    if (is_kept()) queue.backing.keep(*message, 0, Terms(), false);
     state.push(std::move(*message));
   }
   return static_cast<std::size_t>(message - messages.begin());
@@ -45,7 +45,7 @@ std::size_t enqueue_plain(QueueParts& queue, std::vector<MessageRef>& messages) 
 
 // The disk and the mirrors must know its number, or they would drop the keys that it has brought.
 void consume_key_carrier(QueueParts& queue, MessageRef carrier, Terms terms) {
-  if (queue.core.is_kept(*carrier)) queue.backing.keep(*carrier, 0, terms, false);
+  if (queue.core.is_kept(*carrier)) queue.backing.keep(carrier, 0, terms, false);
   queue.backing.removed(queue.core.state.pass(std::move(carrier), 0), terms);
 }
 
@@ -63,12 +63,12 @@ void enqueue(QueueParts& queue, MessageRef message, Terms terms, bool may_pass) 
       // A restart drops the key of a message whose number the disk does not know.
       const bool kept = queue.admission.deduplicator() != nullptr ||
                         (core.is_kept(*message) && !consumer->no_ack());
-      if (kept && core.is_kept(*message)) queue.backing.keep(*message, priority, terms, true);
+      if (kept && core.is_kept(*message)) queue.backing.keep(message, priority, terms, true);
       return queue.dispatcher.deliver(*consumer, core.state.pass(std::move(message), priority),
                                       terms, kept);
     }
   }
-  if (core.is_kept(*message)) queue.backing.keep(*message, priority, terms, false);
+  if (core.is_kept(*message)) queue.backing.keep(message, priority, terms, false);
   core.state.push(std::move(message), terms, priority);
   if (core.rules == nullptr) return;
   const bool dropped = queue.dropper.is_over_limit();
@@ -162,6 +162,19 @@ void publish_committed(QueueParts& queue, std::vector<MessageRef>& messages,
   }
   end_batch(queue);
   queue.core.ask_turn();
+}
+
+void enqueue_copies(QueueParts& queue, std::vector<CopiedMessage>& messages) {
+  QueueCore& core = queue.core;
+  queue.meter.sample();
+  core.make_rules();
+  for (CopiedMessage& one : messages) {
+    core.state.restore_next(one.number);
+    if (!store::is_key_carrier(*one.message)) ++core.counts[MessageEvent::kPublish];
+    enqueue(queue, std::move(one.message), one.terms, false);
+  }
+  end_batch(queue);
+  core.ask_turn();
 }
 
 Terms terms_of_new(QueueCore& core, const Message& message) {

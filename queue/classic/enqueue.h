@@ -21,4 +21,7 @@ void publish_committed(QueueParts& queue, std::vector<MessageRef>& messages,
 // When the message expires, or is due, if it is published now.
 Terms terms_of_new(QueueCore& core, const Message& message);
 
+// A standby's messages, whose numbers ascend and are above all that the queue has had.
+void enqueue_copies(QueueParts& queue, std::vector<CopiedMessage>& messages);
+
 }  // namespace ringtail::queue

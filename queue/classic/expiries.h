@@ -30,11 +30,13 @@ class Expiries {
   void pushed(Position position, Position before, Terms terms);
   // The terms of the fifo's first entry.
   Terms of_front(Position position) const {
-    return runs_ == nullptr || runs_->front().first > position ? Terms() : runs_->front().terms;
+    if (runs_ == nullptr || runs_->front().first > position) return {};
+    return runs_->front().last < position ? of(position) : runs_->front().terms;
   }
   // The fifo's first entry was popped.
   void popped(Position position) {
-    if (runs_ != nullptr && runs_->front().last == position) drop_run();
+    // After split_from(), a run may end with a position that the fifo never had.
+    while (runs_ != nullptr && runs_->front().last <= position) drop_run();
   }
   // The terms of any entry of the fifo.
   Terms of(Position position) const;

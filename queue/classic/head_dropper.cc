@@ -49,7 +49,7 @@ bool HeadDropper::head_is_parked() const {
 }
 
 bool HeadDropper::drop_head(DeathReason reason) {
-  if (dead_letters_.is_busy() || core_.awaits_claims) return false;
+  if (dead_letters_.is_busy() || core_.awaits_claims || core_.is_suspended()) return false;
   core_.ask_turn();  // for the next round's portion
   if (drops_left_ == 0) {
     unfinished_ = true;

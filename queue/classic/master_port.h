@@ -31,6 +31,7 @@ class MasterPort {
                std::vector<SideRow> keys) {
     publish_committed(queue_, committed, terms, std::move(keys));
   }
+  void enqueue(std::vector<CopiedMessage>& committed) { enqueue_copies(queue_, committed); }
   std::uint64_t next_number() const { return queue_.core.state.next_number(); }
   // To settle and reject publishes.
   ChannelLinks& links() { return queue_.core.links; }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "queue/classic/standby/change_tap.h"
 #include "queue/common/flow_facts.h"
 #include "queue/common/outbox_marks.h"
 #include "queue/common/side_tables.h"
@@ -22,6 +23,9 @@ class MasterRing {
   virtual std::uint64_t count_purge(const Purge& request, std::uint64_t messages) = 0;
   // A row of the side tables has changed.
   virtual void row_written(const SideRow& row) = 0;
+  // A standby's messages are enqueued under their numbers once they are committed. Until then they
+  // count among messages_under_way().
+  virtual void append_copies(std::vector<CopiedMessage>& messages) = 0;
   // Messages are on their way to other queues. False: nobody else has them; true:
   // MasterPort::release_run() when all know.
   virtual bool note_outbox(const OutboxRun& run) = 0;

@@ -90,6 +90,10 @@ void QueueBacking::note_damage(const runtime::Status& why) {
 
 // --- changes ------------------------------------------------------------------------------------
 
+void QueueBacking::tap_added(const MessageRef& message, Terms terms) const {
+  core_.tap->added({core_.state.next_number(), message, terms});
+}
+
 void QueueBacking::write_row(SideRow row) {
   const SideRow& current = keep_row(std::move(row));
   if (core_.ring != nullptr) core_.ring->row_written(current);
@@ -98,6 +102,7 @@ void QueueBacking::write_row(SideRow row) {
 const SideRow& QueueBacking::keep_row(SideRow row) {
   const SideRow& current = core_.tables.apply(std::move(row));
   if (core_.keeps && current.persistent) make_store().journal().side_row(current);
+  if (core_.tap != nullptr) core_.tap->row_written(current);
   return current;
 }
 
@@ -108,6 +113,8 @@ void QueueBacking::removed(const store::CountedMessage& message) {
     }
     const std::uint64_t number = store::number_of(message.position);
     core_.tables.messages_removed(number, number);
+    // A queue with a tap has a StandbyRow.
+    if (core_.tap != nullptr && message.facts.persistent) core_.tap->removed(number);
   }
   if (store_ != nullptr) {
     store_->removed(message.position, message.facts);
@@ -129,6 +136,7 @@ void QueueBacking::purged(std::vector<store::CountedMessage> spared) {
     if (core_.turns != nullptr) core_.turns->keep_if(stays);
     if (core_.queued_keys != nullptr) core_.queued_keys->keep_if(stays);
   }
+  if (core_.tap != nullptr) core_.tap->purged(spared);
   if (core_.ring != nullptr) core_.ring->purged(core_.last_number(), spared);
   if (store_ == nullptr) return;
   store_->purged(core_.last_number(), core_.state.lanes(), std::move(spared));
@@ -228,6 +236,9 @@ void QueueBacking::send_replies(store::JournalPosition up_to) {
   for (; end != replies.end() && end->position <= up_to; ++end) {
     if (end->reply->kind == kPurged && !store_->failure().ok()) {
       runtime::letter_cast<Purged>(*end->reply).answer = Answer::kDamaged;
+    }
+    if (end->reply->kind == kFeedReply && !store_->failure().ok()) {
+      runtime::letter_cast<FeedReply>(*end->reply).answer = Answer::kDamaged;
     }
     core_.links.reply(end->channel, std::move(end->reply));
   }

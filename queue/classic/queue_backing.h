@@ -57,8 +57,10 @@ class QueueBacking final : private store::MemoryHolder {
 
   // --- changes ---
   // Before the persistent message enters the queue's state.
-  void keep(const Message& message, std::uint8_t priority, Terms terms, bool delivered) {
-    make_store().publish(core_.state.next_position(priority), message, terms, delivered);
+  void keep(const MessageRef& message, std::uint8_t priority, Terms terms, bool delivered) {
+    make_store().publish(core_.state.next_position(priority), *message, terms, delivered);
+    if (core_.tap != nullptr) [[unlikely]]
+      tap_added(message, terms);
   }
   // Applies, stores and replicates a row of the side tables.
   void write_row(SideRow row);
@@ -129,6 +131,7 @@ class QueueBacking final : private store::MemoryHolder {
     bool unreadable = false;
   };
 
+  void tap_added(const MessageRef& message, Terms terms) const;
   bool may_deliver_first();
   void send_replies(store::JournalPosition up_to);
   void note_damage(const runtime::Status& why);

@@ -69,6 +69,10 @@ struct QueueCore {
   void ask_turn() { shard.flush_batches_at_turn_end(turn); }
   std::uint64_t last_number() const { return state.next_number() - 1; }
   bool is_kept(const Message& message) const { return keeps && message.traits().persistent; }
+  // Nothing is delivered, dropped or expired.
+  bool is_suspended() const { return mode != cluster::metadata::VhostMode::kServing; }
+  // Only a standby's link changes the queue.
+  bool is_frozen() const { return mode == cluster::metadata::VhostMode::kFrozen; }
   Rules& make_rules() {
     if (rules == nullptr) rules = std::make_unique<Rules>();
     return *rules;
@@ -115,6 +119,8 @@ struct QueueCore {
   bool held;                   // the node is starting: nothing is delivered, dropped or expired
   bool going = false;          // its deletion has been requested: nothing is delivered any more
   bool awaits_claims = false;  // RC1: a new master delivers, drops and expires nothing
+  cluster::metadata::VhostMode mode = cluster::metadata::VhostMode::kServing;
+  ChangeTap* tap = nullptr;  // null: no standby reads the queue
   // Null: it has no options, and has had no message that expires.
   std::unique_ptr<Rules> rules;
   QueueState state;   // the ready messages, but for those that are parked

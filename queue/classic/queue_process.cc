@@ -10,6 +10,8 @@
 #include "queue/classic/browser.h"
 #include "queue/classic/enqueue.h"
 #include "queue/classic/features/withdrawals.h"
+#include "queue/classic/standby/standby_port.h"
+#include "queue/classic/standby/standby_row.h"
 #include "queue/classic/unused_timer.h"
 #include "queue/common/requests.h"
 #include "queue/delivery/holders.h"
@@ -64,11 +66,34 @@ bool describe_browsed(const QueueParts& queue, BrowsedMessage& message, Terms te
   return true;
 }
 
+// A request that would take messages out of a suspended queue gets kUnavailable. False: it is none.
+bool refuse_while_suspended(QueueCore& core, const runtime::Letter& letter) {
+  if (letter.kind != kGet && letter.kind != kTake && letter.kind != kPurge &&
+      letter.kind != kWithdraw) {
+    return false;
+  }
+  return with_request_kind(letter.kind, [&](auto kind) {
+    using Reply = typename decltype(kind)::Reply;
+    if constexpr (requires(Reply reply) { reply.answer; }) {
+      auto reply = reply_to<Reply>(static_cast<const typename decltype(kind)::Request&>(letter));
+      reply->answer = Answer::kUnavailable;
+      core.links.reply(letter.from, std::move(reply));
+    }
+  });
+}
+
+// The other site may have delivered some of the messages.
+void flag_copied_messages(QueueParts& queue) {
+  if (queue.core.is_suspended() || !queue.core.tables.has_message_rows()) return;
+  queue.dispatcher.delivered_elsewhere(StandbyRow::of(queue.core.tables).delivered);
+}
+
 }  // namespace
 
 QueueProcess::QueueProcess(const QueueServices& services, QueueRecordPtr record, MasterRing* ring)
     : parts_(services, std::move(record), ring, *this, *this, *this) {
   if (ring == nullptr) services.shard.add(parts_.core.address.actor, *this);
+  parts_.core.mode = vhost_mode_of(services.outboxes.view(), *parts_.core.record);
   apply_options();
 }
 
@@ -89,6 +114,8 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
   if (letter->kind >= runtime::kRingLetters) return;  // it had mirrors, which do not know yet
   // Other nodes do not wait for this one's start, and numbers go on where they ended.
   if (parts_.core.held) return deferred_.push_back(std::move(letter));
+  if (parts_.core.is_suspended() && refuse_while_suspended(parts_.core, *letter)) [[unlikely]]
+    return;
   if (parts_.dispatcher.is_requeueing()) [[unlikely]] {
     // These must see the requeued messages as ready. Those that only read can wait for that.
     if (letter->kind == kInspect || letter->kind == kBrowse) {
@@ -192,6 +219,12 @@ void QueueProcess::make_browser() {
 void QueueProcess::stop_reading() {
   browser_.reset();
   withdrawals_.reset();
+  standby_.reset();
+}
+
+void QueueProcess::handle(const FeedRequest& letter) {
+  if (standby_ == nullptr) standby_ = std::make_unique<StandbyPort>(parts_, purge_replies_);
+  standby_->handle(letter);
 }
 
 void QueueProcess::handle(const Withdraw& letter) {
@@ -322,6 +355,10 @@ void QueueProcess::take_restored(store::RestoredQueue& restored) {
     core.state.restore_paged(lane, found.count, found.bytes, found.expiring);
   }
   core.tables = std::move(restored.tables);
+  if (StandbyRow row = StandbyRow::of(core.tables); row.fed != 0 && files.is_salvaged()) {
+    row.loss_epoch = StandbyRow::kSalvaged;
+    core.tables.apply(row.encode());
+  }
   dead_letters.restore(restored.outbox);
   parts_.admission.restore_sources(files.journal().sources());
   for (store::StoredMessage& one : restored.messages) {
@@ -346,6 +383,7 @@ void QueueProcess::take_restored(store::RestoredQueue& restored) {
 
 void QueueProcess::serve() {
   parts_.core.held = false;
+  flag_copied_messages(parts_);
   parts_.dispatcher.note_progress(parts_.core.now_ms());
   parts_.dead_letters.go_on();
   receive_deferred();
@@ -364,6 +402,20 @@ void QueueProcess::changed(QueueRecordPtr record) {
   apply_options();
   resume();
   if (store() != nullptr) core.ask_turn();  // a limit may need the head
+}
+
+void QueueProcess::vhost_mode_changed() {
+  QueueCore& core = parts_.core;
+  const bool was_frozen = core.is_frozen();
+  core.mode = vhost_mode_of(core.services.outboxes.view(), *core.record);
+  if (core.held) return;
+  if (was_frozen) {
+    if (standby_ != nullptr) standby_->close("the roles have changed");
+    parts_.tables_replaced();
+  }
+  flag_copied_messages(parts_);
+  parts_.dispatcher.note_progress(core.now_ms());
+  changed(core.record);
 }
 
 void QueueProcess::apply_options() {
@@ -419,14 +471,15 @@ void QueueProcess::await_consumers(bool wait) {
 }
 
 void QueueProcess::consumer_left() {
-  if (record().auto_delete && parts_.dispatcher.consumers().count() == 0 && !awaits_consumers_) {
+  if (record().auto_delete && parts_.dispatcher.consumers().count() == 0 && !awaits_consumers_ &&
+      !parts_.core.is_suspended()) {
     remove_self(DeletionCause::kAutoDelete);
   }
   note_use();
 }
 
 bool QueueProcess::expire() {
-  if (parts_.core.awaits_claims) return false;
+  if (parts_.core.awaits_claims || parts_.core.is_suspended()) return false;
   if (record().dead_letter_on_expiry() && !parts_.backing.is_unreadable()) {
     const Outbox* const outbox = parts_.dead_letters.outbox();
     if (parts_.core.state.ready() > 0 || (outbox != nullptr && !outbox->empty())) {
@@ -456,6 +509,7 @@ void QueueProcess::refuse_waiting() {
   parts_.dispatcher.refuse_gets();
   if (browser_ != nullptr) browser_->refuse_all(parts_.dispatcher.availability());
   if (withdrawals_ != nullptr) withdrawals_->refuse_all(parts_.dispatcher.availability());
+  if (standby_ != nullptr) standby_->close("it is being deleted, or cannot be read");
 }
 
 void QueueProcess::removed() {
@@ -490,6 +544,7 @@ void QueueProcess::turn_end() noexcept {
   }
   parts_.dropper.end_turn();
   if (withdrawals_ != nullptr) withdrawals_->resume();
+  if (standby_ != nullptr) standby_->resume();
   parts_.unacked_budget.review();
   if (store() != nullptr) store()->end_turn();
   if (parts_.core.services.stores != nullptr) page();

@@ -19,6 +19,7 @@
 namespace ringtail::queue {
 
 class Browser;
+class StandbyPort;
 class UnusedTimer;
 class Withdrawals;
 
@@ -50,6 +51,7 @@ class QueueProcess final : public QueueActor,
   FlowFacts flow_facts() const override { return parts_.meter.flow_facts(); }
   bool is_starved() override;
   void feature_level_changed() override { changed(parts_.core.record); }
+  void vhost_mode_changed() override;
   store::QueueStore* store() override { return parts_.backing.store(); }
   runtime::Status damage() const override { return parts_.backing.damage(); }
   Qid stored_qid() const override { return parts_.backing.stored_qid(); }
@@ -86,6 +88,7 @@ class QueueProcess final : public QueueActor,
   void handle(const Cancel& letter);
   void handle(const Browse& letter);
   void handle(const Withdraw& letter);
+  void handle(const FeedRequest& letter);
   void handle(const Purge& letter);
   void handle(const Inspect& letter);
   void handle(const Delete& letter);
@@ -138,6 +141,7 @@ class QueueProcess final : public QueueActor,
   std::unique_ptr<UnusedTimer> unused_;  // null: it never had an expiry
   std::unique_ptr<Browser> browser_;     // null: it was never browsed
   std::unique_ptr<Withdrawals> withdrawals_;
+  std::unique_ptr<StandbyPort> standby_;  // null: no standby's link has called it
   PurgeReplies purge_replies_{parts_.backing};
   std::uint64_t found_copy_ = 0;
   bool awaits_consumers_ = false;

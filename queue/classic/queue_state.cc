@@ -17,6 +17,66 @@ constexpr Position kNumberMask = (Position{1} << kLevelShift) - 1;
 // Messages of a high priority for each normal one, in a weighted order.
 constexpr std::uint8_t kHighPriorityWeight = 2;
 
+store::CountedMessage counted_entry(const Entry& entry, Terms terms) {
+  const Message& message = *entry.message();
+  return {entry.position(), {message.body_size(), message.traits().persistent, terms.expires()}};
+}
+
+// Takes time in proportion to what it removes, unless one of those is behind one that stays.
+void remove_from_zone(EntryFifo& entries, Expiries& expiries, const store::RangeSet& numbers,
+                      std::uint64_t highest, std::vector<store::CountedMessage>& removed) {
+  const auto goes = [&](const Entry& one) {
+    return numbers.contains(one.position() & kNumberMask);
+  };
+  const auto pop = [&](Terms& terms) {
+    terms = expiries.of_front(entries.front().position());
+    expiries.popped(entries.front().position());
+    return entries.pop();
+  };
+  Terms terms;
+  while (!entries.empty() && goes(entries.front())) {
+    const Entry entry = pop(terms);
+    removed.push_back(counted_entry(entry, terms));
+  }
+  bool has_more = false;
+  entries.visit_above(0, [&](const Entry& one) {
+    has_more = goes(one);
+    return !has_more && (one.position() & kNumberMask) < highest;
+  });
+  if (!has_more) return;
+  EntryFifo kept;
+  Expiries kept_expiries;
+  for (Position before = 0; !entries.empty();) {
+    Entry entry = pop(terms);
+    if (goes(entry)) {
+      removed.push_back(counted_entry(entry, terms));
+      continue;
+    }
+    kept_expiries.pushed(entry.position(), std::exchange(before, entry.position()), terms);
+    kept.push(std::move(entry));
+  }
+  entries = std::move(kept);
+  expiries = std::move(kept_expiries);
+}
+
+void remove_returned(ReturnedMessages& returned, const store::RangeSet& numbers,
+                     std::vector<store::CountedMessage>& removed) {
+  const auto goes = [&](const ReturnedMessages::Returned& one) {
+    return numbers.contains(one.entry.position() & kNumberMask);
+  };
+  std::vector<ReturnedMessages::Returned> kept;
+  for (auto left = std::ranges::count_if(returned.all(), goes); left > 0;) {
+    ReturnedMessages::Returned one = returned.take_first();
+    if (goes(one)) {
+      removed.push_back(counted_entry(one.entry, one.terms));
+      --left;
+    } else {
+      kept.push_back(std::move(one));
+    }
+  }
+  for (ReturnedMessages::Returned& one : kept) returned.add(std::move(one));
+}
+
 }  // namespace
 
 QueueState::QueueState(std::uint8_t max_priority, Ordering ordering) {
@@ -169,11 +229,7 @@ void QueueState::advance(Line& line) {
     line.tail.reset();
     line.in = &line.head;
   }
-  if (line.head.entries.empty()) mark_empty(line);
-}
-
-void QueueState::mark_empty(Line& line) {
-  if (&line == &lowest_) return;
+  if (!line.head.entries.empty() || &line == &lowest_) return;
   upper_->emptied(static_cast<std::size_t>(&line - upper_->lines.data()));
 }
 
@@ -237,6 +293,42 @@ std::vector<EntryFifo> QueueState::take_all() {
   paged_ = 0;
   simple_ = is_simple();
   return all;
+}
+
+std::vector<store::CountedMessage> QueueState::remove_resident(const store::RangeSet& numbers,
+                                                               std::uint64_t highest) {
+  std::vector<store::CountedMessage> removed;
+  if (schedule_ != nullptr) {
+    schedule_->visit_above(numbers.begin()->first - 1, [&](const Entry& entry, Terms terms) {
+      if (numbers.contains(entry.position())) removed.push_back(counted_entry(entry, terms));
+      return entry.position() < highest;
+    });
+    for (const store::CountedMessage& one : removed) {
+      withdraw(Schedule::due_of(*schedule_->find_here(one.position)), one.facts.body_size,
+               one.facts.expires);
+    }
+    return removed;
+  }
+  remove_returned(returned_, numbers, removed);
+  for (std::size_t lane = 0; lane < lanes(); ++lane) {
+    Line& line = line_at(static_cast<std::uint8_t>(lane));
+    for (Zone* const zone : {&line.head, line.tail.get()}) {
+      if (zone != nullptr)
+        remove_from_zone(zone->entries, zone->expiries, numbers, highest, removed);
+    }
+    if (line.paged == 0 && line.tail_size() == 0) {
+      line.tail.reset();
+      line.in = &line.head;
+    }
+    if (line.head.entries.empty()) advance(line);
+  }
+  for (const store::CountedMessage& one : removed) {
+    --ready_;
+    ready_bytes_ -= one.facts.body_size;
+    if (one.facts.expires) --ready_expiring_;
+  }
+  simple_ = is_simple();
+  return removed;
 }
 
 // --- paging -------------------------------------------------------------------------------------

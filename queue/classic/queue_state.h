@@ -31,6 +31,8 @@
 #include "queue/common/entry.h"
 #include "queue/common/entry_fifo.h"
 #include "queue/common/terms.h"
+#include "queue/store/range_set.h"
+#include "queue/store/segment_table.h"
 
 namespace ringtail::queue {
 
@@ -94,6 +96,9 @@ class QueueState {
   void put_back(Entry entry, Terms terms, bool redelivered);
   // All that is ready, in no useful order; what is paged out counts no more.
   std::vector<EntryFifo> take_all();
+  // Removes the messages in memory that have these numbers, of which `highest` is the last.
+  std::vector<store::CountedMessage> remove_resident(const store::RangeSet& numbers,
+                                                     std::uint64_t highest);
 
   // --- paging; a lane is a level by its distance from the highest ---
   std::size_t lanes() const { return upper_ == nullptr ? 1 : upper_->lines.size() + 1; }
@@ -237,7 +242,6 @@ class QueueState {
   bool returned_comes_first(const Line& line) const;
   bool first_is_here() const;
   void advance(Line& line);
-  void mark_empty(Line& line);
   const Line& line_at(std::uint8_t lane) const;
   Line& line_at(std::uint8_t lane) {
     return const_cast<Line&>(static_cast<const QueueState*>(this)->line_at(lane));

@@ -71,6 +71,8 @@ enum QueueLetterKind : runtime::LetterKind {
   kCommitSettlements,
   kSettlementsCommitted,
   kDeliveredBefore,
+  kFeedRequest,
+  kFeedReply,
 };
 
 // A consumer, for its queue: unique on its channel for the channel's life (the channel's counter,
@@ -321,6 +323,13 @@ struct DeliveredBefore : QueueLetter {
   DeliveredSet delivered;  // up to the end of that epoch; no lanes: that master never delivered
 };
 
+// From the link of a standby. The payload's body is a FeedCall (feed.proto). Answered by FeedReply.
+struct FeedRequest : QueueLetter {
+  explicit FeedRequest(Qid queue) : QueueLetter(kFeedRequest, queue) {}
+  RequestId request = 0;
+  MessageRef payload;
+};
+
 // A question to a stream. Answered by StreamReply, behind the channel's earlier publishes.
 struct StreamCall : QueueLetter {
   explicit StreamCall(Qid queue) : QueueLetter(kStreamCall, queue) {}
@@ -531,6 +540,14 @@ struct Reclaimed : QueueLetter {
 struct SettlementsCommitted : QueueLetter {
   explicit SettlementsCommitted(Qid queue) : QueueLetter(kSettlementsCommitted, queue) {}
   RequestId request = 0;
+};
+
+// With kOk, the payload's body is a FeedResult.
+struct FeedReply : QueueLetter {
+  explicit FeedReply(Qid queue) : QueueLetter(kFeedReply, queue) {}
+  RequestId request = 0;
+  Answer answer = Answer::kOk;
+  MessageRef payload;
 };
 
 struct StreamReply : QueueLetter {

@@ -56,6 +56,7 @@ class ServedQueue {
 
   // Settings that had to wait for the level may take effect.
   virtual void feature_level_changed() {}
+  virtual void vhost_mode_changed() {}
 
   // --- files ---
   // Null: it has nothing on disk.

@@ -35,7 +35,8 @@ bool with_request_kind(runtime::LetterKind kind, const Visit& visit) {
          is(kWithdraw, RequestKind<Withdraw, Withdrawn>()) ||
          is(kReclaim, RequestKind<Reclaim>()) ||
          is(kCommitSettlements, RequestKind<CommitSettlements, SettlementsCommitted>()) ||
-         is(kDeliveredBefore, RequestKind<DeliveredBefore>());
+         is(kDeliveredBefore, RequestKind<DeliveredBefore>()) ||
+         is(kFeedRequest, RequestKind<FeedRequest, FeedReply>());
 }
 
 inline bool is_for_queue(runtime::LetterKind kind) {

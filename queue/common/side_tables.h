@@ -28,8 +28,10 @@ enum class SideTable : std::uint8_t {
   // Instead, it removes the table's rows with numbers below its revision. One with position 0 does
   // only that.
   kWindowKeys = 4,
+  // From runtime::kDeliverySafetyLevel on (queue/classic/standby/standby_row.h).
+  kStandby = 5,
 };
-inline constexpr SideTable kLastSideTable = SideTable::kWindowKeys;
+inline constexpr SideTable kLastSideTable = SideTable::kStandby;
 
 // Whether a publisher's confirm depends on the table's rows, as it does on the message.
 inline bool holds_keys(SideTable table) {

@@ -21,6 +21,12 @@ class RedeliveryFlags {
   // No former master or run has delivered a message above this number.
   std::uint64_t delivered_before() const { return delivered_before_; }
   void set_delivered_before(std::uint64_t number) { delivered_before_ = number; }
+  // No message above the result has been delivered, by this master or an earlier one.
+  std::uint64_t highest_delivered() const {
+    std::uint64_t highest = std::max(delivered_before_, flagged_up_to_);
+    for (const Lane& lane : lanes_) highest = std::max(highest, lane.sent);
+    return highest;
+  }
   // All messages up to this number are flagged. False: they already were.
   bool flag_up_to(std::uint64_t number) {
     if (number <= flagged_up_to_) return false;

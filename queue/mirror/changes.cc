@@ -25,9 +25,10 @@ enum : std::uint8_t {
   kChangeConsumed = 5,
   kChangeCameBack = 6,
   kChangeOutbox = 7,
-  kChangeAnnotated = 8,   // from runtime::kAnnotationLevel on
-  kChangeSideRow = 9,     // from kTaggedRowsLevel on
-  kChangePurgeCount = 10  // from runtime::kDeliverySafetyLevel on
+  kChangeAnnotated = 8,    // from runtime::kAnnotationLevel on
+  kChangeSideRow = 9,      // from kTaggedRowsLevel on
+  kChangePurgeCount = 10,  // from runtime::kDeliverySafetyLevel on
+  kChangeCopied = 11,      // the same
 };
 enum : std::uint8_t { kRunPersistent = 1, kRunExpires = 2, kRunHasLane = 4 };
 // A count is looked at before room is made for it: each takes an octet at least.
@@ -59,13 +60,24 @@ bool take_ascending(ByteReader& in, std::vector<std::uint64_t>& numbers) {
   return in.ok();
 }
 
-bool take_published_change(ByteReader& in, OctetReader& octets, Published& published) {
-  if (!take_producer(in, published.producer)) return false;
-  published.first = in.get_varint();
-  published.up_to = in.get_varint();
-  if (!take_ascending(in, published.refused)) return false;
+bool take_copied_numbers(ByteReader& in, std::vector<std::uint64_t>& numbers) {
+  return take_ascending(in, numbers) && !numbers.empty() && numbers.back() < store::kNumberMask &&
+         std::ranges::adjacent_find(numbers, std::greater_equal<>()) == numbers.end();
+}
+
+bool take_published_change(std::uint8_t kind, ByteReader& in, OctetReader& octets,
+                           Published& published) {
+  if (kind == kChangeCopied) {
+    if (!take_copied_numbers(in, published.numbers)) return false;
+  } else {
+    if (!take_producer(in, published.producer)) return false;
+    published.first = in.get_varint();
+    published.up_to = in.get_varint();
+    if (!take_ascending(in, published.refused)) return false;
+  }
   const std::uint64_t count = in.get_varint();
   if (!in.ok() || !is_count(in, count)) return false;
+  if (kind == kChangeCopied && count != published.numbers.size()) return false;
   published.messages.clear();
   published.messages.reserve(static_cast<std::size_t>(count));
   for (std::uint64_t at = 0; at < count; ++at) {
@@ -170,11 +182,16 @@ bool take_outbox(ByteReader& in, OutboxRun& run) {
 
 void ChangesWriter::publish(const Published& published) {
   put_removed();
-  changes_.put(static_cast<std::uint8_t>(kChangePublished));
-  put_producer(changes_, published.producer);
-  changes_.put_varint(published.first);
-  changes_.put_varint(published.up_to);
-  put_ascending_numbers(changes_, published.refused);
+  if (published.numbers.empty()) {
+    changes_.put(static_cast<std::uint8_t>(kChangePublished));
+    put_producer(changes_, published.producer);
+    changes_.put_varint(published.first);
+    changes_.put_varint(published.up_to);
+    put_ascending_numbers(changes_, published.refused);
+  } else {
+    changes_.put(static_cast<std::uint8_t>(kChangeCopied));
+    put_ascending_numbers(changes_, published.numbers);
+  }
   changes_.put_varint(published.messages.size());
   for (const PublishedMessage& one : published.messages) {
     const bool expires = one.expires_at_ms != kNoExpiration;
@@ -333,9 +350,10 @@ bool read_changes(const gm::Entry& entry, ChangesReader& reader) {
   reader.begins(next, mark, sure);
   while (!in.at_end()) {
     switch (const std::uint8_t kind = in.get_octet()) {
-      case kChangePublished: {
+      case kChangePublished:
+      case kChangeCopied: {
         Published published;
-        if (!take_published_change(in, octets, published)) return false;
+        if (!take_published_change(kind, in, octets, published)) return false;
         reader.published(published);
         break;
       }

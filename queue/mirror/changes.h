@@ -13,6 +13,7 @@
 //             | 8:octet annotated                                  ; as in the journal
 //             | 9:octet row                                        ; the same; replaces 6 and 8
 //             | 10:octet producer request:varint messages:varint  ; the count of a purge
+//             | 11:octet count:varint (number:varint)* messages    ; as 1, but of a standby
 //   producer  = node:varint process:varint shard:varint actor:varint
 //   outbox    = reason:octet first:varint targets:varint (qid:varint name:short-string)*
 //               count:varint (position:varint)*
@@ -58,6 +59,8 @@ struct Published {
   std::uint64_t up_to = 0;
   std::vector<std::uint64_t> refused;  // ascending
   std::vector<PublishedMessage> messages;
+  // Of a standby, which has no producer: the messages' numbers, ascending. Otherwise empty.
+  std::vector<std::uint64_t> numbers;
 };
 
 struct NumberRange {

@@ -183,7 +183,8 @@ void Contents::restore_row(const SideRow& row) {
 void Contents::store_rows() {
   if (tables_.empty() || !disk_.is_kept()) return;
   // A start drops keys whose numbers it does not know, and their messages may have left long ago.
-  if (tables_.first_window_number() != 0) {
+  // A standby's link, too, relies on the numbers never being used again.
+  if (tables_.first_window_number() != 0 || tables_.find(SideTable::kStandby, 0) != nullptr) {
     stores_->journal().checkpoint(disk_.make_store().qid(), {.next = next_});
   }
   tables_.snapshot([this](const SideRow& row) {

@@ -15,7 +15,9 @@ class PublishesReader final : public ChangesReader {
 
   void begins(std::uint64_t next, std::uint64_t, std::uint64_t) override { next_ = next; }
   void published(Published& published) override {
+    auto number = published.numbers.begin();
     for (PublishedMessage& one : published.messages) {
+      if (number != published.numbers.end()) next_ = *number++;
       const std::uint8_t lane = lane_in(record_, *one.message);
       found.push_back({.position = store::position_at(lane, next_++),
                        .expires_at_ms = one.expires_at_ms,

@@ -13,8 +13,6 @@ namespace {
 
 // To look at a message that need not be sent costs so much less.
 constexpr std::size_t kLookShare = 8;
-// Of the messages in memory, for each lane.
-constexpr std::size_t kListedAtOnce = std::size_t{32} * 1024;
 
 // Behind that number it has everything, and claims nothing.
 std::uint64_t end_of(const Missing& question, std::uint64_t up_to) {
@@ -53,6 +51,7 @@ void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint
     guest = guests_.emplace(guests_.end());
     guest->id = question->sender;
     guest->reply = std::make_unique<SyncReply>(own_, guest->id.node);
+    guest->walk = std::make_unique<BacklogWalk>(queue_, stores_, moved_);
   }
   const SyncReply::Request request = guest->reply->receive(question->question, question->repeated);
   if (request == SyncReply::Request::kAlreadySent) say_already_sent(*question);
@@ -60,9 +59,7 @@ void Donor::ask(std::unique_ptr<Missing> question, std::uint64_t most, std::uint
   // It goes on reading behind the last answer.
   const bool follows = guest->answer == nullptr && question->purpose == Missing::Purpose::kFetch &&
                        guest->above <= question->above;
-  if (!follows) guest->reader.reset();
-  guest->scan.reset();
-  guest->alive.clear();
+  follows ? guest->walk->forget_list() : guest->walk->forget();
   if (question->above == 0 && question->purpose != Missing::Purpose::kRows) guest->messages = 0;
   guest->above = question->above;
   guest->answer = std::make_unique<Older>(question->ring);
@@ -101,11 +98,10 @@ void Donor::go_on(const Send& send) {
     if (guest.answer == nullptr) continue;
     const Part part = prepare(guest);
     if (part == Part::kLater) continue;
-    guest.scan.reset();
     const std::unique_ptr<Missing> question = std::move(guest.question);
     std::unique_ptr<Older> answer = std::move(guest.answer);
-    if (part == Part::kNever) {
-      guest.reader.reset();  // it will ask again
+    if (part == Part::kFailed) {
+      guest.walk->forget();  // it will ask again
       guest.reply->abandon();
       continue;
     }
@@ -127,93 +123,40 @@ Donor::Part Donor::prepare(Guest& guest) {
   if (!is_empty && !guest.reply->reserve(bytes)) return Part::kLater;
   if (!of_rows) return put_together(guest);
   guest.weight = answer_rows(*guest.question, queue_.side_tables(), bytes, *guest.answer);
-  return Part::kWhole;
+  return Part::kDone;
 }
 
 Donor::Part Donor::put_together(Guest& guest) {
   const std::uint64_t all = std::max(guest.question->above, guest.question->claimed_up_to);
   const std::uint64_t up_to = end_of(*guest.question, all);
   std::uint64_t& reached = guest.answer->up_to;
-  while (guest.weight < portion_octets() && reached < up_to) {
-    const std::uint64_t written = std::min(queue_.written(), up_to);
-    if (reached >= written) {
-      take_from_memory(guest, up_to);
-      break;
-    }
-    const Part part = take_from_disk(guest, written);
-    if (part != Part::kWhole) return part;
-  }
+  const Part part = guest.walk->read(
+      reached, up_to,
+      {guest.weight, portion_octets(),
+       [&guest](Position position, const Message& one) { return guest.weight_of(position, one); },
+       [this, &guest](Position position, const MessageRef& one, std::uint64_t expires_at_ms) {
+         add(guest, position, one, expires_at_ms);
+       }});
+  if (part != Part::kDone) return part;
   if (reached >= up_to) reached = std::max(reached, std::min(all, queue_.next_number() - 1));
-  return Part::kWhole;
+  return Part::kDone;
 }
 
 // MR20
 Donor::Part Donor::list_alive(Guest& guest) {
-  const std::uint64_t above = guest.question->above;
-  const std::uint64_t up_to = std::max(above + 1, guest.question->from) - 1;
-  const std::uint64_t written = std::min(queue_.written(), up_to);
-  if (above < written) {
-    if (guest.scan == nullptr) {
-      guest.scan =
-          std::make_unique<store::LiveScan>(*queue_.store(), queue_.lanes(), above, moved_);
-    }
-    const store::LiveScan::Step step = guest.scan->step(written, guest.alive);
-    if (step == store::LiveScan::Step::kLater) return Part::kLater;
-    if (step == store::LiveScan::Step::kFailed) return Part::kNever;
-    guest.answer->up_to = guest.scan->reached();
-  } else {
-    const MasterPort::Portion portion{above, up_to, kListedAtOnce, [](const Entry&) { return 1U; }};
-    guest.answer->up_to = queue_.visit_portion(portion, [&guest](const Entry& entry, Terms) {
-      guest.alive.add(number_of(entry.position()), number_of(entry.position()));
-    });
-  }
-  for (const auto& [first, last] : guest.alive) {
+  const std::uint64_t up_to = std::max(guest.question->above + 1, guest.question->from) - 1;
+  store::RangeSet alive;
+  const Part part = guest.walk->list(guest.answer->up_to, up_to, alive);
+  for (const auto& [first, last] : alive) {
     guest.answer->kept.add(NumberRange{first, last});
     guest.messages += last - first + 1;
   }
-  guest.alive.clear();
-  return Part::kWhole;
-}
-
-Donor::Part Donor::take_from_disk(Guest& guest, std::uint64_t up_to) {
-  using Next = store::BacklogReader::Next;
-  if (guest.reader == nullptr) {
-    guest.reader = queue_.read_backlog(guest.answer->up_to, moved_);
-  }
-  guest.reader->skip(guest.answer->up_to);
-  while (guest.weight < portion_octets()) {
-    const Next next = guest.reader->look(up_to);
-    if (next == Next::kLater) return Part::kLater;
-    if (next == Next::kNever) return Part::kNever;
-    if (next == Next::kNothing) {
-      guest.answer->up_to = up_to;
-      break;
-    }
-    const store::StoredMessage one = guest.reader->take();
-    add(guest, one.position, one.message, one.expires_at_ms);
-    guest.answer->up_to = number_of(one.position);
-  }
-  return Part::kWhole;
-}
-
-void Donor::take_from_memory(Guest& guest, std::uint64_t up_to) {
-  const MasterPort::Portion portion{.above = guest.answer->up_to,
-                                    .up_to = up_to,
-                                    .weight = portion_octets() - guest.weight,
-                                    .weight_of = [&guest](const Entry& entry) {
-                                      return guest.weight_of(entry.position(), *entry.message());
-                                    }};
-  guest.answer->up_to = queue_.visit_portion(portion, [&](const Entry& entry, Terms terms) {
-    const bool expires = terms.expires() && stores_ != nullptr;
-    add(guest, entry.position(), entry.message(),
-        expires ? stores_->wall_of(terms.expires_at_ms()) : kNoExpiration);
-  });
+  return part;
 }
 
 void Donor::add(Guest& guest, Position position, const MessageRef& message,
                 std::uint64_t expires_at_ms) {
   const std::uint64_t number = number_of(position);
-  guest.weight += guest.weight_of(position, *message);
   ++guest.messages;
   if (guest.lacks(number)) {
     guest.answer->messages.push_back({position, expires_at_ms, message});

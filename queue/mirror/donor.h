@@ -10,12 +10,10 @@
 #include <memory>
 #include <vector>
 
-#include "queue/classic/master_port.h"
+#include "queue/classic/features/backlog_walk.h"
 #include "queue/mirror/former.h"
 #include "queue/mirror/letters.h"
 #include "queue/replica/sync_reply.h"
-#include "queue/store/backlog_reader.h"
-#include "queue/store/live_scan.h"
 
 namespace ringtail::queue {
 
@@ -49,22 +47,18 @@ class Donor {
     std::uint64_t above = 0;     // it has had answers up to there,
     std::uint64_t messages = 0;  // with so many
     std::uint64_t had_below = 0;
-    std::unique_ptr<store::BacklogReader> reader;  // null: nothing was read for it
-    std::unique_ptr<store::LiveScan> scan;         // while it is told which messages are alive,
-    store::RangeSet alive;                         // and those found so far
+    std::unique_ptr<BacklogWalk> walk;
 
     bool lacks(std::uint64_t number) const;
     std::size_t weight_of(Position position, const Message& message) const;
   };
-  enum class Part : std::uint8_t { kWhole, kLater, kNever };
+  using Part = BacklogWalk::Step;
 
   std::size_t portion_octets() const;
   void say_already_sent(const Missing& question) const;
   Part prepare(Guest& guest);
   Part put_together(Guest& guest);
   Part list_alive(Guest& guest);
-  Part take_from_disk(Guest& guest, std::uint64_t up_to);
-  void take_from_memory(Guest& guest, std::uint64_t up_to);
   void add(Guest& guest, Position position, const MessageRef& message, std::uint64_t expires_at_ms);
 
   MasterPort& queue_;

@@ -125,7 +125,6 @@ class Master final : private MasterRing {
   std::size_t take_repeats(const Publish& letter, const Producers::State& known);
   void take_new(Publish& letter, const Producer& producer, std::size_t skip);
   void flush_batch();
-  void count_unannounced(const PublishesUnderWay::Batch& applied);
   bool slaves_hold_burst() const;
   void settle();
   void refuse_below_minimum(const Settling& publishes);
@@ -136,6 +135,7 @@ class Master final : private MasterRing {
   void purged(std::uint64_t up_to, std::vector<store::CountedMessage> kept) override;
   std::uint64_t count_purge(const Purge& request, std::uint64_t messages) override;
   void row_written(const SideRow& row) override;
+  void append_copies(std::vector<CopiedMessage>& messages) override;
   bool note_outbox(const OutboxRun& run) override;
   bool may_deliver(std::uint64_t number) override;
   std::uint64_t synced_messages() const override;

@@ -21,6 +21,13 @@ constexpr std::size_t kBatchOctets = 512U << 10;
 // Less than this for each idle queue is not worth a ring entry.
 constexpr std::uint64_t kAnnouncedBurstBytes = 16 * 1024;
 
+void count_unannounced(const PublishesUnderWay::Batch& applied, std::uint64_t& bytes) {
+  for (const MessageRef& message : applied.messages) {
+    if (bytes >= kAnnouncedBurstBytes) return;
+    bytes += message->footprint();
+  }
+}
+
 }  // namespace
 
 Producer Master::producer_of(const Address& channel) const {
@@ -189,6 +196,27 @@ void Master::take_new(Publish& letter, const Producer& producer, std::size_t ski
   if (writer_.size() > kBatchOctets) flush_batch();
 }
 
+void Master::append_copies(std::vector<CopiedMessage>& messages) {
+  for (auto one = messages.begin(); one != messages.end();) {
+    Published change;
+    auto& batch = under_way_.begin(runtime::Address(), Producer(), 0);
+    batch.since_ms = copy_.now_ms();
+    for (std::size_t octets = 0; one != messages.end() && octets < kBatchOctets; ++one) {
+      const bool expires = one->terms.expires();
+      writes_expiries_ |= expires;
+      octets += one->message->footprint();
+      change.numbers.push_back(one->number);
+      change.messages.push_back(
+          {one->message,
+           expires ? copy_.services.stores->wall_of(one->terms.expires_at_ms()) : kNoExpiration});
+      under_way_.add(batch, std::move(*one), queue_.next_number());
+    }
+    writer_.publish(change);
+    flush_batch();
+  }
+  copy_.ask_turn();
+}
+
 // The gathered changes become an entry of the log.
 void Master::flush_batch() {
   if (writer_.empty() && !marks_.due() && !announcement_due_) return;
@@ -212,13 +240,6 @@ void Master::flush_batch() {
 
 // --- what is committed --------------------------------------------------------------------------
 
-void Master::count_unannounced(const PublishesUnderWay::Batch& applied) {
-  for (const MessageRef& message : applied.messages) {
-    if (unannounced_bytes_ >= kAnnouncedBurstBytes) return;
-    unannounced_bytes_ += message->footprint();
-  }
-}
-
 bool Master::slaves_hold_burst() const {
   return unannounced_bytes_ >= kAnnouncedBurstBytes && copy_.view().members.size() > 1;
 }
@@ -229,12 +250,13 @@ void Master::apply(gm::Number entry) {
   while (under_way_.has_committed(entry)) {
     PublishesUnderWay::Batch one = under_way_.take_first();
     if (one.up_to == 0) {
+      if (!one.copies.empty()) queue_.enqueue(one.copies);
       for (LetterPtr& letter : one.behind) act_on(std::move(letter));
       continue;
     }
     const std::uint64_t first = one.messages.empty() && !one.has_duplicates ? 0 : one.first;
     if (one.producer.is_queue()) queue_.admission().begin_source(one.producer.queue(), one.up_to);
-    count_unannounced(one);
+    count_unannounced(one, unannounced_bytes_);
     queue_.enqueue(one.messages, one.terms, std::move(one.keys));
     // It may have gone meanwhile.
     if (copy_.producers.find(one.producer) != nullptr) {

@@ -10,6 +10,7 @@
 #include "broker/runtime/fifo.h"
 #include "broker/runtime/letter.h"
 #include "gm/entry.h"
+#include "queue/classic/standby/change_tap.h"
 #include "queue/common/message.h"
 #include "queue/common/terms.h"
 #include "queue/mirror/changes.h"
@@ -26,6 +27,9 @@ class PublishesUnderWay {
     std::uint64_t first = 0;
     std::uint64_t up_to = 0;  // 0: it has no publishes, and only holds back `behind`
     std::vector<MessageRef> messages;
+    // A standby's messages instead, and how many numbers they take with the gaps between them.
+    std::vector<CopiedMessage> copies;
+    std::uint64_t span = 0;
     std::vector<Terms> terms;     // empty: none expires
     std::vector<SideRow> keys;    // of the messages, for deduplication
     bool has_duplicates = false;  // they are confirmed, but not among the messages
@@ -36,6 +40,7 @@ class PublishesUnderWay {
   };
 
   bool empty() const { return batches_.empty(); }
+  // Both counts include the numbers that a standby's messages skip.
   std::uint64_t messages() const { return messages_; }
   std::uint64_t bytes() const { return bytes_; }
   std::uint64_t messages_in_log() const { return in_log_; }
@@ -59,6 +64,15 @@ class PublishesUnderWay {
     batch.persistent |= message->traits().persistent;
     batch.messages.push_back(std::move(message));
   }
+  // `next`: the number of the first message that is not committed.
+  void add(Batch& batch, CopiedMessage copy, std::uint64_t next) {
+    const std::uint64_t span = copy.number + 1 - (next + messages_);
+    messages_ += span;
+    batch.span += span;
+    batch.bytes += copy.message->body_size();
+    bytes_ += copy.message->body_size();
+    batch.copies.push_back(std::move(copy));
+  }
   // Null: nothing of it is under way.
   Batch* last_of(const Producer& producer) {
     for (std::size_t at = batches_.size(); at-- > 0;) {
@@ -80,8 +94,8 @@ class PublishesUnderWay {
   Batch take_first() {
     Batch first = std::move(batches_.front());
     batches_.pop_front();
-    messages_ -= first.messages.size();
-    in_log_ -= first.messages.size();
+    messages_ -= first.messages.size() + first.span;
+    in_log_ -= first.messages.size() + first.span;
     bytes_ -= first.bytes;
     return first;
   }

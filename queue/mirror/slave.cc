@@ -66,14 +66,20 @@ void Slave::begins(std::uint64_t next, std::uint64_t mark, std::uint64_t sure) {
 
 void Slave::published(Published& published) {
   if (holds_entries()) return;
-  copy_.producers.took(published.producer, published.up_to, published.refused);
-  copy_.producers.applied(published.producer, published.up_to);
+  const bool are_copies = !published.numbers.empty();
+  if (!are_copies) {
+    copy_.producers.took(published.producer, published.up_to, published.refused);
+    copy_.producers.applied(published.producer, published.up_to);
+  }
   // Not yet of a copy that leads before it had everything.
   const bool in_order = joining_.is_stored() && contents_->stored_up_to() + 1 >= contents_->next();
-  if (in_order && published.producer.is_queue()) {
+  if (in_order && !are_copies && published.producer.is_queue()) {
     contents_->disk().begin_source(published.producer.queue(), published.up_to);
   }
+  auto number = published.numbers.begin();
   for (PublishedMessage& one : published.messages) {
+    if (are_copies) [[unlikely]]
+      contents_->set_next(*number++);
     one.expires_at_ms = copy_.master_clock.to_local(one.expires_at_ms);
     contents_->push(std::move(one), in_order);
   }
@@ -111,6 +117,7 @@ void Slave::producer_gone(const Producer& producer) {
 
 void Slave::side_row(SideRow& row) {
   if (holds_keys(row.table) && holds_entries()) return;  // as published() does with their messages
+  removals_awaited_ |= row.table == SideTable::kStandby;
   translate_times(row, [this](std::uint64_t at_ms) { return copy_.master_clock.to_local(at_ms); });
   contents_->apply_row(std::move(row), joining_.is_stored());
 }

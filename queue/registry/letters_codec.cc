@@ -600,6 +600,24 @@ Fault take_messages(const wire::Browsed& header, OctetReader& octets, Browsed& l
   return take_answer(header, letter.answer);
 }
 
+template <typename LetterType>
+void put_messages(const LetterType& letter, wire::Feed& header, runtime::OutChain& octets) {
+  header.set_request(letter.request);
+  if constexpr (requires { letter.answer; }) put_answer(letter.answer, header);
+  if (letter.payload) encode_message(*letter.payload, *header.mutable_head(), octets);
+}
+template <typename LetterType>
+Fault take_messages(const wire::Feed& header, OctetReader& octets, LetterType& letter) {
+  letter.request = header.request();
+  if (!header.head().empty()) {
+    ByteReader head(runtime::as_bytes(header.head()));
+    letter.payload = octets.take_message(head);
+    if (!letter.payload || !head.at_end()) return kNoMessage;
+  }
+  if constexpr (requires { letter.answer; }) return take_answer(header, letter.answer);
+  return nullptr;
+}
+
 void put_messages(const GetResult& letter, wire::GetResult& header, runtime::OutChain& octets) {
   header.set_request(letter.request);
   put_answer(letter.answer, header);
@@ -744,6 +762,8 @@ void add_codecs(runtime::LetterCodecs& codecs) {
   codecs.add(kCommitSettlements, kCodec<CommitSettlements, wire::Request>);
   codecs.add(kSettlementsCommitted, kCodec<SettlementsCommitted, wire::Request>);
   codecs.add(kDeliveredBefore, kCodec<DeliveredBefore, wire::DeliveredBefore>);
+  codecs.add(kFeedRequest, kCodec<FeedRequest, wire::Feed>);
+  codecs.add(kFeedReply, kCodec<FeedReply, wire::Feed>);
   add_mirror_codecs(codecs);
   stream::add_codecs(codecs);
   gm::add_codecs(codecs);

@@ -210,6 +210,13 @@ void QueueRegistry::peer_up(runtime::NodeId peer) {
   outboxes_.peer_changed(peer, true);
 }
 
+void QueueRegistry::vhost_mode_changed(const cluster::metadata::VhostRecord& vhost) {
+  for (auto& [qid, queue] : queues_) {
+    ServedQueue* const served = queue->served();
+    if (served != nullptr && served->record().vhost == vhost.name) served->vhost_mode_changed();
+  }
+}
+
 void QueueRegistry::feature_level_changed(runtime::FeatureLevel level) {
   for (auto& [qid, queue] : queues_) {
     ServedQueue* const served = level >= runtime::kQueueFeaturesLevel ? queue->served() : nullptr;

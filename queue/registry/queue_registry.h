@@ -113,6 +113,7 @@ class QueueRegistry : public runtime::Actor,
   void node_changed(const std::shared_ptr<const cluster::metadata::NodeRecord>& record) override;
   void node_removed(const cluster::metadata::NodeRecord& record) override;
   void state_restored() override;
+  void vhost_mode_changed(const cluster::metadata::VhostRecord& vhost) override;
   void feature_level_changed(runtime::FeatureLevel level) override;
 
  private:

@@ -8,14 +8,13 @@ namespace ringtail::queue::stream {
 
 namespace {
 
-constexpr std::size_t kExportedPageBytes = std::size_t{1024} * 1024;
 // The work for a record beside its bytes, as a part of Source::budget.
 constexpr std::int64_t kExportedRecordCost = 128;
 
 }  // namespace
 
 bool Exporter::wants_more() const {
-  return offset_ < up_to_ && page_.size() < kExportedPageBytes && chunks_ < kHistoryPageItemsMax;
+  return offset_ < up_to_ && page_.size() < bytes_ && chunks_ + 1 < kHistoryPageItemsMax;
 }
 
 Cursor::Stop Exporter::read(Source& source) {

@@ -12,10 +12,14 @@ namespace ringtail::queue::stream {
 // Owned by the Browser, for one request.
 class Exporter {
  public:
+  static constexpr std::uint64_t kPageBytes = std::uint64_t{1024} * 1024;
+
   // From the record at `position` on, it takes the chunks that have offsets from `from` to before
   // `up_to`.
-  Exporter(std::uint64_t position, std::uint64_t from, std::uint64_t up_to)
-      : position_(position), offset_(from), up_to_(up_to) {}
+  // The page ends with the chunk that brings it to `bytes`.
+  Exporter(std::uint64_t position, std::uint64_t from, std::uint64_t up_to,
+           std::uint64_t bytes = kPageBytes)
+      : position_(position), offset_(from), up_to_(up_to), bytes_(bytes) {}
 
   Cursor::Stop read(Source& source);
   bool wants_more() const;
@@ -23,6 +27,7 @@ class Exporter {
   std::uint64_t offset() const { return offset_; }
   // Its body is the page.
   MessageRef page() const;
+  const std::string& text() const { return page_; }
 
  private:
   void add(const Record& chunk);
@@ -30,6 +35,7 @@ class Exporter {
   std::uint64_t position_;
   std::uint64_t offset_;
   std::uint64_t up_to_;
+  std::uint64_t bytes_;
   std::string page_;
   std::size_t chunks_ = 0;
 };

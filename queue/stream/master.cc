@@ -12,6 +12,7 @@
 #include "queue/common/requests.h"
 #include "queue/store/format_parts.h"
 #include "queue/stream/importer.h"
+#include "queue/stream/standby_port.h"
 
 namespace ringtail::queue::stream {
 
@@ -90,6 +91,7 @@ void Master::removed() {
   const Qid qid = own_.record->qid;
   going_ = true;
   shard_.removals().queue_removed(qid);
+  if (standby_ != nullptr) standby_->refuse();
   writer_.run_all();
   browser_.refuse_all();
   links_.flush_all();
@@ -133,18 +135,38 @@ Producer Master::producer_of(const runtime::Address& channel, Qid source) const 
   return {channel, node == nullptr ? 0 : node->process};
 }
 
+bool Master::is_frozen() {
+  const cluster::metadata::View& view = own_.services.view;
+  if (std::exchange(mode_version_, view.access_version()) != view.access_version()) {
+    is_frozen_ = vhost_mode_of(view, *own_.record) == cluster::metadata::VhostMode::kFrozen;
+  }
+  return is_frozen_;
+}
+
+void Master::handle(const FeedRequest& letter) {
+  if (standby_ == nullptr) standby_ = std::make_unique<StandbyPort>(own_, log_, writer_, links_);
+  readers_.store_offsets();
+  standby_->handle(letter);
+}
+
 // MR3. What it has already is settled with what has come since.
 void Master::handle(Publish& letter) {
   if (letter.messages.empty()) return;
   Sealer& sealer = writer_.sealer();
   const Producer producer = producer_of(letter.from, letter.source);
   const std::uint64_t taken = sealer.producer(producer).value_or(0);
-  if (letter.waits && (taken < letter.after || going_ || writer_.has_failed())) {
+  if (letter.waits && (taken < letter.after || going_ || is_frozen() || writer_.has_failed())) {
     auto held = std::make_unique<Settled>(letter.qid);
     held->held_from = letter.first_number;
     return links_.reply(letter.from, std::move(held));
   }
   links_.find_or_add(letter.from);
+  if (is_frozen()) {
+    return writer_.when(Until::kSafe, [this, channel = letter.from, first = letter.first_number,
+                                       count = letter.messages.size()] {
+      links_.reject(channel, first, first + count - 1);
+    });
+  }
   const bool is_refused = refused_channels_.contains(letter.from);
   std::uint64_t number = letter.first_number;
   for (const MessageRef& message : letter.messages) {
@@ -373,7 +395,10 @@ void Master::answer(const StreamCall& call, StreamReply& reply) {
 
 // --- turns --------------------------------------------------------------------------------------
 
-bool Master::has_readers() const { return readers_.count() > 0 || !browser_.is_idle(); }
+bool Master::has_readers() const {
+  return readers_.count() > 0 || !browser_.is_idle() ||
+         (standby_ != nullptr && standby_->is_reading());
+}
 
 void Master::begin_turn_end() {
   Sealer& sealer = writer_.sealer();
@@ -447,7 +472,9 @@ void Master::read() {
                 own_.services.view.feature_level() >= runtime::kDeliverySafetyLevel};
   const bool browses = browser_.read(source);
   source.budget = budget;
-  is_busy_ = readers_.read(source) || browses;
+  const bool feeds = standby_ != nullptr && standby_->read(source);
+  source.budget = budget;
+  is_busy_ = readers_.read(source) || browses || feeds;
   if (is_busy_) {
     shard_.count_busy_streams(1);
     own_.ask_turn();

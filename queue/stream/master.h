@@ -17,6 +17,8 @@
 
 namespace ringtail::queue::stream {
 
+class StandbyPort;
+
 // Owned by its StreamQueue. Clients repeat to the next master what this one has left unanswered.
 class Master {
  public:
@@ -60,6 +62,8 @@ class Master {
   void handle(const Delete& letter);
   void handle(const ChannelGone& letter);
   void handle(const StreamCall& letter);
+  void handle(const FeedRequest& letter);
+  bool is_frozen();
 
   Producer producer_of(const runtime::Address& channel, Qid source) const;
   // False: the message is refused. `is_restored`: it comes from an operator, who needs no budget.
@@ -89,6 +93,10 @@ class Master {
   Rates rates_;
   Readers readers_{own_, log_, writer_, links_, counts_, names_};
   Browser browser_{log_, writer_, links_};
+  std::unique_ptr<StandbyPort> standby_;  // null: no standby's link has called it
+  // Of the virtual host, as of that View::access_version().
+  std::optional<std::uint64_t> mode_version_;
+  bool is_frozen_ = false;
   Retention retention_;
   std::uint64_t last_segment_ = 0;  // the position of the last one that retention has seen
   std::uint64_t reported_evictions_ = 0;

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "queue/classic/features/key_window.h"
+#include "queue/classic/standby/standby_row.h"
 #include "queue/common/return_counts.h"
 #include "queue/store/index_format.h"
 #include "queue/store/journal/journal_format.h"
@@ -153,6 +154,11 @@ class Maker {
         break;
       case SideTable::kQueuedKeys:
         row.value = KeyDigest::of(random_.text(20)).text();
+        break;
+      case SideTable::kStandby:
+        row.position = 0;
+        row.value =
+            StandbyRow{random_.below(1000), random_.below(1000), random_.below(3)}.encode().value;
         break;
       case SideTable::kWindowKeys:
         if (random_.chance(4)) row.position = 0;

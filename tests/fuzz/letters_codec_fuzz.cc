@@ -58,7 +58,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
       queue::kMissing,           queue::kOlder,
       queue::kReclaim,           queue::kReclaimed,
       queue::kCommitSettlements, queue::kSettlementsCommitted,
-      queue::kDeliveredBefore};
+      queue::kDeliveredBefore,   queue::kFeedRequest,
+      queue::kFeedReply};
   const std::size_t choice = data[0] % (kKinds + kFurther.size());
   const auto kind = choice < kKinds ? static_cast<runtime::LetterKind>(queue::kPublish + choice)
                                     : kFurther[choice - kKinds];

@@ -10,6 +10,7 @@
 
 #include "broker/runtime/bytes.h"
 #include "queue/classic/features/key_window.h"
+#include "queue/classic/standby/standby_row.h"
 #include "queue/common/return_counts.h"
 #include "queue/common/stream_batch.h"
 #include "queue/mirror/cut_tails.h"
@@ -121,6 +122,11 @@ void add_row_fields(Line& line, const queue::SideRow& row) {
       return;
     case queue::SideTable::kQueuedKeys:
       line["digest"] = hex(runtime::as_bytes(row.value));
+      return;
+    case queue::SideTable::kStandby:
+      line["fed"] = queue::StandbyRow::of(row).fed;
+      line["delivered"] = queue::StandbyRow::of(row).delivered;
+      line["loss-epoch"] = queue::StandbyRow::of(row).loss_epoch;
       return;
     case queue::SideTable::kWindowKeys:
       line["keys"] = Line::array();

@@ -41,10 +41,11 @@ bool is_publish(const amqp::Frame& frame) {
 }  // namespace
 
 Connection::Connection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream,
-                       Amqp10Intake& amqp10)
+                       Amqp10Intake& amqp10, const TunnelEnd::Open& open_tunnel)
     : ClientConnection(services, &socket_),
       shard_(services.shard),
       amqp10_(amqp10),
+      open_tunnel_(open_tunnel),
       socket_(std::move(stream), services.traffic),
       frame_max_(services.config.frame_max),
       channel_max_(services.config.channel_max) {
@@ -250,6 +251,7 @@ void Connection::handle_channel_frame(const amqp::Frame& frame) {
     fail({amqp::ReplyCode::kUnexpectedFrame, "frame on a channel before the connection is open"});
     return;
   }
+  if (tunnel_ != nullptr) return tunnel_->handle_frame(frame);
   const auto slot = channels_.find(frame.channel);
   if (slot == channels_.end()) {
     open_channel(frame);

@@ -22,6 +22,7 @@
 #include "broker/codec/amqp091/methods.h"
 #include "broker/codec/amqp091/reply_codes.h"
 #include "broker/protocol/amqp091/connection_state.h"
+#include "broker/protocol/amqp091/tunnel.h"
 #include "broker/runtime/net.h"
 #include "broker/session/connection/client_connection.h"
 #include "broker/session/connection/client_login.h"
@@ -47,7 +48,7 @@ class Connection final : public ClientConnection,
                          public BodyTurns::Reader {
  public:
   Connection(const SessionServices& services, std::unique_ptr<runtime::Stream> stream,
-             Amqp10Intake& amqp10);
+             Amqp10Intake& amqp10, const TunnelEnd::Open& open_tunnel);
   ~Connection() override;
 
   void start();
@@ -188,6 +189,7 @@ class Connection final : public ClientConnection,
 
   runtime::Shard& shard_;
   Amqp10Intake& amqp10_;
+  const TunnelEnd::Open& open_tunnel_;
   ClientSocket socket_;
   ClientLogin login_{services(), socket_};
   ConnectionState state_ = ConnectionState::kAwaitHeader;
@@ -206,6 +208,7 @@ class Connection final : public ClientConnection,
 
   OutputTask output_task_{*this};
   BuryTask bury_task_{*this};
+  std::unique_ptr<Tunnel> tunnel_;  // null unless it is the link of a standby
   bool close_when_written_ = false;
   bool close_ok_sent_ = false;
   bool close_deferred_ = false;  // connection.close came while channels kept frames

@@ -189,6 +189,8 @@ void Connection::read_client_properties(std::span<const std::uint8_t> table) {
   client_.authentication_failure_close = capability(table, "authentication_failure_close");
   client_.consumer_cancel_notify = capability(table, "consumer_cancel_notify");
   client_.connection_blocked = capability(table, "connection.blocked");
+  if (capability(table, kStandbyCapability))
+    tunnel_ = std::make_unique<Tunnel>(*this, open_tunnel_);
   client_.spec_qos = expects_spec_qos(services().config, table);
 }
 
@@ -301,11 +303,12 @@ void Connection::handle_tune_ok(const amqp::ConnectionTuneOk& method) {
 
 void Connection::handle_open(const amqp::ConnectionOpen& method) {
   transition(ConnectionState::kAwaitAdmission);
-  request_admission(std::string(method.virtual_host));
+  request_admission(std::string(method.virtual_host), tunnel_ != nullptr);
   update_reading();
 }
 
 void Connection::on_admission(Refusal refusal) {
+  if (!refusal && tunnel_ != nullptr) refusal = tunnel_->refusal();
   if (!refusal) return opened();
   refusal->class_id = amqp::ConnectionOpen::kClassId;
   refusal->method_id = amqp::ConnectionOpen::kMethodId;

@@ -9,6 +9,7 @@
 #include "broker/session/connection/connection_registry.h"
 #include "broker/session/external_access.h"
 #include "broker/session/session.h"
+#include "cluster/metadata/vhosts/site_role.h"
 
 namespace ringtail::broker {
 
@@ -121,10 +122,14 @@ void ClientConnection::publish_session_event(std::string_view key, const Session
 
 // --- admission and the end ----------------------------------------------------------------------
 
-void ClientConnection::request_admission(std::string vhost) {
+void ClientConnection::request_admission(std::string vhost, bool is_standby_link) {
+  identity_.is_standby_link = is_standby_link;
   identity_.vhost = std::move(vhost);
-  if (!services_.view.has_vhost(identity_.vhost)) {
-    return on_admission(amqp::vhost_not_found(identity_.vhost));
+  const auto record = services_.view.vhost(identity_.vhost);
+  if (record == nullptr) return on_admission(amqp::vhost_not_found(identity_.vhost));
+  if (is_standby_link) return on_admission(std::nullopt);
+  if (record->mode() != cluster::metadata::VhostMode::kServing) {
+    return on_admission(amqp::AmqpError{amqp::ReplyCode::kNotAllowed, why_not_serving(*record)});
   }
   if (identity_.may_all) return on_admission(std::nullopt);
   if (socket_ != nullptr) {

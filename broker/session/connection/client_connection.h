@@ -139,7 +139,8 @@ class ClientConnection : public runtime::Actor {
   // Replaces the user's token. Other credentials do not expire, so any secret is accepted.
   void update_secret(std::string secret, const Authenticator::VerdictDone& done);
   // Checks the vhost, then the connection limits, then the user's access, as RabbitMQ does.
-  void request_admission(std::string vhost);
+  // The link of a standby needs only the vhost; its connection checks the user.
+  void request_admission(std::string vhost, bool is_standby_link = false);
   void mark_open();
   // Frees its place under the connection limits, and refuses new exclusive queues.
   void begin_close();

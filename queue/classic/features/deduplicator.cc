@@ -231,7 +231,7 @@ void Deduplicator::watch() {
 
 void Deduplicator::drop_unneeded_rows() {
   timer_due_ms_ = Rules::kNone;
-  if (!core_.held && !core_.going) {
+  if (!core_.held && !core_.going && !core_.is_suspended()) {
     if (window_ && settings_) {
       window_->trim(settings_->size, core_.now_ms());
       window_->free_expired(kKeyMovesPerTrim, core_.now_ms());

@@ -224,7 +224,7 @@ TEST_CASE_FIXTURE(LifetimeFixture, "a letter of another layer to nobody is not r
   const Qid qid = declare("a");
   const runtime::Address nobody{shard.node(), shard.id(), runtime::ActorId{qid.value + 1}};
   for (runtime::LetterKind kind = 0; kind < runtime::kBrokerLetters + 0x100; ++kind) {
-    if (kind >= runtime::kQueueLetters && kind <= kDeliveredBefore) continue;
+    if (kind >= runtime::kQueueLetters && kind <= kFeedReply) continue;
     shard.post(channel.address(), nobody, std::make_unique<runtime::Letter>(kind));
     registry->receive(std::make_unique<runtime::Letter>(kind));
   }
