@@ -13,10 +13,11 @@ from lint_common import (CPP_SUFFIXES, Report, line_of, read, repo_files, repo_r
                          strip_comments, strip_comments_and_strings)
 
 # The folders of broker/, from the top. Each may include those behind it.
-BROKER_FOLDERS = ["http", "definitions", "shard", "standby", "move", "federation", "shovel", "bridge",
-                  "protocol/amqp091", "protocol/amqp10", "protocol/mqtt", "protocol/stomp",
-                  "protocol/stream", "protocol/websocket", "mqtt_cluster", "session", "topology",
-                  "routing", "queue_client", "auth_backends", "auth", "filter", "message"]
+BROKER_FOLDERS = ["http", "definitions", "shard", "standby", "move", "federation", "shovel",
+                  "bridge", "protocol/amqp091", "protocol/amqp10", "protocol/mqtt",
+                  "protocol/stomp", "protocol/stream", "protocol/websocket", "mqtt_cluster",
+                  "session", "topology", "routing", "queue_client", "auth_backends", "auth",
+                  "filter", "message"]
 
 # The codecs beside that of AMQP 0-9-1, whose helpers they use.
 CODECS = ["broker/codec/amqp10/", "broker/codec/mqtt/", "broker/codec/stomp/",

@@ -43,7 +43,6 @@
 #include "broker/topology/placement.h"
 #include "cluster/liveness.h"
 #include "cluster/metadata/service.h"
-#include "cluster/metadata/vhosts/site_role.h"
 #include "queue/registry/queue_registry.h"
 #include "queue/registry/recovery.h"
 
@@ -461,14 +460,6 @@ void BrokerShard::vhost_removed(const cluster::metadata::VhostRecord& record) {
       [&](const ClientConnection& one) { return one.vhost() == record.name; },
       fmt::format("vhost '{}' is deleted", record.name));
   parts_->vhost_traffic.erase(record.name);
-}
-
-void BrokerShard::vhost_mode_changed(const cluster::metadata::VhostRecord& record) {
-  if (record.mode() == cluster::metadata::VhostMode::kServing) return;
-  const auto is_client = [&](const ClientConnection& one) {
-    return one.vhost() == record.name && !one.identity().is_standby_link;
-  };
-  parts_->connections.close_if(is_client, why_not_serving(record));
 }
 
 void BrokerShard::user_removed(const cluster::metadata::UserRecord& record) {

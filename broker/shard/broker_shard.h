@@ -172,7 +172,6 @@ class BrokerShard : public runtime::Actor, public cluster::metadata::Observer {
                     bool one_of_many) override;
   // Connections of what is gone are closed; RabbitMQ's texts.
   void vhost_removed(const cluster::metadata::VhostRecord& record) override;
-  void vhost_mode_changed(const cluster::metadata::VhostRecord& record) override;
   void user_removed(const cluster::metadata::UserRecord& record) override;
   // Names of nodes, and that this one is drained.
   void node_changed(const std::shared_ptr<const cluster::metadata::NodeRecord>& record) override;

@@ -35,13 +35,6 @@ const char* failure_of(const cluster::metadata::Command& command,
 
 }  // namespace
 
-struct LocalSite::Batch {
-  std::deque<cluster::metadata::Command> commands;
-  std::size_t outstanding = 0;
-  wire::Reply reply;
-  Done done;
-};
-
 LocalSite::LocalSite(const Services& services, std::string vhost)
     : services_(services),
       view_(services.sessions.view),
@@ -80,8 +73,7 @@ void LocalSite::ask(wire::Request request, Done done) {
       return propose(
           cluster::metadata::ReportStandby{
               vhost_, request.report().revision(),
-              std::make_shared<const cluster::metadata::StandbyProgress>(
-                  cluster::metadata::decode(request.report().progress()))},
+              share(cluster::metadata::decode(request.report().progress()))},
           std::move(done));
     case wire::Request::WHAT_NOT_SET:
       break;
@@ -143,6 +135,7 @@ void LocalSite::refresh_contents() {
 // --- changing -----------------------------------------------------------------------------------
 
 void LocalSite::define(const wire::Define& request, Done done) {
+  if (batch_) return fail(std::move(done), "other definitions are still being applied");
   if (request.has_definitions()) {
     auto decoded = decode_definitions(request.definitions(), vhost_);
     primary_.reset();
@@ -160,36 +153,37 @@ void LocalSite::define(const wire::Define& request, Done done) {
   DefinitionDiff diff =
       diff_definitions(view_, request.only_deletes() ? *own : *primary_, request.prune(),
                        {request.delete_queues().begin(), request.delete_queues().end()});
-  const auto batch = std::make_shared<Batch>();
-  batch->done = std::move(done);
-  for (const std::string& sentence : diff.not_covered) batch->reply.add_not_covered(sentence);
-  std::ranges::move(diff.commands, std::back_inserter(batch->commands));
-  propose_more(batch);
+  batch_.emplace(Batch{});
+  batch_->done = std::move(done);
+  for (const std::string& sentence : diff.not_covered) batch_->reply.add_not_covered(sentence);
+  std::ranges::move(diff.commands, std::back_inserter(batch_->commands));
+  propose_more();
 }
 
-void LocalSite::propose_more(const std::shared_ptr<Batch>& batch) {
+void LocalSite::propose_more() {
   const auto vhost = view_.vhost(vhost_);
   if (vhost == nullptr || vhost->mode() != cluster::metadata::VhostMode::kFrozen) {
-    batch->commands.clear();
-    batch->reply.set_error("the role has changed meanwhile");
+    batch_->commands.clear();
+    batch_->reply.set_error("the role has changed meanwhile");
   }
-  for (; !batch->commands.empty() && batch->outstanding < kDefinitionsAtOnce;
-       batch->commands.pop_front()) {
-    ++batch->outstanding;
-    const cluster::metadata::Command& command = batch->commands.front();
+  for (; !batch_->commands.empty() && batch_->outstanding < kDefinitionsAtOnce;
+       batch_->commands.pop_front()) {
+    ++batch_->outstanding;
+    const cluster::metadata::Command& command = batch_->commands.front();
     services_.propose(
-        command,
-        lifeline_.guard([this, batch, command](const cluster::metadata::CommandResult& result) {
-          --batch->outstanding;
+        command, lifeline_.guard([this, command](const cluster::metadata::CommandResult& result) {
+          --batch_->outstanding;
           const char* const failure = failure_of(command, result.outcome);
-          if (failure != nullptr && batch->reply.error().empty()) {
-            batch->reply.set_error(fmt::format("a definition cannot be copied: {}", failure));
+          if (failure != nullptr && batch_->reply.error().empty()) {
+            batch_->reply.set_error(fmt::format("a definition cannot be copied: {}", failure));
           }
-          if (result.outcome == cluster::metadata::Outcome::kUnavailable) batch->commands.clear();
-          propose_more(batch);
+          if (result.outcome == cluster::metadata::Outcome::kUnavailable) batch_->commands.clear();
+          propose_more();
         }));
   }
-  if (batch->outstanding == 0) reply(std::move(batch->done), std::move(batch->reply));
+  if (batch_->outstanding != 0) return;
+  reply(std::move(batch_->done), std::move(batch_->reply));
+  batch_.reset();
 }
 
 void LocalSite::change_role(const wire::ChangeRole& request, Done done) {
@@ -200,11 +194,9 @@ void LocalSite::change_role(const wire::ChangeRole& request, Done done) {
   }
   role.uri = known == nullptr ? "" : known->uri;
   const std::uint64_t revision = role.revision;
-  propose(
-      cluster::metadata::SetSiteRole{
-          vhost_, revision, std::make_shared<const cluster::metadata::SiteRole>(std::move(role)),
-          request.keeps_progress()},
-      std::move(done));
+  propose(cluster::metadata::SetSiteRole{vhost_, revision, share(std::move(role)),
+                                         request.keeps_progress()},
+          std::move(done));
 }
 
 void LocalSite::propose(cluster::metadata::Command command, Done done) {

@@ -25,13 +25,18 @@ class LocalSite final : public Site {
   void ask(wire::Request request, Done done) override;
 
  private:
-  // The commands of one Define.
-  struct Batch;
+  // A Define in progress.
+  struct Batch {
+    std::deque<cluster::metadata::Command> commands;
+    std::size_t outstanding = 0;
+    wire::Reply reply;
+    Done done;
+  };
 
   void describe(const wire::Describe& request, Done done);
   void refresh_contents();
   void define(const wire::Define& request, Done done);
-  void propose_more(const std::shared_ptr<Batch>& batch);
+  void propose_more();
   void change_role(const wire::ChangeRole& request, Done done);
   void call_queue(const wire::QueueCall& request, Done done);
   // Fails the request unless the command replaces the role.
@@ -54,6 +59,7 @@ class LocalSite final : public Site {
   std::optional<std::uint64_t> uncovered_ms_;
 
   std::optional<cluster::metadata::SavedState> primary_;  // of the last Define
+  std::optional<Batch> batch_;
 };
 
 }  // namespace ringtail::broker::standby

@@ -23,7 +23,7 @@ runtime::Status refusal(fmt::format_string<Arguments...> text, Arguments&&... ar
 cluster::metadata::SetSiteRole role_command(const std::string& vhost, SiteRole role,
                                             bool keeps_progress = true) {
   const std::uint64_t revision = role.revision;
-  return {vhost, revision, std::make_shared<const SiteRole>(std::move(role)), keeps_progress};
+  return {vhost, revision, share(std::move(role)), keeps_progress};
 }
 
 runtime::Result<SiteRole> role_of(const cluster::metadata::View& view, const std::string& vhost) {

@@ -79,10 +79,10 @@ void Replicator::tick() {
     following_->copier->seal();
     following_->round_begins = true;
   }
-  const auto left = std::make_shared<int>(2);
+  undescribed_ = 2;
   for (const Side side : {Side::kLocal, Side::kRemote}) {
-    describe(side, [this, left] {
-      if (--*left == 0) decide();
+    describe(side, [this] {
+      if (--undescribed_ == 0) decide();
     });
   }
 }

@@ -88,6 +88,7 @@ class Replicator {
   std::array<Known, 2> known_;
   std::optional<Following> following_;
   bool is_ticking_ = false;
+  int undescribed_ = 0;  // sites, in this tick
   std::uint64_t tick_began_ms_ = 0;
 };
 

@@ -69,10 +69,11 @@ void StandbyLink::disconnect() {
   const bool is_repeated = attempts_ % split_site_uris(uris_).size() != 0 &&
                            vhost->role->progress.error.starts_with("the link to ");
   if (is_repeated) return;
-  auto progress = std::make_shared<cluster::metadata::StandbyProgress>(vhost->role->progress);
-  progress->error = failure_;
-  services_.propose(cluster::metadata::ReportStandby{vhost_, vhost->role->revision, progress},
-                    [](const cluster::metadata::CommandResult&) {});
+  cluster::metadata::StandbyProgress progress = vhost->role->progress;
+  progress.error = failure_;
+  services_.propose(
+      cluster::metadata::ReportStandby{vhost_, vhost->role->revision, share(progress)},
+      [](const cluster::metadata::CommandResult&) {});
 }
 
 }  // namespace ringtail::broker::standby

@@ -6,6 +6,8 @@
 
 #include "broker/routing/stable_hash.h"
 #include "broker/runtime/log/log.h"
+#include "broker/session/connection/client_connection.h"
+#include "broker/session/connection/connection_set.h"
 #include "broker/standby/pairing.h"
 #include "broker/standby/site_server.h"
 #include "broker/standby/standby_link.h"
@@ -63,6 +65,14 @@ void StandbyRunner::shut_down() {
 
 std::unique_ptr<TunnelEnd> StandbyRunner::accept(const std::string& vhost, TunnelEnd::Send send) {
   return std::make_unique<SiteServer>(services_, vhost, std::move(send));
+}
+
+void StandbyRunner::vhost_mode_changed(const cluster::metadata::VhostRecord& vhost) {
+  if (vhost.mode() == cluster::metadata::VhostMode::kServing) return;
+  const auto is_client = [&vhost](const ClientConnection& one) {
+    return one.vhost() == vhost.name && !one.identity().is_standby_link;
+  };
+  services_.sessions.connections.close_if(is_client, why_not_serving(vhost));
 }
 
 void StandbyRunner::schedule() {
@@ -136,9 +146,8 @@ void StandbyRunner::change_role(const std::string& vhost, SiteRole role,
     ++next.revision;
     in_force(std::move(next));
   };
-  services_.propose(
-      cluster::metadata::SetSiteRole{vhost, role.revision, std::make_shared<const SiteRole>(role)},
-      lifeline_.guard(std::move(changed)));
+  services_.propose(cluster::metadata::SetSiteRole{vhost, role.revision, share(role)},
+                    lifeline_.guard(std::move(changed)));
 }
 
 }  // namespace ringtail::broker::standby

@@ -12,6 +12,7 @@
 #include "broker/runtime/lifeline.h"
 #include "broker/standby/definition_watch.h"
 #include "broker/standby/services.h"
+#include "cluster/metadata/vhosts/site_role.h"
 
 namespace ringtail::broker::standby {
 
@@ -36,13 +37,15 @@ class StandbyRunner final : public cluster::metadata::Observer {
   std::unique_ptr<TunnelEnd> accept(const std::string& vhost, TunnelEnd::Send send);
 
   void access_changed() override { schedule(); }
+  // SB6. Closes the clients of a vhost that no longer serves.
+  void vhost_mode_changed(const cluster::metadata::VhostRecord& vhost) override;
   void node_changed(const std::shared_ptr<const cluster::metadata::NodeRecord>& /*node*/) override {
     schedule();
   }
 
  private:
   struct Owned {
-    std::shared_ptr<const cluster::metadata::SiteRole> role;
+    cluster::metadata::SiteRolePtr role;
     std::uint64_t since_ms = 0;  // when the role got its revision
     bool is_changing = false;
     std::unique_ptr<StandbyLink> link;

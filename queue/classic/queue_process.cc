@@ -141,6 +141,9 @@ void QueueProcess::receive(LetterPtr letter) noexcept {
     auto& request = runtime::letter_cast<Request>(*letter);
     if constexpr (std::is_same_v<Request, Publish>) {
       publish(parts_, request);
+    } else if constexpr (std::is_same_v<Request, FeedRequest>) {
+      if (standby_ == nullptr) standby_ = std::make_unique<StandbyPort>(parts_, purge_replies_);
+      standby_->handle(request);
     } else if constexpr (std::is_same_v<Request, StreamCall> ||
                          std::is_same_v<Request, StreamSeek>) {
       runtime::report_stray(request, parts_.core.shard.node(), "a queue that is no stream");
@@ -220,11 +223,6 @@ void QueueProcess::stop_reading() {
   browser_.reset();
   withdrawals_.reset();
   standby_.reset();
-}
-
-void QueueProcess::handle(const FeedRequest& letter) {
-  if (standby_ == nullptr) standby_ = std::make_unique<StandbyPort>(parts_, purge_replies_);
-  standby_->handle(letter);
 }
 
 void QueueProcess::handle(const Withdraw& letter) {
@@ -404,17 +402,19 @@ void QueueProcess::changed(QueueRecordPtr record) {
   if (store() != nullptr) core.ask_turn();  // a limit may need the head
 }
 
-void QueueProcess::vhost_mode_changed() {
+void QueueProcess::reconfigure() {
   QueueCore& core = parts_.core;
+  const bool was_suspended = core.is_suspended();
   const bool was_frozen = core.is_frozen();
   core.mode = vhost_mode_of(core.services.outboxes.view(), *core.record);
-  if (core.held) return;
-  if (was_frozen) {
+  if (was_frozen && !core.is_frozen() && !core.held) {
     if (standby_ != nullptr) standby_->close("the roles have changed");
     parts_.tables_replaced();
   }
-  flag_copied_messages(parts_);
-  parts_.dispatcher.note_progress(core.now_ms());
+  if (was_suspended && !core.held) {
+    flag_copied_messages(parts_);
+    parts_.dispatcher.note_progress(core.now_ms());
+  }
   changed(core.record);
 }
 

@@ -50,8 +50,7 @@ class QueueProcess final : public QueueActor,
   std::vector<ConsumerStats> holders() const override;
   FlowFacts flow_facts() const override { return parts_.meter.flow_facts(); }
   bool is_starved() override;
-  void feature_level_changed() override { changed(parts_.core.record); }
-  void vhost_mode_changed() override;
+  void reconfigure() override;
   store::QueueStore* store() override { return parts_.backing.store(); }
   runtime::Status damage() const override { return parts_.backing.damage(); }
   Qid stored_qid() const override { return parts_.backing.stored_qid(); }
@@ -88,7 +87,6 @@ class QueueProcess final : public QueueActor,
   void handle(const Cancel& letter);
   void handle(const Browse& letter);
   void handle(const Withdraw& letter);
-  void handle(const FeedRequest& letter);
   void handle(const Purge& letter);
   void handle(const Inspect& letter);
   void handle(const Delete& letter);

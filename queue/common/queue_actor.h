@@ -54,9 +54,8 @@ class ServedQueue {
   // It is empty while a consumer of priority 0 or more waits for a message.
   virtual bool is_starved() = 0;
 
-  // Settings that had to wait for the level may take effect.
-  virtual void feature_level_changed() {}
-  virtual void vhost_mode_changed() {}
+  // The feature level or the mode of its virtual host has changed.
+  virtual void reconfigure() {}
 
   // --- files ---
   // Null: it has nothing on disk.

@@ -213,14 +213,14 @@ void QueueRegistry::peer_up(runtime::NodeId peer) {
 void QueueRegistry::vhost_mode_changed(const cluster::metadata::VhostRecord& vhost) {
   for (auto& [qid, queue] : queues_) {
     ServedQueue* const served = queue->served();
-    if (served != nullptr && served->record().vhost == vhost.name) served->vhost_mode_changed();
+    if (served != nullptr && served->record().vhost == vhost.name) served->reconfigure();
   }
 }
 
 void QueueRegistry::feature_level_changed(runtime::FeatureLevel level) {
   for (auto& [qid, queue] : queues_) {
     ServedQueue* const served = level >= runtime::kQueueFeaturesLevel ? queue->served() : nullptr;
-    if (served != nullptr) served->feature_level_changed();
+    if (served != nullptr) served->reconfigure();
   }
   if (stores_ == nullptr) return;
   stores_->set_feature_level(level);

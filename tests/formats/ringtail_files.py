@@ -284,7 +284,7 @@ class Journal:
         elif kind in (8, 9):
             if kind == 9:
                 found["table"] = reader.octet()
-                if found["table"] not in (1, 2, 3, 4):
+                if found["table"] not in (1, 2, 3, 4, 5):
                     raise Wrong("an unknown table")
             found["lane"], found["number"] = reader.octet(), reader.varint()
             found["revision"], persistent = reader.varint(), reader.octet()

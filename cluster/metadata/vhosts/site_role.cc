@@ -1,6 +1,7 @@
 #include "cluster/metadata/vhosts/site_role.h"
 
 #include <array>
+#include <utility>
 
 namespace ringtail::cluster::metadata {
 
@@ -17,6 +18,12 @@ VhostMode SiteRole::mode() const {
 }
 
 VhostMode VhostRecord::mode() const { return role == nullptr ? VhostMode::kServing : role->mode(); }
+
+SiteRolePtr share(SiteRole role) { return std::make_shared<const SiteRole>(std::move(role)); }
+
+std::shared_ptr<const StandbyProgress> share(StandbyProgress progress) {
+  return std::make_shared<const StandbyProgress>(std::move(progress));
+}
 
 std::string why_not_serving(const VhostRecord& vhost) {
   return "vhost '" + vhost.name + "' serves no clients at this site: its role is " +

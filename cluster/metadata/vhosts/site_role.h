@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -63,6 +64,11 @@ struct SiteRole {
   VhostMode mode() const;
   bool operator==(const SiteRole&) const = default;
 };
+
+// For the commands and records, which hold them as immutable snapshots.
+using SiteRolePtr = std::shared_ptr<const SiteRole>;
+SiteRolePtr share(SiteRole role);
+std::shared_ptr<const StandbyProgress> share(StandbyProgress progress);
 
 // For clients of a vhost whose mode is not kServing.
 std::string why_not_serving(const VhostRecord& vhost);
