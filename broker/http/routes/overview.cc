@@ -199,6 +199,7 @@ void add_routes(Router& router) {
   add_explain_routes(router);
   add_permission_routes(router);
   add_vhost_routes(router);
+  add_standby_routes(router);
   add_policy_routes(router);
   add_parameter_routes(router);
   add_queue_routes(router);

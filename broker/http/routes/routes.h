@@ -22,6 +22,7 @@ void add_user_routes(Router& router);
 void add_explain_routes(Router& router);
 void add_permission_routes(Router& router);
 void add_vhost_routes(Router& router);
+void add_standby_routes(Router& router);
 void add_policy_routes(Router& router);
 void add_parameter_routes(Router& router);
 void add_queue_routes(Router& router);
