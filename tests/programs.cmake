@@ -18,10 +18,11 @@ target_compile_options(doctest_main PRIVATE ${cold_options})
 target_compile_definitions(doctest_main PUBLIC DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 
 # Whole nodes under the simulator.
+set(sim_nodes tests/sim/broker_cluster.cc tests/sim/sim_broker.cc)
 ringtail_test_program(sim_tests sim_programs "tests/sim/*.cc;tests/sim/checkers/*.cc"
                       rt_broker doctest_main FIRST ${node_layers} rt_simulator)
 ringtail_test_program(sim_product sim_programs
-                      "tests/sim/product/*.cc;tests/sim/broker_cluster.cc;tests/sim/sim_broker.cc"
+                      "tests/sim/product/*.cc;tests/sim/product/standby/*.cc;${sim_nodes}"
                       rt_broker doctest_main FIRST ${node_layers} rt_simulator)
 
 # Unit tests: one program per layer.
