@@ -158,6 +158,7 @@ std::span<const Command> stream_client_commands();
 std::span<const Command> import_commands();
 std::span<const Command> backup_commands();
 std::span<const Command> deleted_queue_commands();
+std::span<const Command> standby_commands();
 std::span<const Command> delayed_message_commands();
 std::span<const Command> connection_commands();
 std::span<const Command> node_commands();

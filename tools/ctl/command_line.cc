@@ -135,6 +135,8 @@ constexpr std::array kOptions = {
     Option{"masters-only", 0, false, false},
     Option{"cancel", 0, false, false},
     Option{"force", 0, false, false},
+    Option{"replace", 0, false, false},
+    Option{"yes", 0, false, false},
     Option{"from", 0, true, false},
     Option{"from-amqp", 0, true, false},
     Option{"from-stream", 0, true, false},
@@ -199,6 +201,7 @@ constexpr std::array kOwnDefaults = {
     OwnDefault{"log_tail_stream", "timeout", "infinity"},
     OwnDefault{"migrate", "timeout", "infinity"},
     OwnDefault{"post_upgrade", "timeout", "infinity"},
+    OwnDefault{"promote_standby", "timeout", "120"},
     OwnDefault{"quorum_status", "formatter", "pretty_table"},
     OwnDefault{"rebalance", "formatter", "pretty_table"},
     OwnDefault{"rebalance", "timeout", "infinity"},
@@ -283,8 +286,8 @@ class Parser {
         line_.given.find("://") != std::string::npos) {
       hide_passwords();
     }
-    if (line_.command == "explain_access")
-      line_.given = "explain_access (hidden: it may hold a password)";
+    if (line_.command == "explain_access" || line_.command == "start_standby")
+      line_.given = line_.command + " (hidden: it may hold a password)";
     if (line_.has("script-name")) line_.program = line_.value("script-name", "");
     line_.program.erase(0, line_.program.rfind('/') + 1);
     return line_;

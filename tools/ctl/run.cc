@@ -82,6 +82,7 @@ std::vector<const Command*> all_commands(std::string_view program) {
   add(deleted_queue_commands());
   add(delayed_message_commands());
   add(bridge_commands());
+  add(standby_commands());
   return all;
 }
 
