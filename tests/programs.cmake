@@ -27,7 +27,8 @@ ringtail_test_program(sim_product sim_programs
 
 # Unit tests: one program per layer.
 foreach(layer broker queue cluster runtime ctl amqp perf)
-  ringtail_test_program(unit_${layer} unit_tests tests/unit/${layer}/*.cc
+  ringtail_test_program(unit_${layer} unit_tests
+                        "tests/unit/${layer}/*.cc;tests/unit/${layer}/standby/*.cc"
                         rt_${layer} doctest_main FIRST rt_runtime rt_simulator rt_${layer})
 endforeach()
 

@@ -153,6 +153,8 @@ def row_fields(table, reader):
             found["keys"].append({"digest": reader.take(DIGEST_SIZE).hex()})
             if expires := reader.varint():
                 found["keys"][-1]["expires-at"] = expires
+    elif table == 5:
+        found = {name: reader.varint() for name in ("fed", "delivered", "loss-epoch")}
     return found
 
 
