@@ -42,7 +42,7 @@ struct AmqpError {
   std::uint16_t class_id = 0;  // the method that failed; 0, 0 when there is none
   std::uint16_t method_id = 0;
   // What other protocols have a code for, and `code` does not tell apart.
-  enum class Cause : std::uint8_t { kOther, kLimit, kExclusiveUse };
+  enum class Cause : std::uint8_t { kOther, kLimit, kExclusiveUse, kNotServing };
   Cause cause = Cause::kOther;
 };
 

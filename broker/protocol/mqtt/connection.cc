@@ -321,6 +321,10 @@ void MqttConnection::on_login_refused(const std::string& /*user*/) {
 
 void MqttConnection::on_admission(Refusal refusal) {
   if (refusal) {
+    // Clients retry after this code, or try their next server, and many give up after the others.
+    if (refusal->cause == amqp::AmqpError::Cause::kNotServing) {
+      return disconnect(Reason::kServerUnavailable, refusal->text);
+    }
     const bool limited = refusal->cause == amqp::AmqpError::Cause::kLimit;
     return disconnect(limited ? Reason::kQuotaExceeded : Reason::kNotAuthorized, refusal->text);
   }

@@ -144,9 +144,10 @@ void StompConnection::on_login_refused(const std::string& user) {
 
 void StompConnection::on_admission(Refusal refusal) {
   if (refusal) {
-    const bool limited = refusal->cause == amqp::AmqpError::Cause::kLimit;
-    return fail({"Bad CONNECT", limited ? refusal->text
-                                        : fmt::format("Virtual host '{}' access denied", vhost())});
+    const bool explained = refusal->cause != amqp::AmqpError::Cause::kOther;
+    return fail({"Bad CONNECT", explained
+                                    ? refusal->text
+                                    : fmt::format("Virtual host '{}' access denied", vhost())});
   }
   open(mechanism_);
   SessionEvents& events = *this;

@@ -129,7 +129,9 @@ void ClientConnection::request_admission(std::string vhost, bool is_standby_link
   if (record == nullptr) return on_admission(amqp::vhost_not_found(identity_.vhost));
   if (is_standby_link) return on_admission(std::nullopt);
   if (record->mode() != cluster::metadata::VhostMode::kServing) {
-    return on_admission(amqp::AmqpError{amqp::ReplyCode::kNotAllowed, why_not_serving(*record)});
+    return on_admission(amqp::AmqpError{.code = amqp::ReplyCode::kNotAllowed,
+                                        .text = why_not_serving(*record),
+                                        .cause = amqp::AmqpError::Cause::kNotServing});
   }
   if (identity_.may_all) return on_admission(std::nullopt);
   if (socket_ != nullptr) {
