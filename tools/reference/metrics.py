@@ -22,7 +22,7 @@ FAMILIES = """
     connection_metrics channel_metrics channel_exchange_metrics channel_queue_metrics
     channel_queue_exchange_metrics queue_coarse_metrics queue_consumer_count queue_metrics
     mirror_metrics ra_metrics stream_consumer_metrics delayed_message_metrics vhost_status
-    exchange_bindings exchange_names usage_metrics""".split()
+    exchange_bindings exchange_names usage_metrics standby_metrics""".split()
 DEADLINE_S = 120
 
 # The internal back end accepts the only user, so the HTTP back end is never contacted.

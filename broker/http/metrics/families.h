@@ -29,6 +29,10 @@ void write_quorum_logs(MetricsText& text, const std::vector<QueueSample>& queues
 void write_usage(MetricsText& text, Call& call, const std::vector<QueueSample>& queues,
                  const std::set<std::string, std::less<>>& vhosts);
 
+// --- standby.cc: vhosts that are paired with another site. `vhosts` as above ---
+void write_standbys(MetricsText& text, Call& call,
+                    const std::set<std::string, std::less<>>& vhosts);
+
 // --- streams.cc ---
 void write_streams(MetricsText& text, const std::vector<QueueSample>& queues);
 

@@ -49,6 +49,7 @@ Response scrape(Call& call, Detail detail) {
   write_queues(text, node.traffic, queues);
   write_streams(text, queues);
   write_usage(text, call, queues, vhosts);
+  write_standbys(text, call, vhosts);
   write_replica_lag(text, call, queues);
   write_quorum_logs(text, queues);
   write_connections(text, node.traffic, connections);
