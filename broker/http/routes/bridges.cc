@@ -38,6 +38,13 @@ Json owner_name(const cluster::metadata::View& view, std::optional<runtime::Node
   return node == nullptr ? Json() : Json(node->name);
 }
 
+// The state of a bridge that no node runs. Those of a standby wait for its promotion.
+const char* idle_bridge_state(const cluster::metadata::View& view, const ParameterRecord& bridge) {
+  const auto vhost = view.vhost(bridge.vhost);
+  const bool waits = vhost != nullptr && vhost->mode() != cluster::metadata::VhostMode::kServing;
+  return waits || bridge.paused() ? "paused" : "starting";
+}
+
 void add_counts(const BridgeStatus& status, Json& row) {
   row["timestamp"] = fmt::format("{:%Y-%m-%d %H:%M:%S}",
                                  fmt::gmtime(static_cast<std::time_t>(status.since_ms / 1000)));
@@ -127,7 +134,7 @@ std::vector<Json> shovel_rows(Call& call, const std::string* vhost, const std::s
                              {"vhost", one->vhost},
                              {"type", "dynamic"},
                              {"node", owner_name(view, one->owner)},
-                             {"state", one->paused() ? "paused" : "starting"}});
+                             {"state", idle_bridge_state(view, *one)}});
     });
   });
   const bool with_static = vhost == nullptr;  // they belong to no vhost
@@ -149,16 +156,15 @@ std::vector<Json> link_rows(Call& call, const std::string* vhost, bool only_down
       if (vhost != nullptr && link.parameter->vhost != *vhost) continue;
       if (!call.for_peer() && !call.may_see(view, link.parameter->vhost)) continue;
       const std::string type = link.queue != nullptr ? "queue" : "exchange";
-      rows.emplace_back(link.id(),
-                        Json{{"id", link.id()},
-                             {"type", type},
-                             {type, link.name},
-                             {"upstream_" + type, link.upstream_name},
-                             {"vhost", link.parameter->vhost},
-                             {"upstream", link.parameter->name},
-                             {"uri", link.upstream.uris.front().shown},
-                             {"node", owner_name(view, link.owner())},
-                             {"status", link.parameter->paused() ? "paused" : "starting"}});
+      rows.emplace_back(link.id(), Json{{"id", link.id()},
+                                        {"type", type},
+                                        {type, link.name},
+                                        {"upstream_" + type, link.upstream_name},
+                                        {"vhost", link.parameter->vhost},
+                                        {"upstream", link.parameter->name},
+                                        {"uri", link.upstream.uris.front().shown},
+                                        {"node", owner_name(view, link.owner())},
+                                        {"status", idle_bridge_state(view, *link.parameter)}});
     }
   });
   std::vector<Json> result = with_states(call, std::move(rows), add_link_status);

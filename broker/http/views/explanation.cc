@@ -18,24 +18,43 @@ using queue::BlockedTarget;
 using queue::ConsumerStats;
 using queue::HolderState;
 
-constexpr std::array<std::string_view, 36> kCauseNames = {"needs_promotion", "down",
-                                                          "no_majority",     "damaged",
-                                                          "below_minimum",   "confirms_waiting",
-                                                          "alarm",           "publishers_held",
-                                                          "paused",          "keys_full",
-                                                          "names_full",      "rejecting",
-                                                          "discarding",      "retention",
-                                                          "dropping",        "dead_letter_target",
-                                                          "requeued",        "held",
-                                                          "not_reading",     "no_credit",
-                                                          "single_active",   "no_consumer",
-                                                          "not_delivering",  "retry_limit",
-                                                          "growing",         "no_room",
-                                                          "look_ahead",      "retrying",
-                                                          "groups_blocked",  "ok",
-                                                          "auto_ack",        "duplicates",
-                                                          "arguments",       "replica_down",
-                                                          "replica_lag",     "incomplete"};
+constexpr std::array<std::string_view, 37> kCauseNames = {"needs_promotion",
+                                                          "down",
+                                                          "no_majority",
+                                                          "damaged",
+                                                          "below_minimum",
+                                                          "confirms_waiting",
+                                                          "alarm",
+                                                          "publishers_held",
+                                                          "standby",
+                                                          "paused",
+                                                          "keys_full",
+                                                          "names_full",
+                                                          "rejecting",
+                                                          "discarding",
+                                                          "retention",
+                                                          "dropping",
+                                                          "dead_letter_target",
+                                                          "requeued",
+                                                          "held",
+                                                          "not_reading",
+                                                          "no_credit",
+                                                          "single_active",
+                                                          "no_consumer",
+                                                          "not_delivering",
+                                                          "retry_limit",
+                                                          "growing",
+                                                          "no_room",
+                                                          "look_ahead",
+                                                          "retrying",
+                                                          "groups_blocked",
+                                                          "ok",
+                                                          "auto_ack",
+                                                          "duplicates",
+                                                          "arguments",
+                                                          "replica_down",
+                                                          "replica_lag",
+                                                          "incomplete"};
 static_assert(kCauseNames.size() == static_cast<std::size_t>(Cause::kIncomplete) + 1);
 
 // A confirm is slow after `stalled_after_ms`, but within these bounds.
@@ -98,7 +117,11 @@ class Explainer {
   std::vector<Finding> run() && {
     explain_replicas();
     explain_blocks();
-    if (facts_.stats && !facts_.replicas.down && is_stream()) {
+    if (facts_.standby) {
+      add(Cause::kStandby, false,
+          "This site is not the primary of the virtual host, so the queue serves no clients.",
+          "Run `ringtailctl standby_status`.");
+    } else if (facts_.stats && !facts_.replicas.down && is_stream()) {
       explain_confirms();
       explain_stream();
     } else if (facts_.stats && !facts_.replicas.down) {

@@ -26,6 +26,7 @@ enum class Cause : std::uint8_t {
   kConfirmsWaiting,
   kAlarm,
   kPublishersHeld,
+  kStandby,
   kPaused,
   kKeysFull,
   kNamesFull,
@@ -89,6 +90,7 @@ struct QueueFacts {
   cluster::metadata::QueueOptions options;  // arguments and policies merged
   bool internal = false;                    // no client consumes from it
   bool mqtt_session = false;                // it exists to keep messages for an absent client
+  bool standby = false;                     // its vhost serves no clients at this site
   bool dead_letter_exchange_missing = false;
   queue::QueueFeatures features = {};            // those in force
   std::vector<std::string> feature_faults = {};  // why an argument for them has no effect

@@ -41,6 +41,10 @@ FactReader::FactReader(Call& call) : call_(call), nodes_(call), holds_(read_hold
     shard.view().for_each_node([this](const auto& node) {
       if (!node->up && ledger_.awaits(node->id, node->life)) in_grace_.insert(node->id);
     });
+    shard.view().for_each_vhost([this](const auto& vhost) {
+      if (vhost->mode() != cluster::metadata::VhostMode::kServing)
+        standby_vhosts_.insert(vhost->name);
+    });
   });
   for (const ClusterNode& node : nodes_.all()) {
     const Shortage& shortage = node.own ? own : node.shortage;
@@ -105,6 +109,7 @@ QueueFacts FactReader::declared(const QueueRecord& queue) const {
   facts.options = cluster::metadata::merged(queue.options, queue.policy.get());
   facts.internal = queue.internal();
   facts.mqtt_session = queue.name.starts_with(cluster::metadata::kMqttSubscriptionPrefix);
+  facts.standby = standby_vhosts_.contains(queue.vhost);
   facts.features = features_in_force(queue, level_);
   const auto arguments = runtime::as_bytes(queue.arguments);
   if (first_feature_argument(arguments)) {

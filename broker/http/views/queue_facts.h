@@ -40,6 +40,7 @@ class FactReader {
   const std::vector<HoldFacts> holds_;
   cluster::metadata::PlacementLedger ledger_;
   std::set<runtime::NodeId> in_grace_;
+  std::set<std::string> standby_vhosts_;
   bool cut_off_ = false;
   runtime::FeatureLevel level_ = runtime::kBaseLevel;
 };
