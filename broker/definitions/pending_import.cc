@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <type_traits>
 #include <variant>
 
 #include "broker/auth/passwords.h"
@@ -18,6 +19,7 @@
 #include "broker/topology/definition_budget.h"
 #include "broker/topology/queue_arguments.h"
 #include "cluster/metadata/commands_codec.h"
+#include "cluster/metadata/vhosts/site_role.h"
 
 namespace ringtail::broker {
 
@@ -42,6 +44,22 @@ std::size_t batch_limit(const runtime::Config& config, const cluster::metadata::
       (std::holds_alternative<cluster::metadata::DeclareQueue>(first) &&
        config.cluster_queue_limit != 0);
   return counted ? 1 : kImportBatch;
+}
+
+// The vhost whose definitions the command changes. Empty: none, or only its protection.
+std::string defined_vhost(const cluster::metadata::Command& command) {
+  const auto vhost_of = []<typename Kind>(const Kind& one) -> std::string {
+    if constexpr (std::is_same_v<Kind, cluster::metadata::PutVhost>) {
+      return one.record.name;
+    } else if constexpr (std::is_same_v<Kind, cluster::metadata::SetVhostLimits>) {
+      return one.vhost;
+    } else if constexpr (requires { one.record.vhost; }) {
+      return one.record.vhost;
+    } else {
+      return {};
+    }
+  };
+  return std::visit(vhost_of, command);
 }
 
 }  // namespace
@@ -69,7 +87,7 @@ std::vector<PendingImport::Command> PendingImport::next_batch(BrokerShard& shard
        --left) {
     Command command = std::move(commands.front());
     commands.pop_front();
-    if (!admit(shard, command)) continue;
+    if (!admit_at_this_site(shard, command) || !admit(shard, command)) continue;
     const std::size_t size = cluster::metadata::encoded_size(command);
     if (const runtime::Status fits = cluster::metadata::check_command_size(size); !fits.ok()) {
       reject(command, fits.text());
@@ -123,6 +141,16 @@ bool PendingImport::admit(BrokerShard& shard, Command& command) {
   const Refusal refusal =
       refuse_binding(importer_in(shard, bind->record.vhost), bind->record, false);
   return !refusal || reject(command, refusal->text);
+}
+
+// SB6. The definitions of a standby come from its primary.
+bool PendingImport::admit_at_this_site(BrokerShard& shard, const Command& command) {
+  const auto vhost = shard.view().vhost(defined_vhost(command));
+  if (vhost == nullptr || vhost->mode() == cluster::metadata::VhostMode::kServing) return true;
+  if (skipped_vhosts_.insert(vhost->name).second) {
+    definitions_.add_error(why_not_serving(*vhost) + "; import its definitions at the primary");
+  }
+  return false;
 }
 
 bool PendingImport::admit_vhost(BrokerShard& shard, Command& command) {

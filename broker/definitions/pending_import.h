@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -46,6 +47,7 @@ class PendingImport {
 
  private:
   bool admit(BrokerShard& shard, Command& command);
+  bool admit_at_this_site(BrokerShard& shard, const Command& command);
   bool admit_vhost(BrokerShard& shard, Command& command);
   bool admit_protection(BrokerShard& shard, const Command& command);
   bool admit_policy(BrokerShard& shard, const Command& command);
@@ -59,6 +61,7 @@ class PendingImport {
   ImportedDefinitions definitions_;
   std::size_t size_;
   Source origin_;
+  std::set<std::string> skipped_vhosts_;
 };
 
 }  // namespace ringtail::broker

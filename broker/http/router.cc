@@ -9,6 +9,7 @@
 #include "broker/http/app_control.h"
 #include "broker/http/audit.h"
 #include "broker/http/node_alias.h"
+#include "broker/http/standby_guard.h"
 #include "broker/routing/event_exchange.h"
 #include "broker/runtime/limits.h"
 #include "broker/runtime/log/log.h"
@@ -334,7 +335,9 @@ Response Router::run(const Request& request, Begun begun) {
   Call call(request, gateway_, facts_);
   call.set_parts(std::move(begun.parts));
   call.set_user(std::move(begun.user), std::move(begun.external));
-  Response response = begun.route->handler(call);
+  // The role may have changed while the body was read, so begin() is too early.
+  std::optional<Response> refused = refuse_unless_serving(*begun.route, call);
+  Response response = refused ? std::move(*refused) : begun.route->handler(call);
   if (call.failed()) {
     const bool invalid = call.failure().code() == runtime::Code::kInvalid;
     response = invalid ? bad_request(call.failure().text()) : unavailable(call.failure());
