@@ -28,16 +28,16 @@ void set_standby_mark(Sealer& sealer, StandbyMark mark, std::uint64_t value) {
   if (value != standby_mark(sealer, mark)) sealer.set_producer(producer_of_mark(mark), value);
 }
 
-void put_stream_names(const NameTable& table, wire::StreamNames& to) {
+void put_stream_names(const NameTable& table, queue::wire::StreamNames& to) {
   for (const auto& [name, row] : table.rows()) {
-    wire::StreamNames::Row& one = *to.add_rows();
+    queue::wire::StreamNames::Row& one = *to.add_rows();
     one.set_name(name);
     one.set_value(row.value);
   }
 }
 
-bool are_valid_names(const wire::StreamNames& names) {
-  return std::ranges::all_of(names.rows(), [](const wire::StreamNames::Row& row) {
+bool are_valid_names(const queue::wire::StreamNames& names) {
+  return std::ranges::all_of(names.rows(), [](const queue::wire::StreamNames::Row& row) {
     return !row.name().empty() && row.name().size() <= kStreamNameMax;
   });
 }
@@ -45,7 +45,7 @@ bool are_valid_names(const wire::StreamNames& names) {
 }  // namespace
 
 void StandbyPort::handle(const FeedRequest& request) {
-  wire::FeedCall call;
+  queue::wire::FeedCall call;
   const char* refused = read_feed_call(request, call)
                             ? refuse_feed_call(own_.services.view, *own_.record, call)
                             : "the call is malformed";
@@ -55,9 +55,9 @@ void StandbyPort::handle(const FeedRequest& request) {
                         make_feed_reply(request.qid, request.request, feed_failure(refused)));
   }
   pending_ = {request.from, request.request};
-  pending_->result.set_outcome(wire::FeedResult::OK);
-  if (call.what() == wire::FeedCall::OPEN) return open(call);
-  call.what() == wire::FeedCall::READ ? begin_read(call) : apply(call);
+  pending_->result.set_outcome(queue::wire::FeedResult::OK);
+  if (call.what() == queue::wire::FeedCall::OPEN) return open(call);
+  call.what() == queue::wire::FeedCall::READ ? begin_read(call) : apply(call);
 }
 
 bool StandbyPort::has_lost() const {
@@ -66,16 +66,17 @@ bool StandbyPort::has_lost() const {
 
 // --- at the primary -----------------------------------------------------------------------------
 
-void StandbyPort::begin_read(const wire::FeedCall& call) {
+void StandbyPort::begin_read(const queue::wire::FeedCall& call) {
   Sealer& sealer = writer_.sealer();
   const std::uint64_t next = sealer.next_offset();
   const std::uint64_t fed = standby_mark(sealer, StandbyMark::kFed);
   if (call.after() != 0 && has_lost()) {
     return reply(feed_failure("it reports that it may have lost confirmed messages",
-                              wire::FeedResult::DIVERGED));
+                              queue::wire::FeedResult::DIVERGED));
   }
   if (call.after() > std::min(fed, next)) {
-    return reply(feed_failure("it has gone back to an earlier state", wire::FeedResult::DIVERGED));
+    return reply(
+        feed_failure("it has gone back to an earlier state", queue::wire::FeedResult::DIVERGED));
   }
   set_standby_mark(sealer, StandbyMark::kLossEpoch, loss_epoch_of(*own_.record));
   set_standby_mark(sealer, StandbyMark::kFed, std::max(fed, next));
@@ -129,15 +130,16 @@ bool StandbyPort::read(Source& source) {
 
 // --- at the standby -----------------------------------------------------------------------------
 
-void StandbyPort::open(const wire::FeedCall& call) {
-  if (has_lost()) return reply(feed_failure("it has lost messages", wire::FeedResult::DIVERGED));
+void StandbyPort::open(const queue::wire::FeedCall& call) {
+  if (has_lost())
+    return reply(feed_failure("it has lost messages", queue::wire::FeedResult::DIVERGED));
   session_ = call.session();
   reply_when_safe();
 }
 
-void StandbyPort::apply(const wire::FeedCall& call) {
+void StandbyPort::apply(const queue::wire::FeedCall& call) {
   if (session_ != call.session() || has_lost()) return reply(feed_failure("its session has ended"));
-  wire::StreamPage page;
+  queue::wire::StreamPage page;
   const bool is_page = page.ParseFromString(call.page());
   const auto items = read_history_page(page.history());
   if (!is_page || !items.ok() || !are_valid_names(page.publishers()) ||
@@ -145,7 +147,7 @@ void StandbyPort::apply(const wire::FeedCall& call) {
     return reply(feed_failure("the page is malformed"));
   }
   if (!append(items.value())) {
-    return reply(feed_failure("the page overlaps its log", wire::FeedResult::DIVERGED));
+    return reply(feed_failure("the page overlaps its log", queue::wire::FeedResult::DIVERGED));
   }
   if (page.has_publishers()) replace_names(Names::kPublishers, page.publishers());
   if (call.removals().has_offsets()) replace_names(Names::kOffsets, call.removals().offsets());
@@ -170,11 +172,11 @@ bool StandbyPort::append(const std::vector<HistoryItem>& items) {
   return true;
 }
 
-void StandbyPort::replace_names(Names which, const wire::StreamNames& names) {
+void StandbyPort::replace_names(Names which, const queue::wire::StreamNames& names) {
   Sealer& sealer = writer_.sealer();
   std::set<std::string, std::less<>> gone;
   for (const auto& [name, row] : sealer.seal().names(which).rows()) gone.insert(name);
-  for (const wire::StreamNames::Row& row : names.rows()) {
+  for (const queue::wire::StreamNames::Row& row : names.rows()) {
     gone.erase(row.name());
     if (sealer.name(which, row.name()) != row.value()) {
       sealer.set_name(which, row.name(), row.value());
@@ -197,7 +199,7 @@ void StandbyPort::refuse() {
   if (pending_) reply(feed_failure("it has been deleted"));
 }
 
-void StandbyPort::reply(const wire::FeedResult& result) {
+void StandbyPort::reply(const queue::wire::FeedResult& result) {
   links_.reply(pending_->from, make_feed_reply(own_.record->qid, pending_->request, result));
   pending_.reset();
 }

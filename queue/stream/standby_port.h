@@ -31,23 +31,23 @@ class StandbyPort {
   struct Pending {
     runtime::Address from;
     RequestId request = 0;
-    wire::FeedResult result = {};
+    queue::wire::FeedResult result = {};
     // Of a read.
-    wire::StreamPage page = {};
+    queue::wire::StreamPage page = {};
     std::uint64_t up_to = 0;
     std::uint64_t bytes = 0;
     std::optional<Exporter> exporter = {};
   };
 
   bool has_lost() const;
-  void open(const wire::FeedCall& call);
-  void begin_read(const wire::FeedCall& call);
-  void apply(const wire::FeedCall& call);
+  void open(const queue::wire::FeedCall& call);
+  void begin_read(const queue::wire::FeedCall& call);
+  void apply(const queue::wire::FeedCall& call);
   // False: the page does not continue the log.
   bool append(const std::vector<HistoryItem>& items);
-  void replace_names(Names which, const wire::StreamNames& names);
+  void replace_names(Names which, const queue::wire::StreamNames& names);
   void reply_when_safe();
-  void reply(const wire::FeedResult& result);
+  void reply(const queue::wire::FeedResult& result);
 
   Membership& own_;
   ChunkLog& log_;
