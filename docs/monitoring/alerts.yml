@@ -271,3 +271,43 @@ groups:
           summary: Feature flags are still disabled after an upgrade
           description: >-
             Reported by {{ $labels.instance }}. Run ringtailctl enable_feature_flag all.
+
+  - name: ringtail-standby
+    rules:
+      - alert: RingtailStandbyLagging
+        # The smallest figure is the newest: the primary and cut-off nodes report older ones.
+        expr: min by (job, vhost) (ringtail_standby_lag_seconds) > 60
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: >-
+            The standby of virtual host {{ $labels.vhost }} is {{ $value | humanizeDuration }}
+            behind
+          description: >-
+            A forced promotion may lose what was confirmed in that time. Run ringtailctl
+            standby_status for the cause.
+      - alert: RingtailStandbyIncomplete
+        expr: max by (job, vhost) (ringtail_standby_complete_timestamp_seconds) == 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "Virtual host {{ $labels.vhost }} has no complete standby"
+          description: It is still catching up, or the link fails. Run ringtailctl standby_status.
+      - alert: RingtailStandbyHalted
+        expr: max by (job, vhost) (ringtail_standby_halted) > 0
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: "A site has stopped following virtual host {{ $labels.vhost }}"
+          description: >-
+            It is halted or superseded, and keeps its data until an operator decides. Run
+            ringtailctl standby_status there.
+      - alert: RingtailStandbyQueuesExempt
+        expr: max by (job, vhost) (ringtail_standby_exempt_queues) > 0
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: >-
+            {{ $value }} queues of virtual host {{ $labels.vhost }} are incomplete at the standby
+          description: >-
+            Run ringtailctl standby_status to list them, and check_queues at both sites.

@@ -395,3 +395,64 @@ tests:
             exp_annotations:
               summary: Feature flags are still disabled after an upgrade
               description: Reported by a. Run ringtailctl enable_feature_flag all.
+
+  - name: a standby lags only if its newest figure does, and is incomplete until it has caught up
+    interval: 1m
+    input_series:
+      - {series: 'ringtail_standby_lag_seconds{job="r",instance="a",vhost="v"}', values: '1x9 90x9'}
+      - {series: 'ringtail_standby_lag_seconds{job="r",instance="b",vhost="v"}', values: '900x19'}
+      - series: 'ringtail_standby_complete_timestamp_seconds{job="r",instance="a",vhost="w"}'
+        values: '0x70 4000x9'
+      - series: 'ringtail_standby_complete_timestamp_seconds{job="r",instance="b",vhost="w"}'
+        values: '0x80'
+    alert_rule_test:
+      - {alertname: RingtailStandbyLagging, eval_time: 14m}
+      - alertname: RingtailStandbyLagging
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: page, job: r, vhost: v}
+            exp_annotations:
+              summary: The standby of virtual host v is 1m 30s behind
+              description: >-
+                A forced promotion may lose what was confirmed in that time. Run ringtailctl
+                standby_status for the cause.
+      - {alertname: RingtailStandbyIncomplete, eval_time: 59m}
+      - alertname: RingtailStandbyIncomplete
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: r, vhost: w}
+            exp_annotations:
+              summary: Virtual host w has no complete standby
+              description: >-
+                It is still catching up, or the link fails. Run ringtailctl standby_status.
+      - {alertname: RingtailStandbyIncomplete, eval_time: 72m}
+
+  - name: a halted site and exempt queues alert once for all nodes
+    interval: 1m
+    input_series:
+      - {series: 'ringtail_standby_halted{job="r",instance="a",vhost="v"}', values: '0x4 1x20'}
+      - {series: 'ringtail_standby_halted{job="r",instance="b",vhost="v"}', values: '0x25'}
+      - series: 'ringtail_standby_exempt_queues{job="r",instance="a",vhost="v"}'
+        values: '0x4 3x20'
+      - series: 'ringtail_standby_exempt_queues{job="r",instance="b",vhost="v"}'
+        values: '0x4 3x20'
+    alert_rule_test:
+      - {alertname: RingtailStandbyHalted, eval_time: 6m}
+      - alertname: RingtailStandbyHalted
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: page, job: r, vhost: v}
+            exp_annotations:
+              summary: A site has stopped following virtual host v
+              description: >-
+                It is halted or superseded, and keeps its data until an operator decides. Run
+                ringtailctl standby_status there.
+      - {alertname: RingtailStandbyQueuesExempt, eval_time: 14m}
+      - alertname: RingtailStandbyQueuesExempt
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: r, vhost: v}
+            exp_annotations:
+              summary: 3 queues of virtual host v are incomplete at the standby
+              description: >-
+                Run ringtailctl standby_status to list them, and check_queues at both sites.
