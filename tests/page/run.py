@@ -31,7 +31,8 @@ SIZE = 3
 # The last two kill nodes.
 TESTS = ['forms_test.mjs', 'views_test.mjs', 'messages_test.mjs', 'links_test.mjs',
          'deleted_test.mjs', 'charts_test.mjs', 'stuck_test.mjs', 'stream_test.mjs',
-         'delayed_test.mjs', 'usage_test.mjs', 'page_test.mjs', 'losses_test.mjs']
+         'delayed_test.mjs', 'usage_test.mjs', 'standby_test.mjs', 'page_test.mjs',
+         'losses_test.mjs']
 QUEUES = ['orders', 'invoices', 'emails', 'payments', 'payments.retry', 'search.index',
           'thumbnails']
 MANY = 120  # more than the list shows at once

@@ -8,6 +8,7 @@ import { MessageCharts } from './message_charts.jsx';
 import { NodeTable, nodeTroubles } from './nodes.jsx';
 import { queueTroubles } from './lib/troubles.js';
 import { href } from './lib/route.js';
+import { standbyTroubles, vhostsWithoutClients } from './lib/standby.js';
 import { Facts, PollState, Mark, Section } from './ui.jsx';
 import { clock, count, many } from './lib/words.js';
 import './styles/overview.css';
@@ -37,7 +38,7 @@ function Trouble({ level, title, advice, links }) {
         {links && (
           <ul class="links">
             {links.slice(0, shown).map(({ parts, query, text, more }) => (
-              <li key={href(parts, query)}>
+              <li key={href(parts, query) + text}>
                 <a href={href(parts, query)}>{text}</a> {more}
               </li>
             ))}
@@ -82,14 +83,18 @@ function singles(queues, alone, single) {
 
 function Safety({ me, queues, nodes, flow }) {
   const grown = useRef(new Map());
-  const found = useMemo(
-    () => queueTroubles(queues.data, nodes.data, stuckQueues(flow), grown.current, queues.at),
-    [queues.data, nodes.data, flow],
-  );
+  const sites = usePoll(isMonitor(me) && 'standby').data;
+  const found = useMemo(() => {
+    const [stuck, idle] = [stuckQueues(flow), vhostsWithoutClients(sites ?? [])];
+    const isExplained = ({ vhost, name }) =>
+      idle.includes(vhost) || stuck.some((one) => one.vhost === vhost && one.name === name);
+    return queueTroubles(queues.data, nodes.data, isExplained, grown.current, queues.at);
+  }, [queues.data, nodes.data, flow, sites]);
   const troubles = [
     ...(isMonitor(me) ? nodeTroubles(nodes.data) : []),
     ...found.troubles,
     ...flowTroubles(flow, !isMonitor(me)),
+    ...standbyTroubles(sites ?? []),
   ].sort((a, b) => (a.level === 'bad' ? 0 : 1) - (b.level === 'bad' ? 0 : 1));
   // What was so when the node last answered says little of now.
   const silent = Boolean(queues.error);

@@ -1,6 +1,7 @@
-import { api, ask, isAdministrator, usePoll } from './lib/api.js';
+import { api, ask, isAdministrator, isMonitor, usePoll } from './lib/api.js';
 import { refuseExisting } from './lib/forms.js';
 import { href } from './lib/route.js';
+import { Standbys } from './standby.jsx';
 import { DialogButton, PollState, Field, notify, Table } from './ui.jsx';
 import { count, many } from './lib/words.js';
 
@@ -88,6 +89,7 @@ export function Vhosts({ me }) {
           keyOf={({ name }) => name}
         />
       )}
+      {isMonitor(me) && <Standbys />}
     </>
   );
 }

@@ -58,8 +58,8 @@ function growing(queues, lows, at) {
   return found.sort((a, b) => b.gained - a.gained);
 }
 
-// `stuck`: queues that the overview already lists as not draining.
-export function queueTroubles(queues, nodes, stuck, lows, at) {
+// `isExplained`: whether the overview already says why a queue is not draining.
+export function queueTroubles(queues, nodes, isExplained, lows, at) {
   const kinds = new Map();
   for (const queue of queues) {
     const { kind } = safetyOf(queue, nodes);
@@ -81,9 +81,7 @@ export function queueTroubles(queues, nodes, stuck, lows, at) {
       })),
     });
   }
-  const grown = growing(queues, lows, at).filter(
-    ({ vhost, name }) => !stuck.some((one) => one.vhost === vhost && one.name === name),
-  );
+  const grown = growing(queues, lows, at).filter((queue) => !isExplained(queue));
   if (grown.length > 0) {
     troubles.push({
       level: 'warn',
