@@ -331,10 +331,12 @@ OWN = [
              GET nodes/<{node}>/decommission
              GET nodes/<{node}>/vm-memory-high-watermark
              GET rebalance/queues
+             GET standby
              GET /metrics/
              GET /metrics/per-object
              GET /metrics/detailed''', rule=monitors),
-    row('GET nodes/<absent>/removal', rule=monitors, also=[404]),
+    *rows('''GET nodes/<absent>/removal
+             GET standby/<%2F>''', rule=monitors, also=[404]),
     *rows('''GET app/certificates
              GET app/cipher-suites
              GET app/log
@@ -365,6 +367,10 @@ OWN = [
              PUT nodes/<{node}>/log-level
              PUT nodes/<{node}>/disk-free-limit
              PUT nodes/<{node}>/vm-memory-high-watermark
+             PUT standby/<%2F>
+             DELETE standby/<%2F>
+             POST standby/<%2F>/promote
+             POST standby/<%2F>/resume
              POST queues/<%2F>/<absent>/promote
              POST queues/<%2F>/<absent>/acknowledge-loss
              POST queues/<%2F>/<absent>/import''', rule=administrators, also=[400, 404]),

@@ -99,6 +99,15 @@ def bind_own_key(scene, user):
     return on_channel(scene, user, lambda on: on.queue_bind('app.q', 'amq.topic', user.name + '.a'))
 
 
+def open_standby_link(scene, user):
+    try:
+        scene.broker.connect(1, credentials=pika.PlainCredentials(*user.login), stack_timeout=30,
+                             client_properties={'capabilities': {'ringtail_standby': True}}).close()
+    except auth.REFUSALS:
+        return False
+    return True
+
+
 AMQP091 = [
     *(publish('amq.topic', key) for key in KEYS),
     *(publish('amq.topic', 'public.b', f'with {header} {key}', headers={header: ['public.c', key]})
@@ -109,6 +118,7 @@ AMQP091 = [
     publish('app.x', 'k', 'as another', nobody=True, user_id='resident'),
     *(Row(f'connect to {vhost}', lambda scene, user, vhost=vhost: auth.logs_in(
         scene.broker, *user.login, vhost), nobody=vhost != '/') for vhost in ('/', 'other')),
+    Row('connect as a standby link', open_standby_link, rule=lambda user, _: user.administrator),
     method('queue_declare', 'app.q', durable=True),
     method('queue_declare', 'private.new', durable=True,
            prepare=step('queue_delete', 'private.new')),
