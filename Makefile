@@ -118,6 +118,8 @@ soak-build:
 soak-simulation: soak-build
 	@seq 1 500 $(SOAK_SEEDS) | xargs -P $(JOBS) -I {} env RINGTAIL_SIM_SEED={} RINGTAIL_SIM_FACTOR=5 \
 	  nice -n 19 $(BUILD)/sim_product -tc="the whole product*"
+	@seq 1 500 $(SOAK_SEEDS) | xargs -P $(JOBS) -I {} env RINGTAIL_SIM_SEED={} RINGTAIL_SIM_FACTOR=10 \
+	  nice -n 19 $(BUILD)/sim_product -tc="a standby keeps*"
 	@RINGTAIL_SIM_FACTOR=20 nice -n 19 $(BUILD)/sim_tests -tc="one bad disk*"
 	@RINGTAIL_SIM_FACTOR=10 nice -n 19 $(BUILD)/unit_cluster -tc="view search*"
 
