@@ -49,6 +49,9 @@ RECLAIM = ('sim_product', of('reclaim_test'))
 RING = ('-tc=a direct ring keeps*',)
 STORE, JOURNAL_FILES = 'queue/store/', 'queue/store/journal/journal_files.cc'
 SHARING = (SIM, ('-tc=durable queues with shared bodies*',))
+COPIER, REPLICATOR = 'broker/standby/copier.cc', 'broker/standby/replicator.cc'
+FEED = 'queue/classic/standby/feed.cc'
+SITES = ('sim_product', ('-tc=200 seeds of two sites*', '--no-skip'))
 
 MUTANTS = [
     # --- the ring ---
@@ -773,4 +776,19 @@ MUTANTS = [
     Mutant('purge-answered-early', 'purges', 'queue/classic/queue_process.cc',
            '«purge_replies_.add(letter.from, std::move(reply))»;',
            'core.links.reply(letter.from, std::move(reply))', *EVERYTHING),
+    # --- a standby at another site ---
+    Mutant('standby-lacks-keys', 'SB1', FEED, 'if («!row.persistent») return;', 'true', *SITES),
+    Mutant('feed-without-budget', 'SB2', FEED, 'if («bytes > memory_.room()»)', 'false', *SITES),
+    Mutant('complete-too-early', 'SB3', REPLICATOR,
+           'complete_ms = «now.previous->began_ms»;', 'round.began_ms', *SITES),
+    Mutant('rounds-disabled', 'SB4', COPIER, 'if («result.page().empty()») return stored(copy);',
+           '!has_news', *SITES),
+    Mutant('rounds-disabled', 'SB4', COPIER, '«apply.set_what(FeedCall::APPLY)»;\n  apply.set_page',
+           'apply.set_what(FeedCall::APPLY), apply.mutable_removals()->CopyFrom(result.removals())',
+           *SITES),
+    Mutant('switch-skips-last-round', 'SB5', 'broker/standby/pairing.cc',
+           '«!round->is_repeated»', 'false', *SITES),
+    Mutant('standby-admits-clients', 'SB6', 'broker/session/connection/client_connection.cc',
+           'if («record->mode() != cluster::metadata::VhostMode::kServing»)', 'false', *SITES),
+    Mutant('better-copy-erased', 'SB7', REPLICATOR, '«!target.role->replaces»', 'false', *SITES),
 ]
