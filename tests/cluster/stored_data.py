@@ -406,6 +406,61 @@ def a_cluster_opens_whole_after_a_failover(arguments):
         expect(nodes.drain(1, 'q'), list(range(1, 20)), 'the queue')
 
 
+def follow(standby, primary):
+    """Returns when the standby has all that the primary has now."""
+    now_ms = time.time() * 1000
+    standby.ctl(1, 'start_standby', 'amqp://guest:guest@%s:%d' % primary.at('amqp'))
+    standby.await_that('a complete copy', lambda: (
+        standby.get(1, 'standby/%2F')['complete_up_to_ms'] or 0) > now_ms)
+
+
+def take(node, queue, count):
+    with node.connect(1) as connection:
+        channel = connection.channel()
+        for _ in range(count):
+            channel.basic_ack(channel.basic_get(queue)[0].delivery_tag)
+
+
+def write_standby(arguments):
+    """Both sites of a pair. The copies lack the first numbers, which had left before they began."""
+    with Single(arguments) as primary, Single(arguments) as standby:
+        for site in primary, standby:
+            site.start_stopped()
+        for queue, options in {**QUEUES, 'stream': STREAM}.items():
+            primary.declare(1, queue, options)
+            primary.publish(1, queue, range(1, 20))
+        for queue in QUEUES:
+            take(primary, queue, 4)
+        follow(standby, primary)
+        primary.stop(1)
+        # The port that it has stored may be another test's when it next starts.
+        standby.ctl(1, 'start_standby', 'amqp://127.0.0.1:1', code=69)
+        standby.stop(1)
+        with tarfile.open(FIXTURES / 'standby.tar.xz', 'w:xz') as archive:
+            archive.add(primary.data(1), 'primary')
+            archive.add(standby.data(1), 'standby')
+
+
+def a_pair_of_sites_opens_whole_and_goes_on(arguments):
+    with Single(arguments) as primary, Single(arguments) as standby:
+        for name, site in {'primary': primary, 'standby': standby}.items():
+            with tarfile.open(FIXTURES / 'standby.tar.xz') as archive:
+                archive.extractall(site.path('fixture'))
+            (site.data(1).parent / 'fixture' / name).rename(site.data(1))
+            site.start_stopped()
+            expect(site.get(1, 'standby/%2F')['state'], name, 'the role')
+        for queue in *QUEUES, 'stream':
+            primary.publish(1, queue, [20])
+        for queue in QUEUES:
+            take(primary, queue, 1)
+        follow(standby, primary)
+        standby.ctl(1, 'promote_standby')
+        for queue in QUEUES:
+            expect(standby.drain(1, queue), list(range(6, 21)), queue)
+        standby.await_messages('stream', 20)
+        expect(standby.get(1, 'deleted-queues'), [], 'the copies that were replaced')
+
+
 def every_fixture_opens_whole(arguments):
     for name, level, enables in [(name, level, enables) for name, level in LEVELS.items()
                                  for enables in (False, True) if level < NEWEST or not enables]:
@@ -462,7 +517,9 @@ def later_versions_are_refused_and_left_alone(arguments):
 
 if __name__ == '__main__':
     ARGUMENTS = arguments_of(__doc__, lambda parser: parser.add_argument('--write'))
-    WRITERS = {'shared-bodies': write_shared_bodies, 'failover': write_failover}
+    WRITERS = {'shared-bodies': write_shared_bodies, 'failover': write_failover,
+               'standby': write_standby}
     sys.exit(run_cases([WRITERS.get(ARGUMENTS.write, write_fixture)] if ARGUMENTS.write else [
         every_fixture_opens_whole, shared_bodies_open_whole, a_cluster_opens_whole_after_a_failover,
-        later_versions_are_refused_and_left_alone], ARGUMENTS))
+        a_pair_of_sites_opens_whole_and_goes_on, later_versions_are_refused_and_left_alone],
+        ARGUMENTS))
