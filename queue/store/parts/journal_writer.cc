@@ -53,6 +53,13 @@ void JournalWriter::end_publish() {
   sources_noted_ = published_ = core_.shared.journal().end_publish(core_.qid, source, known);
 }
 
+// Keys and a standby's copies are written without a confirm, so their position may be long past.
+// An idle journal would never tell those who wait for it.
+JournalPosition JournalWriter::take_published() {
+  const JournalPosition position = std::exchange(published_, 0);
+  return position != 0 && position > core_.shared.journal().kept() ? position : 0;
+}
+
 void JournalWriter::published_again() {
   const Journal& journal = core_.shared.journal();
   if (journal.kept() < journal.appended()) published_ = journal.appended();

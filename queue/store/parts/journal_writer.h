@@ -21,8 +21,9 @@ class JournalWriter {
   // Adds a message to the open record. Call end_publish() before writing any other record.
   void publish(Position position, const Message& message, Terms terms, bool delivered);
   void end_publish();
-  // The position that confirms must wait for, or 0 if nothing was published since the last call.
-  JournalPosition take_published() { return std::exchange(published_, 0); }
+  // The position that confirms must wait for, or 0 if all that was published since the last call
+  // is kept.
+  JournalPosition take_published();
   // Makes take_published() cover everything appended so far, as the confirm of a duplicate must.
   void published_again();
   // Collects removals until write_removals().
