@@ -38,6 +38,7 @@ bool is_tracing() {
 Sites::Sites(std::uint64_t seed)
     : sites(lay_out_sites(seed)), cluster(seed, sites[1].nodes.back(), 1, false), rng_(~seed) {
   constexpr std::int64_t kSkewMs = 2 * 3'600'000;
+  wall_origin_ = runtime::SimEnv(cluster.client_host(1)).clock().wall_ms() - now();
   cluster.world.set_buggify(chance(0.3));
   cluster.sizes.journal.file_size = cluster.sizes.journal.file_size_max = 64 * 1024;
   cluster.sizes.stream_checkpoint_bytes = between(200, 3000);
@@ -257,8 +258,8 @@ std::optional<queue::QueueStats> Sites::stats(const Site& site, const std::strin
 
 Ms Sites::complete_time(const Site& standby, const SiteRole& role) {
   if (role.progress.complete_ms == 0) return 0;
-  runtime::SimEnv env(cluster.host(other(standby).nodes.front()));
-  return role.progress.complete_ms - (env.clock().wall_ms() - now());
+  const std::int64_t skew = cluster.host(other(standby).nodes.front()).wall_skew_ms();
+  return role.progress.complete_ms - wall_origin_ - static_cast<Ms>(skew);
 }
 
 bool Sites::operate(const Site& site, const Action& action) {

@@ -121,6 +121,7 @@ class Sites {
 
   runtime::SimRng rng_;
   std::multiset<std::pair<std::uint32_t, std::uint32_t>> cuts_;
+  Ms wall_origin_ = 0;  // what a correct wall clock shows at time 0
   Ms link_delay_ = 0;
   bool pages_everything_ = false;
   std::string traced_roles_;
