@@ -8,6 +8,7 @@
 
 #include "broker/message/redrive.h"
 #include "broker/runtime/log/log.h"
+#include "cluster/metadata/vhosts/site_role.h"
 
 namespace ringtail::broker {
 
@@ -262,6 +263,12 @@ void Move::stop(MoveState outcome, std::string error) {
   if (outcome_ != MoveState::kRunning) return;
   outcome_ = outcome;
   status_.error = std::move(error);
+  // The queues of such a vhost refuse without saying why.
+  if (const auto vhost = services_.view.vhost(status_.request.vhost);
+      outcome == MoveState::kFailed && vhost != nullptr &&
+      vhost->mode() != cluster::metadata::VhostMode::kServing) {
+    status_.error = why_not_serving(*vhost);
+  }
   for (auto& [name, destination] : destinations_) destination.stop();
   services_.shard.flush_batches_at_turn_end(*this);
 }
