@@ -60,6 +60,17 @@ struct Facts : QueueFacts {
   }
 };
 
+TEST_CASE_FIXTURE(Facts, "explanation: a standby's backlog is no problem, but its outage is") {
+  stall(10);
+  flow->full = true;
+  CHECK(text().starts_with("!"));
+  standby = true;
+  CHECK(text() ==
+        "This site is not the primary of the virtual host, so the queue serves no clients.");
+  replicas.down = true;
+  CHECK(text().starts_with("!The queue is down"));
+}
+
 TEST_CASE_FIXTURE(Facts, "explanation: discards are a problem while they continue") {
   using enum queue::DeathReason;
   const auto discards = [this](queue::DeathReason reason, runtime::Burst::Summary burst) {
