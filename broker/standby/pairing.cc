@@ -95,6 +95,7 @@ PairingStep next_pairing_step(const Pairing& sites) {
   const SiteRole& local = sites.local;
   if (sites.remote == nullptr || sites.remote->pair != local.pair) return meet(sites);
   const SiteRole& remote = *sites.remote;
+  if (remote.site == local.site) return {.error = "the URI leads back to this cluster"};
   if (!local.paired) {
     SiteRole role = local;
     role.paired = true;

@@ -133,6 +133,13 @@ TEST_CASE("a demoted site that is promoted by force supersedes the switch") {
   CHECK(pair.states() == States{SiteState::kSuperseded, SiteState::kPrimary});
 }
 
+TEST_CASE("a standby does not pair with itself") {
+  const TwoRoles pair;
+  const PairingStep step = next_pairing_step({*pair.role(0), pair.role(0), "b", "b", 9});
+  CHECK_FALSE(step.change);
+  CHECK(step.error == "the URI leads back to this cluster");
+}
+
 TEST_CASE("a standby stops when the primary has forgotten it") {
   TwoRoles pair;
   pair.settle();
