@@ -226,6 +226,17 @@ def test_the_stream_benchmark_runs(reader):
     assert reader.run('ringtailctl -s list_queues') == ''
 
 
+@covers('operate/standby')
+def test_two_sites_switch_and_fail_over(reader, page):
+    reader.follow(page)
+    reader.await_output('ringtailctl --data-dir west standby_status | grep -o "is complete"',
+                        'is complete')
+    for site in 'east', 'west':
+        reader.await_output(f'ringtailctl -s --data-dir {site} list_queues name messages',
+                            'orders 100')
+    assert 'orders\t100' in reader.run('ringtailctl verify_backup west.backup --list')
+
+
 @covers('operate/messages')
 def test_messages_are_moved_and_undeleted(single, page):
     for queue in 'jobs', 'orders.dead', 'orders.parked':
