@@ -12,7 +12,7 @@ from support.authority import Authority
 from support.bridging import await_depth, channel_of, put_policy, put_shovel, refusal
 from support.migrating import add_user, bind, declare
 from support.replicated import MIRRORED, QUORUM, body_of
-from support.sites import Site, now_ms
+from support.sites import STANDBY, Site, now_ms
 
 DEDUPLICATED = {'x-message-deduplication': True, 'x-cache-size': 100}
 
@@ -285,7 +285,13 @@ def test_an_emptied_primary_removes_nothing(east, west):
     east.declare(1, 'orders')
     west.await_status(halt='no longer knows this pairing')
     west.promote(force=True)
-    assert west.drain(1, 'orders') == list(range(5))
+    west.await_lengths({'orders': 5})
+
+    west.api('DELETE', STANDBY)
+    east.api('DELETE', 'queues/%2F/orders')
+    east.follow(west.uri())
+    east.promote()
+    assert east.drain(1, 'orders') == list(range(5))
 
 
 def test_a_restored_primary_removes_nothing_until_the_operator_agrees(east, west):
