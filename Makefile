@@ -7,8 +7,8 @@ BUILD ?= build
 BUILD_TYPE ?= Release
 JOBS ?= $(shell nproc)
 PYTHON ?= /usr/bin/python3
-# What `make run`, the benchmarks, `soak-restarts`, `soak-memory`, `soak-overload`, `soak-moving`
-# and `soak-container` pass on:
+# What `make run`, the benchmarks, `soak-restarts`, `soak-memory`, `soak-overload`, `soak-moving`,
+# `soak-standby` and `soak-container` pass on:
 # make run ARGS="--amqp-port 5673"
 ARGS ?=
 # The broker that `make conformance AGAINST=rabbitmq` speaks to.
@@ -46,7 +46,8 @@ SOAK_ROUNDS ?= 20
 RABBITMQ4 ?= $(BUILD)/rabbitmq4
 # Each is a target of its own. `make -j2 soak` runs two at a time.
 SOAK_PARTS := soak-simulation soak-mix soak-upgrades soak-faults soak-damage soak-rabbitmq \
-  soak-restarts soak-memory soak-overload soak-moving soak-container soak-glibc soak-clang
+  soak-restarts soak-memory soak-overload soak-moving soak-standby soak-container soak-glibc \
+  soak-clang
 
 SANITIZED := BUILD_TYPE=Debug
 # The build runs its programs for their manuals; under ThreadSanitizer they may need this to start.
@@ -181,6 +182,9 @@ soak-moving: rabbitmq4 soak-build
 	@$(MOVING) --queues mirrored $(ARGS)
 	@$(MOVING) --queues quorum --rabbitmq $(RABBITMQ4) $(ARGS)
 	@$(PYTHON) tests/soak/moving/streams.py --broker-binary $(BUILD)/ringtail --rabbitmq $(RABBITMQ4)
+
+soak-standby: soak-build
+	@$(PYTHON) tests/soak/standby/run.py --broker-binary $(BUILD)/ringtail $(ARGS)
 
 # Needs root, and Debian's mirror.
 soak-container: soak-build

@@ -28,6 +28,7 @@ STEPS = {
     "damage": "soak-damage",
     "rabbitmq": "soak-rabbitmq",
     "moving": "soak-moving",
+    "standby": "soak-standby 'ARGS=--seconds 20 --kills 6 --outage-seconds 120'",
     "container": "soak-container",
     "glibc": "soak-glibc",
     "clang": "soak-clang",
