@@ -31,6 +31,9 @@ def message(queue: str, number: int, size: int = 1024) -> Message:
 
 
 class Client(BulkClient):
+    def __enter__(self) -> 'Client':
+        return self
+
     def fill(self, queue: str, numbers: range, size: int = 1024) -> None:
         for at in range(0, len(numbers), BATCH):
             self.publish(message(queue, number, size) for number in numbers[at:at + BATCH])
@@ -50,7 +53,8 @@ class Client(BulkClient):
         while True:
             method = self.frame()
             expect(method[:4], struct.pack('>HH', 60, 60), 'the method of a delivery')
-            yield Delivery(*struct.unpack_from('>Q?', method, 6), self._number())
+            tag, redelivered = struct.unpack_from('>Q?', method, 6)
+            yield Delivery(tag, redelivered, self._number())
 
     def acknowledge(self, tags: Iterable[int]) -> None:
         self.socket.sendall(b''.join(struct.pack('>BHIHHQ?B', 1, 1, 13, 60, 80, tag, False, 0xce)

@@ -43,8 +43,9 @@ class Pair(contextlib.ExitStack):
 
     def __enter__(self) -> 'Pair':
         with contextlib.ExitStack() as started:
-            for part in self.link, self.primary, self.standby:
-                started.enter_context(part)
+            started.enter_context(self.link)
+            started.enter_context(self.primary)
+            started.enter_context(self.standby)
             self.push(started.pop_all())
         return self
 

@@ -2,7 +2,6 @@
 """Checks a standby's promises and costs, with two three-node clusters and a slow link."""
 
 import argparse
-import os
 import sys
 from collections.abc import Callable
 
@@ -31,7 +30,7 @@ SIZES = [
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.ArgumentDefaultsHelpFormatter)
-    parser.add_argument('--broker-binary', required=True, type=os.path.abspath)
+    parser.add_argument('--broker-binary', required=True)
     parser.add_argument('--only', nargs='+', choices=CHECKS, default=list(CHECKS), help='checks')
     parser.add_argument('--kind', choices=KINDS, default='quorum', help="of the load's queues")
     for name, default, text in SIZES:
