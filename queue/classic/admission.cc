@@ -19,7 +19,9 @@ bool Admission::is_fenced(const Publish& letter) const {
 
 // After damage the mark may cover letters that were never stored, so repeats are held back too.
 bool Admission::hold_back(Publish& letter, std::uint64_t mark, InFlight in_flight) {
-  if (!letter.waits) return false;
+  // SB4. The source may not know yet that the vhost is frozen, and would drop what is rejected.
+  const bool must_wait = core_.is_frozen() && letter.source != Qid{} && !letter.is_from_backup();
+  if (!letter.waits && !must_wait) return false;
   const bool open =
       mark >= letter.after && !core_.going && !core_.is_frozen() && !backing_.refuses_writes();
   std::size_t taken = 0;

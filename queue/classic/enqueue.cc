@@ -124,7 +124,7 @@ void enqueue_each(QueueParts& queue, Publish& letter, ChannelLink& link, std::si
 void publish(QueueParts& queue, Publish& letter) {
   QueueCore& core = queue.core;
   Admission& admission = queue.admission;
-  if (letter.waits && core.ring == nullptr &&
+  if ((letter.waits || core.is_frozen()) && core.ring == nullptr &&
       admission.hold_back(letter, admission.mark_of(letter.source), {})) {
     return;
   }

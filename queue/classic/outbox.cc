@@ -379,6 +379,11 @@ void Outbox::hand_over(Qid target, Line& line, bool at_once) {
     return;
   }
   const std::uint64_t end = at_once ? std::numeric_limits<std::uint64_t>::max() : unsafe_from();
+  // SB4. Its targets may be frozen, and must take nothing behind a message that they have held
+  // back.
+  const auto vhost = shared_.view_.vhost(vhost_);
+  const bool is_suspended =
+      vhost != nullptr && vhost->mode() != cluster::metadata::VhostMode::kServing;
   while (line.may_send(end)) {
     auto at = letters_.find(line.owed[line.sent]);
     if (at == letters_.end()) return;  // it is paged out
@@ -386,7 +391,7 @@ void Outbox::hand_over(Qid target, Line& line, bool at_once) {
     letter->epoch = line.epoch;
     letter->source = queue_;
     letter->first_number = line.owed[line.sent];
-    letter->waits = at_least_once_ && !at_once;
+    letter->waits = (at_least_once_ || is_suspended) && !at_once;
     if (letter->waits && line.sent > 0) letter->after = line.owed[line.sent - 1];
     std::size_t bytes = 0;
     for (std::uint64_t number = letter->first_number;
@@ -516,7 +521,7 @@ void Outbox::end(bool for_good) {
 
 void Outbox::hold(Line& line, std::uint64_t from) {
   if (!line.rewind_to(from)) return;
-  note_refusal(line);
+  if (at_least_once_) note_refusal(line);
   go_on();
   if (retry_timer_ != nullptr) return;
   retry_timer_ = shared_.shard_.env().timers().make([this] {

@@ -155,7 +155,9 @@ void Master::handle(Publish& letter) {
   Sealer& sealer = writer_.sealer();
   const Producer producer = producer_of(letter.from, letter.source);
   const std::uint64_t taken = sealer.producer(producer).value_or(0);
-  if (letter.waits && (taken < letter.after || going_ || is_frozen() || writer_.has_failed())) {
+  // SB4. The source may not know yet that the vhost is frozen, and would drop what is rejected.
+  const bool must_wait = letter.source != Qid{} && !letter.is_from_backup() && is_frozen();
+  if (must_wait || (letter.waits && (taken < letter.after || going_ || writer_.has_failed()))) {
     auto held = std::make_unique<Settled>(letter.qid);
     held->held_from = letter.first_number;
     return links_.reply(letter.from, std::move(held));
