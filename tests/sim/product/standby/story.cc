@@ -337,11 +337,11 @@ void Story::survive_data_loss() {
     return stats && stats->messages_ready > archived;
   });
   calm_down();
-  if (!publish_expiring()) throw Stuck{"a publish is refused"};
-  await_complete();
-
   s_.set_link_cut(true);
   if (!publish_expiring()) throw Stuck{"promise 2: a publish needs the standby"};
+  s_.set_link_cut(false);
+  await_complete();
+
   former.has_clients = false;
   s_.lose_site(former);
   s_.fibers.pass(500);
@@ -357,6 +357,7 @@ void Story::survive_data_loss() {
       s_.cluster.host(node).drive().damage(path, content);
   }
   s_.may_halt = true;
+  s_.set_link_cut(true);
   s_.restore_site(former);
   calm_down();
   // The restored queue gives the lost messages' numbers to new ones.
