@@ -82,6 +82,7 @@ enum class QueueKind : std::uint8_t {
   kPlain,
   kUnconsumed,
   kPriorities,
+  kRetried,
   kPurged,
   kRedeclared,
   kDeduplicated,

@@ -14,6 +14,7 @@ namespace {
 constexpr const char* kDuplicateBody = "duplicate";
 // Each change of master may bring a delayed message forward by 250 ms.
 constexpr Ms kDelayTolerance = 1000;
+constexpr int kRetryMax = 1000;
 
 class QueueApplication final : public Application {
  public:
@@ -24,6 +25,10 @@ class QueueApplication final : public Application {
         arguments_(draw_queue_type(kind != QueueKind::kPriorities)),
         has_consumers_(kind != QueueKind::kUnconsumed && (!is_wiped() || s_.chance(0.5))) {
     if (kind == QueueKind::kPriorities) arguments_.set("x-max-priority", 3);
+    if (kind == QueueKind::kRetried) {
+      arguments_.set("x-delayed-retry-type", "all");
+      arguments_.set("x-delayed-retry-min", 200).set("x-delayed-retry-max", kRetryMax);
+    }
     if (kind == QueueKind::kDeduplicated) {
       arguments_.set("x-message-deduplication", true).set("x-cache-ttl", 3'600'000);
     }
@@ -69,6 +74,7 @@ class QueueApplication final : public Application {
       });
     }
     await_no_consumers(site, name_);
+    if (kind_ == QueueKind::kRetried) s_.fibers.pass(kRetryMax + kDelayTolerance);
     const std::uint64_t count = s_.stats(site, name_)->messages_ready;
     session.client->subscribe(name_, 0);
     std::vector<std::size_t> present;
@@ -255,7 +261,7 @@ class QueueApplication final : public Application {
     std::set<std::size_t> seen;
     for (const std::size_t id : present) {
       if (!seen.insert(id).second) s_.fail(fmt::format("{} has #{} twice", name_, id));
-      if (resent_.contains(id)) continue;
+      if (resent_.contains(id) || kind_ == QueueKind::kRetried) continue;
       std::size_t& ahead = latest.try_emplace(sent_[id].priority, id).first->second;
       if (sent_[id].confirmed < sent_[ahead].sent) {
         s_.fail(fmt::format("{}: #{} has overtaken #{}", name_, ahead, id));

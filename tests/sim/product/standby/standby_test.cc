@@ -60,13 +60,13 @@ TEST_CASE("a standby keeps its promises") {
                       "purged", "queue deleted", "known key sent again", "copy converged",
                       "offset checked at the other site", "stored offset checked"});
   if (count < 500) return;
-  expect_all(
-      counts,
-      {"switch interrupted while draining", "switch interrupted while demoted",
-       "switch interrupted while promoting", "superseded site kept its data",
-       "superseded site replaced", "halted by an emptied primary", "halted by a restored primary",
-       "standby kept an expired message", "promoted with exempt queues", "paged copy converged",
-       "doubtful key sent again", "handover at the primary", "handover at the standby"});
+  expect_all(counts,
+             {"switch interrupted while draining", "switch interrupted while demoted",
+              "switch interrupted while promoting", "superseded site kept its data",
+              "superseded site replaced", "halted by an emptied primary",
+              "halted by a restored primary", "standby kept an expired message",
+              "promoted with exempt queues", "paged copy converged", "doubtful key sent again",
+              "stream trimmed by retention", "handover at the primary", "handover at the standby"});
 }
 
 TEST_CASE("200 seeds of two sites, for the mutants" * doctest::skip()) { play_seeds(200); }

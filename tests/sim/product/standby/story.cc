@@ -50,10 +50,11 @@ void Story::set_up() {
   constexpr std::pair<const char*, QueueKind> kQueues[] = {
       {"plain", QueueKind::kPlain},         {"priorities", QueueKind::kPriorities},
       {"purged", QueueKind::kPurged},       {"redeclared", QueueKind::kRedeclared},
-      {"unique", QueueKind::kDeduplicated}, {"delayed", QueueKind::kDelayed}};
+      {"unique", QueueKind::kDeduplicated}, {"delayed", QueueKind::kDelayed},
+      {"retried", QueueKind::kRetried}};
   applications_.push_back(make_queue_application(s_, kArchiveQueue, QueueKind::kUnconsumed));
   for (const auto& [name, kind] : kQueues) {
-    if (s_.chance(0.35)) applications_.push_back(make_queue_application(s_, name, kind));
+    if (s_.chance(0.3)) applications_.push_back(make_queue_application(s_, name, kind));
   }
   if (s_.chance(0.4)) applications_.push_back(make_stream_application(s_));
   if (s_.chance(0.6)) applications_.push_back(make_token_application(s_));

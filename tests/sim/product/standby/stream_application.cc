@@ -18,7 +18,8 @@ constexpr const char* kReaderName = "reader";
 
 class StreamApplication final : public Application {
  public:
-  explicit StreamApplication(Sites& sites) : Application(sites) {
+  explicit StreamApplication(Sites& sites) : Application(sites), has_retention_(s_.chance(0.3)) {
+    if (has_retention_) arguments_.set("x-max-length-bytes", 10'000);
     arguments_.set("x-queue-type", "stream");
     arguments_.set("x-stream-max-segment-size-bytes",
                    static_cast<std::int64_t>(s_.between(1000, 20'000)));
@@ -44,41 +45,38 @@ class StreamApplication final : public Application {
   void verify(Site& site) override {
     Session session(s_, site, s_.pick(site.nodes));
     Branch& branch = branches_.at(site.branch);
-    const std::size_t last = sent_.size();
-    if (!publish(session)) throw Stuck{"the stream refuses a message"};
-    session.client->subscribe(kLogName, 1000, amqp::FieldTable().set("x-stream-offset", "first"));
-    std::set<std::size_t> present;
-    std::uint64_t sequence = 0;
-    while (!present.contains(last)) {
-      const std::optional<std::string> payload = session.client->receive(kCalmLimit);
-      if (!payload) throw Stuck{"the stream does not deliver its last message"};
-      const std::size_t id = take(session, *payload);
-      if (sent_[id].offset != present.size() || !present.insert(id).second) {
-        throw Stuck{fmt::format("the stream has #{} twice, or after a gap", id)};
-      }
-      if (sent_[id].is_named) sequence = id + 1;
-      session.client->settle(Settlement::kAcknowledge);
-    }
+    const std::vector<std::size_t> log = read_all(session);
+    const std::set<std::size_t> present(log.begin(), log.end());
+    if (present.size() != log.size()) s_.fail("the stream has a message twice");
+    const Sent& first = sent_[log.front()];
+    if (first.offset != 0) s_.note("stream trimmed by retention");
     for (const auto& [id, time] : branch.confirmed) {
-      if (present.contains(id)) continue;
+      if (present.contains(id) || (first.offset != 0 && sent_[id].sent <= first.confirmed))
+        continue;
       s_.fail(fmt::format("the stream at {} lacks #{}, confirmed at {} ms", site.name, id, time));
     }
+    std::uint64_t sequence = 0;
+    for (const std::size_t id : log) sequence = sent_[id].is_named ? id + 1 : sequence;
     StreamClient client(s_.endpoint(session.node));
-    if (const auto known = client.query_sequence(kLogName, kWriterName); known != sequence) {
+    const std::uint64_t known = client.query_sequence(kLogName, kWriterName);
+    if (known != sequence && (sequence != 0 || first.offset == 0)) {
       s_.fail(fmt::format("the publishing id at {} is {}, not {}", site.name, known, sequence));
     }
+    const std::uint64_t most = sent_[log.back()].offset.value_or(0);
     const std::uint64_t next = client.query_next_offset(kLogName, kReaderName);
     const std::uint64_t least = branch.stored.empty() ? 0 : branch.stored.rbegin()->first + 1;
     if (least != 0) s_.note("stored offset checked");
-    if (next < least || next >= present.size()) {
+    if (next < least || next > most) {
       s_.fail(fmt::format("the reader at {} resumes at {}, not in {} to {}", site.name, next, least,
-                          present.size() - 1));
+                          most));
     }
   }
 
  private:
   struct Sent {
     bool is_named = false;  // its publishing id is then its index plus one
+    Ms sent = 0;
+    Ms confirmed = kNever;
     std::optional<std::uint64_t> offset = {};
     const Site* first_read_at = nullptr;
   };
@@ -89,11 +87,12 @@ class StreamApplication final : public Application {
   };
 
   std::string add_message(bool is_named) {
-    sent_.push_back({is_named});
+    sent_.push_back({is_named, s_.now()});
     return fmt::format("log #{}.{}", sent_.size() - 1, std::string(s_.between(0, 300), '.'));
   }
 
   void note_confirm(const Session& session, std::size_t id) {
+    sent_[id].confirmed = s_.now();
     branches_[session.branch].confirmed.emplace(id, s_.now());
     s_.note("confirmed", fmt::format("log #{} at node {}", id, session.node));
   }
@@ -143,6 +142,27 @@ class StreamApplication final : public Application {
     }
   }
 
+  // Publishes one more message, and returns all up to that one.
+  std::vector<std::size_t> read_all(Session& session) {
+    const std::size_t last = sent_.size();
+    if (!publish(session)) throw Stuck{"the stream refuses a message"};
+    session.client->subscribe(kLogName, 1000, amqp::FieldTable().set("x-stream-offset", "first"));
+    std::vector<std::size_t> log;
+    for (std::uint64_t next = 0; log.empty() || log.back() != last;) {
+      const std::optional<std::string> payload = session.client->receive(kCalmLimit);
+      if (!payload) throw Stuck{"the stream does not deliver its last message"};
+      const std::size_t id = take(session, *payload);
+      if (sent_[id].offset != next) {
+        if (!has_retention_) throw Stuck{fmt::format("the stream lacks offset {}", next)};
+        log.clear();
+      }
+      next = sent_[id].offset.value_or(0) + 1;
+      log.push_back(id);
+      session.client->settle(Settlement::kAcknowledge);
+    }
+    return log;
+  }
+
   std::size_t take(const Session& session, const std::string& payload) {
     const std::size_t id = number_after("log #", payload).value_or(sent_.size());
     const std::optional<std::uint64_t> offset = session.client->stream_offset();
@@ -158,6 +178,7 @@ class StreamApplication final : public Application {
     return id;
   }
 
+  const bool has_retention_;
   amqp::FieldTable arguments_;
   std::deque<Sent> sent_;
   std::deque<Branch> branches_{1};
