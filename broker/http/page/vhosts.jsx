@@ -1,8 +1,8 @@
 import { api, ask, isAdministrator, isMonitor, usePoll } from './lib/api.js';
 import { refuseExisting } from './lib/forms.js';
 import { href } from './lib/route.js';
-import { Standbys } from './standby.jsx';
-import { DialogButton, PollState, Field, notify, Table } from './ui.jsx';
+import { completeUpTo, standbyProblem } from './lib/standby.js';
+import { DialogButton, PollState, Field, notify, Section, Status, Table } from './ui.jsx';
 import { count, many } from './lib/words.js';
 
 const PROTECTED = 'Protected from deletion. Run ringtailctl disable_vhost_deletion_protection.';
@@ -53,6 +53,42 @@ function Remove({ vhost, done }) {
         pattern={vhost.name.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&')}
       />
     </DialogButton>
+  );
+}
+
+function StandbyProgress({ site }) {
+  const { level, label, detail } = standbyProblem(site) ?? { level: 'ok', label: 'up to date' };
+  return (
+    <div>
+      <Status level={level}>{label}</Status>
+      {detail && <div>{detail}</div>}
+    </div>
+  );
+}
+
+const STANDBY_COLUMNS = [
+  { title: 'Virtual host', cell: ({ vhost }) => vhost },
+  { title: 'This site', cell: ({ state }) => state },
+  { title: 'Other site', cell: ({ peer, uris }) => peer || uris.join(', ') },
+  { title: 'Standby', cell: (site) => <StandbyProgress site={site} /> },
+  { title: 'Complete up to', cell: completeUpTo },
+  { title: 'Queues behind', number: true, cell: (site) => count(site.queues_behind) },
+  { title: 'Not covered', cell: (site) => site.not_covered.join(' ') || '–' },
+];
+
+// Only ringtailctl changes the roles.
+function Standbys() {
+  const { data } = usePoll('standby', 2);
+  if (!data?.length) return null;
+  return (
+    <Section title="Standby sites">
+      <Table
+        label="Standby sites"
+        columns={STANDBY_COLUMNS}
+        rows={data}
+        keyOf={({ vhost }) => vhost}
+      />
+    </Section>
   );
 }
 
