@@ -117,24 +117,24 @@ void StandbyRunner::look_after(const std::string& vhost, Owned& owned) {
       services_.sessions.shard.env().clock().monotonic_ms() - owned.since_ms;
   if (role.state == SiteState::kPromoting) {
     // Repeating the state shows when every queue accepts publishes. Only then may any deliver.
-    change_role(vhost, std::move(role), [this, vhost](SiteRole promoted) {
+    change_role(vhost, role, [this, vhost](SiteRole promoted) {
       promoted.state = SiteState::kPrimary;
-      change_role(vhost, std::move(promoted));
+      change_role(vhost, promoted);
     });
   } else if (role.state == SiteState::kDraining && waited_ms >= kDrainTimeoutMs) {
     role.state = SiteState::kPrimary;
-    change_role(vhost, std::move(role));
+    change_role(vhost, role);
   } else if (role.state == SiteState::kStandby && role.switch_id != 0 &&
              waited_ms >= kSwitchTimeoutMs) {
     role.switch_id = 0;
     role.switch_error = fmt::format(
         "it did not finish within {} s: {}", kSwitchTimeoutMs / 1000,
         role.progress.error.empty() ? "the standby has not caught up" : role.progress.error);
-    change_role(vhost, std::move(role));
+    change_role(vhost, role);
   }
 }
 
-void StandbyRunner::change_role(const std::string& vhost, SiteRole role,
+void StandbyRunner::change_role(const std::string& vhost, const SiteRole& role,
                                 std::function<void(SiteRole)> in_force) {
   owned_.at(vhost).is_changing = true;
   auto changed = [this, vhost, role, in_force = std::move(in_force)](const auto& result) {

@@ -55,7 +55,7 @@ class StandbyRunner final : public cluster::metadata::Observer {
   void reconcile();
   bool owns(const std::string& vhost) const;
   void look_after(const std::string& vhost, Owned& owned);
-  void change_role(const std::string& vhost, cluster::metadata::SiteRole role,
+  void change_role(const std::string& vhost, const cluster::metadata::SiteRole& role,
                    std::function<void(cluster::metadata::SiteRole)> in_force = {});
 
   DefinitionWatch definitions_;
