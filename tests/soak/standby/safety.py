@@ -90,7 +90,7 @@ def collect_tokens(site: Site, wanted: range) -> int:
 
 
 def tokens(pair: Pair) -> None:
-    """Tokens circulate between queues on different nodes, and the link is cut at any moment."""
+    """Tokens circulate between queues on different nodes, and the link is cut while some lag."""
     site, count = pair.primary, pair.arguments.tokens
     site.declare(1, 'work', KINDS['quorum'])
     site.declare(2, 'retry', {'x-message-ttl': 100, 'x-dead-letter-exchange': '',
@@ -107,7 +107,12 @@ def tokens(pair: Pair) -> None:
         with mover:
             pair.primary.await_that('the tokens circulate', lambda: mover.moves > count, 60)
             pair.await_complete()
-            wait(random.uniform(0, 2))
+            # Otherwise all copies advance within milliseconds of each other, even without rounds.
+            stalled = 1 + turn % 3
+            pair.standby.freeze(stalled)
+            wait(random.uniform(0.5, 1.5))
+            pair.link.set(State.CUT)
+            pair.standby.thaw(stalled)
             pair.force_promotion()
         duplicates = collect_tokens(pair.primary, numbers)
         print(f'# cut {turn + 1}: all {count} tokens are there after {mover.moves} moves, '
