@@ -379,8 +379,7 @@ void Outbox::hand_over(Qid target, Line& line, bool at_once) {
     return;
   }
   const std::uint64_t end = at_once ? std::numeric_limits<std::uint64_t>::max() : unsafe_from();
-  // SB4. Its targets may be frozen, and must take nothing behind a message that they have held
-  // back.
+  // SB4. A frozen target must take nothing behind a message that it has held back.
   const auto vhost = shared_.view_.vhost(vhost_);
   const bool is_suspended =
       vhost != nullptr && vhost->mode() != cluster::metadata::VhostMode::kServing;
