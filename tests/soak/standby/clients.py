@@ -107,9 +107,10 @@ class Application(threading.Thread):
 
 
 def await_steps(site: Site, applications: Iterable[Application], count: int = 5) -> None:
-    goals = [(one, one.steps + count) for one in applications]
-    site.await_that('all clients make progress',
-                    lambda: all(one.steps >= goal for one, goal in goals), 60)
+    starts = [(one, one.steps) for one in applications]
+    for done in range(count):
+        site.await_that('all clients make progress',
+                        lambda: all(one.steps > start + done for one, start in starts), 60)
 
 
 @dataclasses.dataclass
