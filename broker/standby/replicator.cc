@@ -205,16 +205,37 @@ void Replicator::follow() {
   if (now.copier->is_over_budget()) return failed_("too many removals have been waiting");
 
   const std::vector<Divergence> diverged = now.copier->divergences();
-  const auto at_source = std::ranges::find(diverged, true, &Divergence::at_source);
-  // SB7
-  if (at_source != diverged.end() && !target.role->replaces) {
-    RoleChange halt{other(now.source), *target.role};
-    halt.role.halt = fmt::format("queue '{}' at the primary lacks what the standby has: {}",
-                                 at_source->name, at_source->reason);
-    following_.reset();
-    return change_role(halt);
+  if (stop_if_restored(diverged)) return;
+  seemed_restored_ = false;
+  if (std::exchange(now.checkpoint_digest, source.description.digest()) ==
+      source.description.digest()) {
+    return act_on(std::move(ended), diverged);
   }
-  act_on(std::move(ended), diverged);
+  now.progress.checkpoint = std::max(now.progress.checkpoint, source.role->progress.checkpoint) + 1;
+  report(now.source, now.progress, [this, ended, diverged] {
+    report(other(following_->source), following_->progress,
+           [this, ended, diverged] { act_on(ended, diverged); });
+  });
+}
+
+// SB7
+bool Replicator::stop_if_restored(const std::vector<Divergence>& diverged) {
+  Following& now = *following_;
+  RoleChange halt{other(now.source), *known(other(now.source)).role};
+  const bool is_behind =
+      known(now.source).role->progress.checkpoint < halt.role.progress.checkpoint;
+  const auto queue = std::ranges::find(diverged, true, &Divergence::at_source);
+  if (halt.role.replaces || (!is_behind && queue == diverged.end())) return false;
+  halt.role.halt = is_behind
+                       ? "the primary's definitions have gone back to an earlier state"
+                       : fmt::format("queue '{}' at the primary lacks what the standby has: {}",
+                                     queue->name, queue->reason);
+  // Another replicator may have set a checkpoint between the two descriptions, so it looks again.
+  const bool is_certain = !is_behind || seemed_restored_;
+  seemed_restored_ = !is_certain;
+  following_.reset();
+  is_certain ? change_role(halt) : end_tick(true);
+  return true;
 }
 
 void Replicator::act_on(std::optional<Round> ended, const std::vector<Divergence>& diverged) {

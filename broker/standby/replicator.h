@@ -56,6 +56,7 @@ class Replicator {
     std::pair<std::uint64_t, std::uint64_t> defined = {};
     std::pair<std::uint64_t, std::uint64_t> pruned = {};
     std::uint64_t sent_digest = 0;
+    std::uint64_t checkpoint_digest = 0;  // the source's, at the last checkpoint
     std::string define_error = {};
     std::uint64_t define_retry_ms = 0;
     std::vector<std::string> not_copied = {};
@@ -69,6 +70,8 @@ class Replicator {
   void decide();
   void begin_following(Side source);
   void follow();
+  // True: the tick has ended, because the source may lack what the target has.
+  bool stop_if_restored(const std::vector<Divergence>& diverged);
   void act_on(std::optional<Round> ended, const std::vector<Divergence>& diverged);
   void define(const std::set<std::uint64_t>& delete_queues, bool prune, Next next);
   void copy(std::optional<Round> ended);
@@ -88,7 +91,8 @@ class Replicator {
   std::array<Known, 2> known_;
   std::optional<Following> following_;
   bool is_ticking_ = false;
-  int undescribed_ = 0;  // sites, in this tick
+  bool seemed_restored_ = false;  // the source did when it was last looked at
+  int undescribed_ = 0;           // sites, in this tick
   std::uint64_t tick_began_ms_ = 0;
 };
 

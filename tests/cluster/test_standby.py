@@ -301,7 +301,6 @@ def test_a_restored_primary_removes_nothing_until_the_operator_agrees(east, west
     shutil.copytree(east.data(1), east.path('copy'))
     east.restart(1)
     east.publish(1, 'orders', range(5, 10))
-    fill(east, 'newer', range(2))
     west.await_complete()
     west.stop(1)
     replace_data(east, east.path('copy'))
@@ -309,12 +308,24 @@ def test_a_restored_primary_removes_nothing_until_the_operator_agrees(east, west
     east.publish(1, 'orders', range(100, 110))
     west.restart(1)
     west.await_status(halt="queue 'orders' at the primary lacks")
-    west.await_lengths({'orders': 10, 'newer': 2})
+    west.await_lengths({'orders': 10})
 
     west.resume(replace=True)
     west.await_complete()
     west.promote()
     assert west.drain(1, 'orders') == [*range(5), *range(100, 110)]
+
+
+def test_a_restored_primary_does_not_delete_a_newer_queue(east, west):
+    west.await_complete()
+    east.stop(1)
+    shutil.copytree(east.data(1), east.path('copy'))
+    east.restart(1)
+    fill(east, 'newer', range(2))
+    west.await_complete()
+    replace_data(east, east.path('copy'))
+    west.await_status(halt="the primary's definitions have gone back")
+    west.await_lengths({'newer': 2})
 
 
 def test_a_disk_alarm_stops_the_fetching(east, west):

@@ -790,5 +790,5 @@ MUTANTS = [
            'if («source.state == SiteState::kPrimary»)', 'target.switch_id == 0', *SITES),
     Mutant('standby-admits-clients', 'SB6', 'broker/session/connection/client_connection.cc',
            'if («record->mode() != cluster::metadata::VhostMode::kServing»)', 'false', *SITES),
-    Mutant('better-copy-erased', 'SB7', REPLICATOR, '«!target.role->replaces»', 'false', *SITES),
+    Mutant('better-copy-erased', 'SB7', REPLICATOR, '«halt.role.replaces» ||', 'true', *SITES),
 ]

@@ -37,6 +37,9 @@ struct StandbyProgress {
   std::vector<std::string> exempt = {};
   std::vector<std::string> not_covered = {};  // sentences for operators
   std::string error = {};                     // why it does not advance at present; empty: it does
+  // Rises at the primary, and then at the standby, before changed definitions are copied. A
+  // primary with a lower one than its standby has been restored. No report lowers it.
+  std::uint64_t checkpoint = 0;
 
   bool operator==(const StandbyProgress&) const = default;
 };

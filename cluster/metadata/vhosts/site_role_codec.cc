@@ -14,6 +14,7 @@ void encode(const StandbyProgress& from, wire::StandbyProgress& to) {
   for (const std::string& name : from.exempt) to.add_exempt(name);
   for (const std::string& text : from.not_covered) to.add_not_covered(text);
   to.set_error(from.error);
+  to.set_checkpoint(from.checkpoint);
 }
 
 StandbyProgress decode(const wire::StandbyProgress& from) {
@@ -23,7 +24,8 @@ StandbyProgress decode(const wire::StandbyProgress& from) {
           .exempt_count = from.exempt_count(),
           .exempt = {from.exempt().begin(), from.exempt().end()},
           .not_covered = {from.not_covered().begin(), from.not_covered().end()},
-          .error = from.error()};
+          .error = from.error(),
+          .checkpoint = from.checkpoint()};
 }
 
 void encode(const SiteRole& from, wire::SiteRole& to) {

@@ -1,5 +1,6 @@
 #include "cluster/metadata/vhosts/vhost_edits.h"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 
@@ -50,6 +51,7 @@ Outcome edit_vhost(VhostRecord& record, const ReportStandby& command, const Vhos
   }
   SiteRole role = *record.role;
   role.progress = *command.progress;
+  role.progress.checkpoint = std::max(role.progress.checkpoint, record.role->progress.checkpoint);
   record.role = std::make_shared<const SiteRole>(std::move(role));
   return Outcome::kReplaced;
 }

@@ -133,6 +133,19 @@ TEST_CASE("a demoted site that is promoted by force supersedes the switch") {
   CHECK(pair.states() == States{SiteState::kSuperseded, SiteState::kPrimary});
 }
 
+TEST_CASE("a standby is promoted only after two complete rounds of the frozen queues") {
+  const SiteRole demoted{.state = SiteState::kDemoted};
+  const SiteRole target{.state = SiteState::kStandby};
+  const auto promotes = [&](const RoundFacts& round) {
+    return next_switch_step(Side::kRemote, demoted, target, round).has_value();
+  };
+  CHECK(promotes({.began_in = SiteState::kDemoted, .is_repeated = true, .is_complete = true}));
+  CHECK_FALSE(promotes({.began_in = SiteState::kDemoted, .is_complete = true}));
+  CHECK_FALSE(promotes({.began_in = SiteState::kDemoted, .is_repeated = true}));
+  CHECK_FALSE(
+      promotes({.began_in = SiteState::kDraining, .is_repeated = true, .is_complete = true}));
+}
+
 TEST_CASE("a standby does not pair with itself") {
   const TwoRoles pair;
   const PairingStep step = next_pairing_step({*pair.role(0), pair.role(0), "b", "b", 9});
