@@ -142,6 +142,11 @@ Operation resume_standby(const cluster::metadata::View& view, const std::string&
   auto found = role_of(view, vhost);
   RT_TRY(found.status());
   SiteRole& role = found.value();
+  if (role.state == SiteState::kStandby && role.halt.empty() && role.switch_id != 0 && !replace) {
+    role.switch_id = 0;
+    role.switch_error = "an operator has withdrawn it";
+    return role_command(vhost, std::move(role));
+  }
   const bool is_superseded = role.state == SiteState::kSuperseded;
   if (!is_superseded && (role.state != SiteState::kStandby || role.halt.empty())) {
     return refusal("vhost '{}' is {} here and has not stopped following", vhost,
@@ -165,7 +170,8 @@ Operation resume_standby(const cluster::metadata::View& view, const std::string&
 Operation stop_standby(const cluster::metadata::View& view, const std::string& vhost) {
   const auto found = role_of(view, vhost);
   RT_TRY(found.status());
-  if (found.value().state != SiteState::kPrimary) {
+  const bool has_not_begun = !found.value().paired && view.queue_count(vhost) == 0;
+  if (found.value().state != SiteState::kPrimary && !has_not_begun) {
     return refusal("vhost '{}' is {} here; promote it first, or delete it", vhost,
                    name_of(found.value().state));
   }

@@ -31,9 +31,11 @@ Operation force_promotion(const cluster::metadata::View& view, const std::string
                           std::uint64_t random);
 // Lets a standby that has stopped, or a superseded site, follow again. `replace` allows deleting
 // the queues that differ from the primary's; a superseded site needs it, and deletes them all.
+// Without it, a standby also withdraws its request for a planned switch.
 Operation resume_standby(const cluster::metadata::View& view, const std::string& vhost,
                          bool replace);
-// On the primary: ends the pairing. The standby keeps its data.
+// On the primary: ends the pairing. The standby keeps its data. A standby that has never reached
+// the other site becomes an ordinary vhost.
 Operation stop_standby(const cluster::metadata::View& view, const std::string& vhost);
 
 }  // namespace ringtail::broker::standby

@@ -146,6 +146,23 @@ TEST_CASE("a standby is promoted only after two complete rounds of the frozen qu
       promotes({.began_in = SiteState::kDraining, .is_repeated = true, .is_complete = true}));
 }
 
+TEST_CASE("a standby that has never reached the other site can be stopped") {
+  TwoRoles pair;
+  REQUIRE(pair.run(0, stop_standby(pair.sites[0], "/")));
+  CHECK(pair.sites[0].vhost("/")->mode() == cluster::metadata::VhostMode::kServing);
+}
+
+TEST_CASE("a planned switch that is withdrawn during the drain leaves the primary serving") {
+  TwoRoles pair;
+  pair.settle();
+  REQUIRE(pair.run(0, request_switch(pair.sites[0], "/", 2)));
+  pair.apply(pair.decide().value());
+  REQUIRE(pair.role(1)->state == SiteState::kDraining);
+  REQUIRE(pair.run(0, resume_standby(pair.sites[0], "/", false)));
+  pair.settle();
+  CHECK(pair.states() == States{SiteState::kStandby, SiteState::kPrimary});
+}
+
 TEST_CASE("a standby does not pair with itself") {
   const TwoRoles pair;
   const PairingStep step = next_pairing_step({*pair.role(0), pair.role(0), "b", "b", 9});
