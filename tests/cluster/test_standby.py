@@ -297,9 +297,10 @@ def test_an_emptied_primary_removes_nothing(east, west):
 def test_a_restored_primary_removes_nothing_until_the_operator_agrees(east, west):
     fill(east, 'orders', range(5))
     west.await_complete()
-    east.stop(1)
-    shutil.copytree(east.data(1), east.path('copy'))
-    east.restart(1)
+    # A new link would move the checkpoint of the definitions, which would then give it away.
+    east.freeze(1)
+    shutil.copytree(east.data(1), east.path('copy'), ignore=shutil.ignore_patterns('*.sock'))
+    east.thaw(1)
     east.publish(1, 'orders', range(5, 10))
     west.await_complete()
     west.stop(1)
