@@ -132,6 +132,10 @@ def answers_are_those_of_rabbitmq_4(node):
     ours = answers(scene, recorded_routes(), lambda *words: node.ctl(1, *words))
     expect(sorted(ours.keys() ^ theirs.keys()), [], 'requests to record again')
     accept_fewer_types(theirs, ours)
+    # Whether it is there depends on how long the requests have taken.
+    for members in ours.values():
+        for path in 'idle_since', '[].idle_since':
+            members.pop(path, None)
     new, gone = unexplained(differences(theirs, ours), load(REASONS))
     if new or gone:
         raise Wrong('\n'.join([*(f'not listed: {line}' for line in new),
