@@ -52,7 +52,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size < 2) return 0;
   constexpr unsigned kKinds = queue::kStreamNotice - queue::kPublish + 1;
   // New kinds go at the end, so that the corpus keeps its meaning.
-  constexpr std::array<runtime::LetterKind, 11> kFurther = {
+  constexpr std::array<runtime::LetterKind, 13> kFurther = {
       queue::stream::kFetch,     queue::stream::kPortion,
       queue::kWithdraw,          queue::kWithdrawn,
       queue::kMissing,           queue::kOlder,
