@@ -17,7 +17,10 @@ from support.waiting import wait
 
 
 def declare_each_kind(site: Site) -> None:
-    for number, (name, arguments) in enumerate(KINDS.items(), 1):
+    # With x-ha-policy, any failover requeues what basic.get holds and ignores its acknowledgement.
+    site.api('PUT', 'policies/%2F/mirrored',
+             {'pattern': '^mirrored$', 'definition': {'ha-mode': 'all'}})
+    for number, (name, arguments) in enumerate({**KINDS, 'mirrored': {}}.items(), 1):
         site.declare(number, name, arguments)
 
 
