@@ -164,6 +164,11 @@ void publish_committed(QueueParts& queue, std::vector<MessageRef>& messages,
   queue.core.ask_turn();
 }
 
+void add_copies(QueueParts& queue, std::vector<CopiedMessage>& messages) {
+  if (queue.core.ring == nullptr) return enqueue_copies(queue, messages);
+  queue.core.ring->append_copies(messages);
+}
+
 void enqueue_copies(QueueParts& queue, std::vector<CopiedMessage>& messages) {
   QueueCore& core = queue.core;
   queue.meter.sample();

@@ -22,6 +22,8 @@ void publish_committed(QueueParts& queue, std::vector<MessageRef>& messages,
 Terms terms_of_new(QueueCore& core, const Message& message);
 
 // A standby's messages, whose numbers ascend and are above all that the queue has had.
+// add_copies() sends them through the ring first, if the queue has one.
+void add_copies(QueueParts& queue, std::vector<CopiedMessage>& messages);
 void enqueue_copies(QueueParts& queue, std::vector<CopiedMessage>& messages);
 
 }  // namespace ringtail::queue

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "queue/classic/enqueue.h"
 #include "queue/classic/standby/standby_row.h"
 #include "queue/store/backup_page.h"
 
@@ -19,10 +20,14 @@ std::uint64_t last_delivered(const QueueParts& queue) {
                   queue.core.last_number());
 }
 
+bool has_uncommitted_messages(const QueueCore& core) {
+  return core.ring != nullptr && core.ring->messages_under_way() > 0;
+}
+
 bool has_work_in_progress(const QueueParts& queue) {
   const Outbox* const outbox = queue.dead_letters.outbox();
   return queue.dispatcher.unacked().count() > 0 || (outbox != nullptr && !outbox->empty()) ||
-         (queue.core.ring != nullptr && queue.core.ring->messages_under_way() > 0);
+         has_uncommitted_messages(queue.core);
 }
 
 }  // namespace
@@ -43,6 +48,10 @@ Feed::~Feed() { queue_.core.tap = nullptr; }
 BacklogWalk::Step Feed::read(const wire::FeedCall& call, wire::FeedResult& result) {
   using Step = BacklogWalk::Step;
   const auto limit = static_cast<std::size_t>(call.bytes());
+  if (call.final() && queue_.core.is_frozen()) {
+    if (!has_uncommitted_messages(queue_.core)) store_last_number();
+    if (has_uncommitted_messages(queue_.core)) return Step::kLater;
+  }
   if (phase_ == Phase::kListing) {
     if (const Step step = list(); step != Step::kDone) return step;
   }
@@ -55,6 +64,17 @@ BacklogWalk::Step Feed::read(const wire::FeedCall& call, wire::FeedResult& resul
   result.set_current(phase_ == Phase::kLive && added_.empty() && take_rows(limit));
   finish(call, result);
   return Step::kDone;
+}
+
+// A restart forgets the numbers of transient messages, and the queue would then seem to lack what
+// the standby has. Once the standby has been given the last number, that must not change again.
+void Feed::store_last_number() {
+  const QueueCore& core = queue_.core;
+  if (std::exchange(has_last_number_, true)) return;
+  if (StandbyRow::of(core.tables).fed >= core.last_number()) return;
+  std::vector<CopiedMessage> placeholder{{core.last_number() + 1, store::make_key_carrier({}, true),
+                                          Terms::expiring_at(core.now_ms())}};
+  add_copies(queue_, placeholder);
 }
 
 BacklogWalk::Step Feed::list() {
@@ -149,11 +169,7 @@ bool Feed::take_rows(std::size_t limit) {
 void Feed::finish(const wire::FeedCall& call, wire::FeedResult& result) {
   const QueueCore& core = queue_.core;
   result.set_busy(has_work_in_progress(queue_));
-  if (call.final()) {
-    const bool is_frozen = core.mode == cluster::metadata::VhostMode::kFrozen &&
-                           (core.ring == nullptr || core.ring->messages_under_way() == 0);
-    result.set_current(result.current() && is_frozen);
-  }
+  if (call.final() && !has_last_number_) result.set_current(false);
   if (call.final() && result.current()) {
     // This queue will follow the other, whose next number must therefore be above all of these.
     put_placeholder(core.last_number());

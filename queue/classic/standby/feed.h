@@ -35,6 +35,7 @@ class Feed final : private ChangeTap {
  private:
   enum class Phase : std::uint8_t { kListing, kCopying, kLive, kBroken };
 
+  void store_last_number();
   BacklogWalk::Step list();
   BacklogWalk::Step copy(std::size_t limit, wire::FeedResult& result);
   void take_added(std::size_t limit, wire::FeedResult& result);
@@ -64,6 +65,7 @@ class Feed final : private ChangeTap {
   std::uint64_t copied_;  // kCopying continues above this number
   std::uint64_t sent_;
   std::optional<std::uint64_t> next_row_;  // of the rows from before kLive; none: all are sent
+  bool has_last_number_ = false;           // the queue is frozen, and its disk gets that number
 
   // --- what has happened since the last read ---
   std::deque<CopiedMessage> added_;

@@ -33,11 +33,7 @@ runtime::Status Follower::begin(const wire::FeedCall& call) {
   row.fed = std::max(row.fed, messages.back().number);
   row.delivered = messages.back().number;
   queue_.backing.write_row(row.encode());
-  if (queue_.core.ring == nullptr) {
-    enqueue_copies(queue_, messages);
-  } else {
-    queue_.core.ring->append_copies(messages);
-  }
+  add_copies(queue_, messages);
   return {};
 }
 
