@@ -12,9 +12,6 @@ using queue::wire::FeedResult;
 
 namespace {
 
-// Of pages that have been asked for and are not stored yet. One page may be larger.
-constexpr std::uint64_t kWindowBytes = std::uint64_t{16} * 1024 * 1024;
-constexpr std::uint64_t kPageBytesMin = std::uint64_t{16} * 1024;
 constexpr std::uint64_t kPageBytesMax = std::uint64_t{4} * 1024 * 1024;
 constexpr std::uint64_t kRetryCallMs = 400;
 // A call that takes this long no longer counts against the window, or is given up.
@@ -34,12 +31,13 @@ void Copier::Removals::take(Removals& newer) {
 }
 
 Copier::Copier(runtime::Env& env, Site& source, Site& target, std::uint64_t generation,
-               std::function<void(RoundResult)> round_ended)
+               std::function<void(RoundResult)> round_ended, std::function<void()> advanced)
     : env_(env),
       source_(source),
       target_(target),
       generation_(generation),
-      round_ended_(std::move(round_ended)) {}
+      round_ended_(std::move(round_ended)),
+      advanced_(std::move(advanced)) {}
 
 // --- rounds -------------------------------------------------------------------------------------
 
@@ -157,8 +155,8 @@ void Copier::pump() {
       continue;
     }
     copy.bytes = std::max(copy.bytes, kPageBytesMin);
-    if (reserved_ != 0 && reserved_ + copy.bytes > kWindowBytes) return;
-    reserved_ += copy.reserved = copy.bytes;
+    if (!window_.reserve(copy.bytes, env_.clock().monotonic_ms())) return;
+    copy.reserved = copy.bytes;
     copy.is_queued = false;
     start(found->first, copy);
   }
@@ -229,6 +227,7 @@ void Copier::take_read(std::uint64_t lineage, Copy& copy, FeedResult& result, bo
   if (!queue::take_feed_ranges(result.removals(), removed.numbers)) {
     return fail(copy, true, queue::feed_failure("its removals are malformed"));
   }
+  window_.note_carried(result.page().size(), env_.clock().monotonic_ms());
   if (result.removals().has_offsets()) removed.offsets = result.removals().offsets();
   if (copy.is_current)
     removed.ranges = static_cast<std::size_t>(result.removals().ranges_size()) / 2;
@@ -256,8 +255,8 @@ void Copier::take_read(std::uint64_t lineage, Copy& copy, FeedResult& result, bo
   FeedCall apply;
   apply.set_what(FeedCall::APPLY);
   apply.set_page(std::move(*result.mutable_page()));
-  call(lineage, copy, std::move(apply), [stored](Copy& one, FeedResult& applied) {
-    one.after = applied.last();
+  call(lineage, copy, std::move(apply), [this, stored](Copy& one, FeedResult& applied) {
+    if (std::exchange(one.after, applied.last()) < applied.last()) advanced_();
     stored(one);
   });
 }
@@ -293,7 +292,7 @@ void Copier::end_call(Copy& copy) {
   release(copy);
 }
 
-void Copier::release(Copy& copy) { reserved_ -= std::exchange(copy.reserved, 0); }
+void Copier::release(Copy& copy) { window_.release(std::exchange(copy.reserved, 0)); }
 
 // --- status -------------------------------------------------------------------------------------
 

@@ -18,6 +18,7 @@
 
 #include "broker/runtime/env.h"
 #include "broker/runtime/lifeline.h"
+#include "broker/standby/read_window.h"
 #include "broker/standby/site.h"
 #include "queue/common/feed.h"
 
@@ -50,9 +51,9 @@ class Copier {
     bool may_fetch = true;  // the target has room
   };
 
-  // `round_ended` never runs inside seal().
+  // `round_ended` never runs inside seal(). `advanced`: the target has stored new messages.
   Copier(runtime::Env& env, Site& source, Site& target, std::uint64_t generation,
-         std::function<void(RoundResult)> round_ended);
+         std::function<void(RoundResult)> round_ended, std::function<void()> advanced);
 
   bool is_idle() const { return phase_ == Phase::kIdle; }
   // Begins a round. The source's queues must be listed after this, and then passed to set_queues().
@@ -128,11 +129,12 @@ class Copier {
   Site& target_;
   const std::uint64_t generation_;
   const std::function<void(RoundResult)> round_ended_;
+  const std::function<void()> advanced_;
   runtime::Lifeline lifeline_;
   std::map<std::uint64_t, Copy> copies_;  // by lineage
   std::deque<std::uint64_t> ready_;
   std::uint64_t last_call_ = 0;
-  std::uint64_t reserved_ = 0;
+  ReadWindow window_;
   Tick tick_;
 
   Phase phase_ = Phase::kIdle;

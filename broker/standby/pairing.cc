@@ -139,7 +139,7 @@ std::optional<RoleChange> next_switch_step(Side source_side, const SiteRole& sou
   }
   if (source.state == SiteState::kDraining) {
     const bool is_cancelled = source.switch_id != target.switch_id;
-    const bool is_drained = is_complete && (round->is_quiet || round->state_ms >= kDrainQuietMs);
+    const bool is_drained = is_complete && (round->is_quiet || round->idle_ms >= kDrainQuietMs);
     if (!is_cancelled && !is_drained) return std::nullopt;
     of_source.role.state = is_cancelled ? SiteState::kPrimary : SiteState::kDemoted;
     return of_source;

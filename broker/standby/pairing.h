@@ -47,7 +47,7 @@ RoleChange follow_after_erasing(Side side, SiteRole role);
 struct RoundFacts {
   SiteState began_in = SiteState::kPrimary;  // the source's state
   bool is_repeated = false;                  // the round before began in it too
-  std::uint64_t state_ms = 0;                // since the first such round began
+  std::uint64_t idle_ms = 0;                 // in that state, since a message was last copied
   bool is_complete = false;                  // its removals are applied, and no queue is exempt
   bool is_quiet = false;                     // nothing has changed, and nothing is in progress
 };

@@ -183,7 +183,21 @@ void Replicator::begin_following(Side source) {
         now.ended->result = std::move(result);
         const bool is_switching = now.ended->facts.began_in != SiteState::kPrimary;
         if (is_switching && !is_ticking_) timer_->start(0);
-      });
+      },
+      [this] { note_stored_page(); });
+}
+
+// It does not wait for a tick, whose replies queue behind the pages on a slow link.
+void Replicator::note_stored_page() {
+  Following& now = *following_;
+  now.active_ms = env_.clock().monotonic_ms();
+  ++now.stored_pages;
+  if (!known(Side::kLocal).role || !known(Side::kRemote).role) return;
+  if (known(now.source).role->state == SiteState::kPrimary) return;
+  now.progress.switch_steps = now.stored_pages;
+  StandbyProgress progress = now.progress;
+  progress.checkpoint = 0;  // only a tick raises it, at the source first
+  for (const Side side : {Side::kLocal, Side::kRemote}) report(side, progress);
 }
 
 void Replicator::follow() {
@@ -197,8 +211,8 @@ void Replicator::follow() {
     const std::optional<Round>& last = ended ? ended : now.previous;
     const SiteState state = source.role->state;
     const bool stays = last && last->facts.began_in == state;
+    if (!stays) now.active_ms = tick_began_ms_;
     now.running = Round{source.description.clock_ms(),
-                        stays ? last->state_since_ms : tick_began_ms_,
                         {state, stays},
                         queues_lacking_at(source.contents, target.contents)};
   }
@@ -306,6 +320,7 @@ void Replicator::copy(std::optional<Round> ended) {
   const SiteRole& source = *known(now.source).role;
   const SiteRole& target = *known(side).role;
   if (ended) take_round(*ended);
+  if (source.state != SiteState::kPrimary) now.progress.switch_steps = now.stored_pages;
   const std::string& alarm = known(side).description.alarm();
   now.copier->set_queues(known(now.source).contents, known(side).contents);
   now.copier->tick({.asked_ms = tick_began_ms_,
@@ -341,7 +356,7 @@ void Replicator::take_round(Round& round) {
     round.facts.is_complete = exempt.empty();
   }
   round.facts.is_quiet = round.result.is_quiet;
-  round.facts.state_ms = tick_began_ms_ - round.state_since_ms;
+  round.facts.idle_ms = tick_began_ms_ - std::min(tick_began_ms_, now.active_ms);
   now.previous = round;
 }
 

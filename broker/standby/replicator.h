@@ -36,8 +36,7 @@ class Replicator {
     bool is_reporting = false;
   };
   struct Round {
-    std::uint64_t began_ms = 0;        // by the source's clock
-    std::uint64_t state_since_ms = 0;  // when the first round in the source's state began
+    std::uint64_t began_ms = 0;  // by the source's clock
     RoundFacts facts = {};
     std::set<std::uint64_t> gone = {};  // the target's queues that the source lacked at that time
     RoundResult result = {};
@@ -51,6 +50,8 @@ class Replicator {
     std::optional<Round> running = {};
     std::optional<Round> ended = {};  // and not yet acted on
     std::optional<Round> previous = {};
+    std::uint64_t active_ms = 0;  // when the source changed its state, or a message was last copied
+    std::uint64_t stored_pages = 0;
     cluster::metadata::StandbyProgress progress = {};
     // The digests of both sites at the last Define, and at the last one that pruned.
     std::pair<std::uint64_t, std::uint64_t> defined = {};
@@ -69,6 +70,7 @@ class Replicator {
   void describe(Side side, Next next);
   void decide();
   void begin_following(Side source);
+  void note_stored_page();
   void follow();
   // True: the tick has ended, because the source may lack what the target has.
   bool stop_if_restored(const std::vector<Divergence>& diverged);

@@ -101,7 +101,10 @@ void StandbyRunner::reconcile() {
     Owned& owned = owned_[vhost->name] = std::move(former[vhost->name]);
     const auto before = std::exchange(owned.role, vhost->role);
     log_role(vhost->name, before.get(), role);
-    if (before == nullptr || before->revision != role.revision) owned.since_ms = now_ms;
+    if (before == nullptr || before->revision != role.revision ||
+        before->progress.switch_steps != role.progress.switch_steps) {
+      owned.since_ms = now_ms;
+    }
     if (before != nullptr && before->pair == role.pair && before->uri == role.uri) return;
     owned.link = role.uri.empty() ? nullptr
                                   : std::make_unique<StandbyLink>(services_, vhost->name, role.uri);
@@ -128,7 +131,7 @@ void StandbyRunner::look_after(const std::string& vhost, Owned& owned) {
              waited_ms >= kSwitchTimeoutMs) {
     role.switch_id = 0;
     role.switch_error = fmt::format(
-        "it did not finish within {} s: {}", kSwitchTimeoutMs / 1000,
+        "it has made no progress for {} s: {}", kSwitchTimeoutMs / 1000,
         role.progress.error.empty() ? "the standby has not caught up" : role.progress.error);
     change_role(vhost, role);
   }

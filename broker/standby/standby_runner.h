@@ -16,9 +16,9 @@
 
 namespace ringtail::broker::standby {
 
-// A primary that is not drained in this time serves clients again.
+// A primary whose drain copies no message for this long serves clients again.
 inline constexpr std::uint64_t kDrainTimeoutMs = 30'000;
-// A planned switch that has not begun or ended in this time is no longer asked for.
+// A planned switch that does not begin, or copies no message, for this long is no longer asked for.
 inline constexpr std::uint64_t kSwitchTimeoutMs = 60'000;
 
 class StandbyLink;
@@ -46,7 +46,7 @@ class StandbyRunner final : public cluster::metadata::Observer {
  private:
   struct Owned {
     cluster::metadata::SiteRolePtr role;
-    std::uint64_t since_ms = 0;  // when the role got its revision
+    std::uint64_t since_ms = 0;  // when the role got its revision, or a switch last advanced
     bool is_changing = false;
     std::unique_ptr<StandbyLink> link;
   };

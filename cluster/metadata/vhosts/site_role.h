@@ -40,6 +40,7 @@ struct StandbyProgress {
   // Rises at the primary, and then at the standby, before changed definitions are copied. A
   // primary with a lower one than its standby has been restored. No report lowers it.
   std::uint64_t checkpoint = 0;
+  std::uint64_t switch_steps = 0;  // changes while a planned switch is copying messages
 
   bool operator==(const StandbyProgress&) const = default;
 };

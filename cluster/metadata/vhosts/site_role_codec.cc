@@ -15,6 +15,7 @@ void encode(const StandbyProgress& from, wire::StandbyProgress& to) {
   for (const std::string& text : from.not_covered) to.add_not_covered(text);
   to.set_error(from.error);
   to.set_checkpoint(from.checkpoint);
+  to.set_switch_steps(from.switch_steps);
 }
 
 StandbyProgress decode(const wire::StandbyProgress& from) {
@@ -25,7 +26,8 @@ StandbyProgress decode(const wire::StandbyProgress& from) {
           .exempt = {from.exempt().begin(), from.exempt().end()},
           .not_covered = {from.not_covered().begin(), from.not_covered().end()},
           .error = from.error(),
-          .checkpoint = from.checkpoint()};
+          .checkpoint = from.checkpoint(),
+          .switch_steps = from.switch_steps()};
 }
 
 void encode(const SiteRole& from, wire::SiteRole& to) {
