@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <optional>
 #include <set>
 
 #include "broker/runtime/feature_level.h"
@@ -26,10 +27,20 @@ bool is_out_of_reach(const QueueRecord& queue, const Peers& peers) {
   return queue.vacant() || peers.is_unreached(queue.home);
 }
 
-// RC6. The link stays with a master that hands over until that master's last deliveries are here.
+// The last unsettled publish from before the queue had mirrors, which cannot be sent again.
+std::optional<std::uint64_t> last_unbuffered(const QueueLink& link) {
+  std::uint64_t up_to = link.next_number - 1;
+  if (!link.publishes.empty()) up_to = link.publishes.first_number() - 1;
+  if (!link.kept.empty()) up_to = link.kept.first_number() - 1;
+  return up_to > link.last_settled() ? std::optional(up_to) : std::nullopt;
+}
+
+// RC6, MR3. The link stays with a master that hands over until that master's last deliveries and
+// confirms are here.
 bool awaits_step_down(const QueueClientServices& services, QueueClient& client, QueueLink& link) {
-  const bool expects_deliveries = link.consumers > 0 || client.pending_requests() > 0;
-  if (link.stepped_down || !expects_deliveries ||
+  const bool expects_replies =
+      link.consumers > 0 || client.pending_requests() > 0 || last_unbuffered(link).has_value();
+  if (link.stepped_down || !expects_replies ||
       !link.claims.outlive(claim_route(services, client.address(), link))) {
     return false;
   }
@@ -53,14 +64,11 @@ std::vector<QueueLink*> links_to(const QueueClient& client, NodeId node) {
   return found;
 }
 
-// What was published before the queue had mirrors cannot be sent again.
 void reject_unbuffered(QueueClientOwner& owner, QueueLink& link) {
-  std::uint64_t up_to = link.next_number - 1;
-  if (!link.publishes.empty()) up_to = link.publishes.first_number() - 1;
-  if (!link.kept.empty()) up_to = link.kept.first_number() - 1;
-  if (up_to + link.messages.outstanding() < link.next_number) return;
-  owner.on_publishes_lost(link, up_to);
-  link.settle(up_to);
+  const std::optional<std::uint64_t> up_to = last_unbuffered(link);
+  if (!up_to) return;
+  owner.on_publishes_lost(link, *up_to);
+  link.settle(*up_to);
 }
 
 }  // namespace
@@ -176,10 +184,10 @@ bool QueueClient::has_unsettled_publishes() const {
                      [](const auto& entry) { return entry.second->messages.outstanding() > 0; });
 }
 
-const QueueRecord* replicated_queue(const QueueClient& client) {
+const QueueRecord* replicated_queue(const QueueClient& client,
+                                    const cluster::metadata::View& view) {
   for (const auto& [qid, link] : client.links()) {
-    if (!link->mirrored()) continue;
-    if (link->record->has_in_sync_mirror()) return link->record.get();
+    if (link->mirrored() && has_possible_successor(view, *link->record)) return link->record.get();
   }
   return nullptr;
 }

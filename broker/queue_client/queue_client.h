@@ -254,8 +254,9 @@ class QueueClient {
   std::vector<runtime::Qid> changed_;  // queues whose records have changed in this turn
 };
 
-// A linked queue that has another in-sync replica, or null.
-const cluster::metadata::QueueRecord* replicated_queue(const QueueClient& client);
+// A linked queue that another replica could take over, or null.
+const cluster::metadata::QueueRecord* replicated_queue(const QueueClient& client,
+                                                       const cluster::metadata::View& view);
 
 template <typename Letter>
 runtime::LetterPtr copy_request(const runtime::Letter& letter, std::uint64_t id,

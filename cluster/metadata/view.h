@@ -138,4 +138,8 @@ class View {
   virtual void add_observer(Observer& observer) = 0;
 };
 
+// MR10. Whether a mirror could be promoted while the master's node is cut off. Any mirror could, if
+// the other nodes are a majority, because an operator may allow it without the master's knowledge.
+bool has_possible_successor(const View& view, const QueueRecord& queue);
+
 }  // namespace ringtail::cluster::metadata

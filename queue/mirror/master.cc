@@ -27,6 +27,18 @@ bool brings_older(const QueueView& view) {
                      [](const QueueMember& one) { return !one.in_sync && !one.waits; });
 }
 
+// MR10, MR19. Of a master that is the only in-sync replica.
+bool may_be_replaced(const Membership& master) {
+  const QueueView& view = master.view();
+  if (view.rule.direct && (view.quorum > 1 || view.rule.slack > 0) && view.electors().size() > 1)
+    return true;
+  if (std::ranges::count(view.members, false, &QueueMember::ended) < 2) return false;
+  const auto wish =
+      cluster::metadata::wanted_mirrors(master.record->options, master.record->policy.get());
+  return (wish && wish->promotes_unsynced(false)) ||
+         has_possible_successor(master.services.view, *master.record);
+}
+
 // A replica of 0.3.0 or earlier may have miscounted the messages that this master made persistent,
 // and does not recount them (docs/decisions/0069-quorum-queues-store-everything.md).
 bool may_have_miscounted(const Membership& master, runtime::NodeId mirror) {
@@ -170,18 +182,9 @@ void Master::look_at_view(bool alone) {
   const auto in_sync = static_cast<std::uint64_t>(
       std::count_if(members.begin(), members.end(),
                     [](const QueueMember& one) { return one.in_sync && !one.ended; }));
-  const auto others = std::count_if(members.begin(), members.end(),
-                                    [](const QueueMember& one) { return !one.ended; }) -
-                      1;
-  const auto* const policy = copy_.record->policy.get();
-  const auto wish = cluster::metadata::wanted_mirrors(copy_.record->options, policy);
   is_sole_ = in_sync == 1;
-  const QueueView& view = copy_.view();
-  const bool formers_may_lead =  // MR19
-      view.rule.direct && (view.quorum > 1 || view.rule.slack > 0) && view.electors().size() > 1;
-  lease_.set_needed(!is_sole_ || formers_may_lead ||
-                    (wish && wish->promotes_unsynced(false) && others > 0));
-  too_few_ = in_sync < wanted_in_sync(copy_.record->options, policy);
+  lease_.set_needed(!is_sole_ || may_be_replaced(copy_));
+  too_few_ = in_sync < wanted_in_sync(copy_.record->options, copy_.record->policy.get());
   gate_.view_changed(in_sync);
   if (donor_ != nullptr) {
     donor_->keep([this](const gm::MemberId& id) {
@@ -204,6 +207,7 @@ void Master::peer_down(runtime::NodeId peer) {
 }
 
 void Master::nodes_changed() {
+  if (is_sole_) lease_.set_needed(may_be_replaced(copy_));
   std::vector<Producer> gone;
   for (const auto& [producer, state] : copy_.producers.all()) {
     if (!producer.is_queue() && producer_of(producer.channel) != producer) gone.push_back(producer);

@@ -52,6 +52,8 @@ MirroredQueue::MirroredQueue(const MirrorServices& services, RecordPtr record,
   if (process != nullptr) {
     if (leads) replica_.note_first_epoch();
     master_ = std::make_unique<Master>(copy_, std::move(process));
+    if (UnbufferedPublishes::applies(copy_))
+      unbuffered_ = std::make_unique<UnbufferedPublishes>(copy_);
   } else if (leads || copy_.state == Copy::State::kDormant) {
     const auto files = origin == Origin::kReturning ? Master::Files::kAny : Master::Files::kOwn;
     master_ = std::make_unique<Master>(copy_, files);
@@ -444,7 +446,8 @@ void MirroredQueue::end_turn() {
     copy_.services.stores->usage_changed(copy_.record->qid);
   }
   if (master_ == nullptr) return slave_->contents().end_turn();
-  if (master_->serves()) {
+  if (unbuffered_ != nullptr && unbuffered_->are_stored(store())) unbuffered_.reset();
+  if (master_->serves() && unbuffered_ == nullptr) {
     for (auto& question : std::exchange(questions_, {})) master_->answer(std::move(question));
   }
   master_->end_turn();

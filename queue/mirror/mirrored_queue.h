@@ -21,6 +21,7 @@
 #include "queue/mirror/master.h"
 #include "queue/mirror/reclamation.h"
 #include "queue/mirror/slave.h"
+#include "queue/mirror/unbuffered_publishes.h"
 #include "queue/replica/replica.h"
 #include "queue/replica/replicated_queue.h"
 
@@ -121,6 +122,7 @@ class MirroredQueue final : public ReplicatedQueue,
   std::unique_ptr<Master> master_;
   std::unique_ptr<Slave> slave_;
   std::unique_ptr<Reclamation> reclamation_;  // null unless a new master awaits claims
+  std::unique_ptr<UnbufferedPublishes> unbuffered_;
   DeliveryReports reports_;
   Replica replica_;
   // Of copies that join, to the master that it is or may become.

@@ -306,7 +306,8 @@ std::uint64_t ClientConnection::node_incarnation() const {
 
 void ClientConnection::node_cut_off() {
   for (const auto& [number, session] : sessions_) {
-    const cluster::metadata::QueueRecord* queue = replicated_queue(session->queues());
+    const cluster::metadata::QueueRecord* queue =
+        replicated_queue(session->queues(), services_.view);
     if (queue == nullptr) continue;
     return close_forced(fmt::format(
         "node {} is cut off from the majority of its cluster, and queue '{}' in vhost '{}' is "

@@ -73,7 +73,10 @@ TEST_CASE_IN(kEveryMode, "where it is not allowed the queue waits for one who ha
 
 TEST_CASE_IN(kConfirmAll,
              "a master that one may replace who lacks something confirms under a lease alone") {
-  Lacking lacking(true);
+  bool allowed = true;
+  SUBCASE("the policy allows the promotion") {}
+  SUBCASE("an operator could allow it without the master's knowledge") { allowed = false; }
+  Lacking lacking(allowed);
   lacking.world.node(1).holds_lease = false;
   lacking.world.pass(1);
   lacking.channel.publish("4");
