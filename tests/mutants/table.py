@@ -51,6 +51,7 @@ STORE, JOURNAL_FILES = 'queue/store/', 'queue/store/journal/journal_files.cc'
 SHARING = (SIM, ('-tc=durable queues with shared bodies*',))
 COPIER, REPLICATOR = 'broker/standby/copier.cc', 'broker/standby/replicator.cc'
 FEED = 'queue/classic/standby/feed.cc'
+UNMIRRORED_MOVES = ('sim_product', ('-tc=an unmirrored queue that moves*',))
 SITES = ('sim_product', ('-tc=200 seeds of two sites*', '--no-skip'))
 
 MUTANTS = [
@@ -791,4 +792,20 @@ MUTANTS = [
     Mutant('standby-admits-clients', 'SB6', 'broker/session/connection/client_connection.cc',
            'if («record->mode() != cluster::metadata::VhostMode::kServing»)', 'false', *SITES),
     Mutant('better-copy-erased', 'SB7', REPLICATOR, '«halt.role.replaces» ||', 'true', *SITES),
+    Mutant('last-number-forgotten', 'SB7', FEED, '«add_copies(queue_, placeholder);»', None,
+           'sim_product', ('-tc=a switch survives a power loss*',)),
+    Mutant('slow-switch-abandoned', 'SB5', REPLICATOR, '«++now.stored_pages;»', None,
+           'sim_product', ('-tc=a switch goes on for as long*',)),
+    Mutant('window-ignores-the-link', 'SB2', 'broker/standby/read_window.h',
+           '> «std::max(recent_, kLargeBytesMin)»)', 'kBytesMax',
+           'sim_product', ('-tc=a switch goes on for as long*',)),
+    # --- a queue that gains mirrors ---
+    Mutant('syncs-before-publishes', 'MR3', 'queue/mirror/unbuffered_publishes.h',
+           'if («!have_arrived_») return false;', 'false', *UNMIRRORED_MOVES),
+    Mutant('syncs-before-disk', 'MR3', 'queue/mirror/unbuffered_publishes.h',
+           'if («files->kept() >= *position_») return true;', 'true', *UNMIRRORED_MOVES),
+    Mutant('leaves-before-confirms', 'MR3', 'broker/queue_client/queue_client.cc',
+           '> 0 || «last_unbuffered(link).has_value()»;', 'false', *UNMIRRORED_MOVES),
+    Mutant('only-policy-needs-lease', 'MR10', 'cluster/metadata/view.cc', 'return «nodes > 2»;',
+           'false', SIM, ('-tc=a master that one may replace*',)),
 ]
