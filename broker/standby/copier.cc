@@ -96,6 +96,11 @@ void Copier::review(std::uint64_t lineage, Copy& copy) {
   const auto has_taken = [this](std::uint64_t since_ms, std::uint64_t limit_ms) {
     return tick_.asked_ms >= since_ms + limit_ms;
   };
+  if (copy.target_qid == 0) {
+    copy.failure = copy.is_blocked ? "at the standby, an earlier queue still has its name"
+                                   : "at the standby, it cannot be declared";
+    copy.stuck_since_ms = copy.stuck_since_ms.value_or(env_.clock().monotonic_ms());
+  }
   // It is replaced when the round has ended.
   if (copy.is_blocked || copy.divergence) {
     if (copy.is_needed) result_.is_clean = false;
@@ -104,10 +109,6 @@ void Copier::review(std::uint64_t lineage, Copy& copy) {
   if (copy.call != 0 && has_taken(copy.called_ms, kReleaseCallMs)) release(copy);
   if (copy.call != 0 && has_taken(copy.called_ms, kAbandonCallMs)) {
     fail(copy, true, queue::feed_failure("it does not answer"));
-  }
-  if (copy.target_qid == 0) {
-    copy.failure = "at the standby, it cannot be declared";
-    copy.stuck_since_ms = copy.stuck_since_ms.value_or(env_.clock().monotonic_ms());
   }
   if (copy.is_needed && tick_.may_exempt && copy.stuck_since_ms &&
       has_taken(*copy.stuck_since_ms, kExemptAfterMs)) {
