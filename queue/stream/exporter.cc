@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "queue/common/history_page.h"
+#include "queue/stream/log/log_state.h"
 
 namespace ringtail::queue::stream {
 
@@ -14,7 +15,9 @@ constexpr std::int64_t kExportedRecordCost = 128;
 }  // namespace
 
 bool Exporter::wants_more() const {
-  return offset_ < up_to_ && page_.size() < bytes_ && chunks_ + 1 < kHistoryPageItemsMax;
+  // One chunk can have as many publishers as messages.
+  const std::size_t items_max = kHistoryPageItemsMax / (includes_publishers_ ? 2 : 1);
+  return offset_ < up_to_ && page_.size() < bytes_ && items_ + 1 < items_max;
 }
 
 Cursor::Stop Exporter::read(Source& source) {
@@ -45,6 +48,12 @@ Cursor::Stop Exporter::read(Source& source) {
 
 void Exporter::add(const Record& chunk) {
   using Kind = HistoryItem::Kind;
+  if (LogState changes; includes_publishers_ && changes.apply(chunk)) {
+    for (const auto& [name, row] : changes.publishers.rows()) {
+      append_history_item(page_, {.kind = Kind::kPublisher, .name = name, .value = row.value});
+      ++items_;
+    }
+  }
   append_history_item(
       page_, {.kind = chunk.kind == RecordKind::kEntries ? Kind::kEntries : Kind::kMessages,
               .offset = chunk.offset,
@@ -53,7 +62,7 @@ void Exporter::add(const Record& chunk) {
               .records = chunk.records,
               .filter = chunk.filter,
               .data = chunk.data});
-  ++chunks_;
+  ++items_;
 }
 
 MessageRef Exporter::page() const { return make_history_batch({}, page_); }

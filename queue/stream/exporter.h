@@ -21,6 +21,8 @@ class Exporter {
            std::uint64_t bytes = kPageBytes)
       : position_(position), offset_(from), up_to_(up_to), bytes_(bytes) {}
 
+  // Puts before each chunk the publishing ids that it raises.
+  void include_publishers() { includes_publishers_ = true; }
   Cursor::Stop read(Source& source);
   bool wants_more() const;
   // At which the next page begins.
@@ -37,7 +39,8 @@ class Exporter {
   std::uint64_t up_to_;
   std::uint64_t bytes_;
   std::string page_;
-  std::size_t chunks_ = 0;
+  std::size_t items_ = 0;
+  bool includes_publishers_ = false;
 };
 
 }  // namespace ringtail::queue::stream

@@ -97,6 +97,7 @@ void StandbyPort::begin_read(const queue::wire::FeedCall& call) {
     const std::uint64_t from = std::max(after, log_.first().offset);
     pending_->result.set_skipped(from != after);
     pending_->exporter.emplace(log_.seek_offset(from), from, pending_->up_to, pending_->bytes);
+    pending_->exporter->include_publishers();
   });
 }
 
@@ -156,8 +157,12 @@ void StandbyPort::apply(const queue::wire::FeedCall& call) {
 
 bool StandbyPort::append(const std::vector<HistoryItem>& items) {
   Sealer& sealer = writer_.sealer();
+  std::vector<const HistoryItem*> before;
   for (const HistoryItem& item : items) {
-    if (item.is_name() || item.end() <= sealer.next_offset()) continue;
+    if (item.kind == HistoryItem::Kind::kPublisher) before.push_back(&item);
+    if (item.is_name()) continue;
+    const std::vector<const HistoryItem*> publishers = std::exchange(before, {});
+    if (item.end() <= sealer.next_offset()) continue;
     if (item.offset < sealer.next_offset()) return false;
     writer_.flush_if_full();
     if (item.offset > sealer.next_offset()) {
@@ -166,6 +171,9 @@ bool StandbyPort::append(const std::vector<HistoryItem>& items) {
       sealer.seal();
     }
     if (item.is_chunk()) sealer.add_chunk(item);
+    // In the chunk's record, or a publisher would send its messages again after a promotion.
+    for (const HistoryItem* one : publishers)
+      sealer.set_name(Names::kPublishers, one->name, one->value);
     set_standby_mark(sealer, StandbyMark::kFed, item.end());
     sealer.seal();
   }

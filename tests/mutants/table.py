@@ -799,6 +799,9 @@ MUTANTS = [
     Mutant('window-ignores-the-link', 'SB2', 'broker/standby/read_window.h',
            '> «std::max(recent_, kLargeBytesMin)»)', 'kBytesMax',
            'sim_product', ('-tc=a switch goes on for as long*',)),
+    Mutant('ids-trail-their-chunks', 'SB1', 'queue/stream/exporter.cc',
+           'changes; «includes_publishers_» &&', 'false',
+           'sim_product', ('-tc=a stream that is promoted while*',)),
     # --- a queue that gains mirrors ---
     Mutant('syncs-before-publishes', 'MR3', 'queue/mirror/unbuffered_publishes.h',
            'if («!have_arrived_») return false;', 'false', *UNMIRRORED_MOVES),

@@ -1,16 +1,18 @@
-// Planned switches that meet one chosen difficulty.
+// Promotions of a standby that meet one chosen difficulty.
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "broker/runtime/log/log.h"
 #include "broker/standby/standby_runner.h"
 #include "tests/sim/product/standby/application.h"
+#include "tests/sim/product/stream_client.h"
 
-namespace ringtail::sim::product::paired::switch_test {
+namespace ringtail::sim::product::paired::directed_test {
 
 namespace {
 
@@ -32,9 +34,10 @@ void for_each_link_path(Sites& s, const Change& change) {
   }
 }
 
-// `prepare` runs before the sites are paired, and `play` once the switch has been asked for.
-void run_switch(std::uint64_t seed, const std::function<void(Session&)>& prepare,
-                const std::function<void(Session&)>& play) {
+using Step = std::function<void(Session&)>;
+
+// `prepare` runs before the sites are paired, and `play` once the standby is complete.
+void run_paired(std::uint64_t seed, const Step& prepare, const Step& play) {
   runtime::set_log_level(runtime::LogLevel::kNone);
   Sites s(seed);
   s.cluster.world.set_buggify(false);
@@ -49,9 +52,6 @@ void run_switch(std::uint64_t seed, const std::function<void(Session&)>& prepare
     return broker::standby::start_standby(
         view, "/", "amqp://guest:guest@" + BrokerCluster::address_of(s.primary->nodes[0]), 1);
   };
-  const auto request = [](const View& view) {
-    return broker::standby::request_switch(view, "/", 1);
-  };
   s.fibers.run([&] {
     try {
       s.cluster.start_all();
@@ -64,7 +64,6 @@ void run_switch(std::uint64_t seed, const std::function<void(Session&)>& prepare
       prepare(session);
       s.await("start_standby", [&] { return s.operate(s.standby(), start); });
       s.await("a complete copy", [&] { return s.role(s.standby())->progress.complete_ms != 0; });
-      s.await("the request", [&] { return s.operate(s.standby(), request); });
       play(session);
     } catch (const Stuck& stuck) {
       if (!stuck.why.empty()) s.fail(stuck.why);
@@ -73,6 +72,16 @@ void run_switch(std::uint64_t seed, const std::function<void(Session&)>& prepare
     }
   });
   CHECK_MESSAGE(s.violations.empty(), fmt::format("{}", fmt::join(s.violations, "\n")));
+}
+
+void run_switch(std::uint64_t seed, const Step& prepare, const Step& play) {
+  const auto request = [](const View& view) {
+    return broker::standby::request_switch(view, "/", 1);
+  };
+  run_paired(seed, prepare, [&](Session& session) {
+    session.s.await("the request", [&] { return session.s.operate(session.s.standby(), request); });
+    play(session);
+  });
 }
 
 void await_state(Sites& s, const Site& site, SiteState state) {
@@ -153,4 +162,26 @@ TEST_CASE("a switch goes on for as long as its drain copies messages, and no lon
   });
 }
 
-}  // namespace ringtail::sim::product::paired::switch_test
+TEST_CASE("a stream that is promoted while it catches up knows the ids of its messages") {
+  constexpr std::uint64_t kMessages = 100;
+  const auto prepare = [](Session& session) {
+    declare_bound_queue(session, "log", amqp::FieldTable().set("x-queue-type", "stream"));
+  };
+  run_paired(kSingleNodes, prepare, [&](Session& session) {
+    Sites& s = session.s;
+    Site& heir = s.standby();
+    StreamClient writer(s.endpoint(session.node));
+    writer.declare_publisher("log", "writer");
+    writer.publish(1, std::vector(kMessages, std::string(10'000, 'x')));
+    const auto copied = [&] { return s.stats(heir, "log").value().messages_ready; };
+    s.await("the first page", [&] { return copied() > 0; });
+    s.lose_site(session.site);
+    s.operate(heir,
+              [](const View& view) { return broker::standby::force_promotion(view, "/", 2); });
+    await_state(s, heir, SiteState::kPrimary);
+    CHECK(copied() < kMessages);
+    CHECK(StreamClient(s.endpoint(heir.nodes[0])).query_sequence("log", "writer") == copied());
+  });
+}
+
+}  // namespace ringtail::sim::product::paired::directed_test
