@@ -1,5 +1,8 @@
 #include "cluster/metadata/records.h"
 
+#include <algorithm>
+
+#include "cluster/metadata/view.h"
 #include "cluster/metadata/views/queue_view.h"
 
 namespace ringtail::cluster::metadata {
@@ -45,6 +48,16 @@ bool may_have_forgotten_publishes(const QueueRecord& before, const QueueRecord& 
                       known->joined == master.joined;
   return !stayed &&
          (master.joined <= before.view->revision || now.view->epoch > before.view->epoch + 1);
+}
+
+bool has_possible_successor(const View& view, const QueueRecord& queue) {
+  if (queue.has_in_sync_mirror()) return true;
+  if (queue.view == nullptr ||
+      std::ranges::count(queue.view->members, false, &QueueMember::ended) < 2)
+    return false;
+  std::size_t nodes = 0;
+  view.for_each_node([&nodes](const auto&) { ++nodes; });
+  return nodes > 2;
 }
 
 }  // namespace ringtail::cluster::metadata
