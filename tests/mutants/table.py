@@ -6,9 +6,8 @@ options of doctest, the narrowest that catch it. Entries of one name are switche
 Rules: see docs/internals/TESTING.md, "Rules and mutants".
 """
 
-from collections import namedtuple
-
-Mutant = namedtuple('Mutant', 'name rules path where instead program tests')
+from mutant import Mutant
+from standby_table import STANDBY_MUTANTS
 
 SIM, CLUSTER = 'sim_tests', 'unit_cluster'
 MEMBER, ORIGIN, COMMIT = 'gm/member.cc', 'gm/origin.cc', 'gm/commit.cc'
@@ -49,10 +48,7 @@ RECLAIM = ('sim_product', of('reclaim_test'))
 RING = ('-tc=a direct ring keeps*',)
 STORE, JOURNAL_FILES = 'queue/store/', 'queue/store/journal/journal_files.cc'
 SHARING = (SIM, ('-tc=durable queues with shared bodies*',))
-COPIER, REPLICATOR = 'broker/standby/copier.cc', 'broker/standby/replicator.cc'
-FEED = 'queue/classic/standby/feed.cc'
 UNMIRRORED_MOVES = ('sim_product', ('-tc=an unmirrored queue that moves*',))
-SITES = ('sim_product', ('-tc=200 seeds of two sites*', '--no-skip'))
 
 MUTANTS = [
     # --- the ring ---
@@ -777,38 +773,12 @@ MUTANTS = [
     Mutant('purge-answered-early', 'purges', 'queue/classic/queue_process.cc',
            '«purge_replies_.add(letter.from, std::move(reply))»;',
            'core.links.reply(letter.from, std::move(reply))', *EVERYTHING),
-    # --- a standby at another site ---
-    Mutant('standby-lacks-keys', 'SB1', FEED, 'if («!row.persistent») return;', 'true', *SITES),
-    Mutant('feed-without-budget', 'SB2', FEED, 'if («bytes > memory_.room()»)', 'false', *SITES),
-    Mutant('complete-too-early', 'SB3', REPLICATOR,
-           'complete_ms = «now.previous->began_ms»;', 'round.began_ms', *SITES),
-    Mutant('rounds-disabled', 'SB4', COPIER, 'if («result.page().empty()») return stored(copy);',
-           '!has_news', *SITES),
-    Mutant('rounds-disabled', 'SB4', COPIER, '«apply.set_what(FeedCall::APPLY)»;\n  apply.set_page',
-           'apply.set_what(FeedCall::APPLY), apply.mutable_removals()->CopyFrom(result.removals())',
-           *SITES),
-    Mutant('switch-skips-demotion', 'SB5', 'broker/standby/pairing.cc',
-           'if («source.state == SiteState::kPrimary»)', 'target.switch_id == 0', *SITES),
-    Mutant('standby-admits-clients', 'SB6', 'broker/session/connection/client_connection.cc',
-           'if («record->mode() != cluster::metadata::VhostMode::kServing»)', 'false', *SITES),
-    Mutant('better-copy-erased', 'SB7', REPLICATOR, '«halt.role.replaces» ||', 'true', *SITES),
-    Mutant('last-number-forgotten', 'SB7', FEED, '«add_copies(queue_, placeholder);»', None,
-           'sim_product', ('-tc=a switch survives a power loss*',)),
-    Mutant('slow-switch-abandoned', 'SB5', REPLICATOR, '«++now.stored_pages;»', None,
-           'sim_product', ('-tc=a switch goes on for as long*',)),
-    Mutant('window-ignores-the-link', 'SB2', 'broker/standby/read_window.h',
-           '> «std::max(recent_, kLargeBytesMin)»)', 'kBytesMax',
-           'sim_product', ('-tc=a switch goes on for as long*',)),
-    Mutant('ids-trail-their-chunks', 'SB1', 'queue/stream/exporter.cc',
-           'changes; «includes_publishers_» &&', 'false',
-           'sim_product', ('-tc=a stream that is promoted while*',)),
+    *STANDBY_MUTANTS,
     # --- a queue that gains mirrors ---
     Mutant('syncs-before-publishes', 'MR3', 'queue/mirror/unbuffered_publishes.h',
            'if («!have_arrived_») return false;', 'false', *UNMIRRORED_MOVES),
     Mutant('syncs-before-disk', 'MR3', 'queue/mirror/unbuffered_publishes.h',
            'if («files->kept() >= *position_») return true;', 'true', *UNMIRRORED_MOVES),
-    Mutant('leaves-before-confirms', 'MR3', 'broker/queue_client/queue_client.cc',
-           '> 0 || «last_unbuffered(link).has_value()»;', 'false', *UNMIRRORED_MOVES),
-    Mutant('only-policy-needs-lease', 'MR10', 'cluster/metadata/view.cc', 'return «nodes > 2»;',
-           'false', SIM, ('-tc=a master that one may replace*',)),
+    Mutant('only-policy-needs-lease', 'MR10', 'cluster/metadata/records.cc',
+           'return «nodes > 2»;', 'false', SIM, ('-tc=a master that one may replace*',)),
 ]

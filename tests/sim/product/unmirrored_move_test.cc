@@ -38,11 +38,11 @@ void move_under_load(Scenario& s, std::uint32_t publisher, const std::function<v
   CHECK(in_order == kMessages);
 }
 
-void with_three_nodes(const std::function<void(Scenario&, std::uint32_t publisher)>& play) {
+void with_five_nodes(const std::function<void(Scenario&, std::uint32_t publisher)>& play) {
   runtime::set_log_level(runtime::LogLevel::kNone);
-  for (const std::uint32_t publisher : {2U, 3U}) {
+  for (const std::uint32_t publisher : {2U, 4U, 5U}) {
     CAPTURE(publisher);
-    Scenario s(2);
+    Scenario s(3);
     s.fibers.run([&] {
       s.cluster.start_all();
       CHECK(s.await_whole_cluster(60'000));
@@ -59,7 +59,7 @@ void delay_path(Scenario& s, std::uint32_t from, std::uint32_t to) {
 }  // namespace
 
 TEST_CASE("an unmirrored queue that moves keeps the publishes of a node that learns of it late") {
-  with_three_nodes([](Scenario& s, std::uint32_t publisher) {
+  with_five_nodes([](Scenario& s, std::uint32_t publisher) {
     move_under_load(s, publisher, [&] {
       for (const std::uint32_t from : s.all_nodes()) {
         if (from != publisher) delay_path(s, from, publisher);
@@ -72,7 +72,7 @@ TEST_CASE("an unmirrored queue that moves keeps the publishes of a node whose li
   bool is_outbound = false;
   SUBCASE("from the queue") {}
   SUBCASE("to the queue") { is_outbound = true; }
-  with_three_nodes([&](Scenario& s, std::uint32_t publisher) {
+  with_five_nodes([&](Scenario& s, std::uint32_t publisher) {
     move_under_load(s, publisher, [&] {
       is_outbound ? delay_path(s, publisher, 1) : delay_path(s, 1, publisher);
     });
@@ -80,7 +80,7 @@ TEST_CASE("an unmirrored queue that moves keeps the publishes of a node whose li
 }
 
 TEST_CASE("an unmirrored queue that moves keeps the publishes that wait for its slow disk") {
-  with_three_nodes([](Scenario& s, std::uint32_t publisher) {
+  with_five_nodes([](Scenario& s, std::uint32_t publisher) {
     move_under_load(s, publisher,
                     [&s] { s.cluster.host(1).drive().options().sync_max_ns = kLagNs; });
   });
