@@ -30,6 +30,10 @@ set(quick_options)  # for tests, and for code that mostly waits or runs once
 if(CMAKE_BUILD_TYPE STREQUAL "Release")
   set(cold_options -O1)
   set(quick_options -Og)
+elseif(RINGTAIL_SANITIZE AND NOT RINGTAIL_FUZZ)
+  # Optimising instrumented code nearly triples the time to compile it.
+  set(cold_options -O0)
+  set(quick_options -O0)
 endif()
 
 # `make dev` lists the files that are being edited here. Each is compiled alone.
