@@ -230,7 +230,7 @@ MUTANTS = [
     Mutant('delivers-without-lease', 'MR10 4a.10', 'queue/replica/lease.h',
            'std::exchange(lost_, «!own_.services.holds_lease()»);', 'false', SIM, of('mr10_')),
     Mutant('minimum-not-looked-at', '4a.9', MASTER,
-           'too_few_ = «in_sync < wanted_in_sync(copy_.record->options, policy)»;',
+           '«in_sync < wanted_in_sync(copy_.record->options, copy_.record->policy.get())»;',
            'false', SIM, of('mirrored_minimum')),
     Mutant('former-deliveries-forgotten', 'MR5', MASTER,
            '«copy_.mark = std::max(copy_.mark, queue_.delivered_up_to());»', None, SIM,
@@ -732,7 +732,7 @@ MUTANTS = [
     Mutant('idle-epoch-not-reported', 'RC6', MIRRORED,
            'new_epoch && «copy_.leads()» &&', 'false', *RECLAIM),
     Mutant('step-down-not-awaited', 'RC6', CLIENT,
-           '«link.stepped_down» || !expects_deliveries', 'true', *RECLAIM),
+           '«link.stepped_down» || !expects_replies', 'true', *RECLAIM),
     # --- shared bodies ---
     Mutant('linked-journal-reused', 'decision 0092', JOURNAL_FILES,
            'return «spare.linked» ||', 'false', *SHARING),
