@@ -47,7 +47,8 @@ void MirrorDisk::erase() {
 }
 
 void MirrorDisk::publish(std::uint64_t number, const MessageBlocks::Slot& slot) {
-  if (!slot.message->traits().persistent || !is_kept()) return;
+  if (!slot.message->traits().persistent || !keeps_) return;
+  if (!is_kept()) return store_->count_unstored(*slot.message);
   make_store().publish(store::position_at(slot.lane, number), *slot.message, slot.terms,
                        number <= delivered_up_to_);
   persistent_up_to_ = number;

@@ -90,6 +90,8 @@ class QueueStore final : public JournalUser,
     recent_headers_.add(message.footprint() - message.body_size());
   }
   void end_publish() { journal_.end_publish(); }
+  // Instead of publish(), once the store has failed. removed() expects every message to be counted.
+  void count_unstored(const Message& message) { writer_.above_assigned().add(message.body_size()); }
   // For the other records: dead letters in transit, their sources, and side rows.
   JournalWriter& journal() { return journal_; }
   const JournalWriter& journal() const { return journal_; }

@@ -202,6 +202,9 @@ TEST_CASE("one bad disk loses no shared body") {
   }
 }
 
+// A mirror whose journal has failed receives messages, and then their removals.
+TEST_CASE("one bad disk leaves a mirror's count of persistent messages right") { run(1842, true); }
+
 // MR17. In each of these an outdated replica is ahead of a master that was elected alone.
 TEST_CASE("one bad disk causes no needless loss report") {
   for (const std::uint64_t seed : {1869U, 2127U, 4251U, 6837U}) {
