@@ -32,6 +32,14 @@ bool removes_in_sync_member(const QueueView& view, const PlacementStep& step) {
   return step.kind == PlacementStepKind::kLeave && view.member_on(step.node)->in_sync;
 }
 
+// MR11. A promotion that has superseded the other replicas cannot be undone, because their nodes
+// may have set the files aside.
+bool has_member_to_return_to(const QueueView& view) {
+  return std::any_of(view.members.begin(), view.members.end(), [&view](const QueueMember& one) {
+    return one.ended && view.fault_on(one.node) != ReplicaFault::kSuperseded;
+  });
+}
+
 bool has_direct_master(const QueueView& view) {
   return view.rule.direct && !view.vacant() && !view.elects;
 }
@@ -231,6 +239,10 @@ bool ViewRules::lead_unsynced(const QueueRecord& record, QueueView& view, std::s
   // The last master's node was forgotten, so nothing says that it had not shut down.
   if (!view.members.front().in_sync && !wish->promotes_unsynced(true)) return false;
   if (view.members.begin() + static_cast<std::ptrdiff_t>(at) != first_joining(view)) return false;
+  // MR19. The slack is given up here, so replicas that may lag must not be elected again.
+  if (view.rule.slack > 0 && level_ >= runtime::kDeliverySafetyLevel) {
+    supersede_formers(view, view.members[at].node);
+  }
   lead_with_loss(view, at);
   return true;
 }
@@ -450,7 +462,8 @@ bool ViewRules::end_membership(QueueView& view, NodeId id) const {
   if (member == view.members.end() || member->ended) return false;  // with a former life
   // Who was to lead with less than others had, and certainly never did, leaves it as it was.
   const bool nothing_lost =
-      view.loss.promotion() == LossRecord::Promotion{view.revision, member->joined} && !view.led();
+      view.loss.promotion() == LossRecord::Promotion{view.revision, member->joined} &&
+      !view.led() && (level_ < runtime::kDeliverySafetyLevel || has_member_to_return_to(view));
   if (nothing_lost) {
     withdraw_loss(view);
     view.loss.set_promotion({});

@@ -157,4 +157,40 @@ TEST_CASE("view rules: promoting a joining member records a loss that must be ac
   CHECK(replicas.rules().may_unmirror(replicas.view));
 }
 
+// Its node may have set aside the files of the superseded replica.
+TEST_CASE("view rules: an operator's promotion stands if the promoted node crashes at once") {
+  ThreeReplicas replicas;
+  replicas.view.members[1].in_sync = false;
+  replicas.view.members[2].in_sync = false;
+  REQUIRE(replicas.crash(kFirst));
+  std::optional<NodeId> chosen = kSecond;
+  REQUIRE(replicas.rules().promote(replicas.view, chosen) == Outcome::kDone);
+  ++replicas.view.revision;
+
+  REQUIRE(replicas.crash(kSecond));
+  CHECK(replicas.view.has_unacknowledged_loss());
+  CHECK(replicas.view.electors() == std::vector{kSecond});
+  CHECK_FALSE(replicas.view.needs_promotion());
+}
+
+TEST_CASE("view rules: an unsynchronised promotion is undone only if no elector may lag") {
+  for (const std::uint32_t slack : {0U, 1U}) {
+    CAPTURE(slack);
+    ThreeReplicas replicas;
+    replicas.queue.options.mirrors->promote_unsynced_on_failure = true;
+    replicas.view.rule = {.direct = true, .slack = slack};
+    replicas.view.members[2].in_sync = false;
+    REQUIRE(replicas.crash(kSecond));
+    REQUIRE(replicas.crash(kFirst));
+    REQUIRE(replicas.rules().change_member(replicas.queue, replicas.view,
+                                           replicas.request(ViewChangeKind::kLead, kThird)));
+    ++replicas.view.revision;
+
+    REQUIRE(replicas.crash(kThird));
+    CHECK(replicas.view.has_unacknowledged_loss() == (slack > 0));
+    CHECK(replicas.view.electors() ==
+          (slack > 0 ? std::vector{kThird} : std::vector{kFirst, kSecond}));
+  }
+}
+
 }  // namespace view_rules_test
