@@ -102,7 +102,9 @@ def test_usage_matches_the_files_of_every_queue_type(single):
         return sum(path.stat().st_size for folder in ('queues', 'streams')
                    for path in (single.data(1) / folder).rglob('*') if path.is_file())
 
-    single.await_that('the messages are counted', lambda: reported() > 18_000_000)
+    payload = sum(len(body_of(number)) + 500 for number in small)
+    single.await_that('every message is counted', lambda: [
+        row['disk_bytes'] > payload for row in api(single, 'GET', 'usage')['queues']] == [True] * 3)
     before = reported()
     single.kill(1)  # a start moves the messages from the journals to their queues' files
     single.start_stopped()
