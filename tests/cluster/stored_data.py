@@ -337,9 +337,9 @@ def write_shared_bodies(arguments):
     with Single(arguments) as node:
         node.start_stopped()
         shared_bodies.declare_fan_out(node, queues)
-        for numbers in large(0, 16), large(16, 20):
+        for files, numbers in enumerate((large(0, 16), large(16, 20)), 1):
             fan_out(node, numbers)
-            shared_bodies.restart_to_link(node, queues)
+            shared_bodies.restart_to_link(node, queues, files)
         with node.connect(1) as connection:
             connection.channel().basic_get('plain', auto_ack=True)
         for number in large(20, 22):

@@ -40,28 +40,28 @@ def distinct(paths):
     return list({path.stat().st_ino: path for path in paths}.values())
 
 
-def restart_to_link(cluster, queues):
-    """A start links the recovered bodies, which takes far fewer than filling journal files."""
-    before = {(node, name): len(body_files(cluster, node, name))
-              for node in cluster.addresses for name in queues}
+def restart_to_link(cluster, queues, files):
+    """A start links the recovered bodies, which takes far fewer than filling journal files.
+    Afterwards each replica has at least that many body `files`."""
     journals = [path for node in cluster.addresses for path in cluster.data(node).glob('journal/*')]
     for node in sorted(cluster.addresses, reverse=True):
         cluster.stop(node)
     cluster.start_stopped()
     cluster.await_that('the old journals go', lambda: not any(path.exists() for path in journals))
-    cluster.await_that('new body files', lambda: all(
-        len(body_files(cluster, *key)) > count for key, count in before.items()))
+    cluster.await_that('%d body files for each replica' % files, lambda: all(
+        len(body_files(cluster, node, name)) >= files
+        for node in cluster.addresses for name in queues))
 
 
 def fill_body_files(cluster, queues):
     """Publishes FILLED. The first body file of each queue gets the first 8 of them, in order."""
     fan_out(cluster, FILLED[:8])
     fan_out(cluster, FILLED[8:9])  # a start does not link the bodies of a journal's last batch
-    restart_to_link(cluster, queues)
+    restart_to_link(cluster, queues, 1)
     for name in queues if cluster.size > 1 else ():
         cluster.await_replicas(name)
     fan_out(cluster, FILLED[9:])
-    restart_to_link(cluster, queues)
+    restart_to_link(cluster, queues, 2)
     paths = body_files(cluster, 1)
     expect(len(distinct(paths)) < len(paths), True, 'queues share body files')
 
