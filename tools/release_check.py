@@ -27,7 +27,7 @@ STEPS = {
     "restarts": "soak-restarts",
     "damage": "soak-damage",
     "rabbitmq": "soak-rabbitmq",
-    "moving": "soak-moving",
+    "moving": "soak-moving 'ARGS=--rate 8 --dwell 1'",
     "standby": "soak-standby 'ARGS=--seconds 20 --kills 6 --outage-seconds 120'",
     "container": "soak-container",
     "glibc": "soak-glibc",
