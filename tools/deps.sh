@@ -24,10 +24,11 @@ test_packages=(
   python3-yaml chromium-headless-shell:chromium-headless-shell
   ccache:ccache clang-tidy:clang-tidy python3-flake8 python3-mypy
   shellcheck:shellcheck eslint haproxy iproute2 openssl:openssl jq:jq
-  git:git python3-pytest slapd python3-jwt python3-cryptography
+  mount:mount curl:curl git:git python3-pytest slapd python3-jwt python3-cryptography
   python3-paho-mqtt python3-stomp python3-qpid-proton python3-websocket amqp-specs
 )
-soak_packages=(libfaketime mmdebstrap rabbitmq-server libcpp-jwt-dev)  # 0.2.0 needs the last
+# libcpp-jwt-dev is for building 0.2.0.
+soak_packages=(e2fsprogs libfaketime mmdebstrap rabbitmq-server libcpp-jwt-dev)
 package_packages=(build-essential debhelper dpkg-dev patchelf:patchelf)
 fuzz_packages=(clang:clang++ libclang-rt-dev)
 dev_packages=(ccache:ccache mold:mold)
