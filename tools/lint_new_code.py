@@ -39,12 +39,21 @@ def tidy_settings() -> bytes:
     return versions + (PROJECT / ".clang-tidy").read_bytes() + Path(__file__).read_bytes()
 
 
+def tidy_exclusions() -> list[str]:
+    """In clang-tidy 19 this check takes quadratic time: over 40 minutes for the node's unit."""
+    version = subprocess.run("clang-tidy --version", shell=True, capture_output=True, check=False)
+    if b"version 14." in version.stdout:
+        return []
+    return ["--checks=-performance-unnecessary-value-param"]
+
+
 def tidy_findings(files: list[str], cache: TidyCache, scratch: str) -> str:
     """Checks those of the files together that have not passed in their present form."""
     def check(included: list[str]) -> str:
         unit = Path(scratch, f"{unit_of(files[0])}.cc")
         unit.write_text(unit_text(included), encoding="utf-8")
         return findings_of(["clang-tidy", "--quiet", f"--config-file={PROJECT}/.clang-tidy",
+                            *tidy_exclusions(),
                             "--header-filter=(" + "|".join(map(re.escape, files)) + ")$", str(unit),
                             "--", "-std=c++20", "-w", "-I.", "-isystem", scratch,
                             '-DRINGTAIL_SOURCE_DIR="."'])
