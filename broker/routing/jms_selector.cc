@@ -18,11 +18,12 @@ runtime::Status invalid_selector(std::string text) {
 
 // The term's parser has checked the digits.
 FilterValue selector_number(std::string_view digits) {
-  const char* const end = digits.data() + digits.size();
+  const char* const begin = digits.data();
+  const char* const end = begin + digits.size();
   std::int64_t integer = 0;
-  if (std::from_chars(digits.data(), end, integer).ptr == end) return FilterInteger{integer};
+  if (std::from_chars(begin, end, integer).ptr == end) return FilterInteger{integer};
   double real = 0;
-  std::from_chars(digits.data(), end, real);
+  std::from_chars(begin, end, real);
   return filter_number(real);
 }
 

@@ -47,8 +47,9 @@ std::optional<std::size_t> partitions_bound_so_far(
   for (const BoundPartition& one : bound_partitions(view, exchange.vhost, exchange.name)) {
     if (!one.index) break;
     if (std::cmp_not_equal(*one.index, next) || one.stream->name != wanted.partitions[next] ||
-        one.binding_key != wanted.binding_keys[next] || ++next == wanted.partitions.size())
+        one.binding_key != wanted.binding_keys[next])
       return std::nullopt;
+    if (++next == wanted.partitions.size()) return std::nullopt;
   }
   // Without a count it may be complete, and more partitions would change where each key goes.
   const bool was_interrupted =
