@@ -52,6 +52,8 @@ void DelayPager::page(HeadLimit keep) {
   QueueState& state = core_.state;
   if (!state.knows_all()) return;
   if (state.ready() == 0) return state.schedule().end_tail();
+  // The first message must be in memory to be sent, even if the queue has no allowance.
+  keep.bytes = std::max<std::uint64_t>(keep.bytes, 1);
   const bool long_head = state.is_long(keep);
   // Publishes may wait for this write, and estimate their size by the mean of all messages.
   if (long_head || state.has_tail()) {

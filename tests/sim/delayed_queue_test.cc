@@ -27,7 +27,9 @@ std::vector<std::string> drained(MirrorWorld& world, const std::string& queue) {
 
 TEST_CASE_IN(kEveryMode,
              "delayed messages go in the order of their times, from memory or from the disk") {
-  for (const auto& sizes : {MirrorWorld::store_options(), MirrorWorld::small_memory()}) {
+  store::StoreOptions no_memory = MirrorWorld::small_memory();
+  no_memory.memory_budget_bytes = 0;  // as with a watermark of 0
+  for (const auto& sizes : {MirrorWorld::store_options(), MirrorWorld::small_memory(), no_memory}) {
     MirrorWorld world(MirrorWorld::Disks::kKept, 1, sizes);
     world.send_dead_letters_to("due");
     world.declare("due");
