@@ -56,6 +56,8 @@ class QueueApplication final : public Application {
       if (!is_covered || fate.confirmed >= promotion.complete) fate.confirmed = kNever;
       if (!is_covered || fate.gone >= promotion.complete) fate.gone = kNever;
       if (!is_covered) fate.delivered = {kNever, kNever};
+      fate.may_lack_key |=
+          kind_ == QueueKind::kDeduplicated && fate.belongs && fate.confirmed == kNever;
       if (fate.is_required()) s_.note("required after a forced promotion");
       if (fate.gone != kNever) s_.note("forbidden after a forced promotion");
     }
@@ -84,7 +86,7 @@ class QueueApplication final : public Application {
       present.push_back(take(session, *body));
     }
     session.client.reset();
-    check_order(present);
+    check_order(session, present);
     check_presence(session, {present.begin(), present.end()});
     await_no_consumers(site, name_);
   }
@@ -106,6 +108,8 @@ class QueueApplication final : public Application {
     Ms confirmed = kNever;
     bool may_be_gone = false;  // an acknowledgement, purge or deletion was sent
     Ms gone = kNever;          // one of those was known to have taken effect
+    // A forced promotion may have come between the message and its deduplication key.
+    bool may_lack_key = false;
     std::array<Ms, 2> delivered = {kNever, kNever};  // first, by site
 
     bool is_required() const { return confirmed != kNever && !may_be_gone; }
@@ -168,7 +172,7 @@ class QueueApplication final : public Application {
     if (sent_.empty()) return;
     const std::size_t id = sent_.size() - s_.between(1, std::min<std::size_t>(sent_.size(), 60));
     Fate& fate = fate_of(session, id);
-    const bool is_known = fate.confirmed != kNever;
+    const bool is_known = fate.confirmed != kNever && !fate.may_lack_key;
     fate.belongs = true;
     if (!is_known) fate.delivered = {kNever, kNever};
     resent_.insert(id);
@@ -209,7 +213,9 @@ class QueueApplication final : public Application {
     }
   }
 
-  void mark_gone(Fate& fate) { fate.gone = std::min(fate.gone, s_.now()); }
+  void mark_gone(Fate& fate) {
+    if (!fate.may_lack_key) fate.gone = std::min(fate.gone, s_.now());
+  }
 
   void wipe(Session& session) {
     Branch& branch = branches_[session.branch];
@@ -255,12 +261,13 @@ class QueueApplication final : public Application {
     return id;
   }
 
-  void check_order(const std::vector<std::size_t>& present) {
+  void check_order(const Session& session, const std::vector<std::size_t>& present) {
     if (kind_ == QueueKind::kDelayed) return;
     std::map<std::uint8_t, std::size_t> latest;  // by priority
     std::set<std::size_t> seen;
     for (const std::size_t id : present) {
-      if (!seen.insert(id).second) s_.fail(fmt::format("{} has #{} twice", name_, id));
+      if (!seen.insert(id).second && !fate_of(session, id).may_lack_key)
+        s_.fail(fmt::format("{} has #{} twice", name_, id));
       if (resent_.contains(id) || kind_ == QueueKind::kRetried) continue;
       std::size_t& ahead = latest.try_emplace(sent_[id].priority, id).first->second;
       if (sent_[id].confirmed < sent_[ahead].sent) {
