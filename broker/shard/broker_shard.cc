@@ -77,7 +77,9 @@ queue::store::StoreOptions configured(queue::store::StoreOptions options,
                                       const runtime::Disk& disk) {
   options.journal.sync_interval_ms = config.sync_interval_ms;
   options.memory_budget_bytes = memory_budget(config, config.memory_high_watermark);
-  options.sync_bytes = options.memory_budget_bytes / 8 / shards;
+  // A node may start with a watermark of 0, and its replicas must still synchronise.
+  constexpr std::uint64_t kSyncBytesMin = 4096;
+  options.sync_bytes = std::max(options.memory_budget_bytes / 8 / shards, kSyncBytesMin);
   // A start reads the journals into memory.
   options.journal.files_max = options.memory_budget_bytes / shards / options.journal.file_size_max;
   constexpr std::uint64_t kUnusedFilesBytes = 20 * 1024 * 1024;  // one file of each shard
