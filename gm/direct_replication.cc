@@ -57,10 +57,13 @@ std::optional<HandOn> DirectReplication::next_postponed() {
   return frame;
 }
 
-// A new master's log may start again at 1.
+// A new master's log may start again at 1, on top of the data that it has recovered. A member that
+// was demoted before its first entry lacks that data too, although its log matches every other.
 bool DirectReplication::replaces_log(const HandOn& frame) const {
-  return frame.begins_here && frame.previous.number == 0 && member_.log.last().number > 0 &&
-         !frame.entries.empty() && !member_.log.has(frame.entries.front().at);
+  if (!frame.begins_here || frame.previous.number != 0 || frame.entries.empty()) return false;
+  const Position& first = frame.entries.front().at;
+  if (member_.log.last().number == 0) return member_.complete && first.epoch > 1;
+  return !member_.log.has(first);
 }
 
 void DirectReplication::send_report(Report report, const LogEnd& end) {

@@ -72,7 +72,8 @@ void Member::set_view(const RingView& view, std::uint64_t now_ms) {
 }
 
 void Member::choose_replication() {
-  const MemberContext context{options_, view_, log_, matched_, owner_, directory_, last_session_};
+  const MemberContext context{options_,  view_,  log_,       matched_,
+                              complete_, owner_, directory_, last_session_};
   if (view_.rule.direct) {
     replication_ = std::make_unique<DirectReplication>(context);
   } else {

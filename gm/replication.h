@@ -17,6 +17,7 @@ struct MemberContext {
   const RingView& view;
   const Log& log;
   const std::optional<Number>& matched;  // see Member::matched()
+  const bool& complete;                  // see Member::complete()
   MemberOwner& owner;
   Directory& directory;
   std::uint64_t& sessions;  // the last session number that the member has used

@@ -210,9 +210,10 @@ void Joining::store_letters(Contents& contents) const {
 }
 
 bool Joining::make_do(Contents& contents) {
+  // Also in a complete mirror, if it was demoted while its node was starting.
+  if (contents.next() == 0) contents.set_next(at_.above + 1);
   if (copy_.member->complete()) return true;
   end_resumption();
-  if (contents.next() == 0) contents.set_next(at_.above + 1);
   if (at_.step < Step::kFetched && contents.new_from() != 0) {
     contents.tables().messages_removed(contents.stored_up_to() + 1, contents.new_from() - 1);
   }

@@ -74,6 +74,8 @@ MUTANTS = [
            of('gm7_')),
     Mutant('in-sync-behind-a-gap', 'GM8 4a.8', MEMBER,
            'if («view_.in_sync(options_.self)») {', 'false', SIM, of('gm8_')),
+    Mutant('empty-log-stays-complete', 'GM8 MR7', DIRECT, '«member_.complete» &&', 'false', SIM,
+           ('-tc=a demoted mirror without entries*',)),
     Mutant('admission-not-counted', 'GM9 4a.4', CHAIN, '«progress.count_too(one.id);»', None,
            SIM, of('gm9_')),
     Mutant('admitted-without-disk', 'GM9 4a.8', CHAIN,

@@ -270,6 +270,26 @@ TEST_CASE_FIXTURE_IN(kEveryMode, MirrorStageOnDisks,
   CHECK(world.members() == "a b c");
 }
 
+// Node c hears nothing from the queue's creation on, but is never declared down.
+TEST_CASE_IN(kDirect, "a demoted mirror without entries fetches what a restarted master has") {
+  MirrorWorld world(MirrorWorld::Disks::kKept);
+  world.cut.insert(3);
+  world.declare("q");
+  MirrorChannel channel(world, "q");
+  channel.persistent = true;
+  channel.publish("confirmed");
+  world.settle_for(70'000);
+  REQUIRE(channel.confirmed.size() == 1);
+  REQUIRE(world.members() == "a b c?");
+  for (const std::uint32_t id : {2U, 1U}) world.lose(id);
+  world.cut.erase(3);
+  world.settle();
+  for (const std::uint32_t id : {1U, 2U}) world.come_back(id, 2);
+  world.settle_for(70'000);
+  REQUIRE(world.record()->view->in_sync_count() == 3);
+  CHECK(joined(world.sent) == "confirmed");
+}
+
 // Both replicas number their requests from 1.
 TEST_CASE_IN(kEveryMode, "a new replica ignores a batch for an earlier replica on its node") {
   MirrorWorld world;
